@@ -165,6 +165,30 @@ func TestAWrongCertificateOrHostStopsTheStartAndIsNotSaved(t *testing.T) {
 	}
 }
 
+func TestAReplacedCertificateGivesItsOwnPinOrNeedsAttention(t *testing.T) {
+	t.Parallel()
+	u := newUser(t)
+	issue := func(at time.Time) {
+		key, _ := publictls.NewKey()
+		certificate, _ := publictls.SelfSign("localhost", key, at)
+		u.write("host.crt", string(certificate))
+		u.write("host.key", string(key))
+	}
+	issue(time.Now())
+	u.serve("--demo", "--public-host=localhost", "--tls-cert-file=host.crt", "--tls-key-file=host.key", "--tls-listen", ports.Address(t), "--api-tls-listen", ports.Address(t))
+	u.epx("create", "token", "team")
+	issue(time.Now())
+	laptop := newUser(t)
+	for name, value := range u.variables("--as=team") {
+		laptop.env = append(laptop.env, name+"="+value)
+	}
+	laptop.awaitText(true, "https://localhost:", "url")
+	issue(time.Now().AddDate(-10, 0, 0).Add(time.Hour))
+	u.expect(1, "host.crt expires within a day", "status", "--check")
+	issue(time.Now().AddDate(-11, 0, 0))
+	u.expect(1, "the next start will fail", "status", "--check")
+}
+
 // receiver is a chat service.
 type receiver struct {
 	mu    sync.Mutex
@@ -221,7 +245,8 @@ func TestAReceiverIsToldWhenABudgetIsSpentAndACrawlStandsStillAndWhenEachEnds(t 
 
 	in.write("crawl.yaml", budgetOf("1G"))
 	in.epx("unban", "--target=127.0.0.2")
-	chat.await(t, append(begun, "Ended: "+spent, "Ended: "+stalled)...)
+	chat.await(t, append(begun, "No longer needs attention, after ", "No longer needs attention, after ")...)
 	in.epx("status", "--check")
-	in.expect(0, "Ended: "+spent, "logs")
+	in.expect(0, "s: budget traffic\n", "logs")
+	in.expect(0, "\t127.0.0.2\tNo longer needs attention", "logs", "events")
 }

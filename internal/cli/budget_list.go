@@ -149,7 +149,11 @@ func (a *app) budgetProblems(budgets ...v1alpha1.Budget) (problems []attention.I
 		}
 		name := "budget " + a.displayName(b.Namespace, b.Name)
 		for _, c := range conditions {
-			problems = append(problems, attention.Item{Subject: name + " " + c.Type, Reason: c.Reason, Text: name + ": " + c.Message})
+			subject := name
+			if c.Type != v1alpha1.BudgetConditionExhausted {
+				subject = "that " + name + " is not " + c.Type
+			}
+			problems = append(problems, attention.Item{Subject: subject, Reason: c.Reason, Text: name + ": " + c.Message})
 		}
 	}
 	return problems

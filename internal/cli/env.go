@@ -90,8 +90,9 @@ func (a *app) principalVariables(up *standalone.Running, name string) (map[strin
 		return vars, nil
 	}
 	vars["EGRESS_API"] = up.Public.API
-	if up.Public.Pin != "" {
-		vars[envPin] = up.Public.Pin
+	pin, err := up.Public.Pin()
+	if pin != "" {
+		vars[envPin] = pin
 	}
-	return vars, nil
+	return vars, err
 }

@@ -96,4 +96,4 @@ func lacksKind(err error, kind string) bool {
 
 var errNoBudgets = errors.New("the cluster has no CustomResourceDefinition for Budgets; apply those of this release and upgrade the operator and the gateways, or restart epx up")
 
-var errWrongToken = errors.New(`the API rejected the token; set DISCOVERY_TOKEN to the one that epx env prints, or to a cluster's. If epx up runs on this host or you have a kubeconfig, you can unset it instead`)
+var errWrongToken = errors.New(`the API rejected the token; set DISCOVERY_TOKEN to the one that epx env or epx env --as NAME prints, or to a cluster's. If epx up runs on this host or you have a kubeconfig, you can unset it instead`)

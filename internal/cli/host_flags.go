@@ -127,9 +127,9 @@ func (h *hostFlags) attend(ctx context.Context, a *app, dir standalone.Dir, o *s
 			if err := dir.SaveFlags(h.toSave); err != nil {
 				return fmt.Errorf("--save: %w", err)
 			}
-			fmt.Fprintf(o.Notes, "Saved the flags in %s. Delete one there to end it.\n", dir.FlagsFile())
+			fmt.Fprintf(o.Notes, "Saved the flags in %s. To drop a flag, delete it from that file.\n", dir.FlagsFile())
 		}
-		if err := a.startWatcher(ctx, dir, h.webhook); err != nil {
+		if err := a.startWatcher(ctx, dir, up, h.webhook); err != nil {
 			return err
 		}
 		return ready(up)

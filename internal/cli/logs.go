@@ -135,7 +135,7 @@ func fileLogs(ctx context.Context, dir standalone.Dir, args []string, o logs.Opt
 }
 
 func (a *app) podLogs(ctx context.Context, args []string, o logs.Options) error {
-	programs, err := choosePrograms(args, clusterPrograms, "in a cluster")
+	programs, err := choosePrograms(args, clusterPrograms, "except on the host of epx up or epx serve")
 	if err != nil {
 		return err
 	}

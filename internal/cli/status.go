@@ -112,6 +112,9 @@ func (a *app) status(ctx context.Context) (*status, error) {
 	s := &status{API: c.where, ExhaustedAccounts: []exhaustedAccount{}}
 	s.add(itemsOf(storage.problems))
 	s.add(itemsOf(a.inputProblems()))
+	if err := a.checkPublicCertificate(); err != nil {
+		s.add(about("the certificate of --public-host", err.Error()))
+	}
 	unhealthy, withoutSecret := 0, 0
 	used := map[string]int{}
 	for p, err := range c.Proxies(ctx, client.ListOptions{Namespace: a.namespace, PageSize: 1000}) {
@@ -133,13 +136,13 @@ func (a *app) status(ctx context.Context) (*status, error) {
 		}
 	}
 	if unhealthy > 0 {
-		s.add(about("unhealthy proxies", counted(unhealthy, "proxy is", "proxies are")+" Unhealthy or Failed; epx doctor names the cause"))
+		s.add(about("the unhealthy proxies", counted(unhealthy, "proxy is", "proxies are")+" Unhealthy or Failed; epx doctor names the cause"))
 	}
 	if withoutSecret > 0 {
-		s.add(about("missing Secrets", counted(withoutSecret, "proxy has", "proxies have")+" a missing or invalid Secret; epx doctor names it"))
+		s.add(about("the missing Secrets", counted(withoutSecret, "proxy has", "proxies have")+" a missing or invalid Secret; epx doctor names it"))
 	}
 	if err := a.checkLocalGateway(ctx); err != nil {
-		s.add(about("gateway", err.Error()))
+		s.add(about("the gateway", err.Error()))
 	}
 	cooldowns, err := a.cooldowns(ctx, c, "")
 	if err != nil {
@@ -191,6 +194,14 @@ func (a *app) status(ctx context.Context) (*status, error) {
 func (a *app) inputProblems() []string {
 	if dir, up, _ := a.local(); up != nil {
 		return dir.Problems()
+	}
+	return nil
+}
+
+// checkPublicCertificate returns an error if its files would stop the next start, or soon will.
+func (a *app) checkPublicCertificate() error {
+	if _, up, _ := a.local(); up != nil && up.Public != nil {
+		return up.Public.Check(time.Now())
 	}
 	return nil
 }

@@ -58,16 +58,16 @@ func (a *app) blocking(ctx context.Context, c *api, recent []client.Usage) (bloc
 func (a *app) blockingProblems(b blocking) (problems []attention.Item) {
 	sites, groups := b.BlockedSites[:min(len(b.BlockedSites), mostNamed)], b.BlockedGroups[:min(len(b.BlockedGroups), mostNamed)]
 	for _, s := range sites {
-		problems = append(problems, about("blocked "+s.Target, fmt.Sprintf("%s has blocked %d of %d recent requests", s.Target, s.Blocked, s.Requests))...)
+		problems = append(problems, aboutSite(s.Target, "the blocked requests to "+s.Target, fmt.Sprintf("%s has blocked %d of %d recent requests", s.Target, s.Blocked, s.Requests))...)
 	}
 	for _, g := range groups {
 		kind, name, _ := strings.Cut(g.Group, "/")
 		subject := fmt.Sprintf("%s blocks the %s %s", g.Target, kind, a.displayName(g.Namespace, name))
 		text := fmt.Sprintf("%s; the next trial is at %s, or now after epx unban --target %s", subject, g.NextTrialAt.Local().Format(time.TimeOnly), g.Target)
-		problems = append(problems, about(subject, text)...)
+		problems = append(problems, aboutSite(g.Target, "that "+subject, text)...)
 	}
 	if more := len(b.BlockedSites) + len(b.BlockedGroups) - len(problems); more > 0 {
-		problems = append(problems, about("more blocks", counted(more, "more block is", "more blocks are")+" listed by epx status -o json")...)
+		problems = append(problems, about("the further blocks", counted(more, "more block is", "more blocks are")+" listed by epx status -o json")...)
 	}
 	return problems
 }

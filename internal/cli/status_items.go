@@ -15,14 +15,17 @@ func about(subject, text string) []attention.Item {
 	return []attention.Item{{Subject: subject, Text: text}}
 }
 
-// itemsOf identifies each problem by its words. The name before a colon keeps its digits.
+// aboutSite is about for a problem with a site.
+func aboutSite(host, subject, text string) []attention.Item {
+	return []attention.Item{{Subject: subject, Text: text, Host: host}}
+}
+
+// itemsOf identifies each problem by its words before the advice. The name before a colon keeps its digits.
 func itemsOf(problems []string) (items []attention.Item) {
 	for _, text := range problems {
-		name, detail, _ := strings.Cut(text, ": ")
-		if detail == "" {
-			name, detail = "", name
-		}
-		items = append(items, about(name+figure.ReplaceAllString(detail, ""), text)...)
+		subject, _, _ := strings.Cut(text, "; ")
+		detail := max(strings.Index(subject, ": "), 0)
+		items = append(items, about(subject[:detail]+figure.ReplaceAllString(subject[detail:], "…"), text)...)
 	}
 	return items
 }

@@ -44,7 +44,7 @@ func readTroubledSites(ctx context.Context, c *client.Client, namespace string, 
 func (sites troubledSites) problems() (problems []attention.Item) {
 	for _, site := range sites[:min(len(sites), mostNamed)] {
 		if site.Stalled {
-			problems = append(problems, about("stalled "+site.Host, site.Sentence())...)
+			problems = append(problems, aboutSite(site.Host, "the stalled crawl of "+site.Host+", which has resumed or has no more requests", site.Sentence())...)
 		}
 	}
 	return problems

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -24,6 +25,8 @@ type watcher struct {
 	events io.Writer
 	// webhook is nil without --notify-url.
 	webhook *attention.Webhook
+	// sender names this host in a message.
+	sender string
 
 	tracker     attention.Tracker
 	conclusions attention.Conclusions
@@ -32,12 +35,17 @@ type watcher struct {
 }
 
 // startWatcher watches the installation of dir until ctx ends.
-func (a *app) startWatcher(ctx context.Context, dir standalone.Dir, webhook *attention.Webhook) error {
+func (a *app) startWatcher(ctx context.Context, dir standalone.Dir, up *standalone.Running, webhook *attention.Webhook) error {
 	events, err := dir.OpenEvents()
 	if err != nil {
 		return err
 	}
 	w := &watcher{app: &app{name: a.name, dataDir: a.dataDir, pinned: dir, notes: a.notes}, events: events, webhook: webhook}
+	w.sender, _ = os.Hostname() // A message is still of use without it.
+	if up.Public != nil {
+		w.sender = up.Public.Host
+	}
+	w.log(attention.Event{At: time.Now(), Text: dir.Command() + " has started"})
 	if a.contained { // A container prints the log.
 		w.app.notes = io.Discard
 	}
@@ -52,6 +60,7 @@ func (w *watcher) run(ctx context.Context) {
 	for pause := watchPause; ; {
 		select {
 		case <-ctx.Done():
+			w.log(attention.Event{At: time.Now(), Text: "Stopping on request"})
 			return
 		case <-time.After(pause):
 		}
@@ -74,10 +83,10 @@ func (w *watcher) sample(ctx context.Context) {
 			w.log(event)
 		}
 	} else { // Nothing is known to have ended.
-		failure = about("status", "the status cannot be read: "+w.app.withSpace(err).Error())
+		failure = about("that the status cannot be read", "the status cannot be read: "+w.app.withSpace(err).Error())
 	}
 	for _, change := range w.tracker.Update(now, append(failure, w.items...)) {
-		w.tell(now, change.String())
+		w.tell(attention.Event{At: now, Host: change.Host, Text: change.String()})
 		w.post(change.String())
 	}
 }
@@ -93,27 +102,26 @@ func (w *watcher) status(ctx context.Context) (*status, error) {
 }
 
 func (w *watcher) log(e attention.Event) {
-	e.Host = printable(e.Host, "")
+	e.Host = printable(cmp.Or(e.Host, "-"), "")
 	e.Text = printable(e.Text, "")
 	fmt.Fprintln(w.events, e)
 }
 
-// tell logs a text, and shows it in the terminal or the journal.
-func (w *watcher) tell(now time.Time, text string) {
-	w.log(attention.Event{At: now, Host: "-", Text: text})
-	fmt.Fprintln(w.app.notes, now.Format(time.RFC3339), printable(text, ""))
+// tell logs an event, and shows it in the terminal or the journal.
+func (w *watcher) tell(e attention.Event) {
+	w.log(e)
+	fmt.Fprintln(w.app.notes, e.At.Format(time.RFC3339), printable(e.Text, ""))
 }
 
 func (w *watcher) post(text string) {
 	if w.webhook == nil {
 		return
 	}
-	host, _ := os.Hostname() // The message is still of use without it.
-	if err := w.webhook.Post(fmt.Sprintf("%s (epx on %s)", printable(text, ""), host)); err != nil {
+	if err := w.webhook.Post(fmt.Sprintf("%s (epx on %s)", printable(text, ""), w.sender)); err != nil {
 		w.notPosted(err)
 	}
 }
 
 func (w *watcher) notPosted(err error) {
-	w.tell(time.Now(), "A message was not posted to --notify-url: "+err.Error())
+	w.tell(attention.Event{At: time.Now(), Text: "A message was not posted to --notify-url: " + err.Error()})
 }

@@ -30,7 +30,7 @@ func follow(samples string) string {
 		}
 		for _, change := range tracker.Update(start.Add(time.Duration(i)*10*time.Second), items) {
 			told[i] = strings.ToUpper(change.Reason)[0]
-			if change.Ended {
+			if change.Lasted > 0 {
 				told[i] = '/'
 			}
 		}
@@ -111,7 +111,7 @@ func startWebhook(t *testing.T, target string) (*Webhook, <-chan error) {
 		t.Fatal(err)
 	}
 	w.retries.Duration = 0
-	failures := make(chan error, 1)
+	failures := make(chan error, 2)
 	go w.Run(t.Context(), func(err error) { failures <- err })
 	return w, failures
 }

@@ -13,7 +13,7 @@ import (
 // Event is a line of the log. Its fields are separated by tabs, and must not contain tabs or line breaks.
 type Event struct {
 	At time.Time
-	// Host is "-" unless the event is a conclusion about a site.
+	// Host is "-" in the log unless the event is about a site.
 	Host, Text string
 }
 

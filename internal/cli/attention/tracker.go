@@ -3,6 +3,7 @@
 package attention
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -17,21 +18,25 @@ const (
 
 // Item is something that needs attention.
 type Item struct {
-	// Subject identifies it while its text changes. A new Reason, such as that of a Budget which was only nearly spent, is news again.
+	// Subject names it in a few words, which stay while its text changes. A new Reason, such as that of a Budget which was only nearly
+	// spent, is news again.
 	Subject, Reason string
 	Text            string
+	// Host is empty unless the item is about a site.
+	Host string
 }
 
-// Change is the beginning or the end of an item. An end has the last text.
+// Change is the beginning or the end of an item.
 type Change struct {
 	Item
-	Ended bool
+	// Lasted is zero for a beginning.
+	Lasted time.Duration
 }
 
-// String returns the change in words.
+// String returns the change in words. An end has no details, because those would read like a new alarm.
 func (c Change) String() string {
-	if c.Ended {
-		return "Ended: " + c.Text
+	if c.Lasted > 0 {
+		return fmt.Sprintf("No longer needs attention, after %s: %s", c.Lasted.Round(time.Second), c.Subject)
 	}
 	return "Needs attention: " + c.Text
 }
@@ -53,6 +58,8 @@ type record struct {
 	Item
 	state state
 	since time.Time
+	// began and seen are when the item appeared and when it was last present.
+	began, seen time.Time
 	// quiet is zero until the item has been open, and ended is when it last ended.
 	quiet time.Duration
 	ended time.Time
@@ -87,7 +94,7 @@ func (t *Tracker) Update(now time.Time, items []Item) (changes []Change) {
 			r.told = append(r.told, r.Reason)
 			changes = append(changes, Change{Item: r.Item})
 		case r.state == closed && before == fading:
-			changes = append(changes, Change{Item: r.Item, Ended: true})
+			changes = append(changes, Change{Item: r.Item, Lasted: r.seen.Sub(r.began)})
 		case r.state == closed && now.Sub(r.ended) >= longestQuiet:
 			delete(t.records, subject)
 		}
@@ -100,9 +107,13 @@ func (r *record) advance(now time.Time, present bool) {
 		r.state = s
 		r.since = now
 	}
+	if present {
+		r.seen = now
+	}
 	switch lasted := now.Sub(r.since); {
 	case r.state == closed && present:
 		enter(settling)
+		r.began = now
 	case r.state == settling && !present:
 		enter(closed)
 	case r.state == settling && lasted >= settle:

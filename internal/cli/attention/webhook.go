@@ -56,14 +56,14 @@ func (w *Webhook) Post(text string) error {
 	}
 }
 
-// Run posts until ctx ends. It calls failed for each message that it gives up.
+// Run posts until ctx ends. It calls failed when the first try of a message fails, and when it gives that up.
 func (w *Webhook) Run(ctx context.Context, failed func(error)) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case text := <-w.queue:
-			if err := w.deliver(ctx, text); err != nil && ctx.Err() == nil {
+			if err := w.deliver(ctx, text, failed); err != nil && ctx.Err() == nil {
 				failed(err)
 			}
 		}
@@ -75,11 +75,16 @@ type rejectedError int
 
 func (e rejectedError) Error() string { return fmt.Sprint("the receiver responded with ", int(e)) }
 
-func (w *Webhook) deliver(ctx context.Context, text string) (last error) {
+func (w *Webhook) deliver(ctx context.Context, text string, failed func(error)) (last error) {
 	_ = wait.ExponentialBackoffWithContext(ctx, w.retries, func(ctx context.Context) (bool, error) {
+		first := last == nil
 		last = w.send(ctx, text)
 		status, rejected := errors.AsType[rejectedError](last)
-		return last == nil || rejected && status < http.StatusInternalServerError && status != http.StatusTooManyRequests, nil
+		done := last == nil || rejected && status < http.StatusInternalServerError && status != http.StatusTooManyRequests
+		if first && !done && ctx.Err() == nil {
+			failed(fmt.Errorf("%w; it is tried again for five minutes", last))
+		}
+		return done, nil
 	})
 	return last
 }

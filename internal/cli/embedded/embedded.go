@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -37,6 +39,8 @@ import (
 const (
 	// startTimeout bounds the loading of the stores and the first contact of the gateway, which are polled at startPoll.
 	startTimeout, startPoll = time.Minute, 2 * time.Millisecond
+	// gcPercent is the default of GOGC, as in the operator. With a long list, Go's 100 would leave as much room for garbage as the fleet takes.
+	gcPercent = 60
 	// The origins of Proxies.
 	fromList, fromFiles = "list", "files"
 )
@@ -106,6 +110,9 @@ type Instance struct {
 
 // Start returns when the gateway accepts clients. The parts run until Stop, whatever becomes of ctx.
 func Start(ctx context.Context, o Options) (*Instance, error) {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(gcPercent)
+	}
 	in := &Instance{o: o, failure: make(chan error, 1)}
 	if err := in.start(ctx); err != nil {
 		in.Stop()

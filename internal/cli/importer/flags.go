@@ -31,14 +31,17 @@ type Flags struct {
 	locations []string
 	// reading has the flags that describe the list.
 	reading *pflag.FlagSet
+	// staysUp says that the command reads the list again.
+	staysUp bool
 }
 
 // Register adds the flags to cmd. --refresh is only for a command that stays up.
-func (f *Flags) Register(cmd *cobra.Command, withRefresh bool) {
+func (f *Flags) Register(cmd *cobra.Command, staysUp bool) {
+	f.staysUp = staysUp
 	cmd.Flags().StringArrayVar(&f.locations, ProxiesFlag, nil, "`LIST` of proxies, in a format of epx import: a file, a URL, or env for the URL in "+envURL)
 	f.reading = pflag.NewFlagSet("list", pflag.ContinueOnError)
 	f.o.registerReading(f.reading)
-	if withRefresh {
+	if staysUp {
 		f.reading.DurationVar(&f.o.refresh, "refresh", 0, "download the list again at this interval, and sooner if none of its proxies works (default: never)")
 	}
 	cmd.Flags().AddFlagSet(f.reading)
@@ -72,7 +75,7 @@ func (f *Flags) Open(cmd *cobra.Command, namespace string) (*List, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &List{o: o, namespace: namespace, destination: newMemory(), schedule: schedule{every: o.refresh, watchesFiles: o.isRepeatable(), last: time.Now()}}
+	l := &List{o: o, namespace: namespace, destination: newMemory(), schedule: schedule{every: o.refresh, watchesFiles: f.staysUp && o.isRepeatable(), last: time.Now()}}
 	_, err = l.apply(cmd.Context(), entries, nil)
 	return l, err
 }

@@ -46,9 +46,14 @@ type List struct {
 
 // Deliver passes the objects of a List from Flags.Open to set, now and after each change.
 func (l *List) Deliver(set func([]*v1alpha1.Proxy, []*corev1.Secret)) {
-	if m, ok := l.destination.(*memory); ok {
-		m.changed = set
-		m.deliver()
+	m, ok := l.destination.(*memory)
+	if !ok {
+		return
+	}
+	m.changed = set
+	m.deliver()
+	if l.schedule.every == 0 && !l.schedule.watchesFiles { // Only a refresh needs the objects, which are 3 kB for each proxy.
+		*m = *newMemory()
 	}
 }
 
@@ -163,7 +168,7 @@ func (l *List) listOptions(healthy bool, pageSize int) client.ListOptions {
 
 // noneWorks is false if the API cannot tell.
 func (l *List) noneWorks(ctx context.Context, api *client.Client) bool {
-	for range api.Proxies(ctx, l.listOptions(true, 1)) {
+	for range api.Proxies(ctx, l.listOptions(true, 1)) { //nolint:errcheck // a proxy and an error have the same result
 		return false
 	}
 	return true

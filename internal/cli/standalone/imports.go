@@ -105,7 +105,7 @@ func (r *repeater) follow(ctx context.Context, saved map[string]time.Time) {
 
 func (r *repeater) start(ctx context.Context, path string, savedAt time.Time) (stop func()) {
 	var list *importer.List
-	data, err := os.ReadFile(path) //nolint:gosec // a file of the data directory
+	data, err := os.ReadFile(path)
 	if err == nil {
 		list, err = importer.Restore(data, r.kube, savedAt)
 	}

@@ -34,8 +34,29 @@ type Public struct {
 	// API and Gateway are URLs without credentials.
 	API     string `json:"api"`
 	Gateway string `json:"gateway"`
-	// Pin identifies the key of the certificate. It is empty if the system's roots verify that.
-	Pin string `json:"pin,omitempty"`
+	Host    string `json:"host"`
+	// CertFile and KeyFile are absolute paths. They can change while the supervisor runs.
+	CertFile string `json:"certFile"`
+	KeyFile  string `json:"keyFile"`
+}
+
+// expiryWarning is how long before its end a certificate needs attention. Automatic renewals come earlier.
+const expiryWarning = 24 * time.Hour
+
+// Pin identifies the current key. It is empty if the system's roots verify the certificate.
+func (p *Public) Pin() (string, error) {
+	return publictls.Check(p.Host, p.CertFile, p.KeyFile, time.Now())
+}
+
+// Check returns an error if the files would stop a start now, or within a day.
+func (p *Public) Check(now time.Time) error {
+	if _, err := publictls.Check(p.Host, p.CertFile, p.KeyFile, now); err != nil {
+		return fmt.Errorf("%w; the next start will fail", err)
+	}
+	if _, err := publictls.Check(p.Host, p.CertFile, p.KeyFile, now.Add(expiryWarning)); err != nil {
+		return fmt.Errorf("the certificate %s expires within a day", p.CertFile)
+	}
+	return nil
 }
 
 // The operator takes a directory with these two names. They are links to the user's files or to the self-signed ones.
@@ -54,8 +75,12 @@ func (s *supervisor) configurePublic(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	pin, err := publictls.Check(p.Host, p.CertFile, p.KeyFile, time.Now())
-	if err != nil {
+	for _, path := range []*string{&p.CertFile, &p.KeyFile} {
+		if *path, err = filepath.Abs(*path); err != nil {
+			return err
+		}
+	}
+	if _, err := publictls.Check(p.Host, p.CertFile, p.KeyFile, time.Now()); err != nil {
 		return err
 	}
 	if err := s.dir.linkPublicFiles(p.CertFile, p.KeyFile); err != nil {
@@ -71,7 +96,7 @@ func (s *supervisor) configurePublic(ctx context.Context) (err error) {
 	url := func(listen netip.AddrPort) string {
 		return "https://" + net.JoinHostPort(p.Host, strconv.Itoa(int(listen.Port())))
 	}
-	s.running.Public = &Public{API: url(p.APIListen), Gateway: url(p.Listen), Pin: pin}
+	s.running.Public = &Public{API: url(p.APIListen), Gateway: url(p.Listen), Host: p.Host, CertFile: p.CertFile, KeyFile: p.KeyFile}
 	return nil
 }
 
@@ -81,7 +106,7 @@ func (d Dir) ensureSelfSigned(host string) (certFile, keyFile string, _ error) {
 	if _, err := publictls.Check(host, certFile, keyFile, time.Now()); err == nil {
 		return certFile, keyFile, nil
 	}
-	key, err := os.ReadFile(keyFile) //nolint:gosec // a file of the data directory
+	key, err := os.ReadFile(keyFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		if key, err = publictls.NewKey(); err == nil {
 			err = writeFile(keyFile, key)
@@ -101,16 +126,7 @@ func (d Dir) linkPublicFiles(certFile, keyFile string) error {
 	if err := errors.Join(os.RemoveAll(d.publicFiles()), os.Mkdir(d.publicFiles(), 0o700)); err != nil {
 		return err
 	}
-	for link, file := range map[string]string{d.publicCertificate(): certFile, d.publicKey(): keyFile} {
-		target, err := filepath.Abs(file)
-		if err != nil {
-			return err
-		}
-		if err := os.Symlink(target, link); err != nil {
-			return err
-		}
-	}
-	return nil
+	return errors.Join(os.Symlink(certFile, d.publicCertificate()), os.Symlink(keyFile, d.publicKey()))
 }
 
 // GatewayURL returns the one that the API tells its clients.
