@@ -103,7 +103,7 @@ func principalWarnings(ctx context.Context, connect func(context.Context) (*api,
 	}
 	for _, name := range principals {
 		if !slices.Contains(known, name) {
-			warnings = append(warnings, fmt.Sprintf("the principal %s has had no traffic that you can see, so compare it with the names in the operator's --token-file; "+
+			warnings = append(warnings, fmt.Sprintf("the principal %s has had no traffic that you can see, so compare it with epx get tokens or the operator's --token-file; "+
 				"your own is %s", name, known[0]))
 		}
 	}

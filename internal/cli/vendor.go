@@ -79,6 +79,9 @@ Without --endpoint, the command replaces only the credentials.`,
 			if o.budget != nil {
 				warn(a.notes, smallVolumeWarnings(o.budget)...)
 			}
+			if v.dryRun && v.checkURL != "" {
+				warn(a.notes, "--check-url is skipped with --dry-run, because it needs the vendor in a running gateway")
+			}
 			if v.dryRun {
 				return a.printVendor(cmd, &v, &o)
 			}

@@ -83,6 +83,23 @@ func TestALoneClientFindsTheExitsThatWork(t *testing.T) {
 	}}.run(t, listOfTwenty)
 }
 
+func TestASiteIsNotSaidToBeBackBecauseItServesANewExit(t *testing.T) {
+	simulate(t, func(s *setup) check {
+		s.listed = true
+		s.vendor = true
+		s.clients = 1
+		s.pages = 30*s.members + 5
+		s.afterwards = 27 * time.Second
+		s.model = perKey(address, 30, 24*time.Hour, status(403), false)
+		return func(r *result) error {
+			if slices.Contains(r.findings, "recovered") {
+				return errors.New("want no recovery")
+			}
+			return nil
+		}
+	})
+}
+
 func TestASiteIsNotCalledDownWhileAnExitWorks(t *testing.T) {
 	simulate(t, func(s *setup) check {
 		listOfTwenty(s)

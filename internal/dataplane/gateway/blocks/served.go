@@ -64,6 +64,9 @@ func (o *observation) accept(x *exit, e exitEvent, origin Origin, static bool) {
 	if outage != (site.Sign{}) {
 		o.recovered(outage)
 	}
+	if outage != (site.Sign{}) && !wasNew { // a new exit would also be served if the others were banned
+		o.note(gatewayapi.Recovered, outage)
+	}
 	if x.phase != working {
 		o.move(x, e, ask)
 	}
@@ -91,7 +94,6 @@ func (o *observation) accept(x *exit, e exitEvent, origin Origin, static bool) {
 // recovered follows an outage with that sign. If a lower rate has not put it off, the rate that earlier ones have taught is revoked.
 func (o *observation) recovered(sign site.Sign) {
 	s := o.site
-	o.note(gatewayapi.Recovered, sign)
 	if sign.Outcome == site.Limited || sign.Outcome == site.Refused || !s.history.cameAtLowerRate() {
 		return
 	}
