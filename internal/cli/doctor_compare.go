@@ -180,7 +180,7 @@ func (d *doctor) siteRoots() *x509.CertPool {
 	}
 	if dir, up, _ := d.local(); up != nil {
 		for _, path := range []string{dir.DemoCertificate(), dir.SiteCA()} {
-			certificates, _ := os.ReadFile(path) //nolint:gosec // Without these files of the data directory, the requests fail and say why.
+			certificates, _ := os.ReadFile(path) // Without these files of the data directory, the requests fail and say why.
 			roots.AppendCertsFromPEM(certificates)
 		}
 	}

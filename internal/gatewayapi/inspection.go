@@ -25,7 +25,10 @@ type Sites struct {
 }
 
 // PoolGroup begins the Proxy.Group of a pool's members, and SourceGroup that of the entries of a list.
-const PoolGroup, SourceGroup = "pool/", "source/"
+const (
+	PoolGroup   = "pool/"
+	SourceGroup = "source/"
+)
 
 // Ban says that a site has refused an exit. It has the effect of a client's banned report.
 type Ban struct {

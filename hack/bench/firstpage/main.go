@@ -47,7 +47,7 @@ func crawl(ctx context.Context, page, settle string) error {
 	if err != nil {
 		return err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, page, nil) //nolint:gosec // the benchmark's own site
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, page, nil)
 	if err != nil {
 		return err
 	}

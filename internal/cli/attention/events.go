@@ -35,7 +35,7 @@ func ReadEvents(paths []string, host string, most int) (events []Event, _ error)
 }
 
 func readFile(path, host string, most int) (events []Event, _ error) {
-	f, err := os.Open(path) //nolint:gosec // a file of the data directory
+	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}

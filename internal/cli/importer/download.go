@@ -155,7 +155,7 @@ func retryAfter(field string) time.Duration {
 		return time.Until(at)
 	}
 	seconds, _ := strconv.ParseUint(field, 10, 32)
-	return time.Duration(seconds) * time.Second //nolint:gosec // it has at most 32 bits
+	return time.Duration(seconds) * time.Second
 }
 
 func (d *downloader) authorize(req *http.Request) {
