@@ -200,6 +200,21 @@ func TestALimitOnALoginCostsNoPageAndNoMoney(t *testing.T) {
 	}
 }
 
+func TestFewFastClientsGetEveryPageUnderAShortLimitOnTheirLogin(t *testing.T) {
+	with := func(clients int) func(*setup) bounds {
+		return func(s *setup) bounds {
+			s.cookies = true
+			s.clients = clients
+			s.roundTrip = 2 * time.Millisecond
+			s.pageTime = 5 * time.Millisecond
+			rate := s.between(4, 20)
+			s.model = perKey(cookie, rate, time.Second, status(429), false)
+			return bounds{rejected: s.pages / 2, took: s.atRate(float64(rate))}
+		}
+	}
+	cases{"one": with(1), "two": with(2), "three": with(3)}.run(t, unchanged)
+}
+
 func TestALimitOnALoginHoldsNoOtherRequest(t *testing.T) {
 	simulate(t, func(s *setup) check {
 		s.pages = 1000

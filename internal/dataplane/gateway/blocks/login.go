@@ -24,7 +24,7 @@ const (
 // loginPhase is where the requests with one set of cookies and authorization stand.
 //
 //	free or paced ── many URLs rejected, or an end stated ──> stopped ── a test is served ──> paced ── time passes ──> free
-//	                                                          stopped ── no test is served ──> distrusted ── time passes ──> free
+//	free ── a URL is served after several 429s ──> paced      stopped ── no test is served ──> distrusted ── time passes ──> free
 type loginPhase uint8
 
 const (
@@ -51,6 +51,8 @@ type login struct {
 	// inARow has when the URLs were first rejected that were sent after served, the last request with a normal response.
 	inARow []time.Time
 	served time.Time
+	// toldToWait counts the responses since then that have said that they are a limit, also those to one URL.
+	toldToWait int
 }
 
 // Logins has the limits that a site puts on credentials. Control requests carry none, so only the clients' requests can test those.
@@ -131,11 +133,17 @@ func (all *Logins) served(r *Request, now time.Time) (resumed bool) {
 	case l.phase == stopped && !r.Sent.Before(l.since):
 		resumed = true
 		l.resume(r.Sent, now)
+	case l.phase == free && l.toldToWait >= several && !r.isFirst() && l.accepted.count > 0: // few clients hold too few URLs to stop it
+		l.sign = r.Earlier[len(r.Earlier)-1].Sign
+		l.explained = true
+		resumed = true
+		l.resume(r.Sent, now)
 	case l.phase == paced && now.Sub(l.since) > loginMemory, l.phase == distrusted && now.Sub(l.since) > meansBadURL.lifetime():
 		*l = login{}
 	}
 	l.accepted.add(r.Sent, time.Time{})
 	l.recent <<= 1
+	l.toldToWait = 0
 	l.served = policy.Later(l.served, r.Sent)
 	l.inARow = slices.DeleteFunc(l.inARow, func(sent time.Time) bool { return !sent.After(l.served) })
 	return resumed
@@ -186,7 +194,7 @@ func (all *Logins) release(r *Rejection) {
 }
 
 // isFirst reports whether no exit that works has rejected the request before.
-func (r *Rejection) isFirst() bool {
+func (r *Request) isFirst() bool {
 	return !slices.ContainsFunc(r.Earlier, func(earlier *Rejection) bool { return earlier.blamed })
 }
 
@@ -198,6 +206,9 @@ func (all *Logins) rejected(r *Rejection, m moment) (isStopped bool) {
 	}
 	if r.isFirst() && r.Sent.After(l.served) && len(l.inARow) < maxLogins {
 		l.inARow = append(l.inARow, r.Sent)
+	}
+	if r.Sign.Outcome == site.Limited {
+		l.toldToWait++
 	}
 	known, needed := l.phase == paced && l.sign == r.Sign, urlsToPause
 	if known { // the rejections come without a control request then, and so before the responses to the requests that are under way

@@ -15,6 +15,7 @@ func (o *observation) served(e *Served) {
 		delete(s.notes, gatewayapi.RejectsClient)
 	}
 	if s.logins.served(&e.Request, o.now) {
+		o.note(gatewayapi.Limits, s.logins.find(&e.Request).sign)
 		o.emit(Wake{})
 	}
 	if ask, control, wanted := s.controls.offer(e, o.now); wanted {

@@ -27,6 +27,8 @@ const (
 	triesPerTier = 2
 	// shortPause is the first before a try that may just have more luck. Each further one is twice as long.
 	shortPause = 250 * time.Millisecond
+	// lastPause precedes the last try of a request that is told to slow down. Otherwise all its tries could fall into one second's quota.
+	lastPause = 1250 * time.Millisecond
 	// maxFree bounds the tries that do not count against maxTries, because their exit or their login was the cause.
 	// The first quickFree of them follow each other at once, or quickEnds if the site has stated an end.
 	maxFree, quickFree, quickEnds = 32, 8, 4
@@ -335,6 +337,8 @@ func (s *State) afterExitsFault(o *Outcome) Action {
 		pause = shortPause << min(3+b.free-quickEnds, 5)
 	case b.free > quickFree: // the limit is probably not per address, and a long list must not use up the tries
 		pause = shortPause << min((b.free-quickFree)/3, 5)
+	case o.Verdict == blocks.Guessed && b.byChance > 0 && b.sign.Outcome == site.Limited && b.spent+o.Strikes+2 >= o.MaxTries:
+		pause = lastPause
 	case o.Strikes > 0 && o.Verdict != blocks.Paused: // the next exit alone has not helped
 		pause = shortPause << min(o.Strikes-1, 4)
 	}
@@ -352,6 +356,9 @@ func (s *State) afterChance(o *Outcome) Action {
 	b.spent++
 	b.wait = exits.WaitForAny
 	left := o.MaxTries - b.spent - o.Strikes + o.Excused
+	if left == 1 && b.sign.Outcome == site.Limited && o.Now.Add(lastPause).Before(s.Deadline) {
+		pause = max(pause, lastPause)
+	}
 	switch resume := o.Now.Add(pause); {
 	case left <= 0 && o.Untried && b.spent < maxFree && o.Now.Before(s.Deadline):
 		return Action{Step: Retry}
