@@ -75,12 +75,12 @@ func (u *user) finds(want compare.Finding, text string, args ...string) {
 	})
 }
 
-// withAccess returns a user who has only the API, which changes a field of /v1/access.
+// withAccess returns a user who has only the API, which changes a field of /v1/access and is too old to list Sites.
 func (u *user) withAccess(field, value string) *user {
 	var env map[string]string
 	u.decode(&env, "env")
 	api, _ := url.Parse(env["EGRESS_API"])
-	relay := httputil.NewSingleHostReverseProxy(api)
+	relay := &httputil.ReverseProxy{}
 	relay.ModifyResponse = func(res *http.Response) error {
 		if res.Request.URL.Path != "/v1/access" {
 			return nil
@@ -93,6 +93,10 @@ func (u *user) withAccess(field, value string) *user {
 		res.Body = io.NopCloser(bytes.NewReader(body))
 		res.Header.Del("Content-Length")
 		return err
+	}
+	relay.Rewrite = func(r *httputil.ProxyRequest) {
+		r.SetURL(api)
+		r.Out.URL.Path = strings.Replace(r.Out.URL.Path, "/v1/sites", "/v1/unknown", 1)
 	}
 	server := httptest.NewServer(relay)
 	u.t.Cleanup(server.Close)

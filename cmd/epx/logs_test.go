@@ -29,7 +29,7 @@ func logsOfAStoppedUp(u *user) {
 			u.t.Errorf("got %q", got)
 		}
 	}
-	u.expect(4, "has no log of operator or gateway", "logs", "--data-dir", u.t.TempDir())
+	u.expect(4, "has no log of operator, gateway or events", "logs", "--data-dir", u.t.TempDir())
 }
 
 // kubelet serves logs whose streams end at once, as they do when a container exits. Each has one line more than the one before.

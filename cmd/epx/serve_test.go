@@ -208,6 +208,7 @@ func TestRunWithAList_HidesItsSecretsAndSumsUp(t *testing.T) {
 	u.expect(0, "destination_prohibited, such as one for 127.0.0.2; a local", "run", "--proxies=env", "--probe-url="+site, "--", "curl", "-s", site)
 	u.expect(2, "--proxies can be given only once", append(run, "--proxies=other.txt", "--", "true")...)
 	u.expect(2, "belongs after --proxies", "run", "-f", u.write("list.txt", vendor.list()), "--", "true")
+	u.expect(0, "12 recent pages had the status 418", append(run, "--inspect", "--", "curl", "-s", site+"/teapot?[1-12]")...)
 	u.expect(127, "not found", append(run, "--", "no-such-crawler")...)
 	u.expect(2, "--as does not apply", append(run, "--as=team", "--", "true")...)
 	u.expect(2, "no proxy has the attributes", append(run, "--attr=country=de", "--", "true")...)

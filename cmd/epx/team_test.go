@@ -136,11 +136,11 @@ func metricsCoverBothPrograms(t *testing.T, address string) {
 	}
 }
 
-// awaitSavedUsage returns when the hours have been saved twice, which the probes cause. The first time may have begun before the call.
+// awaitSavedUsage returns when the usage has been saved twice, which the probes cause. The first time may have begun before the call.
 func awaitSavedUsage(host *user) {
-	saves := func() int {
+	saves := func() string {
 		content, _ := os.ReadFile(filepath.Join(host.dir, "leases.db.usage"))
-		return strings.Count(string(content), "usage/site/")
+		return string(content)
 	}
 	for range 2 {
 		before := saves()
@@ -182,7 +182,7 @@ func TestAReplacedCertificateGivesItsOwnPinOrNeedsAttention(t *testing.T) {
 	for name, value := range u.variables("--as=team") {
 		laptop.env = append(laptop.env, name+"="+value)
 	}
-	laptop.awaitText(true, "https://localhost:", "url")
+	laptop.awaitText(true, "@localhost:", "url")
 	issue(time.Now().AddDate(-10, 0, 0).Add(time.Hour))
 	u.expect(1, "host.crt expires within a day", "status", "--check")
 	issue(time.Now().AddDate(-11, 0, 0))

@@ -272,18 +272,19 @@ func TestUp_RefusesWhatItCannotUse(t *testing.T) {
 	if text, err := os.ReadFile(documents + "/logs"); string(text) != "mine" {
 		t.Errorf("the user's file is %q, %v", text, err)
 	}
-	u.expect(1, "format version 2", "up", "--detach", "--data-dir", write("newer/epx.json", `{"version":2}`))
+	u.expect(1, "format version 3", "up", "--detach", "--data-dir", write("newer/epx.json", `{"version":3}`))
+	u.expect(1, "belongs to epx serve", "up", "--data-dir", write("served/epx.json", `{"version":2}`))
 	u.expect(1, "is damaged", "up", "--data-dir", write("damaged/epx.json", `{"version":1,"discoveryTok`))
 	if os.Geteuid() == 0 {
 		// Outside a container, root may open another user's directory, so it gets as far as reading the version.
-		foreign := write("foreign/epx.json", `{"version":2}`)
+		foreign := write("foreign/epx.json", `{"version":3}`)
 		if err := os.Chown(filepath.Join(foreign, "epx.json"), 65532, 65532); err != nil {
 			t.Fatal(err)
 		}
-		u.expect(1, "format version 2", "up", "--detach", "--data-dir", foreign)
+		u.expect(1, "format version 3", "up", "--detach", "--data-dir", foreign)
 	}
 	u.expect(3, "found neither a running epx up nor a kubeconfig", "status")
-	u.expect(3, "this command needs the Kubernetes API", "get", "sites", "--api", "http://"+ports.Address(t))
+	u.expect(3, "this command needs the Kubernetes API", "get", "pools", "--api", "http://"+ports.Address(t))
 
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -86,7 +86,7 @@ func TestRequestsAndLogs_NameTheInvalidInput(t *testing.T) {
 		"requests --session=a/b":           "--session must",
 		"requests --limit=1001":            "--limit must",
 		"logs ../keys/x":                   "operator, gateway, events, epx, etcd or kube-apiserver",
-		"logs etcd --kubeconfig=not-there": "in a cluster, PROGRAM must be operator or gateway",
+		"logs etcd --kubeconfig=not-there": "epx up or epx serve, PROGRAM must be operator or gateway",
 		"logs --tail=-2":                   "--tail must",
 		"logs -o json":                     "--output does not apply",
 	} {

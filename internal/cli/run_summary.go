@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/http"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -20,28 +21,42 @@ import (
 // mostSummarizedSites bounds the sites in the summary of a run.
 const mostSummarizedSites = 5
 
-// commonestError names the error code that the most of the recent requests got from the gateway. It is empty if there is none.
-func commonestError(ctx context.Context, c *client.Client) string {
-	recent, err := c.Requests(ctx, client.RequestsQuery{Result: "failed"})
+// recentTrouble describes the commonest error code and the commonest unrecognized error status of the recent requests, if there are any.
+func recentTrouble(ctx context.Context, c *client.Client) (lines []string) {
+	if r, n := commonest(ctx, c, "failed", func(r client.RecentRequest) string { return r.Error }); n > 0 {
+		line := fmt.Sprintf("%s got the error %s, such as one for %s", counted(n, "recent request", "recent requests"), r.Error, r.Host)
+		if r.Error == "destination_prohibited" {
+			line += "; a local or private address needs --allow-destinations"
+		}
+		lines = append(lines, line)
+	}
+	r, n := commonest(ctx, c, "ok", func(r client.RecentRequest) string {
+		if r.Status < http.StatusBadRequest || r.Status == http.StatusNotFound {
+			return ""
+		}
+		return fmt.Sprint(r.Status)
+	})
+	if n >= fewestBlocked {
+		lines = append(lines, fmt.Sprintf("%d recent pages had the status %d, such as one of %s; if that is a block, describe it with epx create site", n, r.Status, r.Host))
+	}
+	return lines
+}
+
+// commonest returns a recent request of that result with the commonest key other than "", and how many have that key.
+func commonest(ctx context.Context, c *client.Client, result string, keyOf func(client.RecentRequest) string) (example client.RecentRequest, n int) {
+	recent, err := c.Requests(ctx, client.RequestsQuery{Result: result})
 	if err != nil {
-		return ""
+		return example, 0
 	}
 	counts := map[string]int{}
-	var example client.RecentRequest
 	for _, r := range recent.Requests {
-		counts[r.Error]++
-		if r.Error != "" && (example.Error == "" || counts[r.Error] > counts[example.Error]) {
-			example = r
+		key := keyOf(r)
+		counts[key]++
+		if key != "" && r.Result == result && counts[key] > n {
+			example, n = r, counts[key]
 		}
 	}
-	if example.Error == "" {
-		return ""
-	}
-	text := fmt.Sprintf("%s got the error %s, such as one for %s", counted(counts[example.Error], "recent request", "recent requests"), example.Error, example.Host)
-	if example.Error == "destination_prohibited" {
-		text += "; a local or private address needs --allow-destinations"
-	}
-	return text
+	return example, n
 }
 
 // summarize stops the gateway, and prints the pages, the failures, the cost and what troubled sites have done. A local port has said
@@ -49,7 +64,7 @@ func commonestError(ctx context.Context, c *client.Client) string {
 func (a *app) summarize(ctx context.Context, instance *embedded.Instance, since time.Time, usedPort bool) error {
 	c := instance.Client
 	// A gateway takes its requests and its findings with it, but its usage is complete only once it has stopped.
-	gatewayError := commonestError(ctx, c)
+	trouble := recentTrouble(ctx, c)
 	sites, err := readTroubledSites(ctx, c, "", a.shorten)
 	if err != nil {
 		return err
@@ -63,15 +78,15 @@ func (a *app) summarize(ctx context.Context, instance *embedded.Instance, since 
 	for _, u := range report.Usage {
 		total.add(u)
 	}
-	if total.Connections+total.Refused == 0 && gatewayError == "" {
+	if total.Connections+total.Refused == 0 && len(trouble) == 0 {
 		if !usedPort {
 			fmt.Fprintln(a.notes, unusedGateway)
 		}
 		return nil
 	}
 	fmt.Fprintln(a.notes, "epx:", total.String())
-	if gatewayError != "" {
-		fmt.Fprintln(a.notes, "epx:", printable(gatewayError, ""))
+	for _, line := range trouble {
+		fmt.Fprintln(a.notes, "epx:", printable(line, ""))
 	}
 	for _, site := range sites[:min(len(sites), mostSummarizedSites)] {
 		fmt.Fprintln(a.notes, "epx:", printable(site.Sentence(), ""))

@@ -2,9 +2,11 @@ package server
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"encoding/pem"
 	"io"
 	"net"
 	"net/http"
@@ -28,6 +30,26 @@ func newAuthority(t *testing.T, now time.Time) *authority.Authority {
 		t.Fatal(err)
 	}
 	ca, err := authority.Parse(certificate, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ca
+}
+
+// expiredAuthority is made by hand, because a generated CA stays valid whenever the clock was wrong.
+func expiredAuthority(t *testing.T) *authority.Authority {
+	t.Helper()
+	certificate, key, _ := authority.Generate(epoch)
+	pair, err := tls.X509KeyPair(certificate, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pair.Leaf.NotAfter = epoch.AddDate(-1, 0, 0)
+	der, err := x509.CreateCertificate(rand.Reader, pair.Leaf, pair.Leaf, pair.Leaf.PublicKey, pair.PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ca, err := authority.Parse(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +100,7 @@ func TestSign_ChecksTheCallerTheKeyAndTheCA(t *testing.T) {
 		"no key":                {ca, false, "127.0.0.1:1", signingToken, "{}", 400, "publicKey must be"},
 		"a large body":          {ca, false, "127.0.0.1:1", signingToken, strings.Repeat(" ", 5000) + valid, 400, "4096 bytes"},
 		"no CA":                 {nil, false, "127.0.0.1:1", signingToken, valid, 404, "--inspect-ca-cert-file"},
-		"an expired CA":         {newAuthority(t, epoch.AddDate(-11, 0, 0)), false, "127.0.0.1:1", signingToken, valid, 500, "valid only from"},
+		"an expired CA":         {expiredAuthority(t), false, "127.0.0.1:1", signingToken, valid, 500, "valid only from"},
 	} {
 		f := newFixture(t, signingWith(c.ca), func(o *Options) { o.Inspection.AllowHTTP = c.allowHTTP })
 		r := signRequest(t, "http://api", c.token, c.body)

@@ -112,7 +112,7 @@ func (s *supervisor) open() error {
 		return err
 	}
 	switch {
-	case s.state.DiscoveryToken != "" && s.state.command() != s.command, s.command == ServeCommand && s.dir.hasObjects():
+	case s.state.Version != 0 && s.state.command() != s.command, s.command == ServeCommand && s.dir.hasObjects():
 		return fmt.Errorf("%s belongs to %s; give %s another directory with --data-dir or EPX_DATA_DIR", s.dir, s.state.command(), s.command)
 	case s.state.DiscoveryToken == "":
 		s.state = newState(s.command, s.Demo)
