@@ -39,6 +39,7 @@ func allTests(t *testing.T) map[string][]string {
 // TestWhatIsPromisedIsThere holds the two pages on which people decide whether to trust a release to the repository.
 func TestWhatIsPromisedIsThere(t *testing.T) {
 	tests, flags, rules, makefile := allTests(t), read(t, "docs/reference/flags.md"), read(t, "docs/reference/guarantees.md"), read(t, "Makefile")
+	epx := read(t, "docs/reference/epx.md")
 	for _, page := range []string{"SECURITY.md", "docs/development/releases.md"} {
 		text := read(t, page)
 		each := func(what *regexp.Regexp, is func(string) bool) {
@@ -60,7 +61,7 @@ func TestWhatIsPromisedIsThere(t *testing.T) {
 		each(namedTarget, func(name string) bool { return strings.Contains(makefile, "\n"+name+":") })
 		each(namedPath, exists("."))
 		if page == "SECURITY.md" {
-			each(namedFlag, func(flag string) bool { return strings.Contains(flags, "| `"+flag+"` |") })
+			each(namedFlag, func(flag string) bool { return strings.Contains(flags+epx, "| `"+flag+"` ") })
 		}
 		each(linked, func(link string) bool { return strings.Contains(link, "://") || exists(filepath.Dir(page))(link) })
 	}

@@ -334,7 +334,7 @@ func TestHandshake_CompressedCertificatesTakeLittleMemory(t *testing.T) {
 	}
 }
 
-func TestOnlyTheGatewayLinksUTLS(t *testing.T) {
+func TestOnlyProgramsWithAGatewayLinkUTLS(t *testing.T) {
 	tier.Standard(t)
 	const module = "github.com/egress-proxies/egress-proxies-operator/"
 	list := exec.Command("go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}} | {{join .Deps " "}} `, module+"cmd/...", module+"pkg/...", module+"api/...")
@@ -350,7 +350,7 @@ func TestOnlyTheGatewayLinksUTLS(t *testing.T) {
 			programs = append(programs, name)
 		}
 	}
-	if got := fmt.Sprint(importers, programs); got != "[internal/dataplane/mirrortls] [cmd/egress-gateway]" {
+	if got := fmt.Sprint(importers, programs); got != "[internal/dataplane/mirrortls] [cmd/egress-gateway cmd/epx]" {
 		t.Errorf("these import and link utls: %s", got)
 	}
 }
