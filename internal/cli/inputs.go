@@ -101,7 +101,7 @@ func (in *inputFlags) readSiteCA(cmd *cobra.Command) ([]byte, error) {
 // withListHint adds to the error about files that one of them may be meant for --proxies.
 func withListHint(err error, files []embedded.File) error {
 	if slices.ContainsFunc(files, func(f embedded.File) bool { return len(f.Data) > 0 && !bytes.Contains(f.Data, []byte("kind")) }) {
-		return fmt.Errorf("%w\nA list of proxies belongs after --proxies, and not after -f.", err) //nolint:staticcheck // a sentence for the user
+		return fmt.Errorf("%w\nA list of proxies belongs after --proxies, and not after -f.", err)
 	}
 	return err
 }

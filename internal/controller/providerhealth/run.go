@@ -106,15 +106,19 @@ func (f *flights) end(h registry.Handle) {
 // even after the timeout.
 func (m *Monitor) check(ctx context.Context, h registry.Handle, b begun, c provider.Checker) {
 	// The Checker gets a slightly earlier deadline, so that it has time to report which of its backends did not respond.
-	round, cancelRound := context.WithTimeout(ctx, m.o.Timeout)
-	defer cancelRound()
-	checking, cancel := context.WithTimeout(round, m.o.Timeout-min(m.o.Timeout/5, 2*time.Second))
+	grace := min(m.o.Timeout/5, 2*time.Second)
+	checking, cancel := context.WithTimeout(ctx, m.o.Timeout-grace)
 	defer cancel()
 	checking, span := tracing.Start(checking, spanCheck, attribute.String("provider.name", h.Name), attribute.String("provider.type", h.Type))
 	defer span.End() // a no-op if finish has already ended the span
 	answers := make(chan answer, 1)
 	go func() { answers <- m.ask(checking, h, c) }()
-	a, returned := within(round, answers)
+	a, returned := within(checking, answers)
+	if !returned { // that time begins only now, or a pause of this process could end both at once
+		reporting, cancelReporting := context.WithTimeout(ctx, grace)
+		defer cancelReporting()
+		a, returned = within(reporting, answers)
+	}
 	if returned {
 		m.flights.end(h)
 	} else {

@@ -48,7 +48,7 @@ func (g inspector) withoutCredentials(parameters string) string {
 
 // load returns the page once Chromium has loaded all its parts. A proxy without a scheme speaks HTTP.
 func (g inspector) load(proxy, address string) string {
-	ctx, cancel := context.WithTimeout(g.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(g.Context(), 5*time.Minute) // a thousand images take most of a minute on a busy machine
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "chromium", "--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
 		"--disable-component-update", "--ignore-certificate-errors", "--user-data-dir="+g.TempDir(), "--proxy-server="+proxy, "--dump-dom")
