@@ -94,6 +94,27 @@ func TestImage_RunsTheDemoAndKeepsItsStateAcrossContainers(t *testing.T) {
 	}
 }
 
+func TestImage_RunsServeAndKeepsItsStateAcrossContainers(t *testing.T) {
+	h := newHost(t)
+	h.entrypoint = "epx"
+	serve := []string{"serve", "--demo", "--listen=:3180"}
+	c := h.run(serve...)
+	site := regexp.MustCompile(`Demo site (http://\S+)`).FindStringSubmatch(c.printed())[1]
+	gateway, ca := c.epx("url", "--session", "cart"), c.epx("ca")
+	exit := c.fetch(gateway, site)
+	output(t, c.command(h.config.Healthcheck.Test[1:]...))
+	c.epx("run", "--inspect", "--", "epx", "status")
+
+	c.end(syscall.SIGKILL)
+	c = h.run(serve...)
+	if got := c.fetch(gateway, site); got != exit || c.epx("ca") != ca {
+		t.Errorf("the session has moved from %s to %s, or the CA has changed", exit, got)
+	}
+	if code := c.end(syscall.SIGTERM); code != 0 {
+		t.Errorf("SIGTERM ended the container with %d", code)
+	}
+}
+
 // checkBan checks that a proxy whose name has the prefix is in cooldown.
 func (c *container) checkBan(prefix string) {
 	c.t.Helper()
