@@ -24,7 +24,8 @@ const (
 // loginPhase is where the requests with one set of cookies and authorization stand.
 //
 //	free or paced ── many URLs rejected, or an end stated ──> stopped ── a test is served ──> paced ── time passes ──> free
-//	free ── a URL is served after several 429s ──> paced      stopped ── no test is served ──> distrusted ── time passes ──> free
+//	stopped ── no test is served ──> distrusted ── time passes ──> free
+//	free ── a URL is served after several 429s ──> paced
 type loginPhase uint8
 
 const (
