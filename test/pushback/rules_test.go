@@ -290,6 +290,32 @@ func TestAStatedEndIsTakenAtItsWord(t *testing.T) {
 	}
 }
 
+// After each end, other exits use up what the site allows, so that the end seems false to most exits.
+func TestATrueEndOfALimitOnAllExitsTogetherBuysNothing(t *testing.T) {
+	for _, code := range []int{403, 429} {
+		t.Run(fmt.Sprint(code), func(t *testing.T) {
+			simulate(t, func(s *setup) check {
+				patient(s)
+				s.members = 50
+				s.pages = 40
+				limit := fixedWindow(2, 1, 10)
+				s.model = func(v *visit) *rejection {
+					if left := limit.take("", 0, v.now); left > 0 {
+						return status(code).with("Retry-After", fmt.Sprint(math.Ceil(left.Seconds())))
+					}
+					return nil
+				}
+				return func(r *result) error {
+					if len(r.purchases) > 0 || r.delivered < r.pages {
+						return errors.New("want every page, and no purchase")
+					}
+					return nil
+				}
+			})
+		})
+	}
+}
+
 func TestAFalseEndIsFoundOutWithinFiveMinutes(t *testing.T) {
 	cases{"50 minutes": func(s *setup) bounds {
 		s.model = outage(time.Minute, status(429).with("Retry-After", "3000"))

@@ -98,8 +98,8 @@ type exitFacts struct {
 	lastingAfter time.Duration
 	// othersServed says that another exit was served right before this one was rejected.
 	othersServed bool
-	// endsByItself, addressIsKey and addressIsNotKey are the site's facts about the sign.
-	endsByItself, addressIsKey, addressIsNotKey bool
+	// These are the site's facts about the sign.
+	endsByItself, statesTrueEnds, addressIsKey, addressIsNotKey bool
 	// mayTry says that the exit's pool may have a trial now.
 	mayTry bool
 }

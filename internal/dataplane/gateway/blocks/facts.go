@@ -14,6 +14,9 @@ const (
 	meansLimit fact = iota
 	// endsByItself says that an exit which was shown to be the cause of the sign has worked again, as after a limit or an outage.
 	endsByItself
+	// statesTrueEnds says that an exit has worked again after it was told an end. Under a limit on all exits together, the others find
+	// the site closed again by then.
+	statesTrueEnds
 	// limitsMostExits says that most exits in use have met that limit.
 	limitsMostExits
 	// meansChance says that a URL which got the sign has worked later.

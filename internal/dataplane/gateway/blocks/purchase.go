@@ -24,7 +24,7 @@ func purchase(k streak, f exitFacts, now time.Time) exitEffect {
 
 	// A challenge or a Site's rule needs no waiting. Nor does a sign with which the site has just banned another exit, unless that has also ended by itself.
 	certain := k.sign.Final || t.mostlyBans && f.addressIsKey && !f.endsByItself
-	if !certain && (!k.lasting || k.namesEnd()) {
+	if !certain && (!k.lasting || k.namesEnd() || f.statesTrueEnds) {
 		return noEffect
 	}
 

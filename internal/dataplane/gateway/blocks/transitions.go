@@ -29,8 +29,8 @@ func (m moment) factsAbout(x *exit, g *group, e exitEvent) exitFacts {
 		hasWorked: x.hasWorked(s.guardsStatic), groupHasWorked: g.hasWorked(), groupServed: e.kind == groupServed || g.served.After(k.since),
 		disposable: x.Disposable, role: x.role, lastingAfter: s.lastingAfter(&k, m.now), othersServed: s.history.servedBetween(k.since, e.sent),
 		endsByItself: s.facts.haveEnded(k.sign, m.now), addressIsKey: m.knows(addressIsKey, k.sign),
-		addressIsNotKey: m.knows(addressIsNotKey, k.sign),
-		mayTry:          x.Replaceable && poolMayTry && g.phase != blocked && !g.nextPurchase.After(m.now),
+		addressIsNotKey: m.knows(addressIsNotKey, k.sign), statesTrueEnds: m.knows(statesTrueEnds, k.sign),
+		mayTry: x.Replaceable && poolMayTry && g.phase != blocked && !g.nextPurchase.After(m.now),
 	}
 }
 
@@ -83,6 +83,9 @@ func (o *observation) reopen(x *exit, before exitState, sent time.Time) {
 	}
 	if before.streak.end.After(sent) { // the end was false, so the next exit may test its own
 		o.site.history.nextEndTest = time.Time{}
+	}
+	if before.streak.sign.NamesEnd && before.streak.pauses > 0 && before.phase != banned {
+		o.learn(statesTrueEnds, before.streak.sign)
 	}
 	if i := x.incident; i != nil {
 		x.incident = nil

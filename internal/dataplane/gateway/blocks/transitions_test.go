@@ -123,6 +123,7 @@ func TestAnExitIsBoughtOnlyIfAnotherAddressWouldHelp(t *testing.T) {
 		{"a lasting 502", lasting(badGateway), alone, 600, noEffect},
 		{"a limit that names its end", lasting(tooManyTill), alone, 600, noEffect},
 		{"ends that have proved false", streak{since: epoch, sign: tooManyTill, lasting: true, endsPassed: falseEnds}, alone, 600, banExit},
+		{"ends that were true for another exit", streak{since: epoch, sign: tooManyTill, lasting: true, endsPassed: falseEnds}, exitFacts{hasWorked: true, othersServed: true, statesTrueEnds: true}, 600, noEffect},
 		{"a Site's rule for a limit", lasting(site.Sign{Outcome: site.Limited, Temporary: true}), alone, 600, noEffect},
 		{"a challenge", brief(challenge), together, 0, banExit},
 		{"a 403 that has just banned another exit", brief(forbidden), exitFacts{hasWorked: true, addressIsKey: true}, 0, banExit},
