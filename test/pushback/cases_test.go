@@ -241,6 +241,23 @@ func TestABriefBlockDoesNotReachThePaidTier(t *testing.T) {
 	}
 }
 
+// The refusals of a limit on connections arrive before the first page does, so that they look like a block of the whole pool.
+func TestALimitOnConnectionsDoesNotReachThePaidTier(t *testing.T) {
+	simulate(t, func(s *setup) check {
+		s.vendor = true
+		s.clients = 32
+		s.pages = 100
+		s.pageTime = time.Duration(s.between(300, 3000)) * time.Millisecond
+		s.model = connections(s.between(1, 3), status(403))
+		return func(r *result) error {
+			if r.vendorPages > 0 || r.delivered < r.pages {
+				return errors.New("want every page, and none through the vendor")
+			}
+			return nil
+		}
+	})
+}
+
 func TestAVendorAloneGetsEveryPage(t *testing.T) {
 	cases{
 		"a ban": bans["403"], "a firewall": bans["a firewall rejects"], "a restart": outages["a restart"],

@@ -34,6 +34,8 @@ func (o *openTries) remove(t *Try) {
 	delete(o.limited, t)
 }
 
+func (o *openTries) has(t *Try) bool { return t.position < len(o.all) && o.all[t.position] == t }
+
 // snapshot returns a copy, which can be gone through without the mutex.
 func (o *openTries) snapshot() []*Try { return slices.Clone(o.all) }
 

@@ -109,11 +109,15 @@ func (t *Try) Suspect(r *blocks.Rejection) {
 func (m *Manager) judge(t *Try, now time.Time) (checks []*Check) {
 	r, rejection := t.request, t.rejection
 	rejection.Request = t.described()
+	groupHasWorked := m.evidence.known.Get(t.siteKey()).Group(t.spec.Group).HasWorked
+	if rejection.Sign.Outcome == site.Refused && !groupHasWorked && t.proxy.load > 1 {
+		t.overlapping = slices.DeleteFunc(m.tries.snapshot(), func(other *Try) bool { return other.exit != t.exit || other.host != t.host })
+	}
 	forbiddenBelow := r.need.Extra.Has(t.spec.Tier) && rejection.Sign.Outcome == site.Refused
 	switch {
 	case m.view.cooldowns.of(t.proxy, t.host, now).Banned, t.vendor != nil && t.vendor.state != usable: // the request was sent before the ban
 		rejection.Verdict = blocks.ExitRefused
-	case forbiddenBelow && !m.evidence.known.Get(t.siteKey()).Group(t.spec.Group).HasWorked: // the response is no evidence against this group
+	case forbiddenBelow && !groupHasWorked: // the response is no evidence against this group
 		m.vendor.giveUp(t.vendor)
 		rejection.Judgement = blocks.Judgement{Verdict: blocks.Unknown, Unproven: true}
 	default:
@@ -154,6 +158,10 @@ func (t *Try) takeJudgement() (blocks.Judgement, <-chan struct{}) {
 	defer m.mu.Unlock()
 	j, hasBody := t.rejection.Judgement, r.query.Page.HasBody
 	switch v := j.Verdict; {
+	case t.overlapping != nil && m.evidence.known.Get(t.siteKey()).Group(t.spec.Group).HasWorked:
+		return blocks.Judgement{Verdict: blocks.Paused}, nil
+	case slices.ContainsFunc(t.overlapping, m.tries.has) && m.o.Clock.Now().Before(timing.Earliest(r.query.Page.Deadline, t.sent.Add(m.o.Patience))):
+		return blocks.Judgement{}, m.view.changed
 	case v == blocks.Undecided, v == blocks.ExitRefused:
 	case v == blocks.Paused, v == blocks.Presumed: // the request waits from now on, and the exits that it has passed may be the only ones that work
 		r.passed.proxies = nil

@@ -58,6 +58,9 @@ type Try struct {
 	// rejection is nil unless the try is suspected. inquiry, unless it is nil, begins when the try ends.
 	rejection *blocks.Rejection
 	inquiry   *blocks.Inquiry
+	// overlapping has the tries that shared the exit when the site refused this one, before it had served the group. The verdict waits for
+	// them, because the refusals of a limit on connections arrive sooner than the pages.
+	overlapping []*Try
 }
 
 // purpose is what a try is for.
