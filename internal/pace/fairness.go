@@ -110,30 +110,21 @@ func (cs *claims) limitLag(lag float64) {
 	}
 }
 
-// share returns the part of the recent turns that gateway has had. Each claim counts for one more, so that a slow site is shared evenly.
-func (cs *claims) share(gateway string, now time.Time) float64 {
-	var own, all float64
-	for _, c := range cs.all {
-		if !c.present(now) {
-			continue
-		}
-		turns := c.recentAt(now) + 1
-		all += turns
-		if c.gateway == gateway {
-			own += turns
-		}
-	}
-	return own / max(all, 1)
-}
-
-// promise returns the share of gateway, but no more than the others have left. Each learns its share just after its own turns, so
-// the shares of a slow site would otherwise add up to more than the whole.
+// promise returns the part of the recent turns that gateway has had, but no more than the others have left. Each learns its share just
+// after its own turns, so the shares of a slow site would otherwise add up to more than the whole.
 func (cs *claims) promise(gateway string, now time.Time) float64 {
-	left := 1.0
+	var own, all float64
 	var latest *claim
+	left := 1.0
 	for _, c := range cs.all {
+		turns := 0.0
+		if c.present(now) {
+			turns = c.recentAt(now) + 1 // with one more for each claim, a slow site is shared evenly
+		}
+		all += turns
 		switch {
 		case c.gateway == gateway:
+			own += turns
 			c.promised = 0
 			if latest == nil || c.asked.After(latest.asked) {
 				latest = c
@@ -145,11 +136,10 @@ func (cs *claims) promise(gateway string, now time.Time) float64 {
 	if latest == nil || left < leastLeft {
 		return 0
 	}
-	latest.promised = min(cs.share(gateway, now), left)
+	latest.promised = min(own/max(all, 1), left)
 	return latest.promised
 }
 
-// sharers counts the gateways that have a share.
 func (cs *claims) sharers(now time.Time) (n int) {
 	for _, c := range cs.all {
 		if c.present(now) && c.promised > 0 {

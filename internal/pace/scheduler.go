@@ -3,17 +3,10 @@
 // Requests wait in their gateways. Each gateway regularly says how many wait and which exits they could use, and gets the turns of the next
 // moments (timeline.go). No turn is set aside for a gateway that has not asked, so one that dies costs the others nothing. Principals share
 // the turns evenly because the one that has had the fewest may book further ahead than the others (fairness.go).
-// estimate.go learns a rate, reach.go says which exits it applies to, and payoff.go undoes it if it has not helped.
+// estimate.go learns a rate and which exits it applies to, and payoff.go undoes it if it has not helped.
 //
 // The operator has the Scheduler of the fleet. While it is away, each gateway runs one of its own with its share of the rates.
-//
-// A learned rate is a rate per exit. The rate applies to the exits that have met the limit, and to all once most have. It falls with each
-// further limit, and rises slowly while requests wait. If lower rates do not help, the rejections are chance or outages, and the rate recovers.
-// The operator forgets a rate ten minutes after the last limit, or after up to an hour if the site counts over long periods. epx unban --target
-// HOST and a restart also clear it.
-//
-// Turns are booked only 300 ms ahead. Requests wait in their gateway, so a gateway that dies has reserved nothing. Dividing the rate among the
-// gateways would need no calls, but their requests would not be evenly spaced.
+// Dividing the rates for good would need no calls, but the requests of several gateways would not be evenly spaced.
 package pace
 
 import (

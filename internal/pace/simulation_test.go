@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/retry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
@@ -225,7 +226,7 @@ func (w *world) send(g *replica, c *crawler) {
 	r := &blocks.Rejection{Request: request, Sign: limited(retryAfter), RetryAfter: retryAfter, Guesses: site.DefaultMaxTries - 1}
 	w.observe(g, r)
 	c.rejections = append(c.rejections, r)
-	c.request.Request = retry.Request{Mode: retry.InspectedInTunnel, Repeat: retry.Always, Deadline: w.time().Add(time.Hour)}
+	c.request.Request = retry.Request{Mode: retry.InspectedInTunnel, Repeat: retry.Always, Page: exits.Page{Deadline: w.time().Add(time.Hour)}}
 	var next retry.Action
 	c.request, next = retry.Decide(c.request, retry.Outcome{Kind: retry.Judged, Judgement: r.Judgement, MaxTries: site.DefaultMaxTries, Now: w.time()})
 	c.busy = max(c.busy, next.NotBefore.Sub(epoch))

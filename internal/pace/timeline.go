@@ -95,7 +95,9 @@ func (t *timeline) grant(gateway string, d *gatewayapi.SiteDemand, now time.Time
 	if t.estimate != nil && slices.ContainsFunc(bids, func(b bid) bool { return b.Inspected && b.delayed() }) {
 		t.estimate.strain(elapsed, now)
 	}
-	t.claims.limitLag(2 + t.capacity()*Far.Seconds())
+	s := t.spacingFor(true)
+	interval := max(s.total, s.perExit/time.Duration(max(t.present, 1)), time.Microsecond)
+	t.claims.limitLag(2 + Far.Seconds()/interval.Seconds())
 	out.Learned = t.estimate.rate()
 	out.Share = t.claims.promise(gateway, now)
 	out.Sharers = t.claims.sharers(now)
@@ -125,7 +127,6 @@ func (t *timeline) takeBack(r *gatewayapi.Return, now time.Time) {
 	}
 }
 
-// space sets the spacing of b.
 func (t *timeline) space(b *bid) {
 	b.spacing = t.spacingFor(b.Inspected)
 	stated, learned := t.stated().perExit, t.learnedGap()
@@ -246,13 +247,6 @@ func (b *bid) precedes(other *bid) bool {
 		return b.claim.principal.served < other.claim.principal.served
 	}
 	return len(b.granted.Turns) < len(other.granted.Turns)
-}
-
-// capacity returns the turns per second that the present exits can have.
-func (t *timeline) capacity() float64 {
-	s := t.spacingFor(true)
-	interval := max(s.total, s.perExit/time.Duration(max(t.present, 1)), time.Microsecond)
-	return float64(time.Second) / float64(interval)
 }
 
 // exitBound reports whether the rate of each exit, and not a limit for all together, is what requests wait for.

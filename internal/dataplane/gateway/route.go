@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
@@ -179,7 +180,7 @@ func (r *route) CheckRelay(m *message.Request) *message.Failure {
 // Exempt implements forwardproxy.Inspection. A Site with passthrough counts only if the client could get an exit of its namespace.
 func (r *route) Exempt(host string) bool {
 	namespaces := r.g.sites.Index().PassthroughNamespaces(message.CanonicalHost(host))
-	return len(namespaces) > 0 && r.g.exits.HasExitIn(&r.client.Client, namespaces)
+	return r.hasExitIn(namespaces)
 }
 
 // Certificate implements forwardproxy.Inspection.
@@ -207,10 +208,15 @@ func (r *route) Mirrors(host string) bool {
 		return true
 	}
 	namespaces := r.g.sites.Index().MirrorNamespaces(message.CanonicalHost(host))
-	return len(namespaces) > 0 && r.g.exits.HasExitIn(&r.client.Client, namespaces)
+	return r.hasExitIn(namespaces)
 }
 
 // Mirror implements forwardproxy.Inspection.
 func (r *route) Mirror(hello []byte) *message.Mirror {
 	return &message.Mirror{Hello: hello, ID: mirrortls.ID(hello)}
+}
+
+// hasExitIn reports whether the client could get an exit in one of the namespaces.
+func (r *route) hasExitIn(namespaces []string) bool {
+	return len(namespaces) > 0 && slices.ContainsFunc(r.g.exits.NamespacesOf(&r.client.Client), func(own string) bool { return slices.Contains(namespaces, own) })
 }

@@ -90,7 +90,6 @@ type controlState struct {
 	posts     uint
 }
 
-// needs reports whether offer would be an improvement.
 func (c *controlState) needs(offer Control, now time.Time) bool {
 	return now.Sub(c.learned) > controlRefresh || offer.flaws() < c.flaws()
 }
@@ -134,11 +133,16 @@ func (b *controlBook) offer(e *Served, now time.Time) (_ question, _ Control, wa
 	return 0, Control{}, false
 }
 
-// frontPageWorks notes that the site has served it with a random parameter.
-func (b *controlBook) frontPageWorks(a Audience, now time.Time) {
-	c := b.open(a, now)
-	c.frontPage = now
-	c.posts = 0
+// worked notes that the control of q has got a normal response.
+func (b *controlBook) worked(q *Inquiry, now time.Time) {
+	if c := b.byAudience.Get(q.Origin.Audience); c != nil && q.step.Random && q.Control.Source == Fetched {
+		c.verified = true
+	}
+	if q.Control.Source == FrontPage {
+		c := b.open(q.Origin.Audience, now)
+		c.frontPage = now
+		c.posts = 0
+	}
 }
 
 // learn takes the URL of a GET without cookies and authorization that has got a normal 2xx response through e.
@@ -155,11 +159,10 @@ func (b *controlBook) learn(a Audience, e Exit, offer Control, now time.Time) {
 // keepBest returns the best control for a.
 func (b *controlBook) keepBest(a Audience, offer Control, now time.Time) *controlState {
 	c := b.open(a, now)
-	if !c.needs(offer, now) && offer.flaws() > c.flaws() {
-		return c
-	}
 	if c.needs(offer, now) {
 		c.offers = 0
+	} else if offer.flaws() > c.flaws() {
+		return c
 	}
 	if offer.Path != c.Path {
 		c.Path = strings.Clone(offer.Path)
@@ -224,14 +227,6 @@ func (b *controlBook) find(origin Origin, e Exit, now time.Time) Control {
 	return control
 }
 
-// verify notes that a control for a has worked with a random parameter.
-func (b *controlBook) verify(a Audience) {
-	if c := b.byAudience.Get(a); c != nil {
-		c.verified = true
-	}
-}
-
-// sweep forgets the controls that have not been offered for long.
 func (b *controlBook) sweep(now time.Time) {
 	for a, c := range b.byAudience.All() {
 		if now.Sub(c.seen) > controlLifetime {

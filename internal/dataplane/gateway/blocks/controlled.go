@@ -7,14 +7,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
-// controlled takes the result of a control request.
 func (o *observation) controlled(c *ControlResult) {
 	s, q, x := o.site, c.Inquiry, o.exit(c.Exit)
-	if c.Normal() && q.step.Random && q.Control.Source == Fetched {
-		s.controls.verify(q.Origin.Audience)
-	}
-	if c.Normal() && q.Control.Source == FrontPage {
-		s.controls.frontPageWorks(q.Origin.Audience, o.now)
+	if c.Normal() {
+		s.controls.worked(q, o.now)
 	}
 	switch {
 	case c.Exit.ID != q.Exit.ID:
@@ -60,11 +56,11 @@ func (o *observation) answered(x *exit, q *Inquiry, c *ControlResult) {
 	if a == exitRejected || a == askAgain || a == askAsFetched {
 		q.rejected++
 		x.incident.add(c.Sign, c.RetryAfter, o.now)
-		x.incident.prove(c.Sign, c.Sent)
+		x.incident.prove(c.Sign)
 		if x.phase == confirming {
 			x.until = time.Time{}
 		}
-		if x.served && len(x.incident.proven) == 1 {
+		if x.served && x.incident.proven == 1 {
 			o.learn(meansChance, c.Sign)
 			s.history.falseRejections.mark(1)
 		}
@@ -181,7 +177,7 @@ func (o *observation) confirm(x *exit, q *Inquiry, e exitEvent) {
 	}
 	last := len(q.waiting) == 0 || q.waiting[0].Last
 	for _, r := range q.waiting {
-		s.logins.release(r)
+		s.Logins.release(r)
 		for _, earlier := range r.Earlier {
 			if earlier.Sign == r.Sign && earlier.doubtful() { // the same cause is likelier than the URL
 				earlier.Verdict = Paused
@@ -198,7 +194,7 @@ func (o *observation) unexplained(x *exit, q *Inquiry, j Judgement) {
 	e := exitEvent{kind: unexplained, sent: o.now, now: o.now}
 	for _, r := range q.waiting {
 		if r.Login != 0 && r.Sign.Outcome == site.Limited {
-			o.site.logins.rejected(r, o.moment)
+			o.site.Logins.rejected(r, o.moment)
 		} else {
 			e.retryAfter = r.RetryAfter
 		}
@@ -210,7 +206,6 @@ func (o *observation) unexplained(x *exit, q *Inquiry, j Judgement) {
 	o.finish(x, q, j)
 }
 
-// finish gives the waiting rejections their judgement.
 func (o *observation) finish(x *exit, q *Inquiry, j Judgement) {
 	q.step.Kind = Stop
 	for _, r := range q.waiting {

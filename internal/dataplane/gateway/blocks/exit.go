@@ -234,7 +234,6 @@ func (x exitState) afterGroupServed(e exitEvent, f exitFacts) (exitState, exitEf
 	return x.pause(e, f), beginPause
 }
 
-// add counts a rejection.
 func (k *streak) add(e exitEvent, f exitFacts) {
 	if k.since.IsZero() || k.sign.Outcome != e.sign.Outcome { // a limit can end in a ban, which must last by itself
 		*k = streak{since: e.sent, last: e.sent, pauses: k.pauses}

@@ -19,45 +19,25 @@ const (
 )
 
 // notes has what a site has done recently.
-type notes map[gatewayapi.Conclusion]*note
+type notes map[gatewayapi.Conclusion]note
 
 type note struct {
 	sign        site.Sign
 	first, last time.Time
 }
 
-func (all *notes) add(c gatewayapi.Conclusion, sign site.Sign, now time.Time) {
-	if *all == nil {
-		*all = notes{}
-	}
-	n := (*all)[c]
-	if n == nil || c == gatewayapi.Recovered {
-		n = &note{first: now}
-		(*all)[c] = n
-	}
-	n.sign = sign
-	n.last = now
+// outweighedBy has the conclusions that another one with the same sign explains. Before a limit or a ban is known, its signs look like chance.
+var outweighedBy = map[gatewayapi.Conclusion][]gatewayapi.Conclusion{
+	gatewayapi.Errs:      {gatewayapi.Limits, gatewayapi.Recovered, gatewayapi.Firewalls},
+	gatewayapi.Forbids:   {gatewayapi.Limits, gatewayapi.Recovered, gatewayapi.Firewalls},
+	gatewayapi.Recovered: {gatewayapi.Limits, gatewayapi.Bans, gatewayapi.Firewalls},
 }
 
-func conclusionOfBan(sign site.Sign) gatewayapi.Conclusion {
-	if sign.Outcome == site.Unreachable {
-		return gatewayapi.Firewalls
-	}
-	return gatewayapi.Bans
-}
-
-// repeats reports whether the note about c only repeats another one. Before a limit or a ban is known, its signs look like chance.
+// repeats reports whether the note about c only repeats another one.
 func (all notes) repeats(c gatewayapi.Conclusion) bool {
-	var stronger []gatewayapi.Conclusion
-	switch c {
-	case gatewayapi.Errs, gatewayapi.Forbids:
-		stronger = []gatewayapi.Conclusion{gatewayapi.Limits, gatewayapi.Recovered, gatewayapi.Firewalls}
-	case gatewayapi.Recovered:
-		stronger = []gatewayapi.Conclusion{gatewayapi.Limits, gatewayapi.Bans, gatewayapi.Firewalls}
-	default:
-	}
-	return slices.ContainsFunc(stronger, func(other gatewayapi.Conclusion) bool {
-		return all[other] != nil && (all[other].sign.Name == all[c].sign.Name || all[other].sign.Outcome == site.Unreachable && all[c].sign.Outcome == site.Unreachable)
+	return slices.ContainsFunc(outweighedBy[c], func(stronger gatewayapi.Conclusion) bool {
+		other, noted := all[stronger]
+		return noted && (other.sign.Name == all[c].sign.Name || other.sign.Outcome == site.Unreachable && all[c].sign.Outcome == site.Unreachable)
 	})
 }
 
@@ -67,7 +47,6 @@ func outOfUse(s *Site, x *exit, now time.Time) bool {
 	return x.inquiry != nil || now.Before(policy.Later(x.until, x.tested).Add(shareGrace)) || g.phase == open && now.Before(g.until.Add(shareGrace))
 }
 
-// longPause reports whether the pause of x is more than a moment.
 func (x *exit) longPause() bool {
 	return x.streak.pauses > 1 || x.until.Sub(x.streak.last) > outageTime
 }
@@ -102,10 +81,10 @@ func findingsOf(s *Site, now time.Time) (all []gatewayapi.Finding) {
 	p := sumUp(s, now)
 	add := func(c gatewayapi.Conclusion, sign site.Sign, since time.Time, exits int) {
 		f := gatewayapi.Finding{
-			Namespace: s.key.Namespace, Host: s.host, Principal: s.principal, Conclusion: c, Sign: sign.Name, For: gatewayapi.MillisOf(now.Sub(since)), Exits: exits,
+			Namespace: s.key.Namespace, Host: s.Host, Principal: s.principal, Conclusion: c, Sign: sign.Name, For: gatewayapi.MillisOf(now.Sub(since)), Exits: exits,
 		}
 		if c == gatewayapi.Limits {
-			loginEnd, onLogin := s.logins.statedEnd(sign)
+			loginEnd, onLogin := s.Logins.statedEnd(sign)
 			f.Login = onLogin
 			f.EndsIn = gatewayapi.MillisOf(policy.Later(policy.Later(p.end, loginEnd), now).Sub(now))
 		}
@@ -113,7 +92,7 @@ func findingsOf(s *Site, now time.Time) (all []gatewayapi.Finding) {
 	}
 	limit, down := s.notes[gatewayapi.Limits], s.Overview().DownSince
 	switch {
-	case p.first != nil && limit != nil && limit.sign == p.first.sign:
+	case p.first != nil && limit.sign == p.first.sign:
 	case !down.IsZero() && now.Sub(down) >= pauses[1] && now.Sub(s.seen) < noteMemory: // nothing has shown that it is back
 		add(gatewayapi.Down, s.history.trouble.paused, down, p.count)
 	case p.first == nil:
@@ -136,15 +115,15 @@ func findingsOf(s *Site, now time.Time) (all []gatewayapi.Finding) {
 // Report adds the blocked groups, the findings and the pauses to r. shared says that there are several principals, of which each gets its share of the room.
 func (t *Table) Report(r *gatewayapi.Report, shared bool, now time.Time) {
 	var groups, findings, paused fair.Counts
-	for g, b := range t.blocked {
-		if s := b.site; groups.Take(s.principal, gatewayapi.MaxBlockedGroups, shared) {
+	for g, s := range t.blocked {
+		if groups.Take(s.principal, gatewayapi.MaxBlockedGroups, shared) {
 			r.Blocked = append(r.Blocked, gatewayapi.BlockedGroup{
-				Namespace: s.key.Namespace, Group: b.name, Host: s.host, Principal: s.principal, NextTrial: gatewayapi.MillisOf(max(g.until.Sub(now), 0)),
+				Namespace: s.key.Namespace, Group: g.name, Host: s.Host, Principal: s.principal, NextTrial: gatewayapi.MillisOf(max(g.until.Sub(now), 0)),
 			})
 		}
 	}
 	for s := range t.troubled {
-		maps.DeleteFunc(s.notes, func(_ gatewayapi.Conclusion, n *note) bool { return now.Sub(n.last) > noteMemory })
+		maps.DeleteFunc(s.notes, func(_ gatewayapi.Conclusion, n note) bool { return now.Sub(n.last) > noteMemory })
 		found, busy := findingsOf(s, now), false
 		for _, f := range found {
 			if findings.Take(s.principal, gatewayapi.MaxFindings, shared) {

@@ -134,6 +134,7 @@ const (
 // group is what is known about the exits of one pool, list or vendor at one site.
 type group struct {
 	breaker
+	name string
 	seen time.Time
 	// served is when the last request was sent that has got a normal response, or zero.
 	served time.Time

@@ -36,7 +36,6 @@ type Inquiry struct {
 	retests int
 }
 
-// question is what an Inquiry is for.
 type question uint8
 
 const (

@@ -68,7 +68,6 @@ func (all *Logins) find(r *Request) *login {
 	return all.byKey.Get(loginKey{r.Origin.Principal, r.Login})
 }
 
-// open adds the login if it is new.
 func (all *Logins) open(r *Request) *login {
 	l := all.find(r)
 	if l == nil {
@@ -225,8 +224,6 @@ func (all *Logins) rejected(r *Rejection, m moment) (isStopped bool) {
 	case l.phase == stopped, l.phase != distrusted && many && l.accepted.count > 0 && !r.Sent.Before(l.since):
 		l.stop(r, now)
 		l.explained = true
-		return true
-	case known && r.Sent.Before(l.since): // the pause that it belongs to is over
 		return true
 	}
 	return false

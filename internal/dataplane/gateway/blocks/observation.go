@@ -18,11 +18,17 @@ type moment struct {
 
 func (m moment) knows(f fact, sign site.Sign) bool { return m.site.facts.hold(f, sign, m.now) }
 
-func (m moment) learn(f fact, sign site.Sign) { m.site.facts.learn(f, sign, m.now) }
+func (m moment) learn(f fact, sign site.Sign) {
+	m.site.facts[factKey{f, sign}] = m.now.Add(f.lifetime())
+}
 
 // note remembers something for the operator.
 func (m moment) note(c gatewayapi.Conclusion, sign site.Sign) {
-	m.site.notes.add(c, sign, m.now)
+	n := m.site.notes[c]
+	if n.first.IsZero() || c == gatewayapi.Recovered {
+		n.first = m.now
+	}
+	m.site.notes[c] = note{sign: sign, first: n.first, last: m.now}
 	m.site.table.troubled[m.site] = struct{}{}
 }
 
@@ -32,10 +38,6 @@ type observation struct {
 	judge   judge
 	learner rateLearner
 	effects []Effect
-}
-
-func observe(m moment) observation {
-	return observation{moment: m, judge: judge{m}, learner: rateLearner{m}}
 }
 
 func (o *observation) emit(e Effect) { o.effects = append(o.effects, e) }
@@ -94,7 +96,6 @@ func (o *observation) take(event Event) {
 	}
 }
 
-// exit returns the record of e, and adds it if it is new.
 func (o *observation) exit(e Exit) *exit {
 	x := o.site.exits[e.ID]
 	if x == nil {
@@ -109,14 +110,13 @@ func (o *observation) exit(e Exit) *exit {
 func (o *observation) group(name string) *group {
 	g := o.site.groups[name]
 	if g == nil {
-		g = &group{}
+		g = &group{name: name, setAside: map[string]struct{}{}}
 		o.site.groups[name] = g
 	}
 	g.seen = o.now
 	return g
 }
 
-// moveGroup passes an event to the circuit breaker of the group of e.
 func (o *observation) moveGroup(e Exit, event groupEvent) {
 	g := o.group(e.Group)
 	before := g.phase
@@ -124,7 +124,7 @@ func (o *observation) moveGroup(e Exit, event groupEvent) {
 	switch g.phase {
 	case before, open:
 	case blocked:
-		o.site.table.blocked[g] = blockedGroup{o.site, e.Group}
+		o.site.table.blocked[g] = o.site
 	case closed:
 		delete(o.site.table.blocked, g)
 		o.emit(Wake{})
@@ -187,8 +187,8 @@ func (o *observation) unban(e Unban) {
 	if len(e.Exits) == 0 {
 		return
 	}
-	s.facts = nil
-	s.logins = Logins{}
+	clear(s.facts)
+	s.Logins = Logins{}
 	for id, x := range s.exits {
 		if e.Exits[id] && x.phase != confirming {
 			*x = exit{Exit: x.Exit, seen: x.seen, served: x.served, servedPage: x.servedPage}
@@ -198,7 +198,7 @@ func (o *observation) unban(e Unban) {
 	for name, g := range s.groups {
 		if e.Groups[name] {
 			o.moveGroup(Exit{Group: name}, memberServed)
-			*g = group{seen: g.seen, served: g.served}
+			*g = group{name: name, seen: g.seen, served: g.served, setAside: map[string]struct{}{}}
 		}
 	}
 }

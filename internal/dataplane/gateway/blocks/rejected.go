@@ -8,7 +8,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
-// rejected takes the rejection of a client's request.
 func (o *observation) rejected(r *Rejection) {
 	s, x, g := o.site, o.exit(r.Exit), o.group(r.Exit.Group)
 	if r.Sign.Outcome == site.Limited {
@@ -19,8 +18,8 @@ func (o *observation) rejected(r *Rejection) {
 	}
 	how := o.judge.approachFor(r, x, g)
 	if r.Login != 0 && !o.knows(meansLimit, r.Sign) {
-		s.logins.toldEnd(r, o.now)
-		if x.phase <= working && x.served && s.logins.explains(r) {
+		s.Logins.toldEnd(r, o.now)
+		if x.phase <= working && x.served && s.Logins.explains(r) {
 			o.decide(r, o.judge.blame(r, Judgement{Verdict: Guessed}))
 			return
 		}
@@ -75,9 +74,12 @@ func (o *observation) count(r *Rejection, x *exit, g *group, before exitState) {
 	r.incident = x.incident
 	x.incident.add(r.Sign, r.RetryAfter, o.now)
 	if r.Last && r.Sign.Outcome == site.Limited { // its success cannot be waited for
-		x.incident.prove(r.Sign, r.Sent)
+		x.incident.prove(r.Sign)
 	}
-	x.meter.rejected(r.Sign, o.knows(meansLimit, r.Sign), o.now)
+	if r.Sign.Outcome != site.Unreachable {
+		x.meter.warnedAt = o.now
+		x.meter.warnedOfLimit = o.knows(meansLimit, r.Sign)
+	}
 	if r.Sign.Outcome == site.Refused && !s.doubted.has(r) {
 		g.refusals++
 		x.incident.posted = x.incident.posted || r.Body != 0

@@ -7,15 +7,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
-// served takes the normal response to a client's request.
 func (o *observation) served(e *Served) {
 	s, x := o.site, o.exit(e.Exit)
 	o.accept(x, exitEvent{kind: requestServed, sent: e.Sent, now: o.now}, e.Origin, e.Static)
-	if n := s.notes[gatewayapi.RejectsClient]; n != nil && n.sign == site.OnlyHTTP2 { // the client has followed the advice
+	if s.notes[gatewayapi.RejectsClient].sign == site.OnlyHTTP2 { // the client has followed the advice
 		delete(s.notes, gatewayapi.RejectsClient)
 	}
-	if s.logins.served(&e.Request, o.now) {
-		o.note(gatewayapi.Limits, s.logins.find(&e.Request).sign)
+	if s.Logins.served(&e.Request, o.now) {
+		o.note(gatewayapi.Limits, s.Logins.find(&e.Request).sign)
 		o.emit(Wake{})
 	}
 	if ask, control, wanted := s.controls.offer(e, o.now); wanted {
@@ -39,7 +38,7 @@ func (o *observation) urlWorks(r *Rejection, e *Served) {
 	mayBeLogin := r.blamed || r.Verdict == Guessed || r.Sign.NamesEnd && r.Sign.Outcome == site.Limited
 	onLogin := r.Login != 0 && mayBeLogin && !o.knows(meansLimit, r.Sign)
 	if r.incident != nil && !onLogin && (!r.Unproven || !r.incident.unserved) {
-		r.incident.prove(r.Sign, r.Sent)
+		r.incident.prove(r.Sign)
 		o.learnFrom(r.incident)
 	}
 }
@@ -114,10 +113,6 @@ func (o *observation) cameBack(group string) {
 		if x.Group != group || x.phase != paused || !x.served && k.confirmed && k.since.Before(o.site.history.outage.began) {
 			continue
 		}
-		if g := o.group(group); g.tried && k.lasting {
-			g.tried = false
-			o.learn(addressIsNotKey, k.sign)
-		}
 		if x.served || k.lasting {
 			k.restart(o.now)
 		}
@@ -154,5 +149,5 @@ func (o *observation) retestSetAside(g *group, origin Origin) {
 			o.scheduleTests(x, newInquiry(whyRejected, x.Exit, origin, o.site.controls.find(origin, x.Exit, o.now)), false)
 		}
 	}
-	g.setAside = nil
+	clear(g.setAside)
 }

@@ -1,6 +1,7 @@
 package blocks
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
@@ -45,3 +46,54 @@ func traitsOf(sign site.Sign) traits {
 
 // cannotConnect reports whether a try with that sign has probably not got as far as the server.
 func cannotConnect(sign site.Sign) bool { return sign == site.NoConnection || sign == site.Timeout }
+
+// fact is something that has been learned about one sign of a site.
+type fact uint8
+
+const (
+	// meansLimit says that exits which got the sign have worked again by themselves. The limit is not only on a login.
+	meansLimit fact = iota
+	// endsByItself says that an exit which was shown to be the cause of the sign has worked again, as after a limit or an outage.
+	endsByItself
+	// statesTrueEnds says that an exit has worked again after it was told an end. Under a limit on all exits together, the others find
+	// the site closed again by then.
+	statesTrueEnds
+	// limitsMostExits says that most exits in use have met that limit.
+	limitsMostExits
+	// meansChance says that a URL which got the sign has worked later.
+	meansChance
+	// meansBadURL says that a URL kept getting the sign through exits that work.
+	meansBadURL
+	// meansOutage says that all exits have got the sign again and again, whatever their rate.
+	meansOutage
+	// addressIsKey says that an exit which had worked was banned with the sign.
+	addressIsKey
+	// addressIsNotKey says that the old exits came back by themselves after a trial, and that the new one did no better.
+	addressIsNotKey
+)
+
+// lifetime is for how long a fact holds after it was last seen.
+func (f fact) lifetime() time.Duration {
+	return cmp.Or(otherLifetimes[f], 10*time.Minute)
+}
+
+var otherLifetimes = map[fact]time.Duration{meansChance: time.Minute, addressIsKey: time.Hour, addressIsNotKey: time.Hour}
+
+type factKey struct {
+	fact fact
+	sign site.Sign
+}
+
+// facts has when each fact expires. It is bounded, because a sign never contains text of a response.
+type facts map[factKey]time.Time
+
+func (all facts) hold(f fact, sign site.Sign, now time.Time) bool {
+	return all[factKey{f, sign}].After(now)
+}
+
+// haveEnded reports whether rejections with that sign have ended by themselves.
+func (all facts) haveEnded(sign site.Sign, now time.Time) bool {
+	return all.hold(meansLimit, sign, now) || all.hold(endsByItself, sign, now)
+}
+
+func (all facts) forget(f fact, sign site.Sign) { delete(all, factKey{f, sign}) }

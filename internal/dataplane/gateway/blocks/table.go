@@ -22,8 +22,8 @@ type Key struct{ Namespace, Site string }
 // Table has the sites that were used recently. When it is full, the principal that has added the most loses its least recently used ones.
 type Table struct {
 	sites fair.LRU[Key, *Site]
-	// blocked has the groups in that phase.
-	blocked map[*group]blockedGroup
+	// blocked has the groups in that phase, with their sites.
+	blocked map[*group]*Site
 	// troubled has the sites that have findings or paused exits.
 	troubled map[*Site]struct{}
 	// trials has when each pool last replaced an exit to tell a firewall from an outage. The key has its group in place of a site.
@@ -31,14 +31,9 @@ type Table struct {
 	swept  time.Time
 }
 
-type blockedGroup struct {
-	site *Site
-	name string
-}
-
 // NewTable returns an empty table.
 func NewTable() *Table {
-	return &Table{blocked: map[*group]blockedGroup{}, troubled: map[*Site]struct{}{}, trials: map[Key]time.Time{}}
+	return &Table{blocked: map[*group]*Site{}, troubled: map[*Site]struct{}{}, trials: map[Key]time.Time{}}
 }
 
 // Get returns the site, or nil. The result is valid until the next call of Open or Sweep.
@@ -52,10 +47,10 @@ func (t *Table) Open(key Key, host, principal string, now time.Time) *Site {
 	s := t.Get(key)
 	if s == nil {
 		key.Site = strings.Clone(key.Site)
-		s = &Site{table: t, key: key, exits: map[string]*exit{}, groups: map[string]*group{}}
+		s = &Site{table: t, key: key, exits: map[string]*exit{}, groups: map[string]*group{}, paused: map[string]*exit{}, facts: facts{}, notes: notes{}}
 	}
 	s.seen = now
-	s.host = host
+	s.Host = host
 	s.principal = principal
 	t.sites.Put(principal, s.key, s, s.estimate())
 	return s
@@ -63,7 +58,7 @@ func (t *Table) Open(key Key, host, principal string, now time.Time) *Site {
 
 // estimate includes the first entries, which follow every Open of a new site.
 func (s *Site) estimate() int {
-	return unit*(17+3*len(s.exits)+len(s.groups)+len(s.notes)+len(s.facts)+2*s.logins.byKey.Size()) + s.controls.byAudience.Size()
+	return unit*(17+3*len(s.exits)+len(s.groups)+len(s.notes)+len(s.facts)+2*s.Logins.byKey.Size()) + s.controls.byAudience.Size()
 }
 
 func (t *Table) remove(s *Site) {
@@ -97,9 +92,6 @@ func (t *Table) Sweep(now time.Time, isGone func(Exit) bool) {
 
 // All yields each site with its key.
 func (t *Table) All() iter.Seq2[Key, *Site] { return t.sites.All() }
-
-// Host returns one host of the site.
-func (s *Site) Host() string { return s.host }
 
 // CountBlocked counts a group once for each site that blocks it.
 func (t *Table) CountBlocked() int { return len(t.blocked) }

@@ -15,15 +15,12 @@ const (
 	slowestRetest = 2 * time.Minute
 )
 
-// factsAbout gathers what a transition of x needs to know for e.
 func (m moment) factsAbout(x *exit, g *group, e exitEvent) exitFacts {
 	s, k := m.site, x.streak
 	if e.sign != (site.Sign{}) && (k.since.IsZero() || k.sign.Outcome != e.sign.Outcome) {
 		k.since = m.now
 	}
-	if e.sign != (site.Sign{}) {
-		k.sign = e.sign
-	}
+	k.sign = cmp.Or(e.sign, k.sign)
 	poolMayTry := !traitsOf(k.sign).rareTrials || m.now.Sub(s.table.trials[Key{s.key.Namespace, x.Group}]) >= gatewayapi.TrialInterval
 	return exitFacts{
 		hasWorked: x.hasWorked(s.guardsStatic), groupHasWorked: g.hasWorked(), groupServed: e.kind == groupServed || g.served.After(k.since),
@@ -54,7 +51,7 @@ func (o *observation) move(x *exit, e exitEvent, how approach) exitEffect {
 	case working:
 		o.reopen(x, before, e.sent)
 	case paused:
-		o.keepPaused(x, f, effect)
+		o.keepPaused(x, f)
 	case setAside:
 		o.setAside(x)
 	case banned:
@@ -100,16 +97,10 @@ func (o *observation) reopen(x *exit, before exitState, sent time.Time) {
 	o.emit(Wake{})
 }
 
-func (o *observation) keepPaused(x *exit, f exitFacts, effect exitEffect) {
+func (o *observation) keepPaused(x *exit, f exitFacts) {
 	s, k := o.site, &x.streak
-	if s.paused == nil {
-		s.paused = map[string]*exit{}
-	}
 	s.paused[x.ID] = x
 	s.table.troubled[s] = struct{}{}
-	if effect != beginPause {
-		return
-	}
 	if t := &s.history.trouble; !t.since.IsZero() || !s.lastExitWorks() {
 		t.since = cmp.Or(t.since, o.now)
 		t.paused = k.sign
@@ -135,9 +126,6 @@ func (o *observation) setAside(x *exit) {
 	if x.Joined.After(g.boughtAt) && !traitsOf(x.streak.sign).rareTrials {
 		o.moveGroup(x.Exit, newcomerRefused)
 	}
-	if g.setAside == nil {
-		g.setAside = map[string]struct{}{}
-	}
 	if x.Disposable {
 		o.emit(Drop{x.Exit})
 	} else {
@@ -162,8 +150,10 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 		o.learn(addressIsKey, sign)
 		s.facts.forget(addressIsNotKey, sign)
 	}
-	if !trial {
-		o.note(conclusionOfBan(sign), sign)
+	if !trial && sign.Outcome == site.Unreachable {
+		o.note(gatewayapi.Firewalls, sign)
+	} else if !trial {
+		o.note(gatewayapi.Bans, sign)
 	}
 	if limit, punished := x.meter.punishment(x.streak, o.now); punished {
 		o.emit(LearnRate{limit})

@@ -18,13 +18,7 @@ type Affinity struct {
 // exitName identifies an exit without keeping it in memory.
 type exitName struct{ proxy, proxyID, vendor string }
 
-func nameOf(e exit) exitName {
-	name := exitName{proxy: e.proxy.spec.Name, proxyID: e.proxy.spec.ID}
-	if e.vendor != nil {
-		name.vendor = e.vendor.Name
-	}
-	return name
-}
+func nameOf(e exit) exitName { return exitName{e.proxy.spec.Name, e.proxy.spec.ID, e.ExitName()} }
 
 // Affinity returns one for the exit of t. Its requests wait for that exit at most until then, or like a session if until is zero.
 func (t *Try) Affinity(until time.Time) *Affinity {
@@ -42,24 +36,18 @@ type following struct {
 	lost exitName
 }
 
-// find returns the exit with that name. It is zero if that is gone, or if the vendor no longer keeps it.
-func (m *Manager) find(name exitName, now time.Time) exit {
-	p, id := m.view.picker.instance(name.proxy, name.proxyID), m.vendor.byName[name.vendor]
-	if p == nil || name.vendor != "" && (id == nil || !id.expires.After(now)) {
-		return exit{}
-	}
-	if e := (exit{p, id}); e.current() {
-		return e
-	}
-	return exit{}
+// find returns the exit with that name, and false if that is gone, or if the vendor no longer keeps it.
+func (m *Manager) find(name exitName, now time.Time) (e exit, found bool) {
+	e = exit{m.view.picker.instance(name.proxy, name.proxyID), m.vendor.byName[name.vendor]}
+	return e, e.proxy != nil && (name.vendor == "" || e.vendor != nil && e.vendor.expires.After(now)) && e.current()
 }
 
 // follow uses the exit of the request's Affinity, or waits for it. If it decides nothing, any exit will do.
 func (c *chooser) follow() (_ choice, decided bool) {
 	r, a := c.r, c.r.query.Affinity
 	r.following = following{}
-	e := r.m.find(a.exit, c.now)
-	if e.proxy == nil || !r.mayReturnTo(e, c.now) {
+	e, found := r.m.find(a.exit, c.now)
+	if !found || !r.mayReturnTo(e, c.now) {
 		r.lose(a)
 		return choice{}, false
 	}

@@ -29,13 +29,13 @@ type leaseCall struct {
 
 // mayQueue reports whether the request may wait in the operator's queue. Otherwise it waits here.
 func (c *chooser) mayQueue() bool {
-	return c.r.m.queued.HasRoom(c.r.client.Principal, operatorclient.MaxQueued, c.v.shared)
+	return c.r.m.queued.HasRoom(c.r.client.Principal, operatorclient.MaxQueued, c.r.m.Shared())
 }
 
 // prepareCall takes a slot of the operator's queue if the request may wait and one is free, and makes other connections of the session
 // wait for the response. settle undoes that. avoid names further proxies to leave out.
 func (c *chooser) prepareCall(login *gatewayapi.Principal, avoid []string) *leaseCall {
-	r, m, client, left := c.r, c.r.m, c.r.client, c.left
+	r, m, client, left := c.r, c.r.m, c.r.client, c.left()
 	bars := m.o.Budgets.Bars(client.Principal, c.now)
 	budgeted := len(bars) > 0
 	if r.floor > 0 {
@@ -97,11 +97,12 @@ func (c *chooser) addSession(req *gatewayapi.LeaseRequest) {
 }
 
 // ask sends call to the operator, and returns a choice that is never to ask.
-func (s *Search) ask(ctx context.Context, call *leaseCall, deadline time.Time) choice {
+func (s *Search) ask(ctx context.Context, c *chooser, call *leaseCall) choice {
 	resp, err := s.send(ctx, call)
-	s.r.m.mu.Lock()
-	defer s.r.m.mu.Unlock()
-	c := s.r.chooser(deadline)
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	c.now = s.m.o.Clock.Now()
+	c.asked = true
 	return c.settle(call, resp, err)
 }
 
@@ -109,21 +110,13 @@ func (s *Search) ask(ctx context.Context, call *leaseCall, deadline time.Time) c
 func (s *Search) send(ctx context.Context, call *leaseCall) (*gatewayapi.LeaseResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	peer, ticker := s.r.query.Peer, s.r.m.o.Clock.NewTicker(timing.Recheck)
-	defer ticker.Stop()
+	clock, peer := s.m.o.Clock, s.query.Peer
 	go func() {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-ticker.C():
-				if peer.Left() {
-					cancel()
-				}
-			}
+		defer cancel()
+		for timing.Wait(ctx, clock, nil, call.sent.Add(longestCall)) && !peer.Left() {
 		}
 	}()
-	return s.r.m.o.Lease(ctx, &call.request)
+	return s.m.o.Lease(ctx, &call.request)
 }
 
 // settle turns the operator's response or err into a choice.
@@ -139,8 +132,13 @@ func (c *chooser) settle(call *leaseCall, resp *gatewayapi.LeaseResponse, err er
 	switch {
 	case errors.Is(err, context.Canceled):
 		return rejectWith(because(NothingFree))
+	case err != nil && client.Session != "":
+		if resumed := c.resume(false); resumed.action != ask {
+			return resumed
+		}
+		return c.alone(call.changed)
 	case err != nil:
-		return c.unanswered(call)
+		return c.alone(call.changed)
 	case resp.Refusal == "":
 		return c.granted(call, resp)
 	case resp.Refusal == gatewayapi.NothingMatches:
@@ -149,15 +147,6 @@ func (c *chooser) settle(call *leaseCall, resp *gatewayapi.LeaseResponse, err er
 		return waitFor(call.changed, 0, because(NothingFree))
 	}
 	return rejectWith(because(operatorReasons[resp.Refusal]))
-}
-
-func (c *chooser) unanswered(call *leaseCall) choice {
-	if c.r.client.Session != "" {
-		if resumed := c.resume(false); resumed.action != ask {
-			return resumed
-		}
-	}
-	return c.alone(call.changed)
 }
 
 func (c *chooser) granted(call *leaseCall, resp *gatewayapi.LeaseResponse) choice {

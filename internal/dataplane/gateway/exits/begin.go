@@ -15,10 +15,10 @@ func (r *request) begin(p *proxy, l *lease, now time.Time) *Try {
 	t.site = m.view.siteOf(t.spec.Namespace, t.host)
 	if r.inspected() {
 		t.purpose = forInspection
-		known := m.evidence.known.Get(t.siteKey())
+		known := t.known()
 		standing := known.Standing(m.evidence.describe(e), now)
 		t.isTest = (standing.Test || standing.Trial) && !r.query.Page.BestEffort && !r.lastResort
-		t.loginLimited = r.query.Page.Login != 0 && known != nil && known.Logins().Limited(r.client.Principal, r.query.Page.Login) && !r.lastResort
+		t.loginLimited = r.query.Page.Login != 0 && known != nil && known.Logins.Limited(r.client.Principal, r.query.Page.Login) && !r.lastResort
 		t.slowest = known.Overview().Slowest
 		r.moveAffinity(e)
 	}
@@ -26,9 +26,12 @@ func (r *request) begin(p *proxy, l *lease, now time.Time) *Try {
 		t.vendor.addSite(t.siteKey())
 	}
 	if p.tier > 0 && l == nil && !r.need.Extra.Has(p.tier) && r.client.Pin == "" {
-		t.demand = m.demand.begin(t, m.view.shared)
+		t.demand = m.demand.begin(t, m.Shared())
 	}
-	m.hosts.admit(t)
+	t.screened = m.HostsOf(t.client) != nil
+	if t.breaksHostList() { // the list can have changed during a call to the operator
+		t.Cut()
+	}
 	m.register(t, now)
 	return t
 }
@@ -39,7 +42,7 @@ func (t *Try) beginTest() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now, e := m.o.Clock.Now(), m.evidence.describe(t.exit)
-	standing := m.evidence.known.Get(t.siteKey()).Standing(e, now)
+	standing := t.known().Standing(e, now)
 	if standing.Access != blocks.Open {
 		m.end(t, now)
 		return false
@@ -82,7 +85,7 @@ func (r *request) exitOf(p *proxy, l *lease, now time.Time) exit {
 func (r *request) reusable(key reuseKey, now time.Time) *vendorExit {
 	ev := r.m.evidence
 	known := ev.about(key.proxy.spec.Namespace, r.query.Host)
-	for _, idle := range slices.Backward(r.m.vendor.idle.byKey[key]) {
+	for _, idle := range slices.Backward(r.m.vendor.reusable[key]) {
 		e := exit{idle.proxy, idle}
 		standing := known.Standing(ev.describe(e), now)
 		suits := standing.Access != blocks.AwaitsTest && (len(r.rejections) == 0 || !standing.Unreliable)

@@ -44,7 +44,6 @@ type request struct {
 	leaving, scouted *Try
 }
 
-// aim prepares for the next try.
 func (r *request) aim(need Need) {
 	if r.need.Scout && !need.Scout {
 		r.floor = 0
@@ -84,7 +83,6 @@ func (r *request) mayUseTier(namespace string, tier policy.Tier) bool {
 	return r.tiers().Has(tier) && r.siteAllows(namespace, tier)
 }
 
-// siteAllows reports whether the Site of that namespace lets r use the tier.
 func (r *request) siteAllows(namespace string, tier policy.Tier) bool {
 	return !slices.Contains(r.query.Barred, namespace) && r.m.view.siteAllows(namespace, r.query.Host, tier)
 }
@@ -173,7 +171,7 @@ func (r *request) hasUntried() bool {
 func (r *request) hasDearer(tier policy.Tier, now time.Time) bool {
 	v, ev := r.m.view, r.m.evidence
 	matching := v.classOf(r.client)
-	if matching == nil || r.client.Session != "" || r.client.Pin != "" || r.query.Page.staysInTier() {
+	if r.client.Session != "" || r.client.Pin != "" || r.query.Page.staysInTier() {
 		return false
 	}
 	var affordable policy.Tiers

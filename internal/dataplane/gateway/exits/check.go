@@ -30,34 +30,28 @@ type Check struct {
 	forSilence bool
 }
 
-// addOwnCheck appends the check for from.inquiry, if there is one. A control request that is sent at once is under l, unless that is nil.
-func (m *Manager) addOwnCheck(checks []*Check, from *Try, l *lease, now time.Time) []*Check {
-	q := from.inquiry
-	if q == nil {
-		return checks
+// addOwnCheck appends the check for t.inquiry, if there is one. A control request that is sent at once is under l, unless that is nil.
+func (m *Manager) addOwnCheck(checks []*Check, t *Try, l *lease, now time.Time) []*Check {
+	if t.inquiry != nil {
+		checks = append(checks, m.newCheck(t.inquiry, t, l, now))
+		t.inquiry = nil
 	}
-	from.inquiry = nil
+	return checks
+}
+
+// newCheck returns the check for q, which is about the exit of from.
+func (m *Manager) newCheck(q *blocks.Inquiry, from *Try, l *lease, now time.Time) *Check {
 	// A check can last for minutes, and must not keep the request in memory.
 	origin := &Try{m: m, client: from.client, host: from.host, exit: from.exit, spec: from.spec, site: from.site, lease: l, purpose: forCheck, slowest: from.slowest}
 	c := &Check{m: m, inquiry: q, origin: origin}
 	if c.stepLocked(now).Kind == blocks.Urgent {
 		c.try = origin
-		if m.view.stopped || from.link.wasCut() && !from.WasSilenced() || origin.overBudget(now) {
-			origin.link.cut()
+		if m.view.stopped || from.WasCut() && !from.WasSilenced() || origin.overBudget(now) {
+			origin.Cut()
 		}
 		m.register(origin, now)
 	}
-	return append(checks, c)
-}
-
-// checkOfOther returns the check for q, which t has caused although it is about another exit. It returns nil if that exit is gone.
-func (m *Manager) checkOfOther(t *Try, q *blocks.Inquiry, now time.Time) *Check {
-	p := m.view.picker.instance(q.Exit.Name, q.Exit.ID)
-	if p == nil {
-		m.observe(t, blocks.TestSkipped{Inquiry: q}, now)
-		return nil
-	}
-	return m.addOwnCheck(nil, &Try{client: t.client, host: t.host, exit: exit{proxy: p}, spec: p.spec, site: t.site, inquiry: q}, nil, now)[0]
+	return c
 }
 
 // ControlRequest is one request of a Check.
@@ -76,12 +70,13 @@ func (c *Check) Next(ctx context.Context) *ControlRequest {
 		if timing.Wait(ctx, c.m.o.Clock, nil, step.At) {
 			continue
 		}
-		if c.try == nil {
+		hasTurn := c.try == nil // a test gets it with its try
+		if hasTurn {
 			c.try = c.beginTest(ctx, step)
 		}
 		switch t := c.try; {
 		case t == nil:
-		case !c.awaitTurn(ctx):
+		case !hasTurn && !c.awaitTurn(ctx):
 			c.Report(site.Summary{}, false)
 		default:
 			t.sent = c.m.o.Clock.Now()
@@ -99,11 +94,16 @@ func (c *Check) step() blocks.Step {
 }
 
 func (c *Check) stepLocked(now time.Time) blocks.Step {
-	step := c.m.evidence.known.Get(c.origin.siteKey()).NextStep(c.inquiry, now)
+	step := c.origin.known().NextStep(c.inquiry, now)
 	if c.origin.proxy.removed && step.Kind == blocks.Test {
 		step.At = now
 	}
+	step.Elsewhere = step.Elsewhere && c.isWanted(step)
 	return step
+}
+
+func (c *Check) isWanted(step blocks.Step) bool {
+	return !step.IfWanted || c.m.waiting.byHost.Held(c.origin.host) > 0
 }
 
 // Report takes what the control request has shown. conclusive is false if it has failed before it could show anything about the site. It
@@ -133,7 +133,7 @@ func (c *Check) Report(s site.Summary, conclusive bool) []*Check {
 func (c *Check) beginTest(ctx context.Context, step blocks.Step) *Try {
 	client, now := *c.origin.client, c.m.o.Clock.Now()
 	client.Session = ""
-	if step.Elsewhere && c.isWanted(ctx, step) {
+	if step.Elsewhere && ctx.Err() == nil {
 		if t := c.acquire(ctx, &client, now); t != nil {
 			return t
 		}
@@ -149,9 +149,7 @@ func (c *Check) beginTest(ctx context.Context, step blocks.Step) *Try {
 	if t != nil { // the proxy has been replaced
 		t.End()
 	}
-	c.m.mu.Lock()
-	defer c.m.mu.Unlock()
-	c.m.observe(c.origin, blocks.TestSkipped{Inquiry: c.inquiry}, c.m.o.Clock.Now())
+	c.origin.report(blocks.TestSkipped{Inquiry: c.inquiry})
 	return nil
 }
 
@@ -159,18 +157,9 @@ func (c *Check) beginTest(ctx context.Context, step blocks.Step) *Try {
 func (c *Check) acquire(ctx context.Context, client *Client, deadline time.Time) *Try {
 	s := &Search{}
 	s.Begin(c.m, Query{Client: client, Host: c.origin.host, Peer: nobody, Page: Page{Address: c.inquiry.Origin.Address, Deadline: deadline}})
-	s.r.dearer = policy.Above(c.origin.spec.Tier)
+	s.dearer = policy.Above(c.origin.spec.Tier)
 	t, _ := s.Acquire(ctx, Need{Responded: true})
-	if t != nil {
-		t.hasTurn = true
-	}
 	return t
-}
-
-func (c *Check) isWanted(ctx context.Context, step blocks.Step) bool {
-	c.m.mu.Lock()
-	defer c.m.mu.Unlock()
-	return ctx.Err() == nil && (!step.IfWanted || c.m.waiting.byHost[c.origin.host] > 0)
 }
 
 // claim reports whether the test is still due and should be sent, and then counts it. If it is not wanted, it is skipped.
@@ -185,11 +174,45 @@ func (c *Check) claim(ctx context.Context) bool {
 	case ctx.Err() != nil, o.proxy.removed, step.AfterBan && (hasOwnCooldown || !m.view.cooldowns.of(o.proxy, o.host, now).Active()):
 		m.observe(o, blocks.TestSkipped{Inquiry: c.inquiry}, now)
 	case step.Kind != blocks.Test || step.At.After(now): // another exit of the group has been quicker
-	case step.IfWanted && m.waiting.byHost[o.host] == 0:
+	case !c.isWanted(step):
 		m.observe(o, blocks.TestSkipped{Inquiry: c.inquiry, Later: true}, now)
 	default:
 		m.observe(o, blocks.Sending{Exit: m.evidence.describe(o.exit)}, now)
 		return true
 	}
 	return false
+}
+
+type silenceKey struct {
+	site blocks.Key
+	exit exit
+}
+
+// Silent says that t has got no response for its Patience. A firewall that drops packets looks like a slow page, so it returns a check on
+// a new connection, unless one is under way. t is cut only if that fails too.
+func (t *Try) Silent() []*Check {
+	m, ev := t.m, t.m.evidence
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now, key := m.o.Clock.Now(), silenceKey{t.siteKey(), t.exit}
+	ev.silent[key] = append(ev.silent[key], t)
+	if len(ev.silent[key]) > 1 {
+		return nil
+	}
+	m.observe(t, blocks.Silence{Request: t.described()}, now)
+	checks := m.addOwnCheck(nil, t, t.lease, now)
+	checks[0].forSilence = true
+	return checks
+}
+
+// endSilence follows the control request of t. If that has failed too, it cuts the tries that are still silent.
+func (ev *evidence) endSilence(t *Try, failed bool) {
+	key := silenceKey{t.siteKey(), t.exit}
+	for _, silent := range ev.silent[key] {
+		if failed && !silent.activity.responded() {
+			silent.link.silenced.Store(true)
+			silent.Cut()
+		}
+	}
+	delete(ev.silent, key)
 }

@@ -25,7 +25,6 @@ const (
 	wait
 )
 
-// choice is an action with what it needs.
 type choice struct {
 	action  action
 	try     *Try
@@ -66,22 +65,20 @@ func waitFor(changed <-chan struct{}, overtime time.Duration, otherwise *Refusal
 	return choice{action: wait, changed: changed, overtime: overtime, refusal: otherwise}
 }
 
-// chooser makes one choice for a request, at one moment.
+// chooser makes the choices that lead to one try.
 type chooser struct {
 	r   *request
 	v   *view
 	now time.Time
-	// left is how long the request may still wait.
-	left time.Duration
+	// deadline is until when the request may wait, and asked says that it has asked the operator.
+	deadline time.Time
+	asked    bool
 }
 
-func (r *request) chooser(deadline time.Time) chooser {
-	now := r.m.o.Clock.Now()
-	return chooser{r: r, v: r.m.view, now: now, left: deadline.Sub(now)}
-}
+func (c *chooser) left() time.Duration { return c.deadline.Sub(c.now) }
 
-// decide says what the request does next, by the gateway's own view. asked says that it has asked the operator before.
-func (c *chooser) decide(asked bool) choice {
+// decide says what the request does next, by the gateway's own view.
+func (c *chooser) decide() choice {
 	r := c.r
 	login := c.v.loginOf(r.client)
 	var local choice
@@ -90,7 +87,7 @@ func (c *chooser) decide(asked bool) choice {
 		return rejectWith(because(NotReady))
 	case login == nil:
 		return rejectWith(because(InvalidCredentials))
-	case r.m.hosts.refuse(&r.query):
+	case r.query.isRefusedBy(r.m.HostsOf(r.client)):
 		return rejectWith(because(HostNotAllowed))
 	case login.Contradicts(&r.client.Filter): // the choices of a proxy could satisfy each of the two
 		return rejectWith(because(NothingMatches))
@@ -115,13 +112,12 @@ func (c *chooser) decide(asked bool) choice {
 	if !c.v.connected {
 		return c.alone(c.v.changed)
 	}
-	if asked && c.left > 0 && !c.mayQueue() { // it would only be refused again
+	if c.asked && c.left() > 0 && !c.mayQueue() { // it would only be refused again
 		return waitFor(c.v.changed, 0, because(NothingFree))
 	}
 	return choice{action: ask, call: c.prepareCall(login, avoid)}
 }
 
-// pinned uses the proxy that the request is pinned to.
 func (c *chooser) pinned() choice {
 	r := c.r
 	p := c.v.picker.proxies[r.client.Pin]
@@ -233,7 +229,7 @@ func (c *chooser) heldBack(s *survey) choice {
 	if c.r.query.Page.BestEffort {
 		return c.withoutWaiting(s)
 	}
-	noTrialInTime := !s.groupLeft && s.trial.Sub(c.now) > c.left
+	noTrialInTime := !s.groupLeft && s.trial.Sub(c.now) > c.left()
 	switch {
 	case s.open, len(s.avoid) == 0:
 		return choice{action: ask}
@@ -247,7 +243,7 @@ func (c *chooser) heldBack(s *survey) choice {
 	case noTrialInTime:
 		return rejectWith(because(NothingFree))
 	case s.pause.until.IsZero():
-	case !s.cooling && s.trial.IsZero(), !s.pause.down.IsZero() && !s.replacing, c.left <= 0:
+	case !s.cooling && s.trial.IsZero(), !s.pause.down.IsZero() && !s.replacing, c.left() <= 0:
 		return c.awaitPause(s.pause)
 	default:
 		return waitFor(c.v.changed, 0, rateLimited(s.pause.until.Sub(c.now)))
@@ -257,12 +253,11 @@ func (c *chooser) heldBack(s *survey) choice {
 
 // awaitCheck waits for a control request, even if the request would not wait for a new exit.
 func (c *chooser) awaitCheck() choice {
-	waiting := waitFor(c.v.changed, max(c.r.query.Page.Deadline.Sub(c.now)-c.left, 0)+callTimeout, because(NothingFree))
+	waiting := waitFor(c.v.changed, max(c.r.query.Page.Deadline.Sub(c.now)-c.left(), 0)+callTimeout, because(NothingFree))
 	waiting.forCheck = true
 	return waiting
 }
 
-// pause is that of an exit.
 type pause struct {
 	// until is its end, and stated says that the site has named that.
 	until  time.Time
@@ -296,5 +291,5 @@ func (c *chooser) awaitPause(p pause) choice {
 	if c.r.query.Page.BestEffort || left > patience && (!p.stated || !c.r.waitsOut(p.site, p.until, c.now)) {
 		return rejectWith(refusal)
 	}
-	return waitFor(c.v.changed, patience-c.left, refusal)
+	return waitFor(c.v.changed, patience-c.left(), refusal)
 }

@@ -2,7 +2,7 @@
 //
 // A Manager (manager.go) follows the operator's view (update.go, view.go) and reports to it (report.go). For one request, a Search
 // (search.go) hands out a Try (try.go) at a time, and takes it back with its outcome (responses.go, failures.go). Package blocks
-// draws the conclusions, and effects.go carries them out. One of them is a Check (check.go), which asks for control requests.
+// draws the conclusions, and evidence.go carries them out. One of them is a Check (check.go), which asks for control requests.
 //
 // choose.go has the order in which an exit is looked for:
 //
@@ -22,14 +22,4 @@
 //   - Two of its connections have failed, or two of its tries were blocked although the exits work. A forbidden URL gets one try in the next
 //     tier.
 //   - The site has refused it, and only one of its maxTries is left.
-//
-// A proxy is to blame if it cannot be reached, breaks off the handshake, rejects its credentials or is over its quota. For other errors it is to
-// blame only if another proxy reaches the site, so a site that is down counts against no proxy.
-//
-// If a proxy is to blame, the session moves. The replica then avoids that proxy for up to 32 seconds, for that host or for all, unless no other
-// is left.
-//
-// Up to 32 exits that report destination_ip_unroutable, as egress-proxy does, do not count among a request's three proxies and move no request
-// to a higher tier while its own has others. After such an exit, or an IPv6 exit that fails, the gateway prefers the other address family if it
-// knows the exit addresses. A plain request without a session gets one more exit of its tier if a proxy says that it cannot resolve the name.
 package exits

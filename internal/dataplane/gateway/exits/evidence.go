@@ -36,17 +36,13 @@ type pendingBan struct {
 	until time.Time
 }
 
-func newEvidence(o Options, known *blocks.Table, v *view) *evidence {
-	return &evidence{view: v, reportDue: o.ReportDue, known: known, silent: map[silenceKey][]*Try{}}
-}
-
 // describe describes e to package blocks. A rotating proxy without a vendor's exit stands for a new one.
 func (ev *evidence) describe(e exit) blocks.Exit {
 	s := e.proxy.spec
 	if s.Rotating != nil || e.vendor != nil {
 		return blocks.Exit{ID: e.id(), Name: s.Name, Vendor: s.ID, Group: s.Group, Disposable: true}
 	}
-	return blocks.Exit{ID: s.ID, Name: s.Name, Group: s.Group, GroupSize: ev.view.picker.groupSizes[s.groupKey()], Joined: e.proxy.joined, Replaceable: s.inPool()}
+	return blocks.Exit{ID: s.ID, Name: s.Name, Group: s.Group, GroupSize: ev.view.picker.groupSizes.Held(s.groupKey), Joined: e.proxy.joined, Replaceable: s.inPool()}
 }
 
 // about returns what is known about the exits of a namespace for host, which can be nil.
@@ -61,7 +57,7 @@ func (ev *evidence) open(t *Try, now time.Time) *blocks.Site {
 
 // ban bans an exit for the site of t. It takes effect in this gateway at once, also while the operator is away.
 func (ev *evidence) ban(t *Try, b blocks.Ban, now time.Time) {
-	cooldown := ev.view.cooldown
+	cooldown := ev.view.settings.Load().Cooldown.Duration()
 	if t.site.Spec != nil {
 		cooldown = cmp.Or(t.site.Spec.Cooldown(), cooldown)
 	}
@@ -74,7 +70,6 @@ func (ev *evidence) ban(t *Try, b blocks.Ban, now time.Time) {
 	ev.reportDue.Send()
 }
 
-// lift ends the ban of the exit of t.
 func (ev *evidence) lift(t *Try) {
 	if len(ev.lifted) < gatewayapi.MaxBans {
 		ev.lifted = append(ev.lifted, gatewayapi.Ban{Name: t.spec.Name, ID: t.spec.ID, Principal: t.client.Principal, Host: t.host})
@@ -85,17 +80,13 @@ func (ev *evidence) lift(t *Try) {
 // sharedValidity is how long the pause of another gateway holds without a further response of the operator.
 const sharedValidity = 2 * time.Second
 
-// share replaces the pauses that other gateways keep.
+// share replaces the pauses that other gateways keep. It leaves out the sites for which this gateway has no requests.
 func (ev *evidence) share(pauses []gatewayapi.Pause, now time.Time) {
 	for _, p := range ev.shared {
-		if known := ev.known.Get(blocks.Key{Namespace: p.Namespace, Site: p.Site}); known != nil {
-			known.Observe(blocks.SharedPause{ID: p.Exit, Until: now}, now)
-		}
+		ev.known.Get(blocks.Key{Namespace: p.Namespace, Site: p.Site}).Observe(blocks.SharedPause{ID: p.Exit, Until: now}, now)
 	}
 	for _, p := range pauses {
-		if known := ev.known.Get(blocks.Key{Namespace: p.Namespace, Site: p.Site}); known != nil { // otherwise this gateway has no requests for the site
-			known.Observe(blocks.SharedPause{ID: p.Exit, Until: now.Add(sharedValidity)}, now)
-		}
+		ev.known.Get(blocks.Key{Namespace: p.Namespace, Site: p.Site}).Observe(blocks.SharedPause{ID: p.Exit, Until: now.Add(sharedValidity)}, now)
 	}
 	if len(pauses) < len(ev.shared) {
 		ev.view.announce()
@@ -115,9 +106,7 @@ func (ev *evidence) pendingBans(now time.Time) (bans []gatewayapi.Ban) {
 // confirmBans notes that the operator has taken the first n pending bans.
 func (ev *evidence) confirmBans(n int, now time.Time) {
 	for _, b := range ev.bans[:n] {
-		if known := ev.known.Get(b.site); known != nil {
-			known.Observe(blocks.Exclusion{ID: b.ID, Until: timing.Earliest(b.until, now.Add(confirmationTime))}, now)
-		}
+		ev.known.Get(b.site).Observe(blocks.Exclusion{ID: b.ID, Until: timing.Earliest(b.until, now.Add(confirmationTime))}, now)
 	}
 	ev.bans = slices.Delete(ev.bans, 0, n)
 }
@@ -144,9 +133,45 @@ func (ev *evidence) unban(unbans []gatewayapi.Unban, now time.Time) {
 		}
 	}
 	for key, known := range ev.known.All() {
-		for name := range (policy.Target{Host: known.Host()}).Names() {
+		for name := range (policy.Target{Host: known.Host}).Names() {
 			known.Observe(byTarget[blocks.Key{Namespace: key.Namespace, Site: name}], now)
 		}
 		known.Observe(byTarget[key], now)
 	}
+}
+
+// observe passes an event of t to package blocks, and carries out the effects. It returns the checks of other exits that this begins. An
+// inquiry about the exit of t is left in t.inquiry, because it must wait until t has ended.
+func (m *Manager) observe(t *Try, event blocks.Event, now time.Time) (checks []*Check) {
+	ev := m.evidence
+	woken := false
+	for _, effect := range ev.open(t, now).Observe(event, now) {
+		switch e := effect.(type) {
+		case blocks.SendControls:
+			if e.Inquiry.Exit.ID == t.exit.id() {
+				t.inquiry = e.Inquiry
+			} else if p := m.view.picker.instance(e.Inquiry.Exit.Name, e.Inquiry.Exit.ID); p != nil {
+				checks = append(checks, m.newCheck(e.Inquiry, &Try{client: t.client, host: t.host, exit: exit{proxy: p}, spec: p.spec, site: t.site}, nil, now))
+			} else { // that exit is gone
+				m.observe(t, blocks.TestSkipped{Inquiry: e.Inquiry}, now)
+			}
+		case blocks.Ban:
+			ev.ban(t, e, now)
+			woken = true
+		case blocks.Lift:
+			ev.lift(t)
+		case blocks.Drop:
+			m.vendor.giveUp(m.vendor.byName[e.Exit.ID])
+		case blocks.LearnRate:
+			m.o.Pacing.Learn(t.siteKey(), e.Limit)
+		case blocks.Probe:
+			m.health.failing[e.Exit.Name] = struct{}{}
+		case blocks.Wake:
+			woken = true
+		}
+	}
+	if woken {
+		m.view.announce()
+	}
+	return checks
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
-// Blame says who has caused a try to fail.
+// Blame says who has caused a try to fail. A site that is down counts against no proxy.
 type Blame uint8
 
 // The kinds of blame.
@@ -44,7 +44,7 @@ type failedTries struct {
 // forgetEarlyFailures lets r use the proxies again that could not reach its site before that had ever worked, once it has.
 func (r *request) forgetEarlyFailures() {
 	for _, t := range r.failed.suspects {
-		if t.early && r.m.evidence.known.Get(t.siteKey()).Overview().Reached {
+		if t.early && t.known().Overview().Reached {
 			t.early = false
 			r.failed.proxies = slices.DeleteFunc(r.failed.proxies, func(name string) bool { return name == t.spec.Name })
 		}
@@ -54,11 +54,10 @@ func (r *request) forgetEarlyFailures() {
 // Fail is End for a try that has got no usable response.
 func (t *Try) Fail(blame Blame) {
 	t.meter()
-	m := t.m
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	now := m.o.Clock.Now()
-	m.end(t, now)
+	t.m.mu.Lock()
+	defer t.m.mu.Unlock()
+	now := t.m.o.Clock.Now()
+	t.m.end(t, now)
 	t.request.noteFailure(t, blame, now)
 }
 
@@ -75,7 +74,7 @@ func (r *request) noteFailure(t *Try, blame Blame, now time.Time) {
 		return
 	case BlameSite:
 	case BlameUnclear:
-		t.early = r.inspected() && !m.evidence.known.Get(t.siteKey()).Overview().Reached
+		t.early = r.inspected() && !t.known().Overview().Reached
 		r.failed.suspects = append(r.failed.suspects, t)
 	case BlameSuspected:
 		r.failed.suspects = append(r.failed.suspects, t)
@@ -116,14 +115,13 @@ func (t *Try) ReachedSite() {
 	if len(failed.suspects) == 0 {
 		return
 	}
-	m := t.m
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	now := m.o.Clock.Now()
+	t.m.mu.Lock()
+	defer t.m.mu.Unlock()
+	now := t.m.o.Clock.Now()
 	for _, suspect := range failed.suspects {
 		suspect.blame()
 		if suspect.vendor == nil || suspect.proxy != t.proxy {
-			m.health.strike(suspect, now)
+			t.m.health.strike(suspect, now)
 		}
 	}
 	failed.suspects = nil

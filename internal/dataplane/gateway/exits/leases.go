@@ -20,8 +20,8 @@ const (
 	shortestTTL = 2 * time.Second
 	// expiryMargin is how long before its lease ends a connection to a capped proxy is closed.
 	expiryMargin = 200 * time.Millisecond
-	// retiredMemory is how long a retired lease is remembered. It is longer than any request for a lease can take.
-	retiredMemory = MaxWait + 2*callTimeout
+	// longestCall is longer than any request for a lease can take. A retired lease is remembered for that long.
+	longestCall = MaxWait + 2*callTimeout
 	// maxReleased bounds the releases that are kept while the operator is away.
 	maxReleased = 100_000
 )
@@ -59,11 +59,10 @@ func (l *lease) needsConfirmation(now time.Time) bool {
 	return l.doubted || runningOut || l.vendor != nil && !l.vendor.expires.After(now)
 }
 
-// leases are those that the gateway holds.
 type leases struct {
 	clock     clock.WithDelayedExecution
 	reportDue timing.Signal
-	tries     *openTries
+	tries     openTries
 	vendor    *vendorExits
 	// expire is called, without the mutex, when a lease on a capped proxy may have run out.
 	expire func(*lease)
@@ -80,7 +79,7 @@ type leases struct {
 	released []string
 }
 
-func newLeases(o Options, tries *openTries, vendor *vendorExits, expire func(*lease)) *leases {
+func newLeases(o Options, tries openTries, vendor *vendorExits, expire func(*lease)) *leases {
 	return &leases{
 		clock: o.Clock, reportDue: o.ReportDue, tries: tries, vendor: vendor, expire: expire,
 		byID: map[string]*lease{}, sessions: map[sessionKey]*lease{}, perPrincipal: map[string]int{},
@@ -245,7 +244,7 @@ func (all *leases) release(id string) {
 
 // due forgets the sessions that have ended, and returns the leases to extend.
 func (all *leases) due(now time.Time) map[string]gatewayapi.Millis {
-	maps.DeleteFunc(all.retired, func(_ string, at time.Time) bool { return now.Sub(at) > retiredMemory })
+	maps.DeleteFunc(all.retired, func(_ string, at time.Time) bool { return now.Sub(at) > longestCall })
 	extend := map[string]gatewayapi.Millis{}
 	for _, l := range all.byID {
 		wanted, ttl := l.wanted, l.ttl

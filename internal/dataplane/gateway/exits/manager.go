@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"k8s.io/utils/clock"
@@ -49,14 +48,10 @@ type Options struct {
 type Manager struct {
 	o       Options
 	started time.Time
-	// shared repeats view.shared for those who do not hold the mutex.
-	shared atomic.Bool
-	// hosts changes only under the mutex, together with the logins of the view.
-	hosts hostLists
 
 	mu       sync.Mutex
 	view     *view
-	tries    *openTries
+	tries    openTries
 	vendor   *vendorExits
 	leases   *leases
 	evidence *evidence
@@ -72,12 +67,14 @@ type Manager struct {
 
 // New returns a Manager that has no exit until it gets a snapshot.
 func New(o Options) *Manager {
-	m := &Manager{o: o, started: o.Clock.Now(), view: newView(o), tries: newOpenTries(), demand: newTierDemand(), health: newHealthReport(), waiting: newWaitingRequests()}
-	m.crawls = crawls{}
+	m := &Manager{o: o, started: o.Clock.Now(), view: newView(o), tries: openTries{}, crawls: crawls{}}
+	m.demand.byKey = map[demandKey]*demand{}
+	m.health = healthReport{failing: map[string]struct{}{}, working: map[string]struct{}{}}
+	m.waiting.all = map[*request]struct{}{}
 	known := blocks.NewTable()
-	m.vendor = newVendorExits(o, known)
+	m.vendor = &vendorExits{known: known, transport: o.Transport, reportDue: o.ReportDue, byName: map[string]*vendorExit{}, reusable: map[reuseKey][]*vendorExit{}}
 	m.leases = newLeases(o, m.tries, m.vendor, m.expire)
-	m.evidence = newEvidence(o, known, m.view)
+	m.evidence = &evidence{view: m.view, reportDue: o.ReportDue, known: known, silent: map[silenceKey][]*Try{}}
 	return m
 }
 
@@ -88,8 +85,8 @@ func (m *Manager) Ready() bool {
 	return m.view.fresh(m.o.Clock.Now())
 }
 
-// Shared reports whether the gateway serves more than one principal.
-func (m *Manager) Shared() bool { return m.shared.Load() }
+// Shared reports whether the gateway serves more than one principal. It takes no lock.
+func (m *Manager) Shared() bool { return m.view.settings.Load().shared }
 
 // Login is what the operator allows a client.
 type Login struct {
@@ -105,14 +102,14 @@ type Login struct {
 func (m *Manager) Authenticate(c *Client) (Login, *Refusal) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	login := m.view.loginOf(c)
+	login, settings := m.view.loginOf(c), m.view.settings.Load()
 	switch {
 	case !m.view.fresh(m.o.Clock.Now()):
 		return Login{}, because(NotReady)
 	case login == nil:
 		return Login{}, because(InvalidCredentials)
 	}
-	return Login{Principal: login.Name, MaxTTL: m.view.maxTTL, MayInspect: m.view.hasAuthority}, nil
+	return Login{Principal: login.Name, MaxTTL: settings.MaxTTL.Duration(), MayInspect: settings.Authority != ""}, nil
 }
 
 // NamespacesOf returns those in which c could get an exit, now or later.
@@ -125,11 +122,6 @@ func (m *Manager) NamespacesOf(c *Client) (namespaces []string) {
 		}
 	}
 	return namespaces
-}
-
-// HasExitIn reports whether one of those namespaces is among NamespacesOf.
-func (m *Manager) HasExitIn(c *Client, namespaces []string) bool {
-	return slices.ContainsFunc(m.NamespacesOf(c), func(own string) bool { return slices.Contains(namespaces, own) })
 }
 
 // CutChecks makes the control requests that are under way fail.

@@ -40,7 +40,7 @@ func (m *Manager) EnforceBudgets() {
 	now := m.o.Clock.Now()
 	for _, t := range covered {
 		if t.overBudget(now) {
-			t.link.cut()
+			t.Cut()
 		}
 	}
 	m.ReviewBudgets()
@@ -62,7 +62,6 @@ func (m *Manager) ReviewBudgets() {
 	}
 }
 
-// coveredBy returns the IDs of the proxies of a Budget.
 func (v *view) coveredBy(a *accounting.BudgetAccount) map[string]bool {
 	ids := map[string]bool{}
 	for _, p := range v.picker.proxies {
@@ -87,24 +86,21 @@ func (m *Manager) setBudgets(set *budget.Set, now time.Time) {
 
 // meter counts what has crossed the socket to the proxy since the last call. It does not need the mutex.
 func (t *Try) meter() {
-	if up, down := t.link.takeTraffic(); up+down > 0 {
-		t.m.charge(t.proxy, t.UsageKey(), up, down)
-	}
+	up, down := t.takeTraffic()
+	t.m.charge(t.proxy, t.UsageKey(), up, down)
 }
 
 // Account implements transport.User.
 func (t *Try) Account() func(up, down int64) {
 	m, p, key := t.m, t.proxy, t.UsageKey()
-	return func(up, down int64) {
-		if up+down > 0 {
-			m.charge(p, key, up, down)
-		}
-	}
+	return func(up, down int64) { m.charge(p, key, up, down) }
 }
 
 func (m *Manager) charge(p *proxy, key accounting.Key, up, down int64) {
-	cost := m.o.Usage.AddTraffic(key, up, down, money.Amount(p.perGB.Load()))
-	p.coverage.Load().Charge(key.Principal, budget.Spend{Bytes: up + down, Cost: cost})
+	if up+down > 0 {
+		cost := m.o.Usage.AddTraffic(key, up, down, money.Amount(p.perGB.Load()))
+		p.coverage.Load().Charge(key.Principal, budget.Spend{Bytes: up + down, Cost: cost})
+	}
 }
 
 func (t *Try) overBudget(now time.Time) bool {

@@ -1,6 +1,7 @@
 package exits
 
 import (
+	"cmp"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -41,23 +42,18 @@ type proxy struct {
 type spec struct {
 	gatewayapi.Proxy
 	authorization string
-	// usageGroup is its gatewayapi.Usage.Group.
-	usageGroup string
+	// groupKey has its namespace and group, as in gatewayapi.Usage.
+	groupKey string
 	// ipv6 says that the exit address is known, and is an IPv6 address.
 	ipv6 bool
 }
 
 func newSpec(p gatewayapi.Proxy) *spec {
 	ipv6 := len(p.Exits) > 0 && strings.Contains(p.Exits[0], ":")
-	return &spec{Proxy: p, authorization: p.Upstream.Authorization(), usageGroup: p.Namespace + "/" + p.Group, ipv6: ipv6}
+	return &spec{Proxy: p, authorization: p.Upstream.Authorization(), groupKey: p.Namespace + "/" + p.Group, ipv6: ipv6}
 }
 
 func (s *spec) inPool() bool { return strings.HasPrefix(s.Group, gatewayapi.PoolGroup) }
-
-// groupKey names a group.
-type groupKey struct{ namespace, group string }
-
-func (s *spec) groupKey() groupKey { return groupKey{s.Namespace, s.Group} }
 
 // kind is equal for proxies between which no question about a whole class distinguishes. Such a question therefore takes time in
 // proportion to the kinds, and not to the fleet.
@@ -105,13 +101,16 @@ type exit struct {
 	vendor *vendorExit
 }
 
-// id is equal for exits that a site cannot tell apart.
-func (e exit) id() string {
-	if e.vendor != nil {
-		return e.vendor.Name
+// ExitName returns the name of the vendor's exit, or "" unless the proxy rotates.
+func (e exit) ExitName() string {
+	if e.vendor == nil {
+		return ""
 	}
-	return e.proxy.spec.ID
+	return e.vendor.Name
 }
+
+// id is equal for exits that a site cannot tell apart.
+func (e exit) id() string { return cmp.Or(e.ExitName(), e.proxy.spec.ID) }
 
 // current reports whether e fits its proxy, which may have begun or ceased to rotate, or changed the form of its IDs.
 func (e exit) current() bool {

@@ -48,12 +48,15 @@ func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok b
 	}
 	now := m.o.Clock.Now()
 	r.Epoch = m.view.epoch
-	r.Version = m.acks.settled()
+	r.Version = m.acks.version
+	if len(m.acks.unsettled) > 0 {
+		r.Version = m.acks.unsettled[0]
+	}
 	r.Uncounted = kind == Prompt && !m.acks.countDue
 	switch kind {
 	case Prompt:
 	case Regular:
-		m.tries.closeQuiet(m.view, now, now.Sub(m.started))
+		m.tries.closeQuiet(m.view, now)
 	case Last:
 		for _, l := range m.leases.byID {
 			m.leases.disown(l)
@@ -62,8 +65,8 @@ func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok b
 	if !r.Uncounted {
 		m.acks.countDue = false
 		open = m.tries.snapshot()
-		m.evidence.known.Report(r, m.view.shared, now)
-		r.Waiting = m.waiting.report(m.view.shared, now)
+		m.evidence.known.Report(r, m.Shared(), now)
+		r.Waiting = m.waiting.report(m.Shared(), now)
 		r.MovedUp = m.demand.report(m.view, m.o.Budgets, now)
 	}
 	if kind != Prompt {
@@ -108,5 +111,5 @@ func (m *Manager) Sweep() {
 	now := m.o.Clock.Now()
 	m.evidence.known.Sweep(now, func(e blocks.Exit) bool { return m.view.picker.instance(e.Name, cmp.Or(e.Vendor, e.ID)) == nil })
 	m.vendor.sweep(now)
-	maps.DeleteFunc(m.crawls, func(_ string, c *crawl) bool { return now.Sub(c.last) > broadCrawlTime })
+	maps.DeleteFunc(m.crawls, func(_ string, c crawl) bool { return now.Sub(c.last) > broadCrawlTime })
 }

@@ -27,20 +27,8 @@ type reputation struct {
 }
 
 func (rep *reputation) avoided(host string, now time.Time) bool {
-	if rep.everywhere.Active(now) {
-		return true
-	}
 	b := rep.byHost[host]
-	return b != nil && b.Active(now)
-}
-
-// strike avoids the proxy for host, and reports whether it seems to fail for every host.
-func (rep *reputation) strike(host string, now time.Time) (everywhere bool) {
-	if rep.byHost[host] == nil {
-		rep.strikes++
-	}
-	rep.avoidFor(host, now)
-	return rep.strikes >= maxStrikes
+	return rep.everywhere.Active(now) || b != nil && b.Active(now)
 }
 
 func (rep *reputation) avoidFor(host string, now time.Time) {
@@ -55,21 +43,8 @@ func (rep *reputation) avoidFor(host string, now time.Time) {
 	b.Fail(now)
 }
 
-// credit notes a response from host.
-func (rep *reputation) credit(host string, now time.Time) {
-	rep.strikes = 0
-	rep.everywhere.Succeed(now)
-	if b := rep.byHost[host]; b != nil && !b.Active(now) {
-		delete(rep.byHost, host)
-	}
-}
-
 // healthReport has the names of the proxies that have failed or worked since the last report.
 type healthReport struct{ failing, working map[string]struct{} }
-
-func newHealthReport() healthReport {
-	return healthReport{failing: map[string]struct{}{}, working: map[string]struct{}{}}
-}
 
 // avoid avoids p for every host, and asks the operator to probe it.
 func (h *healthReport) avoid(p *proxy, now time.Time) {
@@ -79,7 +54,12 @@ func (h *healthReport) avoid(p *proxy, now time.Time) {
 
 // strike avoids the proxy of t for its host, or for every host if it has failed several.
 func (h *healthReport) strike(t *Try, now time.Time) {
-	if everywhere := t.proxy.reputation.strike(t.host, now); everywhere {
+	rep := &t.proxy.reputation
+	if rep.byHost[t.host] == nil {
+		rep.strikes++
+	}
+	rep.avoidFor(t.host, now)
+	if rep.strikes >= maxStrikes {
 		h.avoid(t.proxy, now)
 	}
 }
@@ -92,7 +72,11 @@ func (h *healthReport) noteData(t *Try, now time.Time) {
 	}
 	rep := &t.proxy.reputation
 	if first := t.activity.takeNews(); first {
-		rep.credit(t.host, now)
+		rep.strikes = 0
+		rep.everywhere.Succeed(now)
+		if b := rep.byHost[t.host]; b != nil && !b.Active(now) {
+			delete(rep.byHost, t.host)
+		}
 	}
 	if !rep.everywhere.Active(now) && !t.proxy.removed {
 		h.working[t.spec.Name] = struct{}{}

@@ -11,21 +11,18 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
-// maxRejections bounds the rejections that one request remembers.
-const maxRejections = 32
+// maxRejections bounds the rejections that one request remembers, and maxSearched the open tries that one rejection looks through.
+const maxRejections, maxSearched = 32, 1024
 
 // passedExits is what the verdicts of a request have left.
 type passedExits struct {
 	// proxies names those whose refusal may have been about the URL, and vendorExits has such exits of rotating ones.
 	proxies     []string
 	vendorExits []*vendorExit
-	// failing are those through which the request has failed by chance. They stay candidates.
-	failing []*proxy
 	// unproven has the tries that had no control.
 	unproven []*Try
 }
 
-// described describes t to package blocks.
 func (t *Try) described() blocks.Request {
 	r, page := t.request, &t.request.query.Page
 	if page.HasBody && r.body == 0 {
@@ -85,18 +82,19 @@ func (m *Manager) suspectAgain(t *Try, fetched blocks.Control, now time.Time) []
 
 // LimitsWith reports whether the site is known to show its rate limit by that sign.
 func (t *Try) LimitsWith(sign site.Sign) bool {
-	m := t.m
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.evidence.known.Get(t.siteKey()).LimitsWith(sign, m.o.Clock.Now())
+	t.m.mu.Lock()
+	defer t.m.mu.Unlock()
+	return t.known().LimitsWith(sign, t.m.o.Clock.Now())
 }
 
 // Unwelcome records a response that refuses the client itself.
-func (t *Try) Unwelcome(sign site.Sign) {
-	m := t.m
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.observe(t, blocks.Unwelcome{Sign: sign}, m.o.Clock.Now())
+func (t *Try) Unwelcome(sign site.Sign) { t.report(blocks.Unwelcome{Sign: sign}) }
+
+// report passes on an event that begins no check.
+func (t *Try) report(event blocks.Event) {
+	t.m.mu.Lock()
+	defer t.m.mu.Unlock()
+	t.m.observe(t, event, t.m.o.Clock.Now())
 }
 
 // Suspect has End complete r, and find out what it means.
@@ -109,9 +107,11 @@ func (t *Try) Suspect(r *blocks.Rejection) {
 func (m *Manager) judge(t *Try, now time.Time) (checks []*Check) {
 	r, rejection := t.request, t.rejection
 	rejection.Request = t.described()
-	groupHasWorked := m.evidence.known.Get(t.siteKey()).Group(t.spec.Group).HasWorked
-	if rejection.Sign.Outcome == site.Refused && !groupHasWorked && t.proxy.load > 1 {
-		t.overlapping = slices.DeleteFunc(m.tries.snapshot(), func(other *Try) bool { return other.exit != t.exit || other.host != t.host })
+	groupHasWorked := t.known().Group(t.spec.Group).HasWorked
+	if rejection.Sign.Outcome == site.Refused && !groupHasWorked && t.proxy.load > 1 && len(m.tries) <= maxSearched {
+		t.overlapping = slices.DeleteFunc(m.tries.snapshot(), func(other *Try) bool {
+			return other.exit != t.exit || other.host != t.host || other.purpose != forInspection
+		})
 	}
 	forbiddenBelow := r.need.Extra.Has(t.spec.Tier) && rejection.Sign.Outcome == site.Refused
 	switch {
@@ -131,12 +131,9 @@ func (m *Manager) judge(t *Try, now time.Time) (checks []*Check) {
 
 // GiveBack says that the request of t ends with a rejection.
 func (t *Try) GiveBack() {
-	if len(t.request.rejections) == 0 {
-		return
+	if len(t.request.rejections) > 0 {
+		t.report(blocks.GivenBack{Rejections: t.request.rejections})
 	}
-	t.m.mu.Lock()
-	defer t.m.mu.Unlock()
-	t.m.observe(t, blocks.GivenBack{Rejections: t.request.rejections}, t.m.o.Clock.Now())
 }
 
 // AwaitVerdict follows End for a suspected try, and blocks until it is clear what that means. The verdict is blocks.Undecided if the deadline
@@ -158,7 +155,7 @@ func (t *Try) takeJudgement() (blocks.Judgement, <-chan struct{}) {
 	defer m.mu.Unlock()
 	j, hasBody := t.rejection.Judgement, r.query.Page.HasBody
 	switch v := j.Verdict; {
-	case t.overlapping != nil && m.evidence.known.Get(t.siteKey()).Group(t.spec.Group).HasWorked:
+	case t.overlapping != nil && t.known().Group(t.spec.Group).HasWorked:
 		return blocks.Judgement{Verdict: blocks.Paused}, nil
 	case slices.ContainsFunc(t.overlapping, m.tries.has) && m.o.Clock.Now().Before(timing.Earliest(r.query.Page.Deadline, t.sent.Add(m.o.Patience))):
 		return blocks.Judgement{}, m.view.changed
@@ -173,7 +170,6 @@ func (t *Try) takeJudgement() (blocks.Judgement, <-chan struct{}) {
 	case t.vendor != nil:
 		r.passed.vendorExits = append(r.passed.vendorExits, t.vendor)
 	case v == blocks.Guessed, v == blocks.Occasional, v == blocks.Unknown && hasBody: // the exit may be the last, and other requests will soon judge it
-		r.passed.failing = append(r.passed.failing, t.proxy)
 	default:
 		r.passed.proxies = append(r.passed.proxies, t.spec.Name)
 	}

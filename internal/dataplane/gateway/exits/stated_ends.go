@@ -15,7 +15,7 @@ const (
 )
 
 // crawls has the last pages of each principal. They tell a crawl of one site from a broad one.
-type crawls map[string]*crawl
+type crawls map[string]crawl
 
 type crawl struct {
 	// site has served the last page, at last. other is when any other site last served one.
@@ -25,43 +25,34 @@ type crawl struct {
 
 func (all crawls) served(principal, site string, now time.Time) {
 	c := all[principal]
-	if c == nil {
-		c = &crawl{}
-		all[principal] = c
-	}
 	if c.site != site {
-		*c = crawl{site: site, other: c.last}
+		c.other = c.last
 	}
-	c.last = now
+	all[principal] = crawl{site: site, last: now, other: c.other}
 }
 
 // waitsOut reports whether r should wait for as long as it may, although the site has stated a later end. A crawler that gets its errors
 // at once would use up its whole list in seconds. A broad crawl has better uses for its connections.
 func (r *request) waitsOut(site string, end, now time.Time) bool {
-	var elsewhere time.Time
-	if c := r.m.crawls[r.client.Principal]; c != nil && c.site == site {
-		elsewhere = c.other
-	} else if c != nil {
-		elsewhere = c.last
-	}
-	return !end.IsZero() && end.Sub(now) <= nearEnd && now.Sub(elsewhere) > broadCrawlTime && !r.query.Page.staysInTier()
+	c := r.m.crawls[r.client.Principal]
+	isBroad := now.Sub(c.other) <= broadCrawlTime || c.site != site && now.Sub(c.last) <= broadCrawlTime
+	return !end.IsZero() && end.Sub(now) <= nearEnd && !isBroad && !r.query.Page.staysInTier()
 }
 
 // awaitLogin returns t if the limit on its login lets it go. Otherwise it ends t and waits, and the request must choose again.
 func (s *Search) awaitLogin(ctx context.Context, t *Try) (*Try, *Refusal) {
-	r, clock := &s.r, s.r.m.o.Clock
 	changed, refusal := s.admitLogin(t)
 	switch {
 	case refusal != nil:
 		return nil, refusal
-	case r.loginTurn.At.IsZero():
+	case s.loginTurn.At.IsZero():
 		return t, nil
 	}
 	defer s.stopWaiting()
-	until := timing.Earliest(r.loginTurn.At, r.query.Page.Deadline)
-	for timing.Wait(ctx, clock, changed, until) && r.loginTurn.Booked && !r.query.Peer.Left() {
+	until := timing.Earliest(s.loginTurn.At, s.query.Page.Deadline)
+	for timing.Wait(ctx, s.m.o.Clock, changed, until) && s.loginTurn.Booked && !s.query.Peer.Left() {
 	}
-	if ctx.Err() != nil || r.query.Peer.Left() {
+	if ctx.Err() != nil || s.query.Peer.Left() {
 		return nil, because(NothingFree)
 	}
 	return nil, nil
@@ -69,23 +60,22 @@ func (s *Search) awaitLogin(ctx context.Context, t *Try) (*Try, *Refusal) {
 
 // admitLogin sets the request's turn, and ends t unless that is now. The channel is closed if the turn may have changed.
 func (s *Search) admitLogin(t *Try) (<-chan struct{}, *Refusal) {
-	r, m := &s.r, s.r.m
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	now, deadline, described := m.o.Clock.Now(), r.query.Page.Deadline, t.described()
-	turn := m.evidence.open(t, now).Logins().Admit(&described, r.loginTurn, deadline, now)
-	r.loginTurn = turn
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	now, deadline, described := s.m.o.Clock.Now(), s.query.Page.Deadline, t.described()
+	turn := s.m.evidence.open(t, now).Logins.Admit(&described, s.loginTurn, deadline, now)
+	s.loginTurn = turn
 	if turn.At.IsZero() {
 		return nil, nil
 	}
-	m.end(t, now)
-	waitsOut := now.Before(deadline) && r.waitsOut(t.site.Key, turn.End, now)
+	s.m.end(t, now)
+	waitsOut := now.Before(deadline) && s.waitsOut(t.site.Key, turn.End, now)
 	if turn.At.After(deadline) && !waitsOut {
 		return nil, rateLimited(policy.Later(turn.At, turn.End).Sub(now))
 	}
-	m.waiting.add(r, gatewayapi.ForPause, now)
+	s.m.waiting.add(&s.request, gatewayapi.ForPause, now)
 	if turn.Booked {
 		return nil, nil
 	}
-	return m.view.changed, nil
+	return s.m.view.changed, nil
 }

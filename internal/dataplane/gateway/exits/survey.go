@@ -59,11 +59,9 @@ func (r *request) surveyKey(tiers policy.Tiers) (surveyKey, bool) {
 
 // find returns the survey that a request like r has just had, if it had no open exit, and otherwise nil.
 func (all *surveyCache) find(r *request, tiers policy.Tiers, now time.Time) *survey {
-	if all.byKey == nil {
+	if all.changed != r.m.view.changed || now.Sub(all.since) > surveyLifetime {
+		*all = surveyCache{}
 		return nil
-	}
-	if now.Sub(all.since) > surveyLifetime || all.changed != r.m.view.changed {
-		all.byKey = nil
 	}
 	if key, common := r.surveyKey(tiers); common {
 		return all.byKey[key]
@@ -71,22 +69,18 @@ func (all *surveyCache) find(r *request, tiers policy.Tiers, now time.Time) *sur
 	return nil
 }
 
-func (all *surveyCache) keep(r *request, tiers policy.Tiers, s *survey, now time.Time) {
-	key, common := r.surveyKey(tiers)
-	if !common || s.open || len(s.avoid) == 0 {
-		return
-	}
-	if all.byKey == nil {
-		*all = surveyCache{byKey: map[surveyKey]*survey{}, since: now, changed: r.m.view.changed}
-	}
-	all.byKey[key] = s
-}
-
+// survey is takeSurvey, unless a request like r has just had one.
 func (r *request) survey(tiers policy.Tiers, now time.Time) *survey {
-	s := r.m.surveys.find(r, tiers, now)
-	if s == nil {
-		s = r.takeSurvey(tiers, now)
-		r.m.surveys.keep(r, tiers, s, now)
+	recent := &r.m.surveys
+	if s := recent.find(r, tiers, now); s != nil {
+		return s
+	}
+	s := r.takeSurvey(tiers, now)
+	if key, common := r.surveyKey(tiers); common && !s.open && len(s.avoid) > 0 {
+		if recent.byKey == nil {
+			*recent = surveyCache{byKey: map[surveyKey]*survey{}, since: now, changed: r.m.view.changed}
+		}
+		recent.byKey[key] = s
 	}
 	return s
 }
@@ -94,11 +88,7 @@ func (r *request) survey(tiers policy.Tiers, now time.Time) *survey {
 // takeSurvey sums up the exits of r in those tiers. It takes time in proportion to their number.
 func (r *request) takeSurvey(tiers policy.Tiers, now time.Time) *survey {
 	s, v, host := &survey{}, r.m.view, r.query.Host
-	matching := v.classOf(r.client)
-	if matching == nil {
-		return s
-	}
-	for p := range matching.members(tiers) {
+	for p := range v.classOf(r.client).members(tiers) {
 		if !r.client.wants(p) || !r.siteAllows(p.spec.Namespace, p.tier) {
 			continue
 		}

@@ -2,7 +2,6 @@ package exits
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
@@ -47,20 +46,13 @@ func (c *chooser) otherFamily(matching *class, tier policy.Tier, suits func(*pro
 	})
 }
 
-// pickIn prefers a reliable proxy through which the request has not failed yet, and then any reliable one.
+// pickIn prefers a reliable proxy for a request that has been rejected.
 func (c *chooser) pickIn(proxies *tierList, suits func(*proxy) bool) *proxy {
-	r, host := c.r, c.r.query.Host
-	if len(r.rejections) == 0 {
-		return proxies.pick(host, c.now, suits)
-	}
-	reliable := func(p *proxy) bool { return suits(p) && !r.isSecondChoice(p, c.now) }
-	if p := proxies.pick(host, c.now, func(p *proxy) bool { return !slices.Contains(r.passed.failing, p) && reliable(p) }); p != nil {
+	reliable := func(p *proxy) bool { return suits(p) && !c.r.isSecondChoice(p, c.now) }
+	if p := proxies.pick(c.r.query.Host, c.now, reliable); p != nil || len(c.r.rejections) == 0 {
 		return p
 	}
-	if p := proxies.pick(host, c.now, reliable); p != nil {
-		return p
-	}
-	return proxies.pick(host, c.now, suits)
+	return proxies.pick(c.r.query.Host, c.now, suits)
 }
 
 // knownHeldBack reports whether a request like this one has just found every exit of that tier held back, which saves a search.

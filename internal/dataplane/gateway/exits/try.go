@@ -1,6 +1,8 @@
 package exits
 
 import (
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
@@ -33,7 +35,7 @@ type Try struct {
 	screened   bool
 	serverName string
 
-	link     link
+	link
 	activity activity
 
 	// sent is when the request was about to be, and slowest is blocks.Overview.Slowest at that time.
@@ -43,10 +45,6 @@ type Try struct {
 	isTest bool
 	// loginLimited says that the site limits the request's credentials.
 	loginLimited bool
-	// hasTurn says that the try has already waited for pacing, so that its control request does not wait again.
-	hasTurn bool
-	// position is that in openTries.
-	position int
 	// trial says that the try goes through a group that is blocked for the site.
 	trial bool
 	// demand counts the try for lower tiers, unless it is nil.
@@ -63,7 +61,6 @@ type Try struct {
 	overlapping []*Try
 }
 
-// purpose is what a try is for.
 type purpose uint8
 
 const (
@@ -76,22 +73,16 @@ const (
 // Proxy returns the state of the proxy when it was chosen. The caller must not change it.
 func (t *Try) Proxy() *gatewayapi.Proxy { return &t.spec.Proxy }
 
-// ExitName returns the name of the vendor's exit, or "" unless the proxy rotates.
-func (t *Try) ExitName() string {
-	if t.vendor == nil {
-		return ""
-	}
-	return t.vendor.Name
-}
-
 // Site returns what governs the host for this exit.
 func (t *Try) Site() site.Site { return t.site }
 
 func (t *Try) siteKey() blocks.Key { return blocks.Key{Namespace: t.spec.Namespace, Site: t.site.Key} }
 
+func (t *Try) known() *blocks.Site { return t.m.evidence.known.Get(t.siteKey()) }
+
 // UsageKey names the row of the usage that t counts in.
 func (t *Try) UsageKey() accounting.Key {
-	return accounting.Key{Proxy: t.spec.Name, Group: t.spec.usageGroup, Principal: t.client.Principal, Target: t.host}
+	return accounting.Key{Proxy: t.spec.Name, Group: t.spec.groupKey, Principal: t.client.Principal, Target: t.host}
 }
 
 // Blamed reports whether t is in the usage as a failure of its proxy.
@@ -132,17 +123,8 @@ func (t *Try) Detach(keep func()) bool {
 	return true
 }
 
-// WasSilenced reports whether t was cut because neither it nor a control request got a response.
-func (t *Try) WasSilenced() bool { return t.link.silenced.Load() }
-
 // Patience returns for how long the site may be silent before Silent is worth calling.
 func (t *Try) Patience() time.Duration { return max(t.m.o.Patience, t.slowest*3/2) }
-
-// Cut closes the connection of t, now or once it exists.
-func (t *Try) Cut() { t.link.cut() }
-
-// WasCut implements transport.User. The gateway cuts a try because of a ban, a failed probe, a Budget or the end of a lease.
-func (t *Try) WasCut() bool { return t.link.wasCut() }
 
 // Received implements transport.User.
 func (t *Try) Received() { t.activity.received.Add(1) }
@@ -173,7 +155,7 @@ func (t *Try) End() (checks []*Check) {
 		checks = m.judge(t, now)
 	}
 	checks = m.addOwnCheck(checks, t, t.lease, now)
-	if t.activity.mute() && !t.link.wasCut() {
+	if t.activity.mute() && !t.WasCut() {
 		m.health.strike(t, now)
 	}
 	m.end(t, now)
@@ -184,7 +166,7 @@ func (t *Try) End() (checks []*Check) {
 func (m *Manager) register(t *Try, now time.Time) {
 	t.stock = t.proxy.openStock()
 	t.failing = t.proxy.reputation.everywhere.Active(now)
-	m.tries.add(t)
+	m.tries[t] = time.Time{}
 	t.proxy.addLoad(1)
 	m.vendor.use(t.vendor)
 	if t.lease != nil {
@@ -195,7 +177,7 @@ func (m *Manager) register(t *Try, now time.Time) {
 // end undoes register. The traffic of t has been metered, and its connection is closed or idle.
 func (m *Manager) end(t *Try, now time.Time) {
 	m.health.noteData(t, now)
-	m.tries.remove(t)
+	delete(m.tries, t)
 	t.proxy.addLoad(-1)
 	if t.lease != nil {
 		m.leases.unuse(t.lease, now)
@@ -207,4 +189,90 @@ func (m *Manager) end(t *Try, now time.Time) {
 		m.observe(t, blocks.TrialOver{Exit: m.evidence.describe(t.exit)}, now)
 	}
 	m.vendor.release(t.vendor, now)
+}
+
+// link has the stream of a try. It has its own mutex, so that traffic can be counted and cut without that of the Manager.
+type link struct {
+	mu sync.Mutex
+	// stream is nil before the try has connected, and once its connection is idle, because further bytes are another try's.
+	stream transport.Stream
+	// severed says that the gateway has cut the stream, or will cut it once it exists.
+	severed  bool
+	silenced atomic.Bool
+}
+
+// set replaces the stream, and reports false if the link has been cut.
+func (l *link) set(s transport.Stream) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.stream = s
+	return !l.severed
+}
+
+// Cut closes the connection of the try, now or once it exists.
+func (l *link) Cut() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.severed = true
+	if l.stream != nil {
+		l.stream.Cut()
+	}
+}
+
+// WasCut implements transport.User. The gateway cuts a try because of a ban, a failed probe, a Budget or the end of a lease.
+func (l *link) WasCut() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.severed
+}
+
+// WasSilenced reports whether the try was cut because neither it nor a control request got a response.
+func (l *link) WasSilenced() bool { return l.silenced.Load() }
+
+func (l *link) takeTraffic() (up, down int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.stream == nil {
+		return 0, 0
+	}
+	return l.stream.TakeTraffic()
+}
+
+// reach says how far a try has got.
+type reach = uint32
+
+const (
+	reachedNothing reach = iota
+	// reachedSite means that what arrives is from the site, and openTunnel that the try is also the client's tunnel.
+	reachedSite
+	openTunnel
+)
+
+// activity is what has moved through a try. It needs no mutex.
+type activity struct {
+	reach atomic.Uint32
+	// received counts how often data has arrived, and noted is that count at the last takeNews.
+	received, noted atomic.Int64
+	// awaiting says that the client of a tunnel has sent the last data.
+	awaiting atomic.Bool
+	// moved is when a tunnel last carried data, and sent when it last carried the client's. Both count from Manager.started.
+	moved, sent atomic.Int64
+}
+
+func (a *activity) responded() bool { return a.received.Load() > 0 }
+
+// hasNews reports whether the site has sent data since the last takeNews.
+func (a *activity) hasNews() bool {
+	return a.reach.Load() != reachedNothing && a.received.Load() != a.noted.Load()
+}
+
+// takeNews reports whether these are the first.
+func (a *activity) takeNews() (first bool) { return a.noted.Swap(a.received.Load()) == 0 }
+
+// idle reports whether this is an open tunnel whose client is not waiting for a response, as far as the gateway can see.
+func (a *activity) idle() bool { return a.reach.Load() == openTunnel && !a.awaiting.Load() }
+
+// mute reports whether this is an open tunnel that has never answered its client. Some proxies accept every CONNECT and relay nothing.
+func (a *activity) mute() bool {
+	return a.reach.Load() == openTunnel && a.awaiting.Load() && !a.responded()
 }

@@ -5,8 +5,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // paced reports whether t must wait for a turn. The queue calls back into the Manager, so its mutex must not be held.
@@ -16,6 +18,17 @@ func (t *Try) paced() bool {
 
 func (t *Try) obeysLearnedRate() bool {
 	return t.purpose == forCheck || t.purpose == forInspection && !t.request.query.Page.BestEffort
+}
+
+// crawlDelay returns that of the host's robots.txt, or 0 if the Site's own total is stricter.
+func (t *Try) crawlDelay() time.Duration {
+	if !t.site.ObeysRobots() {
+		return 0
+	}
+	if delay := t.m.o.CrawlDelay(t.spec.Namespace, t.host); delay > t.site.RateLimit().Total.Interval() {
+		return delay
+	}
+	return 0
 }
 
 // ticket is the place in the queue for a try that has found its site paced.
@@ -28,23 +41,26 @@ type ticket struct {
 }
 
 // pace returns the try for the turn of the request, which has been given t. It returns nothing if the request must choose again.
-func (s *Search) pace(ctx context.Context, t *Try) (*Try, *Refusal) {
+// A Crawl-delay comes last, so that nothing moves two requests together again.
+func (s *Search) pace(ctx context.Context, t *Try) (_ *Try, refusal *Refusal) {
 	paced := t.paced()
 	if paced {
-		var refusal *Refusal
 		if t, refusal = s.redeem(ctx, s.newTicket(t, false)); t == nil {
 			return nil, refusal
 		}
 	}
-	if delay := t.crawlDelay(); delay > 0 && !s.r.query.Undelayed {
-		return s.awaitDelay(ctx, t, delay, paced)
+	delay := t.crawlDelay()
+	if delay == 0 || s.query.Undelayed {
+		return t, nil
 	}
-	return t, nil
+	if t, refusal = s.redeem(ctx, s.newTicket(t, paced).forDelay(delay)); refusal != nil {
+		refusal.CrawlDelay = delay
+	}
+	return t, refusal
 }
 
-// redeem waits for the turn of k.
 func (s *Search) redeem(ctx context.Context, k *ticket) (*Try, *Refusal) {
-	turn := s.r.m.o.Pacing.Await(ctx, &k.Request, s.r.query.Peer.Left)
+	turn := s.m.o.Pacing.Await(ctx, &k.Request, s.query.Peer.Left)
 	granted := s.takeTurn(k, turn)
 	switch turn.Result {
 	case pacing.MoveUp:
@@ -59,36 +75,35 @@ func (s *Search) redeem(ctx context.Context, k *ticket) (*Try, *Refusal) {
 // newTicket lets a try under a lease or through a rotating proxy, a pinned request and one with an Affinity keep their exit. With
 // keep, any try does.
 func (s *Search) newTicket(t *Try, keep bool) *ticket {
-	r, m := &s.r, s.r.m
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	now := m.o.Clock.Now()
-	if r.queued.IsZero() {
-		r.queued = now
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	now := s.m.o.Clock.Now()
+	if s.queued.IsZero() {
+		s.queued = now
 	}
-	k := ticketFor(t, r.queued, r.queued.Add(r.client.Wait))
-	k.MayMoveUp = r.hasDearer(t.spec.Tier, now)
-	if r.inspected() {
-		k.Deadline = r.query.Page.Deadline
+	k := ticketFor(t, s.queued, s.queued.Add(s.client.Wait))
+	k.MayMoveUp = s.hasDearer(t.spec.Tier, now)
+	if s.inspected() {
+		k.Deadline = s.query.Page.Deadline
 	}
-	if keep || t.lease != nil || t.vendor != nil || r.client.Pin != "" || r.following.exit == t.exit {
+	if keep || t.lease != nil || t.vendor != nil || s.client.Pin != "" || s.following.exit == t.exit {
 		k.keepExit()
 		return k
 	}
-	m.end(t, now)
-	k.Line.Selector = r.client.Selector
+	s.m.end(t, now)
+	k.Line.Selector = s.client.Selector
 	k.Line.Tier = t.spec.Tier
-	k.Line.Without = strings.Join(r.failed.proxies, " ")
-	if r.inspected() {
-		k.Line.Without += "," + strings.Join(r.passed.proxies, " ")
+	k.Line.Without = strings.Join(s.failed.proxies, " ")
+	if s.inspected() {
+		k.Line.Without += "," + strings.Join(s.passed.proxies, " ")
 	}
-	if len(r.query.Barred) > 0 {
-		k.Line.Without += ";" + strings.Join(r.query.Barred, " ")
+	if len(s.query.Barred) > 0 {
+		k.Line.Without += ";" + strings.Join(s.query.Barred, " ")
 	}
-	if len(r.rejections) > 0 {
+	if len(s.rejections) > 0 {
 		k.Line.Priority = pacing.Retry
 	}
-	if r.inspected() && r.lastResort {
+	if s.inspected() && s.lastResort {
 		k.Line.Priority = pacing.LastResort
 	}
 	return k
@@ -112,12 +127,19 @@ func (k *ticket) keepExit() {
 	}
 }
 
-// suits reports whether the turn may be one of p.
+// forDelay moves k to the queue of a Crawl-delay, which is for one host of the Site.
+func (k *ticket) forDelay(delay time.Duration) *ticket {
+	k.Site = blocks.Key{Namespace: k.t.spec.Namespace, Site: site.CrawlDelayKey(k.t.host)}
+	k.Rate = site.RateOfDelay(delay)
+	k.MayMoveUp = false
+	return k
+}
+
 func (k *ticket) suits(p *proxy, now time.Time) bool {
 	switch t, r := k.t, k.t.request; {
 	case !k.keepsExit:
 		return p.spec.Namespace == t.spec.Namespace && p.spec.Rotating == nil && r.mayTake(exit{proxy: p}, now)
-	case t.link.wasCut():
+	case t.WasCut():
 		return false
 	case t.purpose == forCheck:
 		return true
@@ -144,12 +166,13 @@ func (m *Manager) offer(k *ticket, most int) (offered []pacing.Exit, more bool) 
 	case k.keepsExit:
 		return []pacing.Exit{pacedExit(t.exit)}, false
 	}
-	var preferred, avoided []*proxy
+	var avoided []pacing.Exit
+	var preferred []*proxy
 	for p := range m.view.classOf(t.client).members(policy.Only(k.Line.Tier)) {
 		switch {
 		case !k.suits(p, now):
 		case p.reputation.avoided(t.host, now), t.request.isSecondChoice(p, now):
-			avoided = append(avoided, p)
+			avoided = append(avoided, pacedExit(exit{proxy: p}))
 		default:
 			preferred = append(preferred, p)
 		}
@@ -157,13 +180,11 @@ func (m *Manager) offer(k *ticket, most int) (offered []pacing.Exit, more bool) 
 			break
 		}
 	}
+	if len(preferred) == 0 {
+		return avoided[:min(len(avoided), most)], more
+	}
 	for _, p := range preferred {
 		p.addLoad(0) // the next offer begins with other proxies
-	}
-	if len(preferred) == 0 {
-		preferred = avoided[:min(len(avoided), most)]
-	}
-	for _, p := range preferred {
 		offered = append(offered, pacedExit(exit{proxy: p}))
 	}
 	return offered, more
@@ -171,33 +192,32 @@ func (m *Manager) offer(k *ticket, most int) (offered []pacing.Exit, more bool) 
 
 // takeTurn returns the try for turn. It returns nil if none was granted, or its exit has become unusable.
 func (s *Search) takeTurn(k *ticket, turn pacing.Turn) *Try {
-	r, m := &s.r, s.r.m
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	p, now := k.t.proxy, m.o.Clock.Now()
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	p, now := k.t.proxy, s.m.o.Clock.Now()
 	if !k.keepsExit {
-		p = m.view.picker.proxies[turn.Exit.Proxy]
+		p = s.m.view.picker.proxies[turn.Exit.Proxy]
 	}
 	granted := turn.Result == pacing.Granted && p != nil && p.spec.ID == turn.Exit.ProxyID
-	switch suits := granted && k.suits(p, now) && m.view.sees(r.client, p) && m.view.fresh(now); {
+	switch suits := granted && k.suits(p, now) && s.m.view.sees(s.client, p) && s.m.view.fresh(now); {
 	case suits && k.keepsExit:
 		return k.t
 	case suits:
-		return r.begin(p, nil, now)
+		return s.begin(p, nil, now)
 	case k.keepsExit:
-		m.end(k.t, now)
+		s.m.end(k.t, now)
 	}
 	return nil
 }
 
 // awaitTurn waits for a turn of the exit of c if its site is paced. It reports false if there is none.
 func (c *Check) awaitTurn(ctx context.Context) bool {
-	if c.try.hasTurn {
-		c.try.hasTurn = false
-		return true
+	granted := func(k *ticket) bool { return c.m.o.Pacing.Await(ctx, &k.Request, nobody.Left).Result == pacing.Granted }
+	if c.try.paced() && !granted(c.newTicket()) {
+		return false
 	}
-	granted := !c.try.paced() || c.m.o.Pacing.Await(ctx, &c.newTicket().Request, nobody.Left).Result == pacing.Granted
-	return granted && c.awaitDelay(ctx)
+	delay := c.try.crawlDelay()
+	return delay == 0 || granted(c.newTicket().forDelay(delay))
 }
 
 func (c *Check) newTicket() *ticket {

@@ -24,15 +24,12 @@ func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 	v.epoch = u.Epoch
 	if u.Settings != nil {
 		v.setSettings(u.Settings)
-		m.shared.Store(v.shared)
-		m.hosts.set(u.Settings.Logins)
-		m.tries.cut(m.hosts.forbid)
+		m.tries.cut((*Try).breaksHostList)
 		m.o.Transport.AllowExternal(u.Settings.ExternalAllow)
 	}
 	if u.Budgets != nil {
 		m.setBudgets(u.Budgets, now)
 	}
-	m.o.Transport.DropProxies(v.leaving(u)) // they would otherwise wait for their idle connections when they stop
 	changes := m.applyProxies(u, now)
 	for _, c := range u.Cooldowns {
 		v.cooldowns.set(c, now)
@@ -46,8 +43,7 @@ func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 	m.evidence.unban(u.Unbans, now)
 	cooling := slices.ContainsFunc(u.Cooldowns, func(c gatewayapi.Cooldown) bool { return c.Left > 0 })
 	if changes.inUse || cooling || u.Settings != nil || len(u.Spent) > 0 {
-		unsettled := m.tries.review(v, now, now.Sub(m.started))
-		if unsettled && limitsRate(u) {
+		if unsettled := m.tries.review(v, now); unsettled && limitsRate(u) {
 			m.delayAcknowledgement()
 		}
 	}
@@ -94,11 +90,18 @@ type proxyChanges struct{ withdrawn, inUse bool }
 
 func (m *Manager) applyProxies(u *gatewayapi.Update, now time.Time) proxyChanges {
 	changes, fleet := proxyChanges{withdrawn: len(u.Removed) > 0}, &m.view.picker
+	leaving := map[string]bool{}
 	for _, name := range u.Removed {
+		if old := fleet.proxies[name]; old != nil {
+			leaving[old.spec.ID] = true
+		}
 		m.remove(name)
 	}
 	for _, state := range u.Proxies {
 		p := fleet.proxies[state.Name]
+		if p != nil && p.spec.Serving && (!state.Serving || state.ID != p.spec.ID) {
+			leaving[p.spec.ID] = true
+		}
 		if p == nil || !reflect.DeepEqual(p.spec.Proxy, state) {
 			changes.withdrawn = changes.withdrawn || !state.Serving
 			changes.inUse = changes.inUse || p != nil && p.load > 0
@@ -109,6 +112,7 @@ func (m *Manager) applyProxies(u *gatewayapi.Update, now time.Time) proxyChanges
 			p.joined = now
 		}
 	}
+	m.o.Transport.DropProxies(leaving) // they would otherwise wait for their idle connections when they stop
 	return changes
 }
 
@@ -116,23 +120,6 @@ func (m *Manager) applyProxies(u *gatewayapi.Update, now time.Time) proxyChanges
 func limitsRate(u *gatewayapi.Update) bool {
 	return slices.ContainsFunc(u.Cooldowns, func(c gatewayapi.Cooldown) bool { return c.Left > 0 && !c.Banned }) ||
 		slices.ContainsFunc(u.Spent, func(e gatewayapi.SpentExit) bool { return !e.Banned })
-}
-
-// leaving returns the IDs of the proxies that u takes out of service.
-func (v *view) leaving(u *gatewayapi.Update) map[string]bool {
-	ids := map[string]bool{}
-	for _, name := range u.Removed {
-		if old := v.picker.proxies[name]; old != nil {
-			ids[old.spec.ID] = true
-		}
-	}
-	for i := range u.Proxies {
-		p := &u.Proxies[i]
-		if old := v.picker.proxies[p.Name]; old != nil && old.spec.Serving && (!p.Serving || p.ID != old.spec.ID) {
-			ids[old.spec.ID] = true
-		}
-	}
-	return ids
 }
 
 // acknowledgements says which updates a report may acknowledge.
@@ -143,14 +130,6 @@ type acknowledgements struct {
 	unsettled []uint64
 	// countDue says that a proxy has been withdrawn since connections were last counted.
 	countDue bool
-}
-
-// settled returns the last version whose effects are complete.
-func (a *acknowledgements) settled() uint64 {
-	if len(a.unsettled) > 0 {
-		return a.unsettled[0]
-	}
-	return a.version
 }
 
 // delayAcknowledgement acknowledges no later version until the tunnels that are idle now have had the time to become quiet. A client
@@ -164,8 +143,7 @@ func (m *Manager) delayAcknowledgement() {
 func (m *Manager) settleUpdate() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now := m.o.Clock.Now()
-	m.tries.closeQuiet(m.view, now, now.Sub(m.started))
+	m.tries.closeQuiet(m.view, m.o.Clock.Now())
 	m.acks.unsettled = m.acks.unsettled[1:]
 	m.o.ReportDue.Send()
 }

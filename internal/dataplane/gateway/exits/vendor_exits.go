@@ -8,12 +8,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 )
 
-// maxSitesPerExit bounds the sites whose evidence is removed with an exit. At further ones it expires by itself.
-const maxSitesPerExit = 8
+const (
+	// maxSitesPerExit bounds the sites whose evidence is removed with an exit. At further ones it expires by itself.
+	maxSitesPerExit = 8
+	// maxIdleExits bounds the idle exits of one principal.
+	maxIdleExits = 4096
+)
 
 // vendorExit is one exit of a rotating proxy. A session gets its exit from the operator, and the gateway makes all others.
 type vendorExit struct {
@@ -49,6 +54,13 @@ func (e *vendorExit) addSite(key blocks.Key) {
 	}
 }
 
+// reuseKey is equal for inspected requests without a session that can reuse each other's exits.
+type reuseKey struct {
+	proxy          *proxy
+	login          gatewayapi.Digest
+	selector, site string
+}
+
 // vendorExits are the exits that are in use or idle.
 type vendorExits struct {
 	known     *blocks.Table
@@ -56,14 +68,13 @@ type vendorExits struct {
 	reportDue timing.Signal
 
 	byName map[string]*vendorExit
-	idle   idleExits
+	// idle has the exits that no request uses, and reusable the same with the most recently used last. Reusing one saves a TLS handshake,
+	// which the vendor charges for.
+	idle     fair.LRU[*vendorExit, bool]
+	reusable map[reuseKey][]*vendorExit
 	// givenUp has the exits of sessions for the next report, and notices counts those that the operator has announced as spent.
 	givenUp []gatewayapi.SpentExit
 	notices uint64
-}
-
-func newVendorExits(o Options, known *blocks.Table) *vendorExits {
-	return &vendorExits{known: known, transport: o.Transport, reportDue: o.ReportDue, byName: map[string]*vendorExit{}, idle: idleExits{byKey: map[reuseKey][]*vendorExit{}}}
 }
 
 func (all *vendorExits) add(e *vendorExit) *vendorExit {
@@ -75,7 +86,7 @@ func (all *vendorExits) add(e *vendorExit) *vendorExit {
 // use counts a user of e, which can be nil.
 func (all *vendorExits) use(e *vendorExit) {
 	if e != nil {
-		all.idle.remove(e)
+		all.removeIdle(e)
 		e.users++
 	}
 }
@@ -101,29 +112,39 @@ func (all *vendorExits) release(e *vendorExit, now time.Time) {
 	case e.state != usable || e.reuse == (reuseKey{}) || !e.expires.After(now):
 		all.forget(e)
 	default:
-		if oldest := all.idle.put(e); oldest != nil {
-			all.forget(oldest)
+		all.idle.Put(e.principal, e, true, 1)
+		all.reusable[e.reuse] = append(all.reusable[e.reuse], e)
+		if all.idle.Held(e.principal) > maxIdleExits {
+			all.forget(all.idle.Oldest(e.principal))
 		}
+	}
+}
+
+func (all *vendorExits) removeIdle(e *vendorExit) {
+	if !all.idle.Get(e) {
+		return
+	}
+	all.idle.Delete(e)
+	all.reusable[e.reuse] = slices.DeleteFunc(all.reusable[e.reuse], func(other *vendorExit) bool { return other == e })
+	if len(all.reusable[e.reuse]) == 0 {
+		delete(all.reusable, e.reuse)
 	}
 }
 
 // forget removes all that is kept about e, which has no users.
 func (all *vendorExits) forget(e *vendorExit) {
 	e.state = max(e.state, spent)
-	all.idle.remove(e)
+	all.removeIdle(e)
 	delete(all.byName, e.Name)
 	e.proxy.ids.Release(e.Number)
 	for _, key := range e.sites {
-		if known := all.known.Get(key); known != nil {
-			known.Observe(blocks.Disposal{ID: e.Name}, time.Time{})
-		}
+		all.known.Get(key).Observe(blocks.Disposal{ID: e.Name}, time.Time{})
 	}
 	all.transport.DropExit(e.Name)
 }
 
-// sweep forgets the idle exits that are too old.
 func (all *vendorExits) sweep(now time.Time) {
-	for e := range all.idle.all.All() {
+	for e := range all.idle.All() {
 		if !e.expires.After(now) {
 			all.forget(e)
 		}
@@ -144,7 +165,7 @@ func (all *vendorExits) giveUp(e *vendorExit) {
 
 func (all *vendorExits) retire(e *vendorExit, state vendorExitState) {
 	e.state = max(e.state, state)
-	if all.idle.has(e) {
+	if all.idle.Get(e) {
 		all.forget(e)
 	}
 }

@@ -1,7 +1,9 @@
 package exits
 
 import (
+	"hash/maphash"
 	"iter"
+	"sync/atomic"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
@@ -24,16 +26,21 @@ type view struct {
 	// changed is closed and replaced with each change that a waiting request may care about.
 	changed chan struct{}
 
-	logins map[gatewayapi.Digest]*gatewayapi.Principal
-	// shared says that the logins belong to more than one principal.
+	// settings can be read without the mutex.
+	settings atomic.Pointer[settings]
+}
+
+// settings do not change. shared says that the logins belong to more than one principal.
+type settings struct {
+	gatewayapi.Settings
+	logins map[gatewayapi.Digest]*gatewayapi.Login
 	shared bool
-	// maxTTL bounds sessions, and cooldown is how long a ban lasts by default.
-	maxTTL, cooldown time.Duration
-	hasAuthority     bool
 }
 
 func newView(o Options) *view {
-	return &view{sites: o.Sites, maxStale: o.MaxStale, picker: newPicker(), cooldowns: cooldowns{}, changed: make(chan struct{})}
+	v := &view{sites: o.Sites, maxStale: o.MaxStale, picker: newPicker(), cooldowns: cooldowns{}, changed: make(chan struct{})}
+	v.settings.Store(&settings{})
+	return v
 }
 
 func (v *view) fresh(now time.Time) bool {
@@ -46,26 +53,23 @@ func (v *view) announce() {
 	v.changed = make(chan struct{})
 }
 
-func (v *view) setSettings(s *gatewayapi.Settings) {
-	v.maxTTL = s.MaxTTL.Duration()
-	v.cooldown = s.Cooldown.Duration()
-	v.hasAuthority = s.Authority != ""
-	v.logins = make(map[gatewayapi.Digest]*gatewayapi.Principal, len(s.Logins))
-	v.shared = false
+func (v *view) setSettings(given *gatewayapi.Settings) {
+	s := &settings{Settings: *given, logins: make(map[gatewayapi.Digest]*gatewayapi.Login, len(given.Logins))}
 	for _, login := range s.Logins {
-		v.shared = v.shared || login.Principal.Name != s.Logins[0].Principal.Name
-		v.logins[login.Digest] = &login.Principal
+		s.shared = s.shared || login.Principal.Name != s.Logins[0].Principal.Name
+		s.logins[login.Digest] = &login
 	}
+	v.settings.Store(s)
 	v.picker.forgetClasses()
 }
 
 // loginOf returns what the password of c currently stands for, or nil if it is not one of the client's principal.
 func (v *view) loginOf(c *Client) *gatewayapi.Principal {
-	login := v.logins[c.Password]
-	if login == nil || login.Name != c.Principal {
+	login := v.settings.Load().logins[c.Password]
+	if login == nil || login.Principal.Name != c.Principal {
 		return nil
 	}
-	return login
+	return &login.Principal
 }
 
 // sees reports whether the password of c is valid and allows p.
@@ -74,13 +78,12 @@ func (v *view) sees(c *Client, p *proxy) bool {
 	return login != nil && login.Matches(&p.spec.Proxy)
 }
 
-// classOf returns the class of c, or nil if its password is not valid any more.
+// classOf returns the class of c, which is empty if its password is not valid any more.
 func (v *view) classOf(c *Client) *class {
-	login := v.loginOf(c)
-	if login == nil {
-		return nil
+	if login := v.loginOf(c); login != nil {
+		return v.picker.class(login, c)
 	}
-	return v.picker.class(login, c)
+	return &class{}
 }
 
 // kinds counts the proxies that c wants and may see, whether or not they are available.
@@ -92,11 +95,7 @@ func (v *view) kinds(c *Client) iter.Seq2[kind, int] {
 			}
 			return
 		}
-		matching := v.classOf(c)
-		if matching == nil {
-			return
-		}
-		for k, n := range matching.census {
+		for k, n := range v.classOf(c).census {
 			if (c.Session == "" || k.keepsSessions) && !yield(k, n) {
 				return
 			}
@@ -107,7 +106,6 @@ func (v *view) kinds(c *Client) iter.Seq2[kind, int] {
 // siteOf returns what governs host for the exits of a namespace.
 func (v *view) siteOf(namespace, host string) site.Site { return v.sites.Index().Find(namespace, host) }
 
-// siteAllows reports whether the Site of host in that namespace allows the tier.
 func (v *view) siteAllows(namespace, host string, tier policy.Tier) bool {
 	if tier == 0 {
 		return true
@@ -126,4 +124,61 @@ func (v *view) cooldownFor(c *Client, e exit, host string, now time.Time) policy
 		return sum.Add(policy.Cooldown{Until: now.Add(time.Hour), Banned: id.state == banned}, now)
 	}
 	return sum
+}
+
+// cooldowns are by target, then by owner.
+type cooldowns map[string]map[owner]policy.Cooldown
+
+// owner is a hash of the ID of a proxy or exit. With it, a pick reads one cache line of each proxy, which matters in a large fleet.
+type owner uint64
+
+var ownerSeed = maphash.MakeSeed()
+
+func ownerOf(id string) owner { return owner(maphash.String(ownerSeed, id)) }
+
+func (all cooldowns) set(c gatewayapi.Cooldown, now time.Time) {
+	owners := all[c.Target]
+	if c.Left <= 0 {
+		delete(owners, ownerOf(c.Owner))
+		if len(owners) == 0 {
+			delete(all, c.Target)
+		}
+		return
+	}
+	if owners == nil {
+		owners = map[owner]policy.Cooldown{}
+		all[c.Target] = owners
+	}
+	owners[ownerOf(c.Owner)] = policy.Cooldown{Until: now.Add(c.Left.Duration()), Banned: c.Banned}
+}
+
+// hostCooldowns are the cooldowns that apply to one host, by owner.
+type hostCooldowns []map[owner]policy.Cooldown
+
+func (all cooldowns) forHost(host string, found hostCooldowns) hostCooldowns {
+	if len(all) == 0 {
+		return found
+	}
+	for name := range (policy.Target{Host: host}).Names() {
+		if owners := all[name]; owners != nil {
+			found = append(found, owners)
+		}
+	}
+	return found
+}
+
+func (cs hostCooldowns) sum(p *proxy, now time.Time) (sum policy.Cooldown) {
+	for _, owners := range cs {
+		for _, o := range &p.owners {
+			if c, ok := owners[o]; ok {
+				sum = sum.Add(c, now)
+			}
+		}
+	}
+	return sum
+}
+
+func (all cooldowns) of(p *proxy, host string, now time.Time) policy.Cooldown {
+	var few [4]map[owner]policy.Cooldown
+	return all.forHost(host, few[:0]).sum(p, now)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
@@ -38,7 +39,10 @@ const (
 // failure means.
 func Decide(s State, o Outcome) (State, Action) {
 	var a Action
-	s.blocked.refund(o.Rank.Watched)
+	if o.Rank.Watched { // the tries from before the site had ever worked say nothing about the URL
+		s.blocked.spent -= s.blocked.early
+		s.blocked.early = 0
+	}
 	spent := s.blocked.spent
 	switch o.Kind {
 	case NoExit:
@@ -46,7 +50,11 @@ func Decide(s State, o Outcome) (State, Action) {
 	case Failed, BrokenOff:
 		a = s.afterFailure(&o)
 	case Opened, Normal:
-		a = s.afterSuccess()
+		a.Step = Relay
+		if s.scouting() { // the site is up, so the session moves
+			s.failures.scoutFor = nil
+			a.Step = Retry
+		}
 	case Rejected:
 		a = s.afterRejection(&o)
 	case Judged:
@@ -83,14 +91,6 @@ func (s *State) afterRefusal(o *Outcome) Action {
 		return Action{Step: Retry, SameExits: true, NotBefore: o.Now.Add(pause)}
 	}
 	return s.giveUp(o, cmp.Or(s.failures.last, o.Refusal))
-}
-
-func (s *State) afterSuccess() Action {
-	if s.scouting() { // the site is up, so the session moves
-		s.failures.scoutFor = nil
-		return Action{Step: Retry}
-	}
-	return Action{Step: Relay}
 }
 
 // remedy is what could help after a failure.
@@ -148,8 +148,8 @@ func (s *State) afterFailure(o *Outcome) Action {
 	case noRemedy:
 		a = s.giveUp(o, t.cause)
 	case sameExit:
-		if pause := shortPause << min(max(s.blocked.spent-2, 0), 4); t.cause == failure.SiteReset && s.blocked.spent > 1 && !o.Rank.Watched {
-			a.NotBefore = timing.Earliest(o.Now.Add(2*pause), s.Deadline)
+		if t.cause == failure.SiteReset && s.blocked.spent > 1 && !o.Rank.Watched {
+			a.NotBefore = timing.Earliest(o.Now.Add(2*shortPause<<min(s.blocked.spent-2, 4)), s.Deadline)
 		}
 	case otherExit:
 		a.MoveUp = s.failures.exits >= triesPerTier && o.Rank.HasDearer
@@ -273,8 +273,9 @@ func (s *State) afterRejection(o *Outcome) Action {
 	a := Action{Step: AwaitVerdict}
 	if !s.mayRepeat(o.MaxTries) || s.Binding == StrictSession && o.Sign.Outcome == site.Refused && !o.Sign.NamesEnd {
 		a.Step = Relay
-	} else {
-		s.noteResponse()
+	} else { // the site can be reached, so the earlier failures count no more
+		s.blocked.responses++
+		s.failures = failures{}
 	}
 	if s.phase != lastResort && (!s.BestEffort || o.Sign.Outcome == site.Limited || o.Sign.NamesEnd) {
 		a.Suspect = s.suspicion(o, a.Step == AwaitVerdict)
@@ -295,12 +296,6 @@ func (s *State) suspicion(o *Outcome, awaited bool) *blocks.Rejection {
 		guesses = 1
 	}
 	return &blocks.Rejection{Sign: o.Sign, RetryAfter: o.RetryAfter, Guesses: guesses, Last: !awaited}
-}
-
-// noteResponse follows a response that is withheld. It has shown that the site can be reached, so the earlier failures count no more.
-func (s *State) noteResponse() {
-	s.blocked.responses++
-	s.failures = failures{}
 }
 
 func (s *State) afterVerdict(o *Outcome) Action {
@@ -325,6 +320,7 @@ func (s *State) afterExitsFault(o *Outcome) Action {
 	b.free++
 	if o.OnLogin {
 		b.forbidden = 0
+		b.extra = 0
 	}
 	b.wait = exits.WaitForAny
 	if free := o.Now.Before(s.Deadline) && b.free <= maxFree; !free && !b.spend(o.MaxTries) {
@@ -372,11 +368,9 @@ func (s *State) afterChance(o *Outcome) Action {
 // afterForbidden follows a refusal for which the URL may be to blame.
 func (s *State) afterForbidden(o *Outcome) Action {
 	b := &s.blocked
-	extra := b.extra().Has(o.Tier)
-	if o.Verdict == blocks.Forbidden && b.forbidden == 0 {
-		b.forbiddenIn = o.Tier
-	}
+	extra := b.extra.Has(o.Tier)
 	if o.Verdict == blocks.Forbidden {
+		b.extra |= policy.Above(o.Tier)
 		b.forbidden++
 	}
 	mayBeLimit, excused := o.Verdict == blocks.Unknown && b.sign.NamesEnd, 0

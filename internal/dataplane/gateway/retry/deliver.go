@@ -41,7 +41,6 @@ func (r *run) withhold() {
 	}
 }
 
-// replay gives the client the withheld response.
 func (r *run) replay() *message.Response {
 	w := r.withheld
 	r.req.Classification = w.classification
@@ -73,7 +72,6 @@ func (r *run) Close() {
 	r.o.Controls.Start(r.current.End(), r.req.Request)
 }
 
-// describe adds the gateway's fields to the response that t has got.
 func (r *run) describe(resp *message.Response, t *exits.Try) {
 	add := func(name, value string) {
 		if value != "" {

@@ -1,11 +1,6 @@
 // Package retry sends a request until the client can have a response. loop.go has the only loop, and Decide (decide.go) is the pure
 // function that says what follows each try, whether that has got a response or has failed. The package has no sockets and no locks.
-//
-// The body of a repeatable request is kept in memory. A replica keeps 64 MiB of such bodies. If a principal has used up its share of that, its
-// further requests are not repeated. The client gets the interim responses of only one try, such as 103 Early Hints.
-//
-// To apply body rules or to retry, the gateway may hold a response back until it has 64 KiB or the whole body, but for at most a second. If the
-// response breaks off after that, the client sees an incomplete body. An event stream is not held back.
+// The client gets the interim responses of only one try, such as 103 Early Hints.
 package retry
 
 import (
@@ -100,7 +95,6 @@ func (r *run) endTry(outcome Outcome, next Action) {
 	}
 }
 
-// awaitVerdict waits until it is clear what the last rejection means.
 func (r *run) awaitVerdict(ctx context.Context) Outcome {
 	r.req.Client.Suspend()
 	deadline := policy.Later(r.state.Deadline, r.o.Clock.Now().Add(r.o.DialTimeout))
@@ -111,7 +105,6 @@ func (r *run) awaitVerdict(ctx context.Context) Outcome {
 	return outcome
 }
 
-// tryAgain waits until the next try may begin, and makes it.
 func (r *run) tryAgain(ctx context.Context, next Action) Outcome {
 	r.req.Client.Suspend()
 	if next.Step == LastResort {

@@ -43,5 +43,4 @@ func (r *run) prepareQuery(t *exits.Try) error {
 	return nil
 }
 
-// releaseBody follows the last try.
 func (r *run) releaseBody() { r.o.Bodies.Release(r.req.From.Principal, r.held) }

@@ -37,30 +37,31 @@ type run struct {
 }
 
 func newRun(o *Options, req *pipeline.Request) *run {
-	r := &run{o: o, req: req}
-	r.state = NewState(Request{
-		Mode: modeOf(req), Binding: bindingOf(req), Repeat: repeatOf(req.Request), BestEffort: req.Inspected && req.IsThirdParty(),
-		Deadline: req.Record.Arrived.Add(req.From.Wait), DialTimeout: o.DialTimeout,
+	r, page := &run{o: o, req: req}, pageOf(req)
+	r.state = NewState(Request{Mode: modeOf(req), Binding: bindingOf(req), Repeat: repeatOf(req.Request), Page: page, DialTimeout: o.DialTimeout})
+	r.search.Begin(o.Exits, exits.Query{
+		Client: req.From, Host: req.SiteHost, Page: page, Peer: req.Client, Affinity: req.Affinity, Barred: req.Barred, Undelayed: req.Undelayed,
 	})
-	if req.Inspected && isDecoration(req.Request) {
-		r.state.Decoration = true
-		r.state.Deadline = req.Record.Arrived.Add(min(req.From.Wait, decorationWait))
-	}
-	query := exits.Query{Client: req.From, Host: req.SiteHost, Peer: req.Client, Affinity: req.Affinity, Barred: req.Barred, Undelayed: req.Undelayed}
-	if req.Inspected {
-		query.Page = exits.Page{
-			Address: req.Address, ServerName: req.ServerName, Path: req.Path, Use: control.PageUse(req.Request), HasBody: req.Length != 0,
-			BestEffort: r.state.BestEffort, Decoration: r.state.Decoration, Deadline: r.state.Deadline,
-		}
-		if !r.state.BestEffort && !r.state.Decoration { // one image must not stop the pages of its login
-			query.Page.Login = control.Login(req.Request)
-		}
-		if host := req.Find("Host"); host != nil {
-			query.Page.Authority = host.Value
-		}
-	}
-	r.search.Begin(o.Exits, query)
 	return r
+}
+
+func pageOf(req *pipeline.Request) exits.Page {
+	if !req.Inspected {
+		return exits.Page{}
+	}
+	page := exits.Page{
+		Address: req.Address, ServerName: req.ServerName, Path: req.Path, Use: control.PageUse(req.Request), HasBody: req.Length != 0,
+		BestEffort: req.IsThirdParty(), Decoration: isDecoration(req.Request), Deadline: req.Record.Arrived.Add(req.From.Wait),
+	}
+	if page.Decoration {
+		page.Deadline = req.Record.Arrived.Add(min(req.From.Wait, decorationWait))
+	} else if !page.BestEffort { // one image must not stop the pages of its login
+		page.Login = control.Login(req.Request)
+	}
+	if host := req.Find("Host"); host != nil {
+		page.Authority = host.Value
+	}
+	return page
 }
 
 // decorationWait is as long as a tunnel waits by default.
@@ -109,7 +110,11 @@ func (r *run) try(ctx context.Context) Outcome {
 		r.state.phase = lastResort
 	}
 	if refusal != nil {
-		return Outcome{Kind: NoExit, Now: r.o.Clock.Now(), Refusal: r.explain(refusal), ClientLeft: r.clientLeft(ctx)}
+		response := failure.OfRefusal(refusal)
+		if refusal.Reason == exits.Barred {
+			response = cmp.Or(r.req.BarredBy, failure.NothingFree)
+		}
+		return Outcome{Kind: NoExit, Now: r.o.Clock.Now(), Refusal: response, ClientLeft: r.clientLeft(ctx)}
 	}
 	r.current = t
 	req := r.req.Request
@@ -157,13 +162,6 @@ func (r *run) peerMayHelp(t *exits.Try) bool {
 	return r.search.MayLackRoute(t) || !r.req.Inspected && transport.IsFailedLookup(&r.response.Head) && r.search.HasPeer(t)
 }
 
-func (r *run) explain(refusal *exits.Refusal) *message.Failure {
-	if refusal.Reason == exits.Barred {
-		return cmp.Or(r.req.BarredBy, failure.NothingFree)
-	}
-	return failure.OfRefusal(refusal)
-}
-
 // inspect classifies the response, and tells the exit what it shows.
 func (r *run) inspect(ctx context.Context, attempt *transport.Attempt) Outcome {
 	t, resp := r.current, r.response
@@ -173,13 +171,17 @@ func (r *run) inspect(ctx context.Context, attempt *transport.Attempt) Outcome {
 	r.req.Classification = summary.Classification
 	resp.Fields = slices.DeleteFunc(resp.Fields, isOwnField)
 	mayRepeat := r.state.mayRepeat(t.Site().MaxTries())
-	if summary.Outcome == site.Normal && mayRepeat {
-		if err := awaitEnd(resp); err != nil {
+	if mayBeShort := resp.Length <= site.BodyLimit && resp.Tunnel == nil; summary.Outcome == site.Normal && mayRepeat && mayBeShort {
+		if err := resp.Peek(site.BodyLimit).Err; err != nil { // the response has broken off while it could still be held back
 			resp.Body.Close()
 			return r.failed(ctx, BrokenOff, attempt.Broken(err))
 		}
 	}
-	reported := asReported(t, summary)
+	reported := summary
+	if summary.Outcome == site.Failed && t.LimitsWith(summary.Sign) { // the usage and the log count such a server error as the limit that it is
+		reported.Outcome = site.Limited
+		reported.Result = site.RateLimited
+	}
 	r.record(ending(&reported, resp.Status))
 	if r.state.Binding == Pinned { // it would distort the figures of the crawl that it is meant to explain
 		return Outcome{Kind: Normal}
@@ -191,33 +193,15 @@ func (r *run) inspect(ctx context.Context, attempt *transport.Attempt) Outcome {
 			t.Unwelcome(site.OnlyHTTP2)
 		}
 		r.o.Controls.Start(t.Normal(summary), r.req.Request)
-		return Outcome{Kind: Normal}
 	case site.Unwelcome:
 		t.Unwelcome(summary.Sign)
-		return Outcome{Kind: Normal}
 	default:
 		outcome := r.outcome(ctx, Rejected)
 		outcome.Sign = summary.Sign
 		outcome.RetryAfter = summary.RetryAfter
 		return outcome
 	}
-}
-
-// asReported returns s for the usage and the log of requests. There, a server error with which the site is known to limit counts as a limit.
-func asReported(t *exits.Try, s site.Summary) site.Summary {
-	if s.Outcome == site.Failed && t.LimitsWith(s.Sign) {
-		s.Outcome = site.Limited
-		s.Result = site.RateLimited
-	}
-	return s
-}
-
-// awaitEnd waits for the end of a body that may be short enough to hold back, and returns an error if it breaks off meanwhile.
-func awaitEnd(resp *message.Response) error {
-	if resp.Length > site.BodyLimit || resp.Tunnel != nil {
-		return nil
-	}
-	return resp.Peek(site.BodyLimit).Err
+	return Outcome{Kind: Normal}
 }
 
 func (r *run) failed(ctx context.Context, kind Kind, fault *transport.Fault) Outcome {
@@ -232,7 +216,7 @@ func (r *run) failed(ctx context.Context, kind Kind, fault *transport.Fault) Out
 		outcome.Cut = false
 		outcome.Fault.Cause = transport.TimedOut
 	}
-	closedWhileIdle := fault.Reused && outcome.Fault.Cause == transport.Closed && !outcome.Rank.ResetLimits
+	closedWhileIdle := fault.Reused && outcome.Fault.Cause == transport.Closed && !r.current.LimitsWith(site.Reset)
 	if sign := outcome.Fault.Sign(); r.state.inspected() && sign != (site.Sign{}) && !closedWhileIdle && !outcome.Cut && outcome.Aborted == nil {
 		outcome.Sign = sign
 	}

@@ -1,6 +1,7 @@
 package exits
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
@@ -8,6 +9,50 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
+
+type waitingRequests struct {
+	all    map[*request]struct{}
+	byHost fair.Counts
+}
+
+func (w *waitingRequests) add(r *request, cause gatewayapi.WaitCause, now time.Time) {
+	if r.query.Peer == nobody {
+		return
+	}
+	if r.waitsFor == "" {
+		w.all[r] = struct{}{}
+		w.byHost.Add(r.query.Host, 1)
+	}
+	r.waitsFor = cause
+	r.waited = cmp.Or(r.waited, now)
+}
+
+func (w *waitingRequests) remove(r *request) {
+	r.waitsFor = ""
+	delete(w.all, r)
+	w.byHost.Add(r.query.Host, -1)
+}
+
+// report sums them up. With several principals, each gets its share of the room.
+func (w *waitingRequests) report(shared bool, now time.Time) (rows []gatewayapi.Waiting) {
+	var counts fair.Counts
+	index := map[gatewayapi.Waiting]int{}
+	for r := range w.all {
+		key := gatewayapi.Waiting{Principal: r.query.Client.Principal, Host: r.query.Host, Cause: r.waitsFor}
+		i, known := index[key]
+		if !known {
+			if !counts.Take(key.Principal, gatewayapi.MaxWaiting, shared) {
+				continue
+			}
+			i = len(rows)
+			index[key] = i
+			rows = append(rows, key)
+		}
+		rows[i].Count++
+		rows[i].Longest = max(rows[i].Longest, gatewayapi.MillisOf(now.Sub(r.waited)))
+	}
+	return rows
+}
 
 // tierDemand counts the tries above tier 0 that have no lease, so that a pool of a lower tier can grow for them.
 type tierDemand struct {
@@ -26,8 +71,6 @@ type demand struct {
 	client *Client
 	open   int
 }
-
-func newTierDemand() tierDemand { return tierDemand{byKey: map[demandKey]*demand{}} }
 
 // begin counts t, and returns the entry that must be told of its end. It returns nil if there is no room.
 func (all *tierDemand) begin(t *Try, shared bool) *demand {
