@@ -38,7 +38,7 @@ func purchase(k streak, f exitFacts, now time.Time) exitEffect {
 		return noEffect
 	case addressHelps:
 		return banExit
-	case k.lasting && f.mayTry && !f.addressIsNotKey && now.Sub(k.since) >= t.trialAfter:
+	case k.lasting && f.mayTry && !f.addressIsNotKey && now.Sub(k.since) >= t.trialAfter && (t.mostlyBans || !f.groupServed):
 		// All exits were rejected together. One new exit tells a ban from an outage, or from a limit on something other than the address.
 		return banAsTrial
 	}

@@ -31,6 +31,11 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 	worked := func(how approach) exitFacts {
 		return exitFacts{approach: how, hasWorked: true, groupHasWorked: true, othersServed: true, lastingAfter: banAfter}
 	}
+	justRejected := func(sign site.Sign) exitState {
+		return exitState{phase: confirming, streak: streak{since: epoch, last: at(100), sign: sign, lasting: true}}
+	}
+	limited := worked(ask)
+	limited.endsByItself = true
 	var none site.Sign
 	for _, c := range []struct {
 		name   string
@@ -68,6 +73,9 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 		{"a lasting rejection gets a control", in(paused, forbidden), event(requestRejected, forbidden, 16), worked(presume), confirming, sendControl},
 		{"a best-effort request sends none", in(paused, forbidden), event(requestRejected, forbidden, 16), worked(neverAsk), paused, beginPause},
 		{"a lasting rejection is confirmed", in(confirming, forbidden), event(confirmed, forbidden, 16), worked(ask), banned, banExit},
+		{"a control right after a request, under a limit", justRejected(tooMany), event(confirmed, tooMany, 101), limited, paused, beginPause},
+		{"a control well after it", justRejected(tooMany), event(confirmed, tooMany, 112), limited, banned, banExit},
+		{"a control right after a request, without a limit", justRejected(forbidden), event(confirmed, forbidden, 101), worked(ask), banned, banExit},
 		{"an exit that was set aside is served", in(setAside, forbidden), event(requestServed, none, 0.5), exitFacts{}, working, noEffect},
 		{"its group is served", in(setAside, forbidden), event(groupServed, none, 2), exitFacts{groupServed: true}, paused, beginPause},
 		{"its group is served after a challenge", in(setAside, challenge), event(groupServed, none, 2), exitFacts{groupServed: true}, banned, banExit},
@@ -130,6 +138,7 @@ func TestAnExitIsBoughtOnlyIfAnotherAddressWouldHelp(t *testing.T) {
 		{"a 403 that has also ended by itself", brief(forbidden), exitFacts{hasWorked: true, addressIsKey: true, endsByItself: true}, 0, noEffect},
 		{"a brief 429 that has just banned another exit", brief(tooMany), exitFacts{hasWorked: true, addressIsKey: true}, 5, noEffect},
 		{"all exits together", lasting(forbidden), together, 16, banAsTrial},
+		{"a 429 while the group was served, but not just now", lasting(tooMany), exitFacts{hasWorked: true, mayTry: true, groupServed: true}, 91, noEffect},
 		{"all exits together, soon after a trial", lasting(forbidden), exitFacts{hasWorked: true}, 16, noEffect},
 		{"all exits together, where a trial has not helped", lasting(tooMany), exitFacts{hasWorked: true, mayTry: true, addressIsNotKey: true}, 91, noEffect},
 		{"a site that may be restarting", lasting(site.NoConnection), together, 16, noEffect},
