@@ -8,6 +8,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
+// MaxWait bounds Client.Wait.
+const MaxWait = 300 * time.Second
+
 // Client is who makes a request, and what its user name asks for. It does not change once it has been admitted.
 type Client struct {
 	Principal string

@@ -11,9 +11,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
-// MaxWait bounds Client.Wait.
-const MaxWait = 300 * time.Second
-
 // maxJitter keeps the requests that have paused together from leaving together.
 const maxJitter = 200 * time.Millisecond
 
@@ -146,12 +143,9 @@ type Rank struct {
 func (s *Search) Rank(t *Try) Rank {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
-	now, known := s.m.o.Clock.Now(), t.known()
-	return Rank{
-		HasDearer: s.hasDearer(t.spec.Tier, now), Unpromising: known.Group(t.spec.Group).Unpromising,
-		// The single exits of a vendor often fail, and a session finds a better one sooner by scouting.
-		Watched: known.Overview().Reached && (t.vendor == nil || t.client.Session == ""),
-	}
+	// The single exits of a vendor often fail, and a session finds a better one sooner by scouting.
+	watched := t.known().Overview().Reached && (t.vendor == nil || t.client.Session == "")
+	return Rank{HasDearer: s.hasDearer(t.spec.Tier, s.m.o.Clock.Now()), Unpromising: t.known().Group(t.spec.Group).Unpromising, Watched: watched}
 }
 
 // HasPeer reports whether the tier of t has another available proxy that matches the request.

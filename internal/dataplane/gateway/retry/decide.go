@@ -373,7 +373,8 @@ func (s *State) afterForbidden(o *Outcome) Action {
 		b.extra |= policy.Above(o.Tier)
 		b.forbidden++
 	}
-	mayBeLimit, excused := o.Verdict == blocks.Unknown && b.sign.NamesEnd, 0
+	rejectsMany := o.Excused > 0 && o.Rank.Watched && !o.Rank.Unpromising && !s.HasBody
+	mayBeLimit, excused := o.Verdict == blocks.Unknown && (b.sign.NamesEnd || rejectsMany), 0
 	if mayBeLimit && !o.Rank.HasDearer {
 		excused = o.Excused
 	}

@@ -179,6 +179,7 @@ func TestDecide(t *testing.T) {
 		"a page outlasts a dead list":               {page, 4, []event{listed, listed, listed, listed, noExit, listed.after(26 * time.Second)}, "retry (proxy), retry (proxy), retry in 250ms (proxy), retry in 500ms (proxy), retry in 2s, fail upstream_failed (proxy)"},
 		"a response resets the failures":            {page, 4, []event{dead, dead, blocked, refused, dead, dead}, "retry (proxy), retry (proxy), verdict, retry, retry (proxy), retry (proxy)"},
 		"blocks and resets share maxTries":          {page, 3, []event{blocked, unknown, reset, blocked, unknown}, "verdict, retry in 250ms if free, retry if free (unclear), verdict, replay"},
+		"a site that rejects many URLs may limit":   {page, 4, slices.Repeat([]event{blocked, reached(unknown).dearer().with(func(e *event) { e.Excused = 1 })}, 3), "verdict, retry in 250ms if free, verdict, retry in 500ms if free, verdict, retry higher if free"},
 		"server errors get growing pauses":          {page, 3, []event{serverError, chance, serverError, chance, serverError, chance}, "verdict, retry in 250ms, verdict, retry in 500ms, verdict, replay"},
 		"and do not move up":                        {page, 2, []event{serverError, chance.dearer()}, "verdict, retry in 250ms"},
 		"a crowded site gives three more":           {page, 2, slices.Repeat([]event{serverError, crowded}, 5), "verdict, retry in 250ms, verdict, retry in 500ms, verdict, retry in 1s, verdict, retry in 2s, verdict, replay"},
