@@ -103,10 +103,21 @@ func (s Site) Summarize(path string, response *message.Response, now time.Time) 
 		summary.Large = response.Length < 0 || response.Length > largePage
 	case Limited, Refused, Failed:
 		if !summary.Final {
-			summary.RetryAfter, _ = RetryAfter(&response.Head, now)
+			summary.RetryAfter = plausibleEnd(&response.Head, now)
 			summary.NamesEnd = summary.RetryAfter > 0
 		}
 	default:
 	}
 	return summary
+}
+
+// longestQuota outlasts a quota per month. A later end is a mistake, such as a Unix time in Retry-After, and would stop a crawl for nothing.
+const longestQuota = 32 * 24 * time.Hour
+
+// plausibleEnd returns the time until the end that the response states, or 0.
+func plausibleEnd(response *message.Head, now time.Time) time.Duration {
+	if wait, _ := RetryAfter(response, now); wait <= longestQuota {
+		return wait
+	}
+	return 0
 }

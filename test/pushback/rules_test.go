@@ -323,6 +323,18 @@ func TestAFalseEndIsFoundOutWithinFiveMinutes(t *testing.T) {
 	}}.run(t, unchanged)
 }
 
+func TestAnEndBeyondAnyQuotaIsIgnored(t *testing.T) {
+	for name, r := range map[string]*rejection{
+		"a Unix time in Retry-After": status(429).with("Retry-After", "1767614420"),
+		"a reset in the year 2100":   status(429).with("X-RateLimit-Reset", "4102444800"),
+	} {
+		cases{name: func(s *setup) bounds {
+			s.model = perKey(address, 10, 4*time.Second, r, false)
+			return bounds{rejected: 80, took: s.atRate(10)}
+		}}.run(t, unchanged)
+	}
+}
+
 func TestASiteThatLiesAboutItsEndDelaysNoOtherSite(t *testing.T) {
 	simulate(t, func(s *setup) check {
 		s.otherHostEvery = 2
