@@ -111,8 +111,7 @@ func (e *estimate) restart(p phase, base float64) {
 }
 
 func (e *estimate) stale(now time.Time) bool {
-	quiet := now.Sub(e.limitedAt)
-	return quiet > quietTime && e.windows(quiet) > quietWindows
+	return e != nil && now.Sub(e.limitedAt) > quietTime && e.windows(now.Sub(e.limitedAt)) > quietWindows
 }
 
 // limit takes one that a gateway has met, while so many gateways and exits were in use.

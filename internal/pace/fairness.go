@@ -149,10 +149,6 @@ func (cs *claims) sharers(now time.Time) (n int) {
 	return n
 }
 
-func (cs *claims) expire(now time.Time) {
-	cs.all = slices.DeleteFunc(cs.all, func(c *claim) bool { return now.Sub(c.asked) > memory })
-}
-
 func (cs *claims) queues(now time.Time) map[string]Queue {
 	queues := map[string]Queue{}
 	for _, c := range cs.all {

@@ -251,15 +251,13 @@ func (b *bid) precedes(other *bid) bool {
 
 // exitBound reports whether the rate of each exit, and not a limit for all together, is what requests wait for.
 func (t *timeline) exitBound() bool {
-	if t.estimate != nil && t.estimate.notPerAddress {
-		return false
-	}
-	return t.spacingFor(true).perExit/time.Duration(max(t.present, 1)) > t.stated().total
+	perAddress := t.estimate == nil || !t.estimate.notPerAddress
+	return perAddress && t.spacingFor(true).perExit/time.Duration(max(t.present, 1)) > t.stated().total
 }
 
 // expire forgets what no longer affects a turn.
 func (t *timeline) expire(now time.Time) {
-	if t.estimate != nil && t.estimate.stale(now) {
+	if t.estimate.stale(now) {
 		t.estimate = nil
 	}
 	perExit := max(t.stated().perExit, t.learnedGap())
@@ -272,7 +270,7 @@ func (t *timeline) expire(now time.Time) {
 		}
 		return now.Sub(x.last) > perExit
 	})
-	t.claims.expire(now)
+	t.claims.all = slices.DeleteFunc(t.claims.all, func(c *claim) bool { return now.Sub(c.asked) > memory })
 }
 
 func (t *timeline) idle(now time.Time) bool {

@@ -179,6 +179,17 @@ func TestAURLThatIsAlwaysLimitedIsGivenBack(t *testing.T) {
 	cases{"429": with(status(429)), "429 with an end": with(status(429).with("Retry-After", "1"))}.run(t, listOfTwenty)
 }
 
+// The control request after each such URL meets the limit, which must not excuse the URL.
+func TestForbiddenURLsUnderATightLimitAreGivenBack(t *testing.T) {
+	cases{"403": func(s *setup) bounds {
+		s.listed = true
+		s.members = 50
+		s.clients = 4
+		s.model = either(perKey(address, 1, 5*time.Second, status(429), true), pages(oneInTen, status(403)))
+		return bounds{lost: s.pages / 10, rejected: 250, took: 5 * time.Minute}
+	}}.run(t, unchanged)
+}
+
 func TestALimitOnALoginCostsNoPageAndNoMoney(t *testing.T) {
 	for name, r := range map[string]*rejection{"403": status(403), "429": status(429), "503": status(503)} {
 		for _, announce := range []bool{false, true} {

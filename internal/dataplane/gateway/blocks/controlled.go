@@ -176,7 +176,12 @@ func (o *observation) confirm(x *exit, q *Inquiry, e exitEvent) {
 		o.emit(Probe{x.Exit})
 	}
 	last := len(q.waiting) == 0 || q.waiting[0].Last
+	isLimit := e.sign.Outcome == site.Limited || o.knows(meansLimit, e.sign)
 	for _, r := range q.waiting {
+		if isLimit && r.Sign.Name != e.sign.Name && !o.knows(meansLimit, r.Sign) { // the request got past the limit, which only its control has met
+			o.decide(r, o.judge.blame(r, Judgement{Verdict: Occasional}))
+			continue
+		}
 		s.Logins.release(r)
 		for _, earlier := range r.Earlier {
 			if earlier.Sign == r.Sign && earlier.doubtful() { // the same cause is likelier than the URL
@@ -211,7 +216,7 @@ func (o *observation) finish(x *exit, q *Inquiry, j Judgement) {
 	for _, r := range q.waiting {
 		if j.Verdict == Forbidden {
 			o.decide(r, o.judge.blame(r, j))
-		} else {
+		} else if r.Verdict == Undecided {
 			o.decide(r, j)
 		}
 	}

@@ -164,6 +164,9 @@ func (j judge) withEarlierTries(r *Rejection, found Judgement) Judgement {
 	if r.Sign.Outcome == site.Failed { // repeating an error provokes no ban
 		most *= 2
 	}
+	if found.Verdict == Unknown && !r.Sign.NamesEnd && j.knows(meansBadURL, r.Sign) { // further tries have not helped other URLs
+		return found
+	}
 	found.Excused = min(tries[sometimes], most) + min(tries[often], excusedOften)
 	return found
 }
