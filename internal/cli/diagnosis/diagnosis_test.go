@@ -172,6 +172,18 @@ func TestDescribe_NamesTheEndOfALimitAndWhatHelps(t *testing.T) {
 	}
 }
 
+func TestDescribe_AdvisesReplacingLimitedExitsOnlyWithAPool(t *testing.T) {
+	for group, want := range map[string]bool{"default/pool/own": true, "default/source/list": false} {
+		row := client.ActivityRow{
+			Groups:   []client.GroupActivity{{Group: group}},
+			Findings: []client.SiteFinding{{Namespace: "default", Target: "shop.example", Conclusion: "limits", Sign: "429", EndsInSeconds: 840}},
+		}
+		if got := Describe(&row, shorten).Summary(); strings.Contains(got, "to have a pool replace") != want {
+			t.Errorf("through %s: %q", group, got)
+		}
+	}
+}
+
 func TestDescribe_AdvisesNoExitsForALimitOnALogin(t *testing.T) {
 	row := client.ActivityRow{
 		Findings:  []client.SiteFinding{{Conclusion: "limits", Sign: "403", Login: true}},

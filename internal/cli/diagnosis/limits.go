@@ -18,11 +18,19 @@ func (d describer) limit(f client.SiteFinding) string {
 		return "limits the rate of a login" + note(f.Sign) + end + ", so more exits do not help"
 	}
 	text := "limits the rate" + note(f.Sign) + end
-	if rule := d.bannedRule(f); end != "" && rule != "" {
+	if rule := d.bannedRule(f); end != "" && rule != "" && !d.lacksPool() {
 		// The gateway buys no address to multiply a stated quota, because that is the owner's decision.
 		text += " (to have a pool replace limited exits instead, " + rule + ")"
 	}
 	return text
+}
+
+// lacksPool reports whether only lists and vendors carry the site's requests, so that no ban could bring a new exit.
+func (d describer) lacksPool() bool {
+	return len(d.row.Groups) > 0 && !slices.ContainsFunc(d.row.Groups, func(g client.GroupActivity) bool {
+		kind, _ := GroupName(g.Group, d.shorten)
+		return kind == "pool"
+	})
 }
 
 // bannedRule says how to make the sign of f a ban. It is empty if the sign is neither a status nor a Site's rule.
