@@ -16,13 +16,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-logr/logr"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
+	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/publictls"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/file"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
+	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
 // TestASharedHost follows a team from its first start to the morning after a crash.
@@ -136,16 +140,22 @@ func metricsCoverBothPrograms(t *testing.T, address string) {
 	}
 }
 
-// awaitSavedUsage returns when the usage has been saved twice, which the probes cause. The first time may have begun before the call.
+// awaitSavedUsage returns when the store has the blocked tries of the crawl. It reads a copy, because the operator locks the file.
 func awaitSavedUsage(host *user) {
-	saves := func() string {
+	copied := filepath.Join(host.t.TempDir(), "usage")
+	eventually.True(host.t, "the usage being saved", func() bool {
 		content, _ := os.ReadFile(filepath.Join(host.dir, "leases.db.usage"))
-		return string(content)
-	}
-	for range 2 {
-		before := saves()
-		eventually.True(host.t, "the usage being saved", func() bool { return saves() != before })
-	}
+		os.WriteFile(copied, content, 0o600)
+		saved, archive := file.New(copied), usage.NewArchive(clock.RealClock{}, logr.Discard())
+		defer saved.Close()
+		if _, err := saved.Load(host.t.Context(), archive.Restore); err != nil { // the copy can have half of a write
+			return false
+		}
+		archive.Loaded()
+		report, _ := archive.Report(usage.Query{By: usage.BySite})
+		site := report.Sums["127.0.81.200"]
+		return site != nil && site.Results.BlockedTries > 0
+	})
 }
 
 func TestAWrongCertificateOrHostStopsTheStartAndIsNotSaved(t *testing.T) {
