@@ -23,6 +23,7 @@ import (
 	framing "golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
@@ -354,7 +355,8 @@ func TestStreams_PassH2spec(t *testing.T) {
 		io.WriteString(rw, "a page of some length")
 	})
 	w.addExit("a")
-	g := w.startInspector()
+	// One case opens 1,000 streams, which can still count against the principal when the next case connects.
+	g := w.startInspector(func(o *gateway.Options) { o.MaxPerPrincipal = 10_000 })
 	// h2spec knows no proxies, and offers no HTTP/1.1. It speaks in the clear to a port that leads into an inspected tunnel.
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	w.must(err)
