@@ -244,8 +244,8 @@ func (k *streak) add(e exitEvent, f exitFacts) {
 	}
 	// A test that cannot connect does not extend a block, so it need not follow a quiet time.
 	rested := e.sent.Sub(k.last) >= quietPause || cannotConnect(e.sign)
-	// Under a limit, the last request may have used up what its control needed, although only its URL was rejected.
-	crowded := e.kind == confirmed && !rested && f.endsByItself
+	// Under a limit, the last request may have used up what its control needed, although only its URL was rejected. Many tests rule that out.
+	crowded := e.kind == confirmed && !rested && f.endsByItself && k.pauses <= len(pauses)
 	k.lasting = k.lasting && !crowded || f.lastingAfter > 0 && e.now.Sub(k.since) >= f.lastingAfter && rested
 	k.last = e.now
 	k.sign = e.sign
