@@ -96,7 +96,7 @@ var limits = cases{
 	"a block that requests renew": func(s *setup) bounds {
 		n := s.between(2, 4)
 		s.model = penalty(n, 10*time.Second, status(403))
-		return bounds{rejected: 80, took: 200 * time.Second}
+		return bounds{rejected: 45, took: 200 * time.Second}
 	},
 	"a slow bucket with 429": slowBucketWith(status(429)),
 	"a slow bucket with 503": slowBucketWith(status(503)),

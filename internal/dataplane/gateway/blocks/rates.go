@@ -41,7 +41,7 @@ func (r rateLearner) isEvidence(i *incident) bool {
 	h := &r.site.history
 	switch {
 	case i.began.Before(h.first): // the site had accepted nothing that could have exceeded a limit
-	case h.inOutage(i.began) && h.outages == 1 && i.sign.Outcome != site.Limited: // if all exits are stopped again, that is more likely a limit
+	case h.inOutage(i.began) && h.outages == 1 && i.sign.Outcome != site.Limited && i.sign.Outcome != site.Refused: // the site may have restarted once
 	case h.inOutage(i.began) && (r.knows(meansOutage, i.sign) || i.reopened.Before(h.outage.ended)): // an exit that worked again early was not stopped with the others
 	case i.reopened.Sub(policy.Later(i.last, i.end)) > 3*idleGap: // nothing has tested the exit in time
 	case cannotConnect(i.sign) && i.accepted.count <= 2*rejectionsToLimit: // no firewall is that strict, so the site flaps
