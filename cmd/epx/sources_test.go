@@ -68,7 +68,8 @@ func installWithUp(t *testing.T) *installation {
 func installWithServe(t *testing.T) *installation {
 	in, listFlags := newInstallation(t)
 	in.apply = func(objects string) { in.write("crawl.yaml", objects) }
-	in.apply(siteWithRule("418"))
+	// The crawl of the first step needs retries for the requests that are under way when the vendor stops its old proxies.
+	in.apply(strings.Replace(siteWithRule("417"), "maxTries: 1", "maxTries: 4", 1))
 	flags := append([]string{"--proxies=env", "-f", "crawl.yaml", allowLoopback}, listFlags...)
 	in.serve(flags...)
 	in.restart = func() {
