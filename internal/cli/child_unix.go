@@ -4,14 +4,10 @@ package cli
 
 import (
 	"os"
-	"os/exec"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 )
-
-// prepareChild has work to do only on Windows.
-func prepareChild(*exec.Cmd) (finished func(), err error) { return func() {}, nil }
 
 // commandSignals are meant for the command, and must not end this process before it.
 func commandSignals() []os.Signal {
