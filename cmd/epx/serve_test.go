@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"net/http"
@@ -174,6 +175,7 @@ func TestRunWithAList_GetsEveryPageFromNginxWithNothingButEpx(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	r.reads(t, 0, "epx: 127.0.0.2 ", "(503)")
+	u.expect(0, "a certificate from a private authority needs --site-ca-file", "run", "--proxies", list, "--inspect", "--probe-url", startSite(t), allowLoopback, "--", "curl", "-s", site)
 	seen, _ := os.ReadFile(log)
 	if strings.Count(string(seen), "127.0.76.") != strings.Count(string(seen), "\n") || !strings.Contains(string(seen), " 503\n") {
 		t.Errorf("nginx has seen another address than those of the proxies, or has limited nothing:\n%s", seen)
@@ -206,9 +208,11 @@ func TestRunWithAList_HidesItsSecretsAndSumsUp(t *testing.T) {
 	u.expect(0, "127.0.0.1", "run", "--proxies", byName, "--probe-url="+site, allowLoopback, "--", "curl", "-fsS", site)
 	u.expect(0, "ended without using the gateway", append(run, "--", "true")...)
 	u.expect(0, "destination_prohibited, such as one for 127.0.0.2; a local", "run", "--proxies=env", "--probe-url="+site, "--", "curl", "-s", site)
+	u.expect(2, "did you mean 127.0.0.2/32", append(run, "--allow-destinations=127.0.0.2", "--", "true")...)
 	u.expect(2, "--proxies can be given only once", append(run, "--proxies=other.txt", "--", "true")...)
 	u.expect(2, "belongs after --proxies", "run", "-f", u.write("list.txt", vendor.list()), "--", "true")
-	u.expect(0, "12 recent pages had the status 418", append(run, "--inspect", "--", "curl", "-s", site+"/teapot?[1-12]")...)
+	u.expect(0, "epx: 12 recent pages had the status 418", append(run, "--inspect", "--", "curl", "-s", site+"/teapot?[1-12]")...)
+	u.expect(0, "epx: at least 100 recent pages had the status 418", append(run, "--inspect", "--", "curl", "-s", site+"/teapot?[1-130]")...)
 	u.expect(127, "not found", append(run, "--", "no-such-crawler")...)
 	u.expect(2, "--as does not apply", append(run, "--as=team", "--", "true")...)
 	u.expect(2, "no proxy has the attributes", append(run, "--attr=country=de", "--", "true")...)
@@ -222,7 +226,45 @@ func TestRunWithAList_ExitsWith3IfNoProxyWorks(t *testing.T) {
 	u, vendor := newUser(t), newListVendor(t, "127.0.78.1", "127.0.78.2")
 	list := u.write("list.txt", strings.ReplaceAll(vendor.list(), "first-password", "wrong"))
 	r := u.run("", "run", "--proxies", list, "--probe-url", startSite(t), "--", "echo", "started")
-	if r.code != 3 || r.stdout != "" || !strings.Contains(r.stderr, "2 of 2 failed like this") || !strings.Contains(r.stderr, "407") || !strings.Contains(r.stderr, "--probe-url") {
+	if r.code != 3 || r.stdout != "" || !strings.Contains(r.stderr, "2 of 2 failed like this") || !strings.Contains(r.stderr, "407") || strings.Contains(r.stderr, "--probe-url") {
 		t.Errorf("%+v", r)
+	}
+}
+
+func TestRunWithAList_AdvisesAnotherProbeURLIfThatFails(t *testing.T) {
+	t.Parallel()
+	tier.Full(t, "it waits for 20 seconds")
+	u, vendor := newUser(t), newListVendor(t, "127.0.78.3")
+	u.expect(3, "choose another with --probe-url", "run", "--proxies", u.write("list.txt", vendor.list()), "--probe-url=http://127.0.0.2:1/", "--", "true")
+}
+
+func TestRunWithAList_NamesTheFailingProxiesInItsSummary(t *testing.T) {
+	t.Parallel()
+	u, vendor := newUser(t), newListVendor(t, "127.0.78.4", "127.0.78.5", "127.0.78.6")
+	site := startSite(t)
+	list := u.write("list.txt", strings.Replace(vendor.list(), "first-password", "wrong", 2))
+	r := u.run("", "run", "--proxies", list, "--probe-url", site, allowLoopback, "--", "curl", "-fsS", site)
+	r.reads(t, 0, "epx: 2 of 3 proxies failed the last health check, 2 of them like this: 127.0.", "rejected the credentials (407)")
+}
+
+func TestRunWithAList_TerminatesItsCommandIfItIsKilled(t *testing.T) {
+	t.Parallel()
+	u, vendor := newUser(t), newListVendor(t, "127.0.78.7")
+	const script = `trap 'kill $!; echo terminated; exit' TERM; sleep 60 & echo ready; wait`
+	cmd := u.in(t, "TMPDIR="+t.TempDir()).command("run", "--proxies", u.write("list.txt", vendor.list()), "--probe-url", startSite(t), "--", "sh", "-c", script)
+	stdout, err := cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	output := bufio.NewReader(stdout)
+	_, _ = output.ReadString('\n')
+	_ = cmd.Process.Kill()
+	rest, _ := io.ReadAll(output)
+	_ = cmd.Wait()
+	if string(rest) != "terminated\n" {
+		t.Errorf("the command has printed %q, want the output of its handler for SIGTERM", rest)
 	}
 }

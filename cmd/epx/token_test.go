@@ -101,7 +101,7 @@ func TestTokens_BadInputChangesNothing(t *testing.T) {
 		t.Errorf("the file has become:\n%s", file)
 	}
 	withTokens(t, storedTokens[:60]).expect(1, "tokens.yaml is damaged", "create", "token", "a")
-	newUser(t).expect(3, "start it with epx up", "create", "token", "a")
+	newUser(t).expect(3, "start it with epx up, or use epx serve for a list", "create", "token", "a")
 }
 
 func TestTokens_ConcurrentAndKilledCommandsLoseNothing(t *testing.T) {

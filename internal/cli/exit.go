@@ -67,6 +67,9 @@ func explain(ctx context.Context, err error) (code int, message string) {
 		return exitInterrupted, "interrupted"
 	case errors.As(err, &stopped):
 		code, hint = exitUnreachable, "; start it with "+stopped.Command
+		if !stopped.Dir.Used() {
+			hint += ", or use " + standalone.ServeCommand + " for a list of proxies"
+		}
 	case errors.Is(err, standalone.ErrStarting):
 		code, hint = exitUnreachable, "; try again in a few seconds"
 	case errors.Is(err, client.ErrUnauthorized):

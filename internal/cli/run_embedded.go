@@ -46,7 +46,7 @@ func (a *app) runEmbedded(cmd *cobra.Command, args []string, l launch, inputs *i
 	err = l.start(cmd, args)
 	// Without a cause, the error is only the command's exit code.
 	if exit, isExit := errors.AsType[*exitError](err); err == nil || isExit && exit.err == nil {
-		if failure := a.summarize(context.WithoutCancel(cmd.Context()), instance, began, l.forward); failure != nil {
+		if failure := a.summarize(context.WithoutCancel(cmd.Context()), instance, began, l); failure != nil {
 			fmt.Fprintln(a.notes, "epx: the summary is incomplete:", printable(failure.Error(), ""))
 		}
 	}
@@ -69,7 +69,7 @@ func (a *app) startEmbedded(cmd *cobra.Command, inputs *inputFlags) (*embedded.I
 	}
 	anyPort, token := netip.MustParseAddrPort("127.0.0.1:0"), rand.Text()
 	instance, err := embedded.Start(cmd.Context(), embedded.Options{
-		Inputs: read, Listen: anyPort, APIListen: anyPort, Token: token, GatewayToken: rand.Text(),
+		Inputs: read, Listen: anyPort, APIListen: anyPort, Token: token, GatewayToken: rand.Text(), KeepFailures: true,
 		Authority: func() *authority.Authority { return ca },
 		Notify:    func(text string) { fmt.Fprintln(a.notes, printable(text, "")) },
 	})
@@ -88,8 +88,10 @@ func (a *app) startEmbedded(cmd *cobra.Command, inputs *inputFlags) (*embedded.I
 
 // explainWait adds the remedy to an error of AwaitProxies.
 func explainWait(err error, r *route) error {
-	_, noneWorks := errors.AsType[*embedded.NoneWorksError](err)
+	failures, noneWorks := errors.AsType[*embedded.NoneWorksError](err)
 	switch {
+	case noneWorks && failures.AtProxy:
+		return unreachablef("%w", err)
 	case noneWorks:
 		return unreachablef("%w\nIf the proxies cannot reach the probe URL, choose another with --probe-url, or with spec.healthCheck.url in a file.", err)
 	case errors.Is(err, embedded.ErrNoProxies) && len(r.attributes) > 0:

@@ -21,47 +21,89 @@ import (
 // mostSummarizedSites bounds the sites in the summary of a run.
 const mostSummarizedSites = 5
 
+// sampledRequests is how many recent requests of each result the summary reads.
+const sampledRequests = 100
+
 // recentTrouble describes the commonest error code and the commonest unrecognized error status of the recent requests, if there are any.
 func recentTrouble(ctx context.Context, c *client.Client) (lines []string) {
-	if r, n := commonest(ctx, c, "failed", func(r client.RecentRequest) string { return r.Error }); n > 0 {
-		line := fmt.Sprintf("%s got the error %s, such as one for %s", counted(n, "recent request", "recent requests"), r.Error, r.Host)
-		if r.Error == "destination_prohibited" {
+	failed := commonest(ctx, c, "failed", func(r client.RecentRequest) string { return r.Error })
+	if failed.count > 0 {
+		r := failed.example
+		line := fmt.Sprintf("%s got the error %s, such as one for %s", failed.counted("recent request", "recent requests"), r.Error, r.Host)
+		switch r.Error {
+		case "destination_prohibited":
 			line += "; a local or private address needs --allow-destinations"
+		case "tls_certificate_error":
+			line += "; a certificate from a private authority needs --site-ca-file"
 		}
 		lines = append(lines, line)
 	}
-	r, n := commonest(ctx, c, "ok", func(r client.RecentRequest) string {
+	passed := commonest(ctx, c, "ok", func(r client.RecentRequest) string {
 		if r.Status < http.StatusBadRequest || r.Status == http.StatusNotFound {
 			return ""
 		}
 		return fmt.Sprint(r.Status)
 	})
-	if n >= fewestBlocked {
-		lines = append(lines, fmt.Sprintf("%d recent pages had the status %d, such as one of %s; if that is a block, describe it with epx create site", n, r.Status, r.Host))
+	if passed.count >= fewestBlocked {
+		r := passed.example
+		lines = append(lines, fmt.Sprintf("%s had the status %d, such as one of %s; if that is a block, describe it with epx create site",
+			passed.counted("recent page", "recent pages"), r.Status, r.Host))
 	}
 	return lines
 }
 
-// commonest returns a recent request of that result with the commonest key other than "", and how many have that key.
-func commonest(ctx context.Context, c *client.Client, result string, keyOf func(client.RecentRequest) string) (example client.RecentRequest, n int) {
-	recent, err := c.Requests(ctx, client.RequestsQuery{Result: result})
-	if err != nil {
-		return example, 0
+// requestGroup stands for the recent requests that have the same key.
+type requestGroup struct {
+	example client.RecentRequest
+	count   int
+	// partial says that the sample was full, so that older requests may have the key too.
+	partial bool
+}
+
+func (g *requestGroup) counted(one, many string) string {
+	if g.partial {
+		return "at least " + counted(g.count, one, many)
 	}
+	return counted(g.count, one, many)
+}
+
+// commonest returns the largest group among the recent requests of that result. Requests with the key "" belong to no group.
+func commonest(ctx context.Context, c *client.Client, result string, keyOf func(client.RecentRequest) string) requestGroup {
+	recent, err := c.Requests(ctx, client.RequestsQuery{Result: result, Limit: sampledRequests})
+	if err != nil {
+		return requestGroup{}
+	}
+	largest := requestGroup{partial: len(recent.Requests) == sampledRequests}
 	counts := map[string]int{}
 	for _, r := range recent.Requests {
 		key := keyOf(r)
+		if key == "" || r.Result != result {
+			continue
+		}
 		counts[key]++
-		if key != "" && r.Result == result && counts[key] > n {
-			example, n = r, counts[key]
+		if counts[key] > largest.count {
+			largest.example = r
+			largest.count = counts[key]
 		}
 	}
-	return example, n
+	return largest
 }
 
-// summarize stops the gateway, and prints the pages, the failures, the cost and what troubled sites have done. A local port has said
-// already if it was not used.
-func (a *app) summarize(ctx context.Context, instance *embedded.Instance, since time.Time, usedPort bool) error {
+// failingProxies describes the proxies that have failed their last probe, if there are any.
+func failingProxies(f embedded.Failures) []string {
+	if f.Failing == 0 {
+		return nil
+	}
+	line := fmt.Sprintf("%d of %s failed the last health check", f.Failing, counted(f.Proxies, "proxy", "proxies"))
+	if f.Failing > 1 {
+		line += fmt.Sprintf(", %d of them like this", f.Alike)
+	}
+	return []string{line + ": " + f.Message}
+}
+
+// summarize stops the gateway, and prints the pages, the failures, the cost, the failing proxies and what troubled sites have done.
+// A local port has said already if it was not used.
+func (a *app) summarize(ctx context.Context, instance *embedded.Instance, since time.Time, l launch) error {
 	c := instance.Client
 	// A gateway takes its requests and its findings with it, but its usage is complete only once it has stopped.
 	trouble := recentTrouble(ctx, c)
@@ -79,13 +121,13 @@ func (a *app) summarize(ctx context.Context, instance *embedded.Instance, since 
 		total.add(u)
 	}
 	if total.Connections+total.Refused == 0 && len(trouble) == 0 {
-		if !usedPort {
+		if !l.forward {
 			fmt.Fprintln(a.notes, unusedGateway)
 		}
 		return nil
 	}
 	fmt.Fprintln(a.notes, "epx:", total.String())
-	for _, line := range trouble {
+	for _, line := range append(failingProxies(instance.Failures(l.route.attributes)), trouble...) {
 		fmt.Fprintln(a.notes, "epx:", printable(line, ""))
 	}
 	for _, site := range sites[:min(len(sites), mostSummarizedSites)] {

@@ -210,7 +210,7 @@ func tunnelFailure(via *proxyspec.Proxy, err error) *failure {
 	case errors.As(err, &explained):
 		return vendorFailure(explained)
 	case errors.Is(err, upstream.ErrEmptyPassword):
-		return &failure{reason: v1alpha1.ReasonProxyAuthFailed, message: "the SOCKS5 proxy rejected a login with an empty password; check the spec.auth Secret"}
+		return &failure{reason: v1alpha1.ReasonProxyAuthFailed, message: "the SOCKS5 proxy rejected a login with an empty password; check its entry in the list, or the spec.auth Secret"}
 	case errors.Is(err, upstream.ErrAuth):
 		return proxyAuthFailure(via)
 	case errors.Is(err, upstream.ErrTooLong):
@@ -236,11 +236,11 @@ func proxyAuthFailure(via *proxyspec.Proxy) *failure {
 	case socks && via.Username == "":
 		f.message = "the SOCKS5 proxy requires credentials, but spec.auth is not set"
 	case socks:
-		f.message = "the SOCKS5 proxy rejected the credentials; check the spec.auth Secret"
+		f.message = "the SOCKS5 proxy rejected the credentials; check its entry in the list, or the spec.auth Secret"
 	case via.Username == "":
 		f.message = "the proxy requires credentials (407), but spec.auth is not set"
 	default:
-		f.message = "the proxy rejected the credentials (407); check the spec.auth Secret"
+		f.message = "the proxy rejected the credentials (407); check its entry in the list, or the spec.auth Secret"
 	}
 	return f
 }

@@ -78,6 +78,8 @@ type Options struct {
 	// NewStores says that the stores are rightly empty.
 	NewStores       bool
 	Log, GatewayLog logr.Logger
+	// KeepFailures keeps the failures of probes for Failures. It is for a single run, because nothing drops those of removed proxies.
+	KeepFailures bool
 	// Notify tells the user something, in a sentence. Several goroutines may call it.
 	Notify func(string)
 }

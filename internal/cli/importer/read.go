@@ -51,7 +51,7 @@ func (o *options) read(ctx context.Context, stdin io.Reader, stderr io.Writer) (
 	}
 	data, err := interruptible(ctx, load)
 	if errors.Is(err, fs.ErrNotExist) && label != name {
-		return nil, errors.New("the file does not exist; a URL must start with https:// or http://")
+		return nil, errors.New("the file does not exist; give a file with one proxy on each line, or the list's URL, which must start with https:// or http://")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", label, withoutPath(err))

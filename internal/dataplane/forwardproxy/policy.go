@@ -108,6 +108,9 @@ func ParsePrefixes(list string) ([]netip.Prefix, error) {
 			}
 			return nil, errors.New("an entry is empty")
 		}
+		if address, err := netip.ParseAddr(item); err == nil {
+			return nil, fmt.Errorf("%q is not a CIDR; did you mean %v", item, netip.PrefixFrom(address, address.BitLen()))
+		}
 		p, err := netip.ParsePrefix(item)
 		if err != nil {
 			return nil, fmt.Errorf("%q is not a CIDR", item)
