@@ -3,8 +3,10 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"net/netip"
 	"os"
@@ -82,7 +84,9 @@ func (h *hostFlags) loadSaved(cmd *cobra.Command, dir standalone.Dir) error {
 		return nil
 	}
 	saved, err := dir.SavedFlags()
-	if err != nil {
+	if errors.Is(err, fs.ErrPermission) {
+		return err
+	} else if err != nil {
 		return usagef("%w", err)
 	}
 	if h.save {

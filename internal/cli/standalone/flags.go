@@ -29,7 +29,7 @@ func (d Dir) SavedFlags() (Flags, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return Flags{}, nil
 	} else if err != nil {
-		return nil, err
+		return nil, d.withOwnerAdvice(err)
 	}
 	var saved savedFlags
 	var syntax *json.SyntaxError
