@@ -113,7 +113,7 @@ func TestWithdrawalIsExactUnderAcquisitions(t *testing.T) {
 func TestMemoryIsBounded(t *testing.T) {
 	const remembered, cooldowns, live = 500, 300, 400
 	operations := 1_000_000
-	if raceEnabled || !tier.All() { // make test-full does the million
+	if tier.Race || !tier.All() { // make test-full does the million
 		operations = 20_000
 	}
 	f := newFixture(t, func(o *Options) { o.MaxRemembered, o.MaxCooldowns, o.MaxLive = remembered, cooldowns, live })

@@ -104,7 +104,7 @@ func (w *world) converged() error {
 
 // sampled reports whether only a sample of the cases runs. make test-full runs every case, but not under the race detector: it makes
 // a run ten times slower, and only one operator acts at a time.
-func sampled() bool { return raceEnabled || !tier.All() }
+func sampled() bool { return tier.Race || !tier.All() }
 
 // TestMatrix kills the operator around every effect of every flow. CRASH_SEED changes the jitter.
 func TestMatrix(t *testing.T) {

@@ -38,7 +38,7 @@ const (
 
 // fleetSize is how many Proxies the fleet has. make test and the race detector, which is ten times slower, get a small fleet.
 var fleetSize = func() int {
-	if tier.All() && !raceEnabled {
+	if tier.All() && !tier.Race {
 		return 1000
 	}
 	return 60
