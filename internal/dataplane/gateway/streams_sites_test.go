@@ -369,7 +369,8 @@ func TestStreams_PassH2spec(t *testing.T) {
 		}
 	}()
 	_, port, _ := net.SplitHostPort(l.Addr().String())
-	report, err := exec.Command("../../../hack/tool", "h2spec", "--strict", "--host", "127.0.0.1", "--port", port).CombinedOutput()
+	// By default, h2spec fails a case after two seconds without a frame, which would make this a test of the machine's speed.
+	report, err := exec.Command("../../../hack/tool", "h2spec", "--strict", "--timeout", "40", "--host", "127.0.0.1", "--port", port).CombinedOutput()
 	if _, failures, _ := strings.Cut(string(report), "Failures:"); err != nil || !strings.Contains(string(report), " 0 skipped, 0 failed") {
 		t.Errorf("%v\n%s", err, cmp.Or(failures, string(report)))
 	}
