@@ -13,7 +13,7 @@ import (
 )
 
 func TestParse_TimeIsLinear(t *testing.T) {
-	tier.Full(t, "it parses three million lines")
+	tier.Full(t, "it parses 200,000 lines")
 	lines := func(n int) (data []byte) {
 		for i := range n {
 			data = fmt.Appendf(data, "10.%d.%d.%d:8080:customer-%06d:secret-%06d\n", 100+i/10000, 100+i/100%100, 100+i%100, i, i)
@@ -22,8 +22,12 @@ func TestParse_TimeIsLinear(t *testing.T) {
 	}
 	sizes := []int{10_000, 100_000}
 	lists, runs := [][]byte{lines(sizes[0]), lines(sizes[1])}, make([][]time.Duration, len(sizes))
+	rounds := 1
+	if timing.Benchmarking() {
+		rounds = 15
+	}
 	// The sizes alternate and each sample parses as many lines, so that garbage collection and a busy moment affect both alike.
-	for range 15 {
+	for range rounds {
 		for i, data := range lists {
 			repeats := sizes[1] / sizes[i]
 			runtime.GC()
