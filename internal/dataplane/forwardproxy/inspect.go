@@ -116,7 +116,12 @@ func (c *conn) awaitFirstByte() (then next, spoke bool) {
 		case err == nil:
 		case !wire.IsTimeout(err), c.hop == nil && c.relayUninspected() != startTunnel:
 			return closeNow, false
-		case !c.hop.Quiet():
+		case c.hop.Quiet():
+		case closedInSilence(c.hop):
+			// A web server does not wait long for a first byte, and the client's requests will get connections of their own.
+			c.finish()
+			return closeNow, c.setDeadline(handshakeTimeouts*c.server.cfg.HeaderTimeout) && c.Fill() == nil
+		default:
 			c.clearDeadline()
 			return startTunnel, false
 		}
@@ -125,6 +130,11 @@ func (c *conn) awaitFirstByte() (then next, spoke bool) {
 		c.finish()
 	}
 	return closeNow, true
+}
+
+// closedInSilence reports without blocking whether the server has closed the connection without sending anything.
+func closedInSilence(server *wire.Conn) bool {
+	return server.PeerClosed() && len(server.Buffered()) == 0 && server.Fill() != nil
 }
 
 // sniff waits until it is clear whether the client sends a plain request.

@@ -22,6 +22,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -302,6 +303,33 @@ func TestInspect_RelaysWhatItCannotOrMustNotRead(t *testing.T) {
 
 	eventually.True(t, "the gateway has connected for the silent client", func() bool { return w.connections.Load() > before })
 	w.must(tls.Client(slow.Conn, &tls.Config{ServerName: "shop.test", RootCAs: w.trusted}).Handshake())
+}
+
+func TestInspect_ASlowClientOutlastsASiteThatClosesSilentConnections(t *testing.T) {
+	tier.Standard(t)
+	w := newWeb(t, echoExit)
+	closed := make(chan struct{})
+	w.addFaulty("a", func(c net.Conn, _ *http.Request, _ int) bool {
+		io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
+		c.(*net.TCPConn).CloseWrite()
+		io.Copy(io.Discard, c)
+		close(closed)
+		return false
+	})
+	slow := w.startInspector().open("shop.test:8443", nil)
+	eventually.Receive(t, "the gateway has given up the connection that the site has closed", closed)
+	w.must(tls.Client(slow.Conn, &tls.Config{ServerName: "shop.test", RootCAs: w.trusted}).Handshake())
+}
+
+func TestInspect_RelaysTheGreetingOfAServerThatClosesAtOnce(t *testing.T) {
+	tier.Standard(t)
+	w := newWeb(t, echoExit)
+	w.addFaulty("a", func(c net.Conn, _ *http.Request, _ int) bool {
+		io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n554 go away\r\n")
+		return false
+	})
+	greeting, _ := io.ReadAll(w.startInspector().open("mail.test:25", nil).in)
+	w.want("the greeting", string(greeting), "554 go away\r\n")
 }
 
 func TestInspect_NoFieldOfARequestChangesTheDestination(t *testing.T) {
