@@ -21,7 +21,9 @@ import (
 // does.
 func TestFiftyTargetsOfWhichTwentyHang(t *testing.T) {
 	t.Parallel()
-	x := newRig(t)
+	// From this timeout on, a Checker has two seconds to return after its deadline, as it has by default.
+	const timeout = 10 * time.Second
+	x := newRig(t, func(_ *rig, o *providerhealth.Options) { o.Timeout = timeout })
 	b := &backend{}
 	b.does(func(ctx context.Context) (out []provider.TargetStatus) {
 		if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > timeout {
