@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	framing "golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
@@ -139,10 +140,13 @@ func TestStreams_NodeWithOnlyHTTP2AndPushesGetsEachPostOnce(t *testing.T) {
 }
 
 // frames is one end of an HTTP/2 connection, which writes its own frames.
-type frames struct{ *framing.Framer }
+type frames struct {
+	*framing.Framer
+	conn net.Conn
+}
 
 func newFrames(conn net.Conn) frames {
-	f := frames{framing.NewFramer(conn, conn)}
+	f := frames{framing.NewFramer(conn, conn), conn}
 	f.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
 	return f
 }
@@ -196,6 +200,8 @@ func (f frames) next() string {
 			response.WriteString(frame.PseudoValue("status") + " ")
 		case *framing.DataFrame:
 			response.Write(frame.Data())
+			// The deadline is there to find a response that stalls, and a large one may take any time.
+			f.conn.SetDeadline(time.Now().Add(eventually.DefaultLimit))
 		default:
 			continue
 		}
