@@ -29,6 +29,7 @@ type proxy struct {
 	coverage   atomic.Pointer[accounting.Coverage]
 	perGB      atomic.Int64
 	reputation reputation
+	backlog    backlog
 	removed    bool
 	// joined is when the proxy first became available, or zero.
 	joined time.Time

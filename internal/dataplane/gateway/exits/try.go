@@ -179,6 +179,7 @@ func (m *Manager) end(t *Try, now time.Time) {
 	m.health.noteData(t, now)
 	delete(m.tries, t)
 	t.proxy.addLoad(-1)
+	t.proxy.backlog.remove(t)
 	if t.lease != nil {
 		m.leases.unuse(t.lease, now)
 	}

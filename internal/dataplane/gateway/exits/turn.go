@@ -155,7 +155,7 @@ func pacedExit(e exit) pacing.Exit {
 	return pacing.Exit{ID: e.id(), Proxy: s.Name, ProxyID: s.ID, InPool: s.inPool()}
 }
 
-// offer is pacing.Request.Offer. Proxies that have failed recently are a last choice.
+// offer is pacing.Request.Offer. Proxies that have failed recently or have stopped responding are a last choice.
 func (m *Manager) offer(k *ticket, most int) (offered []pacing.Exit, more bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -171,7 +171,7 @@ func (m *Manager) offer(k *ticket, most int) (offered []pacing.Exit, more bool) 
 	for p := range m.view.classOf(t.client).members(policy.Only(k.Line.Tier)) {
 		switch {
 		case !k.suits(p, now):
-		case p.reputation.avoided(t.host, now), t.request.isSecondChoice(p, now):
+		case p.reputation.avoided(t.host, now), p.backlog.stalled(t.host, now), t.request.isSecondChoice(p, now):
 			avoided = append(avoided, pacedExit(exit{proxy: p}))
 		default:
 			preferred = append(preferred, p)
@@ -203,7 +203,9 @@ func (s *Search) takeTurn(k *ticket, turn pacing.Turn) *Try {
 	case suits && k.keepsExit:
 		return k.t
 	case suits:
-		return s.begin(p, nil, now)
+		t := s.begin(p, nil, now)
+		p.backlog.add(t, now)
+		return t
 	case k.keepsExit:
 		s.m.end(k.t, now)
 	}

@@ -1,0 +1,41 @@
+package pushback_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+func TestAFrozenExitDoesNotStopAPacedCrawl(t *testing.T) {
+	simulate(t, func(s *setup) check {
+		s.listed = true
+		s.pages = 600
+		rate, freezesAt := float64(s.between(2, 4)), s.between(100, 200)
+		limit := bucket(rate, 1, status(429))
+		var (
+			newest     int
+			askedAt    time.Time
+			standstill time.Duration
+		)
+		s.model = func(v *visit) *rejection {
+			frozen := newest >= freezesAt
+			if v.page() > newest {
+				if frozen {
+					standstill = max(standstill, v.now.Sub(askedAt))
+				}
+				newest = v.page()
+				askedAt = v.now
+			}
+			if frozen && v.address == member(0) {
+				return dropped
+			}
+			return limit(v)
+		}
+		return func(r *result) error {
+			if standstill > 5*time.Second {
+				return fmt.Errorf("the site got no new request for %v of simulated time", standstill)
+			}
+			return bounds{rejected: 100, took: s.atRate(3 * rate)}.check(r)
+		}
+	})
+}
