@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
@@ -247,24 +248,30 @@ func TestRunWithAList_NamesTheFailingProxiesInItsSummary(t *testing.T) {
 	r.reads(t, 0, "epx: 2 of 3 proxies failed the last health check, 2 of them like this: 127.0.", "rejected the credentials (407)")
 }
 
-func TestRunWithAList_TerminatesItsCommandIfItIsKilled(t *testing.T) {
+func TestRunWithAList_TerminatesItsCommandOnceIfItIsKilled(t *testing.T) {
 	t.Parallel()
 	u, vendor := newUser(t), newListVendor(t, "127.0.78.7")
-	const script = `trap 'kill $!; echo terminated; exit' TERM; sleep 60 & echo ready; wait`
-	cmd := u.in(t, "TMPDIR="+t.TempDir()).command("run", "--proxies", u.write("list.txt", vendor.list()), "--probe-url", startSite(t), "--", "sh", "-c", script)
-	stdout, err := cmd.StdoutPipe()
+	// epx relays SIGUSR1 only once it has finished starting the command. The shell never blocks, so that it can tell two quick signals apart.
+	const script = `trap 'echo ready' USR1; trap 'echo terminated; ending=1' TERM; kill -s USR1 $PPID
+while [ -e "$0" ] && { [ -z "$ending" ] || kill -0 $PPID; }; do :; done`
+	list := u.write("list.txt", vendor.list())
+	cmd := u.in(t, "TMPDIR="+t.TempDir()).command("run", "--proxies", list, "--probe-url", startSite(t), "--", "sh", "-c", script, list)
+	stdout, commandsEnd, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer stdout.Close()
+	cmd.Stdout = commandsEnd
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+	commandsEnd.Close()
+	_ = stdout.SetReadDeadline(time.Now().Add(2 * time.Minute))
 	output := bufio.NewReader(stdout)
 	_, _ = output.ReadString('\n')
 	_ = cmd.Process.Kill()
-	rest, _ := io.ReadAll(output)
 	_ = cmd.Wait()
-	if string(rest) != "terminated\n" {
-		t.Errorf("the command has printed %q, want the output of its handler for SIGTERM", rest)
+	if rest, _ := io.ReadAll(output); string(rest) != "terminated\n" {
+		t.Errorf("the command has printed %q, want one line from its handler for SIGTERM", rest)
 	}
 }

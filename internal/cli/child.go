@@ -31,11 +31,6 @@ func runWith(cmd *cobra.Command, args []string, stay bool) error {
 	}
 	child := exec.Command(path, args[1:]...) //nolint:gosec,noctx // the user's own command, which decides how to end
 	child.Stdin, child.Stdout, child.Stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
-	finished, err := prepareChild(child)
-	if err != nil {
-		return &exitError{126, fmt.Errorf("%s: %w", args[0], err)}
-	}
-	defer finished()
 	signals := make(chan os.Signal, 8)
 	for _, s := range commandSignals() {
 		// A signal that is ignored, as under nohup, stays ignored for the command only if this process does not handle it.
@@ -43,9 +38,11 @@ func runWith(cmd *cobra.Command, args []string, stay bool) error {
 			signal.Notify(signals, s)
 		}
 	}
-	if err := child.Start(); err != nil {
-		return &exitError{126, err}
+	finished, err := startChild(child)
+	if err != nil {
+		return &exitError{126, fmt.Errorf("%s: %w", args[0], err)}
 	}
+	defer finished()
 	go func() {
 		for s := range signals {
 			if !sentByTerminal(s) {

@@ -13,8 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
 )
 
-// prepareChild adapts a command to Windows. Until finished is called, killing this process also kills the command.
-func prepareChild(child *exec.Cmd) (finished func(), err error) {
+// startChild adapts a command to Windows and starts it. Until finished is called, killing this process also kills the command.
+func startChild(child *exec.Cmd) (finished func(), err error) {
 	if through.IsBatchFile(child.Path) {
 		line, err := through.BatchCommandLine(filepath.Clean(child.Path), child.Args[1:])
 		if err != nil {
@@ -27,7 +27,12 @@ func prepareChild(child *exec.Cmd) (finished func(), err error) {
 		child.Path = filepath.Join(system, "cmd.exe")
 		child.SysProcAttr = &syscall.SysProcAttr{CmdLine: line}
 	}
-	return tieChildren(), nil
+	untie := tieChildren()
+	if err := child.Start(); err != nil {
+		untie()
+		return nil, err
+	}
+	return untie, nil
 }
 
 // tieChildren puts this process into a job, which later children inherit and which Windows kills when this process ends. After untie,
