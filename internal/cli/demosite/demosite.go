@@ -22,7 +22,7 @@ const (
 	// httpsAddress is not 127.0.0.1, which epx run tells clients to reach directly because the API is there.
 	httpsAddress    = "127.0.81.200"
 	rotatingAddress = "127.0.81.110"
-	// The vendor's proxies reach only the site, so their credentials protect nothing.
+	// The vendor's proxies reach only loopback addresses, as their clients can, so their credentials protect nothing.
 	username, password = "customer", "demo-password"
 )
 
@@ -87,7 +87,7 @@ func (s *Site) start(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		sites := []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32"), netip.MustParsePrefix(httpsAddress + "/32")}
+		sites := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 		dial := forwardproxy.NewDialer(forwardproxy.DestinationPolicy{Allow: sites}, netip.MustParseAddr(exit), 5*time.Second)
 		proxy, err := forwardproxy.New(forwardproxy.Config{Dial: dial, Authorize: forwardproxy.StaticCredentials(username, password)})
 		if err != nil {
