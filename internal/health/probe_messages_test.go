@@ -41,9 +41,9 @@ var messages = map[string][]string{
 	},
 	v1alpha1.ReasonProxyAuthFailed: {
 		"the proxy rejected the credentials (407); check its entry in the list, or the spec.auth Secret",
-		"the proxy requires credentials (407), but spec.auth is not set",
+		"the proxy requires credentials (407); add them to its entry in the list, or set spec.auth",
 		"the SOCKS5 proxy rejected the credentials; check its entry in the list, or the spec.auth Secret",
-		"the SOCKS5 proxy requires credentials, but spec.auth is not set",
+		"the SOCKS5 proxy requires credentials; add them to its entry in the list, or set spec.auth",
 		"the SOCKS5 proxy rejected a login with an empty password; check its entry in the list, or the spec.auth Secret",
 		"SOCKS5 allows at most 255 bytes each for the user name and the password",
 	},

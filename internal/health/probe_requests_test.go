@@ -42,7 +42,7 @@ func TestCredentials(t *testing.T) {
 					want, says string
 				}{
 					{&c, passes, "204"},
-					{nil, v1alpha1.ReasonProxyAuthFailed, "spec.auth is not set"},
+					{nil, v1alpha1.ReasonProxyAuthFailed, "requires credentials"},
 					{&provider.Credentials{Username: c.Username, Password: c.Password + "x"}, v1alpha1.ReasonProxyAuthFailed, "rejected the credentials"},
 					{&provider.Credentials{Username: c.Username + "x", Password: c.Password}, v1alpha1.ReasonProxyAuthFailed, "rejected the credentials"},
 					{&provider.Credentials{Username: "x"}, v1alpha1.ReasonProxyAuthFailed, "rejected the credentials"},

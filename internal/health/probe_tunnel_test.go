@@ -27,6 +27,7 @@ func tunnelRows() []row {
 	)
 	html := "<html>Please log in, sentinel-user</html>"
 	return []row{
+		{name: "401 from the proxy", proxy: says("HTTP/1.1 401 Unauthorized\r\n\r\n"), want: v1alpha1.ReasonProxyRefused, says: "credentials may be wrong"},
 		{name: "200 then close", proxy: says(established), want: failed, says: "connection closed while setting up TLS"},
 		{name: "200 then HTML", proxy: says(established + html), want: failed, says: "did not respond with TLS"},
 		{name: "200 with a page of its own", proxy: says("HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nContent-Length: 42\r\n\r\n" + html), want: failed, says: "did not respond with TLS"},

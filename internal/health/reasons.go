@@ -219,7 +219,7 @@ func tunnelFailure(via *proxyspec.Proxy, err error) *failure {
 		return &failure{reason: v1alpha1.ReasonProxyRefused, message: "the SOCKS5 proxy rejected the connection: " + refused.Reply}
 	case errors.As(err, &refused):
 		return &failure{
-			reason: v1alpha1.ReasonProxyRefused, message: "the proxy rejected CONNECT with " + statusText(refused.Status),
+			reason: v1alpha1.ReasonProxyRefused, message: "the proxy rejected CONNECT with " + statusText(refused.Status) + credentialsHint(refused.Status),
 			proxyForbids: refused.Status == http.StatusForbidden,
 		}
 	case via.Scheme != proxyspec.SOCKS5:
@@ -234,11 +234,11 @@ func proxyAuthFailure(via *proxyspec.Proxy) *failure {
 	f := &failure{reason: v1alpha1.ReasonProxyAuthFailed}
 	switch socks := via.Scheme == proxyspec.SOCKS5; {
 	case socks && via.Username == "":
-		f.message = "the SOCKS5 proxy requires credentials, but spec.auth is not set"
+		f.message = "the SOCKS5 proxy requires credentials; add them to its entry in the list, or set spec.auth"
 	case socks:
 		f.message = "the SOCKS5 proxy rejected the credentials; check its entry in the list, or the spec.auth Secret"
 	case via.Username == "":
-		f.message = "the proxy requires credentials (407), but spec.auth is not set"
+		f.message = "the proxy requires credentials (407); add them to its entry in the list, or set spec.auth"
 	default:
 		f.message = "the proxy rejected the credentials (407); check its entry in the list, or the spec.auth Secret"
 	}
@@ -259,7 +259,18 @@ func statusFailure(status, want int, inTunnel bool) *failure {
 		// Outside a tunnel the proxy itself may have said so.
 		f.targetRefused = inTunnel
 	}
+	if !inTunnel {
+		f.message += credentialsHint(status)
+	}
 	return f
+}
+
+// credentialsHint is for a status that may be the proxy's own. Tinyproxy rejects a wrong password with 401 instead of 407.
+func credentialsHint(status int) string {
+	if status != http.StatusUnauthorized {
+		return ""
+	}
+	return "; the proxy's credentials may be wrong"
 }
 
 func answered(status int) string { return "the probe returned " + statusText(status) }
