@@ -199,7 +199,7 @@ func TestRunWithAList_HidesItsSecretsAndSumsUp(t *testing.T) {
 	if r.code != 7 || strings.Contains(r.stdout+r.stderr, listToken) || !strings.HasSuffix(r.stdout, "127.0.77.1\n407 401") {
 		t.Errorf("%+v", r)
 	}
-	for _, want := range []string{"epx: 1 connection, 0 failed; ", " at a cost of 0.0000", "It covers only this run"} {
+	for _, want := range []string{"epx: 1 connection, 0 failed; ", " at a cost of 0.0000", "It covers only this run", "without --inspect"} {
 		if !strings.Contains(r.stderr, want) {
 			t.Errorf("the summary %q lacks %q", r.stderr, want)
 		}
@@ -237,6 +237,14 @@ func TestRunWithAList_AdvisesAnotherProbeURLIfThatFails(t *testing.T) {
 	tier.Full(t, "it waits for 20 seconds")
 	u, vendor := newUser(t), newListVendor(t, "127.0.78.3")
 	u.expect(3, "choose another with --probe-url", "run", "--proxies", u.write("list.txt", vendor.list()), "--probe-url=http://127.0.0.2:1/", "--", "true")
+}
+
+func TestRunWithAList_AdvisesACAFileForAPrivateProbeURL(t *testing.T) {
+	t.Parallel()
+	tier.Full(t, "it waits for 20 seconds")
+	u, vendor := newUser(t), newListVendor(t, "127.0.78.8")
+	site, _, _ := startLimitingNginx(u)
+	u.expect(3, "pass --site-ca-file", "run", "--proxies", u.write("list.txt", vendor.list()), "--probe-url", site, "--", "true")
 }
 
 func TestRunWithAList_NamesTheFailingProxiesInItsSummary(t *testing.T) {

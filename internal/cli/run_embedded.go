@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
@@ -43,7 +44,9 @@ func (a *app) runEmbedded(cmd *cobra.Command, args []string, l launch, inputs *i
 	}
 	defer os.RemoveAll(a.trustDir) //nolint:errcheck // it holds no secret
 	l.stays = true
+	stopReporting := instance.ReportOutages(cmd.Context(), l.route.attributes)
 	err = l.start(cmd, args)
+	stopReporting()
 	// Without a cause, the error is only the command's exit code.
 	if exit, isExit := errors.AsType[*exitError](err); err == nil || isExit && exit.err == nil {
 		if failure := a.summarize(context.WithoutCancel(cmd.Context()), instance, began, l); failure != nil {
@@ -92,6 +95,8 @@ func explainWait(err error, r *route) error {
 	switch {
 	case noneWorks && failures.AtProxy:
 		return unreachablef("%w", err)
+	case noneWorks && failures.Reason == v1alpha1.ReasonTLSFailed:
+		return unreachablef("%w\nIf the probe URL has a certificate from a private authority, pass --site-ca-file. Otherwise choose another with --probe-url.", err)
 	case noneWorks:
 		return unreachablef("%w\nIf the proxies cannot reach the probe URL, choose another with --probe-url, or with spec.healthCheck.url in a file.", err)
 	case errors.Is(err, embedded.ErrNoProxies) && len(r.attributes) > 0:

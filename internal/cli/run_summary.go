@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/apiobjects"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
@@ -127,11 +129,15 @@ func (a *app) summarize(ctx context.Context, instance *embedded.Instance, since 
 		return nil
 	}
 	fmt.Fprintln(a.notes, "epx:", total.String())
+	if total.Connections > 0 && total.Results.Tries == 0 && !l.route.inspected() {
+		fmt.Fprintln(a.notes, "epx: without --inspect, blocked pages are neither counted nor retried")
+	}
 	for _, line := range append(failingProxies(instance.Failures(l.route.attributes)), trouble...) {
 		fmt.Fprintln(a.notes, "epx:", printable(line, ""))
 	}
 	for _, site := range sites[:min(len(sites), mostSummarizedSites)] {
-		fmt.Fprintln(a.notes, "epx:", printable(site.Sentence(), ""))
+		sentence := strings.Replace(site.Sentence(), diagnosis.SeeFailedRequests, "", 1) // the requests are gone with the gateway
+		fmt.Fprintln(a.notes, "epx:", printable(sentence, ""))
 	}
 	if more := len(sites) - mostSummarizedSites; more > 0 {
 		fmt.Fprintln(a.notes, "epx:", counted(more, "more site has", "more sites have"), "limited, banned or failed")
@@ -174,7 +180,7 @@ func (t *runTotals) add(u client.UsageCost) {
 func (t *runTotals) String() string {
 	text := fmt.Sprintf("%s, %d failed", counted(int(t.Connections), "connection", "connections"), t.Failures)
 	if r := t.Results; r != (client.UsageResults{}) {
-		text = fmt.Sprintf("%s, %d blocked, %d failed; %d of %d tries were blocked", counted(int(r.OK), "page", "pages"), r.Blocked(), t.Failures, r.BlockedTries, r.Tries)
+		text = fmt.Sprintf("%s, %d blocked, %d failed; %d of %d tries were rejected", counted(int(r.OK), "page", "pages"), r.Blocked(), t.Failures, r.BlockedTries, r.Tries)
 	}
 	if t.Refused > 0 {
 		text += fmt.Sprintf("; %d refused by a Site", t.Refused)

@@ -17,8 +17,9 @@ import (
 type Failures struct {
 	// Failing counts those among all Proxies. Alike counts those that have failed in the commonest way.
 	Proxies, Failing, Alike int
-	// Message describes that way, and names one such proxy. AtProxy is as in health.Result.
+	// Message describes that way, and names one such proxy. Reason and AtProxy are as in health.Result.
 	Message string
+	Reason  string
 	AtProxy bool
 }
 
@@ -54,6 +55,18 @@ func (l *probeLog) stop() {
 	l.failures = nil
 }
 
+// allFail reports whether there are proxies, and each has failed its last probe.
+func (l *probeLog) allFail(proxies []*fleet.Proxy) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, p := range proxies {
+		if _, failed := l.failures[p.Key]; !failed {
+			return false
+		}
+	}
+	return len(proxies) > 0
+}
+
 func (l *probeLog) failuresOf(proxies []*fleet.Proxy) Failures {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -71,6 +84,7 @@ func (l *probeLog) failuresOf(proxies []*fleet.Proxy) Failures {
 			continue
 		}
 		found.Alike = counts[result.Reason]
+		found.Reason = result.Reason
 		found.AtProxy = result.AtProxy
 		found.Message = result.Message
 		if address := p.Endpoint.Address(); !strings.Contains(result.Message, address) {
