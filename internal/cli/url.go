@@ -74,10 +74,11 @@ That is no sandbox: the command can still read your files and connect directly.
 With --inspect or --mirror, it also makes curl, wget, git, Python, Node and Go
 trust the gateway. It sets SSL_CERT_FILE, CURL_CA_BUNDLE, REQUESTS_CA_BUNDLE,
 GIT_SSL_CAINFO, NODE_EXTRA_CA_CERTS and SYSTEM_WGETRC to use a bundle in your
-cache directory, which has the system's roots, the certificates that the first
-five named before, and those of epx ca. On Windows, Mozilla's roots take the
-place of the system's. Clients that leave verification to macOS or Windows, such
-as Go programs and the curl and git of Windows, ignore these variables.
+cache directory. The bundle has the system's roots (Mozilla's on Windows) and
+the gateway's CA. If one of these variables already names a certificate file,
+the bundle includes that file. Clients that leave verification to macOS or
+Windows, such as Go programs and the curl and git of Windows, ignore these
+variables.
 
 EGRESS_CA_FILE names the same bundle for other clients, and PHP_INI_SCAN_DIR
 makes PHP use it.
