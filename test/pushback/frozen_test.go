@@ -1,7 +1,9 @@
 package pushback_test
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 )
@@ -36,6 +38,22 @@ func TestAFrozenExitDoesNotStopAPacedCrawl(t *testing.T) {
 				return fmt.Errorf("the site got no new request for %v of simulated time", standstill)
 			}
 			return bounds{rejected: 100, took: s.atRate(3 * rate)}.check(r)
+		}
+	})
+}
+
+func TestWaitingForAFrozenExitIsNoOutageOfTheSite(t *testing.T) {
+	simulate(t, func(s *setup) check {
+		s.listed = true
+		s.clients = 1
+		served := s.between(3, 6)
+		s.pages = s.members * (served + 2) // the crawl ends before a ban would hide the finding
+		s.model = among(1, quota(served, refused.after(5*time.Second)))
+		return func(r *result) error {
+			if r.delivered < r.pages || slices.Contains(r.findings, "recovered") {
+				return errors.New("want every page and no recovery")
+			}
+			return nil
 		}
 	})
 }
