@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -48,7 +49,11 @@ func runForwardHidesCredentials(u *user) {
 // runForwardPassesSignals signals only epx, as a supervisor does. The command still has the port while it handles the signal.
 func runForwardPassesSignals(u *user) {
 	const script = `trap 'kill $!; curl -sS --noproxy "" "$0"; exit 9' INT TERM HUP QUIT USR1 USR2; sleep 60 >&- & echo ready; wait`
-	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2} {
+	// Under nohup, epx would inherit an ignored SIGHUP, unless this process handles it.
+	if signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	}
+	for _, sent := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2} {
 		cmd := u.command("run", "--forward", "--pool", "de", "sh", "-c", script, u.origin)
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 		stdout, err := cmd.StdoutPipe()
@@ -57,11 +62,11 @@ func runForwardPassesSignals(u *user) {
 		}
 		output := bufio.NewReader(stdout)
 		_, _ = output.ReadString('\n')
-		_ = cmd.Process.Signal(signal)
+		_ = cmd.Process.Signal(sent)
 		exit, _ := io.ReadAll(io.LimitReader(output, int64(len("127.0.81."))))
 		_ = cmd.Wait()
 		if code := cmd.ProcessState.ExitCode(); code != 9 || string(exit) != "127.0.81." {
-			u.t.Errorf("after %v, the exit code is %d and the output %q", signal, code, exit)
+			u.t.Errorf("after %v, the exit code is %d and the output %q", sent, code, exit)
 		}
 	}
 }
