@@ -55,7 +55,7 @@ func (ps *pass) tearDown(ctx context.Context) outcome {
 		ps.stageQueuedDeletion()
 		return ps.requeueBusy()
 	}
-	if since := ps.p.DeletionTimestamp.Time; ps.observed == observedRunning || ps.observed == observedDrifted {
+	if since := ps.p.DeletionTimestamp.Time; mayServe(ps.observed, ps.p.Status.IP) {
 		if left := ps.drainLeft(since); left > 0 {
 			ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonDraining, "the Proxy is being deleted and accepts no new leases; waiting up to --drain-timeout for active leases to end")
 			return ps.awaitLeases(since, left)
@@ -88,6 +88,15 @@ func (ps *pass) tearDown(ctx context.Context) outcome {
 		}
 		return finish(ps.poll(ps.r.Intervals.DeletionPoll))
 	})
+}
+
+// mayServe reports whether an instance with that address in its status may still carry traffic. A failed lookup or an unknown state is no
+// evidence that the instance has stopped.
+func mayServe(observed observedState, address string) bool {
+	if observed == observedError || observed == observedUnknown {
+		return address != ""
+	}
+	return observed == observedRunning || observed == observedDrifted
 }
 
 // stageQueuedDeletion stops new leases and sets the reason Deleting immediately, even though the backend is busy and the instance cannot
