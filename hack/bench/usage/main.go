@@ -122,7 +122,7 @@ func timeCommand(ctx context.Context, box *harness.Sandbox, archive *usage.Archi
 		return err
 	}
 	for range runs {
-		cmd := exec.CommandContext(ctx, box.File("epx"), "usage", "--since", "35d")
+		cmd := exec.CommandContext(ctx, box.File("epx"), "usage", "--since", "35d", "--limit", "0")
 		cmd.Env = []string{"EGRESS_API=http://" + address, "DISCOVERY_TOKEN=" + token, "HOME=" + box.Dir}
 		began := time.Now()
 		before := ownCPU()
