@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"runtime"
 	"sync"
 	"time"
 
@@ -81,6 +82,8 @@ func (w *writer) run(ctx context.Context) (err error) {
 			stop = true
 		case <-tick.C:
 		case <-w.ledger.journal.wake:
+			// Most of the cost of a write does not depend on its size, so the requests that are ready to run join the batch first.
+			runtime.Gosched()
 		}
 	}
 }
