@@ -52,8 +52,8 @@ func footprintFlags() []string {
 	}
 }
 
-// controlPlaneEnvironment halves the room for garbage, unless the user has set GOGC. That room grows with the fleet, whereas a GOMEMLIMIT
+// controlPlaneEnvironment reduces the room for garbage, unless the user has set GOGC. That room grows with the fleet, whereas a GOMEMLIMIT
 // would make a large fleet collect garbage continuously. Profiling is off, so nothing could read samples of allocations.
 func controlPlaneEnvironment() []string {
-	return []string{"GOGC=" + cmp.Or(os.Getenv("GOGC"), "50"), "GODEBUG=memprofilerate=0"}
+	return []string{"GOGC=" + cmp.Or(os.Getenv("GOGC"), "35"), "GODEBUG=memprofilerate=0"}
 }
