@@ -29,3 +29,23 @@ func TestAFailingGetDoesNotEndTheDrainOfADeletedProxy(t *testing.T) {
 	x.backend.SetUnread("zone-a", false)
 	x.until(key, "gone", gone)
 }
+
+func TestAnUnknownStateDoesNotEndTheDrainOfADeletedProxy(t *testing.T) {
+	t.Parallel()
+	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
+	key := x.managed("a")
+	x.untilRunning(key)
+	running := x.get(key).Status
+	x.leases.hold(1)
+	x.clock.SetTime(time.Now()) // The API server sets deletionTimestamp from the real clock.
+	if !x.backend.Confuse(running.ProviderID) {
+		t.Fatal("the instance does not exist")
+	}
+	x.delete(key)
+	x.pass(key)
+	if p := x.get(key); reason(p) != v1alpha1.ReasonDraining || p.Status.IP != running.IP {
+		t.Fatalf("with an active lease, the address is %q and the condition %+v", p.Status.IP, provisioned(p))
+	}
+	x.leases.hold(0)
+	x.until(key, "gone", gone)
+}
