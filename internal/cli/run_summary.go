@@ -180,7 +180,7 @@ func (t *runTotals) add(u client.UsageCost) {
 func (t *runTotals) String() string {
 	text := fmt.Sprintf("%s, %d failed", counted(int(t.Connections), "connection", "connections"), t.Failures)
 	if r := t.Results; r != (client.UsageResults{}) {
-		text = fmt.Sprintf("%s, %d blocked, %d failed; %d of %d tries were rejected", counted(int(r.OK), "page", "pages"), r.Blocked(), t.Failures, r.BlockedTries, r.Tries)
+		text = fmt.Sprintf("%s, %d blocked, %d failed; %d of %d tries were blocked", counted(int(r.OK), "page", "pages"), r.Blocked(), t.Failures, r.BlockedTries, r.Tries)
 	}
 	if t.Refused > 0 {
 		text += fmt.Sprintf("; %d refused by a Site", t.Refused)
