@@ -109,6 +109,17 @@ func TestServe_RefusesTheDirectoryOfUp(t *testing.T) {
 	u.expect(1, "belongs to epx up", "serve", "--demo")
 }
 
+func TestServe_WarnsBeforeItDetachesIfNoProxyWorks(t *testing.T) {
+	t.Parallel()
+	tier.Full(t, "it waits for 20 seconds")
+	u, vendor := newUser(t), newListVendor(t, "127.0.75.3")
+	list := u.write("list.txt", strings.ReplaceAll(vendor.list(), "first-password", "wrong"))
+	r := u.run("", append([]string{"serve", "--detach", "--proxies", list, "--probe-url", startSite(t)}, u.listen...)...)
+	r.reads(t, 0, "Warning: no proxy has passed its health check", "rejected the credentials (407)")
+	u.write("list.txt", vendor.list())
+	u.ready(1)
+}
+
 func TestServe_TheDemoTakesAVendorFromAFile(t *testing.T) {
 	t.Parallel()
 	u := newUser(t)
@@ -254,6 +265,33 @@ func TestRunWithAList_NamesTheFailingProxiesInItsSummary(t *testing.T) {
 	list := u.write("list.txt", strings.Replace(vendor.list(), "first-password", "wrong", 2))
 	r := u.run("", "run", "--proxies", list, "--probe-url", site, allowLoopback, "--", "curl", "-fsS", site)
 	r.reads(t, 0, "epx: 2 of 3 proxies failed the last health check, 2 of them like this: 127.0.", "rejected the credentials (407)")
+}
+
+func TestRunWithAList_WarnsWhileAllProxiesFail(t *testing.T) {
+	t.Parallel()
+	tier.Full(t, "it waits for two probes")
+	u, vendor := newUser(t), newListVendor(t, "127.0.78.9")
+	output, err := os.Create(filepath.Join(u.home, "run.log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer output.Close()
+	cmd := u.command("run", "--proxies", u.write("list.txt", vendor.list()), "--probe-url", startSite(t), "--probe-interval=5s", "--", "sh", "-c", "echo crawling; cat")
+	cmd.Stdout, cmd.Stderr = output, output
+	input, err := cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer cmd.Wait()
+	defer input.Close()
+	u.awaitFile(output.Name(), "crawling")
+	vendor.change(func() { vendor.password = "second-password" })
+	u.awaitFile(output.Name(), "epx: no proxy passes its health check")
+	vendor.change(func() { vendor.password = "first-password" })
+	u.awaitFile(output.Name(), "epx: a proxy passes its health check again")
 }
 
 func TestRunWithAList_TerminatesItsCommandOnceIfItIsKilled(t *testing.T) {

@@ -61,6 +61,7 @@ and the default ports. It cannot be that of epx up.`,
 			}
 			switch {
 			case host.detached:
+				o.Detached = true
 				o.Ready = func(*standalone.Running) error { return logToFile(dir) }
 			case host.detach:
 				up, err := a.runningOrDetached(cmd, dir, standalone.ServeCommand)

@@ -42,11 +42,14 @@ func Serve(ctx context.Context, dir Dir, o Options, read ReadInputs) error {
 	if err := s.startConsole(ctx, nil, instance.Client); err != nil {
 		return err
 	}
+	if o.Detached {
+		s.awaitProxies(ctx, instance)
+	}
 	if err := s.announce(); err != nil {
 		return err
 	}
-	if err := instance.AwaitProxies(ctx, nil); err != nil && ctx.Err() == nil {
-		s.notify(fmt.Sprintf("Warning: %v. epx doctor names the cause.", err))
+	if !o.Detached {
+		s.awaitProxies(ctx, instance)
 	}
 	select {
 	case <-ctx.Done():
@@ -54,6 +57,13 @@ func Serve(ctx context.Context, dir Dir, o Options, read ReadInputs) error {
 		return nil
 	case err := <-instance.Failure():
 		return err
+	}
+}
+
+// awaitProxies blocks until a crawl can begin, or warns that no proxy works.
+func (s *supervisor) awaitProxies(ctx context.Context, instance *embedded.Instance) {
+	if err := instance.AwaitProxies(ctx, nil); err != nil && ctx.Err() == nil {
+		s.notify(fmt.Sprintf("Warning: %v. epx doctor names the cause.", err))
 	}
 }
 

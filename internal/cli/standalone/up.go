@@ -35,6 +35,8 @@ type Options struct {
 	OperatorArgs, GatewayArgs []string
 	// Notes gets progress and restarts.
 	Notes io.Writer
+	// Detached says that the user sees Notes only until Ready. Serve then waits for its proxies first, so that its warning is seen.
+	Detached bool
 	// Ready is called once, when everything serves. An error stops the supervisor.
 	Ready func(*Running) error
 	// Stopping is called before an orderly stop, while everything still serves.
