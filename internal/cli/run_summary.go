@@ -179,6 +179,9 @@ func (t *runTotals) add(u client.UsageCost) {
 
 func (t *runTotals) String() string {
 	text := fmt.Sprintf("%s, %d failed", counted(int(t.Connections), "connection", "connections"), t.Failures)
+	if t.Connections == 0 {
+		text = "no request has reached a proxy"
+	}
 	if r := t.Results; r != (client.UsageResults{}) {
 		text = fmt.Sprintf("%s, %d blocked, %d failed; %d of %d tries were blocked", counted(int(r.OK), "page", "pages"), r.Blocked(), t.Failures, r.BlockedTries, r.Tries)
 	}
