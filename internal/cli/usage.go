@@ -57,6 +57,7 @@ pages. COST/1000 divides the whole cost of a row by its pages. REFUSED counts
 what a Site or a token did not allow, which is not among the REQUESTS.
 BLOCKED-TRIES includes the blocks that retries have hidden from the crawler, and
 LATENCY is the mean time of an inspected request, with its waits and retries.
+All of it counts for the group of the last try. latencyMillis is the sum.
 
 The hourly price of a proxy is divided among that hour's requests. The row (idle)
 has the hours without requests, and (probes) the health probes. A row whose
