@@ -25,6 +25,8 @@ const (
 	maxRedirects = 10
 	// maxPages admits the largest list at 25 entries a page.
 	maxPages = proxylist.MaxEntries / 25
+
+	proxyAdvice = "if this URL is a proxy and not a list of proxies, write it into a file and give that file"
 )
 
 var (
@@ -54,6 +56,9 @@ type page struct {
 
 func (o *options) download(ctx context.Context, stderr io.Writer) ([]proxylist.Entry, error) {
 	origin, err := url.Parse(o.url)
+	if err == nil && !isHTTP(origin) && mayBeProxy(origin) {
+		return nil, invalidf("the list's URL must start with https:// or http://; %s", proxyAdvice)
+	}
 	if err != nil || !isHTTP(origin) {
 		return nil, invalidf("the list's URL is not a valid https:// or http:// URL; special characters in its user name and password must be percent-encoded")
 	}
@@ -62,6 +67,9 @@ func (o *options) download(ctx context.Context, stderr io.Writer) ([]proxylist.E
 		return nil, invalidf("%s must be one line", envAuthorization)
 	}
 	entries, err := d.all(ctx, proxylist.NewParser(o.list), newProgress(stderr, "Downloading pages", 0))
+	if err != nil && mayBeProxy(origin) {
+		err = fmt.Errorf("%w; %s", err, proxyAdvice)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("the list at %s: %w", origin.Host, err)
 	}
@@ -184,6 +192,11 @@ func (d *downloader) redirect(req *http.Request, via []*http.Request) error {
 
 func isHTTP(u *url.URL) bool {
 	return (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != ""
+}
+
+// mayBeProxy reports whether a URL has the form of a proxy's, with a port and nothing after it.
+func mayBeProxy(u *url.URL) bool {
+	return u.Port() != "" && u.RequestURI() == "/"
 }
 
 func sameOrigin(a, b *url.URL) bool {

@@ -230,6 +230,17 @@ func TestDownload_RedirectToAnotherOriginCarriesNoToken(t *testing.T) {
 	must(t, offline(t, "json", "", serve(t, http.RedirectHandler(storage.URL, http.StatusFound).ServeHTTP), "--dry-run").err)
 }
 
+func TestDownload_SaysWhatToDoWithTheURLOfAProxy(t *testing.T) {
+	const advice = "if this URL is a proxy"
+	list := serve(t, raw("HTTP/1.1 407 Proxy Authentication Required\r\n\r\n"))
+	proxy, _, _ := strings.Cut(list, "/zzzpath")
+	offline(t, "", "", proxy, "--source=acme").wantFailure(t, 1, advice)
+	offline(t, "", "", strings.Replace(proxy, "http", "socks5", 1), "--source=acme").wantFailure(t, 2, advice)
+	if err := offline(t, "", "", list, "--source=acme").err; err == nil || strings.Contains(err.Error(), advice) {
+		t.Errorf("a URL with a path is no proxy, but the error is %v", err)
+	}
+}
+
 func TestDownload_FailsBeforeTheClusterAndHidesTheURL(t *testing.T) {
 	const ok = "HTTP/1.1 200 OK\r\nConnection: close\r\n"
 	elsewhere := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("a page on another origin was requested") })
