@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -86,6 +87,16 @@ func stalls(t *testing.T) (all []stalled) {
 		})
 	}
 	return all
+}
+
+func TestASilentPortThatIsTakenForTLSGetsAdviceOnTheScheme(t *testing.T) {
+	t.Parallel()
+	const advice = "use the scheme https only"
+	target := Target{Endpoint: serve(t, swallow), External: true, Probe: v1alpha1.Probe{URL: "http://target.test/", Timeout: 2 * short}}
+	target.Endpoint.Scheme = "https"
+	if r := patiently(t, NewProber(ProberOptions{}), target, advice); r.Reason != v1alpha1.ReasonTimeout || !strings.Contains(r.Message, advice) {
+		t.Errorf("got %+v, want a timeout that says %q", r, advice)
+	}
 }
 
 func TestTheDeadlineEndsEveryStage(t *testing.T) {

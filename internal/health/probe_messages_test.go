@@ -77,6 +77,7 @@ var messages = map[string][]string{
 	},
 	v1alpha1.ReasonTimeout: {
 		"timed out while connecting to the proxy",
+		"timed out in the TLS handshake with the proxy; use the scheme https only for a port that speaks TLS itself",
 		"timed out while asking the proxy for a tunnel",
 		"timed out while waiting for a SOCKS5 response; check that the port is a SOCKS5 port",
 		"timed out while setting up TLS inside the tunnel",
@@ -204,7 +205,7 @@ func failures(t *testing.T) (all []failure) {
 		add(tlsFailure("example.com", err))
 	}
 	add(&failure{reason: v1alpha1.ReasonTLSFailed, message: "spec.healthCheck.tls." + upstream.ErrNoCertificate.Error()})
-	for _, err := range []error{upstream.ErrNoCertificate, upstream.ErrOtherCertificate, io.EOF, &tls.CertificateVerificationError{Err: x509.HostnameError{}}} {
+	for _, err := range []error{os.ErrDeadlineExceeded, upstream.ErrNoCertificate, upstream.ErrOtherCertificate, io.EOF, &tls.CertificateVerificationError{Err: x509.HostnameError{}}} {
 		add(proxyTLSFailure(err))
 	}
 	for _, via := range []proxyspec.Proxy{{}, {Username: "u"}, {Scheme: proxyspec.SOCKS5}, {Scheme: proxyspec.SOCKS5, Username: "u"}} {

@@ -189,8 +189,9 @@ func proxyTLSFailure(err error) *failure {
 	f := &failure{reason: v1alpha1.ReasonTLSFailed}
 	var invalid *tls.CertificateVerificationError
 	switch {
-	case isTimeout(err):
-		return timedOut(stageDial)
+	case isTimeout(err): // Some plain proxies wait for the end of a request line.
+		f.reason = v1alpha1.ReasonTimeout
+		f.message = "timed out in the TLS handshake with the proxy; use the scheme https only for a port that speaks TLS itself"
 	case errors.Is(err, upstream.ErrOtherCertificate):
 		f.message = "the proxy's certificate is not the one from spec.tls"
 	case errors.Is(err, upstream.ErrNoCertificate):
