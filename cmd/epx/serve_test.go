@@ -222,6 +222,7 @@ func TestRunWithAList_HidesItsSecretsAndSumsUp(t *testing.T) {
 	r = u.run("", "run", "--proxies=env", "--probe-url="+site, "--", "curl", "-s", site)
 	r.reads(t, 0, "epx: no request has reached a proxy", "destination_prohibited, such as one for 127.0.0.2; a local")
 	u.expect(2, "did you mean 127.0.0.2/32", append(run, "--allow-destinations=127.0.0.2", "--", "true")...)
+	u.expect(2, "the command to run is missing", run...)
 	u.expect(2, "--proxies can be given only once", append(run, "--proxies=other.txt", "--", "true")...)
 	u.expect(2, "belongs after --proxies", "run", "-f", u.write("list.txt", vendor.list()), "--", "true")
 	u.expect(0, "epx: 12 recent pages had the status 418", append(run, "--inspect", "--", "curl", "-s", site+"/teapot?[1-12]")...)

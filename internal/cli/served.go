@@ -25,8 +25,10 @@ func servedError(up *standalone.Running) error {
 	if len(up.Files) > 0 {
 		remedy = "edit " + strings.Join(up.Files, " or ")
 	}
-	return noKubernetesError{usagef("this command needs Kubernetes, which epx serve does not run. epx get proxies lists its vendors too. "+
-		"To change a Site, a Budget or a vendor, %s; epx create prints one with --dry-run. Its list is that of --proxies, and pools and providers need epx up.", remedy)}
+	return noKubernetesError{usagef("this command needs Kubernetes, which epx serve does not run.\n"+
+		"To change a Site, a Budget or a vendor, %s. With --dry-run, epx create prints the object.\n"+
+		"To change the proxies, edit the list that you gave to --proxies. epx get proxies shows them and the vendors.\n"+
+		"Pools and providers need epx up.", remedy)}
 }
 
 // listFromAPI is listVisible without Kubernetes. It returns why if the HTTP API does not have that kind.

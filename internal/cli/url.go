@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -92,7 +93,12 @@ ends without using the gateway.`,
   epx run --attr country=de -- scrapy crawl shop
   epx run --inspect -- curl https://shop.example/
   epx run --forward --mirror --session cart -- node browser.mjs`,
-		Args: cobra.MinimumNArgs(1),
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return errors.New("the command to run is missing; put it last, as in -- scrapy crawl shop")
+			}
+			return nil
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			l := launch{app: a, route: &r, source: source, forward: forward}
 			if inputs.given(cmd) {
