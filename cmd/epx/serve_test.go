@@ -57,7 +57,7 @@ func TestServe_ReloadsSavedFilesAndKeepsTheLastValidOnes(t *testing.T) {
 	}
 
 	u.expect(2, "edit "+file, "create", "site", "shop.example")
-	u.expect(2, "pools and providers need epx up", "get", "pools")
+	u.expect(2, "Pools and providers need epx up", "get", "pools")
 	u.expect(2, "belongs to epx serve", "create", "provider", "cloud", "--type=hetzner")
 	u.expect(0, "responded with 200", "doctor", u.origin)
 	u.expect(0, "connected to the operator", "logs")
