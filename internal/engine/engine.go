@@ -73,6 +73,7 @@ func New(o Options) (e *Engine, err error) {
 		Fleet: o.Fleet, Usage: usage.New(o.Clock), Activity: usage.NewActivity(o.Clock), Archive: usage.NewArchive(o.Clock, o.Log.WithName("usage")),
 		clock: o.Clock, leading: o.Leading,
 	}
+	e.Activity.Fleet = o.Fleet
 	e.SiteSupport.Changed = func() {}
 	e.Meter = &usage.Meter{Archive: e.Archive, Fleet: o.Fleet}
 	e.Keeper = keeper.New(keeper.Options{

@@ -28,6 +28,9 @@ const NoProxy = "(none)"
 
 // Activity has the traffic of about the last 30 seconds, for live views. It is safe for concurrent use.
 type Activity struct {
+	// Fleet, if it is set before the first use, lets the Activity forget the proxies that have been deleted.
+	Fleet *fleet.Store
+
 	clock clock.PassiveClock
 
 	mu sync.Mutex
@@ -197,6 +200,9 @@ func (a *Activity) advanceLocked(now time.Time) *step {
 		return !s.start.Before(start) || start.Sub(s.start) >= activitySteps*activityStep
 	})
 	a.banned.expire(now)
+	if a.Fleet != nil {
+		a.pages.keepOnly(a.Fleet)
+	}
 	s := &step{start: start, first: map[string]time.Time{}}
 	a.steps = append(a.steps, s)
 	return s

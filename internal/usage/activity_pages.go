@@ -2,15 +2,20 @@ package usage
 
 import (
 	"slices"
+	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/lru"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
 const (
 	// pageMemory is for how long the last page of a site is remembered.
 	pageMemory = 24 * time.Hour
-	// Beyond these numbers of records, the least recently used are forgotten. A record takes about 300 bytes.
+	// Beyond these numbers of records, the least recently used are forgotten. A record takes about 400 bytes.
 	maxSiteRecords, maxExitRecords = 10_000, 20_000
 	// A site's pages per ban come from at most maxBansKept bans within banSampleAge.
 	maxBansKept  = 15
@@ -43,10 +48,34 @@ type exitRecord struct {
 }
 
 // pageTable has a *siteRecord for each site, and an *exitRecord for each exit of a site.
-type pageTable struct{ sites, exits *lru.Cache }
+type pageTable struct {
+	sites, exits *lru.Cache
+	// keysOf has the keys of exits, by proxy.
+	keysOf map[string]sets.Set[pageKey]
+}
 
 func newPageTable() pageTable {
-	return pageTable{sites: lru.New(maxSiteRecords), exits: lru.New(maxExitRecords)}
+	keysOf := map[string]sets.Set[pageKey]{}
+	unindex := func(removed lru.Key, _ any) {
+		key, _ := removed.(pageKey)
+		if keysOf[key.proxy].Delete(key).Len() == 0 {
+			delete(keysOf, key.proxy)
+		}
+	}
+	return pageTable{sites: lru.New(maxSiteRecords), exits: lru.NewWithEvictionFunc(maxExitRecords, unindex), keysOf: keysOf}
+}
+
+// keepOnly drops the exit records of the proxies that are not in the fleet. A site keeps its own references to its banned exits.
+func (t pageTable) keepOnly(proxies *fleet.Store) {
+	for proxy, keys := range t.keysOf {
+		namespace, name, _ := strings.Cut(proxy, "/")
+		if proxies.Get(types.NamespacedName{Namespace: namespace, Name: name}) != nil {
+			continue
+		}
+		for key := range keys {
+			t.exits.Remove(key)
+		}
+	}
 }
 
 // recordIn returns the record under key, or nil.
@@ -90,6 +119,10 @@ func (t pageTable) currentExit(key pageKey, now time.Time) *exitRecord {
 	if exit == nil || !exit.bannedAt.IsZero() && now.Sub(exit.bannedAt) > latePages {
 		exit = &exitRecord{}
 		t.exits.Add(key, exit)
+		if t.keysOf[key.proxy] == nil {
+			t.keysOf[key.proxy] = sets.New[pageKey]()
+		}
+		t.keysOf[key.proxy].Insert(key)
 	}
 	return exit
 }

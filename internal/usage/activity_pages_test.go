@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
@@ -48,6 +49,32 @@ func TestPages_CountsEachBannedExitsOwnPages(t *testing.T) {
 	}
 }
 
+func TestPages_ForgetDeletedProxiesButNotTheirBans(t *testing.T) {
+	clock := clocktesting.NewFakeClock(time.Unix(1e9, 0))
+	a := NewActivity(clock)
+	a.Fleet = fleet.NewStore()
+	lasting := types.NamespacedName{Namespace: "ns", Name: "lasting"}
+	a.Fleet.Apply(&fleet.Proxy{Key: lasting, UID: "lasting"})
+	for i := range 100 {
+		member := types.NamespacedName{Namespace: "ns", Name: fmt.Sprint("member-", i)}
+		a.Fleet.Apply(&fleet.Proxy{Key: member, UID: member.Name})
+		a.Add(shopTraffic(member.String(), 20, 1))
+		a.Fleet.Remove(member, member.Name)
+		clock.Step(activityStep)
+		a.Add(shopTraffic(lasting.String(), 1, 0))
+	}
+	// A proxy has one record for the principal, and one for all principals.
+	if records, proxies := a.pages.exits.Len(), len(a.pages.keysOf); records != 2 || proxies != 1 {
+		t.Errorf("%d records of %d proxies are left, want 2 of 1", records, proxies)
+	}
+	if got := a.Pages("a", "shop.example").PerBan; got != 20 {
+		t.Errorf("got %d pages per ban, want 20", got)
+	}
+	if got := a.pages.currentExit(pageKey{"a", "shop.example", lasting.String()}, clock.Now()).pages; got != 100 {
+		t.Errorf("the remaining proxy has %d pages, want 100", got)
+	}
+}
+
 func TestPages_AreRememberedForTheirPrincipalWithinBounds(t *testing.T) {
 	start := time.Unix(1e9, 0)
 	clock := clocktesting.NewFakeClock(start)
@@ -70,6 +97,13 @@ func TestPages_AreRememberedForTheirPrincipalWithinBounds(t *testing.T) {
 	bans := len(recordIn[siteRecord](a.pages.sites, pageKey{host: "shop.example"}).banned)
 	if sites, exits := a.pages.sites.Len(), a.pages.exits.Len(); sites > maxSiteRecords || exits > maxExitRecords || bans > maxBansKept {
 		t.Errorf("%d sites, %d exits and %d bans of one site are remembered", sites, exits, bans)
+	}
+	indexed := 0
+	for _, keys := range a.pages.keysOf {
+		indexed += len(keys)
+	}
+	if exits := a.pages.exits.Len(); indexed != exits {
+		t.Errorf("the index has %d keys for %d exits", indexed, exits)
 	}
 	clock.Step(pageMemory)
 	if got := a.Pages("a", "shop.example"); got != (SitePages{}) {
