@@ -80,17 +80,18 @@ func (s *Store) Load(ctx context.Context, each func([]store.Entry)) (store.Loade
 		return store.Loaded{}, &store.FormatError{Found: reply[0]}
 	}
 	s.term, s.sent, s.acknowledged = reply[1], 0, 0
-	for cursor := uint64(0); ; {
-		var keys []string
-		if keys, cursor, err = s.client.Scan(ctx, cursor, s.prefix+"*", scanCount).Result(); err == nil {
-			err = s.read(ctx, keys, each)
-		}
-		if err != nil {
-			return store.Loaded{}, err
-		}
-		if cursor == 0 {
-			break
-		}
+	// The next entries are fetched while the caller decodes the previous ones, which takes longer.
+	batches := make(chan []store.Entry, 1)
+	var scanErr error
+	go func() {
+		defer close(batches)
+		scanErr = s.scan(ctx, func(entries []store.Entry) { batches <- entries })
+	}()
+	for entries := range batches {
+		each(entries)
+	}
+	if scanErr != nil {
+		return store.Loaded{}, scanErr
 	}
 	// A flush or failover during the scan has left it incomplete.
 	if term, err := s.client.HGet(ctx, s.meta, "term").Result(); err != nil || term != s.term {
@@ -109,6 +110,20 @@ func (s *Store) checkMode(ctx context.Context) error {
 		}
 	}
 	return err
+}
+
+// scan passes all entries to each, in batches.
+func (s *Store) scan(ctx context.Context, each func([]store.Entry)) error {
+	for cursor := uint64(0); ; {
+		keys, next, err := s.client.Scan(ctx, cursor, s.prefix+"*", scanCount).Result()
+		if err != nil {
+			return err
+		}
+		if err := s.read(ctx, keys, each); err != nil || next == 0 {
+			return err
+		}
+		cursor = next
+	}
 }
 
 func (s *Store) read(ctx context.Context, keys []string, each func([]store.Entry)) error {
