@@ -59,6 +59,12 @@ func TestRobots_AreFetchedOnceForEachHostAndObeyed(t *testing.T) {
 
 func TestRobots_WhatEachResponseForTheFileMeans(t *testing.T) {
 	const obeyed, missing, unavailable = "200 403", "200 200", "503 503"
+	// The file is compressed in advance, because under the race detector that can take longer than a request waits for it.
+	var compressed strings.Builder
+	z, _ := gzip.NewWriterLevel(&compressed, gzip.BestSpeed)
+	io.WriteString(z, privateRule)
+	z.Write(make([]byte, 20<<20))
+	z.Close()
 	redirect := func(times int) func(http.ResponseWriter, visit) {
 		return func(w http.ResponseWriter, v visit) {
 			if n := len(v.URL.Path) - len("/robots.txt"); n < times {
@@ -84,12 +90,7 @@ func TestRobots_WhatEachResponseForTheFileMeans(t *testing.T) {
 				_, err = io.WriteString(w, strings.Repeat("Disallow: /*x*y\n", 1000))
 			}
 		}, obeyed},
-		"gzip of 20 MB": {func(w http.ResponseWriter, _ visit) {
-			z, _ := gzip.NewWriterLevel(w, gzip.BestSpeed)
-			io.WriteString(z, privateRule)
-			z.Write(make([]byte, 20<<20))
-			z.Close()
-		}, obeyed},
+		"gzip of 20 MB": {serve(compressed.String()), obeyed},
 		"a file that breaks off": {func(w http.ResponseWriter, _ visit) {
 			w.Header().Set("Content-Length", "1000")
 			io.WriteString(w, "User-agent: *\n")
