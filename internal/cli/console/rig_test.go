@@ -9,6 +9,7 @@ import (
 	"net/http/cookiejar"
 	"net/http/httptest"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -223,7 +224,11 @@ func (x *rig) act(status int, path, form string) string {
 
 var markup = regexp.MustCompile(`<[^>]*>`)
 
-// shows waits until the page has loaded and its text contains all of texts, and returns its HTML.
+// waitingTexts are what a page says while it waits for a list. On a busy machine, any of them can appear for a moment.
+var waitingTexts = []string{"Loading…", "This page has no data yet", errSlow.Error()}
+
+// shows waits until the page has loaded and its text contains all of texts, and returns its HTML. A page that is still loading is
+// accepted only if its waiting text is among texts.
 func (x *rig) shows(path string, texts ...string) (page string) {
 	x.Helper()
 	eventually.Succeeds(x, "the page "+path, func() error {
@@ -237,8 +242,10 @@ func (x *rig) shows(path string, texts ...string) (page string) {
 				return fmt.Errorf("%q is not in %q", want, text)
 			}
 		}
-		if strings.Contains(text, "Loading…") {
-			return fmt.Errorf("it is still loading: %q", text)
+		for _, wait := range waitingTexts {
+			if strings.Contains(text, wait) && !slices.Contains(texts, wait) {
+				return fmt.Errorf("it is still loading: %q", text)
+			}
 		}
 		return nil
 	})
