@@ -38,6 +38,26 @@ func (r *rig) spent(spec *budget.Spec) budget.Spend {
 	return status.Spent
 }
 
+// exhaust repeats an endless download, which must be cut each time, until the gateways have carried the Budget's bytes. That usually takes
+// one download. A gateway whose report is answered late cuts it at the end of its reserve, while the Budget still has something left.
+func (r *rig) exhaust(spec *budget.Spec, download func() *http.Response, gateways ...inspector) {
+	r.Helper()
+	eventually.True(r, "the gateways have carried the Budget's bytes", func() bool {
+		resp := download()
+		defer resp.Body.Close()
+		_, err := io.Copy(io.Discard, resp.Body)
+		if resp.StatusCode == http.StatusOK && (err == nil || wire.IsTimeout(err)) {
+			r.Fatalf("the download ended with %v", err)
+		}
+		var carried int64
+		for _, g := range gateways {
+			stats := g.Stats()
+			carried += stats.BytesUp + stats.BytesDown
+		}
+		return carried >= spec.Limit
+	})
+}
+
 func TestBudget_CountsWhatTheVendorCounts(t *testing.T) {
 	for name, fetch := range map[string]func(g inspector){
 		"tunnels": func(g inspector) {
@@ -68,14 +88,14 @@ func TestBudget_CountsWhatTheVendorCounts(t *testing.T) {
 func TestBudget_OnceSpentItClosesConnectionsAndNamesItselfUntilItIsRaised(t *testing.T) {
 	w := newWeb(t, servePages)
 	v := w.addVendor(sticky())
-	w.setBudget(1e6)
+	spec := w.setBudget(1e6)
 	one, other := w.startInspector(), w.startInspector()
 	idle := other.openPlain("")
 	strict := other.crawler(",session=s,strict=true")
 	w.want("a strict session", strict.get("/").String(), "200 1")
-	if _, err := io.Copy(io.Discard, one.openPlain("").ask(http.MethodGet, "/endless", "Host: shop.test\r\n").Body); err == nil || wire.IsTimeout(err) {
-		t.Fatalf("the download ended with %v", err)
-	}
+	w.exhaust(spec, func() *http.Response {
+		return one.openPlain("").ask(http.MethodGet, "/endless", "Host: shop.test\r\n")
+	}, one, other)
 	w.want("the other gateway's tunnel is closed", fmt.Sprint(idle.closed()), "true")
 	eventually.True(t, "the vendor has no connection", func() bool { return v.open.Load() == 0 })
 

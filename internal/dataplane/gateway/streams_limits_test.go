@@ -16,7 +16,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
@@ -112,16 +111,15 @@ func TestStreams_ABudgetCountsEveryByteAlsoOfCancelledDownloads(t *testing.T) {
 func TestStreams_ASpentBudgetClosesTheConnection(t *testing.T) {
 	w := newWeb(t, servePages)
 	v := w.addVendor(sticky())
-	w.setBudget(1e6)
+	spec := w.setBudget(1e6)
 	g := w.startInspector()
 	w.want("a page that leaves an idle connection", g.crawler(",mirror,session=idle").get("/").String(), "200 1")
 	c := g.crawler(",mirror")
-	resp, err := c.Get("https://shop.test/endless")
-	w.must(err)
-	defer resp.Body.Close()
-	if _, err := io.Copy(io.Discard, resp.Body); err == nil || wire.IsTimeout(err) {
-		t.Fatalf("the download ended with %v", err)
-	}
+	w.exhaust(spec, func() *http.Response {
+		resp, err := c.Get("https://shop.test/endless")
+		w.must(err)
+		return resp
+	}, g)
 	eventually.True(t, "the vendor has no connection", func() bool { return v.open.Load() == 0 })
 	w.want("the next stream", c.get("/").String(), "503 budget_exhausted")
 }
