@@ -20,6 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func echoProtocol(w http.ResponseWriter, v visit) { io.WriteString(w, v.Proto) }
@@ -91,9 +92,13 @@ func TestStreams_CarryBodiesOfAnySizeInBothDirections(t *testing.T) {
 		}
 		w.Write(body)
 	}
+	largest := 5 << 20
+	if tier.Race { // on a busy machine, the full size would take longer than a crawler waits
+		largest /= 4
+	}
 	versionsOfSites(t, echo, func(w *web, c *crawler) {
 		var running sync.WaitGroup
-		for i, size := range []int{0, 1, 16 << 10, 32<<10 + 1, 65535, 65536, 200_000, 5 << 20} {
+		for i, size := range []int{0, 1, 16 << 10, 32<<10 + 1, 65535, 65536, 200_000, largest} {
 			content := make([]byte, size)
 			rand.NewChaCha8([32]byte{byte(i)}).Read(content)
 			for _, body := range []io.Reader{bytes.NewReader(content), io.MultiReader(bytes.NewReader(content))} {

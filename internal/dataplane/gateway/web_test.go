@@ -35,10 +35,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// requestLimit ends a crawler's request that hangs. It covers the whole body, and under the race detector on a busy machine, a few
-// megabytes can take as long as eventually.DefaultLimit.
-const requestLimit = 4 * eventually.DefaultLimit
-
 // web is a rig with a site that has every name, speaks TLS on port 443 and knows the exit of each request.
 type web struct {
 	*rig
@@ -210,7 +206,7 @@ func (g inspector) crawlerAs(proxy *url.URL) *crawler {
 		ExpectContinueTimeout: time.Hour,
 	}
 	g.Cleanup(transport.CloseIdleConnections)
-	return &crawler{Client: &http.Client{Transport: transport, Timeout: requestLimit}, t: g.T, header: http.Header{}}
+	return &crawler{Client: &http.Client{Transport: transport, Timeout: eventually.DefaultLimit}, t: g.T, header: http.Header{}}
 }
 
 // got is a response with its body.
