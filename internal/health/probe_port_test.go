@@ -31,7 +31,7 @@ func TestProbe_NamesAWrongKindOfPort(t *testing.T) {
 			r := NewProber(ProberOptions{}).Probe(t.Context(), Target{
 				Endpoint: fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: int32(at.Port())}, Probe: v1alpha1.Probe{URL: url, Timeout: time.Minute},
 			})
-			if r.Reason != v1alpha1.ReasonBadResponse || !strings.Contains(r.Message, "SOCKS or TLS") {
+			if r.Reason != v1alpha1.ReasonBadResponse || !strings.Contains(r.Message, "SOCKS or TLS port, use the scheme socks5 or https") {
 				t.Errorf("%s, %s: %+v", name, url, r)
 			}
 		}

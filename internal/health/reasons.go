@@ -140,7 +140,7 @@ func responseFailure(s stage, err error) *failure {
 func firstResponseFailure(s stage, err error) *failure {
 	f := responseFailure(s, err)
 	if f.reason == v1alpha1.ReasonBadResponse && !errors.Is(err, errBudget) && !errors.Is(err, http1.ErrTooLarge) && !errors.Is(err, upstream.ErrInterim) {
-		f.message += "; check that the port is a plain HTTP proxy port, not a SOCKS or TLS one"
+		f.message += "; if this is a SOCKS or TLS port, use the scheme socks5 or https, as in socks5://host:port"
 	}
 	return f
 }
