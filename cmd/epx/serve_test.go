@@ -109,6 +109,17 @@ func TestServe_RefusesTheDirectoryOfUp(t *testing.T) {
 	u.expect(1, "belongs to epx up", "serve", "--demo")
 }
 
+func TestServe_SaysHowToGiveItAList(t *testing.T) {
+	t.Parallel()
+	u := newUser(t)
+	u.expect(2, "unless you add --save", "serve")
+	r := u.run("", "serve", "https://vendor.test/list?token=hidden")
+	r.reads(t, 2, "a list belongs after --proxies")
+	if strings.Contains(r.stderr, "hidden") {
+		t.Errorf("the error shows the token: %s", r.stderr)
+	}
+}
+
 func TestServe_WarnsBeforeItDetachesIfNoProxyWorks(t *testing.T) {
 	t.Parallel()
 	tier.Full(t, "it waits for 20 seconds")
@@ -230,7 +241,7 @@ func TestRunWithAList_HidesItsSecretsAndSumsUp(t *testing.T) {
 	u.expect(127, "not found", append(run, "--", "no-such-crawler")...)
 	u.expect(2, "--as does not apply", append(run, "--as=team", "--", "true")...)
 	u.expect(2, "no proxy has the attributes", append(run, "--attr=country=de", "--", "true")...)
-	u.expect(2, "--probe-url describes the list of --proxies", "run", "--probe-url="+site, "--", "true")
+	u.expect(2, "--probe-url applies only together with --proxies", "run", "--probe-url="+site, "--", "true")
 	u.expect(2, "list.txt: line 2", "run", "--proxies", u.write("list.txt", vendor.list()+"not a proxy\n"), "--", "true")
 }
 

@@ -67,8 +67,8 @@ func (a *app) doctorCommand() *cobra.Command {
 		Short: "Check each link from the API to a site",
 		Long: `Check the API, the token, the lease store and the disk of epx up, the selector,
 the proxies' health, cooldowns and the gateway, and then fetch URL through it.
-The default is the proxies' probe URL. It stops at the first broken link, names
-the cause and exits with 1.
+With epx up or a cluster, URL defaults to the proxies' probe URL. The command
+stops at the first broken link, names the cause and exits with 1.
 
 With --compare, find out how a site blocks. It fetches URL with and without
 inspection through a few exits of up to eight pools, lists or vendors, and tries

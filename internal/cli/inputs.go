@@ -42,7 +42,7 @@ func (in *inputFlags) given(cmd *cobra.Command) bool {
 // checkUnused rejects the flags that would have no effect without a list or a file.
 func (in *inputFlags) checkUnused(cmd *cobra.Command) error {
 	if name := in.list.Stray(); name != "" {
-		return usagef("--%s describes the list of --proxies, and there is none", name)
+		return usagef("--%s applies only together with --proxies", name)
 	}
 	if !in.given(cmd) && in.destinations+in.siteCAFile != "" {
 		return usagef("--allow-destinations and --site-ca-file need --proxies or -f; otherwise they are flags of the running gateway")

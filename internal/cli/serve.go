@@ -33,15 +33,22 @@ The proxies come from one list and from files, which can also hold Sites and
 Budgets. epx create with --dry-run prints such objects. Pools need epx up.
 
 A file is reloaded when it is saved, and a URL at each --refresh. A proxy that
-has left the list is dropped when it fails or has been missing three times. An
-invalid file or list changes nothing, and epx status reports it.
+has left the list is dropped when it fails, or else after about ten seconds for
+a file and three downloads for a URL. An invalid file or list changes nothing,
+and epx status reports it.
 
 The data directory keeps the CA, tokens, sessions, cooldowns, usage, spending
 and the default ports. It cannot be that of epx up.`,
 		Example: `  epx serve --proxies list.txt
   epx serve --proxies env --refresh 1h -f crawl.yaml
   epx serve --demo --data-dir /tmp/epx-demo`,
-		Args: cobra.NoArgs,
+		Args: func(_ *cobra.Command, args []string) error {
+			// Cobra's own error would quote the argument, and a list's URL can contain a token.
+			if len(args) > 0 {
+				return errors.New("serve takes only flags; a list belongs after --proxies, and a file with objects after -f")
+			}
+			return nil
+		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if runtime.GOOS == "windows" {
 				return usagef("epx serve runs on Linux and macOS; use epx run --proxies, or the all-in-one image")
@@ -54,7 +61,7 @@ and the default ports. It cannot be that of epx up.`,
 				return err
 			}
 			if !inputs.given(cmd) && !o.Demo && !dir.IsDemo() {
-				return usagef("give a list with --proxies or a file with -f, or try --demo")
+				return usagef("give a list with --proxies or a file with -f, or try --demo; flags last for one start, unless you add --save")
 			}
 			announce := func(up *standalone.Running, next string) error {
 				return a.print(cmd.OutOrStdout(), up, func() { a.announceServe(cmd.OutOrStdout(), dir, up, next) })
