@@ -15,7 +15,9 @@ import (
 const (
 	// askGap is the least time between two rounds, and askPeriod the least between two about the same lines.
 	askGap, askPeriod = 5 * time.Millisecond, 50 * time.Millisecond
-	// After a failed call the gateway paces alone for aloneTime, or until it has connected again.
+	// retryTime bounds how long a failed call is repeated. It is half of a tunnel's default wait.
+	retryTime = 5 * time.Second
+	// After it has given up a call, the gateway paces alone for aloneTime, or until it has connected again.
 	aloneTime = 5 * time.Second
 	// shareValidity is how old a share may be when the operator is lost. The gateways without one together take spareShare, which the
 	// others leave them.
@@ -143,7 +145,7 @@ func (s *pacedSite) demand(lines []*line, stated site.RateLimit, now time.Time) 
 func (p *pacer) ask(ctx context.Context, r *round) []gatewayapi.SiteTurns {
 	sent := p.q.o.Clock.Now()
 	if !r.alone {
-		turns, err := p.q.o.Ask(ctx, &r.request)
+		turns, err := p.askOperator(ctx, r)
 		if err == nil {
 			p.own = nil
 			return turns
@@ -164,6 +166,20 @@ func (p *pacer) ask(ctx context.Context, r *round) []gatewayapi.SiteTurns {
 		turns = append(turns, p.own.Grant(pace.Caller{}, d, now))
 	}
 	return turns
+}
+
+// askOperator repeats a failed call while the operator may be giving the whole rate to other gateways, because turns from the gateway's
+// own share would be added to that rate. A gateway that already paces alone calls once, so that a lasting fault stalls it only once.
+func (p *pacer) askOperator(ctx context.Context, r *round) ([]gatewayapi.SiteTurns, error) {
+	clock := p.q.o.Clock
+	began := clock.Now()
+	for {
+		turns, err := p.q.o.Ask(ctx, &r.request)
+		if err == nil || p.own != nil || clock.Since(began) >= retryTime || ctx.Err() != nil || !p.q.sharesOperator() {
+			return turns, err
+		}
+		timing.Wait(ctx, clock, nil, clock.Now().Add(askPeriod))
+	}
 }
 
 func (p *pacer) backOff() {

@@ -225,6 +225,13 @@ func (q *Queue) SetReplicas(n int) {
 	}
 }
 
+// sharesOperator reports whether the operator is running and may have other gateways. Their number is 0 until the first report.
+func (q *Queue) sharesOperator() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.connected && q.replicas != 1
+}
+
 // AddDemand counts the requests that more exits would serve sooner as load on their proxies, by ID, so that an autoscaling pool grows.
 func (q *Queue) AddDemand(load map[string]int) {
 	q.mu.Lock()
