@@ -1,16 +1,24 @@
 package http2
 
-import "sync"
+import (
+	"sync"
+	"time"
+)
 
-// maxIdleWorkers bounds the goroutines that wait for work.
-const maxIdleWorkers = 128
+// maxIdleWorkers bounds the goroutines that wait for work, and maxIdleTime how long they wait.
+const (
+	maxIdleWorkers = 128
+	maxIdleTime    = 10 * time.Second
+)
 
 // Workers run the handlers and writers of many connections on goroutines that are reused. Starting those for each request and growing
 // their stacks takes a tenth of its CPU time. The zero value is ready, and it is safe for concurrent use.
 type Workers struct {
 	mu sync.Mutex
 	// idle has a channel for each goroutine that waits, the most recent last.
-	idle    []chan func()
+	idle []chan func()
+	// expiry is nil, or will call endIdle. One timer serves all workers, so that a request does not have to set one.
+	expiry  *time.Timer
 	stopped bool
 }
 
@@ -19,6 +27,20 @@ func (w *Workers) Stop() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.stopped = true
+	w.endIdleLocked()
+}
+
+func (w *Workers) endIdle() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.endIdleLocked()
+}
+
+func (w *Workers) endIdleLocked() {
+	if w.expiry != nil {
+		w.expiry.Stop()
+		w.expiry = nil
+	}
 	for _, jobs := range w.idle {
 		close(jobs)
 	}
@@ -56,6 +78,9 @@ func (w *Workers) park(jobs chan func()) {
 		return
 	}
 	w.idle = append(w.idle, jobs)
+	if w.expiry == nil {
+		w.expiry = time.AfterFunc(maxIdleTime, w.endIdle)
+	}
 }
 
 // growStack gives a goroutine the stack that it will need in one step. Callers pass false, so that the frame is reserved but not cleared.
