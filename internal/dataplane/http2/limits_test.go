@@ -120,6 +120,8 @@ func TestAPeerThatNeverReadsIsCutOff(t *testing.T) {
 			if _, err := p.conn.Write(round.Bytes()); err != nil {
 				return
 			}
+			// A writer that starts late would take many rounds in its first batch, which does not count as pending.
+			synctest.Wait()
 		}
 		t.Error("the connection is still open")
 	})
