@@ -69,7 +69,7 @@ type RecentRequest struct {
 // Ending is the end of a request or a try.
 type Ending struct {
 	Result Outcome `json:"result"`
-	// Status is the site's, or the gateway's own if Error is set. It is 0 for a tunnel that was opened.
+	// Status is the site's, or the gateway's own if Error is set. It is 0 for a tunnel that was opened, and if there was no whole response.
 	Status int `json:"status,omitzero"`
 	// Rule names the rule that gave an inspected response its result.
 	Rule string `json:"rule,omitzero"`
@@ -100,4 +100,25 @@ type RecentTry struct {
 	// Verdict says what a try that was not normal turned out to mean: refused or paused (the exit), forbidden (the URL), occasional (the
 	// URL or chance) or unknown. It is empty if the request did not wait for that.
 	Verdict string `json:"verdict,omitzero"`
+	// Kind is empty for an ordinary try.
+	Kind TryKind `json:"kind,omitzero"`
 }
+
+// TryKind says why a try was started.
+type TryKind string
+
+// SecondTry was started beside a silent or slow try. ResumedTry has asked for the rest of a body with Range.
+const (
+	SecondTry  TryKind = "second"
+	ResumedTry TryKind = "resumed"
+)
+
+// The error codes of endings that have no status, because the gateway sends no response for them.
+const (
+	// CodeClientLeft is for a request whose client has left before it had the whole response.
+	CodeClientLeft = "client_left"
+	// CodeIncomplete is for a body that has broken off.
+	CodeIncomplete = "http_response_incomplete"
+	// CodeOvertaken is for a try that was cancelled because another try of its request was quicker.
+	CodeOvertaken = "overtaken"
+)

@@ -42,6 +42,8 @@ type Spec struct {
 	Refuse          []Resource `json:"refuse,omitempty"`
 	// Robots is the name by which robots.txt is obeyed, or empty if it is not.
 	Robots string `json:"robots,omitzero"`
+	// Streaming says that no body is held back until it is complete or resumed, and that no second try is started.
+	Streaming bool `json:"streaming,omitzero"`
 	// UnverifiedHosts are those of Hosts to which insecureSkipVerify applies.
 	UnverifiedHosts []string `json:"unverifiedHosts,omitempty"`
 }
