@@ -112,6 +112,8 @@ func epxOutput(t *testing.T) (out []string) {
 		"create vendor acme --dry-run --preset oxylabs --endpoint vendor.test:7777 --probe-url http://probe.test/ --budget 50G/month",
 		"usage --since 2020-01-01 --by day --limit 5", "create token agent --dry-run --allow-host shop.example --deny-host ads.shop.example --observer",
 		"create site news.example --dry-run --mirror --insecure-skip-verify --refuse image --robots examplebot --repeat-posts /graphql",
+		"status --check", "usage --since 2020-01-01 --by hour --site " + site,
+		"create vendor acme --dry-run --show-secrets --endpoint gate.test:7777 --credentials-file -",
 	} {
 		text, code := epx(strings.Fields(command + " -o json")...)
 		out = append(out, fmt.Sprintf("epx %s: exits with %d", command, code))

@@ -149,6 +149,18 @@ func checkUsageStore(t *testing.T, r release, url string) {
 	s.checkSpending("after the load")
 	s.checkGateway()
 	s.checkUsage(r)
+	s.checkEarlierDay(r)
+}
+
+// checkEarlierDay sets the clock back to the sample's first day, from a day without spending.
+func (s *usageStore) checkEarlierDay(r release) {
+	if slices.Contains([]string{"d928ec2", "3900f45b"}, filepath.Base(string(r))) { // These releases stored only the current day.
+		return
+	}
+	s.Budgets.Status(s.daily, sampleTime().Add(2*usageSpan))
+	if got, _ := s.Budgets.Status(s.daily, sampleTime()); got.Spent != spend(2) {
+		s.t.Errorf("on the first day, the daily Budget has spent %+v, want %+v", got.Spent, spend(2))
+	}
 }
 
 func (s *usageStore) checkSpending(when string) {
