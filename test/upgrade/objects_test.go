@@ -94,7 +94,7 @@ var (
 	// changing matches the fields that must stay, but whose values are measurements or text for people. A busy node can
 	// move the times of a Pod's conditions; its UID and container ID show that it is the same.
 	changing = regexp.MustCompile(`\.(resourceVersion|message|lastHealthCheckTime|latencyMillis)$|^ProviderHealth/.*(Time$|\.details\.)|^Pod/.*Time$|` +
-		`^epx (up: \.(pid|console|httpsSite)|env: \.HTTPS_ORIGIN|console: \.link)$`)
+		`^epx ((up|serve): \.(pid|console|httpsSite)|env: \.HTTPS_ORIGIN|console: \.link)$`)
 	// edited matches what reconcileAll changes.
 	edited = regexp.MustCompile(`^Proxy/.*\.(generation|observedGeneration|maxConcurrentLeases)$`)
 )
