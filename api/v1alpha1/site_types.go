@@ -97,6 +97,10 @@ type SiteSpec struct {
 	// HTTP/1.1. It does not turn inspection on, and cannot be combined with passthrough.
 	// +optional
 	Mirror bool `json:"mirror,omitempty"`
+	// streaming makes inspection pass each body on as it arrives, after at most a second for the rules that read it. The gateway then
+	// holds no body back until it is complete, resumes none with Range, and starts no second try beside a silent one.
+	// +optional
+	Streaming bool `json:"streaming,omitempty"`
 	// passthrough makes the gateway relay TLS to these hosts unchanged, even if the client asks for inspection. Use it for clients
 	// that pin certificates, and for sites that block inspected requests even with mirror.
 	// +optional

@@ -289,6 +289,11 @@ spec:
                 maxItems: 32
                 type: array
                 x-kubernetes-list-type: atomic
+              streaming:
+                description: |-
+                  streaming makes inspection pass each body on as it arrives, after at most a second for the rules that read it. The gateway then
+                  holds no body back until it is complete, resumes none with Range, and starts no second try beside a silent one.
+                type: boolean
             required:
             - hosts
             type: object

@@ -94,6 +94,7 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 		return nil
 	})
 	f.BoolVar(&s.spec.Mirror, "mirror", false, "show the site the client's own TLS handshake and HTTP/2 under inspection")
+	f.BoolVar(&s.spec.Streaming, "streaming", false, "pass bodies on as they arrive, resume none, and start no second try beside a silent one")
 	f.BoolVar(&s.spec.Passthrough, "passthrough", false, "never inspect TLS connections to the site")
 	f.BoolVar(&s.spec.InsecureSkipVerify, "insecure-skip-verify", false, "accept any certificate of the site under inspection, if the operator allows that")
 	f.Func("rate", "highest `RATE` of requests through all exits together, such as 20/s, 30/m, 100/h or 7/2s", setRate(&s.spec.RateLimit.Total))
@@ -267,6 +268,9 @@ func (a *app) siteRow(s v1alpha1.Site) []any {
 	}
 	if s.Spec.Mirror {
 		state += ",Mirror"
+	}
+	if s.Spec.Streaming {
+		state += ",Streaming"
 	}
 	if s.Spec.Passthrough {
 		state += ",Passthrough"

@@ -50,5 +50,8 @@ func lostProtections(old, next *site.Spec) (fields []string) {
 	if old.RateLimit != (site.RateLimit{}) && next.RateLimit == (site.RateLimit{}) {
 		fields = append(fields, "rateLimit")
 	}
+	if old.Streaming && !next.Streaming {
+		fields = append(fields, "streaming")
+	}
 	return fields
 }

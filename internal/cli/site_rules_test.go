@@ -32,3 +32,10 @@ func TestCreate_ListFlagsTakeCommas(t *testing.T) {
 		}
 	}
 }
+
+func TestCreateSite_SetsStreaming(t *testing.T) {
+	code, stdout, stderr := offline(t, "", "create", "site", "shop.example", "--streaming", "--dry-run")
+	if code != 0 || !strings.Contains(stdout, "streaming: true") {
+		t.Errorf("exit code %d: %s%s", code, stdout, stderr)
+	}
+}

@@ -13,6 +13,7 @@ var newerFields = map[string]func(*Spec) bool{
 	"refuse":             func(s *Spec) bool { return len(s.Refuse) > 0 },
 	"robots":             func(s *Spec) bool { return s.Robots != "" },
 	"repeatablePosts":    func(s *Spec) bool { return len(s.RepeatablePosts) > 0 },
+	"streaming":          func(s *Spec) bool { return s.Streaming },
 }
 
 // NewerFields returns, in order, the fields that a gateway of this version tells the operator that it applies.

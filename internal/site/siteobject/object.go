@@ -15,6 +15,7 @@ func Object(spec *site.Spec) v1alpha1.Site {
 		RepeatablePosts: convert[v1alpha1.PathPrefix](spec.RepeatablePosts), Refuse: convert[v1alpha1.ResourceKind](spec.Refuse),
 		RateLimit:          v1alpha1.SiteRateLimit{Total: v1alpha1.Rate(spec.RateLimit.Total.String()), PerExit: v1alpha1.Rate(spec.RateLimit.PerExit.String())},
 		InsecureSkipVerify: len(spec.UnverifiedHosts) > 0,
+		Streaming:          spec.Streaming,
 	}
 	for _, rule := range spec.Rules {
 		out.Rules = append(out.Rules, v1alpha1.SiteRule{Match: responseMatchOf(rule.Match), Result: v1alpha1.SiteResult(rule.Result)})

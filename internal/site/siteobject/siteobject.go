@@ -11,7 +11,10 @@ import (
 
 // Spec returns the form in which gateways apply s. The API server must have admitted s.
 func Spec(s *v1alpha1.Site) *site.Spec {
-	spec := &site.Spec{Namespace: s.Namespace, Name: s.Name, ControlPath: s.Spec.ControlPath, Passthrough: s.Spec.Passthrough, Mirror: s.Spec.Mirror}
+	spec := &site.Spec{
+		Namespace: s.Namespace, Name: s.Name, ControlPath: s.Spec.ControlPath,
+		Passthrough: s.Spec.Passthrough, Mirror: s.Spec.Mirror, Streaming: s.Spec.Streaming,
+	}
 	for _, host := range s.Spec.Hosts {
 		spec.Hosts = append(spec.Hosts, string(host))
 	}
