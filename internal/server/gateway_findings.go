@@ -46,6 +46,7 @@ type reportedFindings struct {
 	at       time.Time
 	findings []gatewayapi.Finding
 	waiting  []gatewayapi.Waiting
+	proxies  []proxyFinding
 }
 
 // record replaces what the gateway has reported before, and forgets silent gateways.
@@ -53,11 +54,16 @@ func (t *findingTable) record(gateway string, r *gatewayapi.Report, now time.Tim
 	if !replacesState(r) {
 		return
 	}
-	reported := reportedFindings{at: now, findings: findingsOf(r), waiting: waitingOf(r)}
+	// Findings about proxies stay true when their gateway leaves, and the summary of epx run reads them after that.
+	reported := reportedFindings{at: now, proxies: proxyFindingsOf(r)}
+	if !r.Leaving {
+		reported.findings = findingsOf(r)
+		reported.waiting = waitingOf(r)
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.byGateway, func(id string, old reportedFindings) bool { return id == gateway || old.stale(now) })
-	if r.Leaving || len(reported.findings)+len(reported.waiting) == 0 {
+	if len(reported.findings)+len(reported.waiting)+len(reported.proxies) == 0 {
 		return
 	}
 	if t.byGateway == nil {

@@ -122,11 +122,11 @@ func TestRequests_CountsASilentGatewayAndNoRepeatedResponse(t *testing.T) {
 func TestRequests_BoundsWhatAGatewaySends(t *testing.T) {
 	f := newRecentFixture(t)
 	long := pageOf("team", "/"+strings.Repeat("é", 500), 0)
-	long.Tries = slices.Repeat([]gatewayapi.RecentTry{{Proxy: strings.Repeat("p", 5000), Ending: long.Ending}}, 20)
+	long.Tries = slices.Repeat([]gatewayapi.RecentTry{{Proxy: strings.Repeat("p", 5000), Ending: long.Ending, Kind: gatewayapi.SecondTry}}, 20)
 	long.Omitted = 1
 	f.scriptedGateway(t, "a", having(pageOf("team", "/dropped", 2), pageOf("team", "/a?secret", 1), long))
 	got := f.wantPaths(t, testToken, "limit=2", "/a /"+strings.Repeat("é", 127)).Requests[1]
-	if len(got.Tries) != 16 || got.OmittedTries != 5 || len(got.Tries[0].Proxy) != maxNameBytes {
+	if len(got.Tries) != 16 || got.OmittedTries != 5 || len(got.Tries[0].Proxy) != maxNameBytes || got.Tries[0].Kind != "second" {
 		t.Errorf("got %+v", got)
 	}
 }

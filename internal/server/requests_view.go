@@ -44,6 +44,7 @@ type tryView struct {
 	Tier  policy.Tier `json:"tier"`
 	endingView
 	Verdict string `json:"verdict,omitzero"`
+	Kind    string `json:"kind,omitzero"`
 }
 
 func viewOfRequest(r *gatewayapi.RecentRequest, from *recentReply) *requestView {
@@ -60,7 +61,7 @@ func viewOfRequest(r *gatewayapi.RecentRequest, from *recentReply) *requestView 
 	for _, t := range tries {
 		v.Tries = append(v.Tries, tryView{
 			Proxy: clipped(t.Proxy, maxNameBytes), Group: clipped(t.Group, maxNameBytes), Exit: clipped(t.Exit, maxWordBytes), Tier: t.Tier,
-			endingView: viewOfEnding(t.Ending), Verdict: clipped(t.Verdict, maxWordBytes),
+			endingView: viewOfEnding(t.Ending), Verdict: clipped(t.Verdict, maxWordBytes), Kind: clipped(string(t.Kind), maxWordBytes),
 		})
 	}
 	return v

@@ -10,6 +10,7 @@ type statusView struct {
 	BlockedGroups []blockedGroupView `json:"blockedGroups,omitempty"`
 	Findings      []siteFindingView  `json:"findings,omitempty"`
 	Waiting       []waitingView      `json:"waiting,omitempty"`
+	ProxyFindings []proxyFindingView `json:"proxyFindings,omitempty"`
 }
 
 type blockedGroupView struct {
@@ -33,5 +34,6 @@ func (s *trafficRoutes) getStatus(x *exchange, _ *http.Request) {
 	view.BlockedGroups = firstOf(states.blocks, maxLimit)
 	view.Findings = firstOf(states.findings, maxLimit)
 	view.Waiting = firstOf(states.waiting, maxLimit)
+	view.ProxyFindings = firstOf(s.findings.aboutProxies(s.o.Fleet, &x.principal, states.now), maxLimit)
 	x.json(http.StatusOK, view)
 }

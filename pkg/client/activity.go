@@ -43,8 +43,8 @@ type ActivityRow struct {
 	// server's limit on tracked keys. With ActivityByExit, the key "(none)" has the requests that got no proxy.
 	Key string `json:"key"`
 	// Requests counts inspected requests (whose TLS the gateway terminated) and uninspected tunnels. Failures counts the requests for
-	// which the gateway returned an error or an inspected site returned a server error. PerSecond is the rate of requests that neither
-	// failed nor ended with a ban or rate limit.
+	// which the gateway returned an error or an inspected site returned a server error, and inspected requests whose body broke off or
+	// whose client left. PerSecond is the rate of requests that neither failed nor ended with a ban or rate limit.
 	Requests  int64   `json:"requests"`
 	Failures  int64   `json:"failures"`
 	PerSecond float64 `json:"perSecond"`

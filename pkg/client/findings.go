@@ -39,11 +39,25 @@ type WaitingRequests struct {
 	WaitSeconds float64 `json:"waitSeconds"`
 }
 
-// SiteStatus is the gateways' report on sites that are failing or blocking requests. Each list has at most 1,000 entries.
+// ProxyFinding is what the gateways' recent traffic has shown about a proxy. A proxy can have several findings with different traits.
+type ProxyFinding struct {
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+	// Address is the proxy's host:port. It is empty while the proxy has no endpoint.
+	Address string `json:"address,omitempty"`
+	// Trait is slow, flaky (tries fail although the site works), forging (the proxy has shown a false certificate for a site) or rotating
+	// (each connection gets a new address, although the proxy is not declared as rotating). Later releases may add values.
+	Trait string `json:"trait"`
+}
+
+// SiteStatus is the gateways' report on sites that are failing or blocking requests, and on unusual proxies. Each list has
+// at most 1,000 entries.
 type SiteStatus struct {
 	// Findings is sorted by target, and Waiting has the longest wait first.
 	Findings []SiteFinding     `json:"findings"`
 	Waiting  []WaitingRequests `json:"waiting"`
+	// ProxyFindings covers the proxies that the token can access, whoever has used them. It is sorted by trait, namespace and name.
+	ProxyFindings []ProxyFinding `json:"proxyFindings"`
 }
 
 // SiteStatus returns the findings and the waiting requests. Both are empty if the operator or the gateways are too old. Data of other

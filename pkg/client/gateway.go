@@ -163,7 +163,7 @@ type UsageResults struct {
 	BlockedTries int64 `json:"blockedTries"`
 }
 
-// Requests returns how many requests got a response from a site.
+// Requests returns how many requests got a whole response from a site. It leaves out Usage.Failures.
 func (r UsageResults) Requests() int64 { return r.OK + r.Blocked() }
 
 // Blocked returns how many requests ended with a banned or rate limited response.

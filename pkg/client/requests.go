@@ -51,7 +51,8 @@ type RecentRequest struct {
 	Path   string `json:"path,omitempty"`
 	// RequestEnding is the final outcome that the client received.
 	RequestEnding
-	// Tries holds the last 16 tries, and OmittedTries counts the earlier tries. A request that got no proxy has no tries.
+	// Tries holds the last 16 tries in the order in which they ended, and OmittedTries counts the earlier tries. A request that got no
+	// proxy has no tries.
 	Tries        []RecentTry `json:"tries"`
 	OmittedTries int         `json:"omittedTries,omitempty"`
 }
@@ -59,13 +60,15 @@ type RecentRequest struct {
 // RequestEnding says how a request or one of its tries has ended.
 type RequestEnding struct {
 	// Result is ok, banned or rate_limited for a response that the gateway inspected, and relayed for uninspected traffic. It is failed
-	// if the site did not respond, or if an inspected response was a server error.
+	// if the site did not respond, or if an inspected response was a server error or did not reach the client whole.
 	Result string `json:"result"`
-	// Status is the site's HTTP status, or the gateway's if Error is set. It is 0 for a tunnel that was opened successfully.
+	// Status is the site's HTTP status, or the gateway's if Error is set. It is 0 for a tunnel that was opened successfully, and if
+	// there was no whole response.
 	Status int `json:"status,omitempty"`
 	// Rule names the classification rule that determined Result for an inspected response.
 	Rule string `json:"rule,omitempty"`
-	// Error is the gateway's error code.
+	// Error is the gateway's error code. Without a Status, it is client_left (the client did not wait for the whole response),
+	// http_response_incomplete (the body broke off) or overtaken (another try of the request was quicker).
 	Error string `json:"error,omitempty"`
 }
 
@@ -81,6 +84,9 @@ type RecentTry struct {
 	// blames the URL, occasional blames the URL or chance, and unknown is undecided. It is empty if the request did not wait for a
 	// diagnosis.
 	Verdict string `json:"verdict,omitempty"`
+	// Kind is second for a try that was started beside a silent or slow try, and resumed for a try that asked for the rest of a body. It
+	// is empty for an ordinary try. Later releases may add values.
+	Kind string `json:"kind,omitempty"`
 }
 
 // Requests returns the recent requests of all gateways. Requests of other principals are included only if the token has the observer
