@@ -39,6 +39,11 @@ failed if the site did not respond, or an inspected site had a server error. An
 error with which the site is known to limit the rate is rate_limited instead. A
 forbidden URL is shown as forbidden, but is banned for --result and in JSON.
 
+A request also fails if its body breaks off or its client leaves. Tries are listed
+in the order in which they ended. A second try ran beside a silent or slow one,
+and a resumed try asked for the rest of a body. A try that another has overtaken
+is shown as canceled, but is failed for --result and in JSON.
+
 Notes on standard error say what the gateway has concluded about the sites, and
 count its control requests and the requests that still wait.
 

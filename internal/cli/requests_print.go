@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -148,6 +149,9 @@ func tryPhrases(t client.RecentTry) []string {
 		exit += fmt.Sprintf(" (tier %d)", t.Tier)
 	}
 	phrases := append([]string{exit + ": " + resultText(t.RequestEnding)}, causePhrases(t.RequestEnding)...)
+	if t.Kind != "" {
+		phrases = append(phrases, diagnosis.TryKind(t.Kind))
+	}
 	if text := verdictTexts[t.Verdict]; text != "" {
 		phrases = append(phrases, text)
 	}
@@ -155,7 +159,9 @@ func tryPhrases(t client.RecentTry) []string {
 }
 
 func causePhrases(e client.RequestEnding) (phrases []string) {
-	if e.Error != "" {
+	if text := diagnosis.Interruption(e.Error); text != "" {
+		phrases = append(phrases, text+" ("+e.Error+")")
+	} else if e.Error != "" {
 		phrases = append(phrases, "error "+e.Error)
 	}
 	if e.Rule != "" {
@@ -165,6 +171,9 @@ func causePhrases(e client.RequestEnding) (phrases []string) {
 }
 
 func resultText(e client.RequestEnding) string {
+	if e.Error == gatewayapi.CodeOvertaken { // The API lists the try as failed, but nothing has gone wrong.
+		return "canceled"
+	}
 	if e.Status == 0 {
 		return e.Result
 	}

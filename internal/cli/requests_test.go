@@ -97,3 +97,24 @@ func TestRequestsAndLogs_NameTheInvalidInput(t *testing.T) {
 		}
 	}
 }
+
+func TestRequests_ExplainsKindsOfTriesAndEndingsWithoutAStatus(t *testing.T) {
+	failed := func(code string) client.RequestEnding { return client.RequestEnding{Result: "failed", Error: code} }
+	got := newRequestPrinter(nil, nil, "", time.Time{}).text([]client.RecentRequest{{
+		Principal: "default", Method: "GET", Host: "shop.example", RequestEnding: failed("client_left"),
+		Tries: []client.RecentTry{
+			{Proxy: "ns/a", RequestEnding: failed("overtaken")},
+			{Proxy: "ns/b", RequestEnding: failed("http_response_incomplete"), Kind: "second"},
+			{Proxy: "ns/c", RequestEnding: client.RequestEnding{Result: "ok", Status: 206}, Kind: "resumed"},
+		},
+	}})
+	const want = `
+  the client stopped waiting (client_left)
+  1. ns/a: canceled, another try was quicker (overtaken)
+  2. ns/b: failed, the body broke off (http_response_incomplete), second try
+  3. ns/c: ok 206, resumed try
+`
+	if !strings.HasSuffix(got, want) {
+		t.Errorf("got\n%s", got)
+	}
+}

@@ -31,3 +31,24 @@ func MarkForbidden(r client.RecentRequest) client.RecentRequest {
 	}
 	return r
 }
+
+// TryKind says why a try was started. It is empty for an ordinary try.
+func TryKind(kind string) string {
+	if kind == "" {
+		return ""
+	}
+	return kind + " try"
+}
+
+// Interruption explains an error code for which the gateway sends no response. It is empty for any other code.
+func Interruption(code string) string {
+	switch code {
+	case gatewayapi.CodeClientLeft:
+		return "the client stopped waiting"
+	case gatewayapi.CodeIncomplete:
+		return "the body broke off"
+	case gatewayapi.CodeOvertaken:
+		return "another try was quicker"
+	}
+	return ""
+}
