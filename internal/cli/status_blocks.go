@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/attention"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -40,8 +41,9 @@ type blocking struct {
 func (a *app) blocking(ctx context.Context, c *api, recent []client.Usage) (blocking, error) {
 	b := blocking{BlockedSites: []blockedSite{}, BlockedGroups: []client.BlockedGroup{}}
 	for _, u := range recent {
-		if r := u.Results; r.Blocked() >= fewestBlocked && r.Blocked()*blockedShare >= r.Requests() {
-			b.BlockedSites = append(b.BlockedSites, blockedSite{Target: u.Key, Requests: r.Requests(), Blocked: r.Blocked()})
+		responded := diagnosis.Responded(u.Results, u.Failures)
+		if r := u.Results; r.Blocked() >= fewestBlocked && r.Blocked()*blockedShare >= responded {
+			b.BlockedSites = append(b.BlockedSites, blockedSite{Target: u.Key, Requests: responded, Blocked: r.Blocked()})
 		}
 	}
 	slices.SortStableFunc(b.BlockedSites, func(x, y blockedSite) int { return cmp.Compare(y.Blocked, x.Blocked) })
@@ -83,6 +85,6 @@ func addResults(sum *client.UsageResults, more client.UsageResults) {
 func printResults(w io.Writer, r client.UsageResults) {
 	if r != (client.UsageResults{}) {
 		fmt.Fprintf(w, "Inspected   %s: %d ok, %d banned or forbidden, %d rate limited; %d of %d tries were blocked\n",
-			counted(int(r.Requests()), "request", "requests"), r.OK, r.Banned, r.RateLimited, r.BlockedTries, r.Tries)
+			counted(int(r.Requests()), "completed request", "completed requests"), r.OK, r.Banned, r.RateLimited, r.BlockedTries, r.Tries)
 	}
 }

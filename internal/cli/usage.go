@@ -58,6 +58,8 @@ what a Site or a token did not allow, which is not among the REQUESTS.
 BLOCKED-TRIES includes the blocks that retries have hidden from the crawler, and
 LATENCY is the mean time of an inspected request, with its waits and retries.
 All of it counts for the group of the last try. latencyMillis is the sum.
+FAILED counts errors, bodies that broke off and requests whose client left. They
+are not pages, but their bytes are billed.
 
 The hourly price of a proxy is divided among that hour's requests. The row (idle)
 has the hours without requests, and (probes) the health probes. A row whose

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -142,7 +143,8 @@ func (r *billRow) add(more *billRow) {
 func (b *bill) derive(r *billRow) {
 	r.Cost = r.TrafficCost.Plus(r.HourlyCost)
 	r.CostUnknown = r.Cost == 0 && r.Bytes > 0 && len(b.UnpricedGroups) > 0
-	if inspected := r.Pages + r.Blocked; inspected > 0 {
+	results := client.UsageResults{OK: r.Pages, Banned: r.Blocked, Tries: r.Tries, BlockedTries: r.BlockedTries}
+	if inspected := diagnosis.Responded(results, r.Failures); inspected > 0 {
 		r.BlockedShare = new(float64(r.Blocked) / float64(inspected))
 	}
 	if r.Pages > 0 && !r.CostUnknown {
@@ -172,6 +174,7 @@ func (b *bill) writeTable(w, notes io.Writer) {
 	rows := append(slices.Clip(b.Rows), b.Total)
 	header, row = withColumns(rows, header, row, "REFUSED", func(r billRow) ([]any, bool) { return []any{r.Refused}, r.Refused > 0 })
 	header, row = withColumns(rows, header, row, "BLOCKED-TRIES LATENCY", billRow.tryCells)
+	header, row = withColumns(rows, header, row, "FAILED", func(r billRow) ([]any, bool) { return []any{r.Failures}, r.Failures > 0 })
 	table(w, header, rows, row)
 	if slices.ContainsFunc(b.Rows, func(r billRow) bool { return r.BlockedShare == nil && r.Requests > r.Failures }) {
 		fmt.Fprintln(notes, "Pages and blocks are known only for inspected requests. A tunnel without inspection counts as one request.")
@@ -183,7 +186,10 @@ func (r billRow) tryCells() (_ []any, set bool) {
 	if r.Tries == 0 {
 		return []any{"", ""}, false
 	}
-	latency := time.Duration(r.LatencyMillis/max(1, r.Pages+r.Blocked)) * time.Millisecond
+	latency := ""
+	if completed := r.Pages + r.Blocked; completed > 0 {
+		latency = (time.Duration(r.LatencyMillis/completed) * time.Millisecond).String()
+	}
 	return []any{fmt.Sprintf("%.1f%%", 100*float64(r.BlockedTries)/float64(r.Tries)), latency}, true
 }
 

@@ -89,11 +89,13 @@ func inspectedViewOf(recent *usage.Recent) *inspectedView {
 	ended := float64(r.OK) + float64(r.Banned) + float64(r.RateLimited)
 	blocked := min(r.BlockedTries, r.Tries)
 	limited := min(recent.RateLimitedTries, blocked)
+	// A request whose body broke off is among the failures, and has had a response that was neither blocked nor a page.
+	failedAfterResponse := max(recent.ServerErrors, min(recent.Failures, r.Tries-blocked-r.OK))
 	view := &inspectedView{
 		OK: r.OK, Banned: r.Banned, RateLimited: r.RateLimited, Tries: r.Tries, Rule: recent.Rule,
 		BannedShare:      ratio(float64(blocked-limited), float64(r.Tries)),
 		RateLimitedShare: ratio(float64(limited), float64(r.Tries)),
-		TriesPerRequest:  ratio(float64(r.Tries), ended+float64(recent.ServerErrors)),
+		TriesPerRequest:  ratio(float64(r.Tries), ended+float64(failedAfterResponse)),
 		Forbidden:        min(recent.Forbidden, r.Banned),
 		ServerErrors:     min(recent.ServerErrors, recent.Failures),
 		Controls:         recent.Controls,

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -59,12 +60,13 @@ func (s *siteRow) findings(v *view) (found []finding) {
 		cause := fmt.Sprintf("%s of %s are in cooldown after bans or rate limits.", count(float64(s.Exits-s.Usable)), plural(s.Exits, "exit", "exits"))
 		note(s.Tone(), s.Key+" has "+plural(s.Usable, "usable exit", "usable exits"), cause)
 	}
-	if r := s.Results; r.Blocked() >= minTrouble && r.Blocked()*troubleShare >= r.Requests() {
-		cause := fmt.Sprintf("Of %s inspected requests, %s ended banned or forbidden, and %s rate limited.", count(float64(r.Requests())), count(float64(r.Banned)), count(float64(r.RateLimited)))
-		note("warn", s.Key+" blocks "+percent(float64(r.Blocked()), float64(r.Requests()))+" of the requests", cause)
+	responded := diagnosis.Responded(s.Results, s.Failures)
+	if r := s.Results; r.Blocked() >= minTrouble && r.Blocked()*troubleShare >= responded {
+		cause := fmt.Sprintf("Of %s inspected requests, %s ended banned or forbidden, and %s rate limited.", count(float64(responded)), count(float64(r.Banned)), count(float64(r.RateLimited)))
+		note("warn", s.Key+" blocks "+percent(float64(r.Blocked()), float64(responded))+" of the requests", cause)
 	}
 	if s.Failures >= minTrouble && s.Failures*troubleShare >= s.Connections {
-		cause := "The gateway or the site returned an error. The recent requests show which."
+		cause := "The gateway or the site returned an error, a body broke off, or the client left. The recent requests show which."
 		note("warn", percent(float64(s.Failures), float64(s.Connections))+" of the requests to "+s.Key+" fail", cause)
 	}
 	if q := s.Queue(); q != nil && q.WaitSeconds >= longWait {

@@ -22,22 +22,23 @@ const maxText = 240
 // functions returns what templates can call. None of them returns HTML, so html/template escapes every value.
 func functions() template.FuncMap {
 	return template.FuncMap{
-		"count":   func(n any) string { return count(number(n)) },
-		"size":    func(n any) string { return size(number(n)) },
-		"percent": func(part, whole any) string { return percent(number(part), number(whole)) },
-		"share":   func(part, whole any) int { return int(min(100, 100*number(part)/max(1, number(whole)))) },
-		"plural":  func(n any, one, many string) string { return plural(int(number(n)), one, many) },
-		"ago":     func(t time.Time) string { return duration.HumanDuration(max(0, time.Since(t))) + " ago" },
-		"left":    left,
-		"span":    duration.HumanDuration,
-		"latency": latency,
-		"millis":  func(n any) string { return latency(max(1, time.Duration(number(n))*time.Millisecond)) },
-		"decimal": count,
-		"delay":   diagnosis.CrawlDelay,
-		"cost":    cost,
-		"price":   price,
-		"tries": func(r client.UsageResults) string {
-			return fmt.Sprintf("%.2f", float64(r.Tries)/float64(max(1, r.Requests())))
+		"count":     func(n any) string { return count(number(n)) },
+		"size":      func(n any) string { return size(number(n)) },
+		"percent":   func(part, whole any) string { return percent(number(part), number(whole)) },
+		"share":     func(part, whole any) int { return int(min(100, 100*number(part)/max(1, number(whole)))) },
+		"plural":    func(n any, one, many string) string { return plural(int(number(n)), one, many) },
+		"ago":       func(t time.Time) string { return duration.HumanDuration(max(0, time.Since(t))) + " ago" },
+		"left":      left,
+		"span":      duration.HumanDuration,
+		"latency":   latency,
+		"millis":    func(n any) string { return latency(max(1, time.Duration(number(n))*time.Millisecond)) },
+		"decimal":   count,
+		"delay":     diagnosis.CrawlDelay,
+		"cost":      cost,
+		"price":     price,
+		"responded": diagnosis.Responded,
+		"tries": func(r client.UsageResults, failures int64) string {
+			return fmt.Sprintf("%.2f", float64(r.Tries)/float64(max(1, diagnosis.Responded(r, failures))))
 		},
 		"blockedShare": func(a *client.InspectedActivity) string {
 			return percent(a.BannedShare+a.RateLimitedShare, 1)
@@ -45,6 +46,8 @@ func functions() template.FuncMap {
 		"result":  resultBadge,
 		"ending":  endingBadge,
 		"cause":   causeOf,
+		"error":   errorInWords,
+		"tryKind": diagnosis.TryKind,
 		"verdict": verdictInWords,
 		"isHost":  isHost,
 		"nameOf":  withoutNamespace,

@@ -87,10 +87,13 @@ func resultBadge(result string) badge {
 	return cmp.Or(known[result], badge{result, "idle"})
 }
 
-// endingBadge is resultBadge for a request. The API lists a refusal as failed, but nothing has gone wrong.
+// endingBadge is resultBadge for a request or a try. The API lists a refusal and an overtaken try as failed, but nothing has gone wrong.
 func endingBadge(e client.RequestEnding) badge {
 	if gatewayapi.IsRefusal(e.Error) {
 		return badge{"Refused", "idle"}
+	}
+	if e.Error == gatewayapi.CodeOvertaken {
+		return badge{"Canceled", "idle"}
 	}
 	return resultBadge(e.Result)
 }
@@ -98,10 +101,13 @@ func endingBadge(e client.RequestEnding) badge {
 // causeOf returns the error or the rule behind an ending, unless the rule only repeats the status.
 func causeOf(e client.RequestEnding) string {
 	if e.Rule == fmt.Sprint("status ", e.Status) {
-		return e.Error
+		return errorInWords(e.Error)
 	}
-	return cmp.Or(e.Error, e.Rule)
+	return cmp.Or(errorInWords(e.Error), e.Rule)
 }
+
+// errorInWords keeps a code that the client has seen in a response, and explains the others.
+func errorInWords(code string) string { return cmp.Or(diagnosis.Interruption(code), code) }
 
 // verdictInWords says what a try that was not normal has turned out to mean, or nothing if that is unknown.
 func verdictInWords(verdict string) string {

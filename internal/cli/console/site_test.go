@@ -170,3 +170,24 @@ func TestSite_SaysWhatTheGatewayHasConcluded(t *testing.T) {
 	x.shows("/sites", sentence)
 	x.shows("/", "The crawl of shop.example has stalled")
 }
+
+func TestSite_ShowsSecondTriesAndBrokenBodies(t *testing.T) {
+	t.Parallel()
+	x := newRig(t)
+	x.put("a", "192.0.2.1")
+	x.carry(gatewayapi.Usage{
+		Principal: "default", Proxy: "crawl/a", Target: "shop.example", Connections: 8, Failures: 8, Results: gatewayapi.Results{Tries: 16},
+	})
+	broken := gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeIncomplete}
+	x.remember(gatewayapi.RecentRequest{
+		Principal: "default", Method: "GET", Host: "shop.example", Path: "/shoes", Ending: broken,
+		Tries: []gatewayapi.RecentTry{
+			{Proxy: "crawl/a", Ending: gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeOvertaken}},
+			{Proxy: "crawl/a", Ending: broken, Kind: gatewayapi.SecondTry},
+		},
+	})
+	x.open(nil)
+	x.shows("/sites/shop.example", "100% failed", "2.00 tries a request",
+		"GET /shoes Failed the body broke off a another try was quicker a the body broke off second try")
+	x.shows("/sites", "8 100% 0% 2.00")
+}

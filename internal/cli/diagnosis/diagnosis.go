@@ -31,7 +31,7 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 	return Site{
 		Host:        row.Key,
 		Behaviour:   join(append(d.conclusions(), d.deadHost(), d.blockedGroups(), d.bannedGroups(), d.banRate())...),
-		Effects:     join(d.bans(), d.blockedRequests(), d.refusals(), d.cooldowns(), d.pace(), d.oneExit(), d.tier(), d.unserved(), d.waits(), d.handshake()),
+		Effects:     join(d.bans(), d.blockedRequests(), d.refusals(), d.cooldowns(), d.pace(), d.oneExit(), d.tier(), d.unserved(), d.noWholePage(), d.waits(), d.handshake()),
 		Evidence:    Evidence(row),
 		Conclusions: d.conclusionNames(),
 		Stalled:     d.standsStill() || d.longestWait() >= longWait,

@@ -25,6 +25,9 @@ func (d describer) deadHost() string {
 	if len(row.Findings) > 0 || len(row.Rejections) == 0 || row.Failures == 0 || row.Failures < row.Requests {
 		return ""
 	}
+	if incomplete(row) > 0 { // The site responds, so its rejections do not explain the failures.
+		return ""
+	}
 	return "fails every request" + note(row.Rejections[0].Sign)
 }
 
@@ -46,7 +49,7 @@ const mirror = "mirror (epx run --mirror, or spec.mirror in a Site)"
 func mayRefuseHandshake(row *client.ActivityRow) bool {
 	const enough = 8 // two requests with all their tries
 	seen := row.Inspected
-	if seen == nil || seen.OK > 0 || !row.LastPageAt.IsZero() || seen.UnmirroredRefusals == 0 {
+	if seen == nil || seen.OK > 0 || !row.LastPageAt.IsZero() || seen.UnmirroredRefusals == 0 || incomplete(row) > 0 {
 		return false
 	}
 	forbids := describer{row: row}.concluded(gatewayapi.Forbids)
@@ -122,7 +125,7 @@ func (d describer) blockedRequests() string {
 		if requests <= 0 {
 			return ""
 		}
-		return Share(float64(requests)/float64(seen.OK+seen.Banned+seen.RateLimited+seen.ServerErrors)) + " of the requests " + how
+		return Share(float64(requests)/float64(seen.OK+seen.Banned+seen.RateLimited+seen.ServerErrors+incomplete(d.row))) + " of the requests " + how
 	}
 	switch {
 	case len(d.row.Findings) > 0 || seen.Forbidden+seen.ServerErrors > 0:
