@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,74 +23,6 @@ import (
 // mostSummarizedSites bounds the sites in the summary of a run.
 const mostSummarizedSites = 5
 
-// sampledRequests is how many recent requests of each result the summary reads.
-const sampledRequests = 100
-
-// recentTrouble describes the commonest error code and the commonest unrecognized error status of the recent requests, if there are any.
-func recentTrouble(ctx context.Context, c *client.Client) (lines []string) {
-	failed := commonest(ctx, c, "failed", func(r client.RecentRequest) string { return r.Error })
-	if failed.count > 0 {
-		r := failed.example
-		line := fmt.Sprintf("%s got the error %s, such as one for %s", failed.counted("recent request", "recent requests"), r.Error, r.Host)
-		switch r.Error {
-		case "destination_prohibited":
-			line += "; a local or private address needs --allow-destinations"
-		case "tls_certificate_error":
-			line += "; a certificate from a private authority needs --site-ca-file"
-		}
-		lines = append(lines, line)
-	}
-	passed := commonest(ctx, c, "ok", func(r client.RecentRequest) string {
-		if r.Status < http.StatusBadRequest || r.Status == http.StatusNotFound {
-			return ""
-		}
-		return fmt.Sprint(r.Status)
-	})
-	if passed.count >= fewestBlocked {
-		r := passed.example
-		lines = append(lines, fmt.Sprintf("%s had the status %d, such as one of %s; if that is a block, describe it with epx create site",
-			passed.counted("recent page", "recent pages"), r.Status, r.Host))
-	}
-	return lines
-}
-
-// requestGroup stands for the recent requests that have the same key.
-type requestGroup struct {
-	example client.RecentRequest
-	count   int
-	// partial says that the sample was full, so that older requests may have the key too.
-	partial bool
-}
-
-func (g *requestGroup) counted(one, many string) string {
-	if g.partial {
-		return "at least " + counted(g.count, one, many)
-	}
-	return counted(g.count, one, many)
-}
-
-// commonest returns the largest group among the recent requests of that result. Requests with the key "" belong to no group.
-func commonest(ctx context.Context, c *client.Client, result string, keyOf func(client.RecentRequest) string) requestGroup {
-	recent, err := c.Requests(ctx, client.RequestsQuery{Result: result, Limit: sampledRequests})
-	if err != nil {
-		return requestGroup{}
-	}
-	largest := requestGroup{partial: len(recent.Requests) == sampledRequests}
-	counts := map[string]int{}
-	for _, r := range recent.Requests {
-		key := keyOf(r)
-		if key == "" || r.Result != result {
-			continue
-		}
-		counts[key]++
-		if counts[key] > largest.count {
-			largest.example = r
-			largest.count = counts[key]
-		}
-	}
-	return largest
-}
-
 // failingProxies describes the proxies that have failed their last probe, if there are any.
 func failingProxies(f embedded.Failures) []string {
 	if f.Failing == 0 {
@@ -103,12 +35,13 @@ func failingProxies(f embedded.Failures) []string {
 	return []string{line + ": " + f.Message}
 }
 
-// summarize stops the gateway, and prints the pages, the failures, the cost, the failing proxies and what troubled sites have done.
+// summarize stops the gateway, and prints the pages, the failures, the cost, the failing or unusual proxies and what troubled sites have done.
 // A local port has said already if it was not used.
 func (a *app) summarize(ctx context.Context, instance *embedded.Instance, since time.Time, l launch) error {
 	c := instance.Client
-	// A gateway takes its requests and its findings with it, but its usage is complete only once it has stopped.
-	trouble := recentTrouble(ctx, c)
+	// A gateway takes its requests and its findings about sites with it. Its usage and its findings about proxies are complete only
+	// once it has stopped.
+	recent := readRecentTrouble(ctx, c)
 	sites, err := readTroubledSites(ctx, c, "", a.shorten)
 	if err != nil {
 		return err
@@ -118,6 +51,11 @@ func (a *app) summarize(ctx context.Context, instance *embedded.Instance, since 
 	if err != nil {
 		return err
 	}
+	found, err := c.SiteStatus(ctx)
+	if err != nil {
+		return err
+	}
+	trouble := recent.lines(found.ProxyFindings)
 	var total runTotals
 	for _, u := range report.Usage {
 		total.add(u)
@@ -132,11 +70,12 @@ func (a *app) summarize(ctx context.Context, instance *embedded.Instance, since 
 	if total.Connections > 0 && total.Results.Tries == 0 && !l.route.inspected() {
 		fmt.Fprintln(a.notes, "epx: without --inspect, blocked pages are neither counted nor retried")
 	}
-	for _, line := range append(failingProxies(instance.Failures(l.route.attributes)), trouble...) {
+	failing := failingProxies(instance.Failures(l.route.attributes))
+	for _, line := range slices.Concat(failing, diagnosis.Proxies(found.ProxyFindings, a.shorten), trouble) {
 		fmt.Fprintln(a.notes, "epx:", printable(line, ""))
 	}
 	for _, site := range sites[:min(len(sites), mostSummarizedSites)] {
-		sentence := strings.Replace(site.Sentence(), diagnosis.SeeFailedRequests, "", 1) // the requests are gone with the gateway
+		sentence := strings.ReplaceAll(site.Sentence(), diagnosis.SeeFailedRequests, "") // the requests are gone with the gateway
 		fmt.Fprintln(a.notes, "epx:", printable(sentence, ""))
 	}
 	if more := len(sites) - mostSummarizedSites; more > 0 {

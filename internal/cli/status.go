@@ -17,6 +17,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/attention"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -82,7 +83,8 @@ too, and so are budgets that are at least 80% spent or cannot count all of their
 traffic, files that could not be reloaded, and lists that were not refreshed.
 
 It also lists budgets, the rates and queues of paced sites, and what the gateway has
-concluded about sites that limit, ban or fail.`,
+concluded about sites that limit, ban or fail. It names slow, flaky, forging and
+rotating proxies, which do not count as needing attention.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := a.status(cmd.Context())
@@ -301,6 +303,12 @@ func (a *app) printStatus(w io.Writer, s *status) {
 	}
 	a.printPacedSites(w, s.PacedSites)
 	s.sites[len(s.sites.problems()):].write(w)
+	if lines := diagnosis.Proxies(s.ProxyFindings, a.shorten); len(lines) > 0 {
+		fmt.Fprintln(w, "\nProxies:")
+		for _, line := range lines {
+			fmt.Fprintln(w, "  "+printable(line, ""))
+		}
+	}
 	if len(s.Problems) > 0 {
 		fmt.Fprintln(w, "\nNeeds attention:")
 	}

@@ -70,5 +70,10 @@ func (sites troubledSites) write(w io.Writer) {
 func readSiteStatus(ctx context.Context, c *client.Client, namespace string) (client.SiteStatus, error) {
 	s, err := c.SiteStatus(ctx)
 	findings := slices.DeleteFunc(s.Findings, func(f client.SiteFinding) bool { return namespace != "" && f.Namespace != namespace })
-	return client.SiteStatus{Findings: append([]client.SiteFinding{}, findings...), Waiting: append([]client.WaitingRequests{}, s.Waiting...)}, err
+	proxies := slices.DeleteFunc(s.ProxyFindings, func(f client.ProxyFinding) bool { return namespace != "" && f.Namespace != namespace })
+	return client.SiteStatus{
+		Findings:      append([]client.SiteFinding{}, findings...),
+		Waiting:       append([]client.WaitingRequests{}, s.Waiting...),
+		ProxyFindings: append([]client.ProxyFinding{}, proxies...),
+	}, err
 }

@@ -52,15 +52,32 @@ func TestStatus_ShowsTheBusiestSiteAfterABroadCrawl(t *testing.T) {
 	}
 }
 
-func TestTopStatusAndRequests_SayWhatTheSitesDo(t *testing.T) {
+// serveReport starts an API with the proxies p to t, and sends it a gateway's report.
+func serveReport(t *testing.T, r gatewayapi.Report) {
+	t.Helper()
 	t.Setenv("KUBECONFIG", filepath.Join(t.TempDir(), "none"))
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	const gatewayToken = "the-token-of-the-gateways"
 	serveUsageAt(t, clocktesting.NewFakeClock(time.Date(2020, 1, 2, 12, 0, 0, 0, time.UTC)), func(o *server.Options) {
 		o.Gateway.Token = gatewayToken
-		o.Fleet.Apply(&fleet.Proxy{Key: types.NamespacedName{Namespace: "default", Name: "p"}})
+		for _, name := range []string{"p", "q", "r", "s", "t"} {
+			o.Fleet.Apply(&fleet.Proxy{
+				Key: types.NamespacedName{Namespace: "default", Name: name}, Endpoint: fleet.Endpoint{Scheme: "http", Host: name + ".example", Port: 80},
+			})
+		}
 	})
-	report, _ := json.Marshal(gatewayapi.Report{
+	report, _ := json.Marshal(r)
+	req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, os.Getenv("EGRESS_API")+gatewayapi.ReportPath+"?id=g", bytes.NewReader(report))
+	req.Header.Set("Authorization", "Bearer "+gatewayToken)
+	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp.Body.Close()
+}
+
+func TestTopStatusAndRequests_SayWhatTheSitesDo(t *testing.T) {
+	serveReport(t, gatewayapi.Report{
 		Usage: []gatewayapi.Usage{{
 			Proxy: "default/p", Principal: "default", Target: "shop.example", Connections: 50, Forbidden: 10, Controls: 3,
 			Results: gatewayapi.Results{OK: 40, Banned: 10, Tries: 63, BlockedTries: 20}, Rejections: map[string]int64{"403": 20},
@@ -71,25 +88,23 @@ func TestTopStatusAndRequests_SayWhatTheSitesDo(t *testing.T) {
 		},
 		Waiting: []gatewayapi.Waiting{{Principal: "default", Host: "news.example", Cause: gatewayapi.ForPause, Count: 8, Longest: 12_000}},
 	})
-	req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, os.Getenv("EGRESS_API")+gatewayapi.ReportPath+"?id=g", bytes.NewReader(report))
-	req.Header.Set("Authorization", "Bearer "+gatewayToken)
-	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp.Body.Close()
 
 	const (
 		down     = `has been down for 40 s \( \[2J\); the crawl stands still: 8 requests have waited up to 12 s for a pause to end\n`
 		forbids  = `forbids some URLs \(403\) through exits that work; 20% of the requests are for forbidden URLs\n`
 		evidence = ` +rejected tries: 20 with 403; 3 control requests\n`
 	)
-	for command, patterns := range map[string][]string{
+	wantOutputs(t, map[string][]string{
 		"top":            {`shop.example +40.0 +0 +0% .*\n  ` + forbids + evidence, `news.example +0 +0 +- +- +- +- +- +8 .*\n  ` + down},
 		"status":         {`Sites:\n  shop.example ` + forbids + evidence + `\nNeeds attention:\n(.*\n)*  news.example ` + down},
 		"status -o json": {`"conclusion": "down"`, `"cause": "pause"`},
 		"requests":       {`Sites:\n  news.example ` + down + `\z`},
-	} {
+	})
+}
+
+func wantOutputs(t *testing.T, byCommand map[string][]string) {
+	t.Helper()
+	for command, patterns := range byCommand {
 		out, notes, _ := runUsage(command)
 		for _, pattern := range patterns {
 			if !regexp.MustCompile(pattern).MatchString(out + notes) {
@@ -97,4 +112,38 @@ func TestTopStatusAndRequests_SayWhatTheSitesDo(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestStatus_NamesUnusualProxiesWithoutAskingForAttention(t *testing.T) {
+	findings := []gatewayapi.ProxyFinding{
+		{Proxy: "default/p", Trait: gatewayapi.Rotating}, {Proxy: "default/q", Trait: gatewayapi.Forging}, {Proxy: "default/r", Trait: gatewayapi.Flaky},
+	}
+	for _, name := range []string{"p", "q", "r", "s", "t"} {
+		findings = append(findings, gatewayapi.ProxyFinding{Proxy: "default/" + name, Trait: gatewayapi.Slow})
+	}
+	serveReport(t, gatewayapi.Report{ProxyFindings: findings})
+	const want = `
+Proxies:
+  1 proxy forges certificates: q.example:80 (q)
+  1 proxy is flaky: r.example:80 (r)
+  5 proxies are slow: p.example:80 (p), q.example:80 (q), r.example:80 (r) and 2 more
+  1 proxy rotates: p.example:80 (p); the gateway treats each connection as an exit, and --rotating states this from the start
+`
+	wantOutputs(t, map[string][]string{
+		"status":                  {regexp.QuoteMeta(want)},
+		"status -o json":          {`"trait": "slow"`, `"problems": \[\]`},
+		"status -o json -n other": {`"proxyFindings": \[\]`},
+	})
+}
+
+func TestTopStatusAndUsage_CountBrokenBodiesAsFailed(t *testing.T) {
+	serveReport(t, gatewayapi.Report{Usage: []gatewayapi.Usage{{
+		Proxy: "default/p", Principal: "default", Target: "shop.example", Connections: 8, Failures: 8, BytesDown: 800,
+		Results: gatewayapi.Results{Tries: 32, BlockedTries: 8}, Rejections: map[string]int64{"403": 8}, UnmirroredRefusals: 8,
+	}}})
+	wantOutputs(t, map[string][]string{
+		"top":                      {`shop.example +0 +8 +25% +0% +4.00 +- .*\n  25% of the tries .*no page reaches its client whole \(.*why\)\n`},
+		"status":                   {`8 requests \(8 failed\)`, `0 completed requests: 0 ok`},
+		"usage --since 2020-01-02": {`LATENCY +FAILED\nshop.example +8 +0 +0.0% +800B .* 25.0% +- +8\n`},
+	})
 }
