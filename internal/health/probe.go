@@ -40,7 +40,9 @@ type Target struct {
 	Rotating *rotating.Spec
 	// External: the endpoint was named by whoever wrote the Proxy, so the prober's DialPolicy applies to it.
 	External bool
-	Probe    v1alpha1.Probe
+	// Listed says that the proxy is an entry of an imported list.
+	Listed bool
+	Probe  v1alpha1.Probe
 }
 
 // TargetOf returns the probe target that p describes.
@@ -52,6 +54,7 @@ func TargetOf(p *fleet.Proxy) Target {
 		Credentials: p.Credentials,
 		Rotating:    p.Rotating,
 		External:    p.Mode == v1alpha1.ModeExternal,
+		Listed:      p.Source != "",
 		Probe:       p.Probe,
 	}
 	t.Probe.ObserveExit = p.Probe.ObserveExit && p.ExitAddress == ""
@@ -65,7 +68,7 @@ type Result struct {
 	Reason string
 	// Message is the same for the same outcome, free of secrets, valid UTF-8 and at most MaxMessageBytes long.
 	Message string
-	// Latency is how long the whole probe took, or its last try if it went through several exits of a rotating proxy.
+	// Latency is how long the whole probe took, or its last try if it made several.
 	Latency time.Duration
 	// Bytes counts what all tries have sent to the proxy and received from it.
 	Bytes int64
@@ -150,6 +153,9 @@ func (p *TunnelProber) probe(ctx context.Context, t *Target) (got answer, began 
 	via := t.Endpoint.Upstream(t.TLS, t.Credentials, t.External)
 	if t.Rotating != nil {
 		return p.tryExits(ctx, t, via, deadline)
+	}
+	if t.Listed {
+		return p.tryConnections(ctx, t, via, deadline)
 	}
 	began = p.clock.Now()
 	got, failed = p.try(ctx, t, via, deadline)
