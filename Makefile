@@ -267,17 +267,24 @@ bench: controlplane ## Run the benchmarks, print `bench <name> <value>`, and fai
 bench-gateway: ## Compare the gateway's CPU time and memory with those of Squid, HAProxy and mitmproxy, and fail on a missed bound; needs hack/install bench.
 	tools=$$(hack/python-env mitmproxy); GOGC=100 $(GO) run ./hack/bench/gateway -mitmdump "$${tools:+$$tools/bin/}mitmdump" $(GATEWAYFLAGS)
 
+# The rows whose names begin with "flaky" have their own program, which needs no control plane.
+comma := ,
+CRAWL_ROWS = $(subst $(comma), ,$(or $(ROW),blocks flaky))
+BLOCK_ROWS = $(filter-out flaky%,$(CRAWL_ROWS))
+FLAKY_ROWS = $(filter flaky%,$(CRAWL_ROWS))
+
 .PHONY: bench-crawl
-bench-crawl: controlplane ## Crawl HTTPS sites that block, with inspection and with plain tunnels, and fail on a missed bound; ROW selects one row.
-	$(GO) run ./hack/bench/crawl -row '$(ROW)'
+bench-crawl: $(if $(BLOCK_ROWS),controlplane) ## Crawl sites that block (ROW=blocks) and through flaky proxies (ROW=flaky, with SEED and a built EPX), and fail on a missed bound; ROW=a,b selects rows.
+	$(if $(BLOCK_ROWS),$(GO) run ./hack/bench/crawl -row '$(BLOCK_ROWS)')
+	$(if $(FLAKY_ROWS),$(GO) run ./hack/bench/flaky -row '$(FLAKY_ROWS)' -seed $(or $(SEED),0) -epx '$(EPX)')
 
 .PHONY: bench-real
 bench-real: controlplane ## Crawl nginx, HAProxy and other real servers beside a retry loop, and fail on a missed bound; ROW=a,b selects rows (needs root and hack/install servers).
 	tools=$$(hack/python-env curl_cffi); $(GO) run ./hack/bench/real -python "$${tools:+$$tools/bin/}python3" -row '$(ROW)' $(REALFLAGS)
 
 .PHONY: bench-worlds
-bench-worlds: ## Crawl WORLDS (500) generated sites from SEED (0) on with the gateway and with a retry loop, in simulated time, and fail on a missed bound.
-	$(GO) test -C test/pushback -timeout 0 -run '^TestWorlds_' -seed $(or $(SEED),0) -worlds $(or $(WORLDS),500)
+bench-worlds: ## Crawl WORLDS (500) generated sites from SEED (0) on with the gateway and with a retry loop, in simulated time, and fail on a missed bound; FAMILY=Flaky selects those with flaky exits.
+	$(GO) test -C test/pushback -timeout 0 -run '^TestWorlds_$(FAMILY)' -seed $(or $(SEED),0) -worlds $(or $(WORLDS),500)
 
 .PHONY: bench-pace
 bench-pace: controlplane ## Measure a Site's total rate under faults, autoscaling for paced sites and the cost of 10,000 Sites, and fail on a missed bound.

@@ -17,7 +17,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -38,7 +37,7 @@ func modes() map[string]mode {
 }
 
 var (
-	only     = flag.String("row", "", "run only the row with this `name`")
+	only     = flag.String("row", "", "run only the rows with these comma-separated `names`")
 	modeName = flag.String("mode", "rows", "what to measure: rows, limits (a stated rate under faults, and autoscaling) or sites (the cost of idle Sites)")
 )
 
@@ -65,9 +64,9 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 }
 
 func measureRows(ctx context.Context, s *harness.Sandbox) error {
-	chosen := slices.DeleteFunc(rows(), func(r row) bool { return *only != "" && r.name != *only })
-	if len(chosen) == 0 {
-		return fmt.Errorf("-row: there is no row %q", *only)
+	chosen, err := harness.SelectRows(rows(), func(r row) string { return r.name }, "blocks", *only)
+	if err != nil {
+		return err
 	}
 	crawls, err := newCrawls(ctx, s, chosen, true, false)
 	if err != nil {

@@ -1,0 +1,65 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const defaultTimeout = 30 * time.Second
+
+// fetchFunc gets a whole page for the client with that number.
+type fetchFunc func(ctx context.Context, client int, p page) error
+
+// newTransport trusts the authorities, which are in PEM form.
+func (w *world) newTransport(proxy *url.URL, authorities []byte) *http.Transport {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(authorities)
+	return &http.Transport{
+		Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: w.reconnects, MaxIdleConnsPerHost: w.clients,
+	}
+}
+
+// withoutRetries returns a client that asks for each page once.
+func (w *world) withoutRetries(proxy *url.URL, authorities []byte) fetchFunc {
+	transport := w.newTransport(proxy, authorities)
+	return func(ctx context.Context, _ int, p page) error {
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(w.timeout, defaultTimeout))
+		defer cancel()
+		return w.get(ctx, transport, p, func() {})
+	}
+}
+
+// get sends one request, and compares the body with the original. It calls progress whenever a part of the response arrives.
+func (w *world) get(ctx context.Context, transport *http.Transport, p page, progress func()) error {
+	// net/http repeats a request whose connection was closed, unless it cannot rewind the body. It does not send an empty body.
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprint(w.siteURL, pagePath, p.number), io.NopCloser(strings.NewReader("")))
+	if err != nil {
+		return err
+	}
+	resp, err := transport.RoundTrip(req)
+	if err != nil {
+		return fmt.Errorf("no response: %w", err)
+	}
+	defer resp.Body.Close() //nolint:errcheck // reading has reported any error
+	progress()
+	if resp.StatusCode == http.StatusOK {
+		version, _ := strconv.Atoi(resp.Header.Get(versionField))
+		err = verify(resp.Body, p.content(version), progress)
+	} else {
+		text, _ := io.ReadAll(io.LimitReader(resp.Body, 300)) // It only explains the error.
+		err = fmt.Errorf("%s: %q", resp.Status, text)
+	}
+	if tries := resp.Header.Get("X-Egress-Tries"); err != nil && tries != "" {
+		return fmt.Errorf("%w (tries: %s, proxy: %s)", err, tries, resp.Header.Get("X-Egress-Proxy"))
+	}
+	return err
+}

@@ -1,0 +1,76 @@
+// Command flaky crawls through slow, flaky and rotating proxies with epx run, beside a peer that has no gateway. It prints each figure as
+// "bench <name> <value>" and exits with 1 if a bound is missed. Lost pages and the summaries of epx go to standard error. It needs Linux.
+//
+// This process is the sites, the proxies and the clients. The gateway and its peer each get their own site and proxies from the same seed,
+// and crawl at the same time, so that both meet the same load on the CPU. The seed fixes the pages, the exits and each exit's sequence of
+// faults, but not which request meets a fault.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+)
+
+const (
+	// family selects all rows, and begins the name of each.
+	family = "flaky"
+	// stagger separates the starts of two rows, because a start takes the most CPU time.
+	stagger = 2 * time.Second
+)
+
+var (
+	only    = flag.String("row", family, "run only the rows with these comma-separated names")
+	seed    = flag.Uint64("seed", 0, "the seed of the pages, the exits and their faults")
+	program = flag.String("epx", "", "the path of an epx to measure, instead of building one")
+)
+
+func main() {
+	flag.Parse()
+	harness.Main(func(ctx context.Context) error {
+		return harness.InSandbox(func(s *harness.Sandbox) error { return run(ctx, s) })
+	})
+}
+
+func run(ctx context.Context, s *harness.Sandbox) error {
+	chosen, err := harness.SelectRows(slices.Concat(profileRows(), faultRows(), memoryRows()), row.fullName, family, *only)
+	if err != nil {
+		return err
+	}
+	if *program == "" {
+		harness.Note("building epx")
+		*program = s.File("epx")
+		if err := s.Build(ctx, "./cmd/epx"); err != nil {
+			return err
+		}
+	}
+	problems := make([]error, len(chosen))
+	var running sync.WaitGroup
+	var printing sync.Mutex
+	for i, r := range chosen {
+		if r.alone {
+			running.Wait()
+		}
+		running.Go(func() {
+			c, err := r.compare(ctx)
+			if err != nil {
+				problems[i] = fmt.Errorf("%s: %w", r.fullName(), err)
+				return
+			}
+			printing.Lock()
+			defer printing.Unlock()
+			problems[i] = r.report(c)
+		})
+		if !harness.Wait(ctx, stagger) {
+			break
+		}
+	}
+	running.Wait()
+	return errors.Join(errors.Join(problems...), ctx.Err())
+}

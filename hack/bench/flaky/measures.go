@@ -1,0 +1,129 @@
+package main
+
+import (
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+)
+
+// measure is a figure with an upper bound.
+type measure struct {
+	name, what string
+	most       float64
+	of         func(comparison) float64
+}
+
+// report prints the figures of both crawls, and returns an error for each bound that the gateway has missed.
+func (r row) report(c comparison) error {
+	name := r.fullName()
+	for line := range strings.Lines(c.ours.summary) {
+		harness.Note("%s: %s", name, strings.TrimSpace(line))
+	}
+	c.ours.printFigures(name)
+	c.peer.printFigures(name + "_" + string(r.peer))
+	harness.Print(name+"_timer_lateness_ms", 1000*c.lateness.Seconds())
+	if c.lateness > 10*time.Millisecond && !r.alone {
+		harness.Note("%s: the CPU was too busy for reliable times; run fewer rows at once", name)
+	}
+	values := harness.Figures{}
+	var figures []harness.Figure
+	for _, m := range append([]measure{noWrongBodies()}, r.measures...) {
+		values.Add(name+"_"+m.name, m.of(c))
+		figures = append(figures, harness.AtMost(name+"_"+m.name, m.most, m.what))
+	}
+	return values.Report(figures...)
+}
+
+func (r *result) printFigures(name string) {
+	harness.Print(name+"_pages", float64(r.delivered))
+	harness.Print(name+"_requests", float64(r.requests))
+	harness.Print(name+"_seconds", r.took.Seconds())
+	if r.delivered > 0 {
+		harness.Print(name+"_page_seconds", r.meanSeconds())
+	}
+	if r.peakMiB > 0 {
+		harness.Print(name+"_peak_mib", r.peakMiB)
+	}
+}
+
+func (r *result) meanSeconds() float64 { return r.pageTime.Seconds() / float64(r.delivered) }
+
+func noWrongBodies() measure {
+	return measure{"wrong_bodies", "bodies that differ from the original, or end early without an error", 0, func(c comparison) float64 {
+		return float64(c.ours.wrong)
+	}}
+}
+
+func lostPercent(most float64) measure {
+	return measure{"lost_percent", "share of the pages that the client did not get whole", most, func(c comparison) float64 {
+		return 100 * float64(c.ours.lost) / float64(c.ours.lost+c.ours.delivered)
+	}}
+}
+
+func asManyPagesAsPeer() measure {
+	return measure{"lost_beyond_peer", "lost pages minus the peer's lost pages", 0, func(c comparison) float64 {
+		return float64(c.ours.lost - c.peer.lost)
+	}}
+}
+
+func timeVsPeer(most float64) measure {
+	return measure{"time_vs_peer", "mean time of a delivered page ÷ the peer's", most, func(c comparison) float64 {
+		return c.ours.meanSeconds() / c.peer.meanSeconds()
+	}}
+}
+
+func requestsPerPage(most float64) measure {
+	return measure{"requests_per_page", "requests that reached the site ÷ delivered pages", most, func(c comparison) float64 {
+		return float64(c.ours.requests) / float64(c.ours.delivered)
+	}}
+}
+
+func bytesPerPage(most float64) measure {
+	return measure{"bytes_ratio", "bytes that the proxies passed on from the site ÷ bytes of the delivered pages", most, func(c comparison) float64 {
+		return float64(c.ours.proxyBytes) / float64(c.ours.pageBytes)
+	}}
+}
+
+func noFindings() measure {
+	return measure{"false_findings", "kinds of trouble that the gateway attributed to the healthy site", 0, func(c comparison) float64 {
+		return float64(len(c.ours.findings))
+	}}
+}
+
+func noUnhealthyProxies() measure {
+	return measure{"unhealthy", "most proxies that were Unhealthy at once", 0, func(c comparison) float64 { return float64(c.ours.unhealthy) }}
+}
+
+func noAdviceToTrust() measure {
+	return measure{"ca_advice", "times that the summary advises --site-ca-file", 0, func(c comparison) float64 {
+		return float64(strings.Count(c.ours.summary, "--site-ca-file"))
+	}}
+}
+
+var summaryCounts = regexp.MustCompile(`(\d+) pages?, .*?(\d+) failed`)
+
+func trueSummary() measure {
+	return measure{"miscounted", "difference between the summary's pages or failures and the client's", 0, func(c comparison) float64 {
+		counts := summaryCounts.FindStringSubmatch(c.ours.summary)
+		if counts == nil {
+			return math.NaN()
+		}
+		pages, _ := strconv.Atoi(counts[1])
+		failed, _ := strconv.Atoi(counts[2])
+		return max(math.Abs(float64(pages-c.ours.delivered)), math.Abs(float64(failed-c.ours.lost)))
+	}}
+}
+
+func peakGrowth(most float64) measure {
+	return measure{"growth_mib", "peak resident memory minus the peak with responses that are not held", most, func(c comparison) float64 {
+		return c.ours.peakMiB - c.peer.peakMiB
+	}}
+}
+
+func peakMemory(most float64) measure {
+	return measure{"resident_mib", "peak resident memory of epx", most, func(c comparison) float64 { return c.ours.peakMiB }}
+}

@@ -1,0 +1,182 @@
+package flakyproxy
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// connection relays between a client and a site. It cannot read a tunnel, so it takes the site's first bytes after bytes of the client for
+// a new response. A tunnel must therefore carry HTTP/1.1 in TLS 1.3.
+type connection struct {
+	handshake
+	pool         *Pool
+	exit         *boundExit
+	client, site net.Conn
+	in           *bufio.Reader
+	// asked says that the client has sent bytes since the last response began.
+	asked atomic.Bool
+}
+
+func (p *Pool) serve(ctx context.Context, client net.Conn, e entry) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	context.AfterFunc(ctx, func() { _ = client.Close() })
+	open := p.open.Add(1)
+	defer p.open.Add(-1)
+	c := &connection{pool: p, client: client, in: bufio.NewReader(client)}
+	if e.hangs {
+		c.hang()
+	}
+	if e.dead {
+		return
+	}
+	var err error
+	if c.handshake, err = readHandshake(c.in, client); err != nil {
+		return
+	}
+	if p.o.AccountLimit > 0 && open > p.o.AccountLimit {
+		c.respond(http.StatusTooManyRequests)
+		return
+	}
+	c.exit = p.exitFor(e, c.username)
+	defer time.AfterFunc(time.Until(c.exit.Ends), cancel).Stop()
+	status := c.connect(ctx, e)
+	c.respond(status)
+	if status != http.StatusOK {
+		return
+	}
+	context.AfterFunc(ctx, func() { _ = c.site.Close() })
+	go func() {
+		defer cancel()
+		c.relayRequests()
+	}()
+	c.relayResponses(ctx)
+}
+
+// respond ignores an error, because the next read shows that the client has left.
+func (c *connection) respond(status int) { _, _ = c.client.Write(c.reply(status)) }
+
+// hang blocks until the client leaves or a silent connection is closed.
+func (c *connection) hang() {
+	_ = c.client.SetReadDeadline(time.Now().Add(c.pool.o.Silence))
+	_, _ = io.Copy(io.Discard, c.in)
+}
+
+// connect returns the status for the client. Together with the TLS handshake, a new connection costs 2.5 round trips.
+func (c *connection) connect(ctx context.Context, e entry) int {
+	o := &c.pool.o
+	if c.destination != o.Site && c.destination != o.Probe {
+		return http.StatusForbidden
+	}
+	fault := c.exit.NextConnection()
+	if fault.Hangs {
+		c.hang()
+		return 0
+	}
+	wait(ctx, c.exit.RoundTrip*3/2)
+	if fault.Refused {
+		return fault.Status
+	}
+	address := c.destination
+	spared := e.sparesProbe && address == o.Probe
+	if e.forges && !spared {
+		address = o.Impostor
+	}
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: c.exit.address}}
+	var err error
+	if c.site, err = dialer.DialContext(ctx, "tcp", address); err != nil {
+		return http.StatusBadGateway
+	}
+	return http.StatusOK
+}
+
+// Write sends bytes of a request to the site.
+func (c *connection) Write(data []byte) (int, error) {
+	c.asked.Store(true)
+	return c.site.Write(data)
+}
+
+// relayRequests returns when either side fails, or at a plain request for another host.
+func (c *connection) relayRequests() {
+	if c.plain == nil {
+		_, _ = io.Copy(c, c.in)
+		return
+	}
+	for req := c.plain; req.Host == c.destination; {
+		req.Header.Del("Proxy-Authorization")
+		err := req.Write(c)
+		if err != nil {
+			return
+		}
+		if req, err = http.ReadRequest(c.in); err != nil {
+			return
+		}
+	}
+}
+
+func (c *connection) relayResponses(ctx context.Context) {
+	buffer := make([]byte, 32<<10)
+	handshaking := c.plain == nil
+	fault := ResponseFault{Limit: math.MaxInt64}
+	// due accumulates the delays of a response, so that late timers do not slow the exit down.
+	var due time.Time
+	for {
+		n, err := c.site.Read(buffer)
+		if err != nil {
+			return
+		}
+		if c.asked.Swap(false) {
+			if !handshaking {
+				fault = c.exit.NextResponse()
+			}
+			handshaking = false
+			due = time.Now().Add(c.exit.RoundTrip + fault.Delay)
+		}
+		passed := int(min(int64(n), fault.Limit))
+		fault.Limit -= int64(passed)
+		if due, err = c.send(ctx, buffer[:passed], due); err != nil {
+			return
+		}
+		if passed < n {
+			break
+		}
+	}
+	if fault.Silent {
+		wait(ctx, c.pool.o.Silence)
+	}
+}
+
+// send passes data to the client at the exit's speed from the time due on, and returns when the last byte was due. A slow exit sends small
+// parts, so that it does not look silent.
+func (c *connection) send(ctx context.Context, data []byte, due time.Time) (time.Time, error) {
+	const longestPause = 100 * time.Millisecond
+	size := 1 + len(data)/int(1+c.exit.TransferTime(len(data))/longestPause)
+	for part := range slices.Chunk(data, size) {
+		due = due.Add(c.exit.TransferTime(len(part)))
+		wait(ctx, time.Until(due))
+		if _, err := c.client.Write(part); err != nil {
+			return due, err
+		}
+		if c.destination == c.pool.o.Site {
+			c.pool.received.Add(int64(len(part)))
+		}
+	}
+	return due, ctx.Err()
+}
+
+func wait(ctx context.Context, d time.Duration) {
+	if d <= 0 {
+		return
+	}
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,122 @@
+package flakyproxy
+
+import (
+	"context"
+	"math"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+)
+
+// IDMarker precedes the ID in a user name. A rotating endpoint keeps the exit of an ID for as long as that exit lives.
+const IDMarker = "-id-"
+
+// Options configure a Pool.
+type Options struct {
+	Profile
+	Seed uint64
+	// Site and Probe are the host:port of the crawled site and of the health checks. The proxies refuse every other destination.
+	Site, Probe string
+	// Impostor is the host:port to which a forging exit connects instead. Every other forging exit spares Probe, beginning with the first.
+	Impostor string
+	// AccountLimit bounds the open sockets of all entries together, unless it is 0. Further connections get the status 429.
+	AccountLimit int64
+}
+
+// Pool is the proxies of one list. Each speaks HTTP and SOCKS5 on a loopback port, and accepts any credentials. Its exits have addresses
+// in 127.96.0.0/16, which needs Linux.
+type Pool struct {
+	// All has the host:port of each entry, and Living leaves out the entries that are dead from the start.
+	All, Living []string
+
+	o                     Options
+	exits, open, received atomic.Int64
+
+	mu   sync.Mutex
+	byID map[string]*boundExit
+}
+
+// boundExit is an exit with the address that sites see.
+type boundExit struct {
+	*Exit
+	address net.IP
+}
+
+// entry is one line of the list.
+type entry struct {
+	// exit is nil if the entry rotates or is dead.
+	exit *boundExit
+	// A dead entry either hangs or closes each connection.
+	dead, hangs         bool
+	forges, sparesProbe bool
+}
+
+// Start serves the proxies until ctx ends.
+func Start(ctx context.Context, o Options) (*Pool, error) {
+	p := &Pool{o: o, byID: map[string]*boundExit{}}
+	for _, rank := range rand.New(rand.NewPCG(o.Seed, 0)).Perm(o.Entries) {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return nil, err
+		}
+		context.AfterFunc(ctx, func() { _ = listener.Close() })
+		e := p.newEntry(rank)
+		p.All = append(p.All, listener.Addr().String())
+		if !e.dead {
+			p.Living = append(p.Living, listener.Addr().String())
+		}
+		go p.accept(ctx, listener, e)
+	}
+	return p, nil
+}
+
+// SiteBytes returns how many bytes the proxies have passed from the site to their clients.
+func (p *Pool) SiteBytes() int64 { return p.received.Load() }
+
+// newEntry assigns the traits by rank, so that every seed has exactly the profile's shares.
+func (p *Pool) newEntry(rank int) entry {
+	if p.o.Rotating {
+		return entry{}
+	}
+	living := p.o.Entries - share(p.o.Entries, p.o.Dead)
+	if rank >= living {
+		return entry{dead: true, hangs: rank%2 == 0}
+	}
+	degraded := rank >= living-share(living, p.o.Degraded)
+	return entry{exit: p.newExit(degraded), forges: rank < share(living, p.o.Forging), sparesProbe: rank%2 == 0}
+}
+
+func share(total int, part float64) int { return int(math.Round(float64(total) * part)) }
+
+func (p *Pool) newExit(degraded bool) *boundExit {
+	n := p.exits.Add(1)
+	return &boundExit{p.o.NewExit(p.o.Seed, uint64(n), degraded), net.IPv4(127, 96, byte(n>>8), byte(n))}
+}
+
+func (p *Pool) exitFor(e entry, username string) *boundExit {
+	if !p.o.Rotating {
+		return e.exit
+	}
+	_, id, found := strings.Cut(username, IDMarker)
+	if !found {
+		return p.newExit(false)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.byID[id] == nil || p.byID[id].Ended() {
+		p.byID[id] = p.newExit(false)
+	}
+	return p.byID[id]
+}
+
+func (p *Pool) accept(ctx context.Context, listener net.Listener, e entry) {
+	for {
+		conn, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		go p.serve(ctx, conn, e)
+	}
+}
