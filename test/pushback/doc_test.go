@@ -7,4 +7,7 @@
 // announces, exits and URLs that never work, and chance. The real gateway and the retry loop of hack/bench/real crawl it in simulated time, and
 // each site that falls short is printed. Half as many further sites add pools, a vendor, sessions, two gateways, bans and outages. SEED=424
 // WORLDS=1 repeats one site, although its runs can differ. The rules were tuned on seeds below 1,000.
+//
+// The flaky family crawls the same sites through exits with a profile of package flakyproxy, and compares every body with the original.
+// FAMILY=Flaky runs only that family. FAMILY=FlakyExits selects its comparison with the loop, and FAMILY=FlakyPools its pools and vendors.
 package pushback_test

@@ -76,13 +76,16 @@ func (f *fleetWorld) withOutage(random *rand.Rand) {
 	f.about = fmt.Sprintf("%d exits, %d clients; %d for %.0f s", f.members, f.clients, code, lasts.Seconds())
 }
 
-func TestWorlds_PoolsAndVendorsCostOnlyWhatHelps(t *testing.T) {
+// fleetFigures has the share of the worlds that miss a page, and the numbers of the worlds that spend needlessly.
+type fleetFigures struct{ incomplete, boughtInVain, paidInVain float64 }
+
+func crawlFleets(t *testing.T, generate func(seed int) *fleetWorld) fleetFigures {
 	type crawl struct {
 		*fleetWorld
 		result *result
 	}
-	all := inEveryWorld(t, *worlds/2, func(t *testing.T, seed int) crawl {
-		f := generateFleet(seed)
+	all := inEveryWorld(t, (*worlds+1)/2, func(t *testing.T, seed int) crawl {
+		f := generate(seed)
 		return crawl{f, crawlWithGateway(t, f.setup)}
 	})
 	var incomplete, boughtInVain, paidInVain float64
@@ -97,11 +100,20 @@ func TestWorlds_PoolsAndVendorsCostOnlyWhatHelps(t *testing.T) {
 		if c.free && c.result.vendorPages > 0 {
 			paidInVain++
 		}
+		line := fmt.Sprintf("seed %d: %v; may lose %d and buy %d; may use a vendor: %t, sessions: %t, gateways: %d; %s",
+			*firstSeed+i, c.result, c.lost, c.bought, !c.free, c.sessions, c.gateways, c.about)
 		if incomplete+boughtInVain+paidInVain > before {
-			fmt.Printf("falls short: seed %d: %v; may lose %d and buy %d; sessions: %t, gateways: %d; %s\n", *firstSeed+i, c.result, c.lost, c.bought, c.sessions, c.gateways, c.about)
+			fmt.Println("falls short:", line)
+		} else if printsEveryWorld() {
+			fmt.Println("within its bounds:", line)
 		}
 	}
-	atMost(t, "fleets_share_with_missing_page", incomplete/float64(len(all)), 0.02)
-	atMost(t, "fleets_with_needless_purchase", boughtInVain, 0)
-	atMost(t, "fleets_with_needless_vendor_page", paidInVain, 0)
+	return fleetFigures{incomplete / float64(len(all)), boughtInVain, paidInVain}
+}
+
+func TestWorlds_PoolsAndVendorsCostOnlyWhatHelps(t *testing.T) {
+	got := crawlFleets(t, generateFleet)
+	atMost(t, "fleets_share_with_missing_page", got.incomplete, 0.02)
+	atMost(t, "fleets_with_needless_purchase", got.boughtInVain, 0)
+	atMost(t, "fleets_with_needless_vendor_page", got.paidInVain, 0)
 }

@@ -6,21 +6,28 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
-// longestCrawl is when the loop is stopped.
-const longestCrawl = 30 * time.Minute
+const (
+	// longestCrawl is when the loop is stopped.
+	longestCrawl = 30 * time.Minute
+	// longestSilence is when the loop gives up a try.
+	longestSilence = 10 * time.Second
+)
 
 // retryLoop is what a crawler's author writes. It takes the exits in turn, lets a rejected one sleep for Retry-After or for 1, 2, 4 … 60
-// seconds, and puts the URL at the end of the queue. It gives up no URL.
+// seconds, and puts the URL at the end of the queue. It gives up no URL. It uses a rotating endpoint as one exit for each client, and
+// replaces the connections of such an exit after a failure.
 type retryLoop struct {
 	*setup
-	sites *sites
-	began time.Time
+	sites  *sites
+	sender transport.Sender
+	began  time.Time
 
 	mu     sync.Mutex
 	queue  []int
@@ -33,12 +40,19 @@ type loopExit struct {
 	// wakes is when the exit's sleep ends, and level counts its sleeps in a row.
 	wakes time.Time
 	level int
+	// generation separates new connections to a rotating endpoint from those that were given up.
+	generation atomic.Int64
 }
 
 // crawlWithLoop ends when it has the wanted number of pages.
 func crawlWithLoop(ctx context.Context, s *setup, wanted int) *result {
 	l := &retryLoop{setup: s, sites: newSites(s), began: time.Now()}
-	for n := range s.members {
+	l.sender = s.senderTo(l.sites)
+	exits := s.members
+	if s.rotates() {
+		exits = s.clients
+	}
+	for n := range exits {
 		l.exits = append(l.exits, &loopExit{name: member(n)})
 	}
 	for page := range s.pages {
@@ -55,6 +69,7 @@ func crawlWithLoop(ctx context.Context, s *setup, wanted int) *result {
 	clients.Wait()
 	l.result.took = time.Since(l.began)
 	l.result.rejected = l.sites.rejected
+	l.result.requests = l.sites.requests
 	return &l.result
 }
 
@@ -89,31 +104,61 @@ func (l *retryLoop) fetch(ctx context.Context, page int) {
 		sleep(ctx, wait)
 		x, wait = l.nextExit()
 	}
-	attempt := &transport.Attempt{Route: transport.Route{Proxy: &proxyspec.Proxy{Host: x.name}, User: unmetered{}}}
-	resp, fault := l.sites.RoundTrip(ctx, l.request(page), attempt)
+	delivered, retryAfter := l.try(ctx, x, page)
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if fault == nil && resp.Status == http.StatusOK {
+	if delivered {
 		x.level = 0
 		l.result.delivered++
 		l.result.lastPage = time.Since(l.began)
 		return
 	}
 	l.queue = append(l.queue, page)
+	if l.rotates() {
+		x.generation.Add(1)
+	}
 	if time.Until(x.wakes) > 0 {
 		return
 	}
 	pause := min(60, 1<<min(x.level, 6))
-	if fault == nil && resp.Find("Retry-After") != nil {
-		pause, _ = strconv.Atoi(resp.Find("Retry-After").Value)
+	if retryAfter != "" {
+		pause, _ = strconv.Atoi(retryAfter)
 	}
 	x.wakes = time.Now().Add(time.Duration(pause) * time.Second)
 	x.level++
 }
 
-// unmetered is a transport.User with only the methods that sites calls.
-type unmetered struct{ transport.User }
+func (l *retryLoop) try(ctx context.Context, x *loopExit, page int) (delivered bool, retryAfter string) {
+	user := &silenceTimeout{}
+	route := transport.Route{Proxy: &proxyspec.Proxy{Host: x.name}, Owner: transport.Owner{Session: strconv.FormatInt(x.generation.Load(), 10)}, User: user}
+	resp, fault := l.sender.RoundTrip(ctx, l.request(page), &transport.Attempt{Route: route, Reuse: true, ConnectTimeout: longestSilence})
+	defer user.timer.Stop()
+	if fault != nil {
+		return false, ""
+	}
+	defer resp.Body.Close()
+	if f := resp.Find("Retry-After"); f != nil {
+		retryAfter = f.Value
+	}
+	err := l.readPage(page, resp) // A rejection is read too, so that its connection stays open.
+	return resp.Status == http.StatusOK && err == nil, retryAfter
+}
 
-func (unmetered) Attach(transport.Stream) bool { return true }
-func (unmetered) Received()                    {}
+// silenceTimeout is a transport.User that cuts a silent stream. It has only the methods that the simulated senders call.
+type silenceTimeout struct {
+	transport.User
+	timer *time.Timer
+}
+
+func (s *silenceTimeout) Attach(stream transport.Stream) bool {
+	s.timer = time.AfterFunc(longestSilence, stream.Cut)
+	return true
+}
+
+func (s *silenceTimeout) Received() { s.timer.Reset(longestSilence) }
+
+func (s *silenceTimeout) Detach(keep func()) bool {
+	keep()
+	return true
+}

@@ -74,7 +74,7 @@ func (s *sites) RoundTrip(ctx context.Context, req *message.Request, a *transpor
 	size := 0
 	switch {
 	case r == nil:
-		sleep(ctx, seconds(s.pageTime.Seconds()*(1+s.jitter*(2*rand.Float64()-1))))
+		s.render(ctx)
 		size = s.leave(address, req)
 		r = status(http.StatusOK)
 	case r.drops:
@@ -93,6 +93,11 @@ func (s *sites) RoundTrip(ctx context.Context, req *message.Request, a *transpor
 	a.User.Received()
 	// The content is left out, to save time.
 	return &message.Response{Head: message.Head{Status: r.status, Fields: r.with("Content-Type", "text/html").fields, Length: int64(size)}, Body: &message.Buffer{}}, nil
+}
+
+// render takes the site's time for a page.
+func (s *sites) render(ctx context.Context) {
+	sleep(ctx, seconds(s.pageTime.Seconds()*(1+s.jitter*(2*rand.Float64()-1))))
 }
 
 // silence is a firewall that drops packets. An open connection stays silent, and a new one times out.

@@ -22,6 +22,12 @@ type visit struct {
 	busy, allBusy, cookieBusy int
 }
 
+// member returns the address without the number that a rotating endpoint adds to it.
+func (v *visit) member() string {
+	name, _, _ := strings.Cut(v.address, "#")
+	return name
+}
+
 func (v *visit) path() string {
 	path, _, _ := strings.Cut(v.url, "?")
 	return path

@@ -90,7 +90,7 @@ func (g *traits) drawLimit(alive int) {
 }
 
 func (g *traits) judge(v *visit) *rejection {
-	if g.dead[v.address] {
+	if g.dead[v.member()] {
 		return status(g.deadStatus)
 	}
 	switch left := g.limit(v); {
@@ -111,7 +111,7 @@ func (g *traits) judge(v *visit) *rejection {
 // limit returns for how long the limiter rejects requests like v.
 func (g *traits) limit(v *visit) time.Duration {
 	switch {
-	case g.key == byNothing, g.key == byLogin && v.cookie == "", g.exempt[v.address]:
+	case g.key == byNothing, g.key == byLogin && v.cookie == "", g.exempt[v.member()]:
 		return 0
 	case g.key == byLogin:
 		return g.limiter.take(v.cookie, v.cookieBusy, v.now)
@@ -131,7 +131,11 @@ func (g *traits) String() string {
 		}
 		return fmt.Sprint(status)
 	}
-	parts := []string{fmt.Sprintf("%d exits, %d clients, %d pages, round trip %v", g.members, g.clients, g.pages, g.roundTrip)}
+	distance := fmt.Sprint("round trip ", g.roundTrip)
+	if g.flaky != nil {
+		distance = g.flaky.String()
+	}
+	parts := []string{fmt.Sprintf("%d exits, %d clients, %d pages, %s", g.members, g.clients, g.pages, distance)}
 	optional := map[string]bool{
 		fmt.Sprintf("%s for %s, with %s, announces %s", g.limiter.name, g.key, name(g.status), g.announces): g.key != byNothing,
 		fmt.Sprintf("exits that always get %s: %d", name(g.deadStatus), len(g.dead)):                        len(g.dead) > 0,

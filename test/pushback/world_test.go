@@ -24,7 +24,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/server"
@@ -47,6 +46,8 @@ type setup struct {
 	// members are those of the pool. With listed, they are an imported list instead, which nothing replaces.
 	members, gateways int
 	listed            bool
+	// flaky is nil for exits without faults. Otherwise its round trips replace roundTrip.
+	flaky *flakyExits
 	// vendor adds a rotating proxy in the tier above the pool.
 	vendor bool
 	// parameters are added to the user name. With sessions, each client has its own.
@@ -84,7 +85,7 @@ type result struct {
 	blockedTries int
 	// slowest is the longest time for one page.
 	slowest time.Duration
-	// failures counts the gateway's own responses by their codes.
+	// failures counts the gateway's own responses by their codes, and broken bodies by their errors.
 	failures map[string]int
 }
 
@@ -193,7 +194,11 @@ func newWorld(t *testing.T, s setup) *world {
 	w := &world{T: t, setup: s, fleet: fleet.NewStore(), result: result{setup: s, failures: map[string]int{}}}
 	w.sites = newSites(&s)
 	api := w.startOperator()
-	for i := range s.members {
+	entries := s.members
+	if s.rotates() {
+		entries = 1
+	}
+	for i := range entries {
 		w.addMember(i)
 	}
 	if s.vendor {
@@ -202,7 +207,7 @@ func newWorld(t *testing.T, s setup) *world {
 	for range s.gateways {
 		g := gateway.New(gateway.Options{
 			API: "http://operator", Token: gatewayToken, DialTimeout: 15 * time.Second, MaxStale: time.Hour, MaxPerPrincipal: 1000, MaxSessions: 1000,
-			MaxConnections: 2000, Network: gateway.Network{Operator: api, Sites: w.sites},
+			MaxConnections: 2000, Network: gateway.Network{Operator: api, Sites: s.senderTo(w.sites)},
 		})
 		w.background(g.Run)
 		w.replica = append(w.replica, g)
@@ -305,100 +310,4 @@ func (w *world) notePurchase() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.result.purchases = append(w.result.purchases, time.Since(w.began))
-}
-
-func (w *world) crawl() *result {
-	var clients sync.WaitGroup
-	for n := range w.clients {
-		clients.Go(func() {
-			for page := int(w.next.Add(1) - 1); page < w.pages && time.Since(w.began) < time.Hour; page = int(w.next.Add(1) - 1) {
-				began := time.Now()
-				w.note(w.fetch(n, page), time.Since(began))
-				sleep(w.Context(), time.Millisecond)
-			}
-		})
-	}
-	clients.Wait()
-	took := time.Since(w.began)
-	sleep(w.Context(), w.afterwards+time.Second) // for the next report
-	status, err := w.client.SiteStatus(w.Context())
-	w.must(err)
-	blockedTries := 0
-	for usage, err := range w.client.Usage(w.Context(), client.UsageByPrincipal, time.Hour) {
-		w.must(err)
-		blockedTries += int(usage.Results.BlockedTries)
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.sites.mu.Lock()
-	defer w.sites.mu.Unlock()
-	r, s := w.result, w.sites
-	r.took = took
-	r.blockedTries = blockedTries
-	for _, f := range status.Findings {
-		r.findings = append(r.findings, f.Conclusion)
-	}
-	r.requests, r.rejected, r.vendorPages, r.vendorBytes = s.requests, s.rejected, s.vendorPages, s.vendorBytes
-	return &r
-}
-
-func (w *world) note(delivered bool, took time.Duration) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.result.slowest = max(w.result.slowest, took)
-	if delivered {
-		w.result.delivered++
-		w.result.lastPage = time.Since(w.began)
-	}
-}
-
-func (w *world) noteFailure(f *message.Failure) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.result.failures[fmt.Sprint(f.Status, " ", f.Code)]++
-}
-
-// fetch reports whether the client has got the page.
-func (w *world) fetch(client, page int) bool {
-	user := w.access.Username + ",inspect" + w.parameters
-	if w.sessions {
-		user += fmt.Sprint(",session=s", client)
-	}
-	route, rejected := w.replica[client%w.gateways].Admit(user, w.access.Password.Reveal(), true)
-	if rejected != nil {
-		w.Error(rejected.Text)
-		return false
-	}
-	defer route.Close()
-	resp, failed := route.RoundTrip(w.Context(), w.request(page))
-	if failed != nil {
-		w.noteFailure(failed)
-		return false
-	}
-	defer resp.Body.Close()
-	return resp.Status == http.StatusOK
-}
-
-func (s *setup) request(page int) *message.Request {
-	host, path := "shop.test", fmt.Sprint("/page/", page)
-	if s.manyHosts {
-		host = fmt.Sprintf("shop-%d.test", page)
-	}
-	if s.otherHostEvery > 0 && page%s.otherHostEvery == 0 {
-		host = "other.test"
-	}
-	req := &message.Request{
-		Head:        message.Head{Method: http.MethodGet, Target: "http://" + host + path, Fields: []message.Field{{Name: "Host", Value: host, Kind: message.Host}}},
-		Destination: message.Destination{Host: host, Address: host + ":80"}, Authority: host, Path: path, Client: message.NoClient{},
-	}
-	if s.cookies || s.cookieEvery > 0 && page%s.cookieEvery == 0 {
-		req.Fields = append(req.Fields, message.Field{Name: "Cookie", Value: "id=1"})
-	}
-	if s.posts {
-		req.Method = http.MethodPost
-		req.Path = queryPath
-		req.Body = &message.Buffer{Content: []byte(path)}
-		req.Length = int64(len(path))
-	}
-	return req
 }

@@ -40,7 +40,14 @@ func (c *comparison) fallsShort() bool {
 
 func (c *comparison) String() string {
 	describe := func(r *result) string {
-		return fmt.Sprintf("%d lost, %.0f s, %d rejected", c.lost(r), c.took(r), r.rejected)
+		text := fmt.Sprintf("%d lost, %.0f s, %d of %d requests rejected", c.lost(r), c.took(r), r.rejected, r.requests)
+		if len(r.failures) > 0 {
+			text += fmt.Sprint(", failures ", r.failures)
+		}
+		if len(r.findings) > 0 {
+			text += fmt.Sprint(", findings ", r.findings)
+		}
+		return text
 	}
 	return fmt.Sprintf("seed %d: %s; the loop: %s; %v", c.seed, describe(c.ours), describe(c.loop), c.site)
 }
@@ -55,7 +62,7 @@ func crawlWithGateway(t *testing.T, s setup) (r *result) {
 }
 
 // compare gives each crawler its own copy of the site, because a limiter has state.
-func compare(t *testing.T, seed int) *comparison {
+func compare(t *testing.T, seed int, generate func(seed int) *traits) *comparison {
 	c := &comparison{seed: seed, site: generate(seed)}
 	c.ours = crawlWithGateway(t, c.site.setup)
 	synctest.Test(t, func(t *testing.T) { c.loop = crawlWithLoop(t.Context(), &generate(seed).setup, c.site.wanted()) })
@@ -88,24 +95,32 @@ func median(values []float64) float64 {
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
 
+func printFigure(name string, value float64) { fmt.Printf("bench %s %.3g\n", name, value) }
+
+// printsEveryWorld reports whether the worlds that do not fall short are printed too.
+func printsEveryWorld() bool { return *everyLine || *worlds == 1 }
+
 // atMost prints a figure, and fails if it exceeds its bound.
 func atMost(t *testing.T, name string, value, bound float64) {
-	fmt.Printf("bench %s %.3g\n", name, value)
+	printFigure(name, value)
 	if value > bound {
 		t.Errorf("%s is %.3g, and its bound is %g", name, value, bound)
 	}
 }
 
-func TestWorlds_TheGatewayIsAsGoodAsARetryLoop(t *testing.T) {
+// worldFigures has the shares of the worlds that are worse than the loop or miss a page, and two medians against the loop.
+type worldFigures struct{ worse, incomplete, time, rejected float64 }
+
+func compareWorlds(t *testing.T, generate func(seed int) *traits) worldFigures {
 	began := time.Now()
-	all := inEveryWorld(t, *worlds, compare)
+	all := inEveryWorld(t, *worlds, func(t *testing.T, seed int) *comparison { return compare(t, seed, generate) })
 	var short, incomplete float64
 	var times, rejections []float64
 	for _, c := range all {
 		if c.fallsShort() {
 			short++
 			fmt.Println("falls short:", c)
-		} else if *everyLine {
+		} else if printsEveryWorld() {
 			fmt.Println("as good:", c)
 		}
 		if c.lost(c.ours) > 0 {
@@ -115,8 +130,13 @@ func TestWorlds_TheGatewayIsAsGoodAsARetryLoop(t *testing.T) {
 		rejections = append(rejections, float64(c.ours.rejected+1)/float64(c.loop.rejected+1))
 	}
 	fmt.Printf("As good as the loop in %.0f of %d worlds. That took %.0f s.\n", float64(len(all))-short, len(all), time.Since(began).Seconds())
-	atMost(t, "worlds_share_worse_than_loop", short/float64(len(all)), 0.05)
-	atMost(t, "worlds_share_with_missing_page", incomplete/float64(len(all)), 0.02)
-	atMost(t, "worlds_median_time_vs_loop", median(times), 1.1)
-	atMost(t, "worlds_median_rejected_vs_loop", median(rejections), 0.4)
+	return worldFigures{short / float64(len(all)), incomplete / float64(len(all)), median(times), median(rejections)}
+}
+
+func TestWorlds_TheGatewayIsAsGoodAsARetryLoop(t *testing.T) {
+	got := compareWorlds(t, generate)
+	atMost(t, "worlds_share_worse_than_loop", got.worse, 0.05)
+	atMost(t, "worlds_share_with_missing_page", got.incomplete, 0.02)
+	atMost(t, "worlds_median_time_vs_loop", got.time, 1.1)
+	atMost(t, "worlds_median_rejected_vs_loop", got.rejected, 0.4)
 }

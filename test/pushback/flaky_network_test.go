@@ -1,0 +1,204 @@
+package pushback_test
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
+)
+
+// idleTime is how long the real transport keeps an unused connection.
+const idleTime = 30 * time.Second
+
+// flakyExits describes the exits of a world. Nothing probes them, so no exit is dead or forges, and only rotating exits end their life.
+type flakyExits struct {
+	flakyproxy.Profile
+	seed uint64
+}
+
+// flakyNetwork is a transport.Sender that reaches the sites through flaky exits. It keeps connections as the real transport does, because
+// the address of a rotating endpoint belongs to the connection.
+type flakyNetwork struct {
+	*flakyExits
+	sites   *sites
+	members int
+	// versions counts the pages that were served.
+	versions atomic.Int64
+
+	mu        sync.Mutex
+	byAddress map[string]*flakyproxy.Exit
+	idle      map[connectionKey][]connection
+}
+
+type connectionKey struct {
+	proxy, id string
+	owner     transport.Owner
+}
+
+type connection struct {
+	*flakyproxy.Exit
+	key     connectionKey
+	address string
+	// idleSince is zero for a new connection.
+	idleSince time.Time
+}
+
+// senderTo returns the way from a gateway or the retry loop to the sites.
+func (s *setup) senderTo(sites *sites) transport.Sender {
+	if s.flaky == nil {
+		return sites
+	}
+	return &flakyNetwork{
+		flakyExits: s.flaky, sites: sites, members: s.members, byAddress: map[string]*flakyproxy.Exit{}, idle: map[connectionKey][]connection{},
+	}
+}
+
+// rotates reports whether the list has only one line, which gives each connection a new address.
+func (s *setup) rotates() bool { return s.flaky != nil && s.flaky.Rotating }
+
+// acquire returns the most recent idle connection, or else one that still has to be opened.
+func (n *flakyNetwork) acquire(a *transport.Attempt) connection {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	proxy, _, _ := strings.Cut(a.Proxy.Host, ".")
+	key := connectionKey{proxy, a.Exit, a.Owner}
+	for a.Reuse && len(n.idle[key]) > 0 {
+		last := len(n.idle[key]) - 1
+		c := n.idle[key][last]
+		n.idle[key] = n.idle[key][:last]
+		ended := n.Rotating && c.Ended()
+		if time.Since(c.idleSince) < idleTime && !ended {
+			return c
+		}
+	}
+	address := proxy + a.Exit
+	if n.Rotating {
+		// The site treats the new address like one of the members, so the same share of the addresses is refused or exempt.
+		address = fmt.Sprint(member(rand.IntN(n.members)), "#", len(n.byAddress))
+	}
+	if n.byAddress[address] == nil {
+		n.byAddress[address] = n.newExit(address)
+	}
+	return connection{Exit: n.byAddress[address], key: key, address: address}
+}
+
+// newExit gives a member the same speed in the crawls of the gateway and of the loop.
+func (n *flakyNetwork) newExit(address string) *flakyproxy.Exit {
+	number := uint64(crc32.ChecksumIEEE([]byte(address)))
+	if strings.HasPrefix(address, vendorName) {
+		return new(flakyproxy.Residential()).NewExit(n.seed, number, false)
+	}
+	degraded := rand.New(rand.NewPCG(number, n.seed)).Float64() < n.Degraded
+	return n.NewExit(n.seed, number, degraded)
+}
+
+func (n *flakyNetwork) keep(c connection) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	c.idleSince = time.Now()
+	n.idle[c.key] = append(n.idle[c.key], c)
+}
+
+func (n *flakyNetwork) RoundTrip(ctx context.Context, req *message.Request, a *transport.Attempt) (*message.Response, *transport.Fault) {
+	open, cut := context.WithCancel(ctx)
+	c := n.acquire(a)
+	body := &slowBody{open: open, stream: &stream{cut: cut}, user: a.User, exit: c.Exit, silence: n.Silence, keep: func() { n.keep(c) }}
+	if !a.User.Attach(body.stream) {
+		return nil, &transport.Fault{}
+	}
+	reused := !c.idleSince.IsZero()
+	if !reused {
+		if fault := n.connect(open, c, a); fault != nil {
+			return nil, fault
+		}
+	}
+	if a.Patience > 0 {
+		defer time.AfterFunc(a.Patience, a.Silent).Stop()
+	}
+	waiting, cancel := context.WithTimeout(open, cmp.Or(a.ResponseTimeout, time.Hour))
+	defer cancel()
+	body.fault = c.NextResponse()
+	r := n.exchange(waiting, c, req, body.fault)
+	switch {
+	case waiting.Err() == context.DeadlineExceeded:
+		return nil, &transport.Fault{Cause: transport.TimedOut, Progress: transport.Sent, Reused: reused}
+	case r.refuses && !reused:
+		return nil, &transport.Fault{Cause: transport.TunnelRefused, Status: http.StatusBadGateway, Progress: transport.Connected}
+	case r.status == 0:
+		return nil, &transport.Fault{Progress: transport.Sent, Reused: reused}
+	}
+	return n.respond(c, req, r, body), nil
+}
+
+func (n *flakyNetwork) connect(ctx context.Context, c connection, a *transport.Attempt) *transport.Fault {
+	fault := c.NextConnection()
+	takes := c.RoundTrip * 5 / 2
+	if fault.Hangs {
+		takes = n.Silence
+	}
+	switch {
+	case !sleep(ctx, min(takes, a.ConnectTimeout)):
+		return &transport.Fault{Progress: transport.Connected}
+	case takes > a.ConnectTimeout:
+		return &transport.Fault{Cause: transport.TimedOut, Progress: transport.Connected}
+	case fault.Status != 0:
+		return &transport.Fault{Cause: transport.TunnelRefused, Status: fault.Status, Progress: transport.Connected}
+	case fault.Refused, fault.Hangs:
+		return &transport.Fault{Progress: transport.Connected}
+	}
+	return nil
+}
+
+// exchange blocks until the head of the response arrives, or the connection is closed.
+func (n *flakyNetwork) exchange(ctx context.Context, c connection, req *message.Request, fault flakyproxy.ResponseFault) *rejection {
+	if !sleep(ctx, c.RoundTrip/2) {
+		return closed
+	}
+	r := n.sites.arrive(c.address, req)
+	switch {
+	case r != nil:
+	case req.Path == "/robots.txt":
+		r = status(http.StatusOK)
+	default:
+		n.sites.render(ctx)
+		n.sites.leave(c.address, req)
+		r = status(http.StatusOK)
+	}
+	if fault.Limit == 0 || r.drops {
+		sleep(ctx, n.Silence)
+		return closed
+	}
+	if !sleep(ctx, r.delay+fault.Delay+c.RoundTrip/2) {
+		return closed
+	}
+	return r
+}
+
+// respond gives every page a new version, and sends every other page without a length.
+func (n *flakyNetwork) respond(c connection, req *message.Request, r *rejection, body *slowBody) *message.Response {
+	head := message.Head{Status: r.status, Fields: r.with("Content-Type", "text/html").fields}
+	if r.status == http.StatusOK && req.Method != http.MethodHead && req.Path != "/robots.txt" {
+		version := n.versions.Add(1)
+		head.Fields = append(head.Fields, message.Field{Name: versionField, Value: fmt.Sprint(version)})
+		body.content = pageContent(req.Path, fmt.Sprint(version))
+		head.Length = pageBytes
+		if version%2 == 0 {
+			head.Length = message.Chunked
+		}
+	}
+	n.sites.count(c.address, len(body.content))
+	body.began = time.Now()
+	body.stream.received.Add(headBytes)
+	body.user.Received()
+	return &message.Response{Head: head, Body: body}
+}
