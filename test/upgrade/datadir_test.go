@@ -109,7 +109,21 @@ func TestDataDirectory_OpensWhole(t *testing.T) {
 			}
 			// observe has compared the CA, so this shows that its key still signs.
 			sh.run(`eval "$(epx env)"; epx run --inspect -- curl -fsS --noproxy '' "$HTTPS_ORIGIN/shop/1"`)
+			checkSavedImports(sh)
 		})
+	}
+}
+
+// checkSavedImports deletes the Proxies of each saved import, and waits until epx up has imported them again with the same settings.
+func checkSavedImports(sh shell) {
+	files, err := filepath.Glob(dataDir + "/imports/*.json")
+	must(sh.t, err)
+	const specs = `kubectl get proxies -l "$1" -o jsonpath='{.items[*].spec}'`
+	for _, file := range files {
+		selector := "crawl.example.com/source=" + sh.run(`jq -r .source "$1"`, file)
+		before := sh.run(specs, selector)
+		sh.run(`kubectl delete proxies -l "$1" --timeout=2m`, selector)
+		eventually.Within(2*time.Minute).True(sh.t, "the import of "+file, func() bool { return sh.run(specs, selector) == before })
 	}
 }
 
@@ -122,7 +136,7 @@ func TestDataDirectory_WriteSample(t *testing.T) {
 		return
 	}
 	sh := newStandalone(t)
-	up := sh.run("epx up --demo --detach -o json")
+	up := sh.run("epx up --demo --detach --save --metrics-listen 127.0.0.1:9090 --operator-arg=--cooldown-window=30m -o json")
 	sh.run("epx create pool first --replicas 2 --attr name=pooled --rotate-after-bans 3")
 	sh.run("epx create pool secure --tls --price-per-hour 0.006")
 	sh.run(`eval "$(epx env)"
@@ -161,7 +175,7 @@ func writeObjects(sh shell) {
 	}
 }
 
-// writeImport imports the demo's list, and writes the sample of that for test/compat.
+// writeImport imports the demo's list, makes epx up repeat that, and writes the samples of both for test/compat.
 func writeImport(sh shell) {
 	decode := func(text string) (value map[string]any) {
 		must(sh.t, json.Unmarshal([]byte(text), &value))
@@ -179,6 +193,11 @@ func writeImport(sh shell) {
 	writeJSON(sh.t, filepath.Join(*samples, "imported.json"), map[string]any{
 		"arguments": arguments, "list": list, "summary": summary, "proxies": items("proxies"), "secrets": items("secrets"),
 	})
+	// The same import from the list's URL changes no object.
+	sh.in(dataDir).run(`echo customer:sample-password >login.txt
+		EGRESS_LIST_AUTHORIZATION='Token sample' epx import "$1/vendor.txt" --refresh=5s --credentials-file=login.txt "${@:2}"`,
+		append([]string{site}, arguments[1:]...)...)
+	sh.in(dataDir).run(`cp imports/default.acme.json "$1/saved-import.json"`, *samples)
 }
 
 func writeJSON(t *testing.T, file string, value any) {

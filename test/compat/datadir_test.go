@@ -1,0 +1,63 @@
+package compat
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/attention"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
+)
+
+func TestSavedFlags_AreReadWhole(t *testing.T) {
+	eachRelease(t, "flags.json", func(t *testing.T, r release) {
+		var stored struct{ Flags standalone.Flags }
+		must(t, json.Unmarshal([]byte(read(t, r.file("flags.json"))), &stored))
+		got, err := standalone.Dir(r).SavedFlags()
+		must(t, err)
+		if diff := cmp.Diff(stored.Flags, got); diff != "" {
+			t.Errorf("the saved flags (-release +now):\n%s", diff)
+		}
+	})
+}
+
+func TestSavedImport_IsReadWhole(t *testing.T) {
+	eachRelease(t, "saved-import.json", func(t *testing.T, r release) {
+		stored := read(t, r.file("saved-import.json"))
+		_, err := importer.Restore([]byte(stored), nil, sampleTime())
+		must(t, err)
+		// Moving the data directory writes the import again, which shows every field that was read.
+		move := strings.NewReplacer("/srv/epx", "/moved").Replace
+		var want, got object
+		must(t, json.Unmarshal([]byte(move(stored)), &want))
+		must(t, json.Unmarshal(importer.MoveSaved([]byte(stored), move), &got))
+		if lost := missing("the import", want, got); lost != "" {
+			t.Error(lost)
+		}
+	})
+}
+
+func TestLogOfEvents_IsReadWhole(t *testing.T) {
+	eachRelease(t, "events.log", func(t *testing.T, r release) {
+		newestFirst := map[string][]attention.Event{}
+		for _, line := range slices.Backward(lines(read(t, r.file("events.log")))) {
+			columns := strings.Split(line, "\t")
+			when, err := time.Parse(time.RFC3339, columns[0])
+			must(t, err)
+			host := columns[1]
+			newestFirst[host] = append(newestFirst[host], attention.Event{At: when, Host: host, Text: columns[2]})
+		}
+		for host, want := range newestFirst {
+			got, err := attention.ReadEvents([]string{r.file("events.log")}, host, len(want)+1)
+			must(t, err)
+			if diff := cmp.Diff(want, got); diff != "" {
+				t.Errorf("the events about %s (-release +now):\n%s", host, diff)
+			}
+		}
+	})
+}
