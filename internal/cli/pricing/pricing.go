@@ -21,9 +21,23 @@ type Flags struct {
 
 // Register adds --tier, --price-per-gb and --price-per-hour.
 func (f *Flags) Register(set *pflag.FlagSet) {
-	set.Func("tier", "`TIER` from 0 to 9; requests use the lowest that works (default: 1 with a price per GB, otherwise 0)", SetTier(&f.Tier))
-	set.Func("price-per-gb", "`PRICE` of 1,000,000,000 bytes of traffic, such as 4.5", setAmount(&f.PerGB))
-	set.Func("price-per-hour", "`PRICE` of one proxy for an hour, such as 0.006", setAmount(&f.PerHour))
+	set.Var(&textFlag{parse: SetTier(&f.Tier)}, "tier", "`TIER` from 0 to 9; requests use the lowest that works (default: 1 with a price per GB, otherwise 0)")
+	set.Var(&textFlag{parse: setAmount(&f.PerGB)}, "price-per-gb", "`PRICE` of 1,000,000,000 bytes of traffic, such as 4.5")
+	set.Var(&textFlag{parse: setAmount(&f.PerHour)}, "price-per-hour", "`PRICE` of one proxy for an hour, such as 0.006")
+}
+
+// textFlag is like a flag of pflag's Func, but keeps its text, which epx serve --save stores.
+type textFlag struct {
+	text  string
+	parse func(string) error
+}
+
+func (f *textFlag) String() string { return f.text }
+func (f *textFlag) Type() string   { return "string" }
+
+func (f *textFlag) Set(text string) error {
+	f.text = text
+	return f.parse(text)
 }
 
 // Or returns f with the values of earlier for the flags that were not given.
