@@ -35,24 +35,24 @@ func (in *inputFlags) register(cmd *cobra.Command, staysUp bool) {
 	f.StringVar(&in.siteCAFile, "site-ca-file", "", "PEM `FILE` with certificate authorities that verify inspected sites and the probe URL, besides the system's")
 }
 
-func (in *inputFlags) given(cmd *cobra.Command) bool {
-	return cmd.Flags().Changed(importer.ProxiesFlag) || len(in.files) > 0
+func (in *inputFlags) given() bool {
+	return in.list.Given() || len(in.files) > 0
 }
 
 // checkUnused rejects the flags that would have no effect without a list or a file.
-func (in *inputFlags) checkUnused(cmd *cobra.Command) error {
-	if name := in.list.Stray(); name != "" {
-		return usagef("--%s applies only together with --proxies", name)
+func (in *inputFlags) checkUnused() error {
+	if err := in.list.CheckUnused(); err != nil {
+		return err
 	}
-	if !in.given(cmd) && in.destinations+in.siteCAFile != "" {
-		return usagef("--allow-destinations and --site-ca-file need --proxies or -f; otherwise they are flags of the running gateway")
+	if !in.given() && in.destinations+in.siteCAFile != "" {
+		return usagef("--allow-destinations and --site-ca-file need --proxies, --proxy or -f; otherwise they are flags of the running gateway")
 	}
 	return nil
 }
 
 // read reads the list last, because a download can use up a vendor's quota.
 func (in *inputFlags) read(cmd *cobra.Command, namespace string) (read embedded.Inputs, err error) {
-	if err := in.checkUnused(cmd); err != nil {
+	if err := in.checkUnused(); err != nil {
 		return read, err
 	}
 	read.Namespace = cmp.Or(namespace, "default")
@@ -81,7 +81,7 @@ func (in *inputFlags) read(cmd *cobra.Command, namespace string) (read embedded.
 	for _, b := range read.Objects.Budgets {
 		warn(cmd.ErrOrStderr(), smallVolumeWarnings(b)...)
 	}
-	if cmd.Flags().Changed(importer.ProxiesFlag) {
+	if in.list.Given() {
 		read.List, err = in.list.Open(cmd, read.Namespace)
 	}
 	return read, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 )
@@ -28,6 +29,10 @@ const unusedGateway = "epx: the command ended without using the gateway; if it m
 
 // start finds the gateway, and runs the command.
 func (l launch) start(cmd *cobra.Command, args []string) (err error) {
+	// The variable can also be left from the start of epx serve.
+	if err := os.Unsetenv(importer.EnvProxy); err != nil {
+		return err
+	}
 	if l.gateway, err = l.app.gateway(cmd.Context(), l.route); err != nil {
 		return err
 	}

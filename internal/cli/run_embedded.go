@@ -21,10 +21,16 @@ import (
 func (a *app) runEmbedded(cmd *cobra.Command, args []string, l launch, inputs *inputFlags) error {
 	for _, name := range []string{"as", "pool", "api", "kubeconfig", "context", "data-dir"} {
 		if cmd.Flags().Changed(name) {
-			return usagef("--%s does not apply with --proxies or -f, which run a gateway of their own; use epx serve or epx up", name)
+			return usagef("--%s does not apply with --proxies, --proxy or -f, which run a gateway of their own; use epx serve or epx up", name)
 		}
 	}
 	if _, err := l.route.parameters(""); err != nil {
+		return err
+	}
+	if l.route.session != "" && inputs.list.Rotating() && len(inputs.files) == 0 {
+		return usagef("--session cannot be combined with --rotating, because no address lasts; for a vendor with session IDs, use epx create vendor")
+	}
+	if err := inputs.list.CheckProxyArgument(a.notes); err != nil {
 		return err
 	}
 	if err := findCommand(args[0]); err != nil {

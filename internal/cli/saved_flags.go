@@ -68,14 +68,17 @@ func takeFlags(cmd *cobra.Command, saved standalone.Flags) (taken []string, _ er
 				return nil, fmt.Errorf("--%s: %w", name, err)
 			}
 			f.Changed = true
-			taken = append(taken, shellQuote("--"+name+"="+withoutSecrets(value)))
+			taken = append(taken, shellQuote("--"+name+"="+withoutSecrets(name, value)))
 		}
 	}
 	return taken, nil
 }
 
 // withoutSecrets leaves only the scheme and the host of a URL that ends a value.
-func withoutSecrets(value string) string {
+func withoutSecrets(flag, value string) string {
+	if flag == importer.ProxyFlag && value != "env" { // A proxy's password need not be where a URL has it.
+		return "..."
+	}
 	before, rest, isURL := strings.Cut(value, "://")
 	if !isURL {
 		return value

@@ -26,7 +26,7 @@ func (a *app) serveCommand() *cobra.Command {
 	var host hostFlags
 	var inputs inputFlags
 	cmd := &cobra.Command{
-		Use:   serveCommandName + " [--proxies LIST] [-f FILE]",
+		Use:   serveCommandName + " [--proxies LIST | --proxy URL] [-f FILE]",
 		Short: "Run the gateway for a list of proxies, in one process",
 		Long: `Run the gateway, the API and the console in one process, without Kubernetes.
 The proxies come from one list and from files, which can also hold Sites and
@@ -41,11 +41,12 @@ The data directory keeps the CA, tokens, sessions, cooldowns, usage, spending
 and the default ports. It cannot be that of epx up.`,
 		Example: `  epx serve --proxies list.txt
   epx serve --proxies env --refresh 1h -f crawl.yaml
+  epx serve --proxy env --rotating
   epx serve --demo --data-dir /tmp/epx-demo`,
 		Args: func(_ *cobra.Command, args []string) error {
 			// Cobra's own error would quote the argument, and a list's URL can contain a token.
 			if len(args) > 0 {
-				return errors.New("serve takes only flags; a list belongs after --proxies, and a file with objects after -f")
+				return errors.New("serve takes only flags; a list belongs after --proxies, one proxy after --proxy, and a file with objects after -f")
 			}
 			return nil
 		},
@@ -57,11 +58,19 @@ and the default ports. It cannot be that of epx up.`,
 			if err != nil {
 				return err
 			}
+			if host.detached {
+				err = takeProxyFromEnvironment(cmd)
+			} else {
+				err = inputs.list.CheckProxyArgument(a.notes)
+			}
+			if err != nil {
+				return err
+			}
 			if err := host.complete(cmd, dir, &o); err != nil {
 				return err
 			}
-			if !inputs.given(cmd) && !o.Demo && !dir.IsDemo() {
-				return usagef("give a list with --proxies or a file with -f, or try --demo; flags last for one start, unless you add --save")
+			if !inputs.given() && !o.Demo && !dir.IsDemo() {
+				return usagef("give a list with --proxies, one proxy with --proxy or a file with -f, or try --demo; flags last for one start, unless you add --save")
 			}
 			announce := func(up *standalone.Running, next string) error {
 				return a.print(cmd.OutOrStdout(), up, func() { a.announceServe(cmd.OutOrStdout(), dir, up, next) })
@@ -110,7 +119,10 @@ func (a *app) serve(cmd *cobra.Command, dir standalone.Dir, o standalone.Options
 
 // readDemoInputs makes the demo's list the default, and lets clients reach its site.
 func (a *app) readDemoInputs(cmd *cobra.Command, inputs *inputFlags, dir standalone.Dir, demo *standalone.Running) (embedded.Inputs, error) {
-	defaults := map[string]string{importer.ProxiesFlag: demo.Site + demosite.ListPath, "probe-url": demo.Site + "/", "probe-interval": "5s"}
+	defaults := map[string]string{"probe-url": demo.Site + "/", "probe-interval": "5s"}
+	if !inputs.list.Given() {
+		defaults[importer.ProxiesFlag] = demo.Site + demosite.ListPath
+	}
 	if err := setDefaults(cmd, defaults); err != nil {
 		return embedded.Inputs{}, err
 	}

@@ -136,7 +136,9 @@ func (a *app) startDetached(ctx context.Context, dir standalone.Dir, args []stri
 	if err != nil {
 		return nil, err
 	}
+	args, variables := moveProxyToEnvironment(args)
 	child := exec.Command(self, append(args, "--"+detachedFlag, "--data-dir="+string(dir))...) //nolint:gosec,noctx // this program, which outlives the call
+	child.Env = append(os.Environ(), variables...)
 	child.SysProcAttr = ownSession()
 	progress, err := child.StderrPipe()
 	if err != nil {

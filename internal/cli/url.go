@@ -63,8 +63,8 @@ https_proxy and all_proxy in lower and upper case. It also sets
 NODE_USE_ENV_PROXY=1, and adds the API's host to NO_PROXY so that no token passes
 through an exit. A * in NO_PROXY is ignored. The exit code is the command's.
 
-With --proxies or -f, epx runs the gateway itself until the command ends, and
-then prints a summary. It keeps nothing. The command starts when half of the
+With --proxies, --proxy or -f, epx runs the gateway itself until the command ends,
+and then prints a summary. It keeps nothing. The command starts when half of the
 cheapest proxies work. After three seconds, one is enough, and with none after 20,
 epx exits with 3. The command gets EGRESS_API and DISCOVERY_TOKEN, and no variable
 that begins with EGRESS_LIST_.
@@ -90,6 +90,7 @@ EGRESS_CHROMIUM_ARGS to Chromium; Java reads JAVA_TOOL_OPTIONS by itself. Both
 set the proxy and, with inspection, the CA. epx then also says if the command
 ends without using the gateway.`,
 		Example: `  epx run --proxies list.txt --inspect -- scrapy crawl shop
+  epx run --proxy env --rotating --inspect -- scrapy crawl shop
   epx run --attr country=de -- scrapy crawl shop
   epx run --inspect -- curl https://shop.example/
   epx run --forward --mirror --session cart -- node browser.mjs`,
@@ -101,10 +102,10 @@ ends without using the gateway.`,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			l := launch{app: a, route: &r, source: source, forward: forward}
-			if inputs.given(cmd) {
+			if inputs.given() {
 				return a.runEmbedded(cmd, args, l, &inputs)
 			}
-			if err := inputs.checkUnused(cmd); err != nil {
+			if err := inputs.checkUnused(); err != nil {
 				return err
 			}
 			return l.start(cmd, args)

@@ -36,12 +36,12 @@ type vendorOptions struct {
 func (a *app) createVendorCommand() *cobra.Command {
 	var v vendorFlags
 	cmd := &cobra.Command{
-		Use:   "vendor NAME [--endpoint HOST:PORT]",
+		Use:   "vendor NAME [--endpoint URL]",
 		Short: "Add a vendor's endpoint with many exits",
 		Long: `Add a residential or mobile vendor's endpoint as a rotating Proxy with the
 attribute source=NAME, and wait for its first health check. The account's
-user:pass comes from ` + envVendorCredentials + ` or --credentials-file, and goes
-into the Secret NAME-auth.
+user:pass comes from --endpoint, --credentials-file or ` + envVendorCredentials + `,
+and goes into the Secret NAME-auth.
 
 Other flags override the preset. Without {id} in a template and without --ports,
 the vendor is taken to choose another exit for each connection. A RESPONSE is a

@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/preset"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxylist"
@@ -42,12 +43,14 @@ type vendorFlags struct {
 	idLength, maxLeases               int32
 	alphanumeric, noAuth, dryRun      bool
 	showSecrets                       bool
+	// address is --endpoint as readEndpoint has parsed it. It can have credentials.
+	address proxylist.Entry
 }
 
 func (v *vendorFlags) register(cmd *cobra.Command) {
 	v.waiting.register(cmd)
 	f := cmd.Flags()
-	f.StringVar(&v.endpoint, "endpoint", "", "the vendor's `HOST:PORT`, after https:// or socks5:// if it is no plain HTTP proxy")
+	f.StringVar(&v.endpoint, "endpoint", "", "the vendor's HOST:PORT or `URL`, such as socks5://user:pass@host:port, or env for the URL in "+importer.EnvProxy)
 	f.StringVar(&v.preset, "preset", "", "`NAME` of the vendor in epx get presets")
 	f.StringVar(&v.credentialsFile, "credentials-file", "", "`FILE` with user:pass, or - for standard input; overrides "+envVendorCredentials)
 	f.BoolVar(&v.noAuth, "no-auth", false, "send no credentials, to a vendor that allows your addresses")
@@ -153,16 +156,16 @@ func (v *vendorFlags) proxy(cmd *cobra.Command, name string) (*v1alpha1.Proxy, e
 	if len(validation.IsDNS1123Label(name)) > 0 {
 		return nil, usagef("NAME must be lowercase letters, digits and hyphens, and begin and end with a letter or digit")
 	}
-	endpoint, err := proxylist.ParseEndpoint(v.endpoint)
+	endpoint, err := v.readEndpoint(cmd)
 	if err != nil {
-		return nil, usagef("--endpoint: %w", err)
+		return nil, err
 	}
 	if _, set := v.attributes[attributeSource]; set {
 		return nil, usagef("--attr cannot set %s, which is NAME", attributeSource)
 	}
 	spec := v1alpha1.ProxySpec{
 		Mode:       v1alpha1.ModeExternal,
-		Endpoint:   &v1alpha1.Endpoint{Scheme: endpoint.Scheme, Host: endpoint.Host, Port: endpoint.Port, SiteCA: v.siteCA},
+		Endpoint:   endpoint,
 		Attributes: map[string]v1alpha1.AttributeValue{attributeSource: v1alpha1.AttributeValue(name)},
 		Tier:       v.prices.SpecTier(),
 		Price:      v.prices.SpecPrice(),
@@ -188,6 +191,21 @@ func (v *vendorFlags) proxy(cmd *cobra.Command, name string) (*v1alpha1.Proxy, e
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{v1alpha1.LabelVendor: name}},
 		Spec:       spec,
 	}, nil
+}
+
+// readEndpoint parses --endpoint, and keeps its credentials for the Secret.
+func (v *vendorFlags) readEndpoint(cmd *cobra.Command) (*v1alpha1.Endpoint, error) {
+	e, err := importer.ReadProxyArgument("endpoint", v.endpoint, cmd.ErrOrStderr())
+	switch {
+	case err != nil:
+		return nil, err
+	case e.Username != "" && v.noAuth:
+		return nil, usagef("--no-auth cannot be combined with credentials in --endpoint")
+	case e.Username != "" && cmd.Flags().Changed("credentials-file"):
+		return nil, usagef("--credentials-file cannot be combined with credentials in --endpoint")
+	}
+	v.address = e
+	return &v1alpha1.Endpoint{Scheme: cmp.Or(e.Scheme, "http"), Host: e.Host, Port: e.Port, SiteCA: v.siteCA}, nil
 }
 
 // rotatingSpec applies the flags to the preset.

@@ -25,6 +25,9 @@ func vendorSecretName(vendor string) string { return vendor + "-auth" }
 
 // credentials returns the data of the Secret for spec, or nil if the user has given none.
 func (v *vendorFlags) credentials(cmd *cobra.Command, spec *v1alpha1.ProxySpec) (_ map[string][]byte, err error) {
+	if v.address.Username != "" {
+		return v.secretData(cmd, "--endpoint", v.address.Username, v.address.Password, spec)
+	}
 	origin := envVendorCredentials
 	data := []byte(os.Getenv(envVendorCredentials))
 	if cmd.Flags().Changed("credentials-file") {
@@ -43,10 +46,15 @@ func (v *vendorFlags) credentials(cmd *cobra.Command, spec *v1alpha1.ProxySpec) 
 	if err == nil {
 		err = checkAccountLogin(username+":"+password, spec)
 	}
-	if err == nil {
-		err = v.checkParameters(cmd.ErrOrStderr(), username, password, spec.Rotating)
-	}
 	if err != nil {
+		return nil, usagef("%s: %w", origin, err)
+	}
+	return v.secretData(cmd, origin, username, password, spec)
+}
+
+// secretData checks the credentials from origin against the templates of spec, and returns them as the data of a Secret.
+func (v *vendorFlags) secretData(cmd *cobra.Command, origin, username, password string, spec *v1alpha1.ProxySpec) (map[string][]byte, error) {
+	if err := v.checkParameters(cmd.ErrOrStderr(), username, password, spec.Rotating); err != nil {
 		return nil, usagef("%s: %w", origin, err)
 	}
 	// Dashboards show the user name both with and without a prefix such as "customer-".

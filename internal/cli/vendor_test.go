@@ -70,6 +70,24 @@ func TestCreateVendor_FlagsOverrideThePreset(t *testing.T) {
 	}
 }
 
+func TestCreateVendor_TakesTheVendorsURL(t *testing.T) {
+	const url = "socks5h://customer-joe:zzz%40@127.0.0.1:7777/"
+	t.Setenv("EGRESS_LIST_PROXY", url)
+	for endpoint, warns := range map[string]bool{url: true, "env": false} {
+		args := createAcme("--endpoint", endpoint, "--preset", "oxylabs", "--dry-run")
+		code, stdout, stderr := offline(t, "", args...)
+		if code != 0 || strings.Contains(stdout+stderr, "zzz") || strings.Contains(stderr, "ps shows") != warns {
+			t.Errorf("%s: exit code %d and %q, want no password, and a warning only for the URL", endpoint, code, stdout+stderr)
+		}
+		_, stdout, _ = offline(t, "", append(args, "--show-secrets")...)
+		for _, want := range []string{"scheme: socks5\n", "host: 127.0.0.1\n", "port: 7777\n", "username: joe\n", "password: zzz@\n"} {
+			if !strings.Contains(stdout, want) {
+				t.Errorf("%s: %q is missing from\n%s", endpoint, want, stdout)
+			}
+		}
+	}
+}
+
 func TestCreateVendor_BadInputNamesTheFlagAndNoSecret(t *testing.T) {
 	fromStdin := createAcme("--preset", "oxylabs", "--credentials-file", "-")
 	for _, c := range []struct {
@@ -78,7 +96,10 @@ func TestCreateVendor_BadInputNamesTheFlagAndNoSecret(t *testing.T) {
 	}{
 		{args: []string{"create", "vendor", "acme", "--preset", "oxylabs"}, want: "--preset needs --endpoint"},
 		{args: []string{"create", "vendor", "Acme", "--endpoint", "127.0.0.1:7777"}, want: "NAME must be"},
-		{args: createAcme("--endpoint", "http://u:zzz@127.0.0.1:7777"), want: "--endpoint: it must be HOST:PORT"},
+		{args: createAcme("--endpoint", "http://u:zzz@127.0.0.1"), want: "--endpoint: it must be HOST:PORT"},
+		{args: createAcme("--endpoint", "http://u:zzz@127.0.0.1:7777", "--no-auth"), want: "--no-auth cannot be combined"},
+		{args: createAcme("--endpoint", "http://u:zzz@127.0.0.1:7777", "--credentials-file", "-"), want: "--credentials-file cannot be combined"},
+		{args: createAcme("--endpoint", "http://u-sessid-1:zzz@127.0.0.1:7777", "--preset", "oxylabs"), want: "--endpoint: the credentials have the parameter"},
 		{args: createAcme("--endpoint", "127.0.0.1"), want: "--endpoint: it must be HOST:PORT"},
 		{args: createAcme("--preset", "oxy"), want: `there is no preset "oxy"; choose apify,`},
 		{args: createAcme("--preset", ""), want: "there is no preset"},

@@ -293,3 +293,25 @@ func TestCronJobSample_RefreshesWithItsOwnPermissions(t *testing.T) {
 	must(t, refresh(session+open))
 	w.wantState(session+open, 1)
 }
+
+func TestImport_RotatingFollowsTheFlagAndKeepsAUsersTemplate(t *testing.T) {
+	w := newWorld(t)
+	w.run(2, a)
+	w.run(2, a+b, "--rotating")
+	for entry, p := range w.proxies() {
+		if diff := cmp.Diff(&v1alpha1.Rotating{}, p.Spec.Rotating); diff != "" {
+			t.Fatalf("spec.rotating of %s (-want +got):\n%s", entry, diff)
+		}
+	}
+	w.run(0, a+b, "--rotating")
+
+	w.edit(line(b), func(p *v1alpha1.Proxy) { p.Spec.Rotating.Username = "{username}-{id}" })
+	w.run(2, a+b)
+	proxies := w.proxies()
+	if proxies[line(a)].Spec.Rotating != nil {
+		t.Error("an import without --rotating has kept spec.rotating")
+	}
+	if proxies[line(b)].Spec.Rotating == nil {
+		t.Error("an import without --rotating has removed the user's template")
+	}
+}

@@ -26,7 +26,7 @@ const (
 	// maxPages admits the largest list at 25 entries a page.
 	maxPages = proxylist.MaxEntries / 25
 
-	proxyAdvice = "if this URL is a proxy and not a list of proxies, write it into a file and give that file"
+	proxyAdvice = "if this URL is a proxy and not a list of proxies, write it into a file and give that file, or pass it to --proxy of epx run or epx serve"
 )
 
 var (

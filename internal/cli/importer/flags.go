@@ -1,7 +1,9 @@
 package importer
 
 import (
+	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,6 +31,8 @@ type Flags struct {
 	o options
 	// locations has several only by mistake. The last would otherwise replace the others without a word.
 	locations []string
+	// proxies has the values of ProxyFlag, and likewise several only by mistake.
+	proxies []string
 	// reading has the flags that describe the list.
 	reading *pflag.FlagSet
 	// staysUp says that the command reads the list again.
@@ -39,6 +43,7 @@ type Flags struct {
 func (f *Flags) Register(cmd *cobra.Command, staysUp bool) {
 	f.staysUp = staysUp
 	cmd.Flags().StringArrayVar(&f.locations, ProxiesFlag, nil, "`LIST` of proxies, in a format of epx import: a file, a URL, or env for the URL in "+envURL)
+	cmd.Flags().StringArrayVar(&f.proxies, ProxyFlag, nil, "`URL` of one proxy in place of a list, such as http://user:pass@host:port, or env for the URL in "+EnvProxy)
 	f.reading = pflag.NewFlagSet("list", pflag.ContinueOnError)
 	f.o.registerReading(f.reading)
 	if staysUp {
@@ -48,24 +53,65 @@ func (f *Flags) Register(cmd *cobra.Command, staysUp bool) {
 	completeReadingFlags(cmd)
 }
 
-// Stray returns the name of a flag that describes a list although there is none, or "".
-func (f *Flags) Stray() (name string) {
+// Given reports whether there is a list or a single proxy.
+func (f *Flags) Given() bool { return len(f.locations)+len(f.proxies) > 0 }
+
+// Rotating reports whether the proxies are declared to give each connection a new address.
+func (f *Flags) Rotating() bool { return f.o.settings.Rotating }
+
+// CheckUnused rejects a flag that describes a list or a proxy although there is none.
+func (f *Flags) CheckUnused() (err error) {
 	f.reading.VisitAll(func(flag *pflag.Flag) {
-		if flag.Changed && len(f.locations) == 0 {
-			name = flag.Name
+		switch {
+		case !flag.Changed || len(f.locations) > 0:
+		case slices.Contains([]string{"format", "columns", "refresh"}, flag.Name):
+			err = invalidf("--%s applies only together with --%s", flag.Name, ProxiesFlag)
+		case len(f.proxies) == 0:
+			err = invalidf("--%s applies only together with --%s or --%s", flag.Name, ProxiesFlag, ProxyFlag)
 		}
 	})
-	return name
+	return err
 }
 
-// Open reads the list, and keeps its objects in memory. Its errors are like those of Command.
+// CheckProxyArgument checks ProxyFlag, and warns on stderr if it has credentials. Call it before saved flags are added, which ps does not show.
+func (f *Flags) CheckProxyArgument(stderr io.Writer) error {
+	if len(f.proxies) == 0 {
+		return nil
+	}
+	if err := f.checkOneSource(); err != nil {
+		return err
+	}
+	_, err := ReadProxyArgument(ProxyFlag, f.proxies[0], stderr)
+	return err
+}
+
+func (f *Flags) checkOneSource() error {
+	switch {
+	case len(f.locations) > 1:
+		return invalidf("--%s can be given only once; join the lists, or declare further proxies in a file for -f", ProxiesFlag)
+	case len(f.proxies) > 1:
+		return invalidf("--%s can be given only once; put several proxies into a file for --%s", ProxyFlag, ProxiesFlag)
+	case len(f.locations) > 0 && len(f.proxies) > 0:
+		return invalidf("--%s cannot be combined with --%s; add the proxy to the list, or declare it in a file for -f", ProxyFlag, ProxiesFlag)
+	}
+	return nil
+}
+
+// Open reads the list or the single proxy, which must be Given, and keeps the objects in memory. Its errors are like those of Command.
 func (f *Flags) Open(cmd *cobra.Command, namespace string) (*List, error) {
-	if len(f.locations) > 1 {
-		return nil, invalidf("--%s can be given only once; join the lists, or declare further proxies in a file for -f", ProxiesFlag)
+	if err := f.checkOneSource(); err != nil {
+		return nil, err
 	}
 	o, args := &f.o, f.locations
 	o.source = ownSource
-	if args[0] == fromEnvironment {
+	switch {
+	case len(f.proxies) > 0:
+		proxy, err := readProxy(ProxyFlag, f.proxies[0])
+		if err != nil {
+			return nil, err
+		}
+		o.proxy = &proxy
+	case args[0] == fromEnvironment:
 		args = nil
 		if strings.TrimSpace(os.Getenv(envURL)) == "" {
 			return nil, invalidf("--%s %s needs the list's URL in %s", ProxiesFlag, fromEnvironment, envURL)
@@ -102,7 +148,9 @@ func (o *options) readFirst(cmd *cobra.Command, args []string, parseOnly bool) (
 		return nil, err
 	}
 	notify(stderr, countryNotice(entries))
-	notify(stderr, rotatingNotice(entries))
+	if !o.settings.Rotating {
+		notify(stderr, rotatingNotice(entries))
+	}
 	return entries, nil
 }
 

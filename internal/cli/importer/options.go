@@ -40,6 +40,8 @@ type options struct {
 	refresh time.Duration
 	// The list is at url, to which authorization is sent, or else in file.
 	file, url, authorization string
+	// proxy, unless it is nil, takes the place of the list.
+	proxy *proxylist.Entry
 	// spares, unless it is nil, reports whether a Proxy that is not in the list stays despite prune.
 	spares func(name string) bool
 	list   proxylist.Options
@@ -67,6 +69,7 @@ func (o *options) registerReading(f *pflag.FlagSet) {
 	f.StringVar(&o.list.Scheme, "scheme", "", "`SCHEME` of entries that name none or several: http (default), https or socks5")
 	f.StringVar(&o.credentialsFile, "credentials-file", "", "`FILE` with user:pass for entries without credentials; overrides "+envCredentials)
 	f.Int32Var(&o.settings.MaxLeases, "max-concurrent-leases", 0, "maximum `NUMBER` of concurrent leases on each Proxy (default: no limit)")
+	f.BoolVar(&o.settings.Rotating, "rotating", false, "state that each new connection through a proxy gets a new address; it then serves no sessions, and is probed every 5m by default")
 	o.settings.Pricing.Register(f)
 	f.StringVar(&o.settings.ProbeURL, "probe-url", "", "`URL` that health checks fetch through each Proxy (default "+v1alpha1.DefaultProbeURL+")")
 	f.DurationVar(&o.settings.ProbeInterval, "probe-interval", 0, "time between health checks, from 1s to 24h (default 30s)")
@@ -105,6 +108,8 @@ func (o *options) complete(cmd *cobra.Command, parseOnly bool) error {
 		return invalidf("--probe-interval must be from 1s to 24h")
 	case s.ProbeURL != "" && !isProbeURL(s.ProbeURL):
 		return invalidf("--probe-url must be an http or https URL without credentials or a fragment")
+	case s.ObserveExit && s.Rotating:
+		return invalidf("--observe-exit cannot be combined with --rotating, because a rotating proxy has many exits")
 	case s.ObserveExit && s.ProbeURL == "":
 		return invalidf("--observe-exit needs a --probe-url that returns the caller's address")
 	}

@@ -19,6 +19,8 @@ var mayBeSecret = regexp.MustCompile(`[:?@=]|^[^./][^/]*\.[^/]+/`)
 // locate notes where the list is that args or the environment name.
 func (o *options) locate(args []string) error {
 	switch {
+	case o.proxy != nil:
+		return nil
 	case len(args) == 0:
 		o.url = strings.TrimSpace(os.Getenv(envURL))
 	case strings.Contains(args[0], "://"):
@@ -34,10 +36,18 @@ func (o *options) locate(args []string) error {
 }
 
 // isRepeatable reports whether the list can be read again, unlike a pipe.
-func (o *options) isRepeatable() bool { return o.url != "" || o.file != "-" && isRegular(o.file) }
+func (o *options) isRepeatable() bool {
+	if o.proxy != nil || o.url != "" {
+		return true
+	}
+	return o.file != "-" && isRegular(o.file)
+}
 
 // read returns the entries of the list.
 func (o *options) read(ctx context.Context, stdin io.Reader, stderr io.Writer) ([]proxylist.Entry, error) {
+	if o.proxy != nil {
+		return o.singleEntry()
+	}
 	if o.url != "" {
 		return o.download(ctx, stderr)
 	}

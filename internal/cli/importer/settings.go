@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
@@ -20,6 +21,7 @@ type settings struct {
 	ProbeURL      string            `json:"probeURL,omitempty"`
 	ProbeInterval time.Duration     `json:"probeInterval,omitempty"`
 	ObserveExit   bool              `json:"observeExit,omitempty"`
+	Rotating      bool              `json:"rotating,omitempty"`
 	// Pricing outlasts an import without its flags, because a lost tier or price would cost money unnoticed.
 	Pricing pricing.Flags `json:"pricing,omitzero"`
 }
@@ -66,6 +68,8 @@ func (s settings) applyTo(p *v1alpha1.Proxy) {
 		spec.MaxConcurrentLeases = &limit
 	}
 
+	spec.Rotating = mergeRotating(spec.Rotating, last.Rotating, s.Rotating)
+
 	if tier := s.Pricing.SpecTier(); tier != last.Pricing.SpecTier() {
 		spec.Tier = tier
 	}
@@ -89,6 +93,18 @@ func (s settings) applyTo(p *v1alpha1.Proxy) {
 	if check != before {
 		spec.HealthCheck = &check
 	}
+}
+
+// mergeRotating is merge for spec.rotating, whose empty value declares a new exit for each connection. A user's templates and rules stay.
+func mergeRotating(live *v1alpha1.Rotating, last, wanted bool) *v1alpha1.Rotating {
+	empty := &v1alpha1.Rotating{}
+	switch {
+	case live != nil && !equality.Semantic.DeepEqual(live, empty):
+		return live
+	case merge(live != nil, last, wanted):
+		return empty
+	}
+	return nil
 }
 
 // merge returns the new value of a field. A user's edit stays until the import asks for a different value than it did last time.

@@ -2,7 +2,6 @@ package proxylist
 
 import (
 	"errors"
-	"net"
 	"strings"
 )
 
@@ -31,23 +30,4 @@ func ParseLogin(data []byte, scheme string) (username, password string, err erro
 		return "", "", errors.New("it must hold only user:pass, and not a URL")
 	}
 	return username, password, CheckCredentials(scheme, username, password)
-}
-
-// ParseEndpoint reads [SCHEME://]HOST:PORT into an Entry without credentials. Its errors quote nothing of text, which may have some.
-func ParseEndpoint(text string) (e Entry, err error) {
-	e.Scheme = schemeHTTP
-	if scheme, rest, found := strings.Cut(text, "://"); found {
-		if e.Scheme, found = parseScheme(scheme); !found {
-			return e, errScheme
-		}
-		text = strings.TrimSuffix(rest, "/")
-	}
-	host, port, err := net.SplitHostPort(text)
-	var hostOK, portOK bool
-	e.Host, hostOK = parseHost(host, true)
-	e.Port, portOK = parsePort(port)
-	if err != nil || !hostOK || !portOK {
-		return e, errors.New("it must be HOST:PORT or SCHEME://HOST:PORT, without credentials")
-	}
-	return e, nil
 }
