@@ -8,8 +8,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
-// firstVerdictInterval is the longest time between two probes of a list's entry that has no verdict yet.
-const firstVerdictInterval = 2 * time.Second
+const (
+	// firstVerdictInterval is the time between two probes of a short list's entry that has no verdict yet.
+	firstVerdictInterval = 2 * time.Second
+	// spreadPerProxy is what each proxy of the fleet adds to the time over which the probes of a list are spread.
+	spreadPerProxy = 50 * time.Millisecond
+)
 
 // tryConnections probes an entry of a list over one new connection after another, until one works or another could not help. Such proxies
 // refuse up to an eighth of their connections at random. Each refusal at a gateway brings a probe forward, so single tries would soon
@@ -31,9 +35,18 @@ func (p *TunnelProber) tryConnections(ctx context.Context, t *Target, via proxys
 // and a probe URL that limits its rate must not get more requests.
 func (f *failure) mayBeChance() bool { return f.dependsOnExit() && !f.atProxy && !f.targetRefused }
 
-// awaitsFirstVerdict reports whether st is a list's entry whose first probes have failed. Unlike a new VM it needs no time to boot, and a
-// crawl may be waiting for it.
-func (st *state) awaitsFirstVerdict(by rules) bool {
-	undecided := st.judge.verdict.Health == fleet.HealthUnknown && st.judge.fails < by.failureThreshold
-	return st.proxy.Source != "" && st.judge.fails > 0 && undecided
+// listedDelay adjusts d, the time until the next probe of a list's entry. The entries get their first probes together. Later probes are
+// spread out, because a vendor may limit the connections of the whole list, and would refuse a part of each wave.
+func (e *Engine) listedDelay(st *state, d time.Duration) time.Duration {
+	j := &st.judge
+	spread := min(time.Duration(len(e.states))*spreadPerProxy, d)
+	switch {
+	case j.oks == 1:
+		// One shift is enough, because the later probes keep their distance.
+		return d - spread/2 + e.fraction(spread)
+	case j.verdict.Health == fleet.HealthUnknown && j.fails > 0 && j.fails < e.rulesFor(st.proxy).failureThreshold:
+		// Unlike a new VM, the proxy needs no time to boot, and a crawl may be waiting for it.
+		return min(d, firstVerdictInterval+e.fraction(spread))
+	}
+	return d
 }

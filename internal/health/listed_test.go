@@ -1,6 +1,7 @@
 package health
 
 import (
+	"fmt"
 	"net"
 	"net/http"
 	"sync/atomic"
@@ -66,4 +67,29 @@ func TestListed_AWrongPasswordMakesItUnhealthyAndEndsTheQuickProbes(t *testing.T
 		r.withheld("after the third failure", fleet.WithheldUnhealthy)
 		r.idle()
 	})
+}
+
+func TestListed_ALongListIsProbedAllAtOnceOnlyAtTheStart(t *testing.T) {
+	for name, result := range map[string]Result{"accepted": good(time.Millisecond), "refused": bad(v1alpha1.ReasonProxyRefused)} {
+		underTest(t, nil, func(r *rig) {
+			const entries = 300
+			var probes atomic.Int32
+			r.answer(func(Target) Result {
+				probes.Add(1)
+				return result
+			})
+			for n := range entries {
+				r.store.Apply(proxy(fmt.Sprint("p", n), inList))
+			}
+			r.start()
+			r.pass(time.Second)
+			for range 15 {
+				probes.Store(0)
+				r.pass(time.Second)
+				if n := probes.Load(); n > entries/3 {
+					t.Errorf("%s: %d of %d entries were probed in one second", name, n, entries)
+				}
+			}
+		})
+	}
 }

@@ -43,8 +43,8 @@ func (e *Engine) delay(st *state) time.Duration {
 	if st.proxy.Rotating != nil {
 		d = e.rotatingDelay(st, d)
 	}
-	if st.awaitsFirstVerdict(e.rulesFor(st.proxy)) {
-		d = min(d, firstVerdictInterval)
+	if st.proxy.Source != "" {
+		d = e.listedDelay(st, d)
 	}
 	if st.proxy.Next != nil && e.now()-st.rotatedAt < rotationTime {
 		d = min(d, rotationProbe)
