@@ -28,21 +28,26 @@ type limitedProxy struct {
 // addLimitedProxy adds the proxy "vendor". refuse handles each connection above the limit, which waits if refuse is nil.
 func (w *web) addLimitedProxy(scheme string, limit int, refuse func(net.Conn)) *limitedProxy {
 	p := &limitedProxy{slots: make(chan struct{}, limit)}
-	w.addExit("vendor")
-	behind := net.JoinHostPort("127.0.0.1", strconv.Itoa(int(w.fleet.Get(key("vendor")).Endpoint.Port)))
+	w.addExitBehind("vendor", scheme, func(c net.Conn, behind string) { p.serve(c, behind, refuse) })
+	return p
+}
+
+// addExitBehind adds a proxy whose connections go to serve, which is told the address of a working proxy.
+func (w *web) addExitBehind(name, scheme string, serve func(c net.Conn, behind string), change ...func(*fleet.Proxy)) {
+	w.addExit(name, change...)
+	behind := net.JoinHostPort("127.0.0.1", strconv.Itoa(int(w.fleet.Get(key(name)).Endpoint.Port)))
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	w.must(err)
 	w.Cleanup(func() { l.Close() })
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			go p.serve(c, behind, refuse)
+			go serve(c, behind)
 		}
 	}()
-	w.put(w.fleet.Get(key("vendor")), func(p *fleet.Proxy) {
+	w.put(w.fleet.Get(key(name)), func(p *fleet.Proxy) {
 		p.Endpoint.Scheme = scheme
 		p.Endpoint.Port = int32(l.Addr().(*net.TCPAddr).Port)
 	})
-	return p
 }
 
 func (p *limitedProxy) serve(c net.Conn, behind string, refuse func(net.Conn)) {

@@ -32,6 +32,8 @@ type Conn struct {
 	start int
 	// sent and received count the bytes since the last TakeTraffic, unless the connection has a transport.
 	sent, received atomic.Int64
+	// counter is nil unless the next Cut decrements it.
+	counter atomic.Pointer[atomic.Int64]
 
 	// The callbacks of raw and their results are kept here, because a closure would be allocated for each call.
 	onReadable, onWritable func(fd uintptr) bool
@@ -223,7 +225,15 @@ func (c *Conn) TakeTraffic() (sent, received int64) {
 }
 
 // Cut closes the connection without blocking. Close can block while it sends a TLS alert.
-func (c *Conn) Cut() { _ = c.socket().Close() }
+func (c *Conn) Cut() {
+	_ = c.socket().Close()
+	if counter := c.lowest().counter.Swap(nil); counter != nil {
+		counter.Add(-1)
+	}
+}
+
+// DecrementOnCut makes the first Cut of the connection, or of TLS on top of it, subtract one from counter.
+func (c *Conn) DecrementOnCut(counter *atomic.Int64) { c.lowest().counter.Store(counter) }
 
 // Reset closes the connection so that the peer gets an error and not a regular end of the stream.
 func (c *Conn) Reset() {

@@ -1,6 +1,7 @@
 package exits
 
 import (
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -92,6 +93,9 @@ func (t *Try) Blamed() bool { return t.blamed }
 func (t *Try) Route() transport.Route {
 	r := transport.Route{
 		ProxyID: t.spec.ID, Exit: t.ExitName(), Proxy: &t.spec.Upstream, Authorization: t.spec.authorization, Stock: t.stock, Failing: t.failing, User: t,
+	}
+	if strings.HasPrefix(t.spec.Group, gatewayapi.SourceGroup) {
+		r.List = t.spec.groupKey
 	}
 	if t.purpose != forRelay {
 		r.Owner = transport.Owner{Principal: t.client.Principal, Session: t.client.Session}

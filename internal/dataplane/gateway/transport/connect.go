@@ -39,7 +39,12 @@ func (t *Transport) connect(ctx context.Context, req *message.Request, a *Attemp
 }
 
 func (t *Transport) connectWith(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool, secure handshake) (*wire.Conn, error) {
+	t.room.lists.begin(a)
 	conn, deadline, err := t.open(ctx, a, req.Address, viaTunnel)
+	t.room.lists.end(a)
+	if err == nil && viaTunnel {
+		t.room.accepted(a)
+	}
 	if err == nil && req.Inside == message.TLSTunnel {
 		conn, err = secure.within(conn, deadline, message.CanonicalHost(req.ServerName), a)
 	}
@@ -64,7 +69,7 @@ func (t *Transport) open(ctx context.Context, a *Attempt, address string, tunnel
 	var stock *Stock
 	if tunnel && a.Spare && a.Stock != nil {
 		stock = a.Stock
-		conn = t.spares.take(stock, a.Failing)
+		conn = t.spares.take(stock, a.account, a.Failing)
 	}
 	if conn != nil {
 		deadline = wire.Deadline(a.ConnectTimeout)
@@ -73,7 +78,7 @@ func (t *Transport) open(ctx context.Context, a *Attempt, address string, tunnel
 		}
 	}
 	deadline = wire.Deadline(a.ConnectTimeout)
-	conn, err = t.spares.dial(ctx, a.Proxy, stock)
+	conn, err = t.spares.dial(ctx, a.Proxy, stock, a.account)
 	if err == nil {
 		err = a.attach(conn)
 	}

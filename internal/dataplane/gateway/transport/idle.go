@@ -27,6 +27,8 @@ type idleKey struct {
 	// A vendor keeps a connection on the exit that it has opened it for.
 	proxyID, exit string
 	owner         Owner
+	// list is Route.List.
+	list string
 	// The remaining fields are empty for a connection that an HTTP proxy gets everybody's plain requests on.
 	address, serverName string
 	inside              message.Enclosure
@@ -36,7 +38,7 @@ type idleKey struct {
 }
 
 func keyOf(req *message.Request, r *Route, viaTunnel bool) idleKey {
-	key := idleKey{proxyID: r.ProxyID, exit: r.Exit, owner: r.Owner}
+	key := idleKey{proxyID: r.ProxyID, exit: r.Exit, owner: r.Owner, list: r.List}
 	if viaTunnel || key.private() {
 		key.address = req.Address
 		key.serverName = req.ServerName
@@ -154,15 +156,16 @@ func (c *idleConnections) trimLocked(list *idleList) {
 		c.removeLocked(list, 0).Cut()
 	}
 	for c.weight > maxIdle {
-		c.removeLocked(c.oldListLocked(), 0).Cut()
+		c.removeLocked(c.oldListLocked(everyConn), 0).Cut()
 	}
 }
 
-// oldListLocked returns the list with the oldest connection among a few, which the map chooses at random.
-func (c *idleConnections) oldListLocked() (oldest *idleList) {
+// oldListLocked returns the list with the oldest connection among a few, which the map chooses at random. It considers only lists for
+// whose oldest connection which is true, and returns nil if there is none.
+func (c *idleConnections) oldListLocked(which func(*idleConn) bool) (oldest *idleList) {
 	left := 8
 	for _, list := range c.byProxy {
-		if len(list.conns) == 0 {
+		if len(list.conns) == 0 || !which(&list.conns[0]) {
 			continue
 		}
 		if oldest == nil || list.conns[0].expires.Before(oldest.conns[0].expires) {
@@ -207,6 +210,36 @@ func (c *idleConnections) closeOldest(proxyID string, n int) bool {
 		conn.Cut()
 	}
 	return closed > 0
+}
+
+func inList(name string) func(*idleConn) bool {
+	return func(idle *idleConn) bool { return idle.key.list == name }
+}
+
+// hasInList reports whether any entry of a list of proxies has an idle connection.
+func (c *idleConnections) hasInList(name string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.oldListLocked(inList(name)) != nil
+}
+
+// closeInList closes up to n old connections through the entries of a list of proxies, and returns their number. Connections that their
+// proxy has closed already do not count, because they free nothing.
+func (c *idleConnections) closeInList(name string, n int) (closed int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for closed < n {
+		old := c.oldListLocked(inList(name))
+		if old == nil {
+			break
+		}
+		conn := c.removeLocked(old, 0)
+		if !conn.PeerClosed() {
+			closed++
+		}
+		conn.Cut()
+	}
+	return closed
 }
 
 // dropLocked closes the connections through a proxy for which which is true.

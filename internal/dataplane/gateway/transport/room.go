@@ -16,6 +16,8 @@ import (
 const (
 	// closedPerRefusal is how many idle connections give way to one that was refused.
 	closedPerRefusal = 4
+	// chanceRefusals is how many refusals in a row close nothing, because a flaky proxy refuses some connections at random.
+	chanceRefusals = 2
 	// noticeTime is how long a proxy may go on counting a connection that the gateway has closed.
 	noticeTime = time.Second
 	// fullTime is how long a proxy counts as full after it has shown that it is.
@@ -23,14 +25,27 @@ const (
 )
 
 // refusalPauses precede the further tries of a connection that was refused.
-var refusalPauses = [...]time.Duration{10 * time.Millisecond, 100 * time.Millisecond, 400 * time.Millisecond}
+var refusalPauses = [...]time.Duration{10 * time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond, 400 * time.Millisecond}
 
-// room keeps the gateway's unused connections from filling a proxy that limits their number. When a proxy refuses a connection or leaves
-// it waiting, some unused ones are closed. If that helps, the proxy counts as full: it gets no spares, and each new connection replaces an
-// idle one.
+// refusals is what the refused connections of one attempt have shown.
+type refusals struct {
+	count int
+	// freedProxy says that the proxy's own connections have given way.
+	freedProxy bool
+	// suspectsAccount says that the account of the proxy's list may be full. connections is the most that the list had at a refusal.
+	suspectsAccount bool
+	connections     int
+}
+
+func (r *refusals) beyondChance() bool { return r.count > chanceRefusals }
+
+// room keeps the gateway's unused connections from filling a proxy that limits their number. When a proxy keeps refusing a connection or
+// leaves it waiting, some unused ones are closed. If that helps, the proxy counts as full: it gets no spares, and each new connection
+// replaces an idle one.
 type room struct {
 	idle   *idleConnections
 	spares *spares
+	lists  *listRoom
 
 	// mu is taken before the mutexes of idle and spares.
 	mu      sync.Mutex
@@ -42,7 +57,7 @@ type room struct {
 type occupancy struct{ full, freed time.Time }
 
 func newRoom(idle *idleConnections, spares *spares) *room {
-	return &room{idle: idle, spares: spares, byProxy: map[string]occupancy{}}
+	return &room{idle: idle, spares: spares, lists: newListRoom(idle, spares), byProxy: map[string]occupancy{}}
 }
 
 func (r *room) occupancy(proxyID string) occupancy {
@@ -68,6 +83,15 @@ func (r *room) update(proxyID string, change func(*occupancy)) occupancy {
 
 func (r *room) markFull(proxyID string) {
 	r.update(proxyID, func(o *occupancy) { o.full = socketClock.Now() })
+}
+
+func (r *room) isFull(proxyID string) bool {
+	return socketClock.Since(r.occupancy(proxyID).full) < fullTime
+}
+
+// couldFree reports whether the proxy of a has unused connections, or has just had some.
+func (r *room) couldFree(a *Attempt) bool {
+	return r.idle.has(a.ProxyID) || r.spares.mayOccupy(a.Stock) || socketClock.Since(r.occupancy(a.ProxyID).freed) < noticeTime
 }
 
 // free closes the spares in stock, which can be nil, and up to n idle connections. It reports whether the proxy has just got room, by
@@ -96,7 +120,7 @@ type opening struct {
 // begin precedes a new connection. Some full proxies leave it waiting, so room is also made if it is not open after patience.
 func (r *room) begin(a *Attempt, patience time.Duration) opening {
 	proxyID, stock := a.ProxyID, a.Stock
-	if socketClock.Since(r.occupancy(proxyID).full) < fullTime {
+	if r.isFull(proxyID) {
 		a.Spare = false
 		r.free(proxyID, stock, 1)
 	}
@@ -116,25 +140,51 @@ func (o opening) end(opened bool) {
 	}
 }
 
-// makeFor makes room if f may mean that the proxy is full, and reports whether to try again. It blocks until then. refusals counts the
-// earlier tries.
-func (r *room) makeFor(ctx context.Context, req *message.Request, a *Attempt, f *Fault, refusals int) bool {
-	if refusals == len(refusalPauses) || !mayBeFull(req, f) || a.User.WasCut() || ctx.Err() != nil {
+// makeFor makes room if f may mean that the proxy or its account is full, and reports whether to try again. It blocks until then.
+func (r *room) makeFor(ctx context.Context, req *message.Request, a *Attempt, f *Fault) bool {
+	if a.refusals.count == len(refusalPauses) || !mayBeFull(req, f) || a.User.WasCut() || ctx.Err() != nil {
 		return false
 	}
-	if !r.free(a.ProxyID, a.Stock, closedPerRefusal) || socketClock.Since(a.opened) > a.ConnectTimeout/3 {
+	if socketClock.Since(a.opened) > a.ConnectTimeout/3 { // there is no time for further tries
+		r.free(a.ProxyID, a.Stock, closedPerRefusal)
 		return false
 	}
-	if f.Progress == Sent && (f.Cause != Rejected || !req.Repeatable()) { // the site may have the request, so the next try is up to the caller
-		r.markFull(a.ProxyID)
+	safeToRepeat := f.Cause == Rejected && req.Repeatable()
+	if f.Progress == Sent && !safeToRepeat {
+		r.refusedPlain(a)
+		return false
+	}
+	pause := refusalPauses[a.refusals.count]
+	a.refusals.count++
+	r.lists.refused(a, f)
+	if !r.giveWay(a) {
 		return false
 	}
 	a.Spare = false
 	select {
 	case <-ctx.Done():
 		return false
-	case <-socketClock.After(refusalPauses[refusals]):
+	case <-socketClock.After(pause):
 		return true
+	}
+}
+
+// giveWay closes the unused connections that the refusals of a justify, and reports whether another try is worthwhile.
+func (r *room) giveWay(a *Attempt) bool {
+	if a.refusals.beyondChance() || r.isFull(a.ProxyID) {
+		a.refusals.freedProxy = r.free(a.ProxyID, a.Stock, closedPerRefusal)
+	}
+	if a.refusals.beyondChance() {
+		return r.lists.free(a) || a.refusals.freedProxy
+	}
+	return r.couldFree(a) || r.lists.couldFree(a)
+}
+
+// refusedPlain makes room at once after a plain request that the site may have received, because the next try is up to the caller.
+func (r *room) refusedPlain(a *Attempt) {
+	r.lists.refusedPlain(a)
+	if r.free(a.ProxyID, a.Stock, closedPerRefusal) {
+		r.markFull(a.ProxyID)
 	}
 }
 
@@ -145,14 +195,24 @@ func mayBeFull(req *message.Request, f *Fault) bool {
 	return askedOnlyProxy && !f.Reused && (f.Cause == Closed || f.Cause == Rejected || f.vague)
 }
 
-// noteResponse learns from a response that has followed so many refusals.
-func (r *room) noteResponse(req *message.Request, a *Attempt, resp *message.Response, refusals int) {
-	if a.reused {
-		return
-	}
-	// The gateway cannot tell who has sent such a response to a plain request, and so leaves the next try to its caller.
-	refusal := (resp.Status == http.StatusTooManyRequests || resp.Status == http.StatusServiceUnavailable) && !a.IsSurelySites(req, &resp.Head)
-	if refusal && r.free(a.ProxyID, a.Stock, closedPerRefusal) || refusals > 0 {
+// accepted learns from a new connection that the proxy has accepted. A single refusal does not prolong the time that the proxy counts as
+// full, because a flaky proxy would then never recover.
+func (r *room) accepted(a *Attempt) {
+	r.lists.accepted(a)
+	if a.refusals.freedProxy && a.refusals.beyondChance() {
 		r.markFull(a.ProxyID)
+	}
+}
+
+// notePlainResponse learns from the response to a plain request through an HTTP proxy. The gateway cannot tell who has sent an error status.
+func (r *room) notePlainResponse(a *Attempt, status int) {
+	switch {
+	case a.reused:
+	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
+		r.refusedPlain(a)
+	case status == http.StatusForbidden: // sites send it too often for one response to count
+		r.lists.refusedPlain(a)
+	default:
+		r.accepted(a)
 	}
 }

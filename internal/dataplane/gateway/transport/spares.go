@@ -29,6 +29,8 @@ const (
 // Only tunnels use spares, because nothing of the client is sent before the proxy has responded, so a dead spare loses nothing.
 type spare struct {
 	stock *Stock
+	// account is nil unless the proxy is in a list.
+	account *account
 	// conn is nil while the spare is connecting, which cancel ends.
 	conn   *wire.Conn
 	cancel context.CancelFunc
@@ -99,7 +101,7 @@ func newSpares(o Options, dialer *upstream.Dialer) *spares {
 }
 
 // take counts a tunnel, and orders a spare for a later one unless the proxy is failing. It returns a connection from k, or nil.
-func (s *spares) take(k *Stock, failing bool) (conn *wire.Conn) {
+func (s *spares) take(k *Stock, c *account, failing bool) (conn *wire.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.o.Clock.Now()
@@ -109,14 +111,14 @@ func (s *spares) take(k *Stock, failing bool) (conn *wire.Conn) {
 		s.removeLocked(k.spares[i])
 	}
 	if k.wantsSpare(now) && !failing && len(s.all) < maxSpares && s.life.Err() == nil {
-		s.orderLocked(k)
+		s.orderLocked(k, c)
 	}
 	return conn
 }
 
-func (s *spares) orderLocked(k *Stock) {
+func (s *spares) orderLocked(k *Stock, c *account) {
 	ctx, cancel := context.WithCancel(s.life)
-	ordered := &spare{stock: k, cancel: cancel}
+	ordered := &spare{stock: k, account: c, cancel: cancel}
 	ordered.expiry = s.o.Clock.AfterFunc(spareLife, func() { go s.expire(ordered) }) // a fake clock holds its own lock during the callback
 	k.spares = append(k.spares, ordered)
 	s.all[ordered] = struct{}{}
@@ -125,7 +127,7 @@ func (s *spares) orderLocked(k *Stock) {
 
 func (s *spares) connect(ctx context.Context, ordered *spare) {
 	k := ordered.stock
-	conn, err := s.dial(ctx, k.proxy, k)
+	conn, err := s.dial(ctx, k.proxy, k, ordered.account)
 	if err == nil {
 		stop := context.AfterFunc(ctx, conn.Cut) // the spare's expiry bounds the login
 		err = upstream.Login(conn, k.proxy)
@@ -143,10 +145,26 @@ func (s *spares) connect(ctx context.Context, ordered *spare) {
 	}
 }
 
+// dialCounted opens a connection to a proxy. It counts in c, which can be nil, until it is cut.
+func (s *spares) dialCounted(ctx context.Context, proxy *proxyspec.Proxy, c *account) (*wire.Conn, error) {
+	deadline := wire.Deadline(s.o.ConnectTimeout)
+	if c == nil {
+		return s.dialer.Dial(ctx, proxy, deadline)
+	}
+	c.sockets.Add(1)
+	conn, err := s.dialer.Dial(ctx, proxy, deadline)
+	if err != nil {
+		c.sockets.Add(-1)
+		return nil, err
+	}
+	conn.DecrementOnCut(&c.sockets)
+	return conn, nil
+}
+
 // dial opens a connection to a proxy, and notes in k, which can be nil, how long that has taken.
-func (s *spares) dial(ctx context.Context, proxy *proxyspec.Proxy, k *Stock) (*wire.Conn, error) {
+func (s *spares) dial(ctx context.Context, proxy *proxyspec.Proxy, k *Stock, c *account) (*wire.Conn, error) {
 	began := s.o.Clock.Now()
-	conn, err := s.dialer.Dial(ctx, proxy, wire.Deadline(s.o.ConnectTimeout))
+	conn, err := s.dialCounted(ctx, proxy, c)
 	if err != nil || k == nil {
 		return conn, err
 	}
@@ -181,6 +199,40 @@ func (s *spares) release(k *Stock) time.Time {
 	defer s.mu.Unlock()
 	s.emptyLocked(k)
 	return k.freed
+}
+
+// mayOccupy reports whether the proxy may be counting a spare of k, which can be nil.
+func (s *spares) mayOccupy(k *Stock) bool {
+	if k == nil {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(k.spares) > 0 || socketClock.Since(k.freed) < noticeTime
+}
+
+func (s *spares) hasInAccount(c *account) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for unused := range s.all {
+		if unused.account == c {
+			return true
+		}
+	}
+	return false
+}
+
+// closeInAccount closes up to n spares that count in c, and returns their number.
+func (s *spares) closeInAccount(c *account, n int) (closed int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for unused := range s.all {
+		if unused.account == c && closed < n {
+			s.discardLocked(unused)
+			closed++
+		}
+	}
+	return closed
 }
 
 func (s *spares) expire(old *spare) {

@@ -107,6 +107,8 @@ type Route struct {
 	// ProxyID differs between two instances of a proxy. Exit is empty unless the proxy rotates, and Proxy then has its credentials.
 	ProxyID, Exit string
 	Proxy         *proxyspec.Proxy
+	// List is equal for the entries of one list, whose vendor may count their connections together. It is empty for other proxies.
+	List string
 	// Authorization is Proxy.Authorization().
 	Authorization string
 	// Owner is who may reuse the connection, or zero for everybody. A site can tell the requests on one connection together.
@@ -172,6 +174,9 @@ type Attempt struct {
 	progress Progress
 	// slot is nil unless the attempt counts against the connections of a browser.
 	slot *slot
+	// account is nil until the attempt opens a connection to an entry of a list.
+	account  *account
+	refusals refusals
 }
 
 // RoundTrip sends req, or opens its tunnel. It blocks until the head of the response has arrived, and returns soon after ctx ends or the
@@ -186,16 +191,19 @@ func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Atte
 		a.key.mirror = req.Mirror.ID
 		a.unshared = a.Capped || req.BindsConnection()
 	}
-	for refusals := 0; ; refusals++ {
+	a.refusals = refusals{}
+	for {
 		resp, fault := t.send(ctx, req, a, viaTunnel)
 		if fault == nil {
-			t.room.noteResponse(req, a, resp, refusals)
+			if !viaTunnel {
+				t.room.notePlainResponse(a, resp.Status)
+			}
 			if a.slot != nil {
 				resp.Body = limitedBody{resp.Body, a}
 			}
 			return resp, nil
 		}
-		if !t.room.makeFor(ctx, req, a, fault, refusals) {
+		if !t.room.makeFor(ctx, req, a, fault) {
 			a.releaseSlot()
 			return nil, fault
 		}
