@@ -23,6 +23,9 @@ type diagnosis struct {
 
 // watch polls the API until done is closed, because a finding can be gone before the summary.
 func (w *world) watch(ctx context.Context, api *client.Client, done <-chan struct{}) (d diagnosis, err error) {
+	if w.alone { // Such a row has no bound on findings, and its load can make a poll time out.
+		return d, nil
+	}
 	for {
 		select {
 		case <-done:
