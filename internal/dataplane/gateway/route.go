@@ -21,9 +21,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// codeClientLeft ends the record of a request whose client gave up while it waited.
-const codeClientLeft = "client_left"
-
 // route joins the front end to the pipeline for one tunnel or request, and accounts for it afterwards. It implements forwardproxy.Route.
 type route struct {
 	g      *Gateway
@@ -67,9 +64,11 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 	case failed == nil && m.IsTunnel(): // it can stay open for long
 		r.opened = true
 		r.count()
+	case failed == nil && resp.Tunnel == nil:
+		watchDelivery(&r.req, resp)
 	case failed == nil:
 	case failed.Status == http.StatusServiceUnavailable && m.Client.Left():
-		record.Ending = gatewayapi.Ending{Result: gatewayapi.Failed, Error: codeClientLeft}
+		record.Ending = gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeClientLeft}
 	default:
 		record.Ending = failure.Ending(failed)
 	}
@@ -86,7 +85,7 @@ func (r *route) count() {
 		r.g.usage.AddRefusal(r.client.Principal, req.SiteHost)
 	case t != nil:
 		r.g.usage.AddRequest(t.UsageKey(), accounting.Request{Ending: ending, Took: req.Took, Blamed: t.Blamed(), Forbidden: req.Record.Forbidden()})
-	case ending.Status == http.StatusServiceUnavailable || ending.Error == codeClientLeft:
+	case ending.Status == http.StatusServiceUnavailable || ending.Error == gatewayapi.CodeClientLeft:
 		r.g.usage.AddRequest(accounting.Key{Principal: r.client.Principal, Target: req.SiteHost}, accounting.Request{Ending: ending})
 	}
 }

@@ -3,6 +3,7 @@ package wire
 import (
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"sync"
@@ -66,6 +67,8 @@ type transport struct {
 	renegotiation     renegotiation
 	// drained says that TLS has nothing to decrypt until more arrives.
 	drained bool
+	// ended says that the connection below has ended, so that nothing more arrives.
+	ended bool
 
 	// mu guards batch, because a read can make TLS write too. batch is nil outside a write of the connection inside.
 	mu    sync.Mutex
@@ -114,6 +117,9 @@ func (t *transport) Read(p []byte) (int, error) {
 		return t.renegotiation.read(t.below, p)
 	}
 	if t.below.buf == nil {
+		if t.ended {
+			return 0, io.EOF
+		}
 		if t.established {
 			return 0, errNoData
 		}
@@ -197,7 +203,11 @@ func (c *Conn) fillFromRecords() error {
 		if !errors.Is(err, errNoData) {
 			return err
 		}
-		if err := c.transport.below.Fill(); err != nil {
+		switch err := c.transport.below.Fill(); {
+		case errors.Is(err, io.EOF) && !c.transport.ended: // only TLS knows whether the stream was cut inside a record
+			c.transport.ended = true
+			c.transport.drained = false
+		case err != nil:
 			return err
 		}
 	}

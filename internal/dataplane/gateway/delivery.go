@@ -1,0 +1,77 @@
+package gateway
+
+import (
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// largeBody is the length above which a body is written to the front end's own sink, which can copy it from socket to socket. It takes so
+// many writes that one of them fails if the client leaves.
+const largeBody = 1 << 20
+
+// delivery is the body of a response on its way to the client. It finds out whether the client gets all of it.
+type delivery struct {
+	message.Body
+	message.Sink
+	req *pipeline.Request
+	// length is that of the response's head, and pending says that the sink has not flushed the head or some content yet.
+	length  int64
+	pending bool
+	// problem is the error code with which the request ends, or empty if the client has the whole body.
+	problem string
+}
+
+// watchDelivery makes req end as failed unless its client gets the whole body of resp.
+func watchDelivery(req *pipeline.Request, resp *message.Response) {
+	resp.Body = &delivery{Body: resp.Body, req: req, length: resp.Length, pending: true, problem: gatewayapi.CodeClientLeft}
+}
+
+// Stream implements message.Body.
+func (d *delivery) Stream(sink message.Sink) error {
+	d.problem = ""
+	if d.req.Inspected && d.length <= largeBody {
+		d.Sink = sink
+		sink = d
+	}
+	err := d.Body.Stream(sink)
+	switch {
+	case err == nil:
+	case wire.IsWriteError(err), d.req.Client.Left():
+		d.problem = gatewayapi.CodeClientLeft
+	default:
+		d.problem = gatewayapi.CodeIncomplete
+	}
+	return err
+}
+
+// Append implements message.Sink.
+func (d *delivery) Append(content []byte) {
+	d.pending = true
+	d.Sink.Append(content)
+}
+
+// Flush implements message.Sink.
+func (d *delivery) Flush() error {
+	d.pending = false
+	return d.Sink.Flush()
+}
+
+// End implements message.Sink. The first write to a closed connection succeeds, and a client that has everything may leave at once. So the
+// moment before the last write is the only one at which to ask.
+func (d *delivery) End(trailer []message.Field) {
+	hasAllContent := d.length >= 0 && !d.pending
+	if !hasAllContent && d.req.Client.Left() {
+		d.problem = gatewayapi.CodeClientLeft
+	}
+	d.Sink.End(trailer)
+}
+
+// Close implements message.Body.
+func (d *delivery) Close() {
+	d.Body.Close()
+	if d.problem != "" {
+		d.req.Record.Ending = gatewayapi.Ending{Result: gatewayapi.Failed, Error: d.problem}
+	}
+}
