@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -167,6 +168,7 @@ func TestMirror_ConnectionsAreSharedOnlyWithinOneHandshake(t *testing.T) {
 	}
 	w.want("inspect", ask(""), "200 1:own")
 	w.want("mirror", ask(",mirror"), "200 1:copy")
+	eventually.True(t, "the connection is idle", func() bool { return g.Stats().Results.OK == 2 })
 	w.want("the same handshake", ask(",mirror"), "200 1:")
 	w.want("another handshake", ask(",mirror", tls.CurveP256), "200 1:copy")
 }
