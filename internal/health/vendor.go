@@ -37,7 +37,8 @@ func (p *TunnelProber) tryExits(ctx context.Context, t *Target, via proxyspec.Pr
 			break
 		}
 	}
-	if failed != nil && failed.reason == v1alpha1.ReasonProxyAuthFailed && t.Credentials != nil {
+	hasTemplates := t.Rotating.Username != "{username}" || t.Rotating.Password != "{password}"
+	if failed != nil && failed.reason == v1alpha1.ReasonProxyAuthFailed && t.Credentials != nil && hasTemplates {
 		failed.message += "; also check the templates in spec.rotating"
 	}
 	return got, began, failed
