@@ -1,0 +1,58 @@
+package quality
+
+import "math/bits"
+
+const (
+	// escapesToProve is how many limited requests in a row must be served at once by a new ID to show that the limit is per address.
+	escapesToProve = 3
+	// limitedToDisprove is how many of the last 32 new IDs must meet the limit with their first request to show that it is on the total.
+	limitedToDisprove = 2
+	// probeEvery is how many IDs use up the quota until one goes beyond it, in case the site allows more.
+	probeEvery = 8
+)
+
+// AddressLimit finds out whether a site limits each ID of a rotating vendor separately. A new ID is then quicker than any pace.
+type AddressLimit struct {
+	escapes int
+	// newIDs has a bit for each recent new ID, which is set if its first request was limited.
+	newIDs uint32
+	// quota is about how many pages an ID gets before the limit, and usedUp counts the IDs that have got so many.
+	quota, usedUp int
+}
+
+// Holds reports whether the limit has been shown to be per address.
+func (l *AddressLimit) Holds() bool { return l.escapes >= escapesToProve }
+
+// IsPossible reports whether nothing suggests a limit on all addresses together.
+func (l *AddressLimit) IsPossible() bool { return bits.OnesCount32(l.newIDs) < limitedToDisprove }
+
+// Limited notes that an ID has met the limit after so many pages.
+func (l *AddressLimit) Limited(pages int) {
+	if pages > 0 {
+		l.quota = max(pages, l.quota*3/4)
+		return
+	}
+	l.newIDs = l.newIDs<<1 | 1
+	if !l.Holds() || !l.IsPossible() {
+		l.escapes = 0
+	}
+}
+
+// Escaped notes that a new ID has served a request right after an old ID was limited.
+func (l *AddressLimit) Escaped() {
+	if l.IsPossible() {
+		l.escapes++
+	}
+}
+
+// Served notes that an ID has now got so many pages. It reports whether the ID should be dropped before it meets the limit.
+func (l *AddressLimit) Served(pages int) (usedUp bool) {
+	if pages == 1 {
+		l.newIDs <<= 1
+	}
+	if !l.Holds() || pages != l.quota {
+		return false
+	}
+	l.usedUp++
+	return l.usedUp%probeEvery != 0
+}

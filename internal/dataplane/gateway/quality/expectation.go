@@ -1,0 +1,91 @@
+package quality
+
+import "time"
+
+const (
+	// LeastSilence is the shortest time after which a try counts as silent. On a busy machine, one second would be met by healthy proxies.
+	LeastSilence = 2 * time.Second
+	// firstSilence applies to a site that has not responded yet. It leaves a second try the time to beat a timeout of ten seconds.
+	firstSilence = 5 * time.Second
+	// verySlow is the part of the median rate below which a body is worth a second try.
+	verySlow = 0.25
+	// leastRatedBody is the smallest body that shows a rate. Smaller ones arrive together with their head.
+	leastRatedBody = 16 << 10
+)
+
+// Timing is how long the steps of a try have taken.
+type Timing struct {
+	// Reused says that the try had no need to connect.
+	Reused                 bool
+	Connect, Wait, Receive time.Duration
+	// Size counts the bytes of the body that have arrived during Receive.
+	Size int64
+}
+
+// Connected notes how long a new connection has taken to open.
+func (g *Group) Connected(took time.Duration) { g.connects.add(took.Seconds()) }
+
+// Served notes the timing of a normal response. Rejections are left out, because they are quick.
+func (s *Site) Served(t Timing, now time.Time) {
+	s.responded = now
+	s.seconds.served()
+	s.waits.add(t.Wait.Seconds())
+	s.totals.add((t.Wait + t.Receive).Seconds())
+	if t.Size >= leastRatedBody {
+		s.rates.add(float64(t.Size) / max(t.Receive, time.Millisecond).Seconds())
+	}
+}
+
+// Expectation says how long a try usually takes.
+type Expectation struct {
+	// Connect and Silence are the times after which a try is late that is connecting, or is waiting for data.
+	Connect, Silence time.Duration
+	// Restart is about how long a new try takes until its body begins. Rate is the median of bodies in bytes per second, or 0 if it is unknown.
+	Restart time.Duration
+	Rate    float64
+}
+
+// Expect returns the expectation for a try through g to s, which can be nil.
+func Expect(g *Group, s *Site) Expectation {
+	e := Expectation{Connect: lateAfter(&g.connects), Silence: firstSilence}
+	if s != nil && s.waits.added > 0 {
+		e.Silence = lateAfter(&s.waits)
+		e.Restart = seconds(g.connects.quantile(0.5) + s.waits.quantile(0.5))
+		e.Rate = s.rates.quantile(0.5)
+	}
+	return e
+}
+
+func lateAfter(times *window) time.Duration { return max(seconds(2*times.quantile(0.9)), LeastSilence) }
+
+// Transfer describes a body that is arriving.
+type Transfer struct {
+	// Size counts the bytes so far. Length is that of the whole body, or negative if it is unknown.
+	Size, Length int64
+	// Elapsed is the time spent waiting for them, Quiet the time since the last, and LongestGap the longest wait that has ended.
+	Elapsed, Quiet, LongestGap time.Duration
+}
+
+// Left estimates the time until a body with a known length is complete, up to a day.
+func (t Transfer) Left() time.Duration {
+	const longest = 24 * time.Hour
+	return seconds(min(t.Elapsed.Seconds()*float64(t.Length-t.Size)/float64(max(t.Size, 1)), longest.Seconds()))
+}
+
+// IsStalled reports whether t has fallen silent. A page that has paused before may do so again.
+func (e Expectation) IsStalled(t Transfer) bool {
+	return t.Quiet >= max(LeastSilence, t.LongestGap*3/2)
+}
+
+// IsSlow reports whether a new try would probably get the whole body sooner than t.
+func (e Expectation) IsSlow(t Transfer) bool {
+	switch {
+	case t.Elapsed < LeastSilence:
+		return false
+	case e.Rate == 0:
+		return t.Elapsed >= firstSilence
+	case float64(t.Size) >= verySlow*e.Rate*t.Elapsed.Seconds():
+		return false
+	}
+	return t.Length < 0 || t.Left().Seconds() > e.Restart.Seconds()+float64(t.Length)/e.Rate
+}

@@ -1,0 +1,77 @@
+package quality
+
+import (
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+)
+
+// A proxy is flaky if at least flakyShare of its recent tries have failed, and at least flakyFailures of them.
+const flakyShare, flakyFailures = 0.05, 3
+
+// Proxy is what is known about one proxy, whatever the site.
+type Proxy struct {
+	Rotation Rotation
+
+	tries share
+	// slowAt and forgedAt are the sites at which it was last found slow, and has last shown a false certificate.
+	slowAt, forgedAt string
+	// slowUntil, flakyUntil and forgingUntil are when those findings expire.
+	slowUntil, flakyUntil, forgingUntil time.Time
+}
+
+// Responded notes that a site has responded through p.
+func (p *Proxy) Responded() { p.tries.addTry() }
+
+// Failed notes a try that has failed or was overtaken, although its request has then succeeded.
+func (p *Proxy) Failed(now time.Time) {
+	p.tries.addFailure()
+	p.flakyUntil = now.Add(memory)
+}
+
+// FoundSlow notes that p is clearly slow at a site.
+func (p *Proxy) FoundSlow(site string, now time.Time) {
+	p.slowAt = strings.Clone(site)
+	p.slowUntil = now.Add(memory)
+}
+
+// FoundOrdinary notes that p is not slow at a site.
+func (p *Proxy) FoundOrdinary(site string) {
+	if site == p.slowAt {
+		p.slowUntil = time.Time{}
+	}
+}
+
+// Forged notes that p has shown a bad certificate for a host that another proxy has then verified.
+func (p *Proxy) Forged(host string, now time.Time) {
+	p.forgedAt = strings.Clone(host)
+	p.forgingUntil = now.Add(memory)
+}
+
+// Verified notes that p has shown a good certificate. Only the same host clears it, because some proxies forge only some hosts.
+func (p *Proxy) Verified(host string) {
+	if host == p.forgedAt {
+		p.forgingUntil = time.Time{}
+	}
+}
+
+// Forges reports whether p has recently shown a false certificate.
+func (p *Proxy) Forges(now time.Time) bool { return p.forgingUntil.After(now) }
+
+// Traits returns what users are told about p.
+func (p *Proxy) Traits(now time.Time) (traits []gatewayapi.ProxyTrait) {
+	if p.slowUntil.After(now) {
+		traits = append(traits, gatewayapi.Slow)
+	}
+	if p.flakyUntil.After(now) && p.tries.failed >= max(flakyFailures, flakyShare*p.tries.all) {
+		traits = append(traits, gatewayapi.Flaky)
+	}
+	if p.Forges(now) {
+		traits = append(traits, gatewayapi.Forging)
+	}
+	if p.Rotation.result == Rotates {
+		traits = append(traits, gatewayapi.Rotating)
+	}
+	return traits
+}

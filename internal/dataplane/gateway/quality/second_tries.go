@@ -1,0 +1,72 @@
+package quality
+
+import "time"
+
+const (
+	// A principal can send budgetSize second tries at once, and earns one more with every pagesPerSecondTry pages.
+	budgetSize, pagesPerSecondTry = 10, 10
+	// lossesToStop is how many second tries in a row must lose before a site gets no more. One loss is forgotten after pagesPerLoss pages.
+	lossesToStop, pagesPerLoss = 4, 100
+	// leastOverdue is the shortest time after which a request gets a second try without a budget.
+	leastOverdue = 6 * time.Second
+	// overdueInterval spaces those tries while a site responds to nobody.
+	overdueInterval = 10 * time.Second
+)
+
+// Budget bounds the second tries of one principal. The zero value is full.
+type Budget struct {
+	// spent is the number of pages that would fill the budget again.
+	spent int
+}
+
+// Earn follows each page.
+func (b *Budget) Earn() { b.spent = max(b.spent-1, 0) }
+
+// Refund follows a second try that has got no exit.
+func (b *Budget) Refund() { b.spent = max(b.spent-pagesPerSecondTry, 0) }
+
+func (b *Budget) take() bool {
+	if b.spent+pagesPerSecondTry > budgetSize*pagesPerSecondTry {
+		return false
+	}
+	b.spent += pagesPerSecondTry
+	return true
+}
+
+// secondTries is what they have achieved at one site.
+type secondTries struct {
+	// losses is the number of pages after which the losses since the last win are forgotten.
+	losses int
+	// lastOverdue is when a second try was last allowed although the site responded to nobody.
+	lastOverdue time.Time
+}
+
+func (t *secondTries) served() { t.losses = max(t.losses-1, 0) }
+
+// SecondTryWon notes that a second try has overtaken the first.
+func (s *Site) SecondTryWon() { s.seconds.losses = 0 }
+
+// SecondTryLost notes that a second try was sent in vain.
+func (s *Site) SecondTryLost() {
+	s.seconds.losses = min(s.seconds.losses+pagesPerLoss, lossesToStop*pagesPerLoss)
+}
+
+// AllowSecondTry reports whether a request may be sent again beside a late try that was sent at that time, and charges b for it.
+func (s *Site) AllowSecondTry(b *Budget, sent, now time.Time) bool {
+	pointless := s.seconds.losses > (lossesToStop-1)*pagesPerLoss
+	switch overdue := max(seconds(1.5*s.totals.quantile(1)), leastOverdue); {
+	case !pointless && b.take():
+		return true
+	case now.Sub(sent) < overdue:
+		// Other pages have taken about as long.
+		return false
+	case s.responded.After(sent.Add(LeastSilence)):
+		// The site works, so an empty budget must not strand the request.
+		return true
+	case now.Sub(s.seconds.lastOverdue) >= overdueInterval && now.Sub(sent) >= overdueInterval:
+		// Either the site is in trouble, or every client is stuck. One try shows which.
+		s.seconds.lastOverdue = now
+		return true
+	}
+	return false
+}

@@ -1,0 +1,124 @@
+package quality
+
+import (
+	"cmp"
+	"math"
+	"time"
+)
+
+const (
+	// An exit is slow if its pages take slowFactor times as long as those of the better quarter of exits, and at least slowMargin longer.
+	slowFactor, slowMargin = 1.75, 100 * time.Millisecond
+	// A page can be slow itself, so the difference must also be that many standard errors. Users are told only of a clearer one.
+	errorsToPassOver, errorsToTell = 2.5, 4.5
+	// pagesAveraged is about how many pages of an exit count, and deviationsAveraged how many of all exits show how much pages differ.
+	pagesAveraged, deviationsAveraged = 8, 100
+	// firstVariance is assumed until pages have been compared.
+	firstVariance = 0.5
+	// usualPage is the size to which the time for a larger body is scaled down.
+	usualPage = 100 << 10
+	// A slow exit gets a request after firstRetest, and then after ever longer times, so that it can recover.
+	firstRetest, slowestRetest = 15 * time.Second, 2 * time.Minute
+	// comparedExits bounds the exits from which the better quarter is taken.
+	comparedExits = 64
+)
+
+// Speeds compares the exits at one site. It only tells slow exits from ordinary ones, because favouring the fastest invites bans. Its times
+// are logarithms of seconds, so that one late page weighs little.
+type Speeds struct {
+	byExit map[string]*exitSpeed
+	// reference is the time of the better quarter of exits. It is computed again after stale more pages.
+	reference float64
+	stale     int
+	// variance is that of the pages through one exit.
+	variance average
+}
+
+type exitSpeed struct {
+	time     average
+	measured time.Time
+	// retest is when the exit gets a request although it is slow. slowSince is zero unless its last page has left it slow.
+	retest, slowSince time.Time
+}
+
+// average is the mean of the first values, and a moving one later.
+type average struct{ value, count float64 }
+
+func (a *average) add(value, span float64) {
+	a.count = min(a.count+1, span)
+	a.value += (value - a.value) / a.count
+}
+
+// Add notes the timing of a page through an exit. Connecting is left out, because only some tries need it.
+func (s *Speeds) Add(exit string, t Timing, now time.Time) {
+	scaled := t.Wait.Seconds() + t.Receive.Seconds()*usualPage/float64(max(t.Size, usualPage))
+	x, took := open(&s.byExit, exit), math.Log(max(scaled, time.Millisecond.Seconds()))
+	if s.variance.count == 0 {
+		s.variance = average{value: firstVariance, count: 2}
+	}
+	if n, deviation := x.time.count, took-x.time.value; n > 0 {
+		s.variance.add(deviation*deviation*n/(n+1), deviationsAveraged)
+	}
+	if recovered := !x.slowSince.IsZero() && !isLonger(took, s.reference) && isLonger(x.time.value, took); recovered {
+		x.time = average{}
+	}
+	x.time.add(took, pagesAveraged)
+	x.measured = now
+	s.stale--
+	if s.stale < 0 {
+		s.compare()
+	}
+	x.slowSince = cmp.Or(x.slowSince, now)
+	if !s.exceeds(x, s.reference, errorsToPassOver) {
+		x.slowSince = time.Time{}
+	}
+	s.Used(exit, now)
+}
+
+func (s *Speeds) compare() {
+	times := make([]float32, 0, comparedExits)
+	for _, x := range s.byExit {
+		times = append(times, float32(x.time.value))
+		if len(times) == comparedExits {
+			break
+		}
+	}
+	s.reference = quantile(times, 0.25)
+	s.stale = len(times) / 2
+}
+
+func isLonger(took, than float64) bool {
+	return took-than > math.Log(slowFactor) && math.Exp(took)-math.Exp(than) > slowMargin.Seconds()
+}
+
+// exceeds reports whether x is slower than a time, by at least so many standard errors. A single page must have taken over a second.
+func (s *Speeds) exceeds(x *exitSpeed, than, errors float64) bool {
+	hasEvidence := x.time.count > 1 || x.time.value > 0
+	return hasEvidence && isLonger(x.time.value, than) && x.time.value-than > errors*math.Sqrt(s.variance.value/x.time.count)
+}
+
+// Used notes that a request goes through an exit. If that is slow, the request is its test.
+func (s *Speeds) Used(exit string, now time.Time) {
+	if x := s.byExit[exit]; x != nil {
+		slowFor := now.Sub(cmp.Or(x.slowSince, now))
+		x.retest = now.Add(min(firstRetest+slowFor, slowestRetest))
+	}
+}
+
+// Slowness returns how many times as long a slow exit takes as the better ones. It is 0 for any other exit, and for one that is due for a test.
+func (s *Speeds) Slowness(exit string, now time.Time) float64 {
+	x := s.byExit[exit]
+	if x == nil || !x.retest.After(now) || !s.exceeds(x, s.reference, errorsToPassOver) {
+		return 0
+	}
+	return math.Exp(x.time.value - s.reference)
+}
+
+// IsClearlySlow reports whether an exit is so certain to be slow that users can be told, or that a vendor's ID is worth a new handshake.
+func (s *Speeds) IsClearlySlow(exit string) bool {
+	x := s.byExit[exit]
+	return x != nil && x.time.count > 1 && s.exceeds(x, s.reference, errorsToTell)
+}
+
+// Forget drops an exit that will never be used again.
+func (s *Speeds) Forget(exit string) { delete(s.byExit, exit) }

@@ -1,0 +1,113 @@
+package quality
+
+import (
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+)
+
+const (
+	// maxTableBytes bounds the estimate for the sites of a Table. A site takes about siteBytes, and exitBytes for each of its exits.
+	maxTableBytes, siteBytes, exitBytes = 8 << 20, 1024, 192
+	// memory is how long a record or a conclusion lasts without new evidence.
+	memory = 10 * time.Minute
+)
+
+// Key names a site as the exits of one tier see it, because tiers differ in speed. Site is a site.Site.Key.
+type Key struct {
+	Namespace, Site string
+	Tier            policy.Tier
+	// Vendor is the ID of a rotating proxy, whose exits are compared only with each other. It is empty for fixed proxies.
+	Vendor string
+}
+
+// Site is what is known about the tries for one Key.
+type Site struct {
+	Speeds       Speeds
+	AddressLimit AddressLimit
+
+	// recent has the results through all proxies, and byProxy those of the proxies that have failed lately, by ID.
+	recent  results
+	byProxy map[string]*results
+	// waits and totals have the seconds until the heads and the ends of recent responses, and rates the bytes per second of their bodies.
+	waits, totals, rates window
+	seconds              secondTries
+	// seen is when the record was last opened, and responded when the site last responded.
+	seen, responded time.Time
+}
+
+// Group is what is known about the proxies of one pool, list or vendor, whatever the site.
+type Group struct {
+	rotationBudgets map[Occasion]*RotationBudget
+	// usual has the ordinary failures of each step.
+	usual [steps]share
+	// connects has the seconds that recent connections have taken to open.
+	connects window
+	seen     time.Time
+}
+
+// Table has the records that were used recently. When it is full, the principal that has added the most loses its least recently used
+// sites. The zero value is empty.
+type Table struct {
+	sites   fair.LRU[Key, *Site]
+	groups  map[string]*Group
+	budgets map[string]*Budget
+}
+
+// Find returns the record of a site, or nil.
+func (t *Table) Find(key Key) *Site { return t.sites.Get(key) }
+
+// Site returns the record of a site for a request of principal, and adds it if it is new.
+func (t *Table) Site(key Key, principal string, now time.Time) *Site {
+	for t.sites.Size() > maxTableBytes {
+		t.sites.Delete(t.sites.Oldest(t.sites.Largest(principal)))
+	}
+	s := t.sites.Get(key)
+	if s == nil {
+		key.Site = strings.Clone(key.Site)
+		s = &Site{}
+	}
+	s.seen = now
+	t.sites.Put(principal, key, s, siteBytes+exitBytes*(len(s.byProxy)+len(s.Speeds.byExit)))
+	return s
+}
+
+// Group returns the record of a group, and adds it if it is new.
+func (t *Table) Group(name string, now time.Time) *Group {
+	g := open(&t.groups, name)
+	g.seen = now
+	return g
+}
+
+// Budget returns the budget of a principal for second tries.
+func (t *Table) Budget(principal string) *Budget { return open(&t.budgets, principal) }
+
+// open returns the record with that key, and adds it if it is new.
+func open[K comparable, T any](records *map[K]*T, key K) *T {
+	record := (*records)[key]
+	if record != nil {
+		return record
+	}
+	if *records == nil {
+		*records = map[K]*T{}
+	}
+	record = new(T)
+	(*records)[key] = record
+	return record
+}
+
+// Sweep forgets what has not been used for a long time. It takes time in proportion to the table.
+func (t *Table) Sweep(now time.Time) {
+	old := now.Add(-memory)
+	maps.DeleteFunc(t.groups, func(_ string, g *Group) bool { return g.seen.Before(old) })
+	maps.DeleteFunc(t.budgets, func(_ string, b *Budget) bool { return b.spent == 0 })
+	for key, s := range t.sites.All() {
+		if s.seen.Before(old) {
+			t.sites.Delete(key)
+		}
+		maps.DeleteFunc(s.Speeds.byExit, func(_ string, x *exitSpeed) bool { return x.measured.Before(old) })
+	}
+}
