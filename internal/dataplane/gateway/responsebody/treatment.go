@@ -1,0 +1,45 @@
+package responsebody
+
+import (
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// Treatment says for how long a body is held.
+type Treatment uint8
+
+// The treatments.
+const (
+	// Pass holds no more than the beginning that the rules of a Site can read.
+	Pass Treatment = iota
+	// HoldBriefly holds a body for BriefHold, and HoldWhole for the HoldTime of its principal.
+	HoldBriefly
+	HoldWhole
+)
+
+// BriefHold counts from the head of the response.
+const BriefHold = time.Second
+
+// TreatmentOf returns the treatment of a normal response to a request that can be repeated.
+func TreatmentOf(req *message.Request, resp *message.Head) Treatment {
+	mediaType, _, _ := strings.Cut(strings.ToLower(value(resp, "Content-Type")), ";")
+	mediaType = strings.TrimSpace(mediaType)
+	_, resumable := PartOf(req, resp)
+	switch {
+	case resp.Length > MaxSize, mediaType == "text/event-stream":
+		// It would never be complete in memory.
+		return Pass
+	case mediaType == "text/html", mediaType == "application/xhtml+xml":
+		// A page often changes with each request, even if it has a validator.
+		return HoldWhole
+	case resumable:
+		// Asking for the rest costs less than a repetition.
+		return Pass
+	case resp.Length < 0:
+		// It may be a stream, whose client waits for each part.
+		return HoldBriefly
+	}
+	return HoldWhole
+}
