@@ -70,7 +70,7 @@ linters:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing}
         exits: # exits and what it uses know no HTTP and no sockets
-          files: ["**/internal/dataplane/gateway/exits/*.go", "**/internal/dataplane/gateway/blocks/*.go", "**/internal/dataplane/gateway/accounting/*.go", "**/internal/dataplane/gateway/pacing/*.go", "**/internal/dataplane/gateway/requestlog/*.go", "!$test"]
+          files: ["**/internal/dataplane/gateway/exits/*.go", "**/internal/dataplane/gateway/blocks/*.go", "**/internal/dataplane/gateway/accounting/*.go", "**/internal/dataplane/gateway/pacing/*.go", "**/internal/dataplane/gateway/requestlog/*.go", "**/internal/dataplane/gateway/quality/*.go", "!$test"]
           deny:
             - {pkg: net$}
             - {pkg: net/http}
@@ -80,7 +80,7 @@ linters:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream}
         stages: # the stages know messages, but no sockets and no HTTP version
-          files: ["**/internal/dataplane/gateway/retry/*.go", "**/internal/dataplane/gateway/filter/*.go", "**/internal/dataplane/gateway/control/*.go", "**/internal/dataplane/gateway/pipeline/*.go", "**/internal/dataplane/gateway/affinity/*.go", "**/internal/dataplane/gateway/robots/*.go", "**/internal/dataplane/gateway/requestbody/*.go", "!$test"]
+          files: ["**/internal/dataplane/gateway/retry/*.go", "**/internal/dataplane/gateway/filter/*.go", "**/internal/dataplane/gateway/control/*.go", "**/internal/dataplane/gateway/pipeline/*.go", "**/internal/dataplane/gateway/affinity/*.go", "**/internal/dataplane/gateway/robots/*.go", "**/internal/dataplane/gateway/requestbody/*.go", "**/internal/dataplane/gateway/responsebody/*.go", "**/internal/dataplane/gateway/resume/*.go", "**/internal/dataplane/gateway/tries/*.go", "!$test"]
           deny:
             - {pkg: net$}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy}

@@ -15,7 +15,7 @@ type ProxyTrait string
 
 // The traits.
 const (
-	// Slow means that pages take more than twice as long as through the better proxies of its tier.
+	// Slow means that pages take about twice as long as through the better proxies of its tier, or longer.
 	Slow ProxyTrait = "slow"
 	// Flaky means that at least one in twenty of its tries fails, falls silent or is cut, although the site works.
 	Flaky ProxyTrait = "flaky"

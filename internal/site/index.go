@@ -176,3 +176,6 @@ func (s Site) SharedHosts() []string {
 	}
 	return *s.shared
 }
+
+// Streams reports whether the Site has turned off holding bodies back, resuming them and second tries.
+func (s Site) Streams() bool { return s.Spec != nil && s.Spec.Streaming }

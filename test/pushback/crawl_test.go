@@ -81,6 +81,7 @@ func (w *world) fetch(client, page int) bool {
 	}
 	defer resp.Body.Close()
 	if resp.Status != http.StatusOK {
+		resp.Body.Stream(&message.Buffer{})
 		return false
 	}
 	err := w.readPage(page, resp)

@@ -44,7 +44,7 @@ func pageContent(path, version string) []byte {
 // readPage returns errWrongBody or the error of the body. Only the pages of a world with flaky exits have content.
 func (s *setup) readPage(page int, resp *message.Response) error {
 	if s.flaky == nil {
-		return nil
+		return resp.Body.Stream(&message.Buffer{})
 	}
 	got := &message.Buffer{Content: make([]byte, 0, pageBytes)}
 	if err := resp.Body.Stream(got); err != nil {

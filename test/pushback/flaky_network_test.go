@@ -43,6 +43,7 @@ type flakyNetwork struct {
 type connectionKey struct {
 	proxy, id string
 	owner     transport.Owner
+	pool      transport.Pool
 }
 
 type connection struct {
@@ -71,7 +72,7 @@ func (n *flakyNetwork) acquire(a *transport.Attempt) connection {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	proxy, _, _ := strings.Cut(a.Proxy.Host, ".")
-	key := connectionKey{proxy, a.Exit, a.Owner}
+	key := connectionKey{proxy, a.Exit, a.Owner, a.TakeFrom}
 	for a.Reuse && len(n.idle[key]) > 0 {
 		last := len(n.idle[key]) - 1
 		c := n.idle[key][last]
@@ -81,7 +82,7 @@ func (n *flakyNetwork) acquire(a *transport.Attempt) connection {
 			return c
 		}
 	}
-	address := proxy + a.Exit
+	address := addressOf(a)
 	if n.Rotating {
 		// The site treats the new address like one of the members, so the same share of the addresses is refused or exempt.
 		address = fmt.Sprint(member(rand.IntN(n.members)), "#", len(n.byAddress))
@@ -102,26 +103,29 @@ func (n *flakyNetwork) newExit(address string) *flakyproxy.Exit {
 	return n.NewExit(n.seed, number, degraded)
 }
 
-func (n *flakyNetwork) keep(c connection) {
+func (n *flakyNetwork) keep(c connection, pool transport.Pool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	c.idleSince = time.Now()
+	c.key.pool = pool
 	n.idle[c.key] = append(n.idle[c.key], c)
 }
 
 func (n *flakyNetwork) RoundTrip(ctx context.Context, req *message.Request, a *transport.Attempt) (*message.Response, *transport.Fault) {
 	open, cut := context.WithCancel(ctx)
 	c := n.acquire(a)
-	body := &slowBody{open: open, stream: &stream{cut: cut}, user: a.User, exit: c.Exit, silence: n.Silence, keep: func() { n.keep(c) }}
+	body := &slowBody{open: open, stream: &stream{cut: cut}, user: a.User, exit: c.Exit, silence: n.Silence, keep: func() { n.keep(c, a.KeepIn) }}
 	if !a.User.Attach(body.stream) {
 		return nil, &transport.Fault{}
 	}
 	reused := !c.idleSince.IsZero()
+	a.Reused = reused
 	if !reused {
 		if fault := n.connect(open, c, a); fault != nil {
 			return nil, fault
 		}
 	}
+	connected(a)
 	if a.Patience > 0 {
 		defer time.AfterFunc(a.Patience, a.Silent).Stop()
 	}

@@ -65,11 +65,15 @@ func (s *sites) RoundTrip(ctx context.Context, req *message.Request, a *transpor
 	if !a.User.Attach(conn) || !sleep(ctx, s.roundTrip/2) {
 		return nil, &transport.Fault{}
 	}
-	address, _, _ := strings.Cut(a.Proxy.Host, ".")
-	address += a.Exit
+
+	address := addressOf(a)
 	r := s.arrive(address, req)
 	if r == nil && req.Path == "/robots.txt" {
 		return &message.Response{Head: message.Head{Status: http.StatusOK, Length: int64(len(s.robots))}, Body: &message.Buffer{Content: []byte(s.robots)}}, nil
+	}
+	if r == nil || !r.refuses {
+		a.Reused = a.Reuse // these proxies always have an idle connection
+		connected(a)
 	}
 	size := 0
 	switch {
@@ -93,6 +97,21 @@ func (s *sites) RoundTrip(ctx context.Context, req *message.Request, a *transpor
 	a.User.Received()
 	// The content is left out, to save time.
 	return &message.Response{Head: message.Head{Status: r.status, Fields: r.with("Content-Type", "text/html").fields, Length: int64(size)}, Body: &message.Buffer{}}, nil
+}
+
+// addressOf returns the address of a fixed proxy, or of an ID of the vendor.
+func addressOf(a *transport.Attempt) string {
+	proxy, _, _ := strings.Cut(a.Proxy.Host, ".")
+	if strings.HasPrefix(proxy, vendorName) {
+		return proxy + a.Exit
+	}
+	return proxy
+}
+
+func connected(a *transport.Attempt) {
+	if a.Connected != nil {
+		a.Connected()
+	}
 }
 
 // render takes the site's time for a page.

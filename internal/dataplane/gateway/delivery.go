@@ -72,6 +72,7 @@ func (d *delivery) End(trailer []message.Field) {
 func (d *delivery) Close() {
 	d.Body.Close()
 	if d.problem != "" {
+		d.req.Record.FailBody(d.problem)
 		d.req.Record.Ending = gatewayapi.Ending{Result: gatewayapi.Failed, Error: d.problem}
 	}
 }

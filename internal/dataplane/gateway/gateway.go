@@ -1,8 +1,8 @@
 // Package gateway is the backend of egress-gateway. It admits clients (admission.go), and passes each of their tunnels and requests
 // through a pipeline (route.go), which New builds:
 //
-//	front end ──▶ filter ──▶ robots ──▶ affinity ──▶ retry ──▶ exits       which exit, and when
-//	                                                       └─▶ transport   the connections
+//	front end ──▶ filter ──▶ robots ──▶ affinity ──▶ resume ──▶ retry ──▶ exits                 which exit, and when
+//	                                                                  └─▶ tries ──▶ transport   the connections
 //
 // A gateway stores nothing. It follows the operator's updates, and regularly reports back (report.go). This package only wires the
 // parts together. Each of them is a package below this one, and guards its own state.
@@ -15,11 +15,13 @@
 //  3. filter and robots reject what the client may not fetch, and affinity ties a redirect or a login to its exit.
 //  4. retry begins its loop, and asks exits for a try.
 //  5. exits picks one from its view or asks the operator, and waits in pacing if the site is paced.
-//  6. transport sends the request over an idle, shared or new connection, and returns a response or a fault.
-//  7. site classifies the response, and exits adds it to the evidence in blocks.
+//  6. transport sends the request over an idle, shared or new connection, and returns a response or a fault. If it is late, tries starts a
+//     second try beside it.
+//  7. site classifies the response, and responsebody holds its body back. exits adds the result to what quality knows about the proxy,
+//     and to the evidence about the site in blocks.
 //  8. retry.Decide says whether the client gets the response, or another try follows.
 //  9. After a blocked response, control sends the control requests that exits asks for, and the loop waits for the verdict.
-//  10. Once the client has the body, the try ends, and accounting and requestlog record the request.
+//  10. resume continues a file that breaks off. Once the client has the body, the try ends, and accounting and requestlog record the request.
 //
 // A tunnel takes the same path as a request with the method CONNECT, without steps 7 and 9.
 //
@@ -69,10 +71,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestbody"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/resume"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/retry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/robots"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/issuer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
@@ -173,11 +178,13 @@ func New(o Options) *Gateway {
 	g.uploads = &fair.Quota{Limit: maxUploadMemory, Shared: g.Shared}
 	g.reporter = &reporter{operator: g.operator, exits: g.exits, pacing: g.pacing, usage: g.usage, budgets: g.budgets, due: reportDue, clock: o.Clock}
 
-	tries := retry.New(retry.Options{
-		Exits: g.exits, Transport: sender, Controls: g.controls, Usage: g.usage, Bodies: requestbody.NewStore(g.Shared, o.DialTimeout),
+	runner := &tries.Runner{Transport: sender, Controls: g.controls, Bodies: responsebody.NewStore(g.Shared, o.Clock, o.Log), Clock: o.Clock, Log: o.Log}
+	retries := retry.New(retry.Options{
+		Exits: g.exits, Tries: runner, Controls: g.controls, Usage: g.usage, Bodies: requestbody.NewStore(g.Shared, o.DialTimeout),
 		DialTimeout: o.DialTimeout, Clock: o.Clock,
 	})
-	polite := robots.New(robots.Options{Cache: robotsFiles, NamespacesOf: g.exits.NamespacesOf, Clock: o.Clock}, affinity.New(o.Clock, tries))
+	resuming := resume.New(o.Clock, o.Log, retries)
+	polite := robots.New(robots.Options{Cache: robotsFiles, NamespacesOf: g.exits.NamespacesOf, Clock: o.Clock}, affinity.New(o.Clock, resuming))
 	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal, HostsOf: g.exits.HostsOf, Sites: &g.sites, NamespacesOf: g.exits.NamespacesOf}, polite)
 	return g
 }

@@ -257,7 +257,7 @@ func TestInspect_ASiteThatCannotBeVerifiedGetsNoRequestAndBlamesNoExit(t *testin
 	w.want("another name", w.startInspector().crawler("").get("https://wrong.shop.test/").String(), "502 tls_certificate_error")
 	withoutRoots := inspector{w.startGateway(func(o *gateway.Options) { o.SiteRoots = x509.NewCertPool() }), w}
 	w.want("an unknown root", withoutRoots.crawler("").get("/").String(), "502 tls_certificate_error")
-	w.want("requests and connections", fmt.Sprint(len(w.seen()), w.connections.Load()), "0 2")
+	w.want("requests, and connections through both exits", fmt.Sprint(len(w.seen()), w.connections.Load()), "0 4")
 	w.wantNoBan(2)
 	for u, err := range w.client.Usage(t.Context(), client.UsageByProxy, time.Hour) {
 		w.must(err)

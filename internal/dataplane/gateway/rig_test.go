@@ -25,6 +25,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
@@ -225,8 +226,19 @@ type replica struct {
 	stop func()
 }
 
+// patientClock is the real clock, but never finds a try late. Otherwise a busy machine would add second tries to the requests that a test counts.
+type patientClock struct{ clock.RealClock }
+
+func (c patientClock) AfterFunc(d time.Duration, f func()) clock.Timer {
+	if d == quality.LeastSilence {
+		d = time.Hour
+	}
+	return c.RealClock.AfterFunc(d, f)
+}
+
 func (r *rig) startGateway(change ...func(*gateway.Options)) *replica {
 	o := gateway.Options{API: "http://" + r.api, Token: gatewayToken, DialTimeout: time.Minute, MaxStale: time.Hour, MaxPerPrincipal: 1000, MaxSessions: 1000, MaxConnections: 2000}
+	o.Clock = patientClock{}
 	for _, c := range change {
 		c(&o)
 	}

@@ -67,6 +67,7 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 	case failed == nil && resp.Tunnel == nil:
 		watchDelivery(&r.req, resp)
 	case failed == nil:
+	case record.Ending.Error == gatewayapi.CodeClientLeft:
 	case failed.Status == http.StatusServiceUnavailable && m.Client.Left():
 		record.Ending = gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeClientLeft}
 	default:

@@ -18,6 +18,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
@@ -75,7 +76,7 @@ func versionsOfSites(t *testing.T, respond func(http.ResponseWriter, visit), f f
 			w.addExit("a")
 			// The Site makes the client speak HTTP/2, but its own exit is never used.
 			w.addExit("unused", func(p *fleet.Proxy) { p.Key.Namespace = "other"; p.Tier = 1 })
-			w.setSite(site.Spec{Namespace: "other", Mirror: true})
+			w.setSite(site.Spec{Namespace: "other", Mirror: true, BarredTiers: policy.Above(0)})
 			f(w, w.startInspector().crawler(parameters))
 			for _, v := range w.seen() {
 				w.want("the site's protocol", strings.TrimSuffix(v.Proto, ".0"), name)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
@@ -76,22 +77,23 @@ func (s *Sender) Start(checks []*exits.Check, from *message.Request) {
 	}
 }
 
-// send returns what c shows, and false if that is nothing.
-func (s *Sender) send(c *exits.ControlRequest, template *message.Request) (summary site.Summary, conclusive bool) {
+// send returns what c shows.
+func (s *Sender) send(c *exits.ControlRequest, template *message.Request) (got exits.ControlResult) {
 	defer func() {
 		// A fault that one site's bytes trigger must not end the process.
 		if v := recover(); v != nil {
 			s.o.Log.Error(nil, "panic during a control request", "panic", fmt.Sprintf("%T", v), "stack", string(debug.Stack()))
 			c.Try.Cut()
-			summary, conclusive = site.Summary{}, false
+			got = exits.ControlResult{}
 		}
 	}()
 	s.obeyRobots(c, template)
 	if c.Costly {
 		// Some servers do not implement HEAD, and some refuse it. Only a clear success saves the GET.
-		summary, conclusive = s.fetch(c, controlRequest(template, c, http.MethodHead))
-		if summary.Outcome == site.Normal && summary.Grade >= site.Redirected || summary.Outcome == site.Unreachable || !conclusive {
-			return summary, conclusive
+		got = s.fetch(c, controlRequest(template, c, http.MethodHead))
+		succeeded := got.Outcome == site.Normal && got.Grade >= site.Redirected
+		if succeeded || got.Outcome == site.Unreachable || !got.Conclusive {
+			return got
 		}
 	}
 	return s.fetch(c, controlRequest(template, c, http.MethodGet))
@@ -108,9 +110,9 @@ func (s *Sender) obeyRobots(c *exits.ControlRequest, template *message.Request) 
 	}
 }
 
-func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) (_ site.Summary, conclusive bool) {
+func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) exits.ControlResult {
 	t := c.Try
-	attempt := s.attempt(c, !c.Fresh)
+	attempt := s.attempt(c, !c.Fresh && c.Connection != quality.NewConnection)
 	resp, fault := s.o.Transport.RoundTrip(s.life, req, attempt)
 	if fault != nil && fault.Reused && fault.Cause != transport.TimedOut { // the site may have closed the idle connection just then
 		attempt = s.attempt(c, false)
@@ -119,7 +121,7 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) (_ site.Su
 	if fault != nil {
 		summary := site.Summary{Sign: fault.Sign()}
 		s.o.Usage.AddControl(t.UsageKey(), summary, false)
-		return summary, summary.Outcome == site.Unreachable && !t.WasCut() && s.life.Err() == nil
+		return exits.ControlResult{Summary: summary, Conclusive: summary.Outcome == site.Unreachable && !t.WasCut() && s.life.Err() == nil}
 	}
 	defer resp.Body.Close()
 	summary := Summarize(t, attempt, req, resp, s.o.Clock.Now())
@@ -127,11 +129,19 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) (_ site.Su
 	if resp.Length <= maxDrained {
 		resp.Copy(maxDrained)
 	}
-	return summary, true
+	if c.Connection != quality.AnyConnection && summary.Outcome != site.Normal {
+		attempt.KeepIn = transport.RejectedPool
+	}
+	return exits.ControlResult{Summary: summary, Conclusive: true, Reused: attempt.Reused}
 }
 
 func (s *Sender) attempt(c *exits.ControlRequest, reuse bool) *transport.Attempt {
-	return &transport.Attempt{Route: c.Try.Route(), ConnectTimeout: s.o.Timeout * 2 / 3, ResponseTimeout: max(s.o.Timeout, 2*c.Slowest), Reuse: reuse}
+	a := &transport.Attempt{Route: c.Try.Route(), ConnectTimeout: s.o.Timeout * 2 / 3, ResponseTimeout: max(s.o.Timeout, 2*c.Slowest), Reuse: reuse}
+	if c.Connection == quality.RejectedConnection {
+		a.TakeFrom = transport.RejectedPool
+		a.KeepIn = transport.RejectedPool
+	}
+	return a
 }
 
 // Summarize says what the response to req shows, which has come through t. The error page of a proxy shows that the site is unreachable.

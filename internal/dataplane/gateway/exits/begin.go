@@ -24,6 +24,7 @@ func (r *request) begin(p *proxy, l *lease, now time.Time) *Try {
 	}
 	if t.vendor != nil && r.inspected() {
 		t.vendor.addSite(t.siteKey())
+		t.unpaced = !r.keepsExit() && t.Performance().site(now).AddressLimit.Holds()
 	}
 	if p.tier > 0 && l == nil && !r.need.Extra.Has(p.tier) && r.client.Pin == "" {
 		t.demand = m.demand.begin(t, m.Shared())
@@ -56,19 +57,19 @@ func (t *Try) beginTest() bool {
 
 // exitOf returns the exit of a new try through p, under l if that is not nil.
 func (r *request) exitOf(p *proxy, l *lease, now time.Time) exit {
-	m, c, ids := r.m, r.client, p.spec.Rotating
-	switch {
-	case ids == nil:
+	m, c, ids := r.m, r.client, p.rotation()
+	switch declared := p.spec.Rotating != nil; {
+	case ids == nil, !declared && !r.inspected():
 		return exit{proxy: p}
-	case c.Session != "":
+	case declared && c.Session != "":
 		return l.exit
-	case r.following.exit.proxy == p && r.following.exit.vendor.state == usable:
+	case r.following.exit.proxy == p && r.following.exit.vendor != nil && r.following.exit.vendor.state == usable:
 		return r.following.exit
 	}
 	var reuse reuseKey
 	if r.inspected() && c.Pin == "" {
-		reuse = reuseKey{proxy: p, login: c.Password, selector: c.Selector, site: m.view.siteOf(p.spec.Namespace, r.query.Host).Key}
-		if idle := r.reusable(reuse, now); idle != nil {
+		reuse = reuseKey{proxy: p, login: c.Password, selector: c.Selector, session: c.Session, site: m.view.siteOf(p.spec.Namespace, r.query.Host).Key}
+		if idle := r.reusable(reuse, now); idle != nil && !r.escapes {
 			return exit{p, idle}
 		}
 	}
@@ -88,7 +89,10 @@ func (r *request) reusable(key reuseKey, now time.Time) *vendorExit {
 	for _, idle := range slices.Backward(r.m.vendor.reusable[key]) {
 		e := exit{idle.proxy, idle}
 		standing := known.Standing(ev.describe(e), now)
-		suits := standing.Access != blocks.AwaitsTest && (len(r.rejections) == 0 || !standing.Unreliable)
+		suits := standing.Access == blocks.Open && (len(r.rejections) == 0 || !standing.Unreliable)
+		if len(r.beside) > 0 && standing != (blocks.Standing{}) { // a second try needs an exit that works
+			continue
+		}
 		if idle.expires.After(now) && e.current() && suits && !slices.Contains(r.passed.vendorExits, idle) {
 			return idle
 		}

@@ -18,7 +18,7 @@ type request struct {
 	client *Client
 	// floor is the lowest tier that further tries may use.
 	floor policy.Tier
-	// dearer has the tiers that a control request must not use.
+	// dearer has the tiers that a control request or a second try must not use.
 	dearer     policy.Tiers
 	lastResort bool
 	// hindered says that the request has met an exit that is held back for the site.
@@ -33,8 +33,13 @@ type request struct {
 	// body is a random number that stands for the request's body.
 	body uint64
 
-	failed failedTries
-	passed passedExits
+	failed   failedTries
+	passed   passedExits
+	setbacks []setback
+	// beside is empty unless the search is for a second try, and then has the tries that are under way.
+	beside []*Try
+	// escapes says that an ID of a vendor has just met a limit, so that the next try takes a new ID.
+	escapes bool
 	// misrouted is the last proxy whose address family may have kept it from the site, or nil.
 	misrouted *spec
 	// rejections show something about the site once the request has succeeded.
@@ -104,12 +109,14 @@ func (r *request) standing(e exit, now time.Time) blocks.Standing {
 	}
 	standing, bestEffort, inSession := known.Standing(r.m.evidence.describe(e), now), r.query.Page.BestEffort, r.client.Session != ""
 	hasNoOther := r.strict() || bestEffort && inSession
+	// A control must show that the site works, and the rejection of a second try would not count.
+	needsWorkingExit := r.query.Peer == nobody || len(r.beside) > 0
 	switch {
 	case hasNoOther && refused(standing), bestEffort && standing.Access == blocks.AwaitsControl:
 		return blocks.Standing{}
 	case inSession && !hasNoOther && standing.Unusable && standing.Access == blocks.AwaitsTest: // the session has nothing to lose by moving
 		standing.Access = blocks.Excluded
-	case r.query.Peer == nobody && (standing.Test || standing.Trial || standing.Unusable): // a control must show that the site works
+	case needsWorkingExit && (standing.Test || standing.Trial || standing.Unusable):
 		standing.Access = blocks.Excluded
 	}
 	r.hindered = r.hindered || standing.Access != blocks.Open
@@ -121,12 +128,6 @@ func refused(s blocks.Standing) bool {
 }
 
 func (r *request) isOpen(e exit, now time.Time) bool { return r.standing(e, now).Access == blocks.Open }
-
-// isSecondChoice reports whether r should use p only if no other proxy of its tier suits it. A request that has been rejected is not the
-// test of an unreliable exit.
-func (r *request) isSecondChoice(p *proxy, now time.Time) bool {
-	return len(r.rejections) > 0 && r.standing(exit{proxy: p}, now).Unreliable
-}
 
 // mayTake reports whether r could use e without a lease.
 func (r *request) mayTake(e exit, now time.Time) bool {

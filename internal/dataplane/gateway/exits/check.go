@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
@@ -28,6 +29,12 @@ type Check struct {
 	try *Try
 	// forSilence says that silent tries wait for the first result.
 	forSilence bool
+	// rotation is nil unless the check also asks whether the proxy rotates. over says that it does, which ends the inquiry.
+	rotation *rotationCheck
+	over     bool
+	// sent is the last control request, and repeated counts how often in a row that has failed through a flaky proxy.
+	sent     blocks.Step
+	repeated int
 }
 
 // addOwnCheck appends the check for t.inquiry, if there is one. A control request that is sent at once is under l, unless that is nil.
@@ -44,12 +51,18 @@ func (m *Manager) newCheck(q *blocks.Inquiry, from *Try, l *lease, now time.Time
 	// A check can last for minutes, and must not keep the request in memory.
 	origin := &Try{m: m, client: from.client, host: from.host, exit: from.exit, spec: from.spec, site: from.site, lease: l, purpose: forCheck, slowest: from.slowest}
 	c := &Check{m: m, inquiry: q, origin: origin}
+	if from.rotation != nil {
+		c.rotation = new(*from.rotation)
+	}
 	if c.stepLocked(now).Kind == blocks.Urgent {
 		c.try = origin
+
 		if m.view.stopped || from.WasCut() && !from.WasSilenced() || origin.overBudget(now) {
 			origin.Cut()
 		}
 		m.register(origin, now)
+	} else {
+		c.rotation.stopTesting()
 	}
 	return c
 }
@@ -61,11 +74,25 @@ type ControlRequest struct {
 	// Costly says that traffic is paid for, that the page may be large, and that its head would be enough.
 	Costly bool
 	// Slowest is about the longest time that the site's recent responses have taken.
-	Slowest time.Duration
+	Slowest    time.Duration
+	Connection quality.Connection
+}
+
+// ControlResult is what a control request has shown.
+type ControlResult struct {
+	site.Summary
+	// Conclusive is false if the request has failed before it could show anything about the site. Reused is as in transport.Attempt.
+	Conclusive, Reused bool
 }
 
 // Next blocks until the next control request may be sent, and returns nil if there is none. It returns soon after ctx ends.
 func (c *Check) Next(ctx context.Context) *ControlRequest {
+	if c.repeated > 0 {
+		if c.awaitTurn(ctx) {
+			return c.request(c.sent)
+		}
+		c.Report(ControlResult{})
+	}
 	for step := c.step(); step.Kind != blocks.Stop; step = c.step() {
 		if timing.Wait(ctx, c.m.o.Clock, nil, step.At) {
 			continue
@@ -74,17 +101,25 @@ func (c *Check) Next(ctx context.Context) *ControlRequest {
 		if hasTurn {
 			c.try = c.beginTest(ctx, step)
 		}
-		switch t := c.try; {
-		case t == nil:
+		switch {
+		case c.try == nil:
 		case !hasTurn && !c.awaitTurn(ctx):
-			c.Report(site.Summary{}, false)
+			c.Report(ControlResult{})
 		default:
-			t.sent = c.m.o.Clock.Now()
-			metered := t.spec.PerGB > 0 || t.vendor != nil || t.proxy.coverage.Load() != nil
-			return &ControlRequest{Try: t, Step: step, Slowest: c.origin.slowest, Costly: metered && c.inquiry.Control.Large && !step.Full}
+			return c.request(step)
 		}
 	}
 	return nil
+}
+
+func (c *Check) request(step blocks.Step) *ControlRequest {
+	t := c.try
+	t.sent = c.m.o.Clock.Now()
+	c.sent = step
+	metered := t.spec.PerGB > 0 || t.vendor != nil || t.proxy.coverage.Load() != nil
+	return &ControlRequest{
+		Try: t, Step: step, Slowest: c.origin.slowest, Costly: metered && c.inquiry.Control.Large && !step.Full, Connection: c.rotation.connection(),
+	}
 }
 
 func (c *Check) step() blocks.Step {
@@ -94,6 +129,9 @@ func (c *Check) step() blocks.Step {
 }
 
 func (c *Check) stepLocked(now time.Time) blocks.Step {
+	if c.over {
+		return blocks.Step{}
+	}
 	step := c.origin.known().NextStep(c.inquiry, now)
 	if c.origin.proxy.removed && step.Kind == blocks.Test {
 		step.At = now
@@ -106,27 +144,60 @@ func (c *Check) isWanted(step blocks.Step) bool {
 	return !step.IfWanted || c.m.waiting.byHost.Held(c.origin.host) > 0
 }
 
-// Report takes what the control request has shown. conclusive is false if it has failed before it could show anything about the site. It
-// returns further checks.
-func (c *Check) Report(s site.Summary, conclusive bool) []*Check {
+// Report takes the result of the control request. It returns further checks.
+func (c *Check) Report(got ControlResult) (further []*Check) {
 	t, m := c.try, c.m
 	t.meter()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now, result := m.o.Clock.Now(), blocks.ControlResult{Inquiry: c.inquiry, Exit: m.evidence.describe(t.exit), Summary: s}
-	if conclusive {
+	now, found := m.o.Clock.Now(), quality.Fixed
+	if c.mustRepeatLocked(got, now) {
+		return nil
+	}
+	if c.rotation != nil {
+		found = c.rotation.take(&got, now)
+	}
+	switch {
+	case c.origin.predatesRotation(): // another check has found that
+		c.over = true
+	case found == quality.Testing:
+	case found == quality.Fixed:
+		further = c.observeLocked(got, now)
+	default:
+		c.over = true
+
+		m.foundRotating(t, found, now)
+	}
+	if c.stepLocked(now).Kind != blocks.Urgent {
+		m.end(t, now)
+		c.try = nil
+		c.rotation.stopTesting()
+	}
+	return further
+}
+
+// mustRepeatLocked reports whether a control request has failed in a way in which its proxy often fails, so that it shows nothing yet.
+func (c *Check) mustRepeatLocked(got ControlResult, now time.Time) bool {
+	const maxRepeats = 2
+	c.repeated++
+	if got.Conclusive && got.Outcome == site.Unreachable && c.repeated <= maxRepeats && c.try.Performance().group(now).IsFlaky() {
+		return true
+	}
+	c.repeated = 0
+	return false
+}
+
+func (c *Check) observeLocked(got ControlResult, now time.Time) []*Check {
+	t, m := c.try, c.m
+	result := blocks.ControlResult{Inquiry: c.inquiry, Exit: m.evidence.describe(t.exit), Summary: got.Summary}
+	if got.Conclusive {
 		result.Sent = t.sent
 	}
 	if c.forSilence {
 		c.forSilence = false
-		m.evidence.endSilence(t, !conclusive || s.Outcome == site.Unreachable)
+		m.evidence.endSilence(t, !got.Conclusive || got.Outcome == site.Unreachable)
 	}
-	further := m.observe(t, result, now)
-	if c.stepLocked(now).Kind != blocks.Urgent {
-		m.end(t, now)
-		c.try = nil
-	}
-	return further
+	return m.observe(t, result, now)
 }
 
 // beginTest returns the try for a test that is due, or nil if the step has changed instead.
@@ -191,10 +262,13 @@ type silenceKey struct {
 // Silent says that t has got no response for its Patience. A firewall that drops packets looks like a slow page, so it returns a check on
 // a new connection, unless one is under way. t is cut only if that fails too.
 func (t *Try) Silent() []*Check {
-	m, ev := t.m, t.m.evidence
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	now, key := m.o.Clock.Now(), silenceKey{t.siteKey(), t.exit}
+	t.m.mu.Lock()
+	defer t.m.mu.Unlock()
+	return t.m.checkSilence(t, t.m.o.Clock.Now())
+}
+
+func (m *Manager) checkSilence(t *Try, now time.Time) []*Check {
+	ev, key := m.evidence, silenceKey{t.siteKey(), t.exit}
 	ev.silent[key] = append(ev.silent[key], t)
 	if len(ev.silent[key]) > 1 {
 		return nil

@@ -91,6 +91,8 @@ func (c *chooser) decide() choice {
 		return rejectWith(because(HostNotAllowed))
 	case login.Contradicts(&r.client.Filter): // the choices of a proxy could satisfy each of the two
 		return rejectWith(because(NothingMatches))
+	case len(r.beside) > 0 && r.keepsExit():
+		local = c.sameExit()
 	case r.client.Pin != "":
 		local = c.pinned()
 	case r.client.Session == "":

@@ -3,6 +3,8 @@
 // A Manager (manager.go) follows the operator's view (update.go, view.go) and reports to it (report.go). For one request, a Search
 // (search.go) hands out a Try (try.go) at a time, and takes it back with its outcome (responses.go, failures.go). Package blocks
 // draws the conclusions, and evidence.go carries them out. One of them is a Check (check.go), which asks for control requests.
+// Package quality gets the speed and the failures of each try (performance.go). From that follow the proxies to pass over (preference.go),
+// second tries (second.go), the entries of a list that rotate (rotation.go), and the IDs of a vendor to drop (vendor_renewal.go).
 //
 // choose.go has the order in which an exit is looked for:
 //
@@ -14,12 +16,12 @@
 // A request for a paced site is then queued (turn.go). candidates.go says which proxies suit a request at all.
 //
 // One mutex guards all of this, because a choice reads the view, the leases and the evidence together. Only methods of Manager, Search,
-// Try and Check take it. The other types are its parts, and expect it to be held.
+// Try, Performance and Check take it. The other types are its parts, and expect it to be held.
 //
 // A request moves to the next tier in these cases:
 //
 //   - No exit of its tier is usable, or a pause or a rate per exit would delay it beyond its wait.
-//   - Two of its connections have failed, or two of its tries were blocked although the exits work. A forbidden URL gets one try in the next
+//   - Two of its connections have failed beyond chance, or two of its tries were blocked although the exits work. A forbidden URL gets one try in the next
 //     tier.
 //   - The site has refused it, and only one of its maxTries is left.
 package exits

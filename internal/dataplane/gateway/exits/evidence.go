@@ -39,7 +39,7 @@ type pendingBan struct {
 // describe describes e to package blocks. A rotating proxy without a vendor's exit stands for a new one.
 func (ev *evidence) describe(e exit) blocks.Exit {
 	s := e.proxy.spec
-	if s.Rotating != nil || e.vendor != nil {
+	if e.proxy.rotation() != nil || e.vendor != nil {
 		return blocks.Exit{ID: e.id(), Name: s.Name, Vendor: s.ID, Group: s.Group, Disposable: true}
 	}
 	return blocks.Exit{ID: s.ID, Name: s.Name, Group: s.Group, GroupSize: ev.view.picker.groupSizes.Held(s.groupKey), Joined: e.proxy.joined, Replaceable: s.inPool()}

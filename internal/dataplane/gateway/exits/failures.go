@@ -22,6 +22,10 @@ const (
 	BlameSuspected
 	// BlameRoute is for a proxy that has no route to the site. It is avoided for that host, and stays as good as before for others.
 	BlameRoute
+	// BlameChance is for a failure that is ordinary for the proxy. That stays as good as before.
+	BlameChance
+	// BlameCertificate is for one that cannot be verified. The proxy has forged it if another proxy then shows a good one.
+	BlameCertificate
 	BlameProxy
 	// BlameID is for an ID that its vendor cannot serve, and BlameAllIDs for one after which the request gives up on the vendor.
 	BlameID
@@ -39,6 +43,8 @@ type failedTries struct {
 	proxies []string
 	// suspects count against their proxies if another proxy reaches the site.
 	suspects []*Try
+	// untrusted have shown a bad certificate.
+	untrusted []*Try
 }
 
 // forgetEarlyFailures lets r use the proxies again that could not reach its site before that had ever worked, once it has.
@@ -72,6 +78,13 @@ func (r *request) noteFailure(t *Try, blame Blame, now time.Time) {
 	switch blame {
 	case BlameNobody:
 		return
+	case BlameChance:
+		if !r.keepsExit() {
+			m.vendor.dropIfFree(t.vendor, now)
+		}
+		return
+	case BlameCertificate:
+		r.failed.untrusted = append(r.failed.untrusted, t)
 	case BlameSite:
 	case BlameUnclear:
 		t.early = r.inspected() && !t.known().Overview().Reached
@@ -104,6 +117,9 @@ func (r *request) noteFailure(t *Try, blame Blame, now time.Time) {
 }
 
 func (t *Try) blame() {
+	if t.blamed {
+		return
+	}
 	t.blamed = true
 	t.m.o.Usage.AddFailedTry(t.UsageKey())
 }
@@ -112,7 +128,7 @@ func (t *Try) blame() {
 func (t *Try) ReachedSite() {
 	t.activity.reach.Store(reachedSite)
 	failed := &t.request.failed
-	if len(failed.suspects) == 0 {
+	if len(failed.suspects)+len(failed.untrusted) == 0 {
 		return
 	}
 	t.m.mu.Lock()
@@ -120,11 +136,20 @@ func (t *Try) ReachedSite() {
 	now := t.m.o.Clock.Now()
 	for _, suspect := range failed.suspects {
 		suspect.blame()
-		if suspect.vendor == nil || suspect.proxy != t.proxy {
+		if suspect.proxy != t.proxy {
 			t.m.health.strike(suspect, now)
 		}
 	}
+	for _, forged := range failed.untrusted {
+		// Another Site or CA may accept the same certificate, and a vendor's bad exit has been dropped.
+		if forged.trust() == t.trust() && forged.vendor == nil && forged.proxy != t.proxy {
+			forged.blame()
+			forged.proxy.quality.Forged(t.host, now)
+			t.m.noticed.add(forged.proxy)
+		}
+	}
 	failed.suspects = nil
+	failed.untrusted = nil
 }
 
 // Opened is ReachedSite for a try that is the client's tunnel from now on.

@@ -12,6 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
@@ -55,6 +56,8 @@ type Manager struct {
 	vendor   *vendorExits
 	leases   *leases
 	evidence *evidence
+	quality  quality.Table
+	noticed  noticedProxies
 	crawls   crawls
 	surveys  surveyCache
 	demand   tierDemand
@@ -67,12 +70,15 @@ type Manager struct {
 
 // New returns a Manager that has no exit until it gets a snapshot.
 func New(o Options) *Manager {
-	m := &Manager{o: o, started: o.Clock.Now(), view: newView(o), tries: openTries{}, crawls: crawls{}}
+	m := &Manager{o: o, started: o.Clock.Now(), view: newView(o), tries: openTries{}, crawls: crawls{}, noticed: noticedProxies{}}
 	m.demand.byKey = map[demandKey]*demand{}
 	m.health = healthReport{failing: map[string]struct{}{}, working: map[string]struct{}{}}
 	m.waiting.all = map[*request]struct{}{}
 	known := blocks.NewTable()
-	m.vendor = &vendorExits{known: known, transport: o.Transport, reportDue: o.ReportDue, byName: map[string]*vendorExit{}, reusable: map[reuseKey][]*vendorExit{}}
+	m.vendor = &vendorExits{
+		known: known, quality: &m.quality, transport: o.Transport, reportDue: o.ReportDue,
+		byName: map[string]*vendorExit{}, reusable: map[reuseKey][]*vendorExit{},
+	}
 	m.leases = newLeases(o, m.tries, m.vendor, m.expire)
 	m.evidence = &evidence{view: m.view, reportDue: o.ReportDue, known: known, silent: map[silenceKey][]*Try{}}
 	return m

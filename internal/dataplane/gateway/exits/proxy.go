@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
@@ -37,6 +38,8 @@ type proxy struct {
 	ids rotating.Sequence
 	// stock is nil before the first try that could use a spare, and after each change of the proxy.
 	stock *transport.Stock
+
+	quality quality.Proxy
 }
 
 // spec is the immutable state of a proxy.
@@ -118,13 +121,13 @@ func (e exit) current() bool {
 	if e.vendor == nil {
 		return e.proxy.spec.Rotating == nil
 	}
-	return e.proxy.spec.Rotating.Has(e.vendor.Exit)
+	return e.proxy.rotation().Has(e.vendor.Exit)
 }
 
 // currentSpec returns the state of the proxy, with the credentials of e.
 func (e exit) currentSpec() *spec {
 	id, base := e.vendor, e.proxy.spec
-	if id == nil {
+	if id == nil || base.Rotating == nil {
 		return base
 	}
 	if id.base != base {

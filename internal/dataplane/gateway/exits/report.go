@@ -66,6 +66,7 @@ func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok b
 		m.acks.countDue = false
 		open = m.tries.snapshot()
 		m.evidence.known.Report(r, m.Shared(), now)
+		r.ProxyFindings = m.noticed.report(now)
 		r.Waiting = m.waiting.report(m.Shared(), now)
 		r.MovedUp = m.demand.report(m.view, m.o.Budgets, now)
 	}
@@ -111,5 +112,6 @@ func (m *Manager) Sweep() {
 	now := m.o.Clock.Now()
 	m.evidence.known.Sweep(now, func(e blocks.Exit) bool { return m.view.picker.instance(e.Name, cmp.Or(e.Vendor, e.ID)) == nil })
 	m.vendor.sweep(now)
+	m.quality.Sweep(now)
 	maps.DeleteFunc(m.crawls, func(_ string, c crawl) bool { return now.Sub(c.last) > broadCrawlTime })
 }

@@ -31,6 +31,12 @@ func (rep *reputation) avoided(host string, now time.Time) bool {
 	return rep.everywhere.Active(now) || b != nil && b.Active(now)
 }
 
+// keepsFailing reports whether the proxy is avoided because of more than one failure, which can be chance.
+func (rep *reputation) keepsFailing(host string, now time.Time) bool {
+	b := rep.byHost[host]
+	return rep.everywhere.Repeated(now) || b != nil && b.Repeated(now)
+}
+
 func (rep *reputation) avoidFor(host string, now time.Time) {
 	b := rep.byHost[host]
 	if b == nil {

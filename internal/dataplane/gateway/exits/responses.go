@@ -8,6 +8,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
@@ -51,6 +52,9 @@ func (t *Try) Normal(s site.Summary) []*Check {
 	m, r := t.m, t.request
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if t.predatesRotation() {
+		return nil
+	}
 	now, page := m.o.Clock.Now(), &r.query.Page
 	checks := m.observe(t, &blocks.Served{Request: t.described(), Grade: s.Grade, Static: s.Static, Large: s.Large}, now)
 	if !page.staysInTier() {
@@ -70,7 +74,7 @@ func (t *Try) Normal(s site.Summary) []*Check {
 // suspectAgain follows the success of the request of the earlier try t, which has fetched a page through another exit.
 func (m *Manager) suspectAgain(t *Try, fetched blocks.Control, now time.Time) []*Check {
 	p := t.proxy
-	if p.removed || !p.spec.Available || m.view.cooldownFor(t.client, t.exit, t.host, now).Active() {
+	if t.predatesRotation() || p.removed || !p.spec.Available || m.view.cooldownFor(t.client, t.exit, t.host, now).Active() {
 		return nil
 	}
 	if p.spec.Capped || t.request.query.Page.Use != blocks.AsSent { // the lease of a capped one has been given back
@@ -97,10 +101,20 @@ func (t *Try) report(event blocks.Event) {
 	t.m.observe(t, event, t.m.o.Clock.Now())
 }
 
-// Suspect has End complete r, and find out what it means.
-func (t *Try) Suspect(r *blocks.Rejection) {
+// Suspect has End complete r, and find out what it means. It returns the pool for the connection of t.
+func (t *Try) Suspect(r *blocks.Rejection) transport.Pool {
+	t.m.mu.Lock()
+	defer t.m.mu.Unlock()
 	t.request.failed = failedTries{}
 	t.rejection = r
+	t.rotation = newRotationCheck(t, t.m.o.Clock.Now())
+	if t.rotation == nil {
+		return transport.CommonPool
+	}
+	if t.rotation.mayTest { // the test begins with a control request
+		r.Guesses = 0
+	}
+	return transport.RejectedPool
 }
 
 // judge takes the rejection of t, which has not ended yet.
@@ -113,9 +127,14 @@ func (m *Manager) judge(t *Try, now time.Time) (checks []*Check) {
 			return other.exit != t.exit || other.host != t.host || other.purpose != forInspection
 		})
 	}
+	if t.vendor != nil {
+		m.vendor.rejected(t, now)
+	}
 	forbiddenBelow := r.need.Extra.Has(t.spec.Tier) && rejection.Sign.Outcome == site.Refused
 	switch {
 	case m.view.cooldowns.of(t.proxy, t.host, now).Banned, t.vendor != nil && t.vendor.state != usable: // the request was sent before the ban
+		rejection.Verdict = blocks.ExitRefused
+	case t.predatesRotation():
 		rejection.Verdict = blocks.ExitRefused
 	case forbiddenBelow && !groupHasWorked: // the response is no evidence against this group
 		m.vendor.giveUp(t.vendor)
@@ -155,6 +174,8 @@ func (t *Try) takeJudgement() (blocks.Judgement, <-chan struct{}) {
 	defer m.mu.Unlock()
 	j, hasBody := t.rejection.Judgement, r.query.Page.HasBody
 	switch v := j.Verdict; {
+	case t.predatesRotation():
+		return blocks.Judgement{Verdict: blocks.ExitRefused}, nil
 	case t.overlapping != nil && t.known().Group(t.spec.Group).HasWorked:
 		return blocks.Judgement{Verdict: blocks.Paused}, nil
 	case slices.ContainsFunc(t.overlapping, m.tries.has) && m.o.Clock.Now().Before(timing.Earliest(r.query.Page.Deadline, t.sent.Add(m.o.Patience))):
@@ -170,6 +191,7 @@ func (t *Try) takeJudgement() (blocks.Judgement, <-chan struct{}) {
 	case t.vendor != nil:
 		r.passed.vendorExits = append(r.passed.vendorExits, t.vendor)
 	case v == blocks.Guessed, v == blocks.Occasional, v == blocks.Unknown && hasBody: // the exit may be the last, and other requests will soon judge it
+	case t.rotation != nil && t.rotation.listSize == 1: // the next connection may have another address
 	default:
 		r.passed.proxies = append(r.passed.proxies, t.spec.Name)
 	}

@@ -40,6 +40,8 @@ func (s *Search) Acquire(ctx context.Context, need Need) (*Try, *Refusal) {
 		case t != nil && (!t.isTest || t.beginTest()):
 			t.sent = s.m.o.Clock.Now()
 			return t, nil
+		case len(s.beside) > 0: // its race asks again if it still needs a second try
+			return nil, because(NothingFree)
 		}
 	}
 }

@@ -51,7 +51,7 @@ type surveyKey struct {
 
 // surveyKey returns false if the survey of r is its own.
 func (r *request) surveyKey(tiers policy.Tiers) (surveyKey, bool) {
-	common := len(r.failed.proxies) == 0 && len(r.passed.proxies) == 0 && len(r.query.Barred) == 0 && !r.lastResort && !r.strict() && r.query.Peer != nobody
+	common := len(r.failed.proxies) == 0 && len(r.passed.proxies) == 0 && len(r.query.Barred) == 0 && !r.lastResort && !r.strict() && r.query.Peer != nobody && len(r.beside) == 0
 	return surveyKey{
 		login: r.client.Password, selector: r.client.Selector, host: r.query.Host, session: r.client.Session != "", bestEffort: r.query.Page.BestEffort, tiers: tiers,
 	}, common

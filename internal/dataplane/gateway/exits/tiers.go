@@ -6,8 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
-// lowestTier goes up the tiers of matching until one has a proxy for which suits is true, or is worth waiting for. A proxy that has failed
-// recently is the last choice of all tiers. If the choice is to ask, the operator may have a capped proxy, or else there is none.
+// lowestTier goes up the tiers of matching until one has a proxy for which suits is true, or is worth waiting for. A proxy that keeps
+// failing is the last choice of all tiers. If the choice is to ask, the operator may have a capped proxy, or else there is none.
 func (c *chooser) lowestTier(matching *class, suits func(*proxy) bool) choice {
 	r := c.r
 	var avoided *proxy
@@ -18,7 +18,7 @@ func (c *chooser) lowestTier(matching *class, suits func(*proxy) bool) choice {
 				p = c.pickIn(proxies, suits)
 			}
 		}
-		if p != nil && !p.reputation.avoided(r.query.Host, c.now) {
+		if p != nil && !p.reputation.keepsFailing(r.query.Host, c.now) {
 			return useTry(r.begin(p, nil, c.now))
 		}
 		avoided = cmp.Or(avoided, p)
@@ -44,15 +44,6 @@ func (c *chooser) otherFamily(matching *class, tier policy.Tier, suits func(*pro
 	return c.pickIn(&matching.lists[tier], func(p *proxy) bool {
 		return p.spec.ipv6 != failed.ipv6 && suits(p) && !p.reputation.avoided(host, c.now)
 	})
-}
-
-// pickIn prefers a reliable proxy for a request that has been rejected.
-func (c *chooser) pickIn(proxies *tierList, suits func(*proxy) bool) *proxy {
-	reliable := func(p *proxy) bool { return suits(p) && !c.r.isSecondChoice(p, c.now) }
-	if p := proxies.pick(c.r.query.Host, c.now, reliable); p != nil || len(c.r.rejections) == 0 {
-		return p
-	}
-	return proxies.pick(c.r.query.Host, c.now, suits)
 }
 
 // knownHeldBack reports whether a request like this one has just found every exit of that tier held back, which saves a search.

@@ -9,6 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
@@ -46,6 +47,10 @@ type Try struct {
 	isTest bool
 	// loginLimited says that the site limits the request's credentials.
 	loginLimited bool
+	// unpaced says that no learned rate applies, because the ID is dropped before it meets the limit.
+	unpaced bool
+	// rotation is nil unless the proxy may turn out to rotate, and the connection is kept to test that.
+	rotation *rotationCheck
 	// trial says that the try goes through a group that is blocked for the site.
 	trial bool
 	// demand counts the try for lower tiers, unless it is nil.
@@ -99,12 +104,15 @@ func (t *Try) Route() transport.Route {
 	}
 	if t.purpose != forRelay {
 		r.Owner = transport.Owner{Principal: t.client.Principal, Session: t.client.Session}
-		r.Trust.SkipVerify = t.site.SkipsVerification(t.host)
-		r.Trust.CA = t.spec.SiteCA
+		r.Trust = t.trust()
 		r.Mirrors = t.client.Mirror || t.site.Spec != nil && t.site.Spec.Mirror
 		r.Capped = t.spec.Capped
 	}
 	return r
+}
+
+func (t *Try) trust() sitecert.Trust {
+	return sitecert.Trust{SkipVerify: t.site.SkipsVerification(t.host), CA: t.spec.SiteCA}
 }
 
 // Attach implements transport.User.

@@ -17,6 +17,9 @@ func (t *Try) paced() bool {
 }
 
 func (t *Try) obeysLearnedRate() bool {
+	if t.unpaced {
+		return false
+	}
 	return t.purpose == forCheck || t.purpose == forInspection && !t.request.query.Page.BestEffort
 }
 
@@ -45,6 +48,7 @@ type ticket struct {
 func (s *Search) pace(ctx context.Context, t *Try) (_ *Try, refusal *Refusal) {
 	paced := t.paced()
 	if paced {
+		s.escapes = false // a request that has waited would be served under any limit
 		if t, refusal = s.redeem(ctx, s.newTicket(t, false)); t == nil {
 			return nil, refusal
 		}
@@ -103,6 +107,9 @@ func (s *Search) newTicket(t *Try, keep bool) *ticket {
 	if len(s.rejections) > 0 {
 		k.Line.Priority = pacing.Retry
 	}
+	if len(s.beside) > 0 {
+		k.Line.Priority = pacing.SecondTry
+	}
 	if s.inspected() && s.lastResort {
 		k.Line.Priority = pacing.LastResort
 	}
@@ -121,10 +128,18 @@ func ticketFor(t *Try, arrived, deadline time.Time) *ticket {
 
 func (k *ticket) keepExit() {
 	k.keepsExit = true
-	k.Line.Exit = k.t.exit.id()
+	k.Line.Exit = k.keptExit().id()
 	if k.t.vendor != nil {
 		k.Line.Vendor = k.t.spec.ID
 	}
+}
+
+// keptExit returns the exit whose turns k takes. A stated rate per exit is for the whole proxy unless the user has declared it as rotating.
+func (k *ticket) keptExit() exit {
+	if k.t.spec.Rotating == nil && k.t.site.RateLimit().PerExit != (site.Rate{}) {
+		return exit{proxy: k.t.proxy}
+	}
+	return k.t.exit
 }
 
 // forDelay moves k to the queue of a Crawl-delay, which is for one host of the Site.
@@ -138,7 +153,7 @@ func (k *ticket) forDelay(delay time.Duration) *ticket {
 func (k *ticket) suits(p *proxy, now time.Time) bool {
 	switch t, r := k.t, k.t.request; {
 	case !k.keepsExit:
-		return p.spec.Namespace == t.spec.Namespace && p.spec.Rotating == nil && r.mayTake(exit{proxy: p}, now)
+		return p.spec.Namespace == t.spec.Namespace && p.rotation() == nil && r.mayTake(exit{proxy: p}, now)
 	case t.WasCut():
 		return false
 	case t.purpose == forCheck:
@@ -164,7 +179,7 @@ func (m *Manager) offer(k *ticket, most int) (offered []pacing.Exit, more bool) 
 	case m.view.loginOf(t.client) == nil, k.keepsExit && !k.suits(t.proxy, now):
 		return nil, false
 	case k.keepsExit:
-		return []pacing.Exit{pacedExit(t.exit)}, false
+		return []pacing.Exit{pacedExit(k.keptExit())}, false
 	}
 	var avoided []pacing.Exit
 	var preferred []*proxy

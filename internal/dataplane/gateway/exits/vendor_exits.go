@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
@@ -31,6 +32,9 @@ type vendorExit struct {
 	// users counts the tries and leases that have the exit.
 	users int
 	state vendorExitState
+	// responses counts those to clients. neededUntil is how long a redirect or a login may return to it.
+	responses   int
+	neededUntil time.Time
 	// reuse is zero if no other request may have the exit.
 	reuse reuseKey
 	// sites have evidence about the exit.
@@ -59,11 +63,14 @@ type reuseKey struct {
 	proxy          *proxy
 	login          gatewayapi.Digest
 	selector, site string
+	// session is empty unless the proxy was found to rotate.
+	session string
 }
 
 // vendorExits are the exits that are in use or idle.
 type vendorExits struct {
 	known     *blocks.Table
+	quality   *quality.Table
 	transport *transport.Transport
 	reportDue timing.Signal
 
@@ -139,6 +146,9 @@ func (all *vendorExits) forget(e *vendorExit) {
 	e.proxy.ids.Release(e.Number)
 	for _, key := range e.sites {
 		all.known.Get(key).Observe(blocks.Disposal{ID: e.Name}, time.Time{})
+		if record := all.quality.Find(quality.Key{Namespace: key.Namespace, Site: key.Site, Tier: e.proxy.spec.Tier, Vendor: e.proxy.spec.ID}); record != nil {
+			record.Speeds.Forget(e.Name)
+		}
 	}
 	all.transport.DropExit(e.Name)
 }

@@ -54,7 +54,7 @@ func TestVendor_MemoryIsFlatOverAMillionBannedIDs(t *testing.T) {
 			}
 			for _, check := range try.End() {
 				for check.Next(t.Context()) != nil {
-					check.Report(challenge, true)
+					check.Report(ControlResult{Summary: challenge, Conclusive: true})
 				}
 			}
 		}

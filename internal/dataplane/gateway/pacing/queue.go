@@ -86,6 +86,8 @@ const (
 	Regular Priority = iota
 	Retry
 	LastResort
+	// SecondTry is for a try beside another, which tests no exit.
+	SecondTry
 	// Control comes first, because its exit is out of use meanwhile.
 	Control
 )

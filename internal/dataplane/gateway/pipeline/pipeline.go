@@ -33,6 +33,8 @@ type Request struct {
 	BarredBy *message.Failure
 	// Undelayed says that no Crawl-delay applies.
 	Undelayed bool
+	// Continues is nil unless the request asks for the rest of the body which that try has begun.
+	Continues *exits.Try
 	// Filters are those that have let the request pass.
 	Filters Filters
 	// The stages add what happens to the request.

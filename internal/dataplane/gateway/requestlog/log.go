@@ -109,7 +109,7 @@ func (e *entry) describe(principal string, now time.Time) gatewayapi.RecentReque
 	}
 	for _, t := range e.tries {
 		out.Tries = append(out.Tries, gatewayapi.RecentTry{
-			Proxy: t.proxy.Name, Group: t.proxy.Group, Exit: t.exit, Tier: t.proxy.Tier, Ending: t.Ending, Verdict: verdictNames[t.verdict],
+			Proxy: t.proxy.Name, Group: t.proxy.Group, Exit: t.exit, Tier: t.proxy.Tier, Ending: t.Ending, Verdict: verdictNames[t.verdict], Kind: t.kind,
 		})
 	}
 	return out

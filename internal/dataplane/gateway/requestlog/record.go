@@ -28,6 +28,7 @@ type try struct {
 	exit  string
 	gatewayapi.Ending
 	verdict blocks.Verdict
+	kind    gatewayapi.TryKind
 }
 
 // Begin starts the record. It leaves the query of path out.
@@ -43,13 +44,36 @@ func (r *Record) Begin(method, path string, now time.Time) {
 
 // AddTry notes how a try has ended. The client gets the same unless something else follows. proxy must not change, and exit is empty
 // unless it rotates.
-func (r *Record) AddTry(proxy *gatewayapi.Proxy, exit string, e gatewayapi.Ending) {
+func (r *Record) AddTry(proxy *gatewayapi.Proxy, exit string, kind gatewayapi.TryKind, e gatewayapi.Ending) {
+	r.add(try{proxy: proxy, exit: exit, kind: kind, Ending: e})
+	r.Ending = e
+}
+
+func (r *Record) add(t try) {
 	if len(r.tries) == gatewayapi.MaxRecentTries {
 		r.tries = slices.Delete(r.tries, 0, 1)
 		r.omitted++
 	}
-	r.tries = append(r.tries, try{proxy: proxy, exit: exit, Ending: e})
-	r.Ending = e
+	r.tries = append(r.tries, t)
+}
+
+// AddResumed adds the tries of a request that has asked for the rest of the body.
+func (r *Record) AddResumed(rest *Record) {
+	for _, t := range rest.tries {
+		t.kind = gatewayapi.ResumedTry
+		r.add(t)
+	}
+	r.omitted += rest.omitted
+}
+
+// FailBody notes that the body of the last successful try was not read to its end, for the reason that code names.
+func (r *Record) FailBody(code string) {
+	for i, t := range slices.Backward(r.tries) {
+		if t.Result == gatewayapi.OK || t.Result == gatewayapi.Relayed {
+			r.tries[i].Ending = gatewayapi.Ending{Result: gatewayapi.Failed, Error: code}
+			return
+		}
+	}
 }
 
 // SetVerdict notes what the response to the last try has turned out to mean.

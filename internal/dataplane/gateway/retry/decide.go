@@ -19,6 +19,8 @@ const (
 	maxFailedExits = 3
 	// maxUnserved bounds the IDs that one request tries although their vendor has no exit for them.
 	maxUnserved = 5
+	// maxForged bounds the exits that may show one request a bad certificate for a site that has worked.
+	maxForged = 6
 	// connectTimeouts is how many dial timeouts those tries may take together.
 	connectTimeouts = 2
 	// maxForbidden is through how many exits a URL is tried although their controls are normal. The second try gets past a random 403.
@@ -35,7 +37,7 @@ const (
 	maxFree, quickFree, quickEnds = 32, 8, 4
 )
 
-// Decide says what follows o for a request in the state s. All rules for retries are in this file, and diagnose says what a
+// Decide says what follows o for a request in the state s. All rules for retries are in this file and chance.go, and diagnose says what a
 // failure means.
 func Decide(s State, o Outcome) (State, Action) {
 	var a Action
@@ -88,7 +90,12 @@ func (s *State) afterRefusal(o *Outcome) Action {
 	}
 	if pause := s.failures.retry; pause > 0 && !o.ClientLeft && !s.scouting() && o.Now.Add(pause).Before(s.Deadline) {
 		s.failures.retry = 0
+		s.failures.again = false
 		return Action{Step: Retry, SameExits: true, NotBefore: o.Now.Add(pause)}
+	}
+	if s.failures.again && !o.ClientLeft && !s.scouting() {
+		s.failures.again = false
+		return Action{Step: Retry, SameExits: true}
 	}
 	return s.giveUp(o, cmp.Or(s.failures.last, o.Refusal))
 }
@@ -122,22 +129,29 @@ type failedTry struct {
 	outlasts bool
 }
 
+// mayBeForged reports whether the try has met a bad certificate at a site that has worked.
+func (t *failedTry) mayBeForged() bool { return t.blame == exits.BlameCertificate && t.Rank.Watched }
+
 func (s *State) afterFailure(o *Outcome) Action {
-	if o.Kind == Failed && o.Sign.Outcome == site.Unreachable && o.Rank.Watched && s.phase != lastResort && !s.BestEffort {
-		return s.afterUnreachable(o)
-	}
-	t := s.describe(o)
 	if o.Kind == BrokenOff { // some sites end every response too early, and some clients accept that
 		s.blocked.responses++
 		s.phase = owingResponse
 	}
+	if o.Ordinary {
+		return s.afterOrdinary(o)
+	}
+	if o.Kind == Failed && o.Sign.Outcome == site.Unreachable && o.Rank.Watched && s.phase != lastResort && !s.BestEffort {
+		return s.afterUnreachable(o)
+	}
+	t := s.describe(o)
+
 	if o.Fault.Cause == transport.TimedOut && t.sent && t.repeatable && s.checksSilence(o.MaxTries) {
 		s.slow = true
 		s.phase = owingResponse
 	}
 	wait := exits.NoWait
 	// The request waits for another exit only if nothing suggests that the site is down.
-	broke := t.cause == failure.SiteReset || t.cause == failure.SiteHandshake
+	broke := t.cause == failure.SiteReset || t.cause == failure.SiteHandshake || t.mayBeForged()
 	if !s.BestEffort && (t.blame == exits.BlameRoute || s.inspected() && (broke || t.blame == exits.BlameProxy || t.blame == exits.BlameNobody)) {
 		wait = exits.WaitIfUntried
 	}
@@ -152,7 +166,7 @@ func (s *State) afterFailure(o *Outcome) Action {
 			a.NotBefore = timing.Earliest(o.Now.Add(2*shortPause<<min(s.blocked.spent-2, 4)), s.Deadline)
 		}
 	case otherExit:
-		a.MoveUp = s.failures.exits >= triesPerTier && o.Rank.HasDearer
+		a.MoveUp = s.failures.exits >= triesPerTier && o.Rank.HasDearer && t.blame != exits.BlameCertificate
 		pause := shortPause << min(max(s.blocked.spent-1, 0), 4)
 		if t.unreachable && !a.MoveUp && s.blocked.spent > 1 && o.Now.Add(pause).Before(s.Deadline) {
 			a.NotBefore = o.Now.Add(pause)
@@ -225,7 +239,7 @@ func (s *State) remedy(t *failedTry) remedy {
 		if !t.spent && !s.inSession() {
 			return otherExit
 		}
-	case t.outlasts:
+	case t.outlasts, t.mayBeForged() && f.exits+1 < maxForged && !t.late && !s.inSession():
 		return otherExit
 	case f.exits+1 >= maxFailedExits, t.late, s.Binding == StrictSession:
 	case s.BestEffort && s.inSession() && t.blame != exits.BlameProxy: // the exit may still work for the page itself
@@ -240,6 +254,7 @@ func (s *State) remedy(t *failedTry) remedy {
 // add counts t, and says whether the next try waits for an exit.
 func (f *failures) add(t *failedTry, help remedy, wait exits.Wait) {
 	f.wait = wait
+	f.again = help == otherExit && t.isWorthRepeating()
 	f.retry = 0
 	if (t.unreachable || t.outlasts) && help == otherExit {
 		f.retry = shortPause << min(f.exits, 4)

@@ -61,7 +61,7 @@ var (
 	stepNames  = map[Step]string{Fail: "fail", Relay: "relay", Replay: "replay", Retry: "retry", LastResort: "last resort", AwaitVerdict: "verdict"}
 	blameNames = map[exits.Blame]string{
 		exits.BlameNobody: "nobody", exits.BlameSite: "site", exits.BlameUnclear: "unclear", exits.BlameSuspected: "suspected", exits.BlameProxy: "proxy",
-		exits.BlameID: "ID", exits.BlameAllIDs: "all IDs", exits.BlameProhibition: "prohibition",
+		exits.BlameID: "ID", exits.BlameAllIDs: "all IDs", exits.BlameProhibition: "prohibition", exits.BlameChance: "chance", exits.BlameCertificate: "certificate",
 	}
 )
 
@@ -127,6 +127,8 @@ func TestDecide(t *testing.T) {
 		serverError             = blocked.with(func(e *event) { e.Sign.Outcome = site.Failed })
 		deadHost                = unreachable.with(func(e *event) { e.Sign = site.NoConnection })
 		downSite                = deadHost.with(func(e *event) { e.Rank.Watched = true })
+		untrusted               = fault(transport.Untrusted, transport.Connected)
+		ordinary                = downSite.with(func(e *event) { e.Ordinary = true })
 		unknown, short          = judged(blocks.Unknown), limited(time.Second)
 	)
 	for name, c := range map[string]struct {
@@ -165,7 +167,10 @@ func TestDecide(t *testing.T) {
 		"a page waits for a living proxy":           {page, 4, []event{dead}, "retry (proxy)"},
 		"resets spend maxTries":                     {page, 2, []event{reset, reset}, "retry (unclear), fail connection_terminated (unclear)"},
 		"a session tries its exit again":            {bound(page, Session), 4, []event{reset}, "retry (nobody)"},
-		"a certificate that is not valid":           {page, 4, []event{fault(transport.Untrusted, transport.Connected)}, "fail tls_certificate_error (site)"},
+		"a certificate that is not valid":           {page, 4, slices.Repeat([]event{untrusted.dearer()}, 3), "retry if free (certificate), retry if free (certificate), fail tls_certificate_error (certificate)"},
+		"at a site that has worked":                 {page, 4, slices.Repeat([]event{reached(untrusted)}, 3), "retry (certificate), retry (certificate), retry (certificate)"},
+		"ordinary failures stay in their tier":      {order, 1, slices.Repeat([]event{ordinary.dearer()}, 3), "retry (chance), retry (chance), retry (chance)"},
+		"the only proxy is tried again":             {tunnel, 4, []event{unreachable, noExit, opened}, "retry if free (unclear), retry if free, relay"},
 		"a slow page gets a last resort":            {page, 4, []event{silence, noExit, silence}, "retry if free (unclear), last resort, retry if free (unclear)"},
 		"a page that always breaks off":             {page, 2, []event{brokenOff, brokenOff, normal}, "retry (unclear), last resort (unclear), relay"},
 		"refused exits cost no tries":               {page, 2, []event{blocked, refused, blocked, refused, blocked, refused}, "verdict, retry, verdict, retry, verdict, retry"},

@@ -33,8 +33,8 @@ type withheld struct {
 
 // withhold closes the response of the current try, and keeps it if it fits in memory.
 func (r *run) withhold() {
-	kept := r.response.Copy(site.BodyLimit)
-	r.response.Body.Close()
+	kept := r.last.Response.Copy(site.BodyLimit)
+	r.last.Close()
 	r.state.withheld(kept != nil)
 	if kept != nil {
 		r.withheld = &withheld{response: kept, try: r.current, classification: r.req.Classification, ending: r.req.Record.Ending}
@@ -51,15 +51,17 @@ func (r *run) replay() *message.Response {
 
 // relay gives the client the response of the current try, which ends when its body is closed.
 func (r *run) relay() *message.Response {
-	resp, t := r.response, r.current
+	resp, t := r.last.Response, r.current
 	if r.req.IsTunnel() {
 		t.Opened()
-		r.record(gatewayapi.Ending{Result: gatewayapi.Relayed})
+		r.record(r.last, gatewayapi.Ending{Result: gatewayapi.Relayed})
 	}
 	if resp.Tunnel != nil {
 		resp.Meter = t
 	}
 	r.describe(resp, t)
+	r.cancel = r.last.Cancel
+	r.last = nil // a tunnel can stay open for long
 	r.Body = resp.Body
 	resp.Body = r
 	return resp
@@ -68,6 +70,7 @@ func (r *run) relay() *message.Response {
 // Close implements message.Body.
 func (r *run) Close() {
 	r.Body.Close()
+	r.cancel()
 	r.releaseBody()
 	r.o.Controls.Start(r.current.End(), r.req.Request)
 }
@@ -79,7 +82,9 @@ func (r *run) describe(resp *message.Response, t *exits.Try) {
 		}
 	}
 	add(fieldProxy, t.Proxy().Name)
-	add(fieldExit, t.ExitName())
+	if t.Proxy().Rotating != nil { // the operator takes reports only about such exits
+		add(fieldExit, t.ExitName())
+	}
 	if !r.req.Inspected {
 		return
 	}

@@ -35,7 +35,7 @@ func diagnose(t *failedTry, inspected bool) (*message.Failure, exits.Blame) {
 	case transport.NeedsHTTP1:
 		return message.NeedsHTTP1, exits.BlameNobody
 	case transport.Untrusted:
-		return failure.SiteUntrusted, exits.BlameSite
+		return failure.SiteUntrusted, exits.BlameCertificate
 	case transport.NeedsHTTP2:
 		return failure.SiteNeedsHTTP2, exits.BlameSite
 	case transport.HandshakeTimedOut:

@@ -15,18 +15,18 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestbody"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 // Options configure a Stage. All are required.
 type Options struct {
-	Exits     *exits.Manager
-	Transport transport.Sender
-	Controls  *control.Sender
-	Usage     *accounting.Usage
-	Bodies    *requestbody.Store
+	Exits    *exits.Manager
+	Tries    *tries.Runner
+	Controls *control.Sender
+	Usage    *accounting.Usage
+	Bodies   *requestbody.Store
 	// DialTimeout is as in Request.
 	DialTimeout time.Duration
 	Clock       clock.Clock
@@ -46,7 +46,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		var next Action
 		r.state, next = Decide(r.state, outcome)
 		if next.Suspect != nil {
-			r.current.Suspect(next.Suspect)
+			r.last.Attempt.KeepIn = r.current.Suspect(next.Suspect)
 		}
 		if next.Step == Relay {
 			return r.relay(), nil
@@ -75,7 +75,8 @@ func (r *run) endTry(outcome Outcome, next Action) {
 	t := r.current
 	switch outcome.Kind {
 	case Failed, BrokenOff:
-		r.record(failure.Ending(next.Cause))
+		r.last.Close()
+		r.record(r.last, failedEnding(r.last, next.Cause))
 		if next.Suspect != nil {
 			r.o.Controls.Start(t.End(), r.req.Request)
 		} else {
@@ -85,11 +86,11 @@ func (r *run) endTry(outcome Outcome, next Action) {
 		r.withhold()
 		r.o.Controls.Start(t.End(), r.req.Request)
 	case Opened: // by a scout
-		r.response.Body.Close()
+		r.last.Close()
 		t.Scouted()
 	case NoExit, Normal, Judged:
 	}
-	r.req.FailedTries = r.state.failures.counted()
+	r.req.FailedTries = r.state.failures.counted() + r.state.failures.ordinary
 	if next.MoveUp {
 		r.search.MoveUp(t)
 	}

@@ -100,6 +100,10 @@ type failures struct {
 	// retry is set if the last was a broken entry of a list, or a site that has never worked being unreachable, and the request may go on. It is the
 	// pause before the same exits get it again.
 	retry time.Duration
+	// again says that the same exits get the request again at once if there is no other.
+	again bool
+	// ordinary counts the failures that were put down to chance. They do not count among exits.
+	ordinary int
 	// stale says that an idle connection has turned out to be closed, so that the next try opens a new one.
 	stale bool
 	// deadline is when the tries must be over.
@@ -114,6 +118,8 @@ func (f *failures) counted() int { return f.exits + f.unserved + f.unroutable }
 type blockedTries struct {
 	// spent counts those that count against the Site's maxTries, free those that do not, and responses all that have got one.
 	spent, free, responses int
+	// unanswered and broken count the missing responses and the incomplete bodies that were put down to chance.
+	unanswered, broken int
 	// early counts those among spent from before the site had ever worked.
 	early int
 	// forbidden counts that verdict, and byChance the others that have not blamed the exit.
@@ -209,8 +215,8 @@ type Outcome struct {
 	MaxTries int
 	Tier     policy.Tier
 	Rank     exits.Rank
-	// Listed says that the proxy is an entry of a list.
-	Listed bool
+	// Listed says that the proxy is an entry of a list, and Rotating that it has many exits.
+	Listed, Rotating bool
 
 	// Refusal is set for NoExit.
 	Refusal *message.Failure
@@ -218,6 +224,8 @@ type Outcome struct {
 	Fault   transport.Fault
 	Cut     bool
 	Aborted *message.Failure
+	// Ordinary says that the fault is put down to chance, because such proxies fail that often.
+	Ordinary bool
 	// Sign is set for Rejected, and for a failure of an inspected request that the site may have caused.
 	Sign site.Sign
 	// RetryAfter is set for Rejected.

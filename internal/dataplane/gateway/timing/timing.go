@@ -64,6 +64,9 @@ type Backoff struct {
 // Active reports whether it is avoided now.
 func (b *Backoff) Active(now time.Time) bool { return b.failures > 0 && b.until.After(now) }
 
+// Repeated reports whether it is avoided now, and has failed again after an earlier backoff.
+func (b *Backoff) Repeated(now time.Time) bool { return b.failures > 1 && b.Active(now) }
+
 // Fail extends the backoff. Tries that fail together count once.
 func (b *Backoff) Fail(now time.Time) {
 	if !b.Active(now) {

@@ -77,16 +77,13 @@ const (
 	Answered
 )
 
-// Broken explains why the body of the response to a has broken off.
-func (a *Attempt) Broken(err error) *Fault { return a.fault(err) }
-
 // Unmirrored reports whether the site gets the gateway's own TLS handshake, in place of the client's.
 func (a *Attempt) Unmirrored() bool { return a.key.inside == message.TLSTunnel && a.mirror == nil }
 
 // lacksHTTP2 reports whether err shows that the site wants HTTP/2, which a has not offered.
 func (a *Attempt) lacksHTTP2(err error) bool {
 	const noApplicationProtocol tls.AlertError = 120
-	if a.key.inside != message.TLSTunnel || a.mayMultiplex() || a.reused {
+	if a.key.inside != message.TLSTunnel || a.mayMultiplex() || a.Reused {
 		return false
 	}
 	// crypto/tls does not export the type of an alert that it has received.
@@ -95,7 +92,7 @@ func (a *Attempt) lacksHTTP2(err error) bool {
 }
 
 func (a *Attempt) fault(err error) *Fault {
-	f := &Fault{Progress: a.progress, Reused: a.reused, SOCKS: a.Proxy.Scheme == proxyspec.SOCKS5, Unmirrored: a.Unmirrored()}
+	f := &Fault{Progress: a.progress, Reused: a.Reused, SOCKS: a.Proxy.Scheme == proxyspec.SOCKS5, Unmirrored: a.Unmirrored()}
 	refused, isRefused := errors.AsType[*upstream.RefusedError](err)
 	_, handshake := errors.AsType[*handshakeError](err)
 	_, untrusted := errors.AsType[*sitecert.Error](err)
@@ -127,7 +124,7 @@ func (a *Attempt) fault(err error) *Fault {
 		f.vague = refused.Vague()
 	case wire.IsTimeout(err):
 		f.Cause = TimedOut
-	case a.reused && errors.Is(err, http1.ErrNoStatusLine): // the rest of an earlier response that was longer than it said
+	case a.Reused && errors.Is(err, http1.ErrNoStatusLine): // the rest of an earlier response that was longer than it said
 		f.Cause = Closed
 	case http1.IsGarbled(err), errors.Is(err, http2.ErrProtocol):
 		f.Cause = Garbled

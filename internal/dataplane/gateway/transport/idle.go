@@ -29,6 +29,7 @@ type idleKey struct {
 	owner         Owner
 	// list is Route.List.
 	list string
+	pool Pool
 	// The remaining fields are empty for a connection that an HTTP proxy gets everybody's plain requests on.
 	address, serverName string
 	inside              message.Enclosure

@@ -207,7 +207,7 @@ func (r *room) accepted(a *Attempt) {
 // notePlainResponse learns from the response to a plain request through an HTTP proxy. The gateway cannot tell who has sent an error status.
 func (r *room) notePlainResponse(a *Attempt, status int) {
 	switch {
-	case a.reused:
+	case a.Reused:
 	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
 		r.refusedPlain(a)
 	case status == http.StatusForbidden: // sites send it too often for one response to count

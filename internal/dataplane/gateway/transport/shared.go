@@ -142,14 +142,28 @@ func (all *sharedConnections) release(c *sharedConn, keep bool) {
 	if c.users > 0 {
 		return
 	}
-	if rest := slices.DeleteFunc(all.byKey[c.key], func(other *sharedConn) bool { return other == c }); len(rest) > 0 {
-		all.byKey[c.key] = rest
-	} else {
-		delete(all.byKey, c.key)
-	}
+	all.removeLocked(c)
 	if keep && c.Usable() {
 		all.idle.put(&c.key.idleKey, c, c.served == 1)
 	} else {
 		c.Drain()
+	}
+}
+
+// move leaves c, which has a request, to the gateway's own requests for that pool.
+func (all *sharedConnections) move(c *sharedConn, to Pool) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.removeLocked(c)
+	c.key.pool = to
+	c.key.client = nil
+	all.byKey[c.key] = append(all.byKey[c.key], c)
+}
+
+func (all *sharedConnections) removeLocked(c *sharedConn) {
+	if rest := slices.DeleteFunc(all.byKey[c.key], func(other *sharedConn) bool { return other == c }); len(rest) > 0 {
+		all.byKey[c.key] = rest
+	} else {
+		delete(all.byKey, c.key)
 	}
 }

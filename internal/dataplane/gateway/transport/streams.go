@@ -41,7 +41,7 @@ func (t *Transport) acquireShared(ctx context.Context, req *message.Request, a *
 		}
 	}
 	if found.connection != (connection{}) {
-		a.reused = true
+		a.Reused = true
 		return found.connection, a.use(found.connection)
 	}
 	if found.awaited == nil {
@@ -80,6 +80,9 @@ func (a *Attempt) use(c connection) error {
 
 func (t *Transport) sendStream(ctx context.Context, req *message.Request, a *Attempt, c connection) (*message.Response, *message.RoundTripError) {
 	done := func(quiet bool) {
+		if !a.unshared && a.KeepIn != a.TakeFrom {
+			t.shared.move(c.shared, a.KeepIn)
+		}
 		if a.unshared {
 			c.shared.Cut() // at once, because the next request may open another under the same lease
 		} else if !a.User.Detach(func() { t.shared.release(c.shared, quiet) }) {

@@ -150,6 +150,15 @@ type User interface {
 	Account() func(up, down int64)
 }
 
+// Pool keeps connections apart. Through an endpoint that rotates, each has an address of its own.
+type Pool uint8
+
+// CommonPool is for the requests of clients. RejectedPool has connections that a site has rejected.
+const (
+	CommonPool Pool = iota
+	RejectedPool
+)
+
 // Attempt is one use of a Route.
 type Attempt struct {
 	Route
@@ -163,12 +172,19 @@ type Attempt struct {
 	// Filter allows fetching a missing intermediate, for which the time to connect starts again. If it is nil, only known ones are used.
 	Filter Filter
 
+	// Connected, unless it is nil, is called right before the request is sent, and when a tunnel is open. It may cut the stream.
+	Connected func()
+	// TakeFrom has the connections that the attempt may reuse. KeepIn gets its connection, and may be set until the body is closed.
+	TakeFrom, KeepIn Pool
+	// Reused is set by RoundTrip. It says that the connection has carried an earlier request.
+	Reused bool
+
 	idle *idleConnections
 	key  idleKey
 	// mirror is nil unless the site is shown that.
 	mirror *message.Mirror
 	// unshared says that an HTTP/2 connection is opened for this request alone, and closed after it.
-	reused, unshared bool
+	unshared bool
 	// opened is when the attempt last began to open a connection.
 	opened   time.Time
 	progress Progress
@@ -186,6 +202,7 @@ func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Atte
 	viaTunnel := req.IsTunnel() || req.Inside != message.NoTunnel || a.Proxy.Scheme == proxyspec.SOCKS5
 	a.idle = t.idle
 	a.key = keyOf(req, &a.Route, viaTunnel)
+	a.key.pool = a.TakeFrom
 	if a.Mirrors && req.Mirror != nil {
 		a.mirror = req.Mirror
 		a.key.mirror = req.Mirror.ID
@@ -213,7 +230,7 @@ func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Atte
 
 // acquire returns the connection for req, which the user of a has been given.
 func (t *Transport) acquire(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (connection, error) {
-	a.reused = false
+	a.Reused = false
 	if err := t.browsers.admit(ctx, req, a); err != nil {
 		return connection{}, err
 	}
@@ -223,7 +240,7 @@ func (t *Transport) acquire(ctx context.Context, req *message.Request, a *Attemp
 		return t.acquireShared(ctx, req, a)
 	case !a.mayMultiplex():
 		if conn, found := t.idle.get(&a.key).(*wire.Conn); found {
-			a.reused = true
+			a.Reused = true
 			return connection{exclusive: conn}, a.attach(conn)
 		}
 	}
@@ -252,6 +269,9 @@ func (t *Transport) send(ctx context.Context, req *message.Request, a *Attempt, 
 		if err != nil {
 			return nil, a.fault(err)
 		}
+		if a.Connected != nil {
+			a.Connected()
+		}
 		if req.IsTunnel() {
 			return wire.Established(conn.exclusive), nil
 		}
@@ -271,7 +291,7 @@ func (t *Transport) send(ctx context.Context, req *message.Request, a *Attempt, 
 			a.key.mirror = ""
 		case sends == maxRefusedStreams: // the site is the cause, and not the proxy or an idle connection
 			a.progress = Sent
-			a.reused = false
+			a.Reused = false
 			return nil, a.fault(afterLastRefusal(failed.Err))
 		case sends == maxRefusedStreams-1:
 			a.unshared = true
@@ -308,7 +328,8 @@ func (x *exchange) Moved(int) { x.User.Received() }
 
 // Keep implements http1.Keeper.
 func (x *exchange) Keep(conn *wire.Conn) {
-	if !x.User.Detach(func() { x.idle.put(&x.key, conn, !x.reused) }) {
+	x.key.pool = x.KeepIn
+	if !x.User.Detach(func() { x.idle.put(&x.key, conn, !x.Reused) }) {
 		conn.Cut()
 	}
 }

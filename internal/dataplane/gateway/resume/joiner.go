@@ -1,0 +1,118 @@
+package resume
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"slices"
+	"sync"
+
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// overlap is how many bytes are fetched again and compared, because a proxy or a cache can send other bytes than its head says.
+const overlap = 1024
+
+var errMismatch = errors.New("the rest of the body does not fit its beginning")
+
+// joiner passes the segments of one body to the client's sink. It implements message.Sink. Any goroutine may call mark and transfer.
+type joiner struct {
+	sink  message.Sink
+	clock clock.PassiveClock
+	// end is the position in the file after the last byte of the body.
+	end int64
+
+	mu sync.Mutex
+	// delivered is the position up to which the sink has the file, and tail has the last bytes before it.
+	delivered int64
+	tail      []byte
+	// position is that of the current segment. It must go on with expected, and mismatch says that it has not.
+	position int64
+	expected []byte
+	mismatch bool
+	meter    responsebody.Meter
+
+	// complete says that the sink has been ended, and sinkErr is its error.
+	complete bool
+	sinkErr  error
+}
+
+// mark returns a segment that would continue the body now, without its response.
+func (j *joiner) mark() *segment {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return &segment{start: j.delivered - int64(len(j.tail)), expected: slices.Clone(j.tail)}
+}
+
+// switchTo precedes the streaming of s.
+func (j *joiner) switchTo(s *segment) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.position = s.start
+	j.expected = s.expected
+	j.mismatch = false
+	j.meter = responsebody.NewMeter(j.end-s.start, j.clock.Now())
+}
+
+// transfer says how the current segment arrives.
+func (j *joiner) transfer() quality.Transfer {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.meter.Transfer(j.clock.Now())
+}
+
+// Begin implements message.Sink. A body with a length has no framing.
+func (*joiner) Begin(int64) {}
+
+// Append implements message.Sink.
+func (j *joiner) Append(content []byte) {
+	if unseen := j.accept(content); len(unseen) > 0 {
+		j.sink.Begin(int64(len(unseen)))
+		j.sink.Append(unseen)
+	}
+}
+
+// accept returns the part of content that the client does not have yet.
+func (j *joiner) accept(content []byte) (unseen []byte) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.meter.Arrived(len(content), j.clock.Now())
+	compared := min(len(content), len(j.expected))
+	j.mismatch = j.mismatch || !bytes.Equal(content[:compared], j.expected[:compared])
+	if j.mismatch {
+		return nil
+	}
+	j.expected = j.expected[compared:]
+	unseen = content[min(j.delivered-j.position, int64(len(content))):]
+	j.position += int64(len(content))
+	j.delivered += int64(len(unseen))
+	if j.delivered < j.end {
+		j.tail = append(j.tail, unseen[max(len(unseen)-overlap, 0):]...)
+		j.tail = slices.Delete(j.tail, 0, max(len(j.tail)-overlap, 0))
+	}
+	return unseen
+}
+
+// End implements message.Sink.
+func (j *joiner) End(trailer []message.Field) {
+	if j.delivered >= j.end {
+		j.complete = true
+		j.sink.End(trailer)
+	}
+}
+
+// Flush implements message.Sink.
+func (j *joiner) Flush() error {
+	if j.mismatch {
+		return errMismatch
+	}
+	j.sinkErr = cmp.Or(j.sinkErr, j.sink.Flush())
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.meter.Await(j.clock.Now())
+	return j.sinkErr
+}

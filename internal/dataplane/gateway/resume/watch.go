@@ -1,0 +1,104 @@
+package resume
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
+)
+
+const (
+	// maxSlowSwitches bounds the tries that one body gets for more speed, because the site may throttle its downloads.
+	maxSlowSwitches = 2
+	// longestSilence is after how long a silent segment is given up if it can have no try beside it. Many clients wait only ten seconds.
+	longestSilence = 7 * time.Second
+)
+
+// watcher asks for the rest of a body beside a segment that is silent or very slow, and cuts the segment once the rest is on its way. Until
+// it is stopped, only the watcher changes the counts and the record of the download.
+type watcher struct {
+	d       *download
+	timer   clock.Timer
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	mu      sync.Mutex
+	stopped bool
+	// next is the segment that replaces the current one, or nil.
+	next *segment
+}
+
+func (d *download) watch() *watcher {
+	ctx, cancel := context.WithCancel(d.ctx)
+	w := &watcher{d: d, cancel: cancel}
+	w.running.Add(1)
+	// A fake clock holds its own lock during the callback.
+	w.timer = d.stage.clock.AfterFunc(quality.LeastSilence, func() { go w.run(ctx) })
+	return w
+}
+
+func (w *watcher) run(ctx context.Context) {
+	d, c := w.d, w.d.stage.clock
+	defer w.running.Done()
+	defer failure.Recover(d.stage.log, "resuming a response")
+	try := d.current.try
+	// A capped proxy may have no second lease.
+	mayDuplicate := tries.MayDuplicate(d.req) && !try.Proxy().Capped
+	for ; ctx.Err() == nil && d.mayAsk(); timing.Wait(ctx, c, nil, c.Now().Add(timing.Recheck)) {
+		usual, body := try.Performance().Expectation(), d.joiner.transfer()
+		stalled := usual.IsStalled(body)
+		slow := d.slowSwitches < maxSlowSwitches && usual.IsSlow(body) && body.Left() > quality.LeastSilence
+		switch {
+		case stalled && !mayDuplicate && body.Quiet >= longestSilence:
+			try.Cut()
+			return
+		case !stalled && !slow, !mayDuplicate, !try.Performance().AllowsSecondTry(c.Now().Add(-body.Elapsed)):
+			continue
+		case !stalled:
+			d.slowSwitches++
+		}
+		if next := d.ask(ctx); next != nil {
+			w.offer(next)
+			return
+		}
+		// The site may allow one download at a time.
+		mayDuplicate = false
+	}
+}
+
+func (w *watcher) offer(next *segment) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.stopped {
+		w.d.discard(next)
+		return
+	}
+	next.cancel = w.cancel
+	w.next = next
+	w.d.current.try.Cut()
+}
+
+// stop follows the end of the current segment. It returns the segment that has replaced it, or nil.
+func (w *watcher) stop() *segment {
+	next := w.takeNext()
+	if next == nil {
+		w.cancel()
+	}
+	if !w.timer.Stop() {
+		w.running.Wait()
+	}
+	return next
+}
+
+func (w *watcher) takeNext() *segment {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.stopped = true
+	return w.next
+}

@@ -1,0 +1,70 @@
+package retry
+
+import (
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// maxOrdinary bounds the failures in a row that are put down to chance. maxOrdinaryBound is for a request that returns to the same exit.
+const maxOrdinary, maxOrdinaryBound = 8, 2
+
+// mayBeChance reports whether o is a failure that working proxies have now and then. A timeout is none, because second tries have had their
+// chance by then.
+func mayBeChance(o *Outcome) bool {
+	if o.Cut || o.Aborted != nil || o.ClientLeft {
+		return false
+	}
+	closedByProxy := o.Fault.Cause == transport.Closed && o.Fault.Progress == transport.Connected && !o.Fault.Reused
+	gaveUp := o.Fault.Cause == transport.TunnelRefused && o.Sign == site.Timeout
+	return o.Kind == BrokenOff || o.Sign == site.NoConnection || o.Sign == site.Reset || closedByProxy || gaveUp
+}
+
+// mayBlameChance reports whether the request can simply be tried again after a try that has got so far.
+func (s *State) mayBlameChance(step quality.Step, progress transport.Progress, maxTries int) bool {
+	switch {
+	case !s.inspected(), s.Binding == Pinned, s.BestEffort:
+		return false
+	case s.failures.ordinary >= maxOrdinary, s.Binding != Unbound && s.failures.ordinary >= maxOrdinaryBound:
+		return false
+	case progress < transport.Sent:
+		return true
+	case step == quality.Receiving:
+		return s.blocked.broken < maxTries/2
+	}
+	// If the request keeps failing, the site or the URL is the likelier cause.
+	return progress == transport.Sent && s.mayRepeat(maxTries) && s.blocked.unanswered < maxTries/2
+}
+
+// afterOrdinary tries again at once, in the same tier, and concludes nothing about the site.
+func (s *State) afterOrdinary(o *Outcome) Action {
+	t := s.assess(o)
+	if o.Kind == BrokenOff { // the site has certainly done its work
+		s.blocked.broken++
+		s.blocked.spent++
+	} else if t.sent {
+		s.blocked.unanswered++
+	}
+	f := &s.failures
+	f.ordinary++
+	f.last = t.cause
+	f.wait = exits.WaitForAny
+	return Action{Step: Retry, Cause: t.cause, Blame: exits.BlameChance}
+}
+
+// isWorthRepeating reports whether the proxy of t may do better on a new connection, in case the request has no other.
+func (t *failedTry) isWorthRepeating() bool {
+	switch f := &t.Fault; f.Cause {
+	case transport.Closed:
+		return f.Progress >= transport.Connected || t.Rotating
+	case transport.TunnelRefused:
+		return f.Sign() == site.NoConnection
+	case transport.HandshakeFailed:
+		return true
+	case transport.Untrusted: // the entry may rotate
+		return t.Listed
+	default:
+		return false
+	}
+}

@@ -1,0 +1,82 @@
+package retry
+
+import (
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// countResponse adds the inspected response of t to the usage, and returns its ending.
+func (r *run) countResponse(t *tries.Try) gatewayapi.Ending {
+	r.req.Responses++
+	reported := t.Summary
+	if reported.Outcome == site.Failed && t.Exit.LimitsWith(reported.Sign) { // the usage and the log count such a server error as the limit that it is
+		reported.Outcome = site.Limited
+		reported.Result = site.RateLimited
+	}
+	if r.state.Binding != Pinned { // it would distort the figures of the crawl that it is meant to explain
+		r.o.Usage.AddTry(t.Exit.UsageKey(), reported, reported.Outcome != site.Unreachable)
+	}
+	return ending(&reported, t.Status)
+}
+
+// countFailure adds a failure to the usage if the site may have caused it, and returns it.
+func (r *run) countFailure(o Outcome) Outcome {
+	if o.Sign != (site.Sign{}) && !o.Ordinary && r.state.Binding != Pinned {
+		r.o.Usage.AddTry(r.current.UsageKey(), site.Summary{Sign: o.Sign}, false)
+	}
+	return o
+}
+
+// countOthers adds the tries that have lost a race to the usage and the log. If none has succeeded, they count against the Site's maxTries.
+func (r *run) countOthers(result tries.Result) {
+	for _, t := range result.Others {
+		var end gatewayapi.Ending
+		if t.Status != 0 {
+			end = r.countResponse(t)
+		}
+		switch {
+		case t.Stopped == tries.Overtaken, t.Stopped == tries.Needless, t.Fault == nil && end.Result == gatewayapi.OK:
+			end = gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeOvertaken}
+		case t.Fault != nil:
+			end = failedEnding(t, r.state.assess(&Outcome{Fault: *t.Fault}).cause)
+		}
+		r.record(t, end)
+		if t.Step > quality.Connecting && result.Try.Fault != nil {
+			r.state.blocked.spent++
+		}
+	}
+}
+
+// record notes how t has ended, unless it was a scout.
+func (r *run) record(t *tries.Try, e gatewayapi.Ending) {
+	if isScout := t == r.last && t.Exit != r.req.LastTry; !isScout {
+		r.req.Record.AddTry(t.Exit.Proxy(), t.Exit.ExitName(), t.Kind, e)
+	}
+}
+
+// failedEnding describes a try with a fault for the log of requests.
+func failedEnding(t *tries.Try, cause *message.Failure) gatewayapi.Ending {
+	switch {
+	case t.Stopped == tries.ClientLeft:
+		return gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeClientLeft}
+	case t.Status != 0 && t.Summary.Outcome == site.Normal:
+		return gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeIncomplete}
+	}
+	return failure.Ending(cause)
+}
+
+// ending describes a response with that status for the log of requests.
+func ending(s *site.Summary, status int) gatewayapi.Ending {
+	switch {
+	case s.Outcome == site.Failed && s.Result == site.OK:
+		return gatewayapi.Ending{Result: gatewayapi.Failed, Status: status}
+	case s.Outcome == site.Unreachable:
+		return gatewayapi.Ending{Result: gatewayapi.Failed, Status: status, Error: failure.SiteUnreachable.Code}
+	default:
+		return gatewayapi.Ending{Result: gatewayapi.Outcome(s.Result), Status: status, Rule: s.Rule}
+	}
+}

@@ -1,0 +1,102 @@
+package retry
+
+import (
+	"context"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// run is one request on its way through the loop. Once the client has a response, it is also the body of that.
+type run struct {
+	o      *Options
+	req    *pipeline.Request
+	state  State
+	search exits.Search
+
+	// last is the latest try until the client has its response, and current is its exit.
+	last    *tries.Try
+	current *exits.Try
+	// withheld is the last blocked response that fitted in memory.
+	withheld *withheld
+	// held counts the bytes of the request's body that are in Options.Bodies.
+	held int
+	// Body is that of the response which the client gets, and cancel that of its try.
+	message.Body
+	cancel context.CancelFunc
+}
+
+func newRun(o *Options, req *pipeline.Request) *run {
+	r, page := &run{o: o, req: req}, pageOf(req)
+	r.state = NewState(Request{Mode: modeOf(req), Binding: bindingOf(req), Repeat: repeatOf(req.Request), Page: page, DialTimeout: o.DialTimeout})
+	r.search.Begin(o.Exits, exits.Query{
+		Client: req.From, Host: req.SiteHost, Page: page, Peer: req.Client, Affinity: req.Affinity, Barred: req.Barred, Undelayed: req.Undelayed,
+	})
+	if req.Continues != nil {
+		r.search.Continue(req.Continues)
+	}
+	return r
+}
+
+func pageOf(req *pipeline.Request) exits.Page {
+	if !req.Inspected {
+		return exits.Page{}
+	}
+	page := exits.Page{
+		Address: req.Address, ServerName: req.ServerName, Path: req.Path, Use: control.PageUse(req.Request), HasBody: req.Length != 0,
+		BestEffort: req.IsThirdParty(), Decoration: isDecoration(req.Request), Deadline: req.Record.Arrived.Add(req.From.Wait),
+	}
+	if page.Decoration {
+		page.Deadline = req.Record.Arrived.Add(min(req.From.Wait, decorationWait))
+	} else if !page.BestEffort { // one image must not stop the pages of its login
+		page.Login = control.Login(req.Request)
+	}
+	if host := req.Find("Host"); host != nil {
+		page.Authority = host.Value
+	}
+	return page
+}
+
+// decorationWait is as long as a tunnel waits by default.
+const decorationWait = 10 * time.Second
+
+// isDecoration reports whether a browser waits for req before it calls a page loaded, although the page works without it.
+func isDecoration(req *message.Request) bool {
+	purpose := req.Find("Sec-Fetch-Dest")
+	if purpose == nil || purpose.Value == "empty" {
+		return false
+	}
+	kind := site.ResourceOf(req)
+	return kind == site.Image || kind == site.Font || kind == site.Media
+}
+
+func modeOf(req *pipeline.Request) Mode {
+	switch {
+	case req.IsTunnel():
+		return Tunnel
+	case !req.Inspected:
+		return Plain
+	case req.Inside == message.NoTunnel:
+		return InspectedPlain
+	}
+	return InspectedInTunnel
+}
+
+func bindingOf(req *pipeline.Request) Binding {
+	switch c := req.From; {
+	case c.Pin != "":
+		return Pinned
+	case req.Affinity.IsLogin():
+		return Login
+	case c.Session == "":
+		return Unbound
+	case c.Strict:
+		return StrictSession
+	}
+	return Session
+}

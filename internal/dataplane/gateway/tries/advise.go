@@ -1,0 +1,172 @@
+package tries
+
+import (
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+)
+
+const (
+	// crowdFactor is how many times as long a third try waits as a second. If two tries are silent, the page is probably slow itself.
+	crowdFactor = 3
+	// hopelessAfter is the shortest silence for which a try is given up.
+	hopelessAfter = 45 * time.Second
+	// timeoutMargin is how long before a usual timeout a body is released.
+	timeoutMargin = 1500 * time.Millisecond
+	// longestStall bounds the hold of a body that has fallen silent, while another try may still replace it.
+	longestStall = time.Minute
+)
+
+// usualTimeouts are how long clients commonly wait for a byte.
+var usualTimeouts = []time.Duration{10 * time.Second, 15 * time.Second, 20 * time.Second, 30 * time.Second, time.Minute}
+
+// progress is how far a running try has got.
+type progress struct {
+	step quality.Step
+	// age is the time since the try began, and inStep since its step began.
+	age, inStep time.Duration
+	// body is set if held is.
+	held bool
+	body quality.Transfer
+}
+
+// situation is a race at one moment.
+type situation struct {
+	quality.Expectation
+	// running has the tries that have an exit, the oldest first. It is not empty.
+	running []progress
+	// waited is how long the client has waited.
+	holdTime, waited time.Duration
+	// mayConnect says that another try may be started, and mayDuplicate that it may send the request although one has done so.
+	mayConnect, mayDuplicate bool
+	// mayGiveUp is as in Plan.
+	mayGiveUp bool
+}
+
+// advice is what a race does next.
+type advice struct {
+	action action
+	// try is the position in situation.running of the body to release.
+	try int
+}
+
+type action uint8
+
+const (
+	keepWaiting action = iota
+	// connect starts a try beside those that are connecting. Only the first to connect sends the request.
+	connect
+	// duplicate starts a try beside one that has sent the request.
+	duplicate
+	// release passes a body on that is not complete.
+	release
+	// giveUp cuts the only try, so that the request is sent again.
+	giveUp
+)
+
+// advise is pure.
+func advise(s situation) advice {
+	if i, due := s.bodyToRelease(); due {
+		return advice{action: release, try: i}
+	}
+	sent := s.count(func(p progress) bool { return p.step > quality.Connecting })
+	newest := s.running[len(s.running)-1]
+	switch {
+	case s.isHopeless(newest):
+		return advice{action: giveUp}
+	case !s.mayConnect, s.count(s.isLate) < len(s.running):
+	case newest.step == quality.Connecting && newest.age < s.Connect<<(len(s.running)-sent-1):
+	// A host that never accepts a connection gets them ever more rarely.
+	case sent == 0:
+		return advice{action: connect}
+	case sent > 1 && newest.age < crowdFactor*s.Silence*time.Duration(sent-1):
+	case s.mayDuplicate:
+		return advice{action: duplicate}
+	}
+	return advice{action: keepWaiting}
+}
+
+// isHopeless reports whether p has outlasted all second tries by far. The site has responded to those, so the page is hardly just slow.
+func (s *situation) isHopeless(p progress) bool {
+	isLast := len(s.running) == 1 && !s.mayDuplicate
+	return s.mayGiveUp && isLast && p.step == quality.Waiting && p.inStep >= max(hopelessAfter, crowdFactor*s.Silence)
+}
+
+func (s *situation) isLate(p progress) bool {
+	switch p.step {
+	case quality.Connecting:
+		return p.inStep >= s.Connect
+	case quality.Waiting:
+		return p.inStep >= s.Silence
+	default:
+		return p.held && (s.IsStalled(p.body) || s.IsSlow(p.body))
+	}
+}
+
+func (s *situation) isStalled(p progress) bool { return p.held && s.IsStalled(p.body) }
+
+// bodyToRelease returns the body that the client must get now, although it is not complete.
+func (s *situation) bodyToRelease() (position int, due bool) {
+	for i, p := range s.running {
+		switch {
+		case !p.held, p.age < s.holdTime, p.inStep < responsebody.BriefHold:
+		case p.inStep < s.holdTime && s.isBetweenTimeouts():
+		case p.age < s.holdTime+responsebody.BriefHold && s.isWorthAMoment(p):
+		case !s.isStalled(p) && p.body.Quiet > p.body.LongestGap+timing.Recheck:
+		// It is not clear yet whether the body is still arriving.
+		case !s.isStalled(p):
+			return s.furthestBody(i), true
+		case s.pausesByItself(p):
+			return i, true
+		case s.count(s.isStalled) == len(s.running) && !s.mayDuplicate, p.body.Quiet >= longestStall:
+			// No other try will replace it.
+			return i, true
+		}
+	}
+	return 0, false
+}
+
+// isBetweenTimeouts reports whether the client has outlasted the first of usualTimeouts, and is not about to meet the next.
+func (s *situation) isBetweenTimeouts() bool {
+	next, _ := slices.BinarySearch(usualTimeouts, s.waited)
+	return next > 0 && next < len(usualTimeouts) && usualTimeouts[next]-s.waited > timeoutMargin
+}
+
+// pausesByItself reports whether two bodies have fallen silent at about the same place as p, so that no proxy is the cause.
+func (s *situation) pausesByItself(p progress) bool {
+	const tolerance = 1024
+	return s.count(func(other progress) bool {
+		apart := max(other.body.Size-p.body.Size, p.body.Size-other.body.Size)
+		return s.isStalled(other) && apart <= tolerance+p.body.Size/10
+	}) > 1
+}
+
+// isWorthAMoment reports whether a slightly longer hold could save the client from an incomplete body.
+func (s *situation) isWorthAMoment(p progress) bool {
+	hasRival := len(s.running) > 1
+	mayHaveStopped := p.body.Quiet > timing.Recheck
+	nearlyWhole := p.body.Length > 0 && p.body.Left() < responsebody.BriefHold
+	return hasRival || mayHaveStopped || nearlyWhole
+}
+
+// furthestBody returns the position of the largest body that is still arriving, as that at best is.
+func (s *situation) furthestBody(best int) int {
+	for i, p := range s.running {
+		if p.held && !s.isStalled(p) && p.body.Size > s.running[best].body.Size {
+			best = i
+		}
+	}
+	return best
+}
+
+func (s *situation) count(matches func(progress) bool) (n int) {
+	for _, p := range s.running {
+		if matches(p) {
+			n++
+		}
+	}
+	return n
+}

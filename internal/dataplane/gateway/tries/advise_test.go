@@ -1,0 +1,55 @@
+package tries
+
+import (
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+)
+
+func TestAdvise(t *testing.T) {
+	const s = time.Second
+	connecting := func(age time.Duration) progress { return progress{step: quality.Connecting, age: age, inStep: age} }
+	waiting := func(age time.Duration) progress { return progress{step: quality.Waiting, age: age, inStep: age} }
+	body := func(age, quiet time.Duration, size int64) progress {
+		return progress{step: quality.Receiving, age: age, inStep: age, held: true, body: quality.Transfer{Size: size, Length: -1, Elapsed: age, Quiet: quiet}}
+	}
+	lateBody := func(age time.Duration) progress {
+		p := body(2*s, 0, 1e6)
+		p.age = age
+		return p
+	}
+	for name, c := range map[string]struct {
+		running     []progress
+		noDuplicate bool
+		want        advice
+	}{
+		"a usual wait":                             {running: []progress{waiting(2 * s)}},
+		"a silent try":                             {running: []progress{waiting(3 * s)}, want: advice{action: duplicate}},
+		"a silent POST":                            {running: []progress{waiting(30 * s)}, noDuplicate: true},
+		"a POST that cannot connect":               {[]progress{connecting(2 * s)}, true, advice{action: connect}},
+		"a third connection waits longer":          {running: []progress{connecting(5 * s), connecting(3 * s)}},
+		"a third try waits longer":                 {running: []progress{waiting(9 * s), waiting(6 * s)}},
+		"a third try":                              {running: []progress{waiting(12 * s), waiting(9 * s)}, want: advice{action: duplicate}},
+		"a try that has outlasted all others":      {[]progress{waiting(45 * s)}, true, advice{action: giveUp}},
+		"a page that is slow for every try":        {running: []progress{waiting(90 * s), waiting(80 * s)}, noDuplicate: true},
+		"a body of usual speed":                    {running: []progress{body(7*s, 0, 1e6)}},
+		"a very slow body":                         {running: []progress{body(3*s, 0, 1000)}, want: advice{action: duplicate}},
+		"a body that is still arriving":            {running: []progress{body(8*s, 0, 1e6)}, want: advice{action: release}},
+		"the further of two bodies":                {running: []progress{body(9*s, 0, 1000), body(5*s, 0, 1e6)}, want: advice{release, 1}},
+		"a silent body waits for the second try":   {running: []progress{body(9*s, 5*s, 1e6), waiting(s)}},
+		"a silent body without a second try":       {[]progress{body(9*s, 5*s, 1e6)}, true, advice{action: release}},
+		"a page that pauses by itself":             {running: []progress{body(9*s, 8*s, 5e4), body(6*s, 5*s, 5e4)}, want: advice{action: release}},
+		"two bodies that stop at different places": {running: []progress{body(9*s, 8*s, 5e4), body(6*s, 5*s, 1e4)}},
+		"a client with a longer timeout":           {running: []progress{lateBody(25 * s)}},
+		"which is about to end":                    {running: []progress{lateBody(29 * s)}, want: advice{action: release}},
+	} {
+		got := advise(situation{
+			Expectation: quality.Expectation{Connect: 2 * s, Silence: 3 * s, Rate: 1e5}, running: c.running, holdTime: 8 * s, waited: c.running[0].age,
+			mayConnect: true, mayDuplicate: !c.noDuplicate, mayGiveUp: true,
+		})
+		if got != c.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+		}
+	}
+}

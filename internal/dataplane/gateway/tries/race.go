@@ -1,0 +1,224 @@
+package tries
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/go-logr/logr"
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// Runner carries out tries. All its fields are required.
+type Runner struct {
+	Transport transport.Sender
+	Controls  *control.Sender
+	Bodies    *responsebody.Store
+	Clock     clock.WithDelayedExecution
+	Log       logr.Logger
+}
+
+// Plan says how a request is sent.
+type Plan struct {
+	Request   *message.Request
+	Principal string
+	// Arrived is when the client has begun to wait.
+	Arrived time.Time
+	// Search has given out Exit, and gives out the exits of second tries.
+	Search *exits.Search
+	Exit   *exits.Try
+	// Attempt has the limits of each try, without its route.
+	Attempt *transport.Attempt
+
+	// Inspected says that the response is classified, and ChecksSilence that a long silence causes a control request.
+	Inspected, ChecksSilence bool
+	// Repeatable says that the request is sent again if a short body breaks off, and Holds that longer bodies are held for that too.
+	Repeatable, Holds bool
+	// Races allows second tries. Duplicates is how many of them may send the request after another try has done so.
+	Races      bool
+	Duplicates int
+	// MayGiveUp allows cutting a try that stays silent although all of those have ended.
+	MayGiveUp bool
+}
+
+// Result is the end of a race.
+type Result struct {
+	// Try has the response or the fault that counts. Its receiver must close it, and give its exit back.
+	Try *Try
+	// Others have ended already.
+	Others []*Try
+}
+
+// race is the tries of one Plan. The first runs on the goroutine of its request, so that a quick request costs only a timer.
+type race struct {
+	o     *Runner
+	plan  Plan
+	first Try
+	// template is the request as it was before the first try.
+	template message.Request
+	// supervised waits for the supervisor and its tries, and changed wakes the supervisor.
+	supervised sync.WaitGroup
+	changed    timing.Signal
+
+	mu sync.Mutex
+	// running has the tries that have not ended, the oldest first. The newest may still be waiting for its exit.
+	running []*Try
+	result  Result
+	// duplicates counts the tries that have sent the request after another, and rejections those among them that the site has rejected.
+	duplicates, rejections int
+	// notBefore is the earliest time for another try.
+	notBefore time.Time
+}
+
+// Run blocks until one try has a response that the client could get, or until none is worth waiting for. It returns soon after ctx ends.
+func (o *Runner) Run(ctx context.Context, plan Plan) Result {
+	r := &race{o: o, plan: plan, template: *plan.Request, changed: timing.NewSignal()}
+	first := &r.first
+	own, cancel := context.WithCancel(ctx)
+	*first = Try{Exit: plan.Exit, Attempt: *plan.Attempt, race: r, request: plan.Request, Cancel: cancel}
+	first.entered[quality.Connecting] = o.Clock.Now()
+	r.running = []*Try{first}
+
+	r.supervised.Add(1)
+	// A fake clock holds its own lock during the callback.
+	late := o.Clock.AfterFunc(quality.LeastSilence, func() { go (&supervisor{race: r}).run(ctx) })
+	first.run(own)
+	r.finish(first)
+	if !late.Stop() {
+		r.supervised.Wait()
+	}
+	if t := r.result.Try; !t.duplicate {
+		plan.Request.Inform = t.request.Inform // the client gets the interim responses of one try
+	}
+	return r.result
+}
+
+// connected follows the opening of the connection of t. It ends the tries that are still connecting, so that only one of them sends the request.
+func (r *race) connected(t *Try) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if t.Stopped != NotStopped || t.Step != quality.Connecting {
+		return
+	}
+	t.Timing.Connect = r.enterLocked(t, quality.Waiting)
+	if t.duplicate {
+		r.duplicates++
+	}
+	r.stopOthersLocked(t, quality.Connecting)
+}
+
+// responded follows the head of the response to t, and returns the time.
+func (r *race) responded(t *Try) time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t.Timing.Wait = r.enterLocked(t, quality.Receiving)
+	t.headStatus = t.Response.Status
+	return t.entered[quality.Receiving]
+}
+
+func (r *race) holds(t *Try, body *responsebody.Held) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t.held = body
+}
+
+// enterLocked moves t to its next step, and returns how long the last one has taken.
+func (r *race) enterLocked(t *Try, step quality.Step) time.Duration {
+	t.entered[step] = r.o.Clock.Now()
+	took := t.entered[step].Sub(t.entered[t.Step])
+	t.Step = step
+	return took
+}
+
+// stopOthersLocked ends the tries beside winner that have got no further than a step.
+func (r *race) stopOthersLocked(winner *Try, upTo quality.Step) {
+	why := Overtaken
+	for _, t := range r.running {
+		if t == winner {
+			why = Needless
+		} else if t.Step <= upTo {
+			t.stopLocked(why)
+		}
+	}
+}
+
+// finish follows the run of t. Unless t ends the race, it gives its exit back.
+func (r *race) finish(t *Try) {
+	defer r.changed.Send()
+	isResult := r.settle(t)
+	switch {
+	case !t.duplicate:
+	case t.Step == quality.Connecting:
+		r.plan.Exit.Performance().RefundSecondTry()
+	case t.Stopped != Overtaken:
+		t.Exit.Performance().SecondTryEnded(isResult && t.Fault == nil)
+	}
+	if isResult {
+		return
+	}
+	t.Close()
+	if t.Exit == nil {
+		return
+	}
+	failed := t.Stopped == NotStopped && t.Fault != nil && !t.Exit.WasCut()
+	if failed || t.Stopped == Overtaken {
+		r.o.Controls.Start(t.Exit.Performance().Lose(t.Step), &r.template)
+	} else {
+		t.Exit.Fail(exits.BlameNobody)
+	}
+}
+
+// settle takes t out of the race, and reports whether it is the result.
+func (r *race) settle(t *Try) (isResult bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch isResult = r.endsRaceLocked(t); {
+	case isResult:
+		r.result.Try = t
+		r.stopOthersLocked(t, quality.Receiving)
+	case t.Exit == nil:
+		r.notBefore = r.o.Clock.Now().Add(quality.LeastSilence)
+	default:
+		r.result.Others = append(r.result.Others, t)
+	}
+	if !isResult && t.Response != nil {
+		r.notBefore = r.o.Clock.Now().Add(max(quality.LeastSilence<<min(2*r.rejections, 4), t.Summary.RetryAfter))
+		r.rejections++
+	}
+	r.running = slices.DeleteFunc(r.running, func(other *Try) bool { return other == t })
+	return isResult
+}
+
+// endsRaceLocked reports whether the request goes on with the response or the fault of t.
+func (r *race) endsRaceLocked(t *Try) bool {
+	if t.Exit == nil || t.Stopped == Overtaken || t.Stopped == Needless || r.result.Try != nil {
+		return false
+	}
+	isOlder := true
+	for _, other := range r.running {
+		isOlder = isOlder && other != t
+		switch {
+		case other == t, other.Stopped != NotStopped:
+		case t.Fault != nil && (isOlder || other.Step > quality.Connecting):
+			// The other try may still succeed.
+			return false
+
+		case isOlder && t.isRejected():
+			// The site may reject t only because it is busy with the first.
+			return false
+		case isOlder && other.held != nil && other.headStatus != t.Status:
+			// The first has used up the link.
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,143 @@
+package tries
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+)
+
+// maxSecondTries bounds those of one race, whether or not they get as far as the site.
+const maxSecondTries = 8
+
+// supervisor watches a race that has lasted longer than quality.LeastSilence, and carries out what advise says.
+type supervisor struct {
+	*race
+	// started counts the second tries that have got an exit. The mutex of the race guards it.
+	started int
+}
+
+// run returns once the race has its result.
+func (s *supervisor) run(ctx context.Context) {
+	defer s.supervised.Done()
+	for ctx.Err() == nil && s.review(ctx) {
+		timing.Wait(ctx, s.o.Clock, s.changed, s.o.Clock.Now().Add(timing.Recheck))
+	}
+	if ctx.Err() != nil { // opening a tunnel does not end with the context
+		s.abandon()
+	}
+}
+
+// review acts once, and reports whether there may be more to do.
+func (s *supervisor) review(ctx context.Context) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	live := slices.DeleteFunc(slices.Clone(s.running), func(t *Try) bool { return t.Exit == nil || t.Stopped != NotStopped })
+	switch {
+	case s.result.Try != nil, len(live) == 0:
+		return false
+	case !s.plan.Inspected && (!s.plan.Races || live[0].Step > quality.Connecting):
+		return false
+	case s.plan.Inspected && s.template.Client.Left():
+		s.abandonLocked()
+		return false
+	}
+
+	now := s.o.Clock.Now()
+	next := advise(s.situationLocked(live, now))
+	awaitsExit := s.running[len(s.running)-1].Exit == nil
+	switch newest := live[len(live)-1]; {
+	case next.action == release:
+		live[next.try].held.Release()
+
+	case next.action == giveUp:
+		newest.stopLocked(Cancelled)
+	case next.action == keepWaiting, awaitsExit, now.Before(s.notBefore):
+	case next.action == connect, s.plan.Exit.Performance().AllowsSecondTry(newest.entered[quality.Connecting]):
+		s.startLocked(ctx, live, next.action)
+	}
+	return true
+}
+
+func (s *supervisor) situationLocked(live []*Try, now time.Time) situation {
+	mayConnect := s.plan.Races && s.started < maxSecondTries
+	found := situation{
+		Expectation: s.plan.Exit.Performance().Expectation(), holdTime: s.o.Bodies.HoldTime(s.plan.Principal),
+		waited: now.Sub(s.plan.Arrived), mayConnect: mayConnect, mayDuplicate: mayConnect && s.duplicates < s.plan.Duplicates, mayGiveUp: s.plan.MayGiveUp,
+	}
+	for _, t := range live {
+		p := progress{step: t.Step, age: now.Sub(t.entered[quality.Connecting]), inStep: now.Sub(t.entered[t.Step]), held: t.held != nil}
+		if p.held {
+			p.body = t.held.Transfer()
+		}
+		found.running = append(found.running, p)
+	}
+	return found
+}
+
+func (s *supervisor) abandon() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.abandonLocked()
+}
+
+// abandonLocked ends all tries, because nobody would read their responses.
+func (s *supervisor) abandonLocked() {
+	why := Cancelled
+	if s.plan.Inspected && s.template.Client.Left() {
+		why = ClientLeft
+	}
+	for _, t := range s.running {
+		if t.held != nil && why == ClientLeft {
+			s.o.Bodies.ClientLeft(s.plan.Principal, s.o.Clock.Since(s.plan.Arrived))
+		}
+		t.stopLocked(why)
+	}
+}
+
+func (s *supervisor) startLocked(ctx context.Context, live []*Try, why action) {
+	ctx, cancel := context.WithCancel(ctx)
+	t := &Try{Kind: gatewayapi.SecondTry, Attempt: *s.plan.Attempt, race: s.race, request: new(s.template), Cancel: cancel, duplicate: why == duplicate}
+	if t.duplicate { // both belong to the try that has sent the request first
+		t.request.Inform = nil
+		t.request.Window = nil
+	}
+	var beside []*exits.Try
+	for _, other := range live {
+		beside = append(beside, other.Exit)
+	}
+	s.running = append(s.running, t)
+	s.supervised.Go(func() { s.runSecond(ctx, t, beside) })
+}
+
+func (s *supervisor) runSecond(ctx context.Context, t *Try, beside []*exits.Try) {
+	defer s.finish(t)
+	defer failure.Recover(s.o.Log, "a second try")
+	t.Fault = &transport.Fault{Progress: transport.Sent} // in case of a panic
+	exit := s.plan.Search.AcquireSecond(ctx, beside)
+	if exit != nil && s.admit(t, exit) {
+		t.Attempt.Reuse = !slices.ContainsFunc(beside, exit.SharesExit) // an HTTP/2 connection of that exit may be the silent one
+		t.run(ctx)
+	} else if exit != nil {
+		exit.Fail(exits.BlameNobody)
+	}
+}
+
+// admit gives t its exit, and reports false if t is not needed any more.
+func (s *supervisor) admit(t *Try, exit *exits.Try) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if t.Stopped != NotStopped {
+		return false
+	}
+	s.started++
+	t.Exit = exit
+	t.entered[quality.Connecting] = s.o.Clock.Now()
+	return true
+}

@@ -1,0 +1,157 @@
+// Package tries carries out the tries of a request. A Try (try.go) owns its exit, its connection, its response and its cancellation. A race
+// (race.go) starts a second try beside a late one, and keeps the one that ends first. The pure function advise (advise.go) says when.
+package tries
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// Try is one attempt to get a response through one exit. Its exported fields are final once Runner.Run has returned.
+type Try struct {
+	Exit    *exits.Try
+	Kind    gatewayapi.TryKind
+	Attempt transport.Attempt
+
+	// Either Response or Fault is set. Summary and Status describe an inspected response, even if its body has then broken off.
+	Response *message.Response
+	Fault    *transport.Fault
+	Summary  site.Summary
+	Status   int
+	Timing   quality.Timing
+	// Cancel breaks the response off. It must be called by a receiver that closes the body itself.
+	Cancel context.CancelFunc
+
+	race    *race
+	request *message.Request
+
+	// The mutex of the race guards the remaining fields.
+
+	// Step is how far the try has got, and Stopped why the race has ended it.
+	Step    quality.Step
+	Stopped Stop
+	// entered has when each step has begun.
+	entered [quality.Receiving + 1]time.Time
+	// duplicate says that another try had sent the request when this one began.
+	duplicate bool
+	// held is nil unless the body is held, and headStatus is the status of that response.
+	held       *responsebody.Held
+	headStatus int
+}
+
+// Stop is why a race has ended a try.
+type Stop uint8
+
+// The reasons.
+const (
+	NotStopped Stop = iota
+	// Overtaken means that a later try was quicker, and Needless that an earlier one was.
+	Overtaken
+	Needless
+	ClientLeft
+	// Cancelled means that the try was given up, or that the context of the request has ended.
+	Cancelled
+)
+
+// run blocks until the client could get the response, or the try has failed.
+func (t *Try) run(ctx context.Context) {
+	o, plan := t.race.o, &t.race.plan
+	t.Attempt.Route = t.Exit.Route()
+	t.Attempt.Connected = func() { t.race.connected(t) }
+	if plan.ChecksSilence {
+		t.Attempt.Patience = t.Exit.Patience()
+		t.Attempt.Silent = func() { o.Controls.Start(t.Exit.Silent(), t.request) }
+	}
+	t.Response, t.Fault = o.Transport.RoundTrip(ctx, t.request, &t.Attempt)
+	t.Timing.Reused = t.Attempt.Reused
+	if t.Fault != nil || !plan.Inspected {
+		return
+	}
+	now := t.race.responded(t)
+	t.Status = t.Response.Status
+	t.Summary = control.Summarize(t.Exit, &t.Attempt, t.request, t.Response, now)
+	t.Summary.Unmirrored = t.Attempt.Unmirrored()
+	if t.Summary.Outcome != site.Normal || !plan.Repeatable || t.Response.Tunnel != nil {
+		return
+	}
+	err := t.hold(now)
+	t.Timing.Receive = o.Clock.Since(now)
+	if err != nil {
+		t.Close()
+		t.Fault = &transport.Fault{Cause: transport.Closed, Progress: transport.Sent}
+	}
+}
+
+// hold keeps the body from the client for as long as it may, and returns an error if it breaks off meanwhile.
+func (t *Try) hold(began time.Time) error {
+	o, resp := t.race.o, t.Response
+	if resp.Length <= site.BodyLimit { // a short body needs no goroutine, and keeps its framing
+		prefix := resp.Peek(site.BodyLimit)
+		t.Timing.Size = int64(len(prefix.Content))
+		if prefix.Complete || prefix.Err != nil {
+			return prefix.Err
+		}
+	}
+	if !t.race.plan.Holds {
+		return nil
+	}
+	var timeout <-chan time.Time
+	switch responsebody.TreatmentOf(t.request, &resp.Head) {
+	case responsebody.Pass:
+		return nil
+	case responsebody.HoldBriefly:
+		if t.Timing.Size < site.BodyLimit { // Peek has waited that long already
+			return nil
+		}
+		timer := o.Clock.NewTimer(responsebody.BriefHold - o.Clock.Since(began))
+		defer timer.Stop()
+		timeout = timer.C()
+	case responsebody.HoldWhole: // the race releases it
+	}
+	held := o.Bodies.Hold(responsebody.Source{
+		Response: resp, Began: began, Peeked: t.Timing.Size, Principal: t.race.plan.Principal, Client: t.request.Client, Interrupt: t.Cancel,
+	})
+	t.race.holds(t, held)
+	select {
+	case <-held.Over():
+	case <-timeout:
+	}
+	t.Timing.Size = held.Transfer().Size
+	return held.Err()
+}
+
+// Close closes the response, if there is one. The exit must still be given back.
+func (t *Try) Close() {
+	if t.Response != nil {
+		t.Response.Body.Close()
+		t.Response = nil
+	}
+	t.Cancel()
+}
+
+// stopLocked makes the try fail. If it has not sent the request yet, it never will.
+func (t *Try) stopLocked(why Stop) {
+	if t.Stopped != NotStopped {
+		return
+	}
+	t.Stopped = why
+	t.Cancel()
+	if t.Exit != nil {
+		t.Exit.Cut()
+	}
+}
+
+// isRejected reports whether the response is one that another try could improve.
+func (t *Try) isRejected() bool {
+	return t.Summary.Outcome != site.Normal || t.Status >= http.StatusInternalServerError
+}
