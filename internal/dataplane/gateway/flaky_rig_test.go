@@ -45,7 +45,6 @@ type path struct{ proxy, parameters, site string }
 func (p path) scheme(proxy *fleet.Proxy) { proxy.Endpoint.Scheme = p.proxy }
 
 func onEveryPath(t *testing.T, f func(*testing.T, path)) {
-	t.Parallel()
 	for name, p := range map[string]path{
 		"HTTPS":  {"http", "", "https://shop.test"},
 		"HTTP":   {"http", "", "http://shop.test"},

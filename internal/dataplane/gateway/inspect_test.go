@@ -187,7 +187,7 @@ func TestInspect_KeepsMessagesAsTheyAre(t *testing.T) {
 }
 
 func TestInspect_StreamsEventsOneByOneDespiteABodyRule(t *testing.T) {
-	for _, kind := range []string{"text/event-stream", "text/html"} {
+	for _, kind := range []string{"text/event-stream", "text/plain", "text/html"} {
 		t.Run(kind, func(t *testing.T) {
 			received := make(chan struct{})
 			w := newWeb(t, func(w http.ResponseWriter, v visit) {
@@ -203,7 +203,8 @@ func TestInspect_StreamsEventsOneByOneDespiteABodyRule(t *testing.T) {
 				}
 			})
 			w.addExit("a")
-			w.setSite(site.Spec{Rules: []site.Rule{{Match: site.Match{BodyContains: "captcha"}, Result: site.Banned}}})
+			// HTML would otherwise be held until it is complete.
+			w.setSite(site.Spec{Streaming: kind == "text/html", Rules: []site.Rule{{Match: site.Match{BodyContains: "captcha"}, Result: site.Banned}}})
 			events := bufio.NewReader(w.startInspector().openShop().ask("GET", "/", "").Body)
 			for n := range 3 {
 				line, err := events.ReadString('\n')

@@ -89,10 +89,9 @@ func (r *request) reusable(key reuseKey, now time.Time) *vendorExit {
 	for _, idle := range slices.Backward(r.m.vendor.reusable[key]) {
 		e := exit{idle.proxy, idle}
 		standing := known.Standing(ev.describe(e), now)
-		suits := standing.Access == blocks.Open && (len(r.rejections) == 0 || !standing.Unreliable)
-		if len(r.beside) > 0 && standing != (blocks.Standing{}) { // a second try needs an exit that works
-			continue
-		}
+		// Pacing asks isOpen again, and would send the request back for ever if that disagreed.
+		suits := standing.Access != blocks.AwaitsTest && r.isOpen(e, now) && (len(r.rejections) == 0 || !standing.Unreliable)
+
 		if idle.expires.After(now) && e.current() && suits && !slices.Contains(r.passed.vendorExits, idle) {
 			return idle
 		}

@@ -154,6 +154,10 @@ func (c *Check) Report(got ControlResult) (further []*Check) {
 	if c.mustRepeatLocked(got, now) {
 		return nil
 	}
+	if c.forSilence {
+		c.forSilence = false
+		m.evidence.endSilence(t, !got.Conclusive || got.Outcome == site.Unreachable)
+	}
 	if c.rotation != nil {
 		found = c.rotation.take(&got, now)
 	}
@@ -193,10 +197,7 @@ func (c *Check) observeLocked(got ControlResult, now time.Time) []*Check {
 	if got.Conclusive {
 		result.Sent = t.sent
 	}
-	if c.forSilence {
-		c.forSilence = false
-		m.evidence.endSilence(t, !got.Conclusive || got.Outcome == site.Unreachable)
-	}
+
 	return m.observe(t, result, now)
 }
 

@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// MaxSize bounds what is held of one body, and MaxTotal of all bodies of one gateway.
-	MaxSize  = 2 << 20
+	// MaxSize bounds what is held of one body.
+	MaxSize = 2 << 20
+	// MaxTotal bounds all held bodies of one gateway.
 	MaxTotal = 64 << 20
 	// LongestHold counts from the beginning of a try. Many clients wait only ten seconds for a byte.
 	LongestHold = 8 * time.Second
