@@ -103,9 +103,9 @@ func TestSecondTries_SpareTheRequestsThatADuplicateCouldBreak(t *testing.T) {
 	eventually.True(t, "all arrive", func() bool { return w.count("/once") == len(spared) })
 	clients.Go(func() { g.crawler("").get("/page") })
 	w.advanceUntil(stopped, "a later page has got two more tries", func() bool { return w.count("/page") > 2 })
+	w.want("requests at the site", fmt.Sprint(w.count("/once")), fmt.Sprint(len(spared)))
 	close(finish)
 	clients.Wait()
-	w.want("requests at the site", fmt.Sprint(w.count("/once")), fmt.Sprint(len(spared)))
 }
 
 func TestSecondTries_RaceAConnectionThatHangs(t *testing.T) {
