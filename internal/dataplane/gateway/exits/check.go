@@ -114,7 +114,9 @@ func (c *Check) Next(ctx context.Context) *ControlRequest {
 
 func (c *Check) request(step blocks.Step) *ControlRequest {
 	t := c.try
-	t.sent = c.m.o.Clock.Now()
+	if c.repeated == 0 { // what other exits were doing counts from the first of the repetitions
+		t.sent = c.m.o.Clock.Now()
+	}
 	c.sent = step
 	metered := t.spec.PerGB > 0 || t.vendor != nil || t.proxy.coverage.Load() != nil
 	return &ControlRequest{

@@ -106,6 +106,9 @@ func (t *Try) Suspect(r *blocks.Rejection) transport.Pool {
 	t.m.mu.Lock()
 	defer t.m.mu.Unlock()
 	t.request.failed = failedTries{}
+	if r.Sign.Outcome == site.Unreachable { // the site may have caused the earlier failures too
+		t.request.setbacks = nil
+	}
 	t.rejection = r
 	t.rotation = newRotationCheck(t, t.m.o.Clock.Now())
 	if t.rotation == nil {
