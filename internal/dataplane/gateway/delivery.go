@@ -42,6 +42,9 @@ func (d *delivery) Stream(sink message.Sink) error {
 		d.problem = gatewayapi.CodeClientLeft
 	default:
 		d.problem = gatewayapi.CodeIncomplete
+		if d.req.Inspected && d.req.From.Pin == "" {
+			d.req.LastTry.Performance().BrokeOff()
+		}
 	}
 	return err
 }

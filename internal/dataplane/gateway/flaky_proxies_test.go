@@ -64,6 +64,27 @@ func TestFlaky_AProxyThatForgesCertificatesCostsNoPage(t *testing.T) {
 	w.wantNoBan(10)
 }
 
+func TestFlaky_AProxyThatCutsTheResponsesToPostsIsAvoided(t *testing.T) {
+	w := newWeb(t, func(w http.ResponseWriter, v visit) {
+		if v.exit == "cutter" {
+			breakOff(w)
+		}
+	})
+	w.addExits("a", "b", "cutter")
+	g, _ := w.startStoppedInspector()
+	c, broken := g.crawler(""), 0
+	for range 45 {
+		resp, err := c.Post("https://shop.test/", "", nil)
+		w.must(err)
+		if text(resp) != "" {
+			broken++
+		}
+	}
+	if broken > 5 {
+		t.Errorf("%d responses have broken off", broken)
+	}
+}
+
 func TestFlaky_ASlowExitIsPassedOverAndRecovers(t *testing.T) {
 	var delay atomic.Pointer[func(visit)]
 	w := newWeb(t, func(w http.ResponseWriter, v visit) {

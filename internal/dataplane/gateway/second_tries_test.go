@@ -47,6 +47,25 @@ func TestSecondTries_OvertakeASilentTry(t *testing.T) {
 	})
 }
 
+func TestSecondTries_TryADeadProxyOnlyOnce(t *testing.T) {
+	w := newWeb(t, func(_ http.ResponseWriter, v visit) {
+		if v.earlier == 0 {
+			<-v.Context().Done()
+		}
+	})
+	w.addExit("a")
+	g, stopped := w.startStoppedInspector()
+	page := inBackground(func() got { return g.crawler("").get("/") })
+	eventually.True(t, "the first try arrives", func() bool { return w.count("/") == 1 })
+	kill(w.addExit("dead"))
+	eventually.True(t, "the gateway has both proxies", func() bool { return g.Stats().Available == 2 })
+	w.advanceUntil(stopped, "a second try arrives", func() bool { return w.count("/") > 1 })
+	eventually.Receive(t, "the page", page)
+	if tries := w.history("/"); strings.Count(tries, "upstream_failed") > 1 {
+		t.Errorf("the tries are %s", tries)
+	}
+}
+
 func TestSecondTries_ARejectionDoesNotEndTheFirstTry(t *testing.T) {
 	finish := make(chan struct{})
 	w := newWeb(t, func(w http.ResponseWriter, v visit) {

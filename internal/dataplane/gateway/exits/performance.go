@@ -138,6 +138,22 @@ func (p Performance) Failed(step quality.Step, sign site.Sign) (ordinary bool) {
 	return true
 }
 
+// BrokeOff notes that the body of an inspected try has broken off on its way to the client. No retry shows the cause, so the proxy is
+// avoided only if that keeps happening to it, and not to most others.
+func (p Performance) BrokeOff() {
+	t, m := p.t, p.t.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := m.o.Clock.Now()
+	record := p.site(now)
+	if t.WasCut() || t.vendor != nil || record.Failed(p.group(now), t.spec.ID, quality.Receiving) || record.MostProxiesFail() {
+		return
+	}
+	t.proxy.reputation.avoidFor(t.host, now)
+	t.proxy.quality.Failed(now)
+	m.noticed.add(t.proxy)
+}
+
 func (r *request) addSetback(s setback) {
 	if len(r.setbacks) < maxSetbacks {
 		r.setbacks = append(r.setbacks, s)

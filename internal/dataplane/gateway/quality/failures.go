@@ -104,6 +104,9 @@ func (s *Site) Failed(g *Group, proxy string, step Step) (ordinary bool) {
 	return !s.recent[step].standsOut(usual, significance)
 }
 
+// MostProxiesFail reports whether more than half of the proxies that have served s have also failed lately.
+func (s *Site) MostProxiesFail() bool { return 2*len(s.byProxy) > len(s.Speeds.byExit) }
+
 // AddFailure counts an ordinary failure once its request has succeeded, which shows that the URL was not the cause.
 func (g *Group) AddFailure(step Step) { g.usual[step].addFailure() }
 

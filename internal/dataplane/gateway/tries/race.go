@@ -170,9 +170,12 @@ func (r *race) finish(t *Try) {
 		return
 	}
 	failed := t.Stopped == NotStopped && t.Fault != nil && !t.Exit.WasCut()
-	if failed || t.Stopped == Overtaken {
+	switch {
+	case failed && t.Fault.Progress == transport.Dialing:
+		t.Exit.Fail(exits.BlameProxy)
+	case failed, t.Stopped == Overtaken:
 		r.o.Controls.Start(t.Exit.Performance().Lose(t.Step), &r.template)
-	} else {
+	default:
 		t.Exit.Fail(exits.BlameNobody)
 	}
 }

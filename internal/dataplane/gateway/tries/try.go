@@ -84,21 +84,22 @@ func (t *Try) run(ctx context.Context) {
 	if t.Summary.Outcome != site.Normal || !plan.Repeatable || t.Response.Tunnel != nil {
 		return
 	}
-	err := t.hold(now)
-	t.Timing.Receive = o.Clock.Since(now)
-	if err != nil {
+	if t.hold(now) != nil {
 		t.Close()
 		t.Fault = &transport.Fault{Cause: transport.Closed, Progress: transport.Sent}
 	}
 }
 
-// hold keeps the body from the client for as long as it may, and returns an error if it breaks off meanwhile.
+// hold keeps the body from the client for as long as it may, and returns an error if it breaks off meanwhile. A body that passes
+// is not timed, because it may be a stream.
 func (t *Try) hold(began time.Time) error {
 	o, resp := t.race.o, t.Response
+	var peeked int64
 	if resp.Length <= site.BodyLimit { // a short body needs no goroutine, and keeps its framing
 		prefix := resp.Peek(site.BodyLimit)
-		t.Timing.Size = int64(len(prefix.Content))
+		peeked = int64(len(prefix.Content))
 		if prefix.Complete || prefix.Err != nil {
+			t.received(peeked, began)
 			return prefix.Err
 		}
 	}
@@ -110,7 +111,7 @@ func (t *Try) hold(began time.Time) error {
 	case responsebody.Pass:
 		return nil
 	case responsebody.HoldBriefly:
-		if t.Timing.Size < site.BodyLimit { // Peek has waited that long already
+		if peeked < site.BodyLimit { // Peek has waited that long already
 			return nil
 		}
 		timer := o.Clock.NewTimer(responsebody.BriefHold - o.Clock.Since(began))
@@ -119,15 +120,20 @@ func (t *Try) hold(began time.Time) error {
 	case responsebody.HoldWhole: // the race releases it
 	}
 	held := o.Bodies.Hold(responsebody.Source{
-		Response: resp, Began: began, Peeked: t.Timing.Size, Principal: t.race.plan.Principal, Client: t.request.Client, Interrupt: t.Cancel,
+		Response: resp, Began: began, Peeked: peeked, Principal: t.race.plan.Principal, Client: t.request.Client, Interrupt: t.Cancel,
 	})
 	t.race.holds(t, held)
 	select {
 	case <-held.Over():
+		t.received(held.Transfer().Size, began)
 	case <-timeout:
 	}
-	t.Timing.Size = held.Transfer().Size
 	return held.Err()
+}
+
+func (t *Try) received(size int64, began time.Time) {
+	t.Timing.Size = size
+	t.Timing.Receive = t.race.o.Clock.Since(began)
 }
 
 // Close closes the response, if there is one. The exit must still be given back.
