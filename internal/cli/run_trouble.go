@@ -53,10 +53,18 @@ func failureAdvice(r *client.RecentRequest, proxies []client.ProxyFinding) strin
 	switch {
 	case r.Error == "destination_prohibited":
 		return "; a local or private address needs --allow-destinations"
+	case r.Error == gatewayapi.CodeClientLeft && leftDuringHold(r):
+		return "; inspection holds a slow page back for about 8 seconds, unless its Site has streaming"
 	case r.Error == "tls_certificate_error" && !endedAtForger(r, proxies):
 		return "; a certificate from a private authority needs --site-ca-file"
 	}
 	return ""
+}
+
+// leftDuringHold reports whether the client has left while a try was under way, and sooner than a held body is passed on.
+func leftDuringHold(r *client.RecentRequest) bool {
+	const longestHoldMillis = 10_000
+	return r.DurationMillis < longestHoldMillis && len(r.Tries) > 0 && r.Tries[len(r.Tries)-1].Error == gatewayapi.CodeClientLeft
 }
 
 func endedAtForger(r *client.RecentRequest, proxies []client.ProxyFinding) bool {
