@@ -231,10 +231,14 @@ type patientClock struct{ clock.RealClock }
 
 func (c patientClock) AfterFunc(d time.Duration, f func()) clock.Timer {
 	if d == quality.LeastSilence {
-		d = time.Hour
+		return patientTimer{c.RealClock.AfterFunc(time.Hour, f)}
 	}
 	return c.RealClock.AfterFunc(d, f)
 }
+
+type patientTimer struct{ clock.Timer }
+
+func (t patientTimer) Reset(time.Duration) bool { return t.Timer.Reset(time.Hour) }
 
 func (r *rig) startGateway(change ...func(*gateway.Options)) *replica {
 	o := gateway.Options{API: "http://" + r.api, Token: gatewayToken, DialTimeout: time.Minute, MaxStale: time.Hour, MaxPerPrincipal: 1000, MaxSessions: 1000, MaxConnections: 2000}

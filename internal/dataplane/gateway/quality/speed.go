@@ -23,6 +23,8 @@ const (
 	comparedExits = 64
 )
 
+var logSlowFactor = math.Log(slowFactor)
+
 // Speeds compares the exits at one site. It only tells slow exits from ordinary ones, because favouring the fastest invites bans. Its times
 // are logarithms of seconds, so that one late page weighs little.
 type Speeds struct {
@@ -84,11 +86,11 @@ func (s *Speeds) compare() {
 		}
 	}
 	s.reference = quantile(times, 0.25)
-	s.stale = len(times) / 2
+	s.stale = len(times)
 }
 
 func isLonger(took, than float64) bool {
-	return took-than > math.Log(slowFactor) && math.Exp(took)-math.Exp(than) > slowMargin.Seconds()
+	return took-than > logSlowFactor && math.Exp(took)-math.Exp(than) > slowMargin.Seconds()
 }
 
 // exceeds reports whether x is slower than a time, by at least so many standard errors. A single page must have taken over a second.

@@ -60,8 +60,10 @@ func (r *run) relay() *message.Response {
 		resp.Meter = t
 	}
 	r.describe(resp, t)
-	r.cancel = r.last.Cancel
-	r.last = nil // a tunnel can stay open for long
+	if r.req.IsTunnel() { // it can stay open for long, and needs nothing of its try
+		r.last.Release()
+		r.last = nil
+	}
 	r.Body = resp.Body
 	resp.Body = r
 	return resp
@@ -70,7 +72,10 @@ func (r *run) relay() *message.Response {
 // Close implements message.Body.
 func (r *run) Close() {
 	r.Body.Close()
-	r.cancel()
+	if r.last != nil {
+		r.last.Release()
+		r.last = nil
+	}
 	r.releaseBody()
 	r.o.Controls.Start(r.current.End(), r.req.Request)
 }

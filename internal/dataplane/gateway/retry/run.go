@@ -1,7 +1,6 @@
 package retry
 
 import (
-	"context"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
@@ -19,16 +18,15 @@ type run struct {
 	state  State
 	search exits.Search
 
-	// last is the latest try until the client has its response, and current is its exit.
+	// last is the latest try , and current is its exit.
 	last    *tries.Try
 	current *exits.Try
 	// withheld is the last blocked response that fitted in memory.
 	withheld *withheld
 	// held counts the bytes of the request's body that are in Options.Bodies.
 	held int
-	// Body is that of the response which the client gets, and cancel that of its try.
+	// Body is that of the response which the client gets.
 	message.Body
-	cancel context.CancelFunc
 }
 
 func newRun(o *Options, req *pipeline.Request) *run {

@@ -172,12 +172,12 @@ func (s *State) Need() exits.Need {
 }
 
 // attempt returns the limits of the try that begins now, without its route. The time for all tries counts from the first one that fails.
-func (s *State) attempt(now time.Time) *transport.Attempt {
+func (s *State) attempt(now time.Time) transport.Attempt {
 	f, first := &s.failures, s.failures.counted() == 0
 	if first {
 		f.deadline = now.Add(connectTimeouts * s.DialTimeout)
 	}
-	return &transport.Attempt{ConnectTimeout: min(max(f.deadline.Sub(now), s.DialTimeout/3), s.DialTimeout), Reuse: !f.stale, Spare: first}
+	return transport.Attempt{ConnectTimeout: min(max(f.deadline.Sub(now), s.DialTimeout/3), s.DialTimeout), Reuse: !f.stale, Spare: first}
 }
 
 // checksSilence reports whether silence is looked into, which is only worth it if the request could be sent again.

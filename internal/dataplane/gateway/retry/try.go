@@ -31,11 +31,11 @@ func (r *run) try(ctx context.Context) Outcome {
 		return Outcome{Kind: NoExit, Now: r.o.Clock.Now(), Refusal: response, ClientLeft: r.clientLeft(ctx)}
 	}
 	if r.prepareQuery(t) != nil {
-		r.adopt(&tries.Try{Exit: t, Fault: &transport.Fault{Cause: transport.BadRequestBody}, Cancel: func() {}})
+		r.adopt(&tries.Try{Exit: t, Fault: &transport.Fault{Cause: transport.BadRequestBody}})
 		return r.failed(ctx)
 	}
 	plan := r.plan(t)
-	result := r.o.Tries.Run(ctx, plan)
+	result := r.o.Tries.Run(ctx, &plan)
 	r.countOthers(result)
 	r.adopt(result.Try)
 	switch {

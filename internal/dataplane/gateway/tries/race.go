@@ -6,10 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/go-logr/logr"
 	"k8s.io/utils/clock"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
@@ -18,51 +16,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
-// Runner carries out tries. All its fields are required.
-type Runner struct {
-	Transport transport.Sender
-	Controls  *control.Sender
-	Bodies    *responsebody.Store
-	Clock     clock.WithDelayedExecution
-	Log       logr.Logger
-}
-
-// Plan says how a request is sent.
-type Plan struct {
-	Request   *message.Request
-	Principal string
-	// Arrived is when the client has begun to wait.
-	Arrived time.Time
-	// Search has given out Exit, and gives out the exits of second tries.
-	Search *exits.Search
-	Exit   *exits.Try
-	// Attempt has the limits of each try, without its route.
-	Attempt *transport.Attempt
-
-	// Inspected says that the response is classified, and ChecksSilence that a long silence causes a control request.
-	Inspected, ChecksSilence bool
-	// Repeatable says that the request is sent again if a short body breaks off, and Holds that longer bodies are held for that too.
-	Repeatable, Holds bool
-	// Races allows second tries. Duplicates is how many of them may send the request after another try has done so.
-	Races      bool
-	Duplicates int
-	// MayGiveUp allows cutting a try that stays silent although all of those have ended.
-	MayGiveUp bool
-}
-
-// Result is the end of a race.
-type Result struct {
-	// Try has the response or the fault that counts. Its receiver must close it, and give its exit back.
-	Try *Try
-	// Others have ended already.
-	Others []*Try
-}
-
 // race is the tries of one Plan. The first runs on the goroutine of its request, so that a quick request costs only a timer.
 type race struct {
 	o     *Runner
 	plan  Plan
 	first Try
+	// ctx is that of the request. firstCtx is that of the first try, and ends with ctx until unwatch is called.
+	ctx, firstCtx context.Context //nolint:containedctx // a race lasts as long as its request
+	cancelFirst   context.CancelFunc
+	unwatch       func() bool
+	// late starts the supervisor. It is nil once it has done so.
+	late clock.Timer
 	// template is the request as it was before the first try.
 	template message.Request
 	// supervised waits for the supervisor and its tries, and changed wakes the supervisor.
@@ -77,29 +41,6 @@ type race struct {
 	duplicates, rejections int
 	// notBefore is the earliest time for another try.
 	notBefore time.Time
-}
-
-// Run blocks until one try has a response that the client could get, or until none is worth waiting for. It returns soon after ctx ends.
-func (o *Runner) Run(ctx context.Context, plan Plan) Result {
-	r := &race{o: o, plan: plan, template: *plan.Request, changed: timing.NewSignal()}
-	first := &r.first
-	own, cancel := context.WithCancel(ctx)
-	*first = Try{Exit: plan.Exit, Attempt: *plan.Attempt, race: r, request: plan.Request, Cancel: cancel}
-	first.entered[quality.Connecting] = o.Clock.Now()
-	r.running = []*Try{first}
-
-	r.supervised.Add(1)
-	// A fake clock holds its own lock during the callback.
-	late := o.Clock.AfterFunc(quality.LeastSilence, func() { go (&supervisor{race: r}).run(ctx) })
-	first.run(own)
-	r.finish(first)
-	if !late.Stop() {
-		r.supervised.Wait()
-	}
-	if t := r.result.Try; !t.duplicate {
-		plan.Request.Inform = t.request.Inform // the client gets the interim responses of one try
-	}
-	return r.result
 }
 
 // connected follows the opening of the connection of t. It ends the tries that are still connecting, so that only one of them sends the request.

@@ -103,7 +103,7 @@ func (s *supervisor) abandonLocked() {
 
 func (s *supervisor) startLocked(ctx context.Context, live []*Try, why action) {
 	ctx, cancel := context.WithCancel(ctx)
-	t := &Try{Kind: gatewayapi.SecondTry, Attempt: *s.plan.Attempt, race: s.race, request: new(s.template), Cancel: cancel, duplicate: why == duplicate}
+	t := &Try{Kind: gatewayapi.SecondTry, Attempt: s.plan.Attempt, race: s.race, request: new(s.template), cancel: cancel, duplicate: why == duplicate}
 	if t.duplicate { // both belong to the try that has sent the request first
 		t.request.Inform = nil
 		t.request.Window = nil

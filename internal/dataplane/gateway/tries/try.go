@@ -29,11 +29,10 @@ type Try struct {
 	Summary  site.Summary
 	Status   int
 	Timing   quality.Timing
-	// Cancel breaks the response off. It must be called by a receiver that closes the body itself.
-	Cancel context.CancelFunc
 
 	race    *race
 	request *message.Request
+	cancel  context.CancelFunc
 
 	// The mutex of the race guards the remaining fields.
 
@@ -120,7 +119,7 @@ func (t *Try) hold(began time.Time) error {
 	case responsebody.HoldWhole: // the race releases it
 	}
 	held := o.Bodies.Hold(responsebody.Source{
-		Response: resp, Began: began, Peeked: peeked, Principal: t.race.plan.Principal, Client: t.request.Client, Interrupt: t.Cancel,
+		Response: resp, Began: began, Peeked: peeked, Principal: t.race.plan.Principal, Client: t.request.Client, Interrupt: t.cancel,
 	})
 	t.race.holds(t, held)
 	select {
@@ -142,7 +141,13 @@ func (t *Try) Close() {
 		t.Response.Body.Close()
 		t.Response = nil
 	}
-	t.Cancel()
+	if t.race == nil { // it has failed before it was run
+		return
+	}
+	t.cancel()
+	if t == &t.race.first {
+		t.race.unwatch()
+	}
 }
 
 // stopLocked makes the try fail. If it has not sent the request yet, it never will.
@@ -151,7 +156,7 @@ func (t *Try) stopLocked(why Stop) {
 		return
 	}
 	t.Stopped = why
-	t.Cancel()
+	t.cancel()
 	if t.Exit != nil {
 		t.Exit.Cut()
 	}

@@ -1,0 +1,118 @@
+package tries
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/go-logr/logr"
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// Runner carries out tries. All its exported fields are required.
+type Runner struct {
+	Transport transport.Sender
+	Controls  *control.Sender
+	Bodies    *responsebody.Store
+	Clock     clock.WithDelayedExecution
+	Log       logr.Logger
+
+	unused sync.Pool
+}
+
+// Plan says how a request is sent.
+type Plan struct {
+	Request   *message.Request
+	Principal string
+	// Arrived is when the client has begun to wait.
+	Arrived time.Time
+	// Search has given out Exit, and gives out the exits of second tries.
+	Search *exits.Search
+	Exit   *exits.Try
+	// Attempt has the limits of each try, without its route.
+	Attempt transport.Attempt
+
+	// Inspected says that the response is classified, and ChecksSilence that a long silence causes a control request.
+	Inspected, ChecksSilence bool
+	// Repeatable says that the request is sent again if a short body breaks off, and Holds that longer bodies are held for that too.
+	Repeatable, Holds bool
+	// Races allows second tries. Duplicates is how many of them may send the request after another try has done so.
+	Races      bool
+	Duplicates int
+	// MayGiveUp allows cutting a try that stays silent although all of those have ended.
+	MayGiveUp bool
+}
+
+// Result is the end of a race.
+type Result struct {
+	// Try has the response or the fault that counts. Its receiver must close it, and give its exit back.
+	Try *Try
+	// Others have ended already.
+	Others []*Try
+}
+
+// Run blocks until one try has a response that the client could get, or until none is worth waiting for. It returns soon after ctx ends.
+func (o *Runner) Run(ctx context.Context, plan *Plan) Result {
+	r := o.newRace(ctx, plan)
+	r.supervised.Add(1)
+	if r.late == nil {
+		// A fake clock holds its own lock during the callback.
+		r.late = o.Clock.AfterFunc(quality.LeastSilence, func() { go (&supervisor{race: r}).run(r.ctx) })
+	} else {
+		r.late.Reset(quality.LeastSilence)
+	}
+	r.first.run(r.firstCtx)
+	r.finish(&r.first)
+	if r.late.Stop() {
+		r.supervised.Done()
+	} else {
+		r.supervised.Wait()
+		r.late = nil
+	}
+	if t := r.result.Try; !t.duplicate {
+		plan.Request.Inform = t.request.Inform // the client gets the interim responses of one try
+	}
+	return r.result
+}
+
+// newRace reuses a race whose first try was quick, with its timer and its context. Those would take a tenth of the CPU time of a small page.
+func (o *Runner) newRace(ctx context.Context, plan *Plan) *race {
+	r, _ := o.unused.Get().(*race)
+	if r == nil {
+		r = &race{o: o, changed: timing.NewSignal()}
+		r.firstCtx, r.cancelFirst = context.WithCancel(context.WithoutCancel(ctx))
+	}
+	r.ctx = ctx
+	r.unwatch = context.AfterFunc(ctx, r.cancelFirst)
+	if ctx.Err() != nil { // AfterFunc would be too late to keep the request from being sent
+		r.cancelFirst()
+	}
+	r.plan = *plan
+	r.template = *plan.Request
+	r.first = Try{Exit: plan.Exit, Attempt: plan.Attempt, race: r, request: plan.Request, cancel: r.cancelFirst}
+	r.first.entered[quality.Connecting] = o.Clock.Now()
+	r.running = append(r.running, &r.first)
+	return r
+}
+
+// Release follows the closing of the body by a receiver that has taken the response, or the opening of a tunnel. t must not be used afterwards.
+func (t *Try) Release() {
+	r := t.race
+	if intact := r.unwatch() && r.firstCtx.Err() == nil; !intact || r.late == nil {
+		t.cancel()
+		return
+	}
+	r.plan = Plan{}
+	r.template = message.Request{}
+	r.result = Result{}
+	r.first = Try{}
+	r.o.unused.Put(r)
+}
