@@ -40,6 +40,8 @@ type request struct {
 	beside []*Try
 	// escapes says that an ID of a vendor has just met a limit, so that the next try takes a new ID.
 	escapes bool
+	// rejectedNew is the rotating proxy whose new connection the site has rejected for the request, or nil.
+	rejectedNew *proxy
 	// misrouted is the last proxy whose address family may have kept it from the site, or nil.
 	misrouted *spec
 	// rejections show something about the site once the request has succeeded.

@@ -50,6 +50,7 @@ func (m *Manager) addOwnCheck(checks []*Check, t *Try, l *lease, now time.Time) 
 func (m *Manager) newCheck(q *blocks.Inquiry, from *Try, l *lease, now time.Time) *Check {
 	// A check can last for minutes, and must not keep the request in memory.
 	origin := &Try{m: m, client: from.client, host: from.host, exit: from.exit, spec: from.spec, site: from.site, lease: l, purpose: forCheck, slowest: from.slowest}
+	origin.generation = from.proxy.quality.Rotation.Generation
 	c := &Check{m: m, inquiry: q, origin: origin}
 	if from.rotation != nil {
 		c.rotation = new(*from.rotation)
@@ -167,12 +168,12 @@ func (c *Check) Report(got ControlResult) (further []*Check) {
 	case c.origin.predatesRotation(): // another check has found that
 		c.over = true
 	case found == quality.Testing:
-	case found == quality.Fixed:
+	case !t.proxy.quality.Rotation.Accept(found, t.site.Key, now):
 		further = c.observeLocked(got, now)
 	default:
 		c.over = true
 
-		m.foundRotating(t, found, now)
+		m.foundRotating(t, now)
 	}
 	if c.stepLocked(now).Kind != blocks.Urgent {
 		m.end(t, now)

@@ -163,7 +163,7 @@ func (m *Manager) observe(t *Try, event blocks.Event, now time.Time) (checks []*
 		case blocks.Drop:
 			m.vendor.giveUp(m.vendor.byName[e.Exit.ID])
 		case blocks.LearnRate:
-			m.o.Pacing.Learn(t.siteKey(), e.Limit)
+			m.learnRate(t, e.Limit, now)
 		case blocks.Probe:
 			m.health.failing[e.Exit.Name] = struct{}{}
 		case blocks.Wake:

@@ -22,8 +22,24 @@ func (p *proxy) rotation() *rotating.Spec {
 	return p.spec.Rotating
 }
 
-// predatesRotation reports whether e was chosen before its proxy was found to rotate. What it shows is about one connection only.
-func (e exit) predatesRotation() bool { return e.vendor == nil && e.proxy.rotation() == perConnection }
+// predatesRotation reports whether t has begun before its proxy was found to rotate. What it shows is about one connection only.
+func (t *Try) predatesRotation() bool {
+	return t.vendor == nil && t.generation != t.proxy.quality.Rotation.Generation
+}
+
+// learnRate has the site of t paced, unless t is on a connection that is only assumed to be an exit. A rate per exit would then be far too
+// low, so the assumption is dropped instead, unless new connections get past the limit.
+func (m *Manager) learnRate(t *Try, limit blocks.Limit, now time.Time) {
+	rotation := &t.proxy.quality.Rotation
+	isProven := rotation.Found() && !rotation.Unproven()
+	switch {
+	case t.vendor == nil, t.spec.Rotating != nil, isProven:
+		m.o.Pacing.Learn(t.siteKey(), limit)
+	case rotation.Unproven() && !t.Performance().site(now).AddressLimit.Holds():
+		rotation.Disprove(now)
+		m.vendor.dropIfFixed(t.proxy)
+	}
+}
 
 // rotationCheck is the part of a Check that asks whether a rejected entry of a list rotates. The control request goes over the rejected
 // connection. If it is rejected too, a quality.RotationTest repeats it before package blocks gets the result, so the entry stays out of use.
@@ -68,7 +84,7 @@ func (c *rotationCheck) connection() quality.Connection {
 	return quality.ServedConnection
 }
 
-// take takes the result of that request. If it returns Fixed, got is what package blocks must be told.
+// take takes the result of that request. Once the test is over, got is the result that has begun it.
 func (c *rotationCheck) take(got *ControlResult, now time.Time) quality.RotationResult {
 	reply := replyOf(got)
 	if c.test == nil {
@@ -81,7 +97,7 @@ func (c *rotationCheck) take(got *ControlResult, now time.Time) quality.Rotation
 	if result == quality.Rotates {
 		c.budget.Refill()
 	}
-	if result == quality.Fixed {
+	if result != quality.Testing {
 		c.test = nil
 		*got = c.first
 	}
@@ -90,14 +106,13 @@ func (c *rotationCheck) take(got *ControlResult, now time.Time) quality.Rotation
 
 func (c *rotationCheck) begin(got *ControlResult, reply quality.Reply, now time.Time) quality.RotationResult {
 	c.mayTest = c.mayTest && c.budget.HasRoom(now)
+	// A limit per address can be over by the time of the control request, but a ban cannot.
 	isForbiddenURL := c.outcome == site.Refused && reply != quality.Rejected
 	if !c.mayTest || isForbiddenURL {
 		return quality.Fixed
 	}
 	c.budget.Spend(now)
-	if reply != quality.Rejected && c.outcome != site.Limited { // only a limit per address can be over so soon
-		return quality.Fixed
-	}
+
 	c.first = *got
 	c.test = &quality.RotationTest{ListSize: c.listSize}
 	return quality.Testing
@@ -122,14 +137,40 @@ func replyOf(got *ControlResult) quality.Reply {
 	return quality.Lost
 }
 
-// foundRotating treats each connection through the proxy of t as an exit from now on, and forgets what is held against the proxy as a whole.
-func (m *Manager) foundRotating(t *Try, result quality.RotationResult, now time.Time) {
-	t.proxy.quality.Rotation = quality.NewRotation(result, t.site.Key)
+// foundRotating forgets what is held against the proxy of t as a whole, because each of its connections is an exit from now on.
+func (m *Manager) foundRotating(t *Try, now time.Time) {
 	m.noticed.add(t.proxy)
 	for _, known := range m.evidence.known.All() {
 		known.Observe(blocks.Disposal{ID: t.spec.ID}, now)
 	}
-	m.observe(t, blocks.Unban{Exits: map[string]bool{t.spec.ID: true}, Groups: map[string]bool{t.spec.Group: true}}, now)
+	if t.known().Group(t.spec.Group).Blocked {
+		m.observe(t, blocks.Unban{Exits: map[string]bool{t.spec.ID: true}, Groups: map[string]bool{t.spec.Group: true}}, now)
+	}
 	m.o.Transport.DropProxies(map[string]bool{t.spec.ID: true})
 	m.view.announce()
+}
+
+// doubtRotation follows a rejection of t, whose connection has had so many earlier responses. While it is only assumed that the proxy
+// rotates, the next try takes a new connection, to see whether that helps.
+func (r *request) doubtRotation(t *Try, earlier int, now time.Time) {
+	rotation := &t.proxy.quality.Rotation
+	if earlier > 0 {
+		r.escapes = rotation.Unproven()
+		return
+	}
+	r.rejectedNew = t.proxy
+	rotation.RejectedNew(t.site.Key, now)
+	r.m.vendor.dropIfFixed(t.proxy)
+}
+
+// dropIfFixed gives up the connections of p that were taken for exits, once p counts as fixed again.
+func (all *vendorExits) dropIfFixed(p *proxy) {
+	if p.rotation() != nil {
+		return
+	}
+	for _, e := range all.byName {
+		if e.proxy == p {
+			all.giveUp(e)
+		}
+	}
 }

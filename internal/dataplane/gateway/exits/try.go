@@ -51,6 +51,8 @@ type Try struct {
 	unpaced bool
 	// rotation is nil unless the proxy may turn out to rotate, and the connection is kept to test that.
 	rotation *rotationCheck
+	// generation is quality.Rotation.Generation when the try began.
+	generation int
 	// trial says that the try goes through a group that is blocked for the site.
 	trial bool
 	// demand counts the try for lower tiers, unless it is nil.
@@ -177,6 +179,7 @@ func (t *Try) End() (checks []*Check) {
 // register counts t as under way.
 func (m *Manager) register(t *Try, now time.Time) {
 	t.stock = t.proxy.openStock()
+	t.generation = t.proxy.quality.Rotation.Generation
 	t.failing = t.proxy.reputation.everywhere.Active(now)
 	m.tries[t] = time.Time{}
 	t.proxy.addLoad(1)

@@ -24,6 +24,10 @@ func (all *vendorExits) served(t *Try, record *quality.Site, s *site.Summary, no
 	e, r := t.vendor, t.request
 	e.responses++
 	t.proxy.quality.Rotation.Served(e.responses)
+	if r.rejectedNew == t.proxy {
+		t.proxy.quality.Rotation.URLWorks(t.site.Key, now)
+		all.dropIfFixed(t.proxy)
+	}
 	if r.escapes {
 		record.AddressLimit.Escaped()
 	}
@@ -41,18 +45,21 @@ func (all *vendorExits) rejected(t *Try, now time.Time) {
 	e, r, sign := t.vendor, t.request, t.rejection.Sign
 	earlier := e.responses
 	e.responses++
-	if earlier == 0 && mayBeAddress(sign) {
-		t.proxy.quality.Rotation.RejectedNew(t.site.Key)
-	}
+
 	// A URL that always fails must not count again and again.
-	counts := r.escapes || !slices.ContainsFunc(r.rejections, func(before *blocks.Rejection) bool { return before.Sign == sign })
+	counts := r.escapes || !slices.ContainsFunc(r.rejections, func(before *blocks.Rejection) bool {
+		return before.Sign == sign && before.Verdict != blocks.ExitRefused
+	})
 	r.escapes = false
+	if counts && (mayBeAddress(sign) || sign.Outcome == site.Unreachable) {
+		r.doubtRotation(t, earlier, now)
+	}
 	if !counts || !mayBeLimit(sign) || r.keepsExit() {
 		return
 	}
 	limit := &t.Performance().site(now).AddressLimit
 	limit.Limited(earlier)
-	r.escapes = earlier > 0 && limit.IsPossible()
+	r.escapes = r.escapes || earlier > 0 && limit.IsPossible()
 	if r.escapes && limit.Holds() {
 		all.dropIfFree(e, now)
 	}

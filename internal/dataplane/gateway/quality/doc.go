@@ -7,7 +7,7 @@
 //   - expectation.go: Is a try silent or very slow?
 //   - second_tries.go: May a second try be sent beside it?
 //   - speed.go: Is an exit so slow that it is passed over?
-//   - rotation.go: Does an entry of a list give each connection a new address?
+//   - rotation.go: Does an entry of a list give each connection a new address? rotation_doubt.go: Does that result still hold?
 //   - address_limit.go: Does a new ID of a vendor get past the site's limit?
 //
 // A Table (table.go) holds a record for each Site and each Group. The record of a Proxy (proxy.go) has what users are told.

@@ -39,15 +39,26 @@ func TestRotationTest(t *testing.T) {
 }
 
 func TestRotation_IsDroppedOnceNewConnectionsStopHelping(t *testing.T) {
-	for result, want := range map[RotationResult]int{MayRotate: 4, Rotates: 48} {
-		r, rejected := NewRotation(result, "shop"), 0
-		for ; r.Found() && rejected < 100; rejected++ {
-			r.RejectedNew("another site")
-			r.RejectedNew("shop")
+	for result, want := range map[RotationResult]int{MayRotate: 3, Rotates: 48} {
+		r, rejected := Rotation{}, 0
+		for r.Accept(result, "shop", start); r.Found() && rejected < 100; rejected++ {
+			r.RejectedNew("another site", start)
+			r.RejectedNew("shop", start)
 		}
 		if rejected != want {
 			t.Errorf("the result %d was dropped after %d rejections, want %d", result, rejected, want)
 		}
+	}
+}
+
+func TestRotation_IsNotAssumedAgainAfterALimitOnNewConnections(t *testing.T) {
+	var r Rotation
+	r.Accept(MayRotate, "shop", start)
+	r.RejectedNew("shop", start)
+	r.Served(1)
+	r.URLWorks("shop", start)
+	if r.Found() || r.Accept(MayRotate, "shop", start) || !r.Accept(Rotates, "shop", start) {
+		t.Errorf("the state is %+v, but only a proof should count", r)
 	}
 }
 

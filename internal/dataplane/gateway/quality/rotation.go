@@ -1,7 +1,6 @@
 package quality
 
 import (
-	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
@@ -14,8 +13,6 @@ const (
 
 	// testsPerList is after how many tests without a rotating entry a list is not tested for a while.
 	testsPerList = 2
-	// An entry that Rotates counts as fixed again at mostDoubt, and one that MayRotate at mostDoubtUnproven.
-	mostDoubt, mostDoubtUnproven = 48, 8
 )
 
 // Connection says which connection through an entry a control request uses.
@@ -163,43 +160,3 @@ func (b *RotationBudget) Spend(now time.Time) {
 
 // Refill follows a test that has found a rotating entry, because the other entries probably rotate too.
 func (b *RotationBudget) Refill() { b.spent = 0 }
-
-// Rotation says whether a proxy that is not declared as rotating is treated so. A fixed proxy can pass the test by chance, so the result
-// is dropped once new connections have stopped helping.
-type Rotation struct {
-	result RotationResult
-	// site has shown it. doubt grows with the rejections of new connections there.
-	site  string
-	doubt int
-}
-
-// NewRotation returns the state after a test at that site.
-func NewRotation(result RotationResult, site string) Rotation {
-	return Rotation{result: result, site: strings.Clone(site)}
-}
-
-// Found reports whether each connection through the proxy counts as an exit.
-func (r *Rotation) Found() bool { return r.result >= MayRotate }
-
-// Served notes that a connection has now got so many pages. Only new connections speak for an entry that MayRotate.
-func (r *Rotation) Served(pages int) {
-	if r.result == Rotates || pages == 1 {
-		r.doubt = max(r.doubt-1, 0)
-	}
-}
-
-// RejectedNew notes that a site has rejected the first request of a connection.
-func (r *Rotation) RejectedNew(site string) {
-	if site != r.site {
-		return
-	}
-	r.doubt++
-	most := mostDoubt
-	if r.result == MayRotate {
-		r.doubt++
-		most = mostDoubtUnproven
-	}
-	if r.doubt >= most {
-		*r = Rotation{}
-	}
-}
