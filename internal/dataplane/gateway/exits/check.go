@@ -185,13 +185,18 @@ func (c *Check) Report(got ControlResult) (further []*Check) {
 
 // mustRepeatLocked reports whether a control request has failed in a way in which its proxy often fails, so that it shows nothing yet.
 func (c *Check) mustRepeatLocked(got ControlResult, now time.Time) bool {
-	const maxRepeats = 2
+
 	c.repeated++
-	if got.Conclusive && got.Outcome == site.Unreachable && c.repeated <= maxRepeats && c.try.Performance().group(now).IsFlaky() {
+	if got.Conclusive && got.Outcome == site.Unreachable && c.mayBeChance(got.Sign, now) {
 		return true
 	}
 	c.repeated = 0
 	return false
+}
+
+func (c *Check) mayBeChance(sign site.Sign, now time.Time) bool {
+	const maxResets = 2 // those requests may have reached the site
+	return c.try.Performance().group(now).MayFailInARow(c.repeated) && (sign != site.Reset || c.repeated <= maxResets)
 }
 
 func (c *Check) observeLocked(got ControlResult, now time.Time) []*Check {

@@ -122,13 +122,15 @@ func (p Performance) Failed(step quality.Step, sign site.Sign) (ordinary bool) {
 	defer m.mu.Unlock()
 	now := m.o.Clock.Now()
 	switch known := t.known(); {
-	case step != quality.Receiving && !known.Overview().Reached && !t.request.hasDearer(t.spec.Tier, now):
+	case step == quality.Receiving:
+	case !known.Overview().Reached && !t.request.hasDearer(t.spec.Tier, now):
 		// Most hosts that have never responded are dead. They are worth further tries only if those can save money.
 		return false
 	case t.isTest && !p.group(now).IsFlaky(), known.LimitsWith(sign, now):
 		// The site is expected to do this.
 		return false
-	case !p.site(now).Failed(p.group(now), t.spec.ID, step):
+	}
+	if !p.site(now).Failed(p.group(now), t.spec.ID, step) {
 		if step == quality.Receiving { // package blocks judges the other steps
 			t.request.addSetback(setback{try: t, step: step})
 		}

@@ -91,8 +91,7 @@ func (s *Site) Passed(g *Group, proxy string, step Step) {
 func (s *Site) Failed(g *Group, proxy string, step Step) (ordinary bool) {
 	own := open(&s.byProxy, proxy)
 	own[step] = own[step]<<1 | 1
-	usual := (g.usual[step].failed + assumed[step].failed) / (g.usual[step].all + assumed[step].all)
-	usual = min(max(usual, leastUsual), mostUsual[step])
+	usual := g.usualShare(step)
 	significance := unlikely
 	if g.IsFlaky() {
 		significance = veryUnlikely
@@ -112,3 +111,13 @@ func (g *Group) AddFailure(step Step) { g.usual[step].addFailure() }
 
 // IsFlaky reports whether connections through g have recently failed although their site worked.
 func (g *Group) IsFlaky() bool { return g.usual[Connecting].failed >= 1 }
+
+func (g *Group) usualShare(step Step) float64 {
+	usual := (g.usual[step].failed + assumed[step].failed) / (g.usual[step].all + assumed[step].all)
+	return min(max(usual, leastUsual), mostUsual[step])
+}
+
+// MayFailInARow reports whether chance can make so many connections through g fail in a row.
+func (g *Group) MayFailInARow(n int) bool {
+	return g.IsFlaky() && math.Pow(g.usualShare(Connecting), float64(n)) >= veryUnlikely
+}

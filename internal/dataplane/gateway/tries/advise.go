@@ -17,7 +17,7 @@ const (
 	// timeoutMargin is how long before a usual timeout a body is released.
 	timeoutMargin = 1500 * time.Millisecond
 	// longestStall bounds the hold of a body that has fallen silent, while another try may still replace it.
-	longestStall = time.Minute
+	longestStall = 30 * time.Second
 )
 
 // usualTimeouts are how long clients commonly wait for a byte.
@@ -70,6 +70,9 @@ const (
 // advise is pure.
 func advise(s situation) advice {
 	if i, due := s.bodyToRelease(); due {
+		if s.mayGiveUp && len(s.running) == 1 && s.isStalled(s.running[0]) { // no second try has shown that the page pauses by itself
+			return advice{action: giveUp}
+		}
 		return advice{action: release, try: i}
 	}
 	sent := s.count(func(p progress) bool { return p.step > quality.Connecting })
