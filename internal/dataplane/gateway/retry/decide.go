@@ -349,9 +349,9 @@ func (s *State) afterExitsFault(o *Outcome) Action {
 	case b.free > quickFree: // the limit is probably not per address, and a long list must not use up the tries
 		pause = shortPause << min((b.free-quickFree)/3, 5)
 	case o.Verdict == blocks.Guessed && b.byChance > 0 && b.sign.Outcome == site.Limited && b.spent+o.Strikes+2 >= o.MaxTries:
-		pause = lastPause
+		pause = o.restOf(lastPause)
 	case o.Strikes > 0 && o.Verdict != blocks.Paused: // the next exit alone has not helped
-		pause = shortPause << min(o.Strikes-1, 4)
+		pause = o.restOf(shortPause << min(o.Strikes-1, 4))
 	}
 	return Action{Step: Retry, NotBefore: timing.Earliest(o.Now.Add(pause), s.Deadline)}
 }
@@ -359,7 +359,7 @@ func (s *State) afterExitsFault(o *Outcome) Action {
 // afterChance tries again after a short pause. Only a refusal may be better in a higher tier.
 func (s *State) afterChance(o *Outcome) Action {
 	b := &s.blocked
-	pause := shortPause << min(b.byChance+o.Strikes, 3)
+	pause := o.restOf(shortPause << min(b.byChance+o.Strikes, 3))
 	if b.sign.Outcome == site.Limited { // the limit may be on a part of the site
 		pause = max(pause, b.retryAfter)
 	}
@@ -368,7 +368,7 @@ func (s *State) afterChance(o *Outcome) Action {
 	b.wait = exits.WaitForAny
 	left := o.MaxTries - b.spent - o.Strikes + o.Excused
 	if left == 1 && b.sign.Outcome == site.Limited && o.Now.Add(lastPause).Before(s.Deadline) {
-		pause = max(pause, lastPause)
+		pause = max(pause, o.restOf(lastPause))
 	}
 	switch resume := o.Now.Add(pause); {
 	case left <= 0 && o.Untried && b.spent < maxFree && o.Now.Before(s.Deadline):

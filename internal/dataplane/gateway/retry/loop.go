@@ -98,11 +98,13 @@ func (r *run) endTry(outcome Outcome, next Action) {
 
 func (r *run) awaitVerdict(ctx context.Context) Outcome {
 	r.req.Client.Suspend()
-	deadline := policy.Later(r.state.Deadline, r.o.Clock.Now().Add(r.o.DialTimeout))
+	began := r.o.Clock.Now()
+	deadline := policy.Later(r.state.Deadline, began.Add(r.o.DialTimeout))
 	judgement := r.current.AwaitVerdict(ctx, deadline)
 	r.req.Record.SetVerdict(judgement.Verdict)
 	outcome := r.outcome(ctx, Judged)
 	outcome.Judgement = judgement
+	outcome.Took = r.last.Timing.Connect + r.last.Timing.Wait + outcome.Now.Sub(began)
 	return outcome
 }
 

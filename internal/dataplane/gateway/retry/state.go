@@ -232,7 +232,12 @@ type Outcome struct {
 	RetryAfter time.Duration
 	// Judgement is set for Judged. Its verdict is blocks.Undecided if there was none in time.
 	blocks.Judgement
+	// Took is set for Judged. It is how long the try and its verdict have taken.
+	Took time.Duration
 }
+
+// restOf returns what is left of a pause between two tries. Through a slow proxy, the site has had much of it already.
+func (o *Outcome) restOf(pause time.Duration) time.Duration { return max(pause-o.Took, 0) }
 
 // Kind is the kind of an Outcome.
 type Kind uint8
