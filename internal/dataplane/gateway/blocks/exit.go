@@ -91,6 +91,8 @@ type exitFacts struct {
 	approach approach
 	// hasWorked is about the exit, and groupHasWorked about any of its group. groupServed says that one was served during the streak.
 	hasWorked, groupHasWorked, groupServed bool
+	// groupStopped says that the last of those requests was under way when the streak began, and has only overtaken the rejected one.
+	groupStopped bool
 	// disposable is as in Exit. role is that of a try through a blocked group.
 	disposable bool
 	role       role

@@ -33,12 +33,13 @@ func purchase(k streak, f exitFacts, now time.Time) exitEffect {
 	if f.hasWorked {
 		addressHelps = certain || f.othersServed || f.addressIsKey && !f.endsByItself
 	}
+	rejectedTogether := t.mostlyBans || !f.groupServed || f.groupStopped
 	switch {
 	case f.addressIsNotKey && f.endsByItself && !k.sign.Final:
 		return noEffect
 	case addressHelps:
 		return banExit
-	case k.lasting && f.mayTry && !f.addressIsNotKey && now.Sub(k.since) >= t.trialAfter && (t.mostlyBans || !f.groupServed):
+	case k.lasting && f.mayTry && !f.addressIsNotKey && now.Sub(k.since) >= t.trialAfter && rejectedTogether:
 		// All exits were rejected together. One new exit tells a ban from an outage, or from a limit on something other than the address.
 		return banAsTrial
 	}

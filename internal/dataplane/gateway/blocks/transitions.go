@@ -27,7 +27,8 @@ func (m moment) factsAbout(x *exit, g *group, e exitEvent) exitFacts {
 		disposable: x.Disposable, role: x.role, lastingAfter: s.lastingAfter(&k, m.now), othersServed: s.history.servedBetween(k.since, e.sent),
 		endsByItself: s.facts.haveEnded(k.sign, m.now), addressIsKey: m.knows(addressIsKey, k.sign),
 		addressIsNotKey: m.knows(addressIsNotKey, k.sign), statesTrueEnds: m.knows(statesTrueEnds, k.sign),
-		mayTry: x.Replaceable && poolMayTry && g.phase != blocked && !g.nextPurchase.After(m.now),
+		groupStopped: e.kind != groupServed && g.served.Sub(k.since) < min(s.history.slowest+pauses[0], justBefore),
+		mayTry:       x.Replaceable && poolMayTry && g.phase != blocked && !g.nextPurchase.After(m.now),
 	}
 }
 

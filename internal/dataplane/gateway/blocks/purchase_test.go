@@ -1,0 +1,22 @@
+package blocks
+
+import (
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+func TestPurchase_ARequestThatHasOvertakenTheFirstRejectionPreventsNoTrial(t *testing.T) {
+	began, sign := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), site.Sign{Outcome: site.Limited, Name: "429"}
+	now := began.Add(2 * slowBanAfter)
+	for servedAfter, want := range map[time.Duration]exitEffect{5 * time.Millisecond: banAsTrial, time.Minute: noEffect} {
+		s := NewTable().Open(Key{}, "shop.test", "team", began)
+		x := &exit{Exit: Exit{Replaceable: true}, servedPage: true}
+		x.streak = streak{since: began, sign: sign, lasting: true}
+		known := moment{s, now}.factsAbout(x, &group{served: began.Add(servedAfter)}, exitEvent{kind: confirmed, sign: sign, sent: now})
+		if got := purchase(x.streak, known, now); got != want {
+			t.Errorf("with a last page %v into the streak, the effect is %d, want %d", servedAfter, got, want)
+		}
+	}
+}
