@@ -30,7 +30,7 @@
 //
 // Each kind of extension has one place:
 //
-//   - A kind of block: builtIn in site/builtin.go; and retry/decide.go if it is retried differently.
+//   - A kind of block: builtIn in site/builtin.go; and retry/decide_rejections.go if it is retried differently.
 //   - A field of a Site: site.Spec, siteobject.Spec, and newerFields in site/fields.go, so that the status names an older gateway.
 //   - A filter: the list in filter.New.
 //   - An HTTP version: towards sites, transport.RoundTrip. Towards clients, a front end that calls a forwardproxy.Route.
