@@ -185,10 +185,18 @@ func (c *Check) Report(got ControlResult) (further []*Check) {
 
 // mustRepeatLocked reports whether a control request has failed in a way in which its proxy often fails, so that it shows nothing yet.
 func (c *Check) mustRepeatLocked(got ControlResult, now time.Time) bool {
-
+	p, host := c.try.proxy, c.try.host
+	if !got.Conclusive || got.Outcome != site.Unreachable {
+		c.repeated = 0
+		p.quality.Reached(host)
+		return false
+	}
 	c.repeated++
-	if got.Conclusive && got.Outcome == site.Unreachable && c.mayBeChance(got.Sign, now) {
+	if !p.quality.IsShutOut(host) && c.mayBeChance(got.Sign, now) {
 		return true
+	}
+	if c.repeated > 1 {
+		p.quality.ShutOut(host)
 	}
 	c.repeated = 0
 	return false

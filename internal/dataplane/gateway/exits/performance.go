@@ -60,6 +60,7 @@ func (p Performance) Responded(took quality.Timing, s *site.Summary) {
 		group.Connected(took.Connect)
 	}
 	t.proxy.quality.Responded()
+	t.proxy.quality.Reached(t.host)
 	if !t.request.lastResort { // its body may break like the others
 		t.request.chargeSetbacks(now)
 	}

@@ -17,12 +17,27 @@ type Proxy struct {
 	tries share
 	// slowAt and forgedAt are the sites at which it was last found slow, and has last shown a false certificate.
 	slowAt, forgedAt string
+	// shutOutAt is the last host to which its connections have failed beyond chance, until that responds again.
+	shutOutAt string
 	// slowUntil, flakyUntil and forgingUntil are when those findings expire.
 	slowUntil, flakyUntil, forgingUntil time.Time
 }
 
 // Responded notes that a site has responded through p.
 func (p *Proxy) Responded() { p.tries.addTry() }
+
+// ShutOut notes that connections through p to host have failed more often in a row than chance explains.
+func (p *Proxy) ShutOut(host string) { p.shutOutAt = strings.Clone(host) }
+
+// IsShutOut reports whether that still holds, so that one further failure is evidence enough.
+func (p *Proxy) IsShutOut(host string) bool { return host == p.shutOutAt }
+
+// Reached undoes ShutOut.
+func (p *Proxy) Reached(host string) {
+	if p.IsShutOut(host) {
+		p.shutOutAt = ""
+	}
+}
 
 // Failed notes a try that has failed or was overtaken, although its request has then succeeded.
 func (p *Proxy) Failed(now time.Time) {
