@@ -207,8 +207,9 @@ func TestFullProxy_ARefusalThatLastsReachesTheClient(t *testing.T) {
 	for range 2 {
 		w.want("a tunnel", g.connect("shop.test", "").Status, "200 Connection established")
 	}
+	before := vendor.refused.Load()
 	w.want("one too many", g.connect("shop.test", ",wait=0").Status, "502 upstream_refused")
-	if n := vendor.refused.Load(); n > 8 {
+	if n := vendor.refused.Load() - before; n > 5 {
 		t.Errorf("the proxy has refused %d connections", n)
 	}
 }

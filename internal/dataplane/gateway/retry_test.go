@@ -18,6 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -188,6 +189,8 @@ func TestRetry_AGETGoesToAnotherProxyIfItGetsNoResponse(t *testing.T) {
 
 func TestRetry_StopsAtTheTotalDeadline(t *testing.T) {
 	r := newRig(t)
+	// Without streaming, each step of the clock could start a second try.
+	r.sites.Set(site.NewIndex([]*site.Spec{{Namespace: "ns", Name: "shop", Hosts: []string{"shop.test"}, Streaming: true}}))
 	clock := clocktesting.NewFakeClock(time.Now())
 	var tries atomic.Int32
 	for i := range 3 {
