@@ -19,9 +19,9 @@ type RecentQuery struct {
 	ID        string `json:"id"`
 	Principal string `json:"principal,omitzero"`
 	// Site is a canonical host, and selects its subdomains too.
-	Site    string  `json:"site,omitzero"`
-	Result  Outcome `json:"result,omitzero"`
-	Session string  `json:"session,omitzero"`
+	Site    string        `json:"site,omitzero"`
+	Result  RequestResult `json:"result,omitzero"`
+	Session string        `json:"session,omitzero"`
 	// After is the Last of an earlier response of this gateway.
 	After uint64 `json:"after,omitzero"`
 	Limit int    `json:"limit"`
@@ -35,17 +35,17 @@ type RecentResponse struct {
 	Last uint64 `json:"last,omitzero"`
 }
 
-// Outcome says how a request or one of its tries has ended.
-type Outcome string
+// RequestResult says how a request or one of its tries has ended.
+type RequestResult string
 
-// The outcomes. The first three are those of an inspected response. Relayed is for a tunnel or a response that was not inspected, and
+// The results. The first three are those of an inspected response. Relayed is for a tunnel or a response that was not inspected, and
 // Failed for one without a response of the site, or with a server error of an inspected site.
 const (
-	OK          Outcome = "ok"
-	Banned      Outcome = "banned"
-	RateLimited Outcome = "rate_limited"
-	Relayed     Outcome = "relayed"
-	Failed      Outcome = "failed"
+	OK          RequestResult = "ok"
+	Banned      RequestResult = "banned"
+	RateLimited RequestResult = "rate_limited"
+	Relayed     RequestResult = "relayed"
+	Failed      RequestResult = "failed"
 )
 
 // RecentRequest is one request of a client. It has no query, header field, body or credential.
@@ -68,7 +68,7 @@ type RecentRequest struct {
 
 // Ending is the end of a request or a try.
 type Ending struct {
-	Result Outcome `json:"result"`
+	Result RequestResult `json:"result"`
 	// Status is the site's, or the gateway's own if Error is set. It is 0 for a tunnel that was opened, and if there was no whole response.
 	Status int `json:"status,omitzero"`
 	// Rule names the rule that gave an inspected response its result.

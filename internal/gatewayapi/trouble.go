@@ -26,6 +26,15 @@ type Finding struct {
 	EndsIn Millis `json:"endsIn,omitzero"`
 	// Login says that the limit applies to a client's cookies or authorization, so more exits do not help.
 	Login bool `json:"login,omitzero"`
+	// Section is set if the finding is about a part of the site. "/" is the whole of Host, when a Site covers several hosts, and "/search"
+	// is a first path segment. A segment that could be a secret is replaced by a hash, as in "/#1a2b3c4d".
+	Section string `json:"section,omitzero"`
+	// Hosts counts the hosts of NeverServed, for as long as the crawl lasts.
+	Hosts int `json:"hosts,omitzero"`
+	// Timeout is the clients' timeout that was seen for ClientsLeave. EnoughTimeout, or else EnoughConnections, would work.
+	Timeout           Millis `json:"timeout,omitzero"`
+	EnoughTimeout     Millis `json:"enoughTimeout,omitzero"`
+	EnoughConnections int    `json:"enoughConnections,omitzero"`
 }
 
 // Conclusion is what a site does.
@@ -51,6 +60,11 @@ const (
 	Errs    Conclusion = "errs"
 	// RejectsClient means that it challenges the crawler itself or rejects the gateway's HTTP/1.1, so that no other exit helps.
 	RejectsClient Conclusion = "rejects_client"
+	// NeverServed means that hosts of a broad crawl were given up, because they have given it no page. A principal has one such finding,
+	// whose Host is the latest example. It has no Sign.
+	NeverServed Conclusion = "never_served"
+	// ClientsLeave means that the principal's clients leave while they are queued for Host. It has no Sign.
+	ClientsLeave Conclusion = "clients_leave"
 )
 
 // Waiting counts the requests of a principal that wait for an exit for one host. Those that wait for a turn at a paced site are not
@@ -82,7 +96,7 @@ const (
 // so the other gateways must do the same. The first to report a pause keeps it for as long as its counted reports have it.
 type Pause struct {
 	Namespace string `json:"namespace"`
-	// Site is a site.Site.Key, and Exit the ID of a proxy.
+	// Site is a site.Site.Key or a site.SectionKey, and Exit the ID of a proxy.
 	Site string `json:"site"`
 	Exit string `json:"exit"`
 }

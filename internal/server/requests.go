@@ -77,8 +77,8 @@ func parseRequests(raw string) (q gatewayapi.RecentQuery, cursor recentCursor, f
 			q.Site = value
 			failure = target(name, value)
 		case "result":
-			q.Result = gatewayapi.Outcome(value)
-			failure = checkOutcome(q.Result)
+			q.Result = gatewayapi.RequestResult(value)
+			failure = checkResult(q.Result)
 		case "session":
 			q.Session = value
 			if !gatewayapi.ValidSession(value) {
@@ -96,7 +96,7 @@ func parseRequests(raw string) (q gatewayapi.RecentQuery, cursor recentCursor, f
 	return q, cursor, nil
 }
 
-func checkOutcome(o gatewayapi.Outcome) *apiError {
+func checkResult(o gatewayapi.RequestResult) *apiError {
 	switch o {
 	case gatewayapi.OK, gatewayapi.Banned, gatewayapi.RateLimited, gatewayapi.Relayed, gatewayapi.Failed:
 		return nil

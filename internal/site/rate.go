@@ -7,6 +7,7 @@ import (
 	"math/big"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -61,6 +62,22 @@ func RateOfDelay(delay time.Duration) Rate {
 
 // CrawlDelayKey takes the place of Site.Key for the turns that the robots.txt of a host allows. No Site and no host has that key.
 func CrawlDelayKey(host string) string { return "crawl-delay " + host }
+
+const sectionKeyPrefix = "section "
+
+// SectionKey takes the place of Site.Key for a section of a host that has a learned rate of its own. The section is "/" for the whole
+// host, or a first path segment such as "/search". No Site and no host has that key.
+func SectionKey(host, section string) string { return sectionKeyPrefix + host + section }
+
+// ParseSectionKey returns the host and the section of a SectionKey. ok is false for any other key.
+func ParseSectionKey(key string) (host, section string, ok bool) {
+	rest, ok := strings.CutPrefix(key, sectionKeyPrefix)
+	slash := strings.IndexByte(rest, '/')
+	if !ok || slash < 0 {
+		return "", "", false
+	}
+	return rest[:slash], rest[slash:], true
+}
 
 // ObeysRobots reports whether the Site asks for the robots.txt of its hosts to be obeyed.
 func (s Site) ObeysRobots() bool { return s.Spec != nil && s.Spec.Robots != "" }

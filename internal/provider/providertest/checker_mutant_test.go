@@ -107,7 +107,7 @@ func TestEveryRuleForCheckersGoesRed(t *testing.T) {
 	}
 }
 
-func runCheckRule(t *testing.T, rule CheckRule, breakIt func(*checkMutant)) Outcome {
+func runCheckRule(t *testing.T, rule CheckRule, breakIt func(*checkMutant)) SubtestResult {
 	h := BackendCheckerHarness(KindGCP, BackendOptions{}, func(b *Backend, name string, owner provider.Owner, w provider.Window) provider.Provider {
 		m := &checkMutant{Checked: b.Checked(name, owner, w), end: t.Context().Done()}
 		if breakIt != nil {
@@ -125,7 +125,7 @@ func runCheckRule(t *testing.T, rule CheckRule, breakIt func(*checkMutant)) Outc
 			return e
 		})
 	})
-	o, _ := rec.Outcome(rule.Name)
+	o, _ := rec.Result(rule.Name)
 	return o
 }
 
@@ -152,7 +152,7 @@ func TestWhatAHarnessForCheckersLacksIsSkippedVisibly(t *testing.T) {
 		}
 	})
 	skipped := 0
-	for name, o := range rec.Outcomes() {
+	for name, o := range rec.Results() {
 		if o.Failed {
 			t.Errorf("%s failed: %v", name, o.Messages)
 		}

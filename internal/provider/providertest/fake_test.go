@@ -106,11 +106,11 @@ func TestRecorderKeepsWhatHappened(t *testing.T) {
 	if !r.Run("good", func(p providertest.T) { p.Logf("fine") }) {
 		t.Error("a passing part counts as failed")
 	}
-	for name, want := range map[string]providertest.Outcome{
+	for name, want := range map[string]providertest.SubtestResult{
 		"fatal": {Failed: true}, "skip": {Skipped: true}, "panic": {Failed: true}, "parent": {Failed: true},
 		"parent/child": {Failed: true}, "good": {},
 	} {
-		got, ok := r.Outcome(name)
+		got, ok := r.Result(name)
 		if !ok || got.Failed != want.Failed || got.Skipped != want.Skipped || len(got.Messages) != 1 {
 			t.Errorf("%s: %+v, ran %v", name, got, ok)
 		}

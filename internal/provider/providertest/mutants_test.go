@@ -178,7 +178,7 @@ func TestEveryRuleGoesRed(t *testing.T) {
 	}
 }
 
-func runRule(t *testing.T, rule Rule, kind Kind, breakIt func(*mutant)) Outcome {
+func runRule(t *testing.T, rule Rule, kind Kind, breakIt func(*mutant)) SubtestResult {
 	opts := BackendOptions{BootDelay: 5 * time.Second, DeleteDelay: 4 * time.Second, Visibility: 10 * time.Second}
 	h := BackendHarness(kind, opts, func(b *Backend, name string, owner provider.Owner, w provider.Window) provider.Provider {
 		m := &mutant{Watching: Watching{Updating{b.Provider(name, owner, w)}}}
@@ -198,7 +198,7 @@ func runRule(t *testing.T, rule Rule, kind Kind, breakIt func(*mutant)) Outcome 
 			return e
 		})
 	})
-	o, _ := rec.Outcome(rule.Name)
+	o, _ := rec.Result(rule.Name)
 	return o
 }
 
@@ -223,7 +223,7 @@ func TestMissingCapabilitiesSkipVisibly(t *testing.T) {
 		}
 	})
 	skipped := 0
-	for name, o := range rec.Outcomes() {
+	for name, o := range rec.Results() {
 		if o.Failed {
 			t.Errorf("%s failed: %v", name, o.Messages)
 		}
@@ -243,13 +243,13 @@ func TestMissingCapabilitiesSkipVisibly(t *testing.T) {
 func TestNothingIsSkippedOnTheBackend(t *testing.T) {
 	rec := NewRecorder(t.Context())
 	Run(rec, BackendHarness(KindGCP, BackendOptions{}, nil))
-	for name, o := range rec.Outcomes() {
+	for name, o := range rec.Results() {
 		if o.Skipped || o.Failed {
 			t.Errorf("%s: skipped %v, failed %v: %v", name, o.Skipped, o.Failed, o.Messages)
 		}
 	}
-	if len(rec.Outcomes()) != len(Rules()) {
-		t.Errorf("%d rules ran, there are %d", len(rec.Outcomes()), len(Rules()))
+	if len(rec.Results()) != len(Rules()) {
+		t.Errorf("%d rules ran, there are %d", len(rec.Results()), len(Rules()))
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 	"sync"
 )
 
-// Outcome is the result of one subtest that a Recorder ran.
-type Outcome struct {
+// SubtestResult is the result of one subtest that a Recorder ran.
+type SubtestResult struct {
 	Failed  bool
 	Skipped bool
 	// Messages holds the messages of Errorf, Fatalf, Skipf and Logf, in order.
@@ -24,31 +24,31 @@ type Recorder struct {
 	name string
 
 	mu       sync.Mutex
-	outcome  Outcome
+	result   SubtestResult
 	cleanups []func()
-	parts    map[string]Outcome // outcomes of all subtests; set only on the root
+	parts    map[string]SubtestResult // results of all subtests; set only on the root
 }
 
 // NewRecorder returns a recorder whose Context descends from ctx.
 func NewRecorder(ctx context.Context) *Recorder {
-	r := &Recorder{ctx: ctx, parts: map[string]Outcome{}}
+	r := &Recorder{ctx: ctx, parts: map[string]SubtestResult{}}
 	r.root = r
 	return r
 }
 
-// Outcome returns the result of the named subtest. ok is false if it did not run. Nested subtests are named a/b.
-func (r *Recorder) Outcome(name string) (o Outcome, ok bool) {
+// Result returns the result of the named subtest. ok is false if it did not run. Nested subtests are named a/b.
+func (r *Recorder) Result(name string) (o SubtestResult, ok bool) {
 	r.root.mu.Lock()
 	defer r.root.mu.Unlock()
 	o, ok = r.root.parts[name]
 	return o, ok
 }
 
-// Outcomes returns the results of all subtests, by name.
-func (r *Recorder) Outcomes() map[string]Outcome {
+// Results returns the results of all subtests, by name.
+func (r *Recorder) Results() map[string]SubtestResult {
 	r.root.mu.Lock()
 	defer r.root.mu.Unlock()
-	parts := make(map[string]Outcome, len(r.root.parts))
+	parts := make(map[string]SubtestResult, len(r.root.parts))
 	for name, o := range r.root.parts {
 		parts[name] = o
 	}
@@ -70,18 +70,18 @@ func (r *Recorder) Run(name string, f func(T)) bool {
 	}()
 	<-done
 	r.root.mu.Lock()
-	r.root.parts[part.name] = part.outcome
+	r.root.parts[part.name] = part.result
 	r.root.mu.Unlock()
-	if part.outcome.Failed && r != r.root {
-		r.note(&r.outcome.Failed, "%s failed", part.name)
+	if part.result.Failed && r != r.root {
+		r.note(&r.result.Failed, "%s failed", part.name)
 	}
-	return !part.outcome.Failed
+	return !part.result.Failed
 }
 
 // finish runs when the goroutine of a subtest ends, even by a panic or Goexit. It records a panic and runs the cleanups.
 func (r *Recorder) finish(cancel func()) {
 	if p := recover(); p != nil {
-		r.note(&r.outcome.Failed, "panic: %v\n%s", p, debug.Stack())
+		r.note(&r.result.Failed, "panic: %v\n%s", p, debug.Stack())
 	}
 	cancel()
 	for _, f := range slices.Backward(r.cleanups) {
@@ -95,7 +95,7 @@ func (r *Recorder) note(flag *bool, format string, args ...any) {
 	if flag != nil {
 		*flag = true
 	}
-	r.outcome.Messages = append(r.outcome.Messages, fmt.Sprintf(format, args...))
+	r.result.Messages = append(r.result.Messages, fmt.Sprintf(format, args...))
 }
 
 // Helper does nothing.
@@ -111,7 +111,7 @@ func (r *Recorder) Cleanup(f func()) { r.cleanups = append(r.cleanups, f) }
 func (r *Recorder) Logf(format string, args ...any) { r.note(nil, format, args...) }
 
 // Errorf implements T.
-func (r *Recorder) Errorf(format string, args ...any) { r.note(&r.outcome.Failed, format, args...) }
+func (r *Recorder) Errorf(format string, args ...any) { r.note(&r.result.Failed, format, args...) }
 
 // Fatalf implements T.
 func (r *Recorder) Fatalf(format string, args ...any) {
@@ -121,6 +121,6 @@ func (r *Recorder) Fatalf(format string, args ...any) {
 
 // Skipf implements T.
 func (r *Recorder) Skipf(format string, args ...any) {
-	r.note(&r.outcome.Skipped, format, args...)
+	r.note(&r.result.Skipped, format, args...)
 	runtime.Goexit()
 }

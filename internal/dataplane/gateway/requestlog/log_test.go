@@ -11,7 +11,7 @@ import (
 
 func TestRecent_AFastCrawlPushesOutOnlyItsOwnSmoothRequests(t *testing.T) {
 	var log Log
-	remember := func(principal, host string, tries ...gatewayapi.Outcome) {
+	remember := func(principal, host string, tries ...gatewayapi.RequestResult) {
 		var r Record
 		r.Begin("GET", strconv.FormatUint(log.last+1, 10), time.Time{})
 		for _, result := range tries {

@@ -77,6 +77,6 @@ func ending(s *site.Summary, status int) gatewayapi.Ending {
 	case s.Outcome == site.Unreachable:
 		return gatewayapi.Ending{Result: gatewayapi.Failed, Status: status, Error: failure.SiteUnreachable.Code}
 	default:
-		return gatewayapi.Ending{Result: gatewayapi.Outcome(s.Result), Status: status, Rule: s.Rule}
+		return gatewayapi.Ending{Result: gatewayapi.RequestResult(s.Result), Status: status, Rule: s.Rule}
 	}
 }
