@@ -1,6 +1,8 @@
 package pushback_test
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -15,9 +17,9 @@ func (w *world) crawl() *result {
 	var clients sync.WaitGroup
 	for n := range w.clients {
 		clients.Go(func() {
-			for page := int(w.next.Add(1) - 1); page < w.pages && time.Since(w.began) < time.Hour; page = int(w.next.Add(1) - 1) {
+			for page, ok := w.nextPage(); ok; page, ok = w.nextPage() {
 				began := time.Now()
-				w.note(w.fetch(n, page), time.Since(began))
+				w.note(page, w.fetchWithRetries(n, page), time.Since(began))
 				sleep(w.Context(), time.Millisecond)
 			}
 		})
@@ -46,14 +48,48 @@ func (w *world) crawl() *result {
 	return &r
 }
 
-func (w *world) note(delivered bool, took time.Duration) {
+func (w *world) nextPage() (page int, ok bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case time.Since(w.began) >= cmp.Or(w.crawlTime, time.Hour):
+		return 0, false
+	case w.next < w.pages:
+		w.next++
+		return w.next - 1, true
+	case len(w.requeued) > 0 && w.result.delivered < w.requeuesUntil:
+		page, w.requeued = w.requeued[0], w.requeued[1:]
+		return page, true
+	}
+	return 0, false
+}
+
+// fetchResult is how a request has ended for its client.
+type fetchResult uint8
+
+const (
+	gotPage fetchResult = iota
+	gotFinalError
+	gotTemporaryError
+	timedOut
+)
+
+func (w *world) note(page int, got fetchResult, took time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.result.slowest = max(w.result.slowest, took)
-	if delivered {
-		w.result.delivered++
-		w.result.lastPage = time.Since(w.began)
+	if got == gotPage {
+		w.result.deliver(page, time.Since(w.began))
 	}
+	if got == timedOut && !w.hopeless[page] {
+		w.requeued = append(w.requeued, page)
+	}
+}
+
+func (r *result) deliver(page int, at time.Duration) {
+	r.delivered++
+	r.deliveredAt[page] = at
+	r.lastPage = at
 }
 
 func (w *world) noteFailure(reason string) {
@@ -62,8 +98,43 @@ func (w *world) noteFailure(reason string) {
 	w.result.failures[reason]++
 }
 
-// fetch reports whether the client has got the page.
-func (w *world) fetch(client, page int) bool {
+func (w *world) fetchWithRetries(client, page int) fetchResult {
+	for retries := 0; ; retries++ {
+		got := w.fetch(client, page)
+		if got == gotPage || got == gotFinalError || retries == w.retries {
+			return got
+		}
+	}
+}
+
+// leavingClient closes its connection at a deadline. As with HTTP/1.1, that does not end the context of its request.
+type leavingClient struct {
+	message.NoClient
+	deadline time.Time
+}
+
+func (c leavingClient) Left() bool { return !time.Now().Before(c.deadline) }
+
+func (w *world) fetch(client, page int) fetchResult {
+	if w.timeout == 0 {
+		return w.send(w.Context(), client, page, message.NoClient{})
+	}
+	peer := leavingClient{deadline: time.Now().Add(w.timeout)}
+	done := make(chan fetchResult, 1)
+	w.sending.Go(func() { done <- w.send(w.open, client, page, peer) })
+	select {
+	case got := <-done:
+		if !peer.Left() {
+			return got
+		}
+	case <-time.After(w.timeout):
+	}
+	w.noteFailure("timeout")
+	return timedOut
+}
+
+// send blocks until the gateway has finished with the request, which can be after its client has left.
+func (w *world) send(ctx context.Context, client, page int, peer message.Client) fetchResult {
 	user := w.access.Username + ",inspect" + w.parameters
 	if w.sessions {
 		user += fmt.Sprint(",session=s", client)
@@ -71,31 +142,51 @@ func (w *world) fetch(client, page int) bool {
 	route, rejected := w.replica[client%w.gateways].Admit(user, w.access.Password.Reveal(), true)
 	if rejected != nil {
 		w.Error(rejected.Text)
-		return false
+		return gotFinalError
 	}
 	defer route.Close()
-	resp, failed := route.RoundTrip(w.Context(), w.request(page))
-	if failed != nil {
-		w.noteFailure(fmt.Sprint(failed.Status, " ", failed.Code))
-		return false
+	req := w.request(page)
+	req.Client = peer
+	resp, failed := route.RoundTrip(ctx, req)
+	if failed == nil {
+		defer resp.Body.Close()
 	}
-	defer resp.Body.Close()
-	if resp.Status != http.StatusOK {
+	switch {
+	case peer.Left():
+		return timedOut
+	case failed != nil:
+		w.noteFailure(fmt.Sprint(failed.Status, " ", failed.Code))
+		return errorOfStatus(failed.Status)
+	case resp.Status != http.StatusOK:
 		resp.Body.Stream(&message.Buffer{})
-		return false
+		return errorOfStatus(resp.Status)
 	}
 	err := w.readPage(page, resp)
 	if errors.Is(err, errWrongBody) {
 		w.Errorf("page %d: %v", page, err)
 	}
-	if err != nil {
+	switch {
+	case peer.Left():
+		return timedOut
+	case err != nil:
 		w.noteFailure(err.Error())
+		return gotTemporaryError
 	}
-	return err == nil
+	return gotPage
+}
+
+func errorOfStatus(code int) fetchResult {
+	if code == http.StatusTooManyRequests || code >= http.StatusInternalServerError {
+		return gotTemporaryError
+	}
+	return gotFinalError
 }
 
 func (s *setup) request(page int) *message.Request {
-	host, path := "shop.test", fmt.Sprint("/page/", page)
+	host, path := mainHost, fmt.Sprint("/page/", page)
+	if s.url != nil {
+		host, path = s.url(page)
+	}
 	if s.manyHosts {
 		host = fmt.Sprintf("shop-%d.test", page)
 	}

@@ -9,5 +9,6 @@
 // WORLDS=1 repeats one site, although its runs can differ. The rules were tuned on seeds below 1,000.
 //
 // The flaky family crawls the same sites through exits with a profile of package flakyproxy, and compares every body with the original.
+// Some of its crawls have a timeout, retries, other numbers of connections, few pages, other hosts, or a limit on only one section.
 // FAMILY=Flaky runs only that family. FAMILY=FlakyExits selects its comparison with the loop, and FAMILY=FlakyPools its pools and vendors.
 package pushback_test

@@ -41,9 +41,9 @@ type flakyNetwork struct {
 }
 
 type connectionKey struct {
-	proxy, id string
-	owner     transport.Owner
-	pool      transport.Pool
+	proxy, id, host string
+	owner           transport.Owner
+	pool            transport.Pool
 }
 
 type connection struct {
@@ -68,11 +68,11 @@ func (s *setup) senderTo(sites *sites) transport.Sender {
 func (s *setup) rotates() bool { return s.flaky != nil && s.flaky.Rotating }
 
 // acquire returns the most recent idle connection, or else one that still has to be opened.
-func (n *flakyNetwork) acquire(a *transport.Attempt) connection {
+func (n *flakyNetwork) acquire(host string, a *transport.Attempt) connection {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	proxy, _, _ := strings.Cut(a.Proxy.Host, ".")
-	key := connectionKey{proxy, a.Exit, a.Owner, a.TakeFrom}
+	key := connectionKey{proxy, a.Exit, host, a.Owner, a.TakeFrom}
 	for a.Reuse && len(n.idle[key]) > 0 {
 		last := len(n.idle[key]) - 1
 		c := n.idle[key][last]
@@ -113,7 +113,7 @@ func (n *flakyNetwork) keep(c connection, pool transport.Pool) {
 
 func (n *flakyNetwork) RoundTrip(ctx context.Context, req *message.Request, a *transport.Attempt) (*message.Response, *transport.Fault) {
 	open, cut := context.WithCancel(ctx)
-	c := n.acquire(a)
+	c := n.acquire(req.Host, a)
 	body := &slowBody{open: open, stream: &stream{cut: cut}, user: a.User, exit: c.Exit, silence: n.Silence, keep: func() { n.keep(c, a.KeepIn) }}
 	if !a.User.Attach(body.stream) {
 		return nil, &transport.Fault{}
@@ -138,6 +138,8 @@ func (n *flakyNetwork) RoundTrip(ctx context.Context, req *message.Request, a *t
 		return nil, &transport.Fault{Cause: transport.TimedOut, Progress: transport.Sent, Reused: reused}
 	case r.refuses && !reused:
 		return nil, &transport.Fault{Cause: transport.TunnelRefused, Status: http.StatusBadGateway, Progress: transport.Connected}
+	case r.untrusted:
+		return nil, &transport.Fault{Cause: transport.Untrusted, Progress: transport.Connected}
 	case r.status == 0:
 		return nil, &transport.Fault{Progress: transport.Sent, Reused: reused}
 	}

@@ -25,6 +25,7 @@ func (f *flakyExits) String() string {
 func generateFlaky(seed int) *traits {
 	g := generate(seed)
 	g.flaky = drawFlakyExits(seed)
+	g.drawCrawler(seed)
 	return g
 }
 

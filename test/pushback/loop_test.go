@@ -1,6 +1,7 @@
 package pushback_test
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -22,7 +23,8 @@ const (
 
 // retryLoop is what a crawler's author writes. It takes the exits in turn, lets a rejected one sleep for Retry-After or for 1, 2, 4 … 60
 // seconds, and puts the URL at the end of the queue. It gives up no URL. It uses a rotating endpoint as one exit for each client, and
-// replaces the connections of such an exit after a failure.
+// replaces the connections of such an exit after a failure. Other hosts than mainHost put no exit to sleep, and a hopeless page gets only
+// the client's retries. The client's timeout applies to each try.
 type retryLoop struct {
 	*setup
 	sites  *sites
@@ -33,6 +35,8 @@ type retryLoop struct {
 	queue  []int
 	exits  []*loopExit
 	result result
+	// failed counts the failed tries of each page.
+	failed map[int]int
 }
 
 type loopExit struct {
@@ -46,7 +50,8 @@ type loopExit struct {
 
 // crawlWithLoop ends when it has the wanted number of pages.
 func crawlWithLoop(ctx context.Context, s *setup, wanted int) *result {
-	l := &retryLoop{setup: s, sites: newSites(s), began: time.Now()}
+	l := &retryLoop{setup: s, sites: newSites(s), began: time.Now(), failed: map[int]int{}}
+	l.result.deliveredAt = map[int]time.Duration{}
 	l.sender = s.senderTo(l.sites)
 	exits := s.members
 	if s.rotates() {
@@ -76,7 +81,7 @@ func crawlWithLoop(ctx context.Context, s *setup, wanted int) *result {
 func (l *retryLoop) nextPage(wanted int) (page int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.queue) == 0 || l.result.delivered == wanted || time.Since(l.began) > longestCrawl {
+	if len(l.queue) == 0 || l.result.delivered == wanted || time.Since(l.began) > cmp.Or(l.crawlTime, longestCrawl) {
 		return 0, false
 	}
 	page, l.queue = l.queue[0], l.queue[1:]
@@ -110,15 +115,17 @@ func (l *retryLoop) fetch(ctx context.Context, page int) {
 	defer l.mu.Unlock()
 	if delivered {
 		x.level = 0
-		l.result.delivered++
-		l.result.lastPage = time.Since(l.began)
+		l.result.deliver(page, time.Since(l.began))
 		return
 	}
-	l.queue = append(l.queue, page)
+	l.failed[page]++
+	if !l.hopeless[page] || l.failed[page] <= l.retries {
+		l.queue = append(l.queue, page)
+	}
 	if l.rotates() {
 		x.generation.Add(1)
 	}
-	if time.Until(x.wakes) > 0 {
+	if time.Until(x.wakes) > 0 || l.request(page).Host != mainHost {
 		return
 	}
 	pause := min(60, 1<<min(x.level, 6))
@@ -130,6 +137,8 @@ func (l *retryLoop) fetch(ctx context.Context, page int) {
 }
 
 func (l *retryLoop) try(ctx context.Context, x *loopExit, page int) (delivered bool, retryAfter string) {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(l.timeout, longestCrawl))
+	defer cancel()
 	user := &silenceTimeout{}
 	route := transport.Route{Proxy: &proxyspec.Proxy{Host: x.name}, Owner: transport.Owner{Session: strconv.FormatInt(x.generation.Load(), 10)}, User: user}
 	resp, fault := l.sender.RoundTrip(ctx, l.request(page), &transport.Attempt{Route: route, Reuse: true, ConnectTimeout: longestSilence})

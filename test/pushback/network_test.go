@@ -89,6 +89,8 @@ func (s *sites) RoundTrip(ctx context.Context, req *message.Request, a *transpor
 		return nil, broken
 	case r.refuses:
 		return nil, &transport.Fault{Cause: transport.TunnelRefused, Status: http.StatusBadGateway, Progress: transport.Connected}
+	case r.untrusted:
+		return nil, &transport.Fault{Cause: transport.Untrusted, Progress: transport.Connected}
 	case r.status == 0:
 		return nil, broken
 	}

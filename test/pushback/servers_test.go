@@ -33,9 +33,10 @@ func (v *visit) path() string {
 	return path
 }
 
-// page returns the number of the page, or -1.
+// page returns the number in which the path ends, or -1.
 func (v *visit) page() int {
-	n, err := strconv.Atoi(strings.TrimPrefix(v.path(), "/page/"))
+	prefix := strings.TrimRight(v.path(), "0123456789")
+	n, err := strconv.Atoi(v.path()[len(prefix):])
 	if err != nil {
 		return -1
 	}
@@ -49,10 +50,13 @@ type rejection struct {
 	delay  time.Duration
 	// refuses says that the proxy cannot connect, and drops that nothing comes back. Otherwise the connection is closed.
 	refuses, drops bool
+	// untrusted says that the site's certificate cannot be verified.
+	untrusted bool
 }
 
 var (
 	closed, refused, dropped = &rejection{}, &rejection{refuses: true}, &rejection{drops: true}
+	badCertificate           = &rejection{untrusted: true}
 	challenge                = status(403).with("Cf-Mitigated", "challenge")
 )
 

@@ -29,6 +29,10 @@ type traits struct {
 	// noise is the share of the other requests that get noiseStatus.
 	noise       float64
 	noiseStatus int
+	// section is the prefix of the paths that the limiter covers.
+	section string
+	// crawler describes how the crawl differs from a long and patient one of a single host.
+	crawler []string
 }
 
 // generate draws each trait independently. The exits are a list, and odd seeds send a cookie even if the site ignores it.
@@ -113,6 +117,8 @@ func (g *traits) limit(v *visit) time.Duration {
 	switch {
 	case g.key == byNothing, g.key == byLogin && v.cookie == "", g.exempt[v.member()]:
 		return 0
+	case !strings.HasPrefix(v.url, g.section):
+		return 0
 	case g.key == byLogin:
 		return g.limiter.take(v.cookie, v.cookieBusy, v.now)
 	case g.key == byEverybody:
@@ -122,7 +128,7 @@ func (g *traits) limit(v *visit) time.Duration {
 }
 
 // wanted counts the pages that can be had.
-func (g *traits) wanted() int { return g.pages - len(g.bad) }
+func (g *traits) wanted() int { return g.pages - len(g.bad) - len(g.hopeless) }
 
 func (g *traits) String() string {
 	name := func(status int) string {
@@ -148,5 +154,5 @@ func (g *traits) String() string {
 			parts = append(parts, part)
 		}
 	}
-	return strings.Join(parts, "; ")
+	return strings.Join(append(parts, g.crawler...), "; ")
 }

@@ -11,7 +11,6 @@ import (
 	"os"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,12 +32,28 @@ import (
 
 const apiToken, gatewayToken, vendorName = "token-of-the-default-principal", "token-of-the-gateways", "vendor"
 
+// mainHost has the pages unless a case says otherwise.
+const mainHost = "shop.test"
+
 // setup is what a case can change.
 type setup struct {
 	model  model
 	random *rand.Rand
-	// None of the clients that fetch the pages retries.
+	// Each client has one request at a time. crawlTime, unless it is 0, is when they stop taking further pages.
 	pages, clients int
+	crawlTime      time.Duration
+	// timeout, unless it is 0, is how long a client waits for a whole page. It then leaves, and sends its next request at once.
+	timeout time.Duration
+	// retries is how often a client repeats a request after a timeout, a broken body, 429 or a server error.
+	retries int
+	// Until requeuesUntil pages have been delivered, a page whose last try has timed out goes to the end of the queue.
+	requeuesUntil int
+	// hopeless has the pages of hosts that serve nobody. Neither the clients nor the retry loop queue them again.
+	hopeless map[int]bool
+	// url, unless it is nil, says where a page is. The path must end in the number of the page.
+	url func(page int) (host, path string)
+	// site, unless it is nil, is a Site in the namespace "ns".
+	site *site.Spec
 	// roundTrip is to the site, which takes pageTime for a page. newExit is how long the pool takes to replace a member.
 	roundTrip, pageTime, newExit time.Duration
 	// jitter is the part by which pageTime varies.
@@ -79,6 +94,8 @@ type result struct {
 	purchases []time.Duration
 	// took is the time for the whole crawl, and lastPage that until the last page was delivered.
 	took, lastPage time.Duration
+	// deliveredAt has the time of each page that was delivered.
+	deliveredAt map[int]time.Duration
 	// findings are the conclusions that the operator has at the end.
 	findings []string
 	// blockedTries counts the responses that its usage has as banned or rate limited.
@@ -156,14 +173,19 @@ type world struct {
 	access  client.Access
 	replica []*gateway.Gateway
 	began   time.Time
-	next    atomic.Int64
 
 	running sync.WaitGroup
+	// sending has the requests that can outlast their clients. Their context is open, which ends before the gateways do.
+	sending sync.WaitGroup
+	open    context.Context
 	// stops end the parts, which is done in reverse order.
 	stops []func()
 
 	mu     sync.Mutex
 	result result
+	// next is the first page that no client has taken. The pages in requeued follow the last one.
+	next     int
+	requeued []int
 }
 
 func (w *world) must(err error) {
@@ -191,7 +213,7 @@ func (w *world) stop() {
 }
 
 func newWorld(t *testing.T, s setup) *world {
-	w := &world{T: t, setup: s, fleet: fleet.NewStore(), result: result{setup: s, failures: map[string]int{}}}
+	w := &world{T: t, setup: s, fleet: fleet.NewStore(), result: result{setup: s, failures: map[string]int{}, deliveredAt: map[int]time.Duration{}}}
 	w.sites = newSites(&s)
 	api := w.startOperator()
 	entries := s.members
@@ -212,6 +234,9 @@ func newWorld(t *testing.T, s setup) *world {
 		w.background(g.Run)
 		w.replica = append(w.replica, g)
 	}
+	open, cancel := context.WithCancel(t.Context())
+	w.open = open
+	w.stops = append(w.stops, w.sending.Wait, cancel)
 	synctest.Wait()
 	w.began = time.Now()
 	if !s.listed {
@@ -222,14 +247,17 @@ func newWorld(t *testing.T, s setup) *world {
 
 func (w *world) startOperator() http.RoundTripper {
 	holder, budgets := &site.Holder{}, &budget.Book{}
-	spec := &site.Spec{Namespace: "ns", Name: "shop", Hosts: []string{"shop.test"}}
+	spec := &site.Spec{Namespace: "ns", Name: "shop", Hosts: []string{mainHost}}
+	if w.site != nil {
+		spec = new(*w.site)
+	}
 	if w.repeatable {
 		spec.RepeatablePosts = []string{queryPath}
 	}
 	if w.robots != "" {
 		spec.Robots = "crawler"
 	}
-	if w.repeatable || w.robots != "" {
+	if w.site != nil || w.repeatable || w.robots != "" {
 		holder.Set(site.NewIndex([]*site.Spec{spec}))
 	}
 	budgets.SetBudgets(nil)
