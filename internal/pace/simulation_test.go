@@ -243,16 +243,16 @@ func (w *world) observe(g *replica, event blocks.Event) {
 			g.limits = append(g.limits, e.Limit)
 			g.learning = true
 		case blocks.SendControls:
-			w.sendControls(g, e.Inquiry)
+			w.sendControls(g, e.Check)
 		}
 	}
 }
 
 // sendControls sends the urgent ones without delay, and leaves the tests of a paused exit to the clients.
-func (w *world) sendControls(g *replica, q *blocks.Inquiry) {
+func (w *world) sendControls(g *replica, q *blocks.Check) {
 	for g.known.NextStep(q, w.time()).Kind == blocks.Urgent {
 		exit, _ := strconv.Atoi(q.Exit.ID)
-		result := blocks.ControlResult{Inquiry: q, Exit: q.Exit, Sent: w.time()}
+		result := blocks.ControlResult{Check: q, Exit: q.Exit, Sent: w.time()}
 		result.Grade = site.Served
 		w.arrivals = append(w.arrivals, w.now)
 		if accepted, retryAfter := w.serve(exit); !accepted {
@@ -261,7 +261,7 @@ func (w *world) sendControls(g *replica, q *blocks.Inquiry) {
 		}
 		w.observe(g, result)
 	}
-	w.observe(g, blocks.TestSkipped{Inquiry: q})
+	w.observe(g, blocks.TestSkipped{Check: q})
 }
 
 func (w *world) serve(exit int) (accepted bool, retryAfter time.Duration) {

@@ -14,8 +14,8 @@ const (
 	maxControlBytes                 = 2 << 10
 	// maxBookBytes bounds the controls of one principal for one site.
 	maxBookBytes = 1 << 20
-	// postsBeforeTest spares the sites that get only a login or a form a request for their front page.
-	postsBeforeTest = 4
+	// postsBeforeCheck spares the sites that get only a login or a form a request for their front page.
+	postsBeforeCheck = 4
 )
 
 // Audience says who may use a control: one principal, for the exits of one group. A control is sent with the header fields of the blocked
@@ -128,13 +128,13 @@ func (b *controlBook) offer(e *Served, now time.Time) (_ question, _ Control, wa
 	case e.Use == AsSent:
 		b.learn(a, e.Exit, page, now)
 	default:
-		return isPageUsable, page, !e.BestEffort && b.wantsTest(a, page, now)
+		return isPageUsable, page, !e.BestEffort && b.wantsCheck(a, page, now)
 	}
 	return 0, Control{}, false
 }
 
 // worked notes that the control of q has got a normal response.
-func (b *controlBook) worked(q *Inquiry, now time.Time) {
+func (b *controlBook) worked(q *Check, now time.Time) {
 	if c := b.byAudience.Get(q.Origin.Audience); c != nil && q.step.Random && q.Control.Source == Fetched {
 		c.verified = true
 	}
@@ -173,9 +173,9 @@ func (b *controlBook) keepBest(a Audience, offer Control, now time.Time) *contro
 	return b.open(a, now) // the size has changed
 }
 
-// wantsTest reports whether the URL of a GET with cookies or authorization should be fetched once without them. It asks for that ever
+// wantsCheck reports whether the URL of a GET with cookies or authorization should be fetched once without them. It asks for that ever
 // more rarely while no URL passes.
-func (b *controlBook) wantsTest(a Audience, offer Control, now time.Time) bool {
+func (b *controlBook) wantsCheck(a Audience, offer Control, now time.Time) bool {
 	if !usableAsControl(a, offer.Path) {
 		return false
 	}
@@ -195,7 +195,7 @@ func (b *controlBook) wantsFrontPage(a Audience, now time.Time) bool {
 		return false
 	}
 	c.posts++
-	return c.posts >= postsBeforeTest && c.posts&(c.posts-1) == 0
+	return c.posts >= postsBeforeCheck && c.posts&(c.posts-1) == 0
 }
 
 // find returns the control for a request through e. A URL with a query may be signed for the address that has fetched it, so no other exit

@@ -2,13 +2,12 @@ package blocks
 
 import (
 	"cmp"
-	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 func (o *observation) controlled(c *ControlResult) {
-	s, q, x := o.site, c.Inquiry, o.exit(c.Exit)
+	s, q, x := o.site, c.Check, o.exit(c.Exit)
 	if c.Normal() {
 		s.controls.worked(q, o.now)
 	}
@@ -25,16 +24,23 @@ func (o *observation) controlled(c *ControlResult) {
 		}
 	case q.question == whySilent:
 		o.silenceChecked(x, q, c)
-	case x.inquiry != q: // the exit was unbanned, or the site forgotten
+	case x.check != q: // the exit was unbanned, or the site forgotten
 		o.finish(x, q, Judgement{Verdict: Unknown})
-	case x.phase == banned && (!c.Normal() || c.Static && !s.guardsStatic && x.streak.sign.Outcome == site.Refused):
+	case x.phase == banned && !s.liftsBan(x, c):
 		o.scheduleTests(x, q, false)
 	default:
 		o.answered(x, q, c)
 	}
 }
 
-func (o *observation) silenceChecked(x *exit, q *Inquiry, c *ControlResult) {
+// liftsBan reports whether c shows that the banned exit x works again. Many sites serve static files to the addresses that they refuse.
+func (s *Site) liftsBan(x *exit, c *ControlResult) bool {
+	servedToAnybody := c.Static && !s.guardsStatic && x.streak.sign.Outcome == site.Refused
+	return c.Normal() && !servedToAnybody
+}
+
+// silenceChecked blames an exit whose control cannot reach a site that has worked.
+func (o *observation) silenceChecked(x *exit, q *Check, c *ControlResult) {
 	h := &o.site.history
 	q.step.Kind = Stop
 	if c.Sent.IsZero() || c.Outcome != site.Unreachable || h.first.IsZero() || x.phase >= confirming {
@@ -42,12 +48,12 @@ func (o *observation) silenceChecked(x *exit, q *Inquiry, c *ControlResult) {
 	}
 	h.trouble.since = cmp.Or(h.trouble.since, o.now)
 	q.trusted = true
-	x.inquiry = q
+	x.check = q
 	o.confirm(x, q, exitEvent{sign: site.Timeout, sent: q.silentSince})
 }
 
 // answered acts on what a control shows about the rejections of x.
-func (o *observation) answered(x *exit, q *Inquiry, c *ControlResult) {
+func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 	s := o.site
 	if x.incident == nil {
 		x.incident = &incident{exit: x, began: x.streak.since}
@@ -57,14 +63,14 @@ func (o *observation) answered(x *exit, q *Inquiry, c *ControlResult) {
 		q.rejected++
 		x.incident.add(c.Sign, c.RetryAfter, o.now)
 		x.incident.prove(c.Sign)
-		if x.phase == confirming {
-			x.until = time.Time{}
-		}
+		x.reschedule(exitEvent{kind: controlRejected})
 		if x.served && x.incident.proven == 1 {
 			o.learn(meansChance, c.Sign)
 			s.history.falseRejections.mark(1)
 		}
-		s.guardsStatic = s.guardsStatic || q.Control.Static && c.Outcome == site.Refused
+		if q.Control.Static && c.Outcome == site.Refused {
+			s.guardsStatic = true
+		}
 	}
 	switch a {
 	case exitWorks:
@@ -91,7 +97,7 @@ func (o *observation) answered(x *exit, q *Inquiry, c *ControlResult) {
 }
 
 // exitWorks follows a control that shows that x works. It also ends the pauses that only the waiting requests have caused at other exits.
-func (o *observation) exitWorks(x *exit, q *Inquiry, c *ControlResult) {
+func (o *observation) exitWorks(x *exit, q *Check, c *ControlResult) {
 	sign := q.sign(x)
 	byChance := sign.Outcome != site.Refused || q.rejected > 0 || o.knows(meansChance, sign) || o.knows(meansLimit, sign)
 	waiting := q.waiting
@@ -115,11 +121,11 @@ func (o *observation) exitWorks(x *exit, q *Inquiry, c *ControlResult) {
 }
 
 // behindCache decides whether a cache hides a ban.
-func (o *observation) behindCache(x *exit, q *Inquiry, c *ControlResult) {
+func (o *observation) behindCache(x *exit, q *Check, c *ControlResult) {
 	s, sign := o.site, x.streak.sign
 	urls := max(len(x.incident.urls), len(s.history.trouble.urls))
 	switch {
-	case hasQuery(q.Control.Path):
+	case hasQuery(q.Control.Path): // the random parameter may have broken a signature
 		o.unexplained(x, q, Judgement{Verdict: Unknown, Unproven: true})
 	case urls < urlsBehindCache && !x.streak.confirmed && !o.knows(addressIsKey, sign): // other requests can settle it while this one pauses
 		o.unexplained(x, q, Judgement{Verdict: Occasional, Unproven: true})
@@ -131,7 +137,7 @@ func (o *observation) behindCache(x *exit, q *Inquiry, c *ControlResult) {
 }
 
 // withoutControl judges a rejection that no control can explain. Only other requests can then show whether the exit is the cause.
-func (o *observation) withoutControl(x *exit, q *Inquiry) {
+func (o *observation) withoutControl(x *exit, q *Check) {
 	s, sign := o.site, x.streak.sign
 	if len(q.waiting) == 0 {
 		o.unexplained(x, q, Judgement{})
@@ -146,23 +152,29 @@ func (o *observation) withoutControl(x *exit, q *Inquiry) {
 		}
 	}
 	doubted := s.doubted.has(r)
+	refusedByChance := doubted && o.knows(meansChance, sign) && o.judge.frequency(sign) != rarely
 	switch {
 	case sign.Outcome != site.Refused:
+		// Limits and errors often pass.
 		o.unexplained(x, q, Judgement{Verdict: Occasional})
 	case urls >= needed && !doubted, x.role != noRole:
+		// So many URLs in a row are not all forbidden, and a blocked group needs no more evidence.
 		q.Control = Control{}
 		o.confirm(x, q, exitEvent{sign: sign, retryAfter: r.RetryAfter, sent: r.Sent})
-	case q.posted && (s.LimitsWith(sign, o.now) || doubted && o.knows(meansChance, sign) && o.judge.frequency(sign) != rarely):
+	case q.posted && s.LimitsWith(sign, o.now), q.posted && refusedByChance:
+		// Such refusals have passed before.
 		o.unexplained(x, q, Judgement{Verdict: Occasional})
 	case !doubted || urls > 0:
+		// The exit may still be the cause.
 		o.unexplained(x, q, Judgement{Verdict: Unknown, Unproven: !doubted})
 	default:
+		// Only a body that was refused before is refused again.
 		o.unexplained(x, q, Judgement{Verdict: Forbidden})
 	}
 }
 
 // confirm follows the evidence e that x is the cause.
-func (o *observation) confirm(x *exit, q *Inquiry, e exitEvent) {
+func (o *observation) confirm(x *exit, q *Check, e exitEvent) {
 	s := o.site
 	e.kind = confirmed
 	e.now = o.now
@@ -195,7 +207,7 @@ func (o *observation) confirm(x *exit, q *Inquiry, e exitEvent) {
 }
 
 // unexplained ends q without an answer.
-func (o *observation) unexplained(x *exit, q *Inquiry, j Judgement) {
+func (o *observation) unexplained(x *exit, q *Check, j Judgement) {
 	e := exitEvent{kind: unexplained, sent: o.now, now: o.now}
 	for _, r := range q.waiting {
 		if r.Login != 0 && r.Sign.Outcome == site.Limited {
@@ -207,11 +219,11 @@ func (o *observation) unexplained(x *exit, q *Inquiry, j Judgement) {
 	if o.move(x, e, ask) == beginPause && j.Verdict != Forbidden {
 		j = Judgement{Verdict: Paused}
 	}
-	x.inquiry = nil
+	x.check = nil
 	o.finish(x, q, j)
 }
 
-func (o *observation) finish(x *exit, q *Inquiry, j Judgement) {
+func (o *observation) finish(x *exit, q *Check, j Judgement) {
 	q.step.Kind = Stop
 	for _, r := range q.waiting {
 		if j.Verdict == Forbidden {

@@ -9,7 +9,7 @@
 // an exit is paused on suspicion. Giving a URL back, learning a rate and buying an exit need evidence. Every sign gets the same three
 // questions, and signs differ only in the table of signs.go.
 //
-//  1. Is it the URL? An Inquiry (inquiry.go) sends a control request (control.go) through the same exit, unless a cheaper
+//  1. Is it the URL? A Check (check.go) sends a control request (control.go) through the same exit, unless a cheaper
 //     approach (judge.go) will do. If that is normal, the URL, the request's credentials (login.go) or chance is to blame.
 //  2. Is it lasting? Otherwise the exit is paused, and tested after growing times (exit.go). If it works again, the rejection was a limit,
 //     from which a rate is learned (rates.go).

@@ -127,10 +127,10 @@ type GivenBack struct{ Rejections []*Rejection }
 // Silence says that a request has got no response for long. A firewall that drops packets looks like a slow page.
 type Silence struct{ Request }
 
-// ControlResult is the result of a control request of an Inquiry. Exit is not that of the Inquiry after Step.Elsewhere.
+// ControlResult is the result of a control request of a Check. Exit is not that of the Check after Step.Elsewhere.
 type ControlResult struct {
-	Inquiry *Inquiry
-	Exit    Exit
+	Check *Check
+	Exit  Exit
 	site.Summary
 	// Sent is zero if the request has not got as far as the site, or the proxy has failed.
 	Sent time.Time
@@ -141,10 +141,10 @@ func (c *ControlResult) Normal() bool {
 	return !c.Sent.IsZero() && c.Outcome == site.Normal && c.Grade != site.Erred
 }
 
-// TestSkipped says that a test which was due has not been sent. Unless Later is set, the Inquiry ends.
+// TestSkipped says that a test which was due has not been sent. Unless Later is set, the Check ends.
 type TestSkipped struct {
-	Inquiry *Inquiry
-	Later   bool
+	Check *Check
+	Later bool
 }
 
 // Prohibition says that the vendor of a group does not allow the site.
@@ -174,8 +174,8 @@ type Disposal struct{ ID string }
 // Effect is one of the following types. The caller of Site.Observe must carry out each.
 type Effect any
 
-// SendControls asks for the control requests of a new Inquiry. Site.NextStep says when and how each is sent.
-type SendControls struct{ Inquiry *Inquiry }
+// SendControls asks for the control requests of a new Check. Site.NextStep says when and how each is sent.
+type SendControls struct{ Check *Check }
 
 // Ban puts an exit into cooldown for the site, which can make its pool buy another. Exclusion must follow. Trial is as in gatewayapi.Ban.
 type Ban struct {

@@ -67,6 +67,8 @@ type exitEvent struct {
 	sign       site.Sign
 	retryAfter time.Duration
 	sent, now  time.Time
+	// until is set for controlSent and excluded.
+	until time.Time
 }
 
 type exitEventKind uint8
@@ -75,7 +77,7 @@ const (
 	// requestServed and requestRejected are about a client's request.
 	requestServed exitEventKind = iota
 	requestRejected
-	// cleared, confirmed and unexplained are the results of an Inquiry: the exit works, it is the cause, or neither could be shown.
+	// cleared, confirmed and unexplained are the results of a Check: the exit works, it is the cause, or neither could be shown.
 	cleared
 	confirmed
 	unexplained
@@ -83,6 +85,19 @@ const (
 	groupServed
 	// urlWorksElsewhere means that another exit has fetched the rejected URL, which can be the control now.
 	urlWorksElsewhere
+	// The remaining kinds leave the phase as it is. schedule.go has their transitions.
+	//
+	// controlSent and controlRejected are about the check of a confirming exit.
+	controlSent
+	controlRejected
+	// trialSent is a request through a blocked group, and testDue ends a pause early.
+	trialSent
+	testDue
+	// excluded says until when a banned exit stays out of use.
+	excluded
+	// outageEnded means that the time so far does not count towards a ban, and testedElsewhere also that another gateway tests the exit.
+	outageEnded
+	testedElsewhere
 )
 
 // exitFacts is what a transition needs to know about the exit, its group and its site.
@@ -141,6 +156,8 @@ func (x exitState) next(e exitEvent, f exitFacts) (exitState, exitEffect) {
 		if x.phase == suspected {
 			return exitState{phase: confirming, streak: x.streak}, sendControl
 		}
+	default:
+		return x.rescheduled(e), noEffect
 	}
 	return x, noEffect
 }
@@ -178,8 +195,10 @@ func (x exitState) afterRejected(e exitEvent, f exitFacts) (exitState, exitEffec
 	}
 	wasTest := x.phase == paused
 	x.streak.add(e, f)
+	// A ban needs a control, whatever the request asks for.
+	mayBeBan := wasTest && x.streak.lasting && !x.streak.namesEnd()
 	switch {
-	case wasTest && x.streak.lasting && !x.streak.namesEnd() && f.approach != neverAsk, f.approach == ask:
+	case mayBeBan && f.approach != neverAsk, f.approach == ask:
 		x.phase = confirming
 		return x, sendControl
 	case f.approach == guess:
@@ -197,15 +216,19 @@ func (x exitState) afterConfirmed(e exitEvent, f exitFacts) (exitState, exitEffe
 	x.streak.confirmed = true
 	t := traitsOf(e.sign)
 	refusal := e.sign.Outcome == site.Refused && !x.streak.namesEnd()
-	unusable := refusal && !f.hasWorked && !f.groupServed || t.mostlyBans && !x.streak.namesEnd() && !f.groupHasWorked
+	hopeless := refusal || x.streak.lasting
+	refusedFromStart := refusal && !f.hasWorked && !f.groupServed
+	groupNeverWorked := t.mostlyBans && !x.streak.namesEnd() && !f.groupHasWorked
 	switch effect := purchase(x.streak, f, e.now); {
 	case effect != noEffect:
 		x.phase = banned
 		return x, effect
-	case f.disposable && f.hasWorked && (refusal || x.streak.lasting):
+	case f.disposable && f.hasWorked && hopeless:
+		// A new ID costs less than a pause.
 		x.phase = banned
 		return x, banExit
-	case unusable, f.disposable && (refusal || x.streak.lasting), f.role != noRole && t.mostlyBans:
+	case refusedFromStart, groupNeverWorked, f.disposable && hopeless, f.role != noRole && t.mostlyBans:
+		// The site may refuse the whole network, so that neither a pause nor a new address would help.
 		x.phase = setAside
 		x.until = e.now.Add(asideTime)
 		return x, noEffect
@@ -236,8 +259,13 @@ func (x exitState) afterGroupServed(e exitEvent, f exitFacts) (exitState, exitEf
 	return x.pause(e, f), beginPause
 }
 
+// continuesWith reports whether a rejection belongs to k. A limit can end in a ban, which must last by itself.
+func (k *streak) continuesWith(sign site.Sign) bool {
+	return !k.since.IsZero() && k.sign.Outcome == sign.Outcome
+}
+
 func (k *streak) add(e exitEvent, f exitFacts) {
-	if k.since.IsZero() || k.sign.Outcome != e.sign.Outcome { // a limit can end in a ban, which must last by itself
+	if !k.continuesWith(e.sign) {
 		*k = streak{since: e.sent, last: e.sent, pauses: k.pauses}
 	}
 	if !k.end.IsZero() && !e.sent.Before(k.end) {
@@ -248,16 +276,11 @@ func (k *streak) add(e exitEvent, f exitFacts) {
 	rested := e.sent.Sub(k.last) >= quietPause || cannotConnect(e.sign)
 	// Under a limit, the last request may have used up what its control needed, although only its URL was rejected. Many tests rule that out.
 	crowded := e.kind == confirmed && !rested && f.endsByItself && k.pauses <= len(pauses)
-	k.lasting = k.lasting && !crowded || f.lastingAfter > 0 && e.now.Sub(k.since) >= f.lastingAfter && rested
+	stillLasting := k.lasting && !crowded
+	hasLasted := f.lastingAfter > 0 && e.now.Sub(k.since) >= f.lastingAfter && rested
+	k.lasting = stillLasting || hasLasted
 	k.last = e.now
 	k.sign = e.sign
-}
-
-// restart lets the streak count towards a ban only from now on.
-func (k *streak) restart(now time.Time) {
-	k.since = now
-	k.endsPassed = 0
-	k.lasting = false
 }
 
 // pause begins the next pause, which lasts at least until the end that the site has stated.
@@ -268,7 +291,8 @@ func (x exitState) pause(e exitEvent, f exitFacts) exitState {
 	}
 	d := pauses[min(k.pauses, len(pauses)-1)]
 	// While no exit works, the group's circuit breaker keeps the tests rare, and they must notice the end of an outage soon.
-	if k.pauses >= len(pauses) && (f.othersServed || k.sign.Outcome == site.Limited) {
+	mayGrow := f.othersServed || k.sign.Outcome == site.Limited
+	if k.pauses >= len(pauses) && mayGrow {
 		d = min(max(d, e.now.Sub(k.since)/3), longestPause)
 	}
 	x.phase = paused

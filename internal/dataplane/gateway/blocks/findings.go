@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
@@ -37,14 +38,22 @@ var outweighedBy = map[gatewayapi.Conclusion][]gatewayapi.Conclusion{
 func (all notes) repeats(c gatewayapi.Conclusion) bool {
 	return slices.ContainsFunc(outweighedBy[c], func(stronger gatewayapi.Conclusion) bool {
 		other, noted := all[stronger]
-		return noted && (other.sign.Name == all[c].sign.Name || other.sign.Outcome == site.Unreachable && all[c].sign.Outcome == site.Unreachable)
+		return noted && looksAlike(other.sign, all[c].sign)
 	})
+}
+
+// looksAlike reports whether a user would take two signs for the same.
+func looksAlike(a, b site.Sign) bool {
+	bothUnreachable := a.Outcome == site.Unreachable && b.Outcome == site.Unreachable
+	return a.Name == b.Name || bothUnreachable
 }
 
 // outOfUse reports whether x, which is paused in s, takes no requests or is about to be tested.
 func outOfUse(s *Site, x *exit, now time.Time) bool {
 	_, g := s.records(x.Exit)
-	return x.inquiry != nil || now.Before(policy.Later(x.until, x.tested).Add(shareGrace)) || g.phase == open && now.Before(g.until.Add(shareGrace))
+	awaitsOwnTest := now.Before(policy.Later(x.until, x.tested).Add(shareGrace))
+	awaitsGroupsTest := g.phase == open && now.Before(g.until.Add(shareGrace))
+	return x.check != nil || awaitsOwnTest || awaitsGroupsTest
 }
 
 func (x *exit) longPause() bool {
@@ -69,8 +78,8 @@ func sumUp(s *Site, now time.Time) (p pausedExits) {
 		if p.first == nil || k.since.Before(p.first.since) {
 			p.first = k
 		}
-		if k.namesEnd() && k.end.After(now) && (p.end.IsZero() || k.end.Before(p.end)) {
-			p.end = k.end
+		if k.namesEnd() && k.end.After(now) {
+			p.end = timing.Earliest(p.end, k.end)
 		}
 	}
 	return p
@@ -105,7 +114,11 @@ func findingsOf(s *Site, now time.Time) (all []gatewayapi.Finding) {
 	}
 	live := len(all)
 	for c, n := range s.notes {
-		if !s.notes.repeats(c) && (live == 0 || all[0].Conclusion != c && (c != gatewayapi.Errs && c != gatewayapi.Recovered)) {
+		isMinor := c == gatewayapi.Errs || c == gatewayapi.Recovered
+		switch {
+		case s.notes.repeats(c):
+		case live > 0 && isMinor, live > 0 && all[0].Conclusion == c: // what the site does now says more
+		default:
 			add(c, n.sign, n.first, 0)
 		}
 	}

@@ -163,10 +163,11 @@ func (g *group) asideLimit(e Exit) int {
 
 // roleFor says why e, whose record is x, could take a request now although g is blocked.
 func (g *group) roleFor(e Exit, x *exit, now time.Time) role {
+	mayDiffer := e.Joined.After(g.since) || g.aside < asideToGiveUp
 	switch {
 	case x.role != noRole:
 		return noRole
-	case !e.Disposable && x.phase == untried && (e.Joined.After(g.since) || g.aside < asideToGiveUp):
+	case !e.Disposable && x.phase == untried && mayDiffer:
 		return newcomer
 	case !g.onTrial && !g.until.After(now):
 		return timedTrial

@@ -182,7 +182,8 @@ func (m *exitMeter) limited() bool { return !m.limitedAt.IsZero() }
 // punishment follows a ban at the end of k. If the site rejected requests before its firewall shut the exit out, it bans those who exceed a
 // limit, as fail2ban can. The next exits must then meet that limit as rarely as possible.
 func (m *exitMeter) punishment(k streak, now time.Time) (_ Limit, punished bool) {
-	warned := m.warnedAt.After(m.latest) || m.warnedOfLimit && k.since.Sub(m.warnedAt) < time.Minute
+	justMetLimit := m.warnedOfLimit && k.since.Sub(m.warnedAt) < time.Minute
+	warned := m.warnedAt.After(m.latest) || justMetLimit
 	l := gatewayapi.Limit{
 		Accepted: m.life.count, Span: gatewayapi.MillisOf(m.latest.Sub(m.life.since)), Pause: gatewayapi.MillisOf(quietPause), Announced: true, Punished: true,
 	}

@@ -90,7 +90,10 @@ type Turn struct {
 // Limited reports whether the requests of that login must be passed to Admit.
 func (all *Logins) Limited(principal string, id uint64) bool {
 	l := all.byKey.Get(loginKey{principal, id})
-	return l != nil && (l.phase == stopped || l.phase == paced)
+	if l == nil {
+		return false
+	}
+	return l.phase == stopped || l.phase == paced
 }
 
 // Admit returns the turn of r, and counts it. earlier is the last turn that r has got.
@@ -188,7 +191,12 @@ func (l *login) stop(r *Rejection, now time.Time) {
 
 // release follows a control request that was rejected like r, so that the limit is not on the login.
 func (all *Logins) release(r *Rejection) {
-	if l := all.find(&r.Request); l != nil && l.phase != distrusted && l.sign == r.Sign && (!l.explained || r.Sign.NamesEnd) {
+	l := all.find(&r.Request)
+	if l == nil || l.phase == distrusted || l.sign != r.Sign {
+		return
+	}
+	// Once other controls have worked, only a stated end outweighs them.
+	if !l.explained || r.Sign.NamesEnd {
 		*l = login{accepted: l.accepted}
 	}
 }
@@ -217,8 +225,10 @@ func (all *Logins) rejected(r *Rejection, m moment) (isStopped bool) {
 	many := len(l.inARow) >= needed || l.recent.count() >= frequentAtSite
 	switch {
 	case l.phase == stopped && now.Sub(l.since) > forbiddenAfter && r.Sign.Outcome != site.Limited && !r.Sign.NamesEnd:
+		// Waiting has not helped, and the site has never called it a limit.
 		*l = login{phase: distrusted, since: now}
 	case l.phase == stopped && l.sign != r.Sign:
+	// The rejection has another cause than the limit.
 	case l.phase == stopped && r.Sent.After(l.since) && !r.Sign.NamesEnd && len(l.inARow) < urlsToPause:
 		l.resume(r.Sent, now) // every client may hold a URL that never works
 	case l.phase == stopped, l.phase != distrusted && many && l.accepted.count > 0 && !r.Sent.Before(l.since):
@@ -237,8 +247,12 @@ func (all *Logins) limitedBy(r *Rejection) bool {
 
 // explains reports whether r can be put down to its login without a control request. While the login is stopped, every fourth try gets one.
 func (all *Logins) explains(r *Rejection) bool {
+	if !all.limitedBy(r) {
+		return false
+	}
 	doubts, _ := r.doubts()
-	return all.limitedBy(r) && (doubts < r.Guesses || all.find(&r.Request).phase == stopped && len(r.Earlier)%4 != 3)
+	testsLogin := all.find(&r.Request).phase == stopped && !r.isFourthTry()
+	return doubts < r.Guesses || testsLogin
 }
 
 // statedEnd returns the last end of a stopped login, and whether there is such a login.

@@ -70,7 +70,7 @@ func (o *observation) take(event Event) {
 	case GivenBack:
 		o.judge.givenBack(e.Rejections)
 	case Silence:
-		q := newInquiry(whySilent, e.Exit, e.Origin, s.controls.find(e.Origin, e.Exit, o.now))
+		q := newCheck(whySilent, e.Exit, e.Origin, s.controls.find(e.Origin, e.Exit, o.now))
 		q.silentSince = e.Sent
 		o.emit(SendControls{q})
 	case ControlResult:
@@ -83,8 +83,8 @@ func (o *observation) take(event Event) {
 	case Unwelcome:
 		o.note(gatewayapi.RejectsClient, e.Sign)
 	case Exclusion:
-		if x := s.exits[e.ID]; x != nil && x.phase == banned {
-			x.until = e.Until
+		if x := s.exits[e.ID]; x != nil {
+			x.reschedule(exitEvent{kind: excluded, until: e.Until})
 		}
 	case SharedPause:
 		o.share(e)
@@ -133,9 +133,9 @@ func (o *observation) moveGroup(e Exit, event groupEvent) {
 
 func (o *observation) sending(e Sending) {
 	x, g, h := o.exit(e.Exit), o.group(e.Exit.Group), &o.site.history
-	if g.phase == blocked && x.inquiry == nil {
+	if g.phase == blocked && x.check == nil {
 		x.role = g.roleFor(e.Exit, x, o.now)
-		x.until = time.Time{}
+		x.reschedule(exitEvent{kind: trialSent})
 		if x.role == timedTrial {
 			o.moveGroup(e.Exit, trialBegun)
 		}
@@ -145,13 +145,17 @@ func (o *observation) sending(e Sending) {
 		return
 	}
 	if x.phase == paused && x.until.After(o.now) { // the request tests a stated end
-		x.until = o.now
+		x.reschedule(exitEvent{kind: testDue, now: o.now})
 		h.nextEndTest = o.now.Add(longestPause)
 	}
-	if x.phase == paused && (x.streak.pauses > 1 || x.streak.confirmed || x.streak.sign.NamesEnd) {
+	// After a first pause on suspicion, the exit most likely works, and other requests need not wait for its test.
+	mayFail := x.streak.pauses > 1 || x.streak.confirmed || x.streak.sign.NamesEnd
+	if x.phase == paused && mayFail {
 		x.tested = o.now.Add(testTime + h.slowest)
 	}
-	if g.phase == open && (x.served || x.Disposable || !g.hasWorked()) { // an exit that has never worked shows little about the others
+	// An exit that has never worked shows little about those that have.
+	standsForGroup := x.served || x.Disposable || !g.hasWorked()
+	if g.phase == open && standsForGroup {
 		o.moveGroup(e.Exit, testSent)
 	}
 }
@@ -175,10 +179,8 @@ func (o *observation) share(e SharedPause) {
 	}
 	x.shared = e.Until
 	if e.Until.After(o.now) && x.phase == paused { // only the other gateway knows when the pause ends, and whether the exit has worked meanwhile
-		x.inquiry = nil
-		x.until = o.now
-		x.streak.restart(o.now)
-		x.streak.last = o.now
+		x.check = nil
+		x.reschedule(exitEvent{kind: testedElsewhere, now: o.now})
 	}
 }
 

@@ -23,19 +23,24 @@ func purchase(k streak, f exitFacts, now time.Time) exitEffect {
 	}
 
 	// A challenge or a Site's rule needs no waiting. Nor does a sign with which the site has just banned another exit, unless that has also ended by itself.
-	certain := k.sign.Final || t.mostlyBans && f.addressIsKey && !f.endsByItself
-	if !certain && (!k.lasting || k.namesEnd() || f.statesTrueEnds) {
+	knownBan := f.addressIsKey && !f.endsByItself
+	repeatsBan := t.mostlyBans && knownBan
+	certain := k.sign.Final || repeatsBan
+	mayStillEnd := !k.lasting || k.namesEnd() || f.statesTrueEnds
+	if !certain && mayStillEnd {
 		return noEffect
 	}
 
 	// An exit that has never worked may come from a network that the site refuses. Only its own group can show that another address helps.
-	addressHelps := f.groupServed && (certain || f.othersServed)
+	standsOut := certain || f.othersServed
+	addressHelps := f.groupServed && standsOut
 	if f.hasWorked {
-		addressHelps = certain || f.othersServed || f.addressIsKey && !f.endsByItself
+		addressHelps = standsOut || knownBan
 	}
 	rejectedTogether := t.mostlyBans || !f.groupServed || f.groupStopped
 	switch {
 	case f.addressIsNotKey && f.endsByItself && !k.sign.Final:
+		// A trial has shown that a new address does no better than waiting.
 		return noEffect
 	case addressHelps:
 		return banExit

@@ -1,7 +1,6 @@
 package blocks
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
@@ -42,7 +41,8 @@ func (r rateLearner) isEvidence(i *incident) bool {
 	switch {
 	case i.began.Before(h.first): // the site had accepted nothing that could have exceeded a limit
 	case h.inOutage(i.began) && h.outages == 1 && i.sign.Outcome != site.Limited && i.sign.Outcome != site.Refused: // the site may have restarted once
-	case h.inOutage(i.began) && (r.knows(meansOutage, i.sign) || i.reopened.Before(h.outage.ended)): // an exit that worked again early was not stopped with the others
+	case h.inOutage(i.began) && r.knows(meansOutage, i.sign): // such outages come at any rate
+	case h.inOutage(i.began) && i.reopened.Before(h.outage.ended): // an exit that worked again early was not stopped with the others
 	case i.reopened.Sub(policy.Later(i.last, i.end)) > 3*idleGap: // nothing has tested the exit in time
 	case cannotConnect(i.sign) && i.accepted.count <= 2*rejectionsToLimit: // no firewall is that strict, so the site flaps
 	default:
@@ -71,15 +71,11 @@ func (r rateLearner) limitIn(i *incident) (_ Limit, found bool) {
 		s.rates.recent.mark(marks)
 		s.rates.sign = sign
 	}
-	known, atExit := r.knows(meansLimit, sign), x.meter.recent.count()
-	saysLimit := sign.Outcome == site.Limited
-	inARow, frequent := rejectionsToLimit, frequentAtExit
-	if t := traitsOf(sign); t.oftenChance && t.lastingAfter == 0 { // errors such as 502 come in clusters
-		inARow, frequent = rejectionsToLimit+2, frequentAtSite
-	}
-	limitsExit := saysLimit && sign.NamesEnd || i.proven >= inARow || atExit >= frequent || known && atExit >= several
-	stoppedAll := s.history.inOutage(i.began) && len(s.exits) > 1 || i.together && saysLimit
-	limitsSite := stoppedAll || repeated && s.rates.recent.count() >= frequentAtSite
+	known := r.knows(meansLimit, sign)
+	inOutageOfAll := s.history.inOutage(i.began) && len(s.exits) > 1
+	allToldToWait := i.together && sign.Outcome == site.Limited
+	frequent := repeated && s.rates.recent.count() >= frequentAtSite
+	limitsSite := inOutageOfAll || allToldToWait || frequent
 	l := Limit{At: i.began, Began: i.began}
 	switch {
 	case current && limitsSite:
@@ -87,11 +83,12 @@ func (r rateLearner) limitIn(i *incident) (_ Limit, found bool) {
 			l.At = r.now
 		}
 		l.Limit = r.limitOfSite(i)
-	case limitsExit && !i.unserved:
+	case r.limitsExit(i) && !i.unserved:
 		l.Limit = r.limitOfExit(i)
 	case isNew && known: // one rejection can lower a rate that is already known
 		l.Limit = i.limit(i.accepted)
-		l.Isolated = s.rates.recent.count() < several || !x.meter.limited() && !r.knows(limitsMostExits, sign)
+		exitIsUnpaced := !x.meter.limited() && !r.knows(limitsMostExits, sign)
+		l.Isolated = s.rates.recent.count() < several || exitIsUnpaced
 		l.Cycle = 0
 		l.Exit = r.reachOf(x, sign)
 	default:
@@ -101,6 +98,19 @@ func (r rateLearner) limitIn(i *incident) (_ Limit, found bool) {
 	r.learn(meansLimit, sign)
 	r.note(gatewayapi.Limits, sign)
 	return l, true
+}
+
+// limitsExit reports whether the exit of i has been rejected more than chance explains, or was told so.
+func (r rateLearner) limitsExit(i *incident) bool {
+	inARow, frequent := rejectionsToLimit, frequentAtExit
+	if t := traitsOf(i.sign); t.oftenChance && t.lastingAfter == 0 { // errors such as 502 come in clusters
+		inARow, frequent = rejectionsToLimit+2, frequentAtSite
+	}
+	if r.knows(meansLimit, i.sign) {
+		frequent = several
+	}
+	announced := i.sign.Outcome == site.Limited && i.sign.NamesEnd
+	return announced || i.proven >= inARow || i.exit.meter.recent.count() >= frequent
 }
 
 // limitOfExit measures what the exit of i has accepted, and begins its next run.
@@ -167,68 +177,4 @@ func (s *Site) exitsSince(then time.Time) (inUse, limited int) {
 		}
 	}
 	return inUse, limited
-}
-
-// incident is the evidence of one streak. It shows something about the rate once the exit works again and the URL is known to work.
-type incident struct {
-	exit *exit
-	sign site.Sign
-	// began is when the first rejected request was sent, last is when the last rejection arrived, and reopened when the exit worked again.
-	began, last, reopened time.Time
-	// end is the last one that the site has stated.
-	end time.Time
-	// rejections includes controls. proven counts the first of them whose URL is known to work, and marked those that the meters know of.
-	rejections, proven, marked int
-	// urls has the refused requests, and posted says that some had a body.
-	urls   urlSet
-	posted bool
-	// accepted is the exit's run until it reopened. unserved says that the site had not served the exit before.
-	accepted run
-	unserved bool
-	// together says that the circuit breaker of the exit's group was open when the exit worked again.
-	together bool
-	// servedBefore is rates.served when it began.
-	servedBefore int
-	// used says that a rate has been learned from the incident.
-	used bool
-}
-
-func (i *incident) add(sign site.Sign, retryAfter time.Duration, now time.Time) {
-	i.rejections++
-	if i.proven == 0 || sign == i.sign {
-		i.last = now
-	}
-	if retryAfter > 0 {
-		i.end = now.Add(retryAfter)
-	}
-}
-
-// prove notes that the URL of a rejection with that sign works.
-func (i *incident) prove(sign site.Sign) {
-	if i.proven == 0 {
-		i.sign = sign
-	}
-	if sign == i.sign && i.proven < frequentAtSite {
-		i.proven++
-	}
-}
-
-// limit says what was accepted in the run before i.
-func (i *incident) limit(accepted run) gatewayapi.Limit {
-	// The exit may have been tested long after the site had reopened.
-	rejectedFor := max(i.last.Sub(i.began), pauses[0])
-	closed := min(i.reopened.Sub(i.began), 3*rejectedFor)
-	l := gatewayapi.Limit{
-		Accepted: max(accepted.count, 1), Span: gatewayapi.MillisOf(max(i.began.Sub(cmp.Or(accepted.since, i.began)), 0)), Rejected: i.proven,
-		Pause: gatewayapi.MillisOf(rejectedFor), Closed: gatewayapi.MillisOf(max(closed, 0)),
-	}
-	if i.end.After(i.began) && !i.end.After(i.reopened) {
-		closed = i.end.Sub(i.began)
-		l.Pause = gatewayapi.MillisOf(closed)
-		l.Announced = true
-	}
-	if accepted.afterLimit {
-		l.Cycle = l.Span + gatewayapi.MillisOf(closed)
-	}
-	return l
 }

@@ -33,9 +33,9 @@ func (o *observation) rejected(r *Rejection) {
 	o.count(r, x, g, before)
 	switch {
 	case effect == sendControl:
-		o.inquire(x, r)
+		o.beginCheck(x, r)
 	case x.phase == confirming:
-		x.inquiry.waiting = append(x.inquiry.waiting, r)
+		x.check.waiting = append(x.check.waiting, r)
 	case x.phase == suspected && s.history.first.IsZero():
 		o.decide(r, Judgement{Verdict: Occasional, Untried: before.phase == untried && r.Sign.Outcome == site.Failed && traitsOf(r.Sign).lastingAfter > 0})
 	case x.phase == suspected:
@@ -47,7 +47,7 @@ func (o *observation) rejected(r *Rejection) {
 		o.decide(r, Judgement{Verdict: x.verdict()})
 	}
 	if effect == beginPause && !r.BestEffort {
-		o.scheduleTests(x, newInquiry(whyRejected, r.Exit, r.Origin, s.controls.find(r.Origin, r.Exit, o.now)), r.Last)
+		o.scheduleTests(x, newCheck(whyRejected, r.Exit, r.Origin, s.controls.find(r.Origin, r.Exit, o.now)), r.Last)
 	}
 }
 
@@ -88,25 +88,35 @@ func (o *observation) count(r *Rejection, x *exit, g *group, before exitState) {
 	}
 }
 
-// inquire begins to find out whether x is the cause of r.
-func (o *observation) inquire(x *exit, r *Rejection) {
+// beginCheck begins to find out whether x is the cause of r.
+func (o *observation) beginCheck(x *exit, r *Rejection) {
 	control := o.site.controls.find(r.Origin, r.Exit, o.now)
-	q := newInquiry(whyRejected, r.Exit, r.Origin, control)
+	q := newCheck(whyRejected, r.Exit, r.Origin, control)
 	q.waiting = []*Rejection{r}
 	q.posted = r.Body != 0 && control.Source == FrontPage && x.hasWorked(o.site.guardsStatic)
 	q.step.Full = r.Sign.Final
 	// A rejection comes sooner than a page. If the control takes much longer, it probably works, and other requests need not wait for it.
-	x.until = time.Time{}
+	sent := exitEvent{kind: controlSent}
 	if o.knows(meansBadURL, r.Sign) && !r.Sign.Final {
-		x.until = o.now.Add(2*o.now.Sub(r.Sent) + time.Millisecond)
+		sent.until = o.now.Add(2*o.now.Sub(r.Sent) + time.Millisecond)
 	}
-	x.inquiry = q
-	if control.Source == None || control.Source == FrontPage && (x.role != noRole || o.group(x.Group).frontPageRefused && !x.served) {
+	x.reschedule(sent)
+	x.check = q
+	if !o.isWorthSending(control, x) {
 		q.Control = Control{}
 		o.withoutControl(x, q)
 		return
 	}
 	o.emit(SendControls{q})
+}
+
+// isWorthSending reports whether a control could tell anything about x. The front page cannot if it is refused to the whole group.
+func (o *observation) isWorthSending(control Control, x *exit) bool {
+	if control.Source != FrontPage {
+		return control.Source != None
+	}
+	refusedBefore := o.group(x.Group).frontPageRefused && !x.served
+	return x.role == noRole && !refusedBefore
 }
 
 // servedElsewhere suspects an exit again, unless the question has been settled since.
@@ -116,14 +126,14 @@ func (o *observation) servedElsewhere(e ServedElsewhere) {
 	if x.phase != suspected || x.incident == nil {
 		return
 	}
-	q := newInquiry(whyServedElsewhere, r.Exit, r.Origin, e.Control)
-	hasWorked := x.hasWorked(o.site.guardsStatic)
+	q := newCheck(whyServedElsewhere, r.Exit, r.Origin, e.Control)
+	controlAddsNothing := e.Control.Source == None || !x.hasWorked(o.site.guardsStatic)
 	switch {
-	case x.incident.rejections >= rejectionsToBan && (e.Control.Source == None || !hasWorked): // a control could add nothing
+	case x.incident.rejections >= rejectionsToBan && controlAddsNothing:
 		o.confirm(x, q, exitEvent{sign: x.streak.sign, sent: o.now})
 	case e.Control.Source != None:
 		o.move(x, exitEvent{kind: urlWorksElsewhere}, ask)
-		x.inquiry = q
+		x.check = q
 		o.emit(SendControls{q})
 	}
 }

@@ -18,7 +18,7 @@ func (o *observation) served(e *Served) {
 		o.emit(Wake{})
 	}
 	if ask, control, wanted := s.controls.offer(e, o.now); wanted {
-		o.emit(SendControls{newInquiry(ask, e.Exit, e.Origin, control)})
+		o.emit(SendControls{newCheck(ask, e.Exit, e.Origin, control)})
 	}
 	for _, r := range e.Earlier {
 		o.urlWorks(r, e)
@@ -31,13 +31,17 @@ func (o *observation) urlWorks(r *Rejection, e *Served) {
 	if r.Origin.Site != e.Origin.Site || r.Exit.Group != e.Exit.Group { // a site can forbid a URL to a whole network
 		return
 	}
-	if x := s.exits[r.Exit.ID]; r.blamed || x != nil && x.phase == working {
+	if x, _ := s.records(r.Exit); r.blamed || x.phase == working {
 		o.learn(meansChance, r.Sign)
 		s.history.falseRejections.mark(1)
 	}
-	mayBeLogin := r.blamed || r.Verdict == Guessed || r.Sign.NamesEnd && r.Sign.Outcome == site.Limited
+	announced := r.Sign.NamesEnd && r.Sign.Outcome == site.Limited
+	mayBeLogin := r.blamed || r.Verdict == Guessed || announced
 	onLogin := r.Login != 0 && mayBeLogin && !o.knows(meansLimit, r.Sign)
-	if r.incident != nil && !onLogin && (!r.Unproven || !r.incident.unserved) {
+	if r.incident == nil || onLogin {
+		return
+	}
+	if mayBeUnusable := r.Unproven && r.incident.unserved; !mayBeUnusable {
 		r.incident.prove(r.Sign)
 		o.learnFrom(r.incident)
 	}
@@ -114,14 +118,16 @@ func (o *observation) recovered(sign site.Sign) {
 func (o *observation) cameBack(group string) {
 	for _, x := range o.site.paused {
 		k := &x.streak
-		if x.Group != group || x.phase != paused || !x.served && k.confirmed && k.since.Before(o.site.history.outage.began) {
+		wasUnusableBefore := !x.served && k.confirmed && k.since.Before(o.site.history.outage.began)
+		if x.Group != group || x.phase != paused || wasUnusableBefore {
 			continue
 		}
 		if x.served || k.lasting {
-			k.restart(o.now)
+			x.reschedule(exitEvent{kind: outageEnded, now: o.now})
 		}
-		if x.served && (k.sign.Outcome == site.Failed || cannotConnect(k.sign)) && k.end.IsZero() && x.until.After(o.now) {
-			x.until = o.now
+		testIsHarmless := k.sign.Outcome == site.Failed || cannotConnect(k.sign)
+		if x.served && testIsHarmless && k.end.IsZero() && x.until.After(o.now) {
+			x.reschedule(exitEvent{kind: testDue, now: o.now})
 		}
 	}
 }
@@ -134,11 +140,11 @@ func (o *observation) retestLasting(fresh *exit, origin Origin) {
 			continue
 		}
 		fresh.tested = o.now.Add(testTime)
-		x.until = o.now
+		x.reschedule(exitEvent{kind: testDue, now: o.now})
 		x.tested = time.Time{}
-		q := newInquiry(whyRejected, x.Exit, origin, o.site.controls.find(origin, x.Exit, o.now))
-		if x.inquiry != nil && x.inquiry.trusted {
-			*q = *x.inquiry
+		q := newCheck(whyRejected, x.Exit, origin, o.site.controls.find(origin, x.Exit, o.now))
+		if x.check != nil && x.check.trusted {
+			*q = *x.check
 		}
 		o.scheduleTests(x, q, true)
 		q.step.IfWanted = false
@@ -150,7 +156,7 @@ func (o *observation) retestSetAside(g *group, origin Origin) {
 	for id := range g.setAside {
 		if x := o.site.exits[id]; x != nil && x.phase == setAside {
 			o.move(x, exitEvent{kind: groupServed, sent: o.now, now: o.now}, ask)
-			o.scheduleTests(x, newInquiry(whyRejected, x.Exit, origin, o.site.controls.find(origin, x.Exit, o.now)), false)
+			o.scheduleTests(x, newCheck(whyRejected, x.Exit, origin, o.site.controls.find(origin, x.Exit, o.now)), false)
 		}
 	}
 	clear(g.setAside)

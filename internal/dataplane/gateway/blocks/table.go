@@ -80,7 +80,11 @@ func (t *Table) Sweep(now time.Time, isGone func(Exit) bool) {
 			continue
 		}
 		maps.DeleteFunc(s.exits, func(_ string, x *exit) bool {
-			return x.role == noRole && (x.seen.Before(old) || x.seen.Before(t.swept) && isGone(x.Exit))
+			if x.role != noRole {
+				return false
+			}
+			hasLeft := x.seen.Before(t.swept) && isGone(x.Exit)
+			return hasLeft || x.seen.Before(old)
 		})
 		maps.DeleteFunc(s.paused, func(id string, _ *exit) bool { return s.exits[id] == nil })
 		maps.DeleteFunc(s.groups, func(_ string, g *group) bool { return g.seen.Before(old) && g.phase != blocked })

@@ -36,8 +36,8 @@ func reject(s *blocks.Site, e blocks.Exit, sign site.Sign, now time.Time) []bloc
 	effects := s.Observe(&blocks.Rejection{Request: request(e, now), Sign: sign}, now)
 	for _, effect := range effects {
 		send, ok := effect.(blocks.SendControls)
-		for ok && s.NextStep(send.Inquiry, now).Kind == blocks.Urgent {
-			effects = append(effects, s.Observe(blocks.ControlResult{Inquiry: send.Inquiry, Exit: e, Summary: site.Summary{Sign: sign}, Sent: now}, now)...)
+		for ok && s.NextStep(send.Check, now).Kind == blocks.Urgent {
+			effects = append(effects, s.Observe(blocks.ControlResult{Check: send.Check, Exit: e, Summary: site.Summary{Sign: sign}, Sent: now}, now)...)
 		}
 	}
 	return effects

@@ -17,7 +17,7 @@ const (
 
 func (m moment) factsAbout(x *exit, g *group, e exitEvent) exitFacts {
 	s, k := m.site, x.streak
-	if e.sign != (site.Sign{}) && (k.since.IsZero() || k.sign.Outcome != e.sign.Outcome) {
+	if e.sign != (site.Sign{}) && !k.continuesWith(e.sign) {
 		k.since = m.now
 	}
 	k.sign = cmp.Or(e.sign, k.sign)
@@ -68,7 +68,7 @@ func (o *observation) move(x *exit, e exitEvent, how approach) exitEffect {
 
 // reopen follows the end of a streak.
 func (o *observation) reopen(x *exit, before exitState, sent time.Time) {
-	x.inquiry = nil
+	x.check = nil
 	if before.phase == untried {
 		return
 	}
@@ -108,7 +108,8 @@ func (o *observation) keepPaused(x *exit, f exitFacts) {
 	}
 	// An exit that has never worked, unlike its group, says nothing about the others.
 	unusable := !x.served && f.groupHasWorked
-	if x.Disposable || !unusable && x.GroupSize > smallGroup {
+	countsForGroup := !unusable && x.GroupSize > smallGroup
+	if x.Disposable || countsForGroup {
 		o.moveGroup(x.Exit, memberPaused)
 	}
 	if x.Disposable && k.confirmed && k.sign.Outcome == site.Unreachable {
@@ -164,7 +165,7 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 	x.incident = nil
 	x.meter = exitMeter{}
 	if x.Disposable {
-		x.until = o.now.Add(asideTime)
+		x.reschedule(exitEvent{kind: excluded, until: o.now.Add(asideTime)})
 		o.emit(Drop{x.Exit})
 	} else {
 		o.emit(Ban{Exit: x.Exit, Trial: trial && rare})
@@ -172,22 +173,24 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 }
 
 // scheduleTests decides who tests x, which has just been paused or banned. Usually that is the next request, because a page costs the site
-// no more than a control. q is the inquiry that could do it instead, and last says that the rejected request could not be repeated.
-func (o *observation) scheduleTests(x *exit, q *Inquiry, last bool) {
+// no more than a control. q is the check that could do it instead, and last says that the rejected request could not be repeated.
+func (o *observation) scheduleTests(x *exit, q *Check, last bool) {
 	s, k := o.site, &x.streak
 	usable := q.trusted || q.Control.Source > FrontPage
 	lastingAfter := s.lastingAfter(k, o.now)
 	decisive := lastingAfter > 0 && x.until.Sub(k.since) >= lastingAfter && !k.namesEnd()
 	// A cache can serve a page to a banned address, and a request that times out would wait too long for its next try.
-	misleading := k.sign.Outcome == site.Refused && !o.knows(meansLimit, k.sign) || k.sign == site.Timeout
-	running := x.inquiry == q
-	x.inquiry = nil
+	mayBeCached := k.sign.Outcome == site.Refused && !o.knows(meansLimit, k.sign)
+	requestWillNotDo := decisive || mayBeCached || k.sign == site.Timeout || last
+	running := x.check == q
+	x.check = nil
 	q.step.Kind = Stop
-	needsControl := x.phase == banned || x.phase == paused && (decisive || misleading || last) && k.end.Sub(o.now) <= longestPause
+	pauseNeedsControl := x.phase == paused && requestWillNotDo && k.end.Sub(o.now) <= longestPause
+	needsControl := x.phase == banned || pauseNeedsControl
 	if !usable || !needsControl || x.Disposable {
 		return
 	}
-	x.inquiry = q
+	x.check = q
 	q.question = whyRejected
 	q.step.Kind = Test
 	q.step.Elsewhere = decisive && x.phase == paused
@@ -204,14 +207,14 @@ func (o *observation) scheduleTests(x *exit, q *Inquiry, last bool) {
 }
 
 func (o *observation) skipTest(e TestSkipped) {
-	q := e.Inquiry
+	q := e.Check
 	x := o.site.exits[q.Exit.ID]
 	switch {
 	case e.Later && q.step.AfterBan:
 		q.step.At = o.now.Add(banAfter)
 		return
-	case x != nil && x.inquiry == q: // the next request is the test
-		x.inquiry = nil
+	case x != nil && x.check == q: // the next request is the test
+		x.check = nil
 		o.emit(Wake{})
 	}
 	q.step.Kind = Stop

@@ -189,8 +189,8 @@ func TestAGroupsCircuitBreakerMovesBetweenItsPhases(t *testing.T) {
 }
 
 func TestWhatAControlRequestShows(t *testing.T) {
-	inquiry := func(source Source, change func(*Inquiry)) *Inquiry {
-		q := newInquiry(whyRejected, Exit{}, Origin{}, Control{Path: "/page", Source: source})
+	check := func(source Source, change func(*Check)) *Check {
+		q := newCheck(whyRejected, Exit{}, Origin{}, Control{Path: "/page", Source: source})
 		if change != nil {
 			change(q)
 		}
@@ -204,31 +204,31 @@ func TestWhatAControlRequestShows(t *testing.T) {
 		return c
 	}
 	page, image, refused := result(site.Sign{}, false), result(site.Sign{}, true), result(forbidden, false)
-	asFetched := func(q *Inquiry) { q.step.Random = false }
+	asFetched := func(q *Check) { q.step.Random = false }
 	for _, c := range []struct {
 		name    string
-		inquiry *Inquiry
+		check   *Check
 		sign    site.Sign
 		control *ControlResult
 		needed  int
 		want    answer
 	}{
-		{"a page is served", inquiry(Verified, nil), forbidden, page, 1, exitWorks},
-		{"an image is served", inquiry(Verified, nil), forbidden, image, 1, noAnswer},
-		{"an image that was refused before is served", inquiry(Verified, func(q *Inquiry) { q.trusted = true }), forbidden, image, 1, exitWorks},
-		{"the front page is served", inquiry(FrontPage, nil), forbidden, page, 1, frontPageWorks},
-		{"the front page is not limited", inquiry(FrontPage, nil), tooMany, page, 1, noAnswer},
-		{"a page that another exit has just fetched", inquiry(Fetched, func(q *Inquiry) { q.question = whyServedElsewhere }), forbidden, page, 1, noAnswer},
-		{"a page is served only without the parameter", inquiry(Fetched, asFetched), forbidden, page, 1, mayBeCached},
-		{"the proxy fails", inquiry(Verified, nil), forbidden, &ControlResult{}, 1, noAnswer},
-		{"the control of a refusal fails", inquiry(Verified, nil), forbidden, result(badGateway, false), 1, noAnswer},
-		{"the front page is refused", inquiry(FrontPage, nil), forbidden, refused, 1, frontPageRefused},
-		{"the parameter may be refused", inquiry(Fetched, nil), forbidden, refused, 1, askAsFetched},
-		{"one of two controls is refused", inquiry(Verified, nil), forbidden, refused, 2, askAgain},
-		{"a page is refused", inquiry(Verified, nil), forbidden, refused, 1, exitRejected},
-		{"a page fails too", inquiry(Stated, nil), unavailable, result(unavailable, false), 1, exitRejected},
+		{"a page is served", check(Verified, nil), forbidden, page, 1, exitWorks},
+		{"an image is served", check(Verified, nil), forbidden, image, 1, noAnswer},
+		{"an image that was refused before is served", check(Verified, func(q *Check) { q.trusted = true }), forbidden, image, 1, exitWorks},
+		{"the front page is served", check(FrontPage, nil), forbidden, page, 1, frontPageWorks},
+		{"the front page is not limited", check(FrontPage, nil), tooMany, page, 1, noAnswer},
+		{"a page that another exit has just fetched", check(Fetched, func(q *Check) { q.question = whyServedElsewhere }), forbidden, page, 1, noAnswer},
+		{"a page is served only without the parameter", check(Fetched, asFetched), forbidden, page, 1, mayBeCached},
+		{"the proxy fails", check(Verified, nil), forbidden, &ControlResult{}, 1, noAnswer},
+		{"the control of a refusal fails", check(Verified, nil), forbidden, result(badGateway, false), 1, noAnswer},
+		{"the front page is refused", check(FrontPage, nil), forbidden, refused, 1, frontPageRefused},
+		{"the parameter may be refused", check(Fetched, nil), forbidden, refused, 1, askAsFetched},
+		{"one of two controls is refused", check(Verified, nil), forbidden, refused, 2, askAgain},
+		{"a page is refused", check(Verified, nil), forbidden, refused, 1, exitRejected},
+		{"a page fails too", check(Stated, nil), unavailable, result(unavailable, false), 1, exitRejected},
 	} {
-		if got := c.inquiry.weigh(c.control, c.sign, c.needed); got != c.want {
+		if got := c.check.weigh(c.control, c.sign, c.needed); got != c.want {
 			t.Errorf("%s: answer %d, want %d", c.name, got, c.want)
 		}
 	}

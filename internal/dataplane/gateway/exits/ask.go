@@ -88,7 +88,7 @@ func (c *chooser) addSession(req *gatewayapi.LeaseRequest) {
 			req.PreviousExit = &gatewayapi.VendorExit{Exit: e.Exit, Left: gatewayapi.MillisOf(e.expires.Sub(c.now))}
 		}
 	}
-	if t := c.r.scouted; t != nil {
+	if t := c.r.successor; t != nil {
 		req.MoveTo = t.spec.Name
 		if t.lease != nil {
 			req.Replaces = t.lease.id

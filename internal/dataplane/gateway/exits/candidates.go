@@ -14,7 +14,7 @@ type request struct {
 	m     *Manager
 	query Query
 	need  Need
-	// client is that of the query, without its session while the request scouts.
+	// client is that of the query, without its session while the request tests a tunnel.
 	client *Client
 	// floor is the lowest tier that further tries may use.
 	floor policy.Tier
@@ -47,17 +47,17 @@ type request struct {
 	// rejections show something about the site once the request has succeeded.
 	rejections []*blocks.Rejection
 	loginTurn  blocks.Turn
-	// leaving is the last failed try of the session, and scouted the one through which another proxy has reached the site since.
-	leaving, scouted *Try
+	// leaving is the last failed try of the session, and successor the one through which another proxy has reached the site since.
+	leaving, successor *Try
 }
 
 func (r *request) aim(need Need) {
-	if r.need.Scout && !need.Scout {
+	if r.need.TunnelTest && !need.TunnelTest {
 		r.floor = 0
 	}
 	r.need = need
 	r.client = r.query.Client
-	if need.Scout {
+	if need.TunnelTest {
 		alone := *r.client
 		alone.Session = ""
 		r.client = &alone
@@ -65,7 +65,7 @@ func (r *request) aim(need Need) {
 }
 
 // inspected reports whether the standing of exits matters for the next try.
-func (r *request) inspected() bool { return r.query.Page.Address != "" && !r.need.Scout }
+func (r *request) inspected() bool { return r.query.Page.Address != "" && !r.need.TunnelTest }
 
 func (r *request) strict() bool { return r.client.Session != "" && r.client.Strict }
 

@@ -18,18 +18,18 @@ type absentPeer struct{}
 
 func (absentPeer) Left() bool { return false }
 
-// Check carries the control requests of a blocks.Inquiry to the server of the request that has caused it. Its receiver must call Next and
+// Check carries the control requests of a blocks.Check to the server of the request that has caused it. Its receiver must call Next and
 // Report in turn, until Next returns nil.
 type Check struct {
-	m       *Manager
-	inquiry *blocks.Inquiry
+	m     *Manager
+	check *blocks.Check
 	// origin is the try whose exit is checked.
 	origin *Try
 	// try carries the next control request. It is nil during a pause, so that the check holds no lease and delays no drain.
 	try *Try
 	// forSilence says that silent tries wait for the first result.
 	forSilence bool
-	// rotation is nil unless the check also asks whether the proxy rotates. over says that it does, which ends the inquiry.
+	// rotation is nil unless the check also asks whether the proxy rotates. over says that it does, which ends the check.
 	rotation *rotationCheck
 	over     bool
 	// sent is the last control request, and repeated counts how often in a row that has failed through a flaky proxy.
@@ -37,21 +37,21 @@ type Check struct {
 	repeated int
 }
 
-// addOwnCheck appends the check for t.inquiry, if there is one. A control request that is sent at once is under l, unless that is nil.
+// addOwnCheck appends the check for t.check, if there is one. A control request that is sent at once is under l, unless that is nil.
 func (m *Manager) addOwnCheck(checks []*Check, t *Try, l *lease, now time.Time) []*Check {
-	if t.inquiry != nil {
-		checks = append(checks, m.newCheck(t.inquiry, t, l, now))
-		t.inquiry = nil
+	if t.check != nil {
+		checks = append(checks, m.newCheck(t.check, t, l, now))
+		t.check = nil
 	}
 	return checks
 }
 
 // newCheck returns the check for q, which is about the exit of from.
-func (m *Manager) newCheck(q *blocks.Inquiry, from *Try, l *lease, now time.Time) *Check {
+func (m *Manager) newCheck(q *blocks.Check, from *Try, l *lease, now time.Time) *Check {
 	// A check can last for minutes, and must not keep the request in memory.
 	origin := &Try{m: m, client: from.client, host: from.host, exit: from.exit, spec: from.spec, site: from.site, lease: l, purpose: forCheck, slowest: from.slowest}
 	origin.generation = from.proxy.quality.Rotation.Generation
-	c := &Check{m: m, inquiry: q, origin: origin}
+	c := &Check{m: m, check: q, origin: origin}
 	if from.rotation != nil {
 		c.rotation = new(*from.rotation)
 	}
@@ -121,7 +121,7 @@ func (c *Check) request(step blocks.Step) *ControlRequest {
 	c.sent = step
 	metered := t.spec.PerGB > 0 || t.vendor != nil || t.proxy.coverage.Load() != nil
 	return &ControlRequest{
-		Try: t, Step: step, Slowest: c.origin.slowest, Costly: metered && c.inquiry.Control.Large && !step.Full, Connection: c.rotation.connection(),
+		Try: t, Step: step, Slowest: c.origin.slowest, Costly: metered && c.check.Control.Large && !step.Full, Connection: c.rotation.connection(),
 	}
 }
 
@@ -135,7 +135,7 @@ func (c *Check) stepLocked(now time.Time) blocks.Step {
 	if c.over {
 		return blocks.Step{}
 	}
-	step := c.origin.known().NextStep(c.inquiry, now)
+	step := c.origin.known().NextStep(c.check, now)
 	if c.origin.proxy.removed && step.Kind == blocks.Test {
 		step.At = now
 	}
@@ -209,7 +209,7 @@ func (c *Check) mayBeChance(sign site.Sign, now time.Time) bool {
 
 func (c *Check) observeLocked(got ControlResult, now time.Time) []*Check {
 	t, m := c.try, c.m
-	result := blocks.ControlResult{Inquiry: c.inquiry, Exit: m.evidence.describe(t.exit), Summary: got.Summary}
+	result := blocks.ControlResult{Check: c.check, Exit: m.evidence.describe(t.exit), Summary: got.Summary}
 	if got.Conclusive {
 		result.Sent = t.sent
 	}
@@ -237,14 +237,14 @@ func (c *Check) beginTest(ctx context.Context, step blocks.Step) *Try {
 	if t != nil { // the proxy has been replaced
 		t.End()
 	}
-	c.origin.report(blocks.TestSkipped{Inquiry: c.inquiry})
+	c.origin.report(blocks.TestSkipped{Check: c.check})
 	return nil
 }
 
 // acquire returns the try of a test, through the pinned proxy or else through a working one of the same tier or a lower one.
 func (c *Check) acquire(ctx context.Context, client *Client, deadline time.Time) *Try {
 	s := &Search{}
-	s.Begin(c.m, Query{Client: client, Host: c.origin.host, Peer: nobody, Page: Page{Address: c.inquiry.Origin.Address, Deadline: deadline}})
+	s.Begin(c.m, Query{Client: client, Host: c.origin.host, Peer: nobody, Page: Page{Address: c.check.Origin.Address, Deadline: deadline}})
 	s.dearer = policy.Above(c.origin.spec.Tier)
 	t, _ := s.Acquire(ctx, Need{Responded: true})
 	return t
@@ -260,10 +260,10 @@ func (c *Check) claim(ctx context.Context) bool {
 	hasOwnCooldown := o.site.Spec != nil && o.site.Spec.Cooldown() > 0
 	switch {
 	case ctx.Err() != nil, o.proxy.removed, step.AfterBan && (hasOwnCooldown || !m.view.cooldowns.of(o.proxy, o.host, now).Active()):
-		m.observe(o, blocks.TestSkipped{Inquiry: c.inquiry}, now)
+		m.observe(o, blocks.TestSkipped{Check: c.check}, now)
 	case step.Kind != blocks.Test || step.At.After(now): // another exit of the group has been quicker
 	case !c.isWanted(step):
-		m.observe(o, blocks.TestSkipped{Inquiry: c.inquiry, Later: true}, now)
+		m.observe(o, blocks.TestSkipped{Check: c.check, Later: true}, now)
 	default:
 		m.observe(o, blocks.Sending{Exit: m.evidence.describe(o.exit)}, now)
 		return true

@@ -141,19 +141,19 @@ func (ev *evidence) unban(unbans []gatewayapi.Unban, now time.Time) {
 }
 
 // observe passes an event of t to package blocks, and carries out the effects. It returns the checks of other exits that this begins. An
-// inquiry about the exit of t is left in t.inquiry, because it must wait until t has ended.
+// check about the exit of t is left in t.check, because it must wait until t has ended.
 func (m *Manager) observe(t *Try, event blocks.Event, now time.Time) (checks []*Check) {
 	ev := m.evidence
 	woken := false
 	for _, effect := range ev.open(t, now).Observe(event, now) {
 		switch e := effect.(type) {
 		case blocks.SendControls:
-			if e.Inquiry.Exit.ID == t.exit.id() {
-				t.inquiry = e.Inquiry
-			} else if p := m.view.picker.instance(e.Inquiry.Exit.Name, e.Inquiry.Exit.ID); p != nil {
-				checks = append(checks, m.newCheck(e.Inquiry, &Try{client: t.client, host: t.host, exit: exit{proxy: p}, spec: p.spec, site: t.site}, nil, now))
+			if e.Check.Exit.ID == t.exit.id() {
+				t.check = e.Check
+			} else if p := m.view.picker.instance(e.Check.Exit.Name, e.Check.Exit.ID); p != nil {
+				checks = append(checks, m.newCheck(e.Check, &Try{client: t.client, host: t.host, exit: exit{proxy: p}, spec: p.spec, site: t.site}, nil, now))
 			} else { // that exit is gone
-				m.observe(t, blocks.TestSkipped{Inquiry: e.Inquiry}, now)
+				m.observe(t, blocks.TestSkipped{Check: e.Check}, now)
 			}
 		case blocks.Ban:
 			ev.ban(t, e, now)

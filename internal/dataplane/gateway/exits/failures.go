@@ -159,8 +159,8 @@ func (t *Try) Opened() {
 	t.activity.reach.Store(openTunnel)
 }
 
-// Scouted is End for a try that Need.Scout has asked for, and that has opened its tunnel. The session moves to its proxy.
-func (t *Try) Scouted() {
+// TunnelTestPassed is End for a try that Need.TunnelTest has asked for, and that has opened its tunnel. The session moves to its proxy.
+func (t *Try) TunnelTestPassed() {
 	t.ReachedSite()
 	t.meter()
 	m, r := t.m, t.request
@@ -168,5 +168,5 @@ func (t *Try) Scouted() {
 	defer m.mu.Unlock()
 	m.end(t, m.o.Clock.Now())
 	m.vendor.giveUp(r.leaving.vendor)
-	r.scouted = t
+	r.successor = t
 }

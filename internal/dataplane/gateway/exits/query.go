@@ -75,8 +75,8 @@ func (p *Page) staysInTier() bool { return p.BestEffort || p.Decoration }
 // Need says what the next try of a request needs.
 type Need struct {
 	Wait Wait
-	// Scout asks for another proxy than that of the session, to see whether the site is up. If that try opens its tunnel, the session moves there.
-	Scout bool
+	// TunnelTest asks for another proxy than that of the session, to see whether the site is up. If that try opens its tunnel, the session moves there.
+	TunnelTest bool
 	// Responded says that the site has responded to an earlier try.
 	Responded bool
 	// Extra has the tiers that get one try although a lower one has found the URL forbidden.

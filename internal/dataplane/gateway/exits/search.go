@@ -145,7 +145,7 @@ type Rank struct {
 func (s *Search) Rank(t *Try) Rank {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
-	// The single exits of a vendor often fail, and a session finds a better one sooner by scouting.
+	// The single exits of a vendor often fail, and a session finds a better one sooner by a tunnel test.
 	watched := t.known().Overview().Reached && (t.vendor == nil || t.client.Session == "")
 	return Rank{HasDearer: s.hasDearer(t.spec.Tier, s.m.o.Clock.Now()), Unpromising: t.known().Group(t.spec.Group).Unpromising, Watched: watched}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
-// AcquireSecond begins a try beside those that are under way, or returns nil if there is no exit for it. It takes its turn at a paced site,
+// AcquireSecond begins a try beside those that are under way, or returns nil if there is no exit for it. It is queued at a paced site,
 // and stays in their tier and namespace. It may be called while those tries run, but not at the same time as another method of s.
 func (s *Search) AcquireSecond(ctx context.Context, beside []*Try) *Try {
 	t, _ := s.fork(beside).Acquire(ctx, Need{Wait: NoWait, Responded: true})

@@ -61,9 +61,9 @@ type Try struct {
 	early bool
 	// blamed says that the try is in the usage as a failure of the proxy.
 	blamed bool
-	// rejection is nil unless the try is suspected. inquiry, unless it is nil, begins when the try ends.
+	// rejection is nil unless the try is suspected. check, unless it is nil, begins when the try ends.
 	rejection *blocks.Rejection
-	inquiry   *blocks.Inquiry
+	check     *blocks.Check
 	// overlapping has the tries that shared the exit when the site refused this one, before it had served the group. The verdict waits for
 	// them, because the refusals of a limit on connections arrive sooner than the pages.
 	overlapping []*Try

@@ -10,15 +10,15 @@ import (
 // maxOrdinary bounds the failures in a row that are put down to chance. maxOrdinaryBound is for a request that returns to the same exit.
 const maxOrdinary, maxOrdinaryBound = 8, 2
 
-// mayBeChance reports whether o is a failure that working proxies have now and then. A timeout is none, because second tries have had their
+// mayBeChance reports whether e is a failure that working proxies have now and then. A timeout is none, because second tries have had their
 // chance by then.
-func mayBeChance(o *Outcome) bool {
-	if o.Cut || o.Aborted != nil || o.ClientLeft {
+func mayBeChance(e *Event) bool {
+	if e.Cut || e.Aborted != nil || e.ClientLeft {
 		return false
 	}
-	closedByProxy := o.Fault.Cause == transport.Closed && o.Fault.Progress == transport.Connected && !o.Fault.Reused
-	gaveUp := o.Fault.Cause == transport.TunnelRefused && o.Sign == site.Timeout
-	return o.Kind == BrokenOff || o.Sign == site.NoConnection || o.Sign == site.Reset || closedByProxy || gaveUp
+	closedByProxy := e.Fault.Cause == transport.Closed && e.Fault.Progress == transport.Connected && !e.Fault.Reused
+	gaveUp := e.Fault.Cause == transport.TunnelRefused && e.Sign == site.Timeout
+	return e.Kind == BrokenOff || e.Sign == site.NoConnection || e.Sign == site.Reset || closedByProxy || gaveUp
 }
 
 // mayBlameChance reports whether the request can simply be tried again after a try that has got so far.
@@ -38,9 +38,9 @@ func (s *State) mayBlameChance(step quality.Step, progress transport.Progress, m
 }
 
 // afterOrdinary tries again at once, in the same tier, and concludes nothing about the site.
-func (s *State) afterOrdinary(o *Outcome) Action {
-	t := s.assess(o)
-	if o.Kind == BrokenOff { // the site has certainly done its work
+func (s *State) afterOrdinary(e *Event) Action {
+	t := s.assess(e)
+	if e.Kind == BrokenOff { // the site has certainly done its work
 		s.blocked.broken++
 		s.blocked.spent++
 	} else if t.sent {

@@ -24,11 +24,11 @@ func (r *run) countResponse(t *tries.Try) gatewayapi.Ending {
 }
 
 // countFailure adds a failure to the usage if the site may have caused it, and returns it.
-func (r *run) countFailure(o Outcome) Outcome {
-	if o.Sign != (site.Sign{}) && !o.Ordinary && r.state.Binding != Pinned {
-		r.o.Usage.AddTry(r.current.UsageKey(), site.Summary{Sign: o.Sign}, false)
+func (r *run) countFailure(e Event) Event {
+	if e.Sign != (site.Sign{}) && !e.Ordinary && r.state.Binding != Pinned {
+		r.o.Usage.AddTry(r.current.UsageKey(), site.Summary{Sign: e.Sign}, false)
 	}
-	return o
+	return e
 }
 
 // countOthers adds the tries that have lost a race to the usage and the log. If none has succeeded, they count against the Site's maxTries.
@@ -42,7 +42,7 @@ func (r *run) countOthers(result tries.Result) {
 		case t.Stopped == tries.Overtaken, t.Stopped == tries.Needless, t.Fault == nil && end.Result == gatewayapi.OK:
 			end = gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeOvertaken}
 		case t.Fault != nil:
-			end = failedEnding(t, r.state.assess(&Outcome{Fault: *t.Fault}).cause)
+			end = failedEnding(t, r.state.assess(&Event{Fault: *t.Fault}).cause)
 		}
 		r.record(t, end)
 		if t.Step > quality.Connecting && result.Try.Fault != nil {
@@ -51,9 +51,9 @@ func (r *run) countOthers(result tries.Result) {
 	}
 }
 
-// record notes how t has ended, unless it was a scout.
+// record notes how t has ended, unless it was a tunnel test.
 func (r *run) record(t *tries.Try, e gatewayapi.Ending) {
-	if isScout := t == r.last && t.Exit != r.req.LastTry; !isScout {
+	if isTunnelTest := t == r.last && t.Exit != r.req.LastTry; !isTunnelTest {
 		r.req.Record.AddTry(t.Exit.Proxy(), t.Exit.ExitName(), t.Kind, e)
 	}
 }

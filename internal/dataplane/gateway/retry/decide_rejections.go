@@ -7,136 +7,150 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
-func (s *State) afterRejection(o *Outcome) Action {
+func (s *State) afterRejection(e *Event) Action {
 	a := Action{Step: AwaitVerdict}
-	if !s.mayRepeat(o.MaxTries) || s.Binding == StrictSession && o.Sign.Outcome == site.Refused && !o.Sign.NamesEnd {
+	saysLimit := e.Sign.Outcome == site.Limited || e.Sign.NamesEnd
+	onlyExitRefused := s.Binding == StrictSession && e.Sign.Outcome == site.Refused && !saysLimit
+	if !s.mayRepeat(e.MaxTries) || onlyExitRefused {
 		a.Step = Relay
 	} else { // the site can be reached, so the earlier failures count no more
 		s.blocked.responses++
 		s.failures = failures{}
 	}
-	if s.phase != lastResort && (!s.BestEffort || o.Sign.Outcome == site.Limited || o.Sign.NamesEnd) {
-		a.Suspect = s.suspicion(o, a.Step == AwaitVerdict)
+	// The resource of another site's page bans nothing, but still heeds a limit.
+	isEvidence := !s.BestEffort || saysLimit
+	if s.phase != lastResort && isEvidence {
+		a.Suspect = s.suspicion(e, a.Step == AwaitVerdict)
 	}
 	return a
 }
 
 // suspicion spares control requests, but not on the last try of a request that is awaited. An image has too little time for further tries.
-func (s *State) suspicion(o *Outcome, awaited bool) *blocks.Rejection {
+func (s *State) suspicion(e *Event, awaited bool) *blocks.Rejection {
 	b := &s.blocked
-	b.sign = o.Sign
-	b.retryAfter = o.RetryAfter
-	guesses := o.MaxTries - b.spent - 1
+	b.sign = e.Sign
+	b.retryAfter = e.RetryAfter
+	guesses := e.MaxTries - b.spent - 1
 	switch {
-	case s.Decoration && o.Now.Add(o.RetryAfter).After(s.Deadline):
+	case s.Decoration && e.Now.Add(e.RetryAfter).After(s.Deadline):
 		guesses = 0
 	case !awaited:
 		guesses = 1
 	}
-	return &blocks.Rejection{Sign: o.Sign, RetryAfter: o.RetryAfter, Guesses: guesses, Last: !awaited}
+	return &blocks.Rejection{Sign: e.Sign, RetryAfter: e.RetryAfter, Guesses: guesses, Last: !awaited}
 }
 
-func (s *State) afterVerdict(o *Outcome) Action {
-	switch v := o.Verdict; {
+func (s *State) afterVerdict(e *Event) Action {
+	switch v := e.Verdict; {
 	case v == blocks.Undecided, v == blocks.ExitRefused && s.Binding == StrictSession && s.blocked.sign.Outcome == site.Refused:
-		return s.abandon(o)
+		return s.abandon(e)
 	case v == blocks.ExitRefused, v == blocks.Paused, v == blocks.Presumed, v == blocks.Guessed:
-		return s.afterExitsFault(o)
+		return s.afterExitsFault(e)
 	case v == blocks.Occasional:
-		return s.afterChance(o)
+		return s.afterChance(e)
 	}
-	return s.afterForbidden(o)
+	return s.afterForbidden(e)
 }
 
-func (s *State) abandon(o *Outcome) Action {
-	return s.giveUp(o, cmp.Or(s.failures.last, failure.NothingFree))
+func (s *State) abandon(e *Event) Action {
+	return s.giveUp(e, cmp.Or(s.failures.last, failure.NothingFree))
 }
 
 // afterExitsFault makes the try free for as long as the request may wait, because it says nothing about the URL so far.
-func (s *State) afterExitsFault(o *Outcome) Action {
+func (s *State) afterExitsFault(e *Event) Action {
 	b := &s.blocked
 	b.free++
-	if o.OnLogin {
+	if e.OnLogin {
 		b.forbidden = 0
 		b.extra = 0
 	}
 	b.wait = exits.WaitForAny
-	if free := o.Now.Before(s.Deadline) && b.free <= maxFree; !free && !b.spend(o.MaxTries) {
-		return s.abandon(o)
+	if free := e.Now.Before(s.Deadline) && b.free <= maxFree; !free && !b.spend(e.MaxTries) {
+		return s.abandon(e)
 	}
 	var pause time.Duration
 	switch {
-	case o.Verdict == blocks.ExitRefused:
+	case e.Verdict == blocks.ExitRefused: // the next exit is a new start
 	case b.sign.NamesEnd && b.free >= quickEnds: // a site may state the same near end for ever
-		pause = shortPause << min(3+b.free-quickEnds, 5)
+		pause = forFalseEnd.after(b.free - quickEnds)
 	case b.free > quickFree: // the limit is probably not per address, and a long list must not use up the tries
-		pause = shortPause << min((b.free-quickFree)/3, 5)
-	case o.Verdict == blocks.Guessed && b.byChance > 0 && b.sign.Outcome == site.Limited && b.spent+o.Strikes+2 >= o.MaxTries:
-		pause = o.restOf(lastPause)
-	case o.Strikes > 0 && o.Verdict != blocks.Paused: // the next exit alone has not helped
-		pause = o.restOf(shortPause << min(o.Strikes-1, 4))
+		pause = forLimit.after((b.free - quickFree) / 3)
+	case e.Verdict == blocks.Guessed && b.byChance > 0 && b.sign.Outcome == site.Limited && b.spent+e.Strikes+2 >= e.MaxTries: // the next try may be the last
+		pause = e.restOf(lastPause)
+	case e.Strikes > 0 && e.Verdict != blocks.Paused: // the next exit alone has not helped
+		pause = e.restOf(forRecovery.after(e.Strikes - 1))
 	}
-	return Action{Step: Retry, NotBefore: timing.Earliest(o.Now.Add(pause), s.Deadline)}
+	return Action{Step: Retry, NotBefore: s.resumeAfter(pause, e.Now)}
 }
 
 // afterChance tries again after a short pause. Only a refusal may be better in a higher tier.
-func (s *State) afterChance(o *Outcome) Action {
+func (s *State) afterChance(e *Event) Action {
 	b := &s.blocked
-	pause := o.restOf(shortPause << min(b.byChance+o.Strikes, 3))
+	pause := e.restOf(forLuck.after(b.byChance + e.Strikes))
 	if b.sign.Outcome == site.Limited { // the limit may be on a part of the site
 		pause = max(pause, b.retryAfter)
 	}
 	b.byChance++
 	b.spent++
 	b.wait = exits.WaitForAny
-	left := o.MaxTries - b.spent - o.Strikes + o.Excused
-	if left == 1 && b.sign.Outcome == site.Limited && o.Now.Add(lastPause).Before(s.Deadline) {
-		pause = max(pause, o.restOf(lastPause))
+	left := e.MaxTries - b.spent - e.Strikes + e.Excused
+	if left == 1 && b.sign.Outcome == site.Limited && e.Now.Add(lastPause).Before(s.Deadline) {
+		pause = max(pause, e.restOf(lastPause))
 	}
-	switch resume := o.Now.Add(pause); {
-	case left <= 0 && o.Untried && b.spent < maxFree && o.Now.Before(s.Deadline):
+	switch resume := e.Now.Add(pause); {
+	case left <= 0 && e.Untried && b.spent < maxFree && e.Now.Before(s.Deadline):
 		return Action{Step: Retry}
 	case left <= 0, resume.After(s.Deadline):
-		return s.abandon(o)
+		return s.abandon(e)
 	default:
-		return Action{Step: Retry, NotBefore: resume, MoveUp: b.sign.Outcome == site.Refused && !b.sign.NamesEnd && o.Rank.HasDearer && left == 1 && o.Excused == 0}
+		mayBeNetwork := b.sign.Outcome == site.Refused && !b.sign.NamesEnd && e.Excused == 0
+		return Action{Step: Retry, NotBefore: resume, MoveUp: mayBeNetwork && e.Rank.HasDearer && left == 1}
 	}
 }
 
 // afterForbidden follows a refusal for which the URL may be to blame.
-func (s *State) afterForbidden(o *Outcome) Action {
+func (s *State) afterForbidden(e *Event) Action {
 	b := &s.blocked
-	extra := b.extra.Has(o.Tier)
-	if o.Verdict == blocks.Forbidden {
-		b.extra |= policy.Above(o.Tier)
+	extra := b.extra.Has(e.Tier)
+	if e.Verdict == blocks.Forbidden {
+		b.extra |= policy.Above(e.Tier)
 		b.forbidden++
 	}
-	rejectsMany := o.Excused > 0 && o.Rank.Watched && !o.Rank.Unpromising && !s.HasBody
-	mayBeLimit, excused := o.Verdict == blocks.Unknown && (b.sign.NamesEnd || rejectsMany), 0
-	if mayBeLimit && !o.Rank.HasDearer {
-		excused = o.Excused
+	rejectsMany := e.Excused > 0 && e.Rank.Watched && !e.Rank.Unpromising && !s.HasBody
+	looksLikeLimit := b.sign.NamesEnd || rejectsMany
+	mayBeLimit := e.Verdict == blocks.Unknown && looksLikeLimit
+	excused := 0
+	if mayBeLimit && !e.Rank.HasDearer {
+		excused = e.Excused
 	}
 	b.inTier++
 	b.wait = exits.NoWait
+	if !b.spend(e.MaxTries+excused) || extra {
+		return s.abandon(e)
+	}
+	later := Action{Step: Retry, NotBefore: s.resumeAfter(forRecovery.after(b.spent-1), e.Now)}
+	tierHasFailed := e.Rank.Unpromising || b.inTier >= triesPerTier
+	staysInTier := !e.Rank.HasDearer || mayBeLimit
 	switch {
-	case !b.spend(o.MaxTries+excused) || extra:
-	case s.inSession() && o.Verdict == blocks.Unknown: // another exit may soon find a page that shows whether this one is refused
+	case s.inSession() && e.Verdict == blocks.Unknown:
+		// Another exit may soon find a page that shows whether this one is refused.
 		b.wait = exits.WaitForAny
-		return Action{Step: Retry, NotBefore: timing.Earliest(o.Now.Add(shortPause<<min(b.spent-1, 4)), s.Deadline)}
-	case s.inSession():
-	case s.Binding == Login && o.Verdict == blocks.Forbidden: // another exit could only get the login form
-	case o.Rank.HasDearer && (!mayBeLimit && (o.Rank.Unpromising || b.inTier >= triesPerTier) || b.spent+1 == o.MaxTries):
+		return later
+	case s.inSession(), s.Binding == Login && e.Verdict == blocks.Forbidden:
+	// A URL is no reason to move a session, and another exit could only get the login form.
+	case tierHasFailed && !staysInTier, e.Rank.HasDearer && b.spent+1 == e.MaxTries:
+		// A site can forbid a URL to a whole network, so a higher tier gets at least the last try.
 		b.inTier = 0
 		return Action{Step: Retry, MoveUp: true}
-	case o.Verdict == blocks.Unknown && b.forbidden < maxForbidden && (!o.Rank.HasDearer || mayBeLimit): // it may be a limit that the controls have met too
-		return Action{Step: Retry, NotBefore: timing.Earliest(o.Now.Add(shortPause<<min(b.spent-1, 4)), s.Deadline)}
+	case e.Verdict == blocks.Unknown && b.forbidden < maxForbidden && staysInTier:
+		// It may be a limit that the controls have met too.
+		return later
 	case b.forbidden < maxForbidden:
 		return Action{Step: Retry}
 	}
-	return s.abandon(o)
+	return s.abandon(e)
 }

@@ -41,18 +41,19 @@ func New(o Options) *Stage { return &Stage{o} }
 // RoundTrip implements pipeline.Stage.
 func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.Response, *message.Failure) {
 	r := newRun(&s.o, req)
-	outcome := r.try(ctx)
+	event := r.try(ctx)
 	for {
 		var next Action
-		r.state, next = Decide(r.state, outcome)
+		r.state, next = Decide(r.state, event)
 		if next.Suspect != nil {
 			r.last.Attempt.KeepIn = r.current.Suspect(next.Suspect)
 		}
 		if next.Step == Relay {
 			return r.relay(), nil
 		}
-		r.endTry(outcome, next)
-		if r.current != nil && (next.Step == Replay || next.Step == LastResort || next.Step == Fail) {
+		r.endTry(event, next)
+		givesUp := next.Step == Replay || next.Step == LastResort || next.Step == Fail
+		if givesUp && r.current != nil {
 			r.current.GiveBack()
 		}
 		switch next.Step {
@@ -63,17 +64,17 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 			r.releaseBody()
 			return nil, next.Response
 		case AwaitVerdict:
-			outcome = r.awaitVerdict(ctx)
+			event = r.awaitVerdict(ctx)
 		default:
-			outcome = r.tryAgain(ctx, next)
+			event = r.tryAgain(ctx, next)
 		}
 	}
 }
 
 // endTry gives the exit of the last try back, unless that has happened already.
-func (r *run) endTry(outcome Outcome, next Action) {
+func (r *run) endTry(event Event, next Action) {
 	t := r.current
-	switch outcome.Kind {
+	switch event.Kind {
 	case Failed, BrokenOff:
 		r.last.Close()
 		r.record(r.last, failedEnding(r.last, next.Cause))
@@ -85,9 +86,9 @@ func (r *run) endTry(outcome Outcome, next Action) {
 	case Rejected:
 		r.withhold()
 		r.o.Controls.Start(t.End(), r.req.Request)
-	case Opened: // by a scout
+	case Opened: // by a tunnel test
 		r.last.Close()
-		t.Scouted()
+		t.TunnelTestPassed()
 	case NoExit, Normal, Judged:
 	}
 	r.req.FailedTries = r.state.failures.counted() + r.state.failures.ordinary
@@ -96,19 +97,19 @@ func (r *run) endTry(outcome Outcome, next Action) {
 	}
 }
 
-func (r *run) awaitVerdict(ctx context.Context) Outcome {
+func (r *run) awaitVerdict(ctx context.Context) Event {
 	r.req.Client.Suspend()
 	began := r.o.Clock.Now()
 	deadline := policy.Later(r.state.Deadline, began.Add(r.o.DialTimeout))
 	judgement := r.current.AwaitVerdict(ctx, deadline)
 	r.req.Record.SetVerdict(judgement.Verdict)
-	outcome := r.outcome(ctx, Judged)
-	outcome.Judgement = judgement
-	outcome.Took = r.last.Timing.Connect + r.last.Timing.Wait + outcome.Now.Sub(began)
-	return outcome
+	event := r.event(ctx, Judged)
+	event.Judgement = judgement
+	event.Took = r.last.Timing.Connect + r.last.Timing.Wait + event.Now.Sub(began)
+	return event
 }
 
-func (r *run) tryAgain(ctx context.Context, next Action) Outcome {
+func (r *run) tryAgain(ctx context.Context, next Action) Event {
 	r.req.Client.Suspend()
 	if next.Step == LastResort {
 		r.search.UseLastResort()
@@ -118,7 +119,7 @@ func (r *run) tryAgain(ctx context.Context, next Action) Outcome {
 	}
 	r.search.Pause(ctx, next.NotBefore)
 	if r.clientLeft(ctx) {
-		return Outcome{Kind: NoExit, Refusal: failure.NothingFree, ClientLeft: true}
+		return Event{Kind: NoExit, Refusal: failure.NothingFree, ClientLeft: true}
 	}
 	return r.try(ctx)
 }

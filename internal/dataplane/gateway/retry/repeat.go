@@ -24,11 +24,13 @@ func repeatOf(req *message.Request) Repeat {
 // It returns an error if the client has garbled the body.
 func (r *run) prepareQuery(t *exits.Try) error {
 	req := r.req.Request
-	if !r.state.inspected() || req.Method != http.MethodPost && req.Method != methodQuery {
+	mayBeQuery := req.Method == http.MethodPost || req.Method == methodQuery
+	if !r.state.inspected() || !mayBeQuery {
 		return nil
 	}
 	r.state.Repeat = Never
-	if r.state.BestEffort || r.state.Binding == Pinned || req.Method == http.MethodPost && !t.Site().RepeatsPost(req.Path) {
+	mayHaveEffect := req.Method == http.MethodPost && !t.Site().RepeatsPost(req.Path)
+	if r.state.BestEffort || r.state.Binding == Pinned || mayHaveEffect {
 		return nil
 	}
 	if r.held == 0 {

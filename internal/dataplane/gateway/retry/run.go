@@ -18,7 +18,7 @@ type run struct {
 	state  State
 	search exits.Search
 
-	// last is the latest try , and current is its exit.
+	// last is the latest try, and current is its exit.
 	last    *tries.Try
 	current *exits.Try
 	// withheld is the last blocked response that fitted in memory.

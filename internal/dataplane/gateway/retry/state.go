@@ -108,8 +108,8 @@ type failures struct {
 	stale bool
 	// deadline is when the tries must be over.
 	deadline time.Time
-	// scoutFor, unless it is nil, is the failure of a session's exit, because of which the tries look for another that reaches the site.
-	scoutFor *message.Failure
+	// tunnelTestFor, unless it is nil, is the failure of a session's exit, because of which the tries look for another that reaches the site.
+	tunnelTestFor *message.Failure
 }
 
 func (f *failures) counted() int { return f.exits + f.unserved + f.unroutable }
@@ -150,17 +150,19 @@ func NewState(r Request) State {
 	return s
 }
 
-func (s *State) scouting() bool { return s.failures.scoutFor != nil }
+func (s *State) testsTunnel() bool { return s.failures.tunnelTestFor != nil }
 
-// inspected and inSession describe the next try. A scout is neither.
-func (s *State) inspected() bool { return s.Mode >= InspectedPlain && !s.scouting() }
+// inspected and inSession describe the next try. A tunnel test is neither.
+func (s *State) inspected() bool { return s.Mode >= InspectedPlain && !s.testsTunnel() }
 func (s *State) inSession() bool {
-	return (s.Binding == Session || s.Binding == StrictSession) && !s.scouting()
+
+	hasSession := s.Binding == Session || s.Binding == StrictSession
+	return hasSession && !s.testsTunnel()
 }
 
 // Need says which exit the next try needs.
 func (s *State) Need() exits.Need {
-	need := exits.Need{Wait: exits.WaitForAny, Scout: s.scouting(), Responded: s.blocked.responses > 0}
+	need := exits.Need{Wait: exits.WaitForAny, TunnelTest: s.testsTunnel(), Responded: s.blocked.responses > 0}
 	if s.inspected() {
 		need.Wait = s.blocked.wait
 		need.Extra = s.blocked.extra
@@ -205,8 +207,8 @@ func (s *State) withheld(whole bool) {
 	}
 }
 
-// Outcome is what has come of a try, or of waiting.
-type Outcome struct {
+// Event is what has come of a try, or of waiting.
+type Event struct {
 	Kind Kind
 	// The remaining fields are unset for Opened and Normal, and all but Now, ClientLeft and Refusal for NoExit.
 	Now        time.Time
@@ -237,9 +239,9 @@ type Outcome struct {
 }
 
 // restOf returns what is left of a pause between two tries. Through a slow proxy, the site has had much of it already.
-func (o *Outcome) restOf(pause time.Duration) time.Duration { return max(pause-o.Took, 0) }
+func (e *Event) restOf(pause time.Duration) time.Duration { return max(pause-e.Took, 0) }
 
-// Kind is the kind of an Outcome.
+// Kind is the kind of an Event.
 type Kind uint8
 
 // The kinds.
@@ -257,7 +259,7 @@ const (
 	Judged
 )
 
-// Action is what follows an Outcome.
+// Action is what follows an Event.
 type Action struct {
 	Step Step
 	// NotBefore is when a Retry may begin, or zero. Response is what the client gets for Fail.

@@ -18,7 +18,7 @@ import (
 )
 
 // try gets an exit, sends the request through it, and says what has come of that.
-func (r *run) try(ctx context.Context) Outcome {
+func (r *run) try(ctx context.Context) Event {
 	t, refusal := r.search.Acquire(ctx, r.state.Need())
 	if r.search.IsLastResort() {
 		r.state.phase = lastResort
@@ -28,7 +28,7 @@ func (r *run) try(ctx context.Context) Outcome {
 		if refusal.Reason == exits.Barred {
 			response = cmp.Or(r.req.BarredBy, failure.NothingFree)
 		}
-		return Outcome{Kind: NoExit, Now: r.o.Clock.Now(), Refusal: response, ClientLeft: r.clientLeft(ctx)}
+		return Event{Kind: NoExit, Now: r.o.Clock.Now(), Refusal: response, ClientLeft: r.clientLeft(ctx)}
 	}
 	if r.prepareQuery(t) != nil {
 		r.adopt(&tries.Try{Exit: t, Fault: &transport.Fault{Cause: transport.BadRequestBody}})
@@ -43,7 +43,7 @@ func (r *run) try(ctx context.Context) Outcome {
 		return r.failed(ctx)
 	case plan.Request.IsTunnel():
 		r.current.Performance().Responded(r.last.Timing, nil)
-		return Outcome{Kind: Opened}
+		return Event{Kind: Opened}
 	}
 	return r.responded(ctx)
 }
@@ -51,7 +51,7 @@ func (r *run) try(ctx context.Context) Outcome {
 func (r *run) adopt(t *tries.Try) {
 	r.last = t
 	r.current = t.Exit
-	if !r.state.scouting() {
+	if !r.state.testsTunnel() {
 		r.req.LastTry = t.Exit
 	}
 }
@@ -64,7 +64,7 @@ func (r *run) plan(t *exits.Try) tries.Plan {
 		Attempt: s.attempt(r.o.Clock.Now()), Inspected: s.inspected(), ChecksSilence: s.checksSilence(maxTries), Repeatable: s.mayRepeat(maxTries),
 	}
 	p.Attempt.Filter = r.req
-	if s.scouting() { // no data of the client passes, but the handshake with an inspected site must work too
+	if s.testsTunnel() { // no data of the client passes, but the handshake with an inspected site must work too
 		p.Request = &message.Request{Head: message.Head{Method: http.MethodConnect}, Destination: r.req.Destination}
 		return p
 	}
@@ -81,7 +81,7 @@ func (r *run) plan(t *exits.Try) tries.Plan {
 }
 
 // responded says what comes of the response to the last try.
-func (r *run) responded(ctx context.Context) Outcome {
+func (r *run) responded(ctx context.Context) Event {
 	t, req, head := r.last, r.req.Request, &r.last.Response.Head
 	if t.Attempt.IsSurelySites(req, head) {
 		r.current.ReachedSite()
@@ -89,21 +89,24 @@ func (r *run) responded(ctx context.Context) Outcome {
 	asksPeer := t.Attempt.IsProxysError(req, head) && r.state.mayAskPeer(head.Status) && r.peerMayHelp(head)
 	if asksPeer || r.isOrdinaryErrorPage() {
 		t.Fault = &transport.Fault{Cause: transport.TunnelRefused, Progress: transport.Sent, Status: head.Status}
-		outcome := r.explain(ctx, Failed)
-		outcome.Ordinary = !asksPeer
-		return r.countFailure(outcome)
+		event := r.explain(ctx, Failed)
+		event.Ordinary = !asksPeer
+		return r.countFailure(event)
 	}
 	if r.req.Inspected {
 		return r.inspect(ctx)
 	}
 	r.record(t, gatewayapi.Ending{Result: gatewayapi.Relayed, Status: head.Status})
-	return Outcome{Kind: Normal}
+	return Event{Kind: Normal}
 }
 
 // peerMayHelp reports whether the proxy's error page may have a cause that is the exit's own: its address family or its resolver.
 // For an inspected request, the evidence about the site shows the second.
 func (r *run) peerMayHelp(page *message.Head) bool {
-	return r.search.MayLackRoute(r.current) || !r.req.Inspected && transport.IsFailedLookup(page) && r.search.HasPeer(r.current)
+	if r.search.MayLackRoute(r.current) {
+		return true
+	}
+	return !r.req.Inspected && transport.IsFailedLookup(page) && r.search.HasPeer(r.current)
 }
 
 // mayBeErrorPage reports whether the response to t may be how a proxy refuses a connection for a plain request. Most do not mark that page.
@@ -126,13 +129,13 @@ func (r *run) isOrdinary(step quality.Step, sign site.Sign, progress transport.P
 }
 
 // inspect tells the exit what the response shows.
-func (r *run) inspect(ctx context.Context) Outcome {
+func (r *run) inspect(ctx context.Context) Event {
 	t, resp, summary := r.current, r.last.Response, &r.last.Summary
 	r.req.Classification = summary.Classification
 	resp.Fields = slices.DeleteFunc(resp.Fields, isOwnField)
 	r.record(r.last, r.countResponse(r.last))
 	if r.state.Binding == Pinned {
-		return Outcome{Kind: Normal}
+		return Event{Kind: Normal}
 	}
 	if !r.mayBeErrorPage(r.last) {
 		t.Performance().Responded(r.last.Timing, summary)
@@ -146,56 +149,56 @@ func (r *run) inspect(ctx context.Context) Outcome {
 	case site.Unwelcome:
 		t.Unwelcome(summary.Sign)
 	default:
-		outcome := r.outcome(ctx, Rejected)
-		outcome.Sign = summary.Sign
-		outcome.RetryAfter = summary.RetryAfter
-		return outcome
+		event := r.event(ctx, Rejected)
+		event.Sign = summary.Sign
+		event.RetryAfter = summary.RetryAfter
+		return event
 	}
-	return Outcome{Kind: Normal}
+	return Event{Kind: Normal}
 }
 
 // failed says what comes of the fault of the last try.
-func (r *run) failed(ctx context.Context) Outcome {
+func (r *run) failed(ctx context.Context) Event {
 	t, kind := r.last, Failed
 	if t.Step == quality.Receiving {
 		kind = BrokenOff
 		r.countResponse(t)
 	}
-	outcome := r.explain(ctx, kind)
-	if mayBeChance(&outcome) {
-		outcome.Ordinary = r.isOrdinary(t.Step, outcome.Sign, t.Fault.Progress)
+	event := r.explain(ctx, kind)
+	if mayBeChance(&event) {
+		event.Ordinary = r.isOrdinary(t.Step, event.Sign, t.Fault.Progress)
 	}
 	if t.Fault.Cause == transport.NeedsHTTP2 && t.Fault.Unmirrored && r.state.Binding != Pinned {
 		r.current.Unwelcome(site.OnlyHTTP2)
 	}
-	return r.countFailure(outcome)
+	return r.countFailure(event)
 }
 
-// explain returns the outcome for the fault of the last try.
-func (r *run) explain(ctx context.Context, kind Kind) Outcome {
-	outcome, fault := r.outcome(ctx, kind), r.last.Fault
-	outcome.Fault = *fault
+// explain returns the event for the fault of the last try.
+func (r *run) explain(ctx context.Context, kind Kind) Event {
+	event, fault := r.event(ctx, kind), r.last.Fault
+	event.Fault = *fault
 
 	if fault.Sign() == site.NoConnection && r.state.Binding == Unbound && r.search.MayLackRoute(r.current) { // most proxies give no reason
-		outcome.Fault.Cause = transport.Unroutable
+		event.Fault.Cause = transport.Unroutable
 	}
-	outcome.Cut = r.current.WasCut()
-	outcome.Aborted = r.req.Client.Aborted()
+	event.Cut = r.current.WasCut()
+	event.Aborted = r.req.Client.Aborted()
 	if r.current.WasSilenced() {
-		outcome.Cut = false
-		outcome.Fault.Cause = transport.TimedOut
+		event.Cut = false
+		event.Fault.Cause = transport.TimedOut
 	}
-	closedWhileIdle := fault.Reused && outcome.Fault.Cause == transport.Closed && !r.current.LimitsWith(site.Reset)
-	if kind == Failed && r.state.inspected() && !closedWhileIdle && !outcome.Cut && outcome.Aborted == nil {
-		outcome.Sign = outcome.Fault.Sign()
+	closedWhileIdle := fault.Reused && event.Fault.Cause == transport.Closed && !r.current.LimitsWith(site.Reset)
+	if kind == Failed && r.state.inspected() && !closedWhileIdle && !event.Cut && event.Aborted == nil {
+		event.Sign = event.Fault.Sign()
 	}
-	return outcome
+	return event
 }
 
-// outcome returns what every outcome of the current try has that can lead to another.
-func (r *run) outcome(ctx context.Context, kind Kind) Outcome {
+// event returns what every event of the current try has that can lead to another.
+func (r *run) event(ctx context.Context, kind Kind) Event {
 	t := r.current
-	return Outcome{
+	return Event{
 		Kind: kind, Now: r.o.Clock.Now(), ClientLeft: r.clientLeft(ctx), MaxTries: t.Site().MaxTries(), Tier: t.Proxy().Tier, Rank: r.search.Rank(t),
 		Listed: strings.HasPrefix(t.Proxy().Group, gatewayapi.SourceGroup), Rotating: t.ExitName() != "",
 	}

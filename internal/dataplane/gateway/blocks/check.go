@@ -14,8 +14,8 @@ const (
 	urlsWithoutControl, urlsBehindCache = 10, 3
 )
 
-// Inquiry is a series of control requests through one exit.
-type Inquiry struct {
+// Check is a series of control requests through one exit.
+type Check struct {
 	Exit    Exit
 	Origin  Origin
 	Control Control
@@ -26,7 +26,7 @@ type Inquiry struct {
 	rejected int
 	// trusted says that the control, in the form in which it is sent, has shown the exit to be the cause. Its success then clears the exit.
 	trusted bool
-	// waiting has the rejections that wait for the answer. The first has caused the inquiry.
+	// waiting has the rejections that wait for the answer. The first has caused the check.
 	waiting []*Rejection
 	// posted says that a request with a body was rejected through an exit that has worked, and that no page of the site is known.
 	posted bool
@@ -50,7 +50,7 @@ const (
 	isFrontPageUsable
 )
 
-// Step is a control request that an Inquiry needs. Its result must be passed to Site.Observe.
+// Step is a control request that a Check needs. Its result must be passed to Site.Observe.
 type Step struct {
 	Kind StepKind
 	// At is the earliest time for it.
@@ -77,14 +77,14 @@ const (
 	Test
 )
 
-func newInquiry(ask question, e Exit, origin Origin, control Control) *Inquiry {
+func newCheck(ask question, e Exit, origin Origin, control Control) *Check {
 	random := control.Source != Stated && ask != whyServedElsewhere && ask != isPageUsable
 	step := Step{Kind: Urgent, Path: control.Path, Random: random, AsSent: ask == whyServedElsewhere, Fresh: ask == whySilent}
-	return &Inquiry{Exit: e, Origin: origin, Control: control, question: ask, step: step}
+	return &Check{Exit: e, Origin: origin, Control: control, question: ask, step: step}
 }
 
 // sign returns that of the rejection which q asks about. x is the record of its exit.
-func (q *Inquiry) sign(x *exit) site.Sign {
+func (q *Check) sign(x *exit) site.Sign {
 	if len(q.waiting) > 0 {
 		return q.waiting[0].Sign
 	}
@@ -113,35 +113,51 @@ const (
 )
 
 // weigh says what c shows about a rejection with that sign. needed is how many rejected controls blame the exit. It changes nothing.
-func (q *Inquiry) weigh(c *ControlResult, sign site.Sign, needed int) answer {
-	refusal, first := sign.Outcome == site.Refused, q.rejected == 0
+func (q *Check) weigh(c *ControlResult, sign site.Sign, needed int) answer {
+	if c.Normal() {
+		return q.weighNormal(c, sign)
+	}
+	isRejection := c.Outcome == site.Refused || c.Outcome == site.Limited
+	parameterIsUntested := q.Control.Source == Fetched && q.step.Random && c.Outcome != site.Unreachable
 	switch {
-	case c.Normal() && q.trusted:
-		return exitWorks
-	case c.Normal() && first && refusal && (c.Static || q.posted): // many sites serve static files to banned addresses, and limit only their API
-		return noAnswer
-	case c.Normal() && first && sign.Outcome == site.Limited && (c.Static || q.Control.Source == FrontPage): // limits often leave those out
-		return noAnswer
-	case c.Normal() && q.question == whyServedElsewhere: // the other exit has just put the page into any cache
-		return noAnswer
-	case c.Normal() && refusal && q.Control.Source == Fetched && !q.step.Random:
-		return mayBeCached
-	case c.Normal() && first && refusal && q.Control.Source == FrontPage:
-		return frontPageWorks
-	case c.Normal():
-		return exitWorks
 	case c.Sent.IsZero(), c.Outcome == site.Normal, c.Outcome == site.Unwelcome:
-		return noAnswer
-	case refusal && c.Outcome != site.Refused && c.Outcome != site.Limited && !q.trusted:
+		// The control has failed for a reason of its own.
 		return noAnswer
 	case q.trusted:
 		return exitRejected
+	case sign.Outcome == site.Refused && !isRejection:
+		// An error does not confirm a refusal.
+		return noAnswer
 	case c.Outcome == site.Refused && q.Control.Source == FrontPage && !q.Control.Works:
 		return frontPageRefused
-	case c.Outcome != site.Unreachable && q.Control.Source == Fetched && q.step.Random && (c.Outcome == site.Refused || needed > 1):
-		return askAsFetched // until a control has worked with a random parameter, the site may reject only that
+	case parameterIsUntested && c.Outcome == site.Refused, parameterIsUntested && needed > 1:
+		// Until a control has worked with a random parameter, the site may reject only that.
+		return askAsFetched
 	case q.rejected+1 < needed:
 		return askAgain
 	}
 	return exitRejected
+}
+
+// weighNormal is weigh for a control that the site has accepted.
+func (q *Check) weighNormal(c *ControlResult, sign site.Sign) answer {
+	firstAfterRefusal := q.rejected == 0 && sign.Outcome == site.Refused
+	firstAfterLimit := q.rejected == 0 && sign.Outcome == site.Limited
+	switch {
+	case q.trusted:
+	case firstAfterRefusal && c.Static, firstAfterRefusal && q.posted:
+		// Many sites serve static files to banned addresses, and limit only their API.
+		return noAnswer
+	case firstAfterLimit && c.Static, firstAfterLimit && q.Control.Source == FrontPage:
+		// Limits often leave out static files and the front page.
+		return noAnswer
+	case q.question == whyServedElsewhere:
+		// The other exit has just put the page into any cache.
+		return noAnswer
+	case sign.Outcome == site.Refused && q.Control.Source == Fetched && !q.step.Random:
+		return mayBeCached
+	case firstAfterRefusal && q.Control.Source == FrontPage:
+		return frontPageWorks
+	}
+	return exitWorks
 }

@@ -1,0 +1,73 @@
+package blocks
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// incident is the evidence of one streak. It shows something about the rate once the exit works again and the URL is known to work.
+type incident struct {
+	exit *exit
+	sign site.Sign
+	// began is when the first rejected request was sent, last is when the last rejection arrived, and reopened when the exit worked again.
+	began, last, reopened time.Time
+	// end is the last one that the site has stated.
+	end time.Time
+	// rejections includes controls. proven counts the first of them whose URL is known to work, and marked those that the meters know of.
+	rejections, proven, marked int
+	// urls has the refused requests, and posted says that some had a body.
+	urls   urlSet
+	posted bool
+	// accepted is the exit's run until it reopened. unserved says that the site had not served the exit before.
+	accepted run
+	unserved bool
+	// together says that the circuit breaker of the exit's group was open when the exit worked again.
+	together bool
+	// servedBefore is rates.served when it began.
+	servedBefore int
+	// used says that a rate has been learned from the incident.
+	used bool
+}
+
+func (i *incident) add(sign site.Sign, retryAfter time.Duration, now time.Time) {
+	i.rejections++
+	if i.proven == 0 || sign == i.sign {
+		i.last = now
+	}
+	if retryAfter > 0 {
+		i.end = now.Add(retryAfter)
+	}
+}
+
+// prove notes that the URL of a rejection with that sign works.
+func (i *incident) prove(sign site.Sign) {
+	if i.proven == 0 {
+		i.sign = sign
+	}
+	if sign == i.sign && i.proven < frequentAtSite {
+		i.proven++
+	}
+}
+
+// limit says what was accepted in the run before i.
+func (i *incident) limit(accepted run) gatewayapi.Limit {
+	// The exit may have been tested long after the site had reopened.
+	rejectedFor := max(i.last.Sub(i.began), pauses[0])
+	closed := min(i.reopened.Sub(i.began), 3*rejectedFor)
+	l := gatewayapi.Limit{
+		Accepted: max(accepted.count, 1), Span: gatewayapi.MillisOf(max(i.began.Sub(cmp.Or(accepted.since, i.began)), 0)), Rejected: i.proven,
+		Pause: gatewayapi.MillisOf(rejectedFor), Closed: gatewayapi.MillisOf(max(closed, 0)),
+	}
+	if i.end.After(i.began) && !i.end.After(i.reopened) {
+		closed = i.end.Sub(i.began)
+		l.Pause = gatewayapi.MillisOf(closed)
+		l.Announced = true
+	}
+	if accepted.afterLimit {
+		l.Cycle = l.Span + gatewayapi.MillisOf(closed)
+	}
+	return l
+}

@@ -1,0 +1,134 @@
+package blocks
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// GroupStanding is where a group stands with a site.
+type GroupStanding struct {
+	// Unpromising says that the group has never worked, and has been refused several times in a row.
+	Blocked, HasWorked, Unpromising bool
+}
+
+// Group returns the standing of the named group.
+func (s *Site) Group(name string) GroupStanding {
+	if s == nil || s.groups[name] == nil {
+		return GroupStanding{}
+	}
+	g := s.groups[name]
+	return GroupStanding{Blocked: g.phase == blocked, HasWorked: g.hasWorked(), Unpromising: !g.hasWorked() && g.refusals >= rejectionsToBan}
+}
+
+// Access says whether an exit may take a request for a site.
+type Access uint8
+
+// The kinds of access.
+const (
+	Open Access = iota
+	// AwaitsControl lasts while a control request is under way, and AwaitsTest until a paused exit is tested again.
+	AwaitsControl
+	AwaitsTest
+	// Excluded is for an exit that is not worth waiting for, because the site refuses it for long.
+	Excluded
+	// GroupBlocked is for the members of a blocked group.
+	GroupBlocked
+)
+
+// Standing is where an exit stands with a site at one moment.
+type Standing struct {
+	Access Access
+	// Until is when AwaitsTest or GroupBlocked is expected to end. Stated says that the site has named that time.
+	Until  time.Time
+	Stated bool
+	// Test and Trial say that a request would test a paused exit or a blocked group, so that Sending must come first.
+	Test, Trial bool
+	// Unreliable says that the exit has not worked although others have, or that it keeps failing. Unusable says that it has also been rejected.
+	Unreliable, Unusable bool
+}
+
+var (
+	unknownExit  exit
+	unknownGroup group
+)
+
+// Standing says whether e may take a request now.
+func (s *Site) Standing(e Exit, now time.Time) Standing {
+	if s == nil {
+		return Standing{}
+	}
+	x, g := s.records(e)
+	neverWorked := !x.served && !s.history.first.IsZero()
+	st := Standing{Unreliable: neverWorked || x.streak.pauses > 2, Unusable: !x.served && x.phase == paused && g.hasWorked()}
+	resume := s.resume(x, g, e, now)
+	outlivesBlock := x.phase == working && !e.Disposable
+	testedByControl := x.phase == paused && x.check != nil
+	newIDTestsGroup := g.phase == open && e.Disposable && x.phase == untried
+	switch {
+	case x.phase == confirming:
+		if x.until.IsZero() || x.until.After(now) {
+			st.Access = AwaitsControl
+		}
+	case x.phase == banned && x.until.After(now):
+		st.Access = Excluded
+	case g.phase == blocked && !outlivesBlock:
+		st.Trial = g.roleFor(e, x, now) != noRole
+		if !st.Trial {
+			st.Access = GroupBlocked
+			st.Until = policy.Later(g.until, now)
+		}
+	case x.phase == setAside && x.until.After(now):
+		st.Access = Excluded
+	case !resume.After(now) && !testedByControl:
+		st.Test = x.phase == paused || newIDTestsGroup
+	case x.streak.lasting && x.streak.sign.Outcome == site.Refused && !x.streak.namesEnd():
+		st.Access = Excluded
+	default:
+		st.Access = AwaitsTest
+		st.Until = policy.Later(policy.Later(resume, x.until), now)
+		st.Stated = x.streak.end.After(now)
+	}
+	return st
+}
+
+// records returns those of e and its group, which must not be changed.
+func (s *Site) records(e Exit) (*exit, *group) {
+	return cmp.Or(s.exits[e.ID], &unknownExit), cmp.Or(s.groups[e.Group], &unknownGroup)
+}
+
+// resume returns when the next request or test may go through e, whose records are x and g.
+func (s *Site) resume(x *exit, g *group, e Exit, now time.Time) time.Time {
+	at := policy.Later(x.tested, x.shared)
+	isNewID := x.phase == untried && e.Disposable
+	if x.phase != paused && !isNewID {
+		return at
+	}
+	until := x.until
+	if endTest := policy.Later(x.streak.last.Add(longestPause), s.history.nextEndTest); endTest.Before(until) {
+		until = endTest
+	}
+	lastingAfter := s.lastingAfter(&x.streak, now)
+	decisive := x.phase == paused && lastingAfter > 0 && !x.streak.lasting && !x.streak.namesEnd() && now.Sub(x.streak.since) >= lastingAfter
+	if g.phase == open && !decisive {
+		at = policy.Later(at, g.until)
+	}
+	return policy.Later(at, until)
+}
+
+// lastingAfter returns for how long k must last to be a ban, or 0 if it never is one.
+func (s *Site) lastingAfter(k *streak, now time.Time) time.Duration {
+	after := traitsOf(k.sign).lastingAfter
+	if after == 0 {
+		return 0
+	}
+	// Under a limit or random failures, a few tests can all be unlucky. Some sites punish a client for a while that has met their limit.
+	unlucky := s.facts.haveEnded(k.sign, now)
+	penalty := k.sign.Outcome == site.Refused && k.since.Sub(s.history.toldToWait) < time.Minute
+	if unlucky || penalty {
+		return max(after, time.Minute)
+	}
+	return after
+}
