@@ -88,6 +88,7 @@ func (r *reporter) compose(kind exits.ReportKind, now time.Time) *gatewayapi.Rep
 	}
 	if !report.Uncounted {
 		r.pacing.AddDemand(report.Unleased)
+		r.pacing.AddFindings(report)
 	}
 	report.Spending = r.budgets.Spending(kind == exits.Prompt, now)
 	return report

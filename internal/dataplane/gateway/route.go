@@ -124,6 +124,17 @@ func (r *route) Close() {
 	if !r.opened || gatewayapi.IsRefusal(req.Record.Ending.Error) { // an open tunnel can still be refused for its server name
 		r.count()
 	}
+	r.finishTurn()
+}
+
+// finishTurn tells the queue whether the request's turn has come in time for its client. A tunnel does not show when a page ends.
+func (r *route) finishTurn() {
+	if r.req.LastTry == nil || r.req.IsTunnel() || r.req.Upgrades() {
+		return
+	}
+	if problem := r.req.Record.Ending.Error; problem == "" || problem == gatewayapi.CodeClientLeft {
+		r.g.pacing.Finish(r.req.LastTry.Turn(), problem == gatewayapi.CodeClientLeft)
+	}
 }
 
 // Inspect implements forwardproxy.Route.

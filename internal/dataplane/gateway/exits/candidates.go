@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
@@ -25,6 +26,8 @@ type request struct {
 	hindered bool
 	// queued is when the request first waited for a turn, or zero.
 	queued time.Time
+	// turn is that of the current try.
+	turn pacing.Receipt
 	// waitsFor is empty unless the request waits for an exit, which it first did at waited.
 	waitsFor gatewayapi.WaitCause
 	waited   time.Time

@@ -44,6 +44,8 @@ type Query struct {
 	Page Page
 	// Peer is asked, from any goroutine, whether the client is still there.
 	Peer interface{ Left() bool }
+	// Received is when the client began to wait.
+	Received time.Time
 	// Affinity is nil for most requests, and for all that have a session or are pinned.
 	Affinity *Affinity
 	// Barred has the namespaces whose exits must not be used. Undelayed says that no Crawl-delay applies.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
@@ -108,6 +109,7 @@ func (r *request) waitsUntil(now time.Time) time.Time {
 
 // Pause blocks until the request may be sent again at that time, but not once ctx has ended or the client has left.
 func (s *Search) Pause(ctx context.Context, until time.Time) {
+	s.turn = pacing.Receipt{} // its try has given no page
 	if !until.After(s.m.o.Clock.Now()) {
 		return
 	}

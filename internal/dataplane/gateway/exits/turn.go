@@ -66,6 +66,7 @@ func (s *Search) pace(ctx context.Context, t *Try) (_ *Try, refusal *Refusal) {
 func (s *Search) redeem(ctx context.Context, k *ticket) (*Try, *Refusal) {
 	turn := s.m.o.Pacing.Await(ctx, &k.Request, s.query.Peer.Left)
 	granted := s.takeTurn(k, turn)
+	s.turn = turn.Receipt
 	switch turn.Result {
 	case pacing.MoveUp:
 		s.MoveUp(k.t)
@@ -75,6 +76,9 @@ func (s *Search) redeem(ctx context.Context, k *ticket) (*Try, *Refusal) {
 	}
 	return granted, nil
 }
+
+// Turn returns the turn at a paced site whose response the request of t is waiting for or delivering, if any.
+func (t *Try) Turn() pacing.Receipt { return t.request.turn }
 
 // newTicket lets a try under a lease or through a rotating proxy, a pinned request and one with an Affinity keep their exit. With
 // keep, any try does.
@@ -86,6 +90,7 @@ func (s *Search) newTicket(t *Try, keep bool) *ticket {
 		s.queued = now
 	}
 	k := ticketFor(t, s.queued, s.queued.Add(s.client.Wait))
+	k.Received = s.query.Received
 	k.MayMoveUp = s.hasDearer(t.spec.Tier, now)
 	if s.inspected() {
 		k.Deadline = s.query.Page.Deadline

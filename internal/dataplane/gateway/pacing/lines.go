@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
@@ -24,8 +25,9 @@ const (
 type pacedSites struct {
 	byKey map[blocks.Key]*pacedSite
 	// busy are the sites that have lines.
-	busy    map[*pacedSite]struct{}
-	waiting int
+	busy       map[*pacedSite]struct{}
+	waiting    int
+	departures departures
 }
 
 type pacedSite struct {
@@ -70,6 +72,9 @@ type ticket struct {
 	turn    Turn
 	line    *line
 	element *list.Element
+	// left reports whether the client has left. The request has been in its line since queued.
+	left   func() bool
+	queued time.Time
 }
 
 func ticketOf(e *list.Element) *ticket {
@@ -80,11 +85,17 @@ func ticketOf(e *list.Element) *ticket {
 func (ln *line) first() *ticket { return ticketOf(ln.tickets.Front()) }
 
 // since orders the lines of a site.
-func (ln *line) since() time.Time {
-	if ln.key.Priority == Control {
+func (k *ticket) since() time.Time {
+	if k.Line.Priority == Control {
 		return time.Time{}
 	}
-	return ln.first().Arrived
+	return k.Arrived
+}
+
+// isAbandoned reports whether the client has left. A new request is not asked, so that a client that has only closed its sending half
+// is served if it need not wait.
+func (k *ticket) isAbandoned(now time.Time) bool {
+	return now.Sub(k.queued) >= timing.Recheck && k.left()
 }
 
 func newPacedSites() pacedSites {
@@ -122,14 +133,14 @@ func (all *pacedSites) sweep(now time.Time) {
 }
 
 // add gives r a ticket for s.
-func (all *pacedSites) add(s *pacedSite, r *Request) *ticket {
+func (all *pacedSites) add(s *pacedSite, r *Request, left func() bool, now time.Time) *ticket {
 	ln := s.lines[r.Line]
 	if ln == nil {
 		ln = &line{key: r.Line, site: s, principal: r.Principal}
 		s.lines[r.Line] = ln
 		all.busy[s] = struct{}{}
 	}
-	k := &ticket{Request: r, done: make(chan struct{}), line: ln}
+	k := &ticket{Request: r, done: make(chan struct{}), line: ln, left: left, queued: now}
 	k.element = ln.tickets.PushBack(k)
 	for e := k.element.Prev(); e != nil && ticketOf(e).Arrived.After(k.Arrived); e = k.element.Prev() {
 		ln.tickets.MoveBefore(k.element, e)
@@ -154,12 +165,51 @@ func (all *pacedSites) dismiss(k *ticket, turn Turn) {
 	}
 }
 
-// serve gives turns to the first requests of ln.
+// abandon dismisses a request whose client has left.
+func (all *pacedSites) abandon(k *ticket, now time.Time) {
+	all.departures.add(k.Request, all.waitingIn(k.crawl()), now)
+	all.dismiss(k, Turn{Result: TooLate, RetryAfter: time.Second})
+}
+
+func (all *pacedSites) waitingIn(crawl crawlKey) (waiting int) {
+	s := all.byKey[crawl.site]
+	if s == nil {
+		return 0
+	}
+	for _, ln := range s.lines {
+		if ln.principal == crawl.principal {
+			waiting += ln.tickets.Len()
+		}
+	}
+	return waiting
+}
+
+// sort puts the line first that should get a turn which several could take.
+func (all *pacedSites) sort(lines []*line, now time.Time) {
+	candidates := make([]candidate, len(lines))
+	for i, ln := range lines {
+		candidates[i] = all.departures.next(ln, pace.Far, now)
+	}
+	slices.SortFunc(candidates, candidate.compare)
+	for i, c := range candidates {
+		lines[i] = c.line
+	}
+}
+
+// serve gives turns to the requests of ln.
 func (all *pacedSites) serve(ln *line, turns []gatewayapi.Turn, now time.Time) {
-	for _, turn := range turns[:min(len(turns), ln.tickets.Len())] {
-		at := now.Add(turn.After.Duration())
+	for len(turns) > 0 && ln.tickets.Len() > 0 {
+		delay := turns[0].After.Duration()
+		k := all.departures.next(ln, delay, now).ticket
+		if k.isAbandoned(now) {
+			all.abandon(k, now)
+			continue
+		}
+		at := now.Add(delay)
 		ln.site.known.LastTurn = policy.Later(ln.site.known.LastTurn, at)
-		all.dismiss(ln.first(), Turn{Result: Granted, Exit: ln.offered[turn.Exit], at: at})
+		all.departures.addTurn(k.Request)
+		all.dismiss(k, Turn{Result: Granted, Exit: ln.offered[turns[0].Exit], Receipt: Receipt{k.Request, at}})
+		turns = turns[1:]
 	}
 }
 

@@ -2,7 +2,6 @@ package pacing
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
@@ -105,7 +104,7 @@ func (p *pacer) addSiteLocked(r *round, s *pacedSite, now time.Time) int {
 	if len(lines) == 0 {
 		return 0
 	}
-	slices.SortFunc(lines, func(a, b *line) int { return a.since().Compare(b.since()) })
+	p.q.sites.sort(lines, now)
 	s.askAt = now.Add(pace.MaxSilence)
 	stated := p.q.o.Sites.Index().Find(s.key.Namespace, s.host).RateLimit()
 	if s.rate != (site.Rate{}) {
@@ -208,7 +207,7 @@ func (p *pacer) handover(s *pacedSite) pace.Handover {
 	return h
 }
 
-// settle gives the turns to the first requests of their lines.
+// settle gives the turns to the requests of their lines.
 func (p *pacer) settle(r *round, turns []gatewayapi.SiteTurns) {
 	q := p.q
 	q.mu.Lock()

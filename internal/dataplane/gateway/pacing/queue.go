@@ -1,5 +1,6 @@
 // Package pacing queues the requests for paced sites until each has a turn, which is a time and an exit. The operator gives out the turns.
 // While it is away, the gateway does that itself, with its last share of the rates.
+// Requests are served in order, except for those whose clients are about to leave (patience.go).
 package pacing
 
 import (
@@ -101,6 +102,8 @@ type Request struct {
 	Line Line
 	// Arrived orders the requests of a line, and should stay the same if the request has to queue again.
 	Arrived, Deadline time.Time
+	// Received is when the client began to wait. It is zero for a request of the gateway's own.
+	Received time.Time
 	// MayMoveUp says that a higher tier has an exit for the request.
 	MayMoveUp bool
 	// Offer returns up to most exits that suit the request now, and whether there may be more. It must not call the Queue.
@@ -110,10 +113,16 @@ type Request struct {
 // Turn is the end of a request's wait.
 type Turn struct {
 	Result Result
-	// Exit is set if the turn is granted, and RetryAfter if it is too late.
+	// Exit and Receipt are set if the turn is granted, and RetryAfter if it is too late.
 	Exit       Exit
 	RetryAfter time.Duration
-	at         time.Time
+	Receipt    Receipt
+}
+
+// Receipt identifies a granted turn for Finish. The zero value is for a request that has had none.
+type Receipt struct {
+	request *Request
+	at      time.Time
 }
 
 // Result says why a request has left the queue.
@@ -142,21 +151,38 @@ func (q *Queue) Applies(key blocks.Key, stated site.RateLimit, inspected bool) b
 }
 
 // Await blocks until the turn of r has come, or r has left the queue without one. It gives up when ctx ends or left reports true. A turn
-// that the first response of the operator grants is taken even after the deadline.
+// that the first response of the operator grants is taken even after the deadline. left is also called from other goroutines, and must
+// neither block nor call the Queue.
 func (q *Queue) Await(ctx context.Context, r *Request, left func() bool) Turn {
-	start, k := q.o.Clock.Now(), q.enqueue(r)
+	start, k := q.o.Clock.Now(), q.enqueue(r, left)
 	giveUp := policy.Later(r.Deadline, start).Add(operatorclient.CallTimeout)
 	for waiting := true; waiting; {
-		patient := timing.Wait(ctx, q.o.Clock, k.done, giveUp) && !left()
-		waiting = q.stillQueued(k, patient)
+		patient := timing.Wait(ctx, q.o.Clock, k.done, giveUp)
+		waiting = q.stillQueued(k, patient, left())
 	}
-	for k.turn.Result == Granted && timing.Wait(ctx, q.o.Clock, nil, k.turn.at) {
+	for k.turn.Result == Granted && timing.Wait(ctx, q.o.Clock, nil, k.turn.Receipt.at) {
 	}
 	q.totalWait.Add(int64(q.o.Clock.Since(start)))
 	return k.turn
 }
 
-func (q *Queue) enqueue(r *Request) *ticket {
+// Finish says that the request with that turn has just ended, with its whole response or because its client has left.
+func (q *Queue) Finish(turn Receipt, clientLeft bool) {
+	r := turn.request
+	if r == nil {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	now := q.o.Clock.Now()
+	if clientLeft {
+		q.sites.departures.addAfterTurn(r, turn.at, q.sites.waitingIn(r.crawl()), now)
+	} else {
+		q.sites.departures.addPage(r, now.Sub(turn.at))
+	}
+}
+
+func (q *Queue) enqueue(r *Request, left func() bool) *ticket {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := q.o.Clock.Now()
@@ -167,14 +193,18 @@ func (q *Queue) enqueue(r *Request) *ticket {
 		s.askAt = now
 		q.due.Send()
 	}
-	return q.sites.add(s, r)
+	return q.sites.add(s, r, left, now)
 }
 
-// stillQueued reports whether k is in its line. It takes k out if the request is not patient any more.
-func (q *Queue) stillQueued(k *ticket, patient bool) bool {
+// stillQueued reports whether k is in its line. It takes k out if the request is not patient any more, or its client has left.
+func (q *Queue) stillQueued(k *ticket, patient, left bool) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if k.line != nil && !patient {
+	switch {
+	case k.line == nil:
+	case left:
+		q.sites.abandon(k, q.o.Clock.Now())
+	case !patient:
 		q.sites.dismiss(k, Turn{Result: TooLate, RetryAfter: time.Second})
 	}
 	return k.line != nil
@@ -248,6 +278,15 @@ func (q *Queue) AddDemand(load map[string]int) {
 			}
 		}
 	}
+}
+
+// AddFindings adds the crawls whose clients leave while they are queued to r. It also forgets old timeouts, so it must be called regularly.
+func (q *Queue) AddFindings(r *gatewayapi.Report) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	now := q.o.Clock.Now()
+	q.sites.departures.expire(now)
+	q.sites.departures.report(r, q.o.Shared(), now)
 }
 
 // Sweep forgets the sites that have not been used for a long time.

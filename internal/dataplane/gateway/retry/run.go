@@ -34,6 +34,7 @@ func newRun(o *Options, req *pipeline.Request) *run {
 	r.state = NewState(Request{Mode: modeOf(req), Binding: bindingOf(req), Repeat: repeatOf(req.Request), Page: page, DialTimeout: o.DialTimeout})
 	r.search.Begin(o.Exits, exits.Query{
 		Client: req.From, Host: req.SiteHost, Page: page, Peer: req.Client, Affinity: req.Affinity, Barred: req.Barred, Undelayed: req.Undelayed,
+		Received: req.Record.Arrived,
 	})
 	if req.Continues != nil {
 		r.search.Continue(req.Continues)
