@@ -122,7 +122,11 @@ type ServedElsewhere struct {
 }
 
 // GivenBack says that the client has got a rejection, after those tries.
-type GivenBack struct{ Rejections []*Rejection }
+type GivenBack struct {
+	Rejections []*Rejection
+	// ClientLeft says that the client has not waited for the end of the tries.
+	ClientLeft bool
+}
 
 // Silence says that a request has got no response for long. A firewall that drops packets looks like a slow page.
 type Silence struct{ Request }

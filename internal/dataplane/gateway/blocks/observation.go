@@ -69,6 +69,9 @@ func (o *observation) take(event Event) {
 		o.servedElsewhere(e)
 	case GivenBack:
 		o.judge.givenBack(e.Rejections)
+		if e.ClientLeft {
+			o.abandoned(e.Rejections)
+		}
 	case Silence:
 		q := newCheck(whySilent, e.Exit, e.Origin, s.controls.find(e.Origin, e.Exit, o.now))
 		q.silentSince = e.Sent

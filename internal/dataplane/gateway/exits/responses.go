@@ -154,7 +154,7 @@ func (m *Manager) judge(t *Try, now time.Time) (checks []*Check) {
 // GiveBack says that the request of t ends with a rejection.
 func (t *Try) GiveBack() {
 	if len(t.request.rejections) > 0 {
-		t.report(blocks.GivenBack{Rejections: t.request.rejections})
+		t.report(blocks.GivenBack{Rejections: t.request.rejections, ClientLeft: t.request.query.Peer.Left()})
 	}
 }
 
