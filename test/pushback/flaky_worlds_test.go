@@ -39,7 +39,7 @@ func generateFlakyFleet(seed int) *fleetWorld {
 }
 
 func TestWorlds_FlakyExitsAreAsGoodAsWithARetryLoop(t *testing.T) {
-	got := compareWorlds(t, generateFlaky)
+	got := compareWorlds(t, *worlds, generateFlaky)
 	atMost(t, "flaky_worlds_share_worse_than_loop", got.worse, 0.1)
 	printFigure("flaky_worlds_share_with_missing_page", got.incomplete)
 	printFigure("flaky_worlds_median_time_vs_loop", got.time)

@@ -111,9 +111,9 @@ func atMost(t *testing.T, name string, value, bound float64) {
 // worldFigures has the shares of the worlds that are worse than the loop or miss a page, and two medians against the loop.
 type worldFigures struct{ worse, incomplete, time, rejected float64 }
 
-func compareWorlds(t *testing.T, generate func(seed int) *traits) worldFigures {
+func compareWorlds(t *testing.T, count int, generate func(seed int) *traits) worldFigures {
 	began := time.Now()
-	all := inEveryWorld(t, *worlds, func(t *testing.T, seed int) *comparison { return compare(t, seed, generate) })
+	all := inEveryWorld(t, count, func(t *testing.T, seed int) *comparison { return compare(t, seed, generate) })
 	var short, incomplete float64
 	var times, rejections []float64
 	for _, c := range all {
@@ -134,9 +134,27 @@ func compareWorlds(t *testing.T, generate func(seed int) *traits) worldFigures {
 }
 
 func TestWorlds_TheGatewayIsAsGoodAsARetryLoop(t *testing.T) {
-	got := compareWorlds(t, generate)
+	got := compareWorlds(t, *worlds, generate)
 	atMost(t, "worlds_share_worse_than_loop", got.worse, 0.05)
 	atMost(t, "worlds_share_with_missing_page", got.incomplete, 0.02)
 	atMost(t, "worlds_median_time_vs_loop", got.time, 1.1)
 	atMost(t, "worlds_median_rejected_vs_loop", got.rejected, 0.4)
+}
+
+// The order of goroutines can change the result of any one world, so the bounds are on all together, and far from the usual figures.
+func TestFixedWorldsAreAboutAsGoodAsWithARetryLoop(t *testing.T) {
+	const count, mostPages = 36, 120
+	got := compareWorlds(t, count, func(seed int) *traits {
+		g := generate(seed)
+		g.shorten(mostPages)
+		if seed >= count/2 {
+			g.flaky = drawFlakyExits(seed)
+			g.drawCrawler(seed)
+		}
+		return g
+	})
+	t.Logf("%+v", got)
+	if got.worse > 0.25 || got.incomplete > 0.12 || got.time > 1.5 {
+		t.Error("the figures exceed their bounds")
+	}
 }
