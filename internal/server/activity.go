@@ -22,16 +22,17 @@ func (s *trafficRoutes) listActivity(x *exchange, r *http.Request) {
 		x.fail(failure)
 		return
 	}
-	summary, rows, ok := s.summarize(r, &x.principal, q)
+	summary, ok := s.summarize(r, &x.principal, q)
 	if !ok {
 		x.Header().Set("Retry-After", retryAfter(time.Second))
 		x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "too many activity requests are in progress; retry later"})
 		return
 	}
 	total := bytes.NewBufferString(`"total":`)
-	encode(total, activityViewOf(&summary.Total, summary.Window))
-	window := `"windowSeconds":` + strconv.FormatFloat(summary.Window.Seconds(), 'f', 1, 64)
-	s.lists.write(x, r, "activity", len(rows), func(i int) any { return rows[i] }, "", `"omitted":`+strconv.Itoa(summary.Omitted), window, total.String())
+	encode(total, summary.total)
+	window := `"windowSeconds":` + strconv.FormatFloat(summary.window.Seconds(), 'f', 1, 64)
+	rows := summary.rows
+	s.lists.write(x, r, "activity", len(rows), func(i int) any { return rows[i] }, "", `"omitted":`+strconv.Itoa(summary.omitted), window, total.String())
 }
 
 func parseActivity(raw string) (q usage.ActivityQuery, failure *apiError) {
@@ -55,11 +56,19 @@ func parseActivity(raw string) (q usage.ActivityQuery, failure *apiError) {
 	return q, failure
 }
 
-// summarize returns the summary for q and the views of its rows. It returns false if too many others are being added up.
-func (s *trafficRoutes) summarize(r *http.Request, principal *Principal, q usage.ActivityQuery) (usage.Summary, []*activityView, bool) {
+// summaryView has the parts of the response for a usage.Summary.
+type summaryView struct {
+	rows    []*activityView
+	total   *activityView
+	omitted int
+	window  time.Duration
+}
+
+// summarize returns the summary for q. It returns false if too many others are being added up.
+func (s *trafficRoutes) summarize(r *http.Request, principal *Principal, q usage.ActivityQuery) (summaryView, bool) {
 	leave, ok := s.summaries.enter(r.Context(), principal.Name, listPatience)
 	if !ok {
-		return usage.Summary{}, nil, false
+		return summaryView{}, false
 	}
 	defer leave()
 	q.Principal = principal.observed()
@@ -86,7 +95,11 @@ func (s *trafficRoutes) summarize(r *http.Request, principal *Principal, q usage
 	case q.By == usage.ByExit && q.Host != "":
 		s.describeExits(rows, principal, q.Host)
 	}
-	return summary, rows, true
+	total := activityViewOf(&summary.Total, summary.Window)
+	if q.Host == "" {
+		total.Findings = firstOf(states.neverServed, maxRowFindings)
+	}
+	return summaryView{rows: rows, total: total, omitted: summary.Omitted, window: summary.Window}, true
 }
 
 // exitsInCooldown returns up to maxLimit exits that have no traffic for host because of a cooldown, each with 0.

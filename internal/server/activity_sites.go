@@ -3,8 +3,10 @@ package server
 import (
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
@@ -17,7 +19,10 @@ type siteStates struct {
 	findings []siteFindingView
 	waiting  []waitingView
 	pages    func(host string) usage.SitePages
+	crawls   func() *crawls
 	now      time.Time
+	// neverServed has the findings with that conclusion, which are about a crawl and not about one site.
+	neverServed []siteFindingView
 }
 
 // siteStatesOf returns everything but the paced sites.
@@ -27,15 +32,21 @@ func (s *trafficRoutes) siteStatesOf(principal *Principal) siteStates {
 	states := siteStates{waiting: s.findings.waiting(principal.observed(), now), now: now}
 	states.pages = func(host string) usage.SitePages { return s.o.Activity.Pages(principal.observed(), host) }
 	lastPage := func(host string) time.Time { return states.pages(host).Last }
-	states.findings = correctDown(s.findings.findings(principal.observed(), visible, now), lastPage, now)
-	for i, f := range states.findings {
+	states.crawls = sync.OnceValue(func() *crawls { return s.crawlsOf(principal, now) })
+	for _, f := range correctDown(s.findings.findings(principal.observed(), visible, now), lastPage, now) {
+		if f.Conclusion == string(gatewayapi.NeverServed) {
+			states.neverServed = append(states.neverServed, f)
+			continue
+		}
 		// A rule in the Site for every other host would apply to all of them, so that Site is not named.
 		if spec := s.o.Sites.Index().Find(f.Namespace, f.Target).Spec; spec != nil && !slices.Contains(spec.Hosts, site.AnyHost) {
-			states.findings[i].Site = spec.Name
+			f.Site = spec.Name
 		}
+		states.findings = append(states.findings, f)
 	}
 	for _, b := range s.o.Ledger.Blocks(principal.observed(), principal.sees) {
 		view := blockedGroupView{Namespace: b.Group.Namespace, Group: b.Group.ID(), Target: b.Host, NextTrialAt: timestamp(now.Add(b.NextTrial))}
+		view.NeverServed = states.crawls().neverServed(b.Host, lastPage(b.Host))
 		states.blocks = append(states.blocks, view)
 	}
 	return states
@@ -86,13 +97,23 @@ func (h *siteStates) describe(rows []*activityView, index *site.Index, cooldowns
 		row.PagesPerBan = pages.PerBan
 		// A finding holds for all hosts of its Site, but this host may serve pages while the one that the finding names does not.
 		lastPage := func(string) time.Time { return pages.Last }
-		row.Findings = firstOf(correctDown(findings(row.Key), lastPage, h.now), maxRowFindings)
+		own := slices.DeleteFunc(findings(row.Key), func(f siteFindingView) bool { return f.Target != row.Key && f.aboutOneHost() })
+		row.Findings = firstOf(correctDown(own, lastPage, h.now), maxRowFindings)
 		row.Waiting = firstOf(waiting[row.Key], maxRowFindings)
+		if row.PerSecond == 0 {
+			row.NeverServed = h.crawls().neverServed(row.Key, pages.Last)
+			row.OthersServe = h.crawls().othersServe(row.Key)
+		}
 		row.ExitsInCooldown = cooldowns[i].Proxies
 		for _, group := range firstOf(cooldowns[i].BannedGroups, maxRowGroups) {
 			row.BannedGroups = append(row.BannedGroups, group.Namespace+"/"+group.ID())
 		}
 	}
+}
+
+// aboutOneHost reports whether f says nothing about the other hosts of its Site.
+func (f *siteFindingView) aboutOneHost() bool {
+	return f.Section != "" || f.Conclusion == string(gatewayapi.ClientsLeave)
 }
 
 // bySite returns a function that finds the entries for a host. An entry names one host, and holds for all hosts of its Site.

@@ -33,6 +33,8 @@ type activityView struct {
 	Waiting         []waitingView      `json:"waiting,omitempty"`
 	BannedGroups    []string           `json:"bannedGroups,omitempty"`
 	LastPageAt      time.Time          `json:"lastPageAt,omitzero"`
+	NeverServed     bool               `json:"neverServed,omitzero"`
+	OthersServe     bool               `json:"othersServe,omitzero"`
 	PagesPerBan     int64              `json:"pagesPerBan,omitzero"`
 }
 

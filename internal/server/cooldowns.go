@@ -10,6 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // cooldownRoutes takes the reports that start cooldowns, and lists and clears cooldowns.
@@ -116,10 +117,13 @@ func (s *cooldownRoutes) clearTarget(x *exchange, r *http.Request) {
 	x.doneOnceApplied(r, s.o.Ledger, s.o.Ledger.ClearTarget(r.Context(), host, keep))
 }
 
-// forgetRates drops what was learned about the site of host in those namespaces.
+// forgetRates drops what was learned about the site of host and its sections in those namespaces.
 func (s *cooldownRoutes) forgetRates(host string, namespaces map[string]bool) {
 	index := s.o.Sites.Index()
 	s.o.Pace.Forget(func(key pace.Key, _ string) bool {
+		if sectionHost, _, ok := site.ParseSectionKey(key.Site); ok {
+			key.Site = index.Find(key.Namespace, sectionHost).Key
+		}
 		return namespaces[key.Namespace] && key.Site == index.Find(key.Namespace, host).Key
 	})
 }

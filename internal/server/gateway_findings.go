@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 
 // maxReportedSpan bounds the durations of findings and waits, so that they cannot overflow.
 const maxReportedSpan = gatewayapi.Millis(365 * 24 * time.Hour / time.Millisecond)
+
+const maxSectionBytes = 256
 
 type siteFindingView struct {
 	Namespace   string  `json:"namespace"`
@@ -26,6 +29,32 @@ type siteFindingView struct {
 	EndsInSeconds float64 `json:"endsInSeconds,omitzero"`
 	Login         bool    `json:"login,omitzero"`
 	Site          string  `json:"site,omitzero"`
+	Section       string  `json:"section,omitzero"`
+	Hosts         int     `json:"hosts,omitzero"`
+
+	TimeoutSeconds       float64 `json:"timeoutSeconds,omitzero"`
+	EnoughTimeoutSeconds float64 `json:"enoughTimeoutSeconds,omitzero"`
+	EnoughConnections    int     `json:"enoughConnections,omitzero"`
+}
+
+// findingViewOf returns the view of a finding that was reported age ago.
+func findingViewOf(f *gatewayapi.Finding, age time.Duration) siteFindingView {
+	return siteFindingView{
+		Namespace: f.Namespace, Target: f.Host, Section: f.Section, Conclusion: string(f.Conclusion), Sign: f.Sign, Login: f.Login,
+		Seconds: f.For.Duration().Seconds(), PausedExits: f.Exits, Hosts: f.Hosts,
+		EndsInSeconds:        max(f.EndsIn.Duration()-age, 0).Round(time.Millisecond).Seconds(),
+		TimeoutSeconds:       f.Timeout.Duration().Seconds(),
+		EnoughTimeoutSeconds: f.EnoughTimeout.Duration().Seconds(),
+		EnoughConnections:    f.EnoughConnections,
+	}
+}
+
+// mergeKey returns the fields of f that are equal in the findings that are shown as one.
+func mergeKey(f *gatewayapi.Finding) gatewayapi.Finding {
+	if f.Conclusion == gatewayapi.NeverServed { // Each gateway has its own example.
+		return gatewayapi.Finding{Principal: f.Principal, Conclusion: f.Conclusion}
+	}
+	return gatewayapi.Finding{Namespace: f.Namespace, Host: f.Host, Section: f.Section, Conclusion: f.Conclusion, Login: f.Login}
 }
 
 type waitingView struct {
@@ -54,10 +83,11 @@ func (t *findingTable) record(gateway string, r *gatewayapi.Report, now time.Tim
 	if !replacesState(r) {
 		return
 	}
-	// Findings about proxies stay true when their gateway leaves, and the summary of epx run reads them after that.
-	reported := reportedFindings{at: now, proxies: proxyFindingsOf(r)}
-	if !r.Leaving {
-		reported.findings = findingsOf(r)
+	// Findings about proxies and given-up hosts stay true when their gateway leaves, and the summary of epx run reads them after that.
+	reported := reportedFindings{at: now, proxies: proxyFindingsOf(r), findings: findingsOf(r)}
+	if r.Leaving {
+		reported.findings = slices.DeleteFunc(reported.findings, func(f gatewayapi.Finding) bool { return f.Conclusion != gatewayapi.NeverServed })
+	} else {
 		reported.waiting = waitingOf(r)
 	}
 	t.mu.Lock()
@@ -90,18 +120,14 @@ func (t *findingTable) current(now time.Time) (reports []reportedFindings) {
 // is called only if there is a finding.
 func (t *findingTable) findings(principal string, visible func() map[string]bool, now time.Time) []siteFindingView {
 	namespaces := sync.OnceValue(visible)
-	merged := map[siteFindingView]siteFindingView{}
+	merged := map[gatewayapi.Finding]siteFindingView{}
 	for _, r := range t.current(now) {
 		for _, f := range r.findings {
 			if principal != "" && f.Principal != principal || !namespaces()[f.Namespace] {
 				continue
 			}
-			key := siteFindingView{Namespace: f.Namespace, Target: f.Host, Conclusion: string(f.Conclusion), Login: f.Login}
-			view := key
-			view.Sign = f.Sign
-			view.Seconds = f.For.Duration().Seconds()
-			view.PausedExits = f.Exits
-			view.EndsInSeconds = max(f.EndsIn.Duration()-now.Sub(r.at), 0).Round(time.Millisecond).Seconds()
+			key := mergeKey(&f)
+			view := findingViewOf(&f, now.Sub(r.at))
 			if other, known := merged[key]; known {
 				view = mergeFindings(other, view)
 			}
@@ -110,7 +136,7 @@ func (t *findingTable) findings(principal string, visible func() map[string]bool
 	}
 	return slices.SortedFunc(maps.Values(merged), func(a, b siteFindingView) int {
 		return cmp.Or(cmp.Compare(a.Target, b.Target), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Conclusion, b.Conclusion),
-			cmp.Compare(a.Sign, b.Sign))
+			cmp.Compare(a.Section, b.Section), cmp.Compare(a.Sign, b.Sign), cmp.Compare(a.Hosts, b.Hosts))
 	})
 }
 
@@ -122,8 +148,17 @@ func mergeFindings(a, b siteFindingView) siteFindingView {
 	a.Seconds = max(a.Seconds, b.Seconds)
 	a.PausedExits = max(a.PausedExits, b.PausedExits)
 	a.EndsInSeconds = max(a.EndsInSeconds, b.EndsInSeconds)
+	// The gateways share a crawl's requests, so a sum would count a host several times.
+	a.Hosts = max(a.Hosts, b.Hosts)
+	// The advice must work at every gateway.
+	a.TimeoutSeconds = leastKnown(a.TimeoutSeconds, b.TimeoutSeconds)
+	a.EnoughTimeoutSeconds = max(a.EnoughTimeoutSeconds, b.EnoughTimeoutSeconds)
+	a.EnoughConnections = leastKnown(a.EnoughConnections, b.EnoughConnections)
 	return a
 }
+
+// leastKnown returns the smaller number that is not 0, if there is one.
+func leastKnown[N int | float64](a, b N) N { return cmp.Or(min(a, b), a, b) }
 
 // waiting adds up the waiting requests of principal, or of all if it is empty, by target and cause. The longest wait comes first.
 func (t *findingTable) waiting(principal string, now time.Time) []waitingView {
@@ -151,10 +186,17 @@ func findingsOf(r *gatewayapi.Report) (findings []gatewayapi.Finding) {
 		if !hostlist.IsCanonical(f.Host) || !isWord(string(f.Conclusion)) || max(len(f.Namespace), len(f.Principal)) > maxNameBytes {
 			continue
 		}
+		if f.Section != "" && !isSection(f.Section) {
+			continue
+		}
 		f.Sign = clipped(f.Sign, maxWordBytes)
 		f.For = min(max(f.For, 0), maxReportedSpan)
 		f.EndsIn = min(max(f.EndsIn, 0), maxReportedSpan)
 		f.Exits = min(max(f.Exits, 0), maxReportedCount)
+		f.Hosts = min(max(f.Hosts, 0), maxReportedCount)
+		f.Timeout = min(max(f.Timeout, 0), maxReportedSpan)
+		f.EnoughTimeout = min(max(f.EnoughTimeout, 0), maxReportedSpan)
+		f.EnoughConnections = min(max(f.EnoughConnections, 0), maxReportedCount)
 		findings = append(findings, f)
 	}
 	return findings
@@ -171,6 +213,12 @@ func waitingOf(r *gatewayapi.Report) (waiting []gatewayapi.Waiting) {
 		waiting = append(waiting, w)
 	}
 	return waiting
+}
+
+// isSection reports whether text is a slash with at most one path segment, and has no query.
+func isSection(text string) bool {
+	segment, ok := strings.CutPrefix(text, "/")
+	return ok && len(text) <= maxSectionBytes && !strings.ContainsAny(segment, "/?")
 }
 
 func isWord(text string) bool { return text != "" && len(text) <= maxWordBytes }

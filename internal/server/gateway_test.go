@@ -234,7 +234,7 @@ func TestStatus_ShowsABlockedGroupOnlyToWhoMetItAndToObservers(t *testing.T) {
 		{Namespace: "ns", Group: "pool/deleted", Host: "shop.example", Principal: "team"},
 	}})
 	f.clock.Step(10 * time.Second)
-	blocked := []blockedGroupView{{"ns", "pool/own", "shop.example", timestamp(epoch.Add(time.Minute))}}
+	blocked := []blockedGroupView{{"ns", "pool/own", "shop.example", timestamp(epoch.Add(time.Minute)), false}}
 	check := func(want map[string][]blockedGroupView) {
 		t.Helper()
 		for token, want := range want {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"net/http"
+	"slices"
 	"time"
 )
 
@@ -18,6 +19,7 @@ type blockedGroupView struct {
 	Group       string `json:"group"`
 	Target      string `json:"target"`
 	NextTrialAt string `json:"nextTrialAt"`
+	NeverServed bool   `json:"neverServed,omitzero"`
 }
 
 type leaseStoreView struct {
@@ -32,7 +34,7 @@ func (s *trafficRoutes) getStatus(x *exchange, _ *http.Request) {
 	}
 	states := s.siteStatesOf(&x.principal)
 	view.BlockedGroups = firstOf(states.blocks, maxLimit)
-	view.Findings = firstOf(states.findings, maxLimit)
+	view.Findings = firstOf(slices.Concat(states.neverServed, states.findings), maxLimit)
 	view.Waiting = firstOf(states.waiting, maxLimit)
 	view.ProxyFindings = firstOf(s.findings.aboutProxies(s.o.Fleet, &x.principal, states.now), maxLimit)
 	x.json(http.StatusOK, view)

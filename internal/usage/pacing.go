@@ -33,15 +33,19 @@ func (p *Pacing) Add(s pace.Status, principal string) {
 	}
 }
 
-// PacingBySite sums up statuses by the Site that governs them. The hosts of a namespace that have no Site share the name "". The queue
-// for the Crawl-delay of a host counts for its Site.
+// PacingBySite sums up statuses by the Site that governs them. The hosts of a namespace that have no Site share the name "". The queues
+// for the Crawl-delay and the sections of a host count for its Site. The learned rate of a section does not.
 func PacingBySite(statuses []pace.Status, index *site.Index) map[types.NamespacedName]Pacing {
 	sums := map[types.NamespacedName]Pacing{}
 	for _, s := range statuses {
 		governing := index.Find(s.Namespace, s.Host)
 		isDelay := governing.ObeysRobots() && s.Site == site.CrawlDelayKey(s.Host)
-		if governing.Key != s.Site && !isDelay { // the Sites have changed since the last request
+		_, _, isSection := site.ParseSectionKey(s.Site)
+		if governing.Key != s.Site && !isDelay && !isSection { // the Sites have changed since the last request
 			continue
+		}
+		if isSection {
+			s.Learned = 0
 		}
 		name := types.NamespacedName{Namespace: s.Namespace}
 		if governing.Spec != nil {

@@ -67,7 +67,8 @@ type ActivityRow struct {
 	// "(other)".
 	Rejections []Rejection `json:"rejections,omitempty"`
 
-	// Pacing, BlockedGroups, Findings, Waiting and BannedGroups are set only for a site.
+	// Pacing, BlockedGroups, Findings, Waiting and BannedGroups are set only for a site. Findings with the conclusion never_served
+	// are in Activity.Total instead.
 	Pacing        []PacedTarget     `json:"pacing,omitempty"`
 	BlockedGroups []BlockedGroup    `json:"blockedGroups,omitempty"`
 	Findings      []SiteFinding     `json:"findings,omitempty"`
@@ -78,6 +79,10 @@ type ActivityRow struct {
 	ExitsInCooldown int `json:"exitsInCooldown,omitempty"`
 	// LastPageAt is when a site last served an inspected request. The operator remembers that for up to a day, and not across restarts.
 	LastPageAt time.Time `json:"lastPageAt,omitzero"`
+	// NeverServed reports that the site is among the hosts that a never_served finding stands for.
+	NeverServed bool `json:"neverServed,omitempty"`
+	// OthersServe reports that the site serves no pages now, while each principal that asks for it gets pages from other hosts.
+	OthersServe bool `json:"othersServe,omitempty"`
 	// PagesPerBan is the median number of pages that a site served to each recently banned proxy before its ban. It is 0 if unknown.
 	PagesPerBan int64 `json:"pagesPerBan,omitempty"`
 	// CooldownUntil is set with ActivityByExit if the proxy is in cooldown for ActivityQuery.Site. It is when the cooldown ends.

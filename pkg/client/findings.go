@@ -11,8 +11,9 @@ type SiteFinding struct {
 	// Target is one host of the site.
 	Target string `json:"target"`
 	// Conclusion is the diagnosis. The values down, failing and testing describe the site's current state. The values recovered,
-	// limits, bans, firewalls, forbids, errs and rejects_client describe what happened in the last few minutes. Later releases may add
-	// values.
+	// limits, bans, firewalls, forbids, errs, rejects_client and clients_leave describe what happened in the last few minutes. The value
+	// never_served stands for all hosts that were given up in one principal's broad crawl, and Target is an example. Later releases may
+	// add values.
 	Conclusion string `json:"conclusion"`
 	// Sign is the symptom that led to the conclusion, such as an HTTP status. See Rejection.Sign.
 	Sign string `json:"sign,omitempty"`
@@ -25,6 +26,15 @@ type SiteFinding struct {
 	Login bool `json:"login,omitempty"`
 	// Site names the Site resource whose rules apply to Target. It is empty if there is none, or only the one for every other host.
 	Site string `json:"site,omitempty"`
+	// Section is set if the finding applies only to a part of the site. See PacedTarget.Section.
+	Section string `json:"section,omitempty"`
+	// Hosts counts the hosts of never_served. With several gateways, it is the highest count of one gateway.
+	Hosts int `json:"hosts,omitempty"`
+	// TimeoutSeconds is the time after which the clients of clients_leave have left the queue. Either a timeout of EnoughTimeoutSeconds
+	// or at most EnoughConnections connections would work. Each is 0 if it is unknown.
+	TimeoutSeconds       float64 `json:"timeoutSeconds,omitempty"`
+	EnoughTimeoutSeconds float64 `json:"enoughTimeoutSeconds,omitempty"`
+	EnoughConnections    int     `json:"enoughConnections,omitempty"`
 }
 
 // WaitingRequests counts the requests for one host that gateways are holding back for the same cause. Requests that are queued by a
@@ -53,10 +63,11 @@ type ProxyFinding struct {
 // SiteStatus is the gateways' report on sites that are failing or blocking requests, and on unusual proxies. Each list has
 // at most 1,000 entries.
 type SiteStatus struct {
-	// Findings is sorted by target, and Waiting has the longest wait first.
+	// Findings has never_served first and is then sorted by target. Waiting has the longest wait first.
 	Findings []SiteFinding     `json:"findings"`
 	Waiting  []WaitingRequests `json:"waiting"`
-	// ProxyFindings covers the proxies that the token can access, whoever has used them. It is sorted by trait, namespace and name.
+	// ProxyFindings covers the proxies that the token can access, including those that only other principals have used. It is sorted by
+	// trait, namespace and name.
 	ProxyFindings []ProxyFinding `json:"proxyFindings"`
 }
 

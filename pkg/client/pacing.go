@@ -6,7 +6,7 @@ import (
 )
 
 // PacedTarget describes the gateways' rate limits and request queue for one host in one namespace. All hosts of one Site resource share
-// these limits and the queue.
+// these limits and the queue, unless Section is set.
 type PacedTarget struct {
 	Target    string `json:"target"`
 	Namespace string `json:"namespace"`
@@ -23,6 +23,10 @@ type PacedTarget struct {
 	// Waiting counts the requests that the rate limit has queued, and WaitSeconds is how long the oldest of them has waited.
 	Waiting     int64   `json:"waiting"`
 	WaitSeconds float64 `json:"waitSeconds"`
+	// Section is set if LearnedPerExit and the queue apply only to a part of the site. It is "/" for the whole of Target, or a first path
+	// segment such as "/search". A segment that could be a secret is replaced by a hash, as in "/#1a2b3c4d". Configured limits are in the
+	// entry without a Section.
+	Section string `json:"section,omitempty"`
 }
 
 // PacedTargets returns the targets of the last hour that have a learned rate limit or have had requests paced in the last minute,

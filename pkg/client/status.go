@@ -38,6 +38,8 @@ type BlockedGroup struct {
 	Target string `json:"target"`
 	// NextTrialAt is when a request may try the group again, on the server's clock.
 	NextTrialAt time.Time `json:"nextTrialAt"`
+	// NeverServed reports that Target is among the hosts that a never_served finding stands for. See SiteFinding.
+	NeverServed bool `json:"neverServed,omitempty"`
 }
 
 // BlockedGroups returns at most 1,000 blocked groups, sorted by target, or an empty list if the operator is too old. Blocks that only
