@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/url"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -44,6 +45,7 @@ func (s *selection) selector() (map[string]string, error) {
 type route struct {
 	selection
 	as                      string
+	wait                    *string // nil without --wait
 	session, target         string
 	ttl                     time.Duration
 	strict, inspect, mirror bool
@@ -61,6 +63,26 @@ func (r *route) register(a *app, cmd *cobra.Command) {
 	f.DurationVar(&r.ttl, "ttl", 0, "end the session after this long without use (default 10m)")
 	f.BoolVar(&r.strict, "strict", false, "fail instead of moving the session to another exit")
 	f.StringVar(&r.target, "target", "", "the `HOST` that the session is for (default: the first that it connects to)")
+	f.Func("wait", "let a request wait this `DURATION` for an exit, up to 30s, or 5m with inspection (default 10s, or 170s with inspection)", func(text string) error {
+		r.wait = &text
+		return nil
+	})
+}
+
+// parseWait returns the seconds of --wait. A plain number means seconds, as it does in the user name.
+func parseWait(text string, inspected bool) (int64, error) {
+	longest := 30 * time.Second
+	if inspected {
+		longest = 300 * time.Second
+	}
+	if _, err := strconv.Atoi(text); err == nil {
+		text += "s"
+	}
+	wait, err := time.ParseDuration(text)
+	if err != nil || wait < 0 || wait > longest || wait%time.Second != 0 {
+		return 0, usagef("--wait must be whole seconds from 0s to 30s, or to 300s with --inspect or --mirror")
+	}
+	return int64(wait.Seconds()), nil
 }
 
 func (r *route) parameters(namespace string) ([]string, error) {
@@ -98,6 +120,13 @@ func (r *route) parameters(namespace string) ([]string, error) {
 	add(r.ttl != 0, "ttl", int64(r.ttl.Seconds()))
 	add(r.strict, "strict", true)
 	add(r.target != "", "target", r.target)
+	if r.wait != nil {
+		seconds, err := parseWait(*r.wait, r.inspected())
+		if err != nil {
+			return nil, err
+		}
+		add(true, "wait", seconds)
+	}
 	return out, nil
 }
 

@@ -39,8 +39,8 @@ func failingProxies(f embedded.Failures) []string {
 // A local port has said already if it was not used.
 func (a *app) summarize(ctx context.Context, instance *embedded.Instance, since time.Time, l launch) error {
 	c := instance.Client
-	// A gateway takes its requests and its findings about sites with it. Its usage and its findings about proxies are complete only
-	// once it has stopped.
+	// A gateway takes its requests and its findings about sites with it. Its usage and its findings about proxies and given-up hosts
+	// are complete only once it has stopped.
 	recent := readRecentTrouble(ctx, c)
 	sites, err := readTroubledSites(ctx, c, "", a.shorten)
 	if err != nil {
@@ -56,6 +56,9 @@ func (a *app) summarize(ctx context.Context, instance *embedded.Instance, since 
 		return err
 	}
 	trouble := recent.lines(found.ProxyFindings)
+	if line := diagnosis.NeverServed(found.Findings); line != "" {
+		trouble = append(trouble, line)
+	}
 	var total runTotals
 	for _, u := range report.Usage {
 		total.add(u)

@@ -82,6 +82,9 @@ minutes, and at least ten, ended blocked. Exhausted vendor accounts are listed
 too, and so are budgets that are at least 80% spent or cannot count all of their
 traffic, files that could not be reloaded, and lists that were not refreshed.
 
+A site also needs attention if clients time out in its queue. The hosts of a
+broad crawl that have served no page are summed up in one line, and need none.
+
 It also lists budgets, the rates and queues of paced sites, and what the gateway has
 concluded about sites that limit, ban or fail. It names slow, flaky, forging and
 rotating proxies, which do not count as needing attention.`,
@@ -167,16 +170,16 @@ func (a *app) status(ctx context.Context) (*status, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.blocking, err = a.blocking(ctx, c, recent); err != nil {
-		return nil, err
-	}
-	s.add(a.blockingProblems(s.blocking))
 	if s.SiteStatus, err = readSiteStatus(ctx, c.Client, a.namespace); err != nil {
 		return nil, err
 	}
 	if s.sites, err = readTroubledSites(ctx, c.Client, a.namespace, a.shorten); err != nil {
 		return nil, err
 	}
+	if s.blocking, err = a.blocking(ctx, c, recent, s.sites); err != nil {
+		return nil, err
+	}
+	s.add(a.blockingProblems(s.blocking))
 	s.add(s.sites.problems())
 	if s.PacedSites, err = a.pacedSites(ctx, c, recent); err != nil {
 		return nil, err
@@ -303,6 +306,9 @@ func (a *app) printStatus(w io.Writer, s *status) {
 	}
 	a.printPacedSites(w, s.PacedSites)
 	s.sites[len(s.sites.problems()):].write(w)
+	if line := diagnosis.NeverServed(s.Findings); line != "" {
+		fmt.Fprintln(w, "\n"+printable(line, "")+".")
+	}
 	if lines := diagnosis.Proxies(s.ProxyFindings, a.shorten); len(lines) > 0 {
 		fmt.Fprintln(w, "\nProxies:")
 		for _, line := range lines {

@@ -38,9 +38,13 @@ type blocking struct {
 	BlockedGroups []client.BlockedGroup `json:"blockedGroups"`
 }
 
-func (a *app) blocking(ctx context.Context, c *api, recent []client.Usage) (blocking, error) {
+func (a *app) blocking(ctx context.Context, c *api, recent []client.Usage, troubled troubledSites) (blocking, error) {
 	b := blocking{BlockedSites: []blockedSite{}, BlockedGroups: []client.BlockedGroup{}}
+	hopeless := diagnosis.HopelessHosts(slices.Values(recent))
 	for _, u := range recent {
+		if hopeless[u.Key] && !troubled.has(u.Key) {
+			continue
+		}
 		responded := diagnosis.Responded(u.Results, u.Failures)
 		if r := u.Results; r.Blocked() >= fewestBlocked && r.Blocked()*blockedShare >= responded {
 			b.BlockedSites = append(b.BlockedSites, blockedSite{Target: u.Key, Requests: responded, Blocked: r.Blocked()})
@@ -58,6 +62,7 @@ func (a *app) blocking(ctx context.Context, c *api, recent []client.Usage) (bloc
 
 // blockingProblems describes the first few sites and groups of b.
 func (a *app) blockingProblems(b blocking) (problems []attention.Item) {
+	b.BlockedGroups = slices.DeleteFunc(slices.Clone(b.BlockedGroups), func(g client.BlockedGroup) bool { return g.NeverServed })
 	sites, groups := b.BlockedSites[:min(len(b.BlockedSites), mostNamed)], b.BlockedGroups[:min(len(b.BlockedGroups), mostNamed)]
 	for _, s := range sites {
 		problems = append(problems, aboutSite(s.Target, "the blocked requests to "+s.Target, fmt.Sprintf("%s has blocked %d of %d recent requests", s.Target, s.Blocked, s.Requests))...)

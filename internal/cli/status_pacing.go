@@ -39,7 +39,7 @@ func (a *app) printPacedSites(w io.Writer, paced []client.PacedTarget) {
 	fmt.Fprintln(w)
 	shown := paced[:min(len(paced), mostPaced)]
 	row := func(p client.PacedTarget) []any {
-		return []any{a.displayName(p.Namespace, p.Target), p.Total, p.PerExit, p.LearnedPerExit, queueText(p.Waiting, p.WaitSeconds)}
+		return []any{a.displayName(p.Namespace, p.Target) + p.Section, p.Total, p.PerExit, p.LearnedPerExit, queueText(p.Waiting, p.WaitSeconds)}
 	}
 	header, row := withColumns(shown, "PACED RATE PER-EXIT LEARNED WAITING", row, "CRAWL-DELAY", func(p client.PacedTarget) ([]any, bool) {
 		return []any{diagnosis.CrawlDelay(p)}, p.CrawlDelaySeconds > 0

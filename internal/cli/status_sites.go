@@ -15,8 +15,8 @@ import (
 // mostSites bounds the sites whose behaviour a command prints.
 const mostSites = 10
 
-// troubledSites are those with a finding, with requests that wait for more than their turn, or with a group that is used up. Those whose
-// crawl has stalled come first, and then the busiest.
+// troubledSites are those with a finding, with requests that wait for more than their turn, or with a group that is used up. Those that
+// need attention come first, and then the busiest.
 type troubledSites []diagnosis.Site
 
 // readTroubledSites returns none if the operator is too old. It leaves out what concerns only other namespaces, unless namespace is empty.
@@ -25,29 +25,36 @@ func readTroubledSites(ctx context.Context, c *client.Client, namespace string, 
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return nil, err
 	}
-	var stalled, others troubledSites
+	var urgent, others troubledSites
 	for _, row := range activity.Rows {
 		row = diagnosis.InNamespace(row, namespace)
 		if !diagnosis.InTrouble(&row) {
 			continue
 		}
-		if site := diagnosis.Describe(&row, shorten); site.Stalled {
-			stalled = append(stalled, site)
+		if site := diagnosis.Describe(&row, shorten); site.NeedsAttention() {
+			urgent = append(urgent, site)
 		} else {
 			others = append(others, site)
 		}
 	}
-	return append(stalled, others...), nil
+	return append(urgent, others...), nil
 }
 
-// problems names the first few stalled crawls.
+// problems names the first few sites that need attention.
 func (sites troubledSites) problems() (problems []attention.Item) {
 	for _, site := range sites[:min(len(sites), mostNamed)] {
-		if site.Stalled {
+		switch {
+		case site.Stalled:
 			problems = append(problems, aboutSite(site.Host, "the stalled crawl of "+site.Host+", which has resumed or has no more requests", site.Sentence())...)
+		case site.ClientsLeave:
+			problems = append(problems, aboutSite(site.Host, "the clients that timed out in the queue for "+site.Host, site.Sentence())...)
 		}
 	}
 	return problems
+}
+
+func (sites troubledSites) has(host string) bool {
+	return slices.ContainsFunc(sites, func(s diagnosis.Site) bool { return s.Host == host })
 }
 
 func (sites troubledSites) write(w io.Writer) {

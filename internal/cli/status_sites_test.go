@@ -19,6 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
@@ -53,13 +54,16 @@ func TestStatus_ShowsTheBusiestSiteAfterABroadCrawl(t *testing.T) {
 }
 
 // serveReport starts an API with the proxies p to t, and sends it a gateway's report.
-func serveReport(t *testing.T, r gatewayapi.Report) {
+func serveReport(t *testing.T, r gatewayapi.Report, changes ...func(*server.Options)) {
 	t.Helper()
 	t.Setenv("KUBECONFIG", filepath.Join(t.TempDir(), "none"))
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	const gatewayToken = "the-token-of-the-gateways"
 	serveUsageAt(t, clocktesting.NewFakeClock(time.Date(2020, 1, 2, 12, 0, 0, 0, time.UTC)), func(o *server.Options) {
 		o.Gateway.Token = gatewayToken
+		for _, change := range changes {
+			change(o)
+		}
 		for _, name := range []string{"p", "q", "r", "s", "t"} {
 			o.Fleet.Apply(&fleet.Proxy{
 				Key: types.NamespacedName{Namespace: "default", Name: name}, Endpoint: fleet.Endpoint{Scheme: "http", Host: name + ".example", Port: 80},
@@ -90,7 +94,7 @@ func TestTopStatusAndRequests_SayWhatTheSitesDo(t *testing.T) {
 	})
 
 	const (
-		down     = `has been down for 40 s \( \[2J\); the crawl stands still: 8 requests have waited up to 12 s for a pause to end\n`
+		down     = `has been down for 40 s \( \[2J\); 8 requests have waited up to 12 s for a pause to end\n`
 		forbids  = `forbids some URLs \(403\) through exits that work; 20% of the requests are for forbidden URLs\n`
 		evidence = ` +rejected tries: 20 with 403; 3 control requests\n`
 	)
@@ -145,5 +149,59 @@ func TestTopStatusAndUsage_CountBrokenBodiesAsFailed(t *testing.T) {
 		"top":                      {`shop.example +0 +8 +25% +0% +4.00 +- .*\n  25% of the tries .*no page reaches its client whole \(.*why\)\n`},
 		"status":                   {`8 requests \(8 failed\)`, `0 completed requests: 0 ok`},
 		"usage --since 2020-01-02": {`LATENCY +FAILED\nshop.example +8 +0 +0.0% +800B .* 25.0% +- +8\n`},
+	})
+}
+
+func pagesFrom(host string) gatewayapi.Usage {
+	return gatewayapi.Usage{Proxy: "default/p", Principal: "default", Target: host, Connections: 3, Results: gatewayapi.Results{OK: 3, Tries: 3}}
+}
+
+func TestTopAndStatus_SumUpTheHopelessHostsOfABroadCrawl(t *testing.T) {
+	r := gatewayapi.Report{
+		Findings: []gatewayapi.Finding{{Namespace: "default", Host: "dead0.example", Principal: "default", Conclusion: gatewayapi.NeverServed, Hosts: 20}},
+		Blocked:  []gatewayapi.BlockedGroup{{Namespace: "default", Group: "proxy/p", Host: "earlier.example", Principal: "default", NextTrial: 60_000}},
+	}
+	for i := range 20 {
+		dead := fmt.Sprintf("dead%d.example", i)
+		r.Usage = append(r.Usage, pagesFrom(fmt.Sprintf("good%d.example", i)), gatewayapi.Usage{
+			Proxy: "default/p", Principal: "default", Target: dead, Connections: 12, Results: gatewayapi.Results{RateLimited: 12, Tries: 40, BlockedTries: 40},
+		})
+		r.Findings = append(r.Findings, gatewayapi.Finding{Namespace: "default", Host: dead, Principal: "default", Conclusion: gatewayapi.Limits})
+		r.Waiting = append(r.Waiting, gatewayapi.Waiting{Principal: "default", Host: dead, Cause: gatewayapi.ForPause, Count: 1, Longest: 6000})
+	}
+	serveReport(t, r)
+	const line = `20 hosts, such as dead0.example, have served no page, so the gateway gave up on them after a few tries.\n`
+	wantOutputs(t, map[string][]string{
+		"status":         {`tries were blocked\n\n` + line + `\z`},
+		"status -o json": {`"problems": \[\]`, `"hosts": 20`, `"neverServed": true`},
+		"top":            {`dead7.example .*\n  has served no page\n`, line},
+	})
+}
+
+func TestTopAndStatus_NameSectionsAndShortTimeouts(t *testing.T) {
+	serveReport(t, gatewayapi.Report{
+		Usage: []gatewayapi.Usage{pagesFrom("shop.example")},
+		Findings: []gatewayapi.Finding{
+			{Namespace: "default", Host: "shop.example", Principal: "default", Conclusion: gatewayapi.Limits, Sign: "429", Section: "/search"},
+			{
+				Namespace: "default", Host: "news.example", Principal: "default", Conclusion: gatewayapi.ClientsLeave,
+				Timeout: 9980, EnoughTimeout: 24_100, EnoughConnections: 27,
+			},
+		},
+	}, func(o *server.Options) {
+		o.Pace = &pace.Scheduler{}
+		o.Pace.Grant(pace.Caller{Gateway: "g"}, &gatewayapi.SiteDemand{
+			Namespace: "default", Site: site.SectionKey("shop.example", "/search"), Host: "shop.example",
+			Lines:  []gatewayapi.Line{{Principal: "default", Waiting: 4, Inspected: true}},
+			Limits: []gatewayapi.Limit{{Accepted: 10, Span: 1000, Pause: 9000, Announced: true}},
+		}, o.Clock.Now())
+	})
+	const (
+		section = `limits the rate for /search \(429\); paced at a learned 52/m per exit for /search \(4 queued\)`
+		timeout = `has a queue that outlasts the clients' timeout of about 10 s, so raise the timeout to 25 s or use at most 27 connections`
+	)
+	wantOutputs(t, map[string][]string{
+		"status": {`shop.example/search .* 52/m +4 `, `Sites:\n  shop.example ` + section, `Needs attention:\n  news.example ` + timeout},
+		"top":    {`shop.example [^~\n]*\n  ` + section, timeout},
 	})
 }

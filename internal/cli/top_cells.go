@@ -62,10 +62,11 @@ func latencyCell(i *client.InspectedActivity) string {
 	return fmt.Sprintf("%.1fs", float64(i.LatencyMillis)/1000)
 }
 
-// paceCell shows one rate. The findings name all of them.
+// paceCell shows one rate of the whole host. The findings name all of them.
 func paceCell(r *client.ActivityRow) string {
 	for _, p := range r.Pacing {
 		switch learned := diagnosis.LearnedRate(p); {
+		case p.Section != "" && p.Section != "/":
 		case p.CrawlDelaySeconds > 0:
 			return "1/" + diagnosis.CrawlDelay(p)
 		case learned != "":

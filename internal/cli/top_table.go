@@ -95,6 +95,8 @@ func (t topTable) lines(width int) (header string, rows [][]string) {
 // findings says in words what slows down a row or makes it expensive. It is empty if nothing does.
 func (t topTable) findings(row *client.ActivityRow) string {
 	switch {
+	case row.NeverServed:
+		return "has served no page"
 	case t.query.By == client.ActivityBySite:
 		return diagnosis.Describe(row, t.shorten).Summary()
 	case !row.CooldownUntil.IsZero():
@@ -171,10 +173,14 @@ func (t topTable) summary() string {
 		rateText(a.Total.PerSecond), a.Total.Failures, counted(int(a.Total.Bans), "ban", "bans"), costCell(&a.Total))
 }
 
-// legend explains the mark of rateCell if a row has it.
+// legend explains the mark of rateCell if a row has it, and counts the hosts that broad crawls have given up.
 func (t topTable) legend() string {
+	var sentences []string
 	if slices.ContainsFunc(t.activity.Rows, func(r client.ActivityRow) bool { return onlyTunnels(&r) }) {
-		return "* counts tunnels. To see pages and blocks, crawl with epx run --inspect."
+		sentences = append(sentences, "* counts tunnels. To see pages and blocks, crawl with epx run --inspect.")
 	}
-	return ""
+	if line := diagnosis.NeverServed(t.activity.Total.Findings); line != "" {
+		sentences = append(sentences, printable(line, "")+".")
+	}
+	return strings.Join(sentences, " ")
 }

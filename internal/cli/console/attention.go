@@ -33,8 +33,14 @@ func needsAttention(v *view, proxies []client.Proxy, pools []poolRow, sites []*s
 		found = append(found, b.findings(v.To("/costs"))...)
 	}
 	for _, s := range sites {
-		if t := s.Trouble; t != nil && t.Stalled {
+		switch t := s.Trouble; {
+		case t == nil && s.hopeless:
+			continue
+		case t == nil:
+		case t.Stalled:
 			found = append(found, finding{"bad", "The crawl of " + s.Key + " has stalled", t.Sentence() + ".", v.To("/sites/" + s.Key)})
+		case t.ClientsLeave:
+			found = append(found, finding{"warn", "Clients time out in the queue for " + s.Key, t.Sentence() + ".", v.To("/sites/" + s.Key)})
 		}
 		found = append(found, s.findings(v)...)
 	}
@@ -71,7 +77,7 @@ func (s *siteRow) findings(v *view) (found []finding) {
 	}
 	if q := s.Queue(); q != nil && q.WaitSeconds >= longWait {
 		cause := fmt.Sprintf("The queue has %s, and the first has waited for %.0f seconds.", plural(int(q.Waiting), "request", "requests"), q.WaitSeconds)
-		note("warn", "Requests to "+s.Key+" wait for its rate limit", cause)
+		note("warn", "Requests to "+s.Key+q.Section+" wait for its rate limit", cause)
 	}
 	return found
 }

@@ -26,7 +26,7 @@ type feeds struct {
 	blocked   *feed[[]client.BlockedGroup]
 	paced     *feed[[]client.PacedTarget]
 	// troubled has the sites in trouble by host.
-	troubled *feed[map[string]*siteTrouble]
+	troubled *feed[troubledSites]
 	// access has no password.
 	access *feed[client.Access]
 	// usage is by window.Name.
@@ -60,7 +60,7 @@ func (c *Console) newFeeds() feeds {
 		}},
 		blocked:  &feed[[]client.BlockedGroup]{what: "blocked groups", fetch: c.listBlockedGroups},
 		paced:    &feed[[]client.PacedTarget]{what: "paced sites", fetch: api.PacedTargets},
-		troubled: &feed[map[string]*siteTrouble]{what: "current traffic", leastPause: time.Second, fetch: c.listTroubledSites},
+		troubled: &feed[troubledSites]{what: "current traffic", leastPause: time.Second, fetch: c.listTroubledSites},
 		access: &feed[client.Access]{what: "the gateway's address", fetch: func(ctx context.Context) (client.Access, error) {
 			access, err := api.Access(ctx)
 			if access.Password = (client.Secret{}); errors.Is(err, client.ErrNotFound) { // there is no gateway

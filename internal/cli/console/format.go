@@ -33,6 +33,7 @@ func functions() template.FuncMap {
 		"latency":   latency,
 		"millis":    func(n any) string { return latency(max(1, time.Duration(number(n))*time.Millisecond)) },
 		"decimal":   count,
+		"section":   diagnosis.SectionName,
 		"delay":     diagnosis.CrawlDelay,
 		"cost":      cost,
 		"price":     price,

@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -190,4 +191,28 @@ func TestSite_ShowsSecondTriesAndBrokenBodies(t *testing.T) {
 	x.shows("/sites/shop.example", "100% failed", "2.00 tries a request",
 		"GET /shoes Failed the body broke off a another try was quicker a the body broke off second try")
 	x.shows("/sites", "8 100% 0% 2.00")
+}
+
+func TestSites_ShowSectionsShortTimeoutsAndGivenUpHosts(t *testing.T) {
+	t.Parallel()
+	x := newRig(t)
+	x.put("a", "")
+	x.post(gatewayapi.PacePath, gatewayapi.PaceRequest{Sites: []gatewayapi.SiteDemand{{
+		Namespace: "crawl", Site: site.SectionKey("shop.example", "/<b>"), Host: "shop.example",
+		Limits: []gatewayapi.Limit{{Accepted: 10, Span: 1000, Pause: 9000, Announced: true}},
+		Lines:  []gatewayapi.Line{{Principal: "default", Waiting: 3, Inspected: true}},
+	}}})
+	go wait.Until(func() {
+		resp, err := x.asGateway(http.MethodPost, gatewayapi.ReportPath, gatewayapi.Report{Findings: []gatewayapi.Finding{
+			{Namespace: "crawl", Host: "dead.example", Principal: "default", Conclusion: gatewayapi.NeverServed, Hosts: 19},
+			{Namespace: "crawl", Host: "shop.example", Principal: "default", Conclusion: gatewayapi.ClientsLeave, Timeout: 10_000, EnoughConnections: 27},
+		}})
+		if err == nil {
+			resp.Body.Close()
+		}
+	}, time.Second, x.Context().Done())
+	x.open(nil)
+	x.shows("/sites", "19 hosts, such as dead.example, have served no page", "per exit, learned for /<b>")
+	x.shows("/sites/shop.example", "Pace of /<b> in the namespace crawl Learned rate")
+	x.shows("/", "Clients time out in the queue for shop.example", "so use at most 27 connections")
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
@@ -20,10 +21,12 @@ type siteRow struct {
 	// Usable counts the exits that the gateway can use for the site, out of the Exits of all available proxies that no Budget has stopped.
 	Usable, Exits int
 	Blocked       []client.BlockedGroup
-	// Pacing has an entry for each namespace in which the site is paced.
+	// Pacing has an entry for each namespace in which the site is paced, and for each paced section.
 	Pacing []client.PacedTarget
 	// Trouble is nil unless the site is in trouble now.
 	Trouble *siteTrouble
+	// hopeless says that the host has served no page to a broad crawl.
+	hopeless bool
 }
 
 // Queue returns the pacing with the longest wait, or nil if the site is not paced.
@@ -86,7 +89,9 @@ func readSites(v *view, proxies []client.Proxy) *sites {
 			available[name{p.Namespace, p.Name}], s.exitOf = len(s.exitOf), append(s.exitOf, exit)
 		}
 	}
+	hopeless := diagnosis.HopelessHosts(maps.Values(traffic))
 	for _, u := range traffic {
+		s.row(u.Key).hopeless = hopeless[u.Key]
 		s.row(u.Key).Usage = u
 	}
 	for _, cd := range s.cooldowns {
@@ -103,7 +108,7 @@ func readSites(v *view, proxies []client.Proxy) *sites {
 			row.Pacing = append(row.Pacing, p)
 		}
 	}
-	for host, trouble := range fromAPI(v, v.c.feeds.troubled) {
+	for host, trouble := range fromAPI(v, v.c.feeds.troubled).byHost {
 		s.row(host).Trouble = trouble
 	}
 	return s
@@ -189,7 +194,7 @@ func sitesPage(v *view) any {
 		}
 	}
 	return map[string]any{
-		"Troubled": troubled,
-		"Sites":    page, "Today": today(v, client.UsageBySite), "Blocked": pageOf(v, "blocked", blocked, 25), "Cooldowns": pageOf(v, "cooldowns", cooldowns, 25),
+		"Troubled": troubled, "NeverServed": fromAPI(v, v.c.feeds.troubled).neverServed,
+		"Sites": page, "Today": today(v, client.UsageBySite), "Blocked": pageOf(v, "blocked", blocked, 25), "Cooldowns": pageOf(v, "cooldowns", cooldowns, 25),
 	}
 }

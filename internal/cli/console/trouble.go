@@ -24,12 +24,18 @@ func (t *siteTrouble) Tone() string {
 	return "warn"
 }
 
+// troubledSites has the sites in trouble, and the line about the hosts that broad crawls have given up.
+type troubledSites struct {
+	byHost      map[string]*siteTrouble
+	neverServed string
+}
+
 // listTroubledSites returns none if the operator is too old.
-func (c *Console) listTroubledSites(ctx context.Context) (map[string]*siteTrouble, error) {
+func (c *Console) listTroubledSites(ctx context.Context) (troubledSites, error) {
 	const mostSites = 1000
 	now, err := c.o.API.Activity(ctx, client.ActivityQuery{Limit: mostSites})
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
-		return nil, err
+		return troubledSites{}, err
 	}
 	troubled := map[string]*siteTrouble{}
 	for _, row := range now.Rows {
@@ -38,7 +44,8 @@ func (c *Console) listTroubledSites(ctx context.Context) (map[string]*siteTroubl
 			troubled[row.Key] = &siteTrouble{Site: diagnosis.Describe(&row, withoutNamespace), bannedGroups: row.BannedGroups}
 		}
 	}
-	return troubled, nil
+	total := diagnosis.InNamespace(now.Total, c.o.Namespace)
+	return troubledSites{byHost: troubled, neverServed: diagnosis.NeverServed(total.Findings)}, nil
 }
 
 // poolFindings says why the pools that the site has used up do not replace their members. t can be nil.

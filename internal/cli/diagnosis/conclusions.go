@@ -14,7 +14,7 @@ import (
 func (d describer) conclusions() (clauses []string) {
 	order := []gatewayapi.Conclusion{
 		gatewayapi.Down, gatewayapi.RejectsClient, gatewayapi.Firewalls, gatewayapi.Bans, gatewayapi.Limits, gatewayapi.Failing,
-		gatewayapi.Testing, gatewayapi.Recovered, gatewayapi.Forbids, gatewayapi.Errs,
+		gatewayapi.Testing, gatewayapi.Recovered, gatewayapi.Forbids, gatewayapi.Errs, gatewayapi.ClientsLeave,
 	}
 	rank := func(f client.SiteFinding) int { return slices.Index(order, gatewayapi.Conclusion(f.Conclusion)) }
 	findings := slices.SortedFunc(slices.Values(d.row.Findings), func(a, b client.SiteFinding) int {
@@ -22,12 +22,12 @@ func (d describer) conclusions() (clauses []string) {
 			cmp.Compare(b.EndsInSeconds, a.EndsInSeconds), cmp.Compare(b.Seconds, a.Seconds))
 	})
 	type kind struct {
-		conclusion string
-		login      bool
+		conclusion, section string
+		login               bool
 	}
 	said := map[kind]bool{}
 	for _, f := range findings {
-		if k := (kind{f.Conclusion, f.Login}); !said[k] && !d.outdated(f) {
+		if k := (kind{f.Conclusion, f.Section, f.Login}); !said[k] && !d.outdated(f) {
 			said[k] = true
 			clauses = append(clauses, d.conclusion(f))
 		}
@@ -39,7 +39,7 @@ func (d describer) conclusions() (clauses []string) {
 func (d describer) conclusionNames() (names []string) {
 	for _, f := range d.row.Findings {
 		if f.Conclusion != string(gatewayapi.Testing) {
-			names = append(names, f.Conclusion)
+			names = append(names, f.Conclusion+f.Section)
 		}
 	}
 	for _, g := range d.row.BlockedGroups {
@@ -59,7 +59,7 @@ func (d describer) outdated(f client.SiteFinding) bool {
 }
 
 func (d describer) conclusion(f client.SiteFinding) string {
-	sign := note(f.Sign)
+	sign := forSection(f.Section) + note(f.Sign)
 	exits := "some exits"
 	if f.PausedExits > 0 {
 		exits = counted(f.PausedExits, "exit", "exits")
@@ -75,6 +75,10 @@ func (d describer) conclusion(f client.SiteFinding) string {
 		return "came back " + span(f.Seconds) + " ago, after rejecting every exit" + sign
 	case gatewayapi.Limits:
 		return d.limit(f)
+	case gatewayapi.ClientsLeave:
+		return clientsLeave(f)
+	case gatewayapi.NeverServed:
+		return "has served no page"
 	case gatewayapi.Bans:
 		return cmp.Or(d.pagesPerBan(), "bans addresses") + sign
 	case gatewayapi.Firewalls:

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -20,7 +21,12 @@ type Site struct {
 	Conclusions []string
 	// Stalled says that the crawl stands still, or that its requests have waited for long.
 	Stalled bool
+	// ClientsLeave says that clients time out in the site's queue, which only their owner can change.
+	ClientsLeave bool
 }
+
+// NeedsAttention reports whether the site is worth a notification.
+func (s Site) NeedsAttention() bool { return s.Stalled || s.ClientsLeave }
 
 // Describe takes a row of the activity by site. shorten drops a namespace that needs no mention from NAMESPACE/NAME.
 func Describe(row *client.ActivityRow, shorten func(string) string) Site {
@@ -29,12 +35,13 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 		d.seen = *row.Inspected
 	}
 	return Site{
-		Host:        row.Key,
-		Behaviour:   join(append(d.conclusions(), d.deadHost(), d.blockedGroups(), d.bannedGroups(), d.banRate())...),
-		Effects:     join(d.bans(), d.blockedRequests(), d.refusals(), d.cooldowns(), d.pace(), d.oneExit(), d.tier(), d.unserved(), d.noWholePage(), d.waits(), d.handshake()),
-		Evidence:    Evidence(row),
-		Conclusions: d.conclusionNames(),
-		Stalled:     d.standsStill() || d.longestWait() >= longWait,
+		Host:         row.Key,
+		Behaviour:    join(append(d.conclusions(), d.deadHost(), d.blockedGroups(), d.bannedGroups(), d.banRate())...),
+		Effects:      join(d.bans(), d.blockedRequests(), d.refusals(), d.cooldowns(), d.pace(), d.oneExit(), d.tier(), d.unserved(), d.noWholePage(), d.waits(), d.handshake()),
+		Evidence:     Evidence(row),
+		Conclusions:  d.conclusionNames(),
+		Stalled:      d.standsStill() || d.longestWait() >= longWait,
+		ClientsLeave: d.concluded(gatewayapi.ClientsLeave),
 	}
 }
 
@@ -69,8 +76,11 @@ func Evidence(row *client.ActivityRow) string {
 }
 
 // InTrouble reports whether a site has a finding, requests that wait for more than their turn, or a group that it has banned.
-// So is one that may refuse the gateway's handshake.
+// So is one that may refuse the gateway's handshake. A host that a broad crawl has given up is not, because NeverServed covers it.
 func InTrouble(row *client.ActivityRow) bool {
+	if row.NeverServed {
+		return false
+	}
 	return len(row.Findings)+len(row.Waiting)+len(row.BannedGroups) > 0 || mayRefuseHandshake(row)
 }
 

@@ -24,6 +24,7 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 		want string
 	}{
 		{row{Inspected: &inspected{OK: 300}, Groups: groups{own}}, ""},
+		{row{Groups: groups{{Group: "default/source/list", Rotating: true, Requests: 300}}}, "all requests use rotating proxies (source list)"},
 		{
 			row{Bans: 10, PagesPerBan: 20, ExitsInCooldown: 2, Inspected: &inspected{OK: 300, BannedShare: 0.1, Rule: "status 403"}, Groups: groups{own}},
 			"bans an exit about every 20 pages (status 403); 10 bans; 2 exits are in cooldown",
@@ -70,7 +71,7 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 		},
 		{
 			row{Inspected: &inspected{OK: 300, BannedShare: 0.004}, Groups: groups{vendor}},
-			"<1% of the tries are blocked and sent again through another exit; 100% of the requests use the vendor acme",
+			"<1% of the tries are blocked and sent again through another exit; all requests use the vendor acme",
 		},
 		{row{Groups: groups{own}, Pacing: []client.PacedTarget{{Total: "20/s", PerExit: "9/2s"}}}, "paced at a stated 20/s in total and a stated 9/2s per exit"},
 		{row{Groups: groups{own}, Pacing: []client.PacedTarget{{LearnedPerExit: "4/s"}}}, "paced at a learned 4/s per exit"},

@@ -15,9 +15,9 @@ func (d describer) limit(f client.SiteFinding) string {
 		end = " and says that the limit ends in " + span(f.EndsInSeconds)
 	}
 	if f.Login {
-		return "limits the rate of a login" + note(f.Sign) + end + ", so more exits do not help"
+		return "limits the rate of a login" + forSection(f.Section) + note(f.Sign) + end + ", so more exits do not help"
 	}
-	text := "limits the rate" + note(f.Sign) + end
+	text := "limits the rate" + forSection(f.Section) + note(f.Sign) + end
 	if rule := d.bannedRule(f); end != "" && rule != "" && !d.lacksPool() {
 		// The gateway buys no address to multiply a stated quota, because that is the owner's decision.
 		text += " (to have a pool replace limited exits instead, " + rule + ")"

@@ -163,7 +163,7 @@ func (d describer) pace() string {
 			rates = append(rates, "a stated "+p.PerExit+" per exit")
 		}
 		if learned := LearnedRate(p); learned != "" {
-			rates = append(rates, "a learned "+learned+" per exit")
+			rates = append(rates, "a learned "+learned+" per exit"+forSection(p.Section)+sectionQueue(p))
 		}
 	}
 	switch {
@@ -173,6 +173,13 @@ func (d describer) pace() string {
 		return Share(d.seen.RateLimitedShare) + " of the tries are rate limited"
 	}
 	return ""
+}
+
+func sectionQueue(p client.PacedTarget) string {
+	if p.Section == "" || p.Waiting == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (%d queued)", p.Waiting)
 }
 
 // oneExit is for a crawl that a rate per exit holds back while it uses a single exit, which is usually because it has a single session.
@@ -227,16 +234,22 @@ func (d describer) tier() string {
 	}
 	top := slices.MaxFunc(open, func(a, b client.GroupActivity) int { return a.Tier - b.Tier })
 	kind, name := GroupName(top.Group, d.shorten)
-	if top.Rotating {
-		kind = "vendor"
+	group := "the " + kind + " " + name
+	switch {
+	case top.Rotating && kind == "proxy":
+		group = "the vendor " + name
+	case top.Rotating: // The name is that of a list, and not that of a vendor.
+		group = "rotating proxies (" + kind + " " + name + ")"
 	}
 	lower := slices.ContainsFunc(row.Groups, func(g client.GroupActivity) bool { return g.Tier < top.Tier })
 	share := Share(float64(top.Requests) / float64(max(row.Requests, 1)))
 	switch {
 	case lower || top.Tier > 0 && len(row.BlockedGroups)+row.ExitsInCooldown > 0:
-		return fmt.Sprintf("%s of the requests have moved up to tier %d, the %s %s", share, top.Tier, kind, name)
+		return fmt.Sprintf("%s of the requests have moved up to tier %d, %s", share, top.Tier, group)
+	case top.Rotating && top.Requests >= row.Requests:
+		return "all requests use " + group
 	case top.Rotating:
-		return fmt.Sprintf("%s of the requests use the vendor %s", share, name)
+		return share + " of the requests use " + group
 	}
 	return ""
 }

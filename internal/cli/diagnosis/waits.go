@@ -31,7 +31,7 @@ func (d describer) longestWait() (seconds float64) {
 	return seconds
 }
 
-// standsStill reports whether the crawl asks for pages and gets none, because the gateway has nothing to send them through.
+// standsStill reports whether the crawl asks this host for pages and gets none, because the gateway has nothing to send them through.
 func (d describer) standsStill() bool {
 	if d.row.PerSecond > 0 {
 		return false
@@ -49,7 +49,7 @@ func (d describer) waits() string {
 	}
 	text := strings.Join(waits, ", and ")
 	switch {
-	case !d.standsStill():
+	case !d.standsStill(), d.row.OthersServe, d.row.NeverServed:
 		return text
 	case text == "":
 		return "the crawl stands still"

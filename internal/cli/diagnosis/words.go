@@ -46,6 +46,21 @@ func note(sign string) string {
 	return " (" + sign + ")"
 }
 
+// SectionName returns the words for the section of a finding or a rate.
+func SectionName(section string) string {
+	if section == "/" {
+		return "this host alone"
+	}
+	return section
+}
+
+func forSection(section string) string {
+	if section == "" {
+		return ""
+	}
+	return " for " + SectionName(section)
+}
+
 func span(seconds float64) string {
 	const minute, hour = 60, 3600
 	switch {
