@@ -123,7 +123,10 @@ func (c *crawl) run(ctx context.Context) error {
 	c.result.statuses = tally{}
 	began := time.Now()
 	if c.Client == "" {
-		c.fetchAll(crawling, paths)
+		var searching sync.WaitGroup
+		searching.Go(func() { c.result.searchRate = c.fetchAll(crawling, c.searchPaths()) })
+		c.result.pageRate = c.fetchAll(crawling, paths)
+		searching.Wait()
 	} else {
 		err = c.runClient(crawling, c.access, paths, c.recordResponse)
 	}
@@ -145,22 +148,27 @@ func timeLimit(bound float64) time.Duration {
 	return time.Duration(bound*float64(time.Second)) + overtime
 }
 
-func (c *crawl) fetchAll(ctx context.Context, paths []string) {
-	var next atomic.Int64
+// fetchAll returns how many pages a second have arrived.
+func (c *crawl) fetchAll(ctx context.Context, paths []string) float64 {
+	began := time.Now()
+	var next, arrived atomic.Int64
 	var running sync.WaitGroup
 	for range clients {
 		running.Go(func() {
 			own := &harness.Crawler{Route: c.access.route(), Cookie: c.Cookie}
 			defer own.Disconnect()
 			for i := int(next.Add(1)) - 1; i < len(paths) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
-				c.fetch(ctx, own, c.host(i), paths[i])
+				if c.fetch(ctx, own, c.host(i), paths[i]) {
+					arrived.Add(1)
+				}
 			}
 		})
 	}
 	running.Wait()
+	return float64(arrived.Load()) / time.Since(began).Seconds()
 }
 
-func (c *crawl) fetch(ctx context.Context, own *harness.Crawler, host, path string) {
+func (c *crawl) fetch(ctx context.Context, own *harness.Crawler, host, path string) (arrived bool) {
 	if own.TLS.ServerName != host {
 		own.Disconnect()
 		own.Site = net.JoinHostPort(host, "443")
@@ -169,7 +177,7 @@ func (c *crawl) fetch(ctx context.Context, own *harness.Crawler, host, path stri
 	began := time.Now()
 	resp, err := own.Get(ctx, path)
 	took := time.Since(began).Seconds()
-	arrived := resp.Code == http.StatusOK && string(resp.Body) == page(path)
+	arrived = resp.Code == http.StatusOK && string(resp.Body) == page(path)
 	status := resp.Status
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -181,6 +189,7 @@ func (c *crawl) fetch(ctx context.Context, own *harness.Crawler, host, path stri
 	}
 	c.record(arrived, status, took, fmt.Sprintf("%s %.3fs %s%s %q tries=%s result=%s proxy=%s error=%v", began.Format("15:04:05.000"), took, host, path, status,
 		resp.Header.Get("X-Egress-Tries"), resp.Header.Get("X-Egress-Result"), resp.Header.Get("X-Egress-Proxy"), err))
+	return arrived
 }
 
 func (c *crawl) recordResponse(r response) {

@@ -41,6 +41,8 @@ type result struct {
 	pages            int
 	statuses         tally
 	seconds, slowest float64
+	// pageRate and searchRate are the pages a second of the row's two paths.
+	pageRate, searchRate float64
 	// requests and rejected come from the access log, which has nothing that a firewall or a stopped server has turned away.
 	requests                 int
 	rejected, rejectedByExit tally
@@ -81,11 +83,17 @@ type figure struct {
 func (r row) figures(got result) []figure {
 	none := math.Inf(1)
 	all := []figure{
-		{"pages", float64(got.pages), float64(r.Pages) - r.Bounds.Lost, none},
+		{"pages", float64(got.pages), float64(r.allPages()) - r.Bounds.Lost, none},
 		{"rejected", float64(got.rejected.total()), 0, r.Bounds.Rejected},
 		{"bought", float64(got.bought()), 0, r.Bounds.Bought},
 		{"seconds", got.seconds, 0, r.mostSeconds(got.loop)},
 		{"slowest_seconds", got.slowest, 0, r.Bounds.Slowest},
+	}
+	if r.Search.Pages > 0 {
+		const leastShare = 2.0 / 3
+		all = append(all,
+			figure{"search_speed", got.searchRate * r.Search.Seconds / float64(r.Search.Pages), leastShare, none},
+			figure{"unlimited_speed", got.pageRate * r.PageTime.Seconds() / clients, leastShare, none})
 	}
 	banned := got.firewalled
 	if r.Bans {
@@ -107,7 +115,7 @@ func (r row) figures(got result) []figure {
 func (r row) missed(got result) (missed []string) {
 	for _, f := range r.figures(got) {
 		if f.value < f.least {
-			missed = append(missed, fmt.Sprintf("%s %.4g < %g", f.name, f.value, f.least))
+			missed = append(missed, fmt.Sprintf("%s %.4g < %.4g", f.name, f.value, f.least))
 		}
 		if f.value > f.most {
 			missed = append(missed, fmt.Sprintf("%s %.4g > %.4g", f.name, f.value, f.most))
@@ -137,7 +145,7 @@ func missedWithoutMirror(pages int, rejected tally) []string {
 func (c *crawl) explain() {
 	got := c.result
 	missed := c.missed(got)
-	summary := fmt.Sprintf("%d of %d pages in %.1f s, %d rejected, %d bought", got.pages, c.Pages, got.seconds, got.rejected.total(), got.bought())
+	summary := fmt.Sprintf("%d of %d pages in %.1f s, %d rejected, %d bought", got.pages, c.allPages(), got.seconds, got.rejected.total(), got.bought())
 	if len(missed) == 0 {
 		harness.Note("ok %s: %s", c.Name, summary)
 		return
@@ -192,7 +200,7 @@ func report(crawls []*crawl) error {
 			failed = append(failed, c.Name)
 		}
 		fmt.Fprintf(table, "# %s\t%d/%d\t%d\t%d\t%.1f\t%s\t%s\t%s\n",
-			c.Name, got.pages, c.Pages, got.rejected.total(), got.bought(), got.seconds, loopCells(got.loop), tunnelPages, strings.Join(missed, "; "))
+			c.Name, got.pages, c.allPages(), got.rejected.total(), got.bought(), got.seconds, loopCells(got.loop), tunnelPages, strings.Join(missed, "; "))
 	}
 	if err := table.Flush(); err != nil || len(failed) == 0 {
 		return err

@@ -51,6 +51,12 @@ type row struct {
 	Pages, Hosts int
 	// Path is a template for the path of a page, given its number from 1.
 	Path string
+	// Search adds so many Pages below /search, which have their own connections. Seconds is the least time that the server's limit allows
+	// for them. Both they and the other pages must arrive at two thirds of the possible speed.
+	Search struct {
+		Pages   int
+		Seconds float64
+	}
 	// PageTime is how long the application takes.
 	PageTime time.Duration `yaml:"pageTime"`
 	// Cookie is sent with each request.
@@ -136,8 +142,10 @@ func (r row) validate(earlier []row) error {
 		return errors.New("only one of varnish and express can be set")
 	case r.Listed < 0 || r.Listed > mostListed:
 		return fmt.Errorf("listed must be 0 to %d", mostListed)
+	case r.Search.Pages > 0 && (r.Search.Seconds <= 0 || r.Client != ""):
+		return errors.New("search needs seconds, and no client")
 	case r.KeepUp && !r.hasBaseline():
-		return errors.New("keepUp needs a server, and no client")
+		return errors.New("keepUp needs a server, and no client or search")
 	case r.Cookie != "" && r.Client != "":
 		return errors.New("only one of cookie and client can be set")
 	case r.Client != "" && (r.HAProxy == "" || r.Client != chromium && r.Client != curlCFFI):
@@ -151,6 +159,15 @@ func (r row) validate(earlier []row) error {
 	}
 	_, err := r.paths()
 	return err
+}
+
+func (r row) allPages() int { return r.Pages + r.Search.Pages }
+
+func (r row) searchPaths() (paths []string) {
+	for i := range r.Search.Pages {
+		paths = append(paths, fmt.Sprint("/search?q=", i+1))
+	}
+	return paths
 }
 
 // paths returns the path of each page.

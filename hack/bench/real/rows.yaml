@@ -31,6 +31,25 @@ nginx:
   http: limit_conn_zone $binary_remote_addr zone=addr:1m;
   location: limit_conn addr 1; limit_conn_status 429;
 ---
+# Each of the four exits gets six searches at once, and nine more in 90 seconds. The products take 90 seconds too.
+name: nginx_location_429
+path: /product/{{.}}
+pages: 1440
+pageTime: 500ms
+search: {pages: 60, seconds: 90}
+nginx:
+  http: limit_req_zone $binary_remote_addr zone=search:1m rate=6r/m;
+  server: location /search { limit_req zone=search burst=5 nodelay; limit_req_status 429; proxy_pass http://application; }
+---
+name: nginx_location_503
+path: /product/{{.}}
+pages: 1440
+pageTime: 500ms
+search: {pages: 60, seconds: 90}
+nginx:
+  http: limit_req_zone $binary_remote_addr zone=search:1m rate=6r/m;
+  server: location /search { limit_req zone=search burst=5 nodelay; proxy_pass http://application; }
+---
 name: haproxy_tarpit
 haproxy: |
   stick-table type ip size 100k expire 30s store http_req_rate(10s)
