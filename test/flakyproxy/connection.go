@@ -2,6 +2,7 @@ package flakyproxy
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"io"
 	"math"
@@ -72,19 +73,24 @@ func (c *connection) hang() {
 // connect returns the status for the client. Together with the TLS handshake, a new connection costs 2.5 round trips.
 func (c *connection) connect(ctx context.Context, e entry) int {
 	o := &c.pool.o
-	if c.destination != o.Site && c.destination != o.Probe {
+	other := c.destination != o.Site && c.destination != o.Probe
+	if other && o.OtherHosts == nil {
 		return http.StatusForbidden
 	}
 	fault := c.exit.NextConnection()
+	address := c.destination
+	if other {
+		address = o.Site
+		fault = cmp.Or(fault, o.OtherHosts(c.destination))
+	}
 	if fault.Hangs {
 		c.hang()
-		return 0
+		return fault.Status
 	}
 	wait(ctx, c.exit.RoundTrip*3/2)
 	if fault.Refused {
 		return fault.Status
 	}
-	address := c.destination
 	spared := e.sparesProbe && address == o.Probe
 	if e.forges && !spared {
 		address = o.Impostor

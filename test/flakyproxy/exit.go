@@ -71,7 +71,7 @@ func (x *Exit) happens(probability float64) bool {
 // ConnectFault is what goes wrong with a new connection. It is zero if the connection opens.
 type ConnectFault struct {
 	Hangs, Refused bool
-	// Status is the proxy's response to a refused connection, or 0 if the proxy closes the socket.
+	// Status is the proxy's response to a refused or hanging connection, or 0 if the proxy closes the socket.
 	Status int
 }
 

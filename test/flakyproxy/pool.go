@@ -17,8 +17,11 @@ const IDMarker = "-id-"
 type Options struct {
 	Profile
 	Seed uint64
-	// Site and Probe are the host:port of the crawled site and of the health checks. The proxies refuse every other destination.
+	// Site and Probe are the host:port of the crawled site and of the health checks.
 	Site, Probe string
+	// OtherHosts says what goes wrong with a connection to any other host:port. If nothing does, the connection leads to Site, so no name
+	// is ever looked up. If OtherHosts is nil, the proxies refuse those destinations.
+	OtherHosts func(destination string) ConnectFault
 	// Impostor is the host:port to which a forging exit connects instead. Every other forging exit spares Probe, beginning with the first.
 	Impostor string
 	// AccountLimit bounds the open sockets of all entries together, unless it is 0. Further connections get the status 429.

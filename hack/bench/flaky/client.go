@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -24,17 +25,32 @@ func (w *world) newTransport(proxy *url.URL, authorities []byte) *http.Transport
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(authorities)
 	return &http.Transport{
-		Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: w.reconnects, MaxIdleConnsPerHost: w.clients,
+		Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: w.reconnects,
+		MaxIdleConns: w.clients, MaxIdleConnsPerHost: w.clients,
 	}
 }
 
-// withoutRetries returns a client that asks for each page once.
-func (w *world) withoutRetries(proxy *url.URL, authorities []byte) fetchFunc {
-	transport := w.newTransport(proxy, authorities)
-	return func(ctx context.Context, _ int, p page) error {
+// newClient returns a client that picks a random proxy for each request, and has the row's timeout and retries.
+func (w *world) newClient(proxies []*url.URL, authorities []byte) fetchFunc {
+	var transports []*http.Transport
+	for _, proxy := range proxies {
+		transports = append(transports, w.newTransport(proxy, authorities))
+	}
+	try := func(ctx context.Context, p page) error {
 		ctx, cancel := context.WithTimeout(ctx, cmp.Or(w.timeout, defaultTimeout))
 		defer cancel()
+		transport := transports[rand.IntN(len(transports))]
+		if w.web != nil {
+			return w.web.get(ctx, transport, p)
+		}
 		return w.get(ctx, transport, p, func() {})
+	}
+	return func(ctx context.Context, _ int, p page) error {
+		err := try(ctx, p)
+		for retry := 0; err != nil && retry < w.retries; retry++ {
+			err = try(ctx, p)
+		}
+		return err
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/url"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,10 +30,18 @@ type result struct {
 	took       time.Duration
 	requests   int
 	proxyBytes int64
+	// unasked counts the pages that were not asked for in time.
+	unasked int
+	// replaced counts the URLs whose host's own rejection did not reach the client. highestCost is from openWeb.
+	replaced    int
+	highestCost float64
+	// clientBusy is the share of the time in which Scrapy ran or waited for a CPU.
+	clientBusy float64
 	// The remaining fields are set only for a crawl through the gateway.
 	diagnosis
-	summary string
-	peakMiB float64
+	summary       string
+	peakMiB       float64
+	notifications int
 }
 
 type comparison struct {
@@ -49,7 +58,14 @@ func (r row) compare(ctx context.Context) (c comparison, err error) {
 		both.SetLimit(1)
 	}
 	both.Go(func() (err error) {
-		c.ours, err = r.crawlWithGateway(ctx)
+		switch {
+		case len(r.runs) > 0:
+			c.ours, err = r.crawlRepeatedly(ctx)
+		case r.notifies:
+			c.ours, err = r.crawlWithServe(ctx)
+		default:
+			c.ours, err = r.crawlWithGateway(ctx)
+		}
 		return err
 	})
 	both.Go(func() (err error) {
@@ -63,6 +79,9 @@ func (r row) compare(ctx context.Context) (c comparison, err error) {
 }
 
 func (r row) crawlWithPeer(ctx context.Context) (result, error) {
+	if r.peer == noPeer {
+		return result{}, nil
+	}
 	r.name += "_" + string(r.peer)
 	if r.peer == unheldPeer {
 		r.site.binary = true
@@ -77,7 +96,31 @@ func (r row) crawlWithPeer(ctx context.Context) (result, error) {
 	if r.peer == loopPeer {
 		return w.crawl(ctx, newRetryLoop(w).fetch), nil
 	}
-	return w.crawl(ctx, w.withoutRetries(w.proxyURL(w.pool.All[0]), w.authorities)), nil
+	var proxies []*url.URL
+	for _, address := range w.pool.All {
+		proxies = append(proxies, w.proxyURL(address))
+	}
+	return w.crawlThrough(ctx, w.authorities, proxies...)
+}
+
+func (r row) crawlRepeatedly(ctx context.Context) (sum result, err error) {
+	const runsAtOnce = 4
+	var mu sync.Mutex
+	err = harness.Each(ctx, len(r.runs), runsAtOnce, func(i int) error {
+		once := r
+		once.site.rule = r.runs[i]
+		got, err := once.crawlWithGateway(ctx)
+		mu.Lock()
+		defer mu.Unlock()
+		sum.delivered += got.delivered
+		sum.lost += got.lost
+		sum.wrong += got.wrong
+		sum.requests += got.requests
+		sum.pageTime += got.pageTime
+		sum.took += got.took
+		return err
+	})
+	return sum, err
 }
 
 func (r row) crawlWithGateway(ctx context.Context) (got result, err error) {
@@ -92,10 +135,11 @@ func (r row) crawlWithGateway(ctx context.Context) (got result, err error) {
 		if err != nil {
 			return err
 		}
+		var crawlErr error
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			got = w.crawl(ctx, w.withoutRetries(g.url, g.authority))
+			got, crawlErr = w.crawlThrough(ctx, g.authority, g.url)
 			harness.Wait(ctx, reportDelay)
 		}()
 		seen, watchErr := w.watch(ctx, g.api, done)
@@ -103,12 +147,27 @@ func (r row) crawlWithGateway(ctx context.Context) (got result, err error) {
 		got.diagnosis = seen
 		got.peakMiB = harness.Process(g.cmd.Process.Pid).PeakMiB()
 		got.summary, err = g.stop()
-		return errors.Join(watchErr, err)
+		return errors.Join(crawlErr, watchErr, err)
 	})
 	return got, err
 }
 
-// crawl fetches each page, and prints the error of each page that is lost.
+// crawlThrough crawls with the row's client.
+func (w *world) crawlThrough(ctx context.Context, authorities []byte, proxies ...*url.URL) (r result, err error) {
+	if w.scrapy {
+		r, err = w.crawlWithScrapy(ctx, proxies)
+	} else {
+		r = w.crawl(ctx, w.newClient(proxies, authorities))
+	}
+	if w.web != nil {
+		var costliest string
+		r.requests, costliest, r.highestCost = w.web.counts()
+		harness.Note("%s: the costliest hopeless URL or host is %s", w.name, costliest)
+	}
+	return r, err
+}
+
+// crawl fetches each page, and prints the error of each page that is lost against the row's expectation.
 func (w *world) crawl(ctx context.Context, fetch fetchFunc) (r result) {
 	ctx, cancel := context.WithTimeoutCause(ctx, cmp.Or(w.longest, defaultLongest), errors.New("the crawl has taken too long"))
 	defer cancel()
@@ -127,8 +186,11 @@ func (w *world) crawl(ctx context.Context, fetch fetchFunc) (r result) {
 				sent := time.Now()
 				err := fetch(ctx, client, p)
 				took := time.Since(sent)
-				if err != nil {
-					harness.Note("%s lost page %d (%d bytes) in %.1f s: %v", w.fullName(), p.number, p.size, took.Seconds(), err)
+				if w.timed && ctx.Err() != nil {
+					return
+				}
+				if w.unexpected(err) {
+					harness.Note("%s lost page %d (%d bytes) in %.1f s: %v", w.name, p.number, p.size, took.Seconds(), err)
 				}
 				mu.Lock()
 				r.add(p, took, err)
@@ -137,8 +199,9 @@ func (w *world) crawl(ctx context.Context, fetch fetchFunc) (r result) {
 		})
 	}
 	running.Wait()
-	if left := w.pages - int(asked.Load()); left > 0 {
-		harness.Note("%s lost %d pages that it never asked for: %v", w.fullName(), left, context.Cause(ctx))
+	r.unasked = max(0, w.pages-int(asked.Load()))
+	if r.unasked > 0 && !w.timed {
+		harness.Note("%s lost %d pages that it never asked for: %v", w.name, r.unasked, context.Cause(ctx))
 	}
 	r.took = time.Since(began)
 	r.lost = w.pages - r.delivered
@@ -147,7 +210,23 @@ func (w *world) crawl(ctx context.Context, fetch fetchFunc) (r result) {
 	return r
 }
 
+// unexpected is false for the failures that a row causes on purpose, of which there are thousands.
+func (r row) unexpected(err error) bool {
+	switch {
+	case errors.Is(err, errWrongBody):
+		return true
+	case errors.Is(err, errReplaced):
+		return r.timeout >= patientTimeout
+	case r.timed, r.urlsPerHost > 0:
+		return false
+	}
+	return err != nil
+}
+
 func (r *result) add(p page, took time.Duration, err error) {
+	if errors.Is(err, errReplaced) {
+		r.replaced++
+	}
 	if errors.Is(err, errWrongBody) {
 		r.wrong++
 	}

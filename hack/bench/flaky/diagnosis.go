@@ -26,6 +26,9 @@ func (w *world) watch(ctx context.Context, api *client.Client, done <-chan struc
 	if w.alone { // Such a row has no bound on findings, and its load can make a poll time out.
 		return d, nil
 	}
+	if w.web != nil || len(w.runs) > 0 { // These sites do reject requests, so their findings are true.
+		return d, nil
+	}
 	for {
 		select {
 		case <-done:
@@ -38,7 +41,7 @@ func (w *world) watch(ctx context.Context, api *client.Client, done <-chan struc
 		}
 		for _, finding := range findings {
 			if !slices.Contains(d.findings, finding) {
-				harness.Note("%s has the finding %q", w.fullName(), finding)
+				harness.Note("%s has the finding %q", w.name, finding)
 				d.findings = append(d.findings, finding)
 			}
 		}

@@ -41,15 +41,15 @@ func epx(ctx context.Context, s *harness.Sandbox, args ...string) *exec.Cmd {
 
 // startGateway blocks until epx has started its command.
 func startGateway(ctx context.Context, s *harness.Sandbox, w *world) (*gateway, error) {
-	flags, err := proxyFlags(ctx, s, w)
-	if err := errors.Join(err, os.WriteFile(s.File("sites.crt"), w.authorities, 0o600)); err != nil {
+	flags, err := worldFlags(ctx, s, w)
+	if err != nil {
 		return nil, err
 	}
 	mode := "--inspect"
 	if w.mirror {
 		mode = "--mirror"
 	}
-	args := append([]string{"run", mode, "--allow-destinations=127.0.0.0/8", "--site-ca-file=" + s.File("sites.crt")}, flags...)
+	args := append([]string{"run", mode}, flags...)
 	g := &gateway{cmd: epx(ctx, s, append(args, "--", "/bin/sh", "-c", script)...)}
 	g.cmd.Stderr = &g.stderr
 	if g.input, err = g.cmd.StdinPipe(); err != nil {
@@ -68,6 +68,13 @@ func startGateway(ctx context.Context, s *harness.Sandbox, w *world) (*gateway, 
 	}
 	s.OnClose(func() error { return g.api.Close(ctx) })
 	return g, nil
+}
+
+// worldFlags returns the flags with which a gateway uses the world's proxies and trusts its sites.
+func worldFlags(ctx context.Context, s *harness.Sandbox, w *world) ([]string, error) {
+	flags, err := proxyFlags(ctx, s, w)
+	flags = append(flags, "--allow-destinations=127.0.0.0/8", "--site-ca-file="+s.File("sites.crt"))
+	return flags, errors.Join(err, os.WriteFile(s.File("sites.crt"), w.authorities, 0o600))
 }
 
 // proxyFlags writes the list or the vendor's file, and returns the flags that name it.

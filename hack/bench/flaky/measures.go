@@ -19,12 +19,14 @@ type measure struct {
 
 // report prints the figures of both crawls, and returns an error for each bound that the gateway has missed.
 func (r row) report(c comparison) error {
-	name := r.fullName()
+	name := r.name
 	for line := range strings.Lines(c.ours.summary) {
 		harness.Note("%s: %s", name, strings.TrimSpace(line))
 	}
 	c.ours.printFigures(name)
-	c.peer.printFigures(name + "_" + string(r.peer))
+	if r.peer != noPeer {
+		c.peer.printFigures(name + "_" + string(r.peer))
+	}
 	harness.Print(name+"_timer_lateness_ms", 1000*c.lateness.Seconds())
 	if c.lateness > 10*time.Millisecond && !r.alone {
 		harness.Note("%s: the CPU was too busy for reliable times; run fewer rows at once", name)
@@ -35,6 +37,12 @@ func (r row) report(c comparison) error {
 		values.Add(name+"_"+m.name, m.of(c))
 		figures = append(figures, harness.AtMost(name+"_"+m.name, m.most, m.what))
 	}
+	if r.timed {
+		if c.peer.delivered > 0 { // Otherwise the figure counts as not measured.
+			values.Add(name+"_pages_vs_peer", float64(c.ours.delivered)/float64(c.peer.delivered))
+		}
+		figures = append(figures, harness.AtLeast(name+"_pages_vs_peer", r.leastPagesVsPeer, "pages a minute ÷ the peer's"))
+	}
 	return values.Report(figures...)
 }
 
@@ -42,7 +50,7 @@ func (r *result) printFigures(name string) {
 	harness.Print(name+"_pages", float64(r.delivered))
 	harness.Print(name+"_requests", float64(r.requests))
 	harness.Print(name+"_seconds", r.took.Seconds())
-	if r.delivered > 0 {
+	if r.pageTime > 0 {
 		harness.Print(name+"_page_seconds", r.meanSeconds())
 	}
 	if r.peakMiB > 0 {
@@ -116,6 +124,33 @@ func trueSummary() measure {
 		failed, _ := strconv.Atoi(counts[2])
 		return max(math.Abs(float64(pages-c.ours.delivered)), math.Abs(float64(failed-c.ours.lost)))
 	}}
+}
+
+func hopelessCost(most float64) measure {
+	return measure{"hopeless_requests", "most requests or failed connections for a URL of a host without pages", most, func(c comparison) float64 {
+		return c.ours.highestCost
+	}}
+}
+
+func ownResponses() measure {
+	return measure{"replaced_responses", "URLs for which the client did not get the host's own rejection", 0, func(c comparison) float64 {
+		return float64(c.ours.replaced)
+	}}
+}
+
+func noNotifications() measure {
+	return measure{"notifications", "messages posted to --notify-url", 0, func(c comparison) float64 { return float64(c.ours.notifications) }}
+}
+
+// spareCPU keeps a row from passing only because its peer was short of CPU time.
+func spareCPU() measure {
+	return measure{"peer_busy", "share of the time in which the peer needed a CPU; above the bound, the row compares nothing", 0.9, func(c comparison) float64 {
+		return c.peer.clientBusy
+	}}
+}
+
+func allAsked() measure {
+	return measure{"unasked", "URLs that the crawl did not reach in time", 0, func(c comparison) float64 { return float64(c.ours.unasked) }}
 }
 
 func peakGrowth(most float64) measure {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
@@ -10,8 +11,9 @@ import (
 type peer string
 
 const (
+	noPeer   peer = ""
 	loopPeer peer = "loop"
-	// directPeer is the same client with the list's first proxy and no gateway.
+	// directPeer is the same client with the same list and no gateway.
 	directPeer peer = "direct"
 	// unheldPeer is the same crawl through another gateway, of responses that a gateway does not hold back.
 	unheldPeer peer = "unheld"
@@ -31,13 +33,32 @@ type row struct {
 	reconnects bool
 	// timeout bounds a whole page, and longest bounds the crawl. Each has a default.
 	timeout, longest time.Duration
+	// timed is for a crawl that has more pages than it can get in its longest time.
+	timed bool
+	// retries is how often the client repeats a failed request.
+	retries int
+	// urlsPerHost replaces the site with the hosts of an openWeb, unless it is 0. With scrapy, Scrapy crawls them.
+	urlsPerHost int
+	scrapy      bool
+	// notifies uses epx serve, because epx run sends no notifications.
+	notifies bool
+	// runs repeats the crawl once for each rule, with a new site and a new gateway.
+	runs []rule
 	// alone is for a row that takes all CPU time. Such rows come last.
 	alone    bool
 	peer     peer
 	measures []measure
+	// leastPagesVsPeer bounds the pages of a timed crawl, divided by the peer's.
+	leastPagesVsPeer float64
 }
 
-func (r row) fullName() string { return family + "_" + r.name }
+func flakyRows() []row {
+	rows := slices.Concat(profileRows(), faultRows(), memoryRows())
+	for i := range rows {
+		rows[i].name = "flaky_" + rows[i].name
+	}
+	return rows
+}
 
 // profileRow crawls a healthy site. mostLost is a percentage, and mostTime is relative to the retry loop.
 func profileRow(p flakyproxy.Profile, mostLost, mostTime float64) row {

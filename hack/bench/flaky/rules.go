@@ -1,6 +1,7 @@
 package main
 
 import (
+	"net"
 	"net/http"
 	"slices"
 	"time"
@@ -11,6 +12,7 @@ const noResponse = 0
 
 // visitor is what a site remembers of an address.
 type visitor struct {
+	address net.IP
 	// number counts the addresses that the site has seen earlier.
 	number int
 	served []time.Time
@@ -33,6 +35,16 @@ func refuseEveryFifthAddress(v *visitor, _ int) int {
 		return http.StatusForbidden
 	}
 	return http.StatusOK
+}
+
+// banAllBut serves only the entries of the list that have these indexes. The last byte of an exit's address counts the entries from 1.
+func banAllBut(entries []int) rule {
+	return func(v *visitor, _ int) int {
+		if slices.Contains(entries, int(v.address[3])-1) {
+			return http.StatusOK
+		}
+		return http.StatusForbidden
+	}
 }
 
 func limitPerAddress(pages int, period time.Duration) rule {

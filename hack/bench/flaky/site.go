@@ -34,6 +34,8 @@ type siteOptions struct {
 	chunked, binary bool
 	// rule is nil for a site that serves every request.
 	rule rule
+	// allAsOne makes the rule see all addresses as one visitor.
+	allAsOne bool
 }
 
 // site serves pages that change with each request, and files that do not.
@@ -84,9 +86,12 @@ func (s *site) admit(req *http.Request) (status, number int) {
 		return http.StatusOK, s.requests
 	}
 	address, _, _ := net.SplitHostPort(req.RemoteAddr)
+	if s.allAsOne {
+		address = ""
+	}
 	v := s.visitors[address]
 	if v == nil {
-		v = &visitor{number: len(s.visitors)}
+		v = &visitor{address: net.ParseIP(address).To4(), number: len(s.visitors)}
 		s.visitors[address] = v
 	}
 	status = s.rule(v, s.requests)

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
@@ -28,13 +29,15 @@ type world struct {
 	siteURL, probeURL string
 	// authorities has the CAs of the site and of the probe's host, in PEM form.
 	authorities []byte
+	// web is nil unless the crawl is broad.
+	web *openWeb
 }
 
 // startWorld serves until ctx ends.
 func startWorld(ctx context.Context, r row) (*world, error) {
 	w := &world{row: r, origin: &site{siteOptions: r.site, visitors: map[string]*visitor{}}}
 	empty := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
-	origin, siteCA, siteErr := serve(ctx, siteHost, w.origin, r.site.plain)
+	origin, siteCA, siteErr := w.serveSite(ctx)
 	probe, probeCA, probeErr := serve(ctx, probeHost, empty, false)
 	impostor, _, impostorErr := serve(ctx, siteHost, empty, r.site.plain)
 	err := errors.Join(siteErr, probeErr, impostorErr)
@@ -44,10 +47,30 @@ func startWorld(ctx context.Context, r row) (*world, error) {
 	w.siteURL = origin.String()
 	w.probeURL = probe.String()
 	w.authorities = slices.Concat(siteCA, probeCA)
-	w.pool, err = flakyproxy.Start(ctx, flakyproxy.Options{
+	options := flakyproxy.Options{
 		Profile: r.profile, Seed: *seed, Site: origin.Host, Probe: probe.Host, Impostor: impostor.Host, AccountLimit: r.accountLimit,
-	})
+	}
+	if w.web != nil {
+		options.OtherHosts = w.web.connect
+	}
+	w.pool, err = flakyproxy.Start(ctx, options)
 	return w, err
+}
+
+// serveSite returns the URL and the CA of the site, or of the server that has all hosts of a broad crawl.
+func (w *world) serveSite(ctx context.Context) (*url.URL, []byte, error) {
+	if w.urlsPerHost == 0 {
+		return serve(ctx, siteHost, w.origin, w.site.plain)
+	}
+	authority, err := harness.NewAuthority()
+	if err != nil {
+		return nil, nil, err
+	}
+	w.web = &openWeb{pages: w.origin, urlsPerHost: w.urlsPerHost, authority: authority, costs: map[string]float64{}}
+	// The idle timeout is Apache's default. Without it, this process would run out of sockets.
+	server := &http.Server{Handler: w.web, IdleTimeout: 5 * time.Second}
+	address, err := listen(ctx, siteHost, server, &tls.Config{GetCertificate: w.web.certificate})
+	return address, authority.PEM, err
 }
 
 // serve speaks HTTP/1.1 until ctx ends. It returns the server's URL and its new CA.
@@ -56,20 +79,31 @@ func serve(ctx context.Context, host string, handler http.Handler, plain bool) (
 	if err != nil {
 		return nil, nil, err
 	}
+	var config *tls.Config
+	if !plain {
+		config = &tls.Config{Certificates: []tls.Certificate{certificate}}
+	}
+	address, err := listen(ctx, host, &http.Server{Handler: handler}, config)
+	return address, ca, err
+}
+
+// listen runs the server until ctx ends, with TLS unless config is nil.
+func listen(ctx context.Context, host string, server *http.Server, config *tls.Config) (*url.URL, error) {
 	listener, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	address := &url.URL{Scheme: "http", Host: listener.Addr().String()}
-	if !plain {
+	if config != nil {
 		address.Scheme = "https"
 		// A proxy could take a session ticket for the beginning of a response.
-		listener = tls.NewListener(listener, &tls.Config{Certificates: []tls.Certificate{certificate}, SessionTicketsDisabled: true})
+		config.SessionTicketsDisabled = true
+		listener = tls.NewListener(listener, config)
 	}
-	server := &http.Server{Handler: handler, ErrorLog: log.New(io.Discard, "", 0)}
+	server.ErrorLog = log.New(io.Discard, "", 0)
 	context.AfterFunc(ctx, func() { _ = server.Close() })
 	go server.Serve(listener) //nolint:errcheck // it ends with ctx
-	return address, ca, nil
+	return address, nil
 }
 
 func (w *world) proxyURL(address string) *url.URL {

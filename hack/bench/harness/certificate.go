@@ -16,10 +16,28 @@ import (
 
 // Issue returns a P-256 certificate for a host name or address, and in PEM the new authority that signed it.
 func Issue(host string) (leaf tls.Certificate, ca []byte, err error) {
+	authority, err := NewAuthority()
+	if err != nil {
+		return leaf, nil, err
+	}
+	leaf, err = authority.Issue(host, authority.root.NotAfter)
+	return leaf, authority.PEM, err
+}
+
+// Authority is a CA that is valid from an hour ago for a day. The certificates that it issues share one key.
+type Authority struct {
+	PEM []byte
+
+	root         *x509.Certificate
+	key, leafKey *ecdsa.PrivateKey
+}
+
+// NewAuthority generates the keys.
+func NewAuthority() (*Authority, error) {
 	caKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	leafKey, leafErr := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err := errors.Join(err, leafErr); err != nil {
-		return leaf, nil, err
+		return nil, err
 	}
 	now := time.Now()
 	root := &x509.Certificate{
@@ -28,10 +46,15 @@ func Issue(host string) (leaf tls.Certificate, ca []byte, err error) {
 	}
 	rootDER, err := x509.CreateCertificate(rand.Reader, root, root, &caKey.PublicKey, caKey)
 	if err != nil {
-		return leaf, nil, err
+		return nil, err
 	}
+	return &Authority{PEM: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: rootDER}), root: root, key: caKey, leafKey: leafKey}, nil
+}
+
+// Issue returns a certificate for a host name or address.
+func (a *Authority) Issue(host string, expires time.Time) (tls.Certificate, error) {
 	own := &x509.Certificate{
-		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: host}, NotBefore: root.NotBefore, NotAfter: root.NotAfter,
+		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: host}, NotBefore: a.root.NotBefore, NotAfter: expires,
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	if ip := net.ParseIP(host); ip != nil {
@@ -39,10 +62,6 @@ func Issue(host string) (leaf tls.Certificate, ca []byte, err error) {
 	} else {
 		own.DNSNames = []string{host}
 	}
-	ownDER, err := x509.CreateCertificate(rand.Reader, own, root, &leafKey.PublicKey, caKey)
-	if err != nil {
-		return leaf, nil, err
-	}
-	ca = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: rootDER})
-	return tls.Certificate{Certificate: [][]byte{ownDER}, PrivateKey: leafKey}, ca, nil
+	ownDER, err := x509.CreateCertificate(rand.Reader, own, a.root, &a.leafKey.PublicKey, a.key)
+	return tls.Certificate{Certificate: [][]byte{ownDER}, PrivateKey: a.leafKey}, err
 }

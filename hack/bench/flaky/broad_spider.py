@@ -1,0 +1,67 @@
+"""Crawls the job on standard input, and prints the pages of the right size, the other pages and the busy share of its time."""
+
+import json
+import random
+import sys
+import time
+from itertools import islice
+
+from scrapy import Request, Spider
+from scrapy.crawler import CrawlerProcess
+
+# These settings are from https://docs.scrapy.org/en/latest/topics/broad-crawls.html.
+GUIDE = {
+    "SCHEDULER_PRIORITY_QUEUE": "scrapy.pqueues.DownloaderAwarePriorityQueue",
+    "CONCURRENT_REQUESTS": 100,
+    "REACTOR_THREADPOOL_MAXSIZE": 20,
+    "LOG_LEVEL": "INFO",
+    "COOKIES_ENABLED": False,
+    "RETRY_ENABLED": False,
+    "DOWNLOAD_TIMEOUT": 15,
+    "REDIRECT_ENABLED": False,
+    "DEPTH_PRIORITY": 1,
+    "SCHEDULER_MEMORY_QUEUE": "scrapy.squeues.FifoMemoryQueue",
+}
+
+job = json.load(sys.stdin)
+urls = iter(job["urls"])
+sizes = []
+
+
+def busy_seconds():
+    """Return how long this thread has run or waited for a CPU."""
+    with open("/proc/self/schedstat") as numbers:
+        return sum(map(int, numbers.read().split()[:2])) / 1e9
+
+
+class Broad(Spider):
+    """Adds a URL whenever one is done, because the scheduler's CPU time grows with the number of queued hosts."""
+
+    name = "broad"
+
+    async def start(self):
+        self.busy_before = busy_seconds()
+        self.end = time.monotonic() + job["seconds"]
+        for request in self.next_requests(GUIDE["CONCURRENT_REQUESTS"] + 20):
+            yield request
+
+    def next_requests(self, count):
+        for url in islice(urls, count):
+            yield Request(url, errback=self.failed, meta={"proxy": random.choice(job["proxies"])})
+
+    def parse(self, response):
+        if time.monotonic() < self.end:
+            sizes.append(len(response.body))
+        return self.next_requests(1)
+
+    def failed(self, failure):
+        return self.next_requests(1)
+
+    def closed(self, reason):
+        whole = sizes.count(job["size"])
+        print(whole, len(sizes) - whole, (busy_seconds() - self.busy_before) / job["seconds"])
+
+
+process = CrawlerProcess({**GUIDE, "CLOSESPIDER_TIMEOUT": job["seconds"], "TELNETCONSOLE_ENABLED": False})
+process.crawl(Broad)
+process.start()

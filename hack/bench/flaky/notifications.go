@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+)
+
+// crawlWithServe crawls through epx serve, and counts its notifications.
+func (r row) crawlWithServe(ctx context.Context) (got result, err error) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	w, err := startWorld(ctx, r)
+	if err != nil {
+		return got, err
+	}
+	var posted atomic.Int64
+	chat := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+		posted.Add(1)
+		text, _ := io.ReadAll(io.LimitReader(req.Body, 300)) // It only explains the figure.
+		harness.Note("%s has sent the notification %s", r.name, text)
+	}))
+	defer chat.Close()
+	err = harness.InSandbox(func(s *harness.Sandbox) error {
+		server, err := startServe(ctx, s, w, chat.URL)
+		if err != nil {
+			return err
+		}
+		authority, caErr := epx(ctx, s, "ca").Output()
+		address, urlErr := epx(ctx, s, "url", "--inspect").Output()
+		proxy, err := url.Parse(strings.TrimSpace(string(address)))
+		if err := errors.Join(caErr, urlErr, err); err != nil {
+			return fmt.Errorf("asking epx for its CA and URL: %w", err)
+		}
+		got, err = w.crawlThrough(ctx, authority, proxy)
+		got.peakMiB = server.PeakMiB()
+		return errors.Join(err, server.Lives(ctx, reportDelay))
+	})
+	got.notifications = int(posted.Load())
+	return got, err
+}
+
+// startServe blocks until a proxy is ready. The program ends with the sandbox.
+func startServe(ctx context.Context, s *harness.Sandbox, w *world, notifyURL string) (*harness.Program, error) {
+	flags, err := worldFlags(ctx, s, w)
+	if err != nil {
+		return nil, err
+	}
+	args := []string{"serve", "--listen=127.0.0.1:0", "--api-listen=127.0.0.1:0", "--console-listen=127.0.0.1:0", "--notify-url=" + notifyURL}
+	server, err := s.Launch(ctx, *program, []string{"HOME=" + s.Dir}, append(args, flags...)...)
+	if err != nil {
+		return nil, err
+	}
+	return server, server.Await(ctx, time.Minute, func() error {
+		list, err := epx(ctx, s, "get", "proxies").CombinedOutput()
+		if err != nil || !strings.Contains(string(list), " Ready ") {
+			return fmt.Errorf("no proxy is ready: %s", list)
+		}
+		return nil
+	})
+}
