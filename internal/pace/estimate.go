@@ -136,7 +136,7 @@ func (e *estimate) limit(l gatewayapi.Limit, gateways, exits int, now time.Time)
 	case e.phase == noisy && !e.payoff.exceedsChance():
 	case tooFast, now.Add(-l.Age.Duration()).After(e.incidentEnds):
 		before := e.phase
-		e.lower(l, now)
+		e.lower(l, m, now)
 		e.incidentEnds = now.Add(Far + max(e.window, minWindow))
 		if before != noisy && e.phase != noisy { // a rate that ignores rejections is no measurement
 			e.compare(exits, e.base*float64(exits))
@@ -186,8 +186,17 @@ func (e *estimate) cycleRate(bound float64) (rate float64, isBelow bool) {
 	return c.accepted / c.seconds, c.limits == enoughCycles && c.accepted < bound*c.seconds
 }
 
+// sustained returns the rate in m if that covers a whole long window, or else 0. The estimate need not fall far below a rate that the site
+// has just accepted for so long, and with a long window it would take minutes to recover.
+func (e *estimate) sustained(m measurement) float64 {
+	if e.window < longWindow || m.seconds < e.window.Seconds() {
+		return 0
+	}
+	return m.accepted / m.seconds
+}
+
 // lower follows the first limit of an incident.
-func (e *estimate) lower(l gatewayapi.Limit, now time.Time) {
+func (e *estimate) lower(l gatewayapi.Limit, m measurement, now time.Time) {
 	e.strained = max(e.strained-l.Age.Duration(), 0)
 	limited, windows := e.rate(), e.windows(e.strained)
 	next, factor := searching, backOffSearching
@@ -202,7 +211,7 @@ func (e *estimate) lower(l gatewayapi.Limit, now time.Time) {
 	default:
 		next, factor = steady, backOff
 	}
-	base := factor * limited
+	base := max(factor*limited, backOffSearching*min(e.sustained(m), limited))
 	if accepted, tooFast := e.cycleRate(backOffRepeated * base); tooFast { // as after a large burst
 		next, base = searching, max(accepted, steepestFall*limited)
 		e.cycles = measurement{}

@@ -99,3 +99,12 @@ func TestARateReachesOnlyAsFarAsItsEvidence(t *testing.T) {
 		}
 	}
 }
+
+func TestALongWindowKeepsTheRateNearWhatTheSiteHasJustAccepted(t *testing.T) {
+	now := time.Now()
+	e := &estimate{phase: searching, base: 0.8, window: 30 * time.Second, incidentEnds: now.Add(-time.Second)}
+	e.limit(gatewayapi.Limit{Accepted: 45, Span: 59_000, Pause: 1000, Announced: true}, 1, 1, now)
+	if rate := e.rate(); rate < 0.6 || rate >= 0.75 {
+		t.Errorf("the rate is %.2f, and the site has accepted 0.75", rate)
+	}
+}
