@@ -11,4 +11,6 @@
 // The flaky family crawls the same sites through exits with a profile of package flakyproxy, and compares every body with the original.
 // Some of its crawls have a timeout, retries, other numbers of connections, few pages, other hosts, or a limit on only one section.
 // FAMILY=Flaky runs only that family. FAMILY=FlakyExits selects its comparison with the loop, and FAMILY=FlakyPools its pools and vendors.
+//
+// FAMILY=Impatient compares pages a minute at limited sites whose queue is longer than the timeout, in a fifth as many worlds.
 package pushback_test
