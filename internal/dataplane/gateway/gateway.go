@@ -93,7 +93,7 @@ const (
 	maxUploadMemory = 128 << 20
 )
 
-// Options configure a Gateway. All but TLS, SiteRoots, Destinations, Place, Clock, Log and Network are required.
+// Options configure a Gateway. All but TLS, SiteRoots, Destinations, Place, Clock, Log, IdleTime and Network are required.
 type Options struct {
 	// API is the operator's URL, Token is GATEWAY_TOKEN, and TLS applies to an https URL.
 	API, Token string
@@ -115,6 +115,8 @@ type Options struct {
 	// Clock times everything but the deadlines of sockets and of calls to the operator. It defaults to the real clock.
 	Clock clock.WithTickerAndDelayedExecution
 	Log   logr.Logger
+	// IdleTime is as in transport.Options.
+	IdleTime time.Duration
 	// Network is zero outside a simulation.
 	Network Network
 }
@@ -163,7 +165,9 @@ func New(o Options) *Gateway {
 	g.issuer = issuer.New(issuer.Options{Clock: o.Clock, Log: o.Log, Sign: g.operator.Sign})
 	g.usage = accounting.NewUsage(g.Shared)
 	g.budgets = accounting.NewBudgets(o.Place)
-	g.transport = transport.New(transport.Options{SiteRoots: o.SiteRoots, ConnectTimeout: o.DialTimeout / 3, Unused: g.usage.AddUnused, Shared: g.Shared, Clock: o.Clock})
+	g.transport = transport.New(transport.Options{
+		SiteRoots: o.SiteRoots, ConnectTimeout: o.DialTimeout / 3, IdleTime: o.IdleTime, Unused: g.usage.AddUnused, Shared: g.Shared, Clock: o.Clock,
+	})
 	g.pacing = pacing.New(pacing.Options{Ask: g.operator.Pace, Sites: &g.sites, Shared: g.Shared, Clock: o.Clock})
 	robotsFiles := robots.NewCache(&g.sites)
 	g.exits = exits.New(exits.Options{

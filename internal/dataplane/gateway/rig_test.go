@@ -243,6 +243,7 @@ func (t patientTimer) Reset(time.Duration) bool { return t.Timer.Reset(time.Hour
 func (r *rig) startGateway(change ...func(*gateway.Options)) *replica {
 	o := gateway.Options{API: "http://" + r.api, Token: gatewayToken, DialTimeout: time.Minute, MaxStale: time.Hour, MaxPerPrincipal: 1000, MaxSessions: 1000, MaxConnections: 2000}
 	o.Clock = patientClock{}
+	o.IdleTime = time.Hour // on a busy machine, the connections that a test counts would expire
 	for _, c := range change {
 		c(&o)
 	}

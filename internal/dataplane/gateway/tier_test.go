@@ -55,7 +55,12 @@ func (w *web) split() (own, paid int) {
 func TestTiers_OnlyASiteThatBlocksThePoolGoesToTheVendor(t *testing.T) {
 	w, _ := newTiers(t, func(v visit) int { return forbidIf(v.Host == "shop.test" && !v.paid()) })
 	g := w.startInspector()
-	w.want("statuses", fmt.Sprint(g.crawler("").crawl(200, numbered)), "map[200:200]")
+	// How many requests overtake the first control requests depends on the scheduler, so test/pushback bounds that in simulated time.
+	first := 0
+	for c := g.crawler(""); g.Stats().BlockedGroups == 0 && first < 200; first++ {
+		w.want("an early page", fmt.Sprint(c.get(fmt.Sprint("/early/", first)).StatusCode), "200")
+	}
+	w.want("statuses", fmt.Sprint(g.crawler("").crawl(200-first, numbered)), fmt.Sprintf("map[200:%d]", 200-first))
 	blocked, paid := w.split()
 	t.Log("blocked requests:", blocked)
 	if blocked > 20 || paid != 200 {

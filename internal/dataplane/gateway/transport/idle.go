@@ -81,6 +81,8 @@ type idleList struct {
 
 // idleConnections wait for their next request.
 type idleConnections struct {
+	lifetime time.Duration
+
 	mu      sync.Mutex
 	byProxy map[string]*idleList
 	// proxyOfExit has the exits of rotating proxies that have had an idle connection.
@@ -91,8 +93,8 @@ type idleConnections struct {
 	closed bool
 }
 
-func newIdleConnections() *idleConnections {
-	return &idleConnections{byProxy: map[string]*idleList{}, proxyOfExit: map[string]string{}}
+func newIdleConnections(lifetime time.Duration) *idleConnections {
+	return &idleConnections{lifetime: lifetime, byProxy: map[string]*idleList{}, proxyOfExit: map[string]string{}}
 }
 
 // get returns a connection that its peer has not closed, or nil.
@@ -137,14 +139,14 @@ func (c *idleConnections) put(key *idleKey, conn idler, usedOnce bool) {
 	if key.exit != "" {
 		c.proxyOfExit[key.exit] = key.proxyID
 	}
-	list.conns = append(list.conns, idleConn{key: *key, conn: conn, expires: wire.Deadline(idleTime), usedOnce: usedOnce})
+	list.conns = append(list.conns, idleConn{key: *key, conn: conn, expires: wire.Deadline(c.lifetime), usedOnce: usedOnce})
 	c.weight += key.weight()
 	if usedOnce {
 		list.usedOnce++
 	}
 	c.trimLocked(list)
 	if c.timer == nil {
-		c.timer = socketClock.AfterFunc(idleTime/4, c.sweep)
+		c.timer = socketClock.AfterFunc(c.lifetime/4, c.sweep)
 	}
 }
 
@@ -263,13 +265,13 @@ func (c *idleConnections) dropLocked(proxyID string, which func(*idleConn) bool)
 func (c *idleConnections) sweep() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	next := wire.Deadline(idleTime / 4)
+	next := wire.Deadline(c.lifetime / 4)
 	for proxyID := range c.byProxy {
 		c.dropLocked(proxyID, func(idle *idleConn) bool { return idle.expires.Before(next) })
 	}
 	c.timer = nil
 	if c.weight > 0 {
-		c.timer = socketClock.AfterFunc(idleTime/4, c.sweep)
+		c.timer = socketClock.AfterFunc(c.lifetime/4, c.sweep)
 	}
 }
 

@@ -12,7 +12,7 @@ func (c *quietConn) PeerClosed() bool { return false }
 func (c *quietConn) Cut()             { c.cut = true }
 
 func TestIdle_ABroadCrawlDoesNotDisplaceAConnectionInRegularUse(t *testing.T) {
-	idle, regular := newIdleConnections(), &quietConn{}
+	idle, regular := newIdleConnections(idleTime), &quietConn{}
 	defer idle.close()
 	idle.put(&idleKey{proxyID: "p", address: "regular"}, regular, false)
 	for n := range 2 * maxIdlePerProxy {

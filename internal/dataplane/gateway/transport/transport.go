@@ -11,6 +11,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -41,6 +42,8 @@ type Options struct {
 	SiteRoots *x509.CertPool
 	// ConnectTimeout bounds connecting to a proxy.
 	ConnectTimeout time.Duration
+	// IdleTime is how long an unused connection is kept. Zero means the default.
+	IdleTime time.Duration
 	// Unused is told of the bytes of spare connections that have carried no request. It must not block.
 	Unused func(up, down int64)
 	// Shared reports whether there are several principals.
@@ -72,7 +75,7 @@ type Transport struct {
 
 // New returns a transport that connects to no External proxy in an internal network.
 func New(o Options) *Transport {
-	t := &Transport{o: o, idle: newIdleConnections()}
+	t := &Transport{o: o, idle: newIdleConnections(cmp.Or(o.IdleTime, idleTime))}
 	t.verifier = sitecert.New(o.SiteRoots, o.Clock)
 	t.fallbacks = newFallbacks(o.Clock)
 	t.dialer.Policy = func(a netip.Addr) error { return (*t.external.Load())(a) }
