@@ -149,11 +149,14 @@ func (x *Index) Bars(host string) (bars policy.Bars) {
 
 // MaxTries returns how often a request may be sent, which is at least once.
 func (s Site) MaxTries() int {
-	if s.Spec == nil || s.Spec.MaxTries < 1 {
+	if !s.StatesMaxTries() {
 		return DefaultMaxTries
 	}
 	return s.Spec.MaxTries
 }
+
+// StatesMaxTries reports whether the user has chosen MaxTries.
+func (s Site) StatesMaxTries() bool { return s.Spec != nil && s.Spec.MaxTries >= 1 }
 
 // SkipsVerification reports whether any certificate is accepted for a canonical host that s governs.
 func (s Site) SkipsVerification(host string) bool {

@@ -89,8 +89,6 @@ type Judgement struct {
 	Excused int
 	// OnLogin says that the request's credentials are limited, so that no other tier helps.
 	OnLogin bool
-	// Untried says that the site has never worked, and that this was its first rejection of the exit. It may accept only some addresses.
-	Untried bool
 }
 
 // Verdict says what has caused a Rejection.

@@ -119,6 +119,8 @@ type exitFacts struct {
 	endsByItself, statesTrueEnds, addressIsKey, addressIsNotKey bool
 	// mayTry says that the exit's pool may have a trial now.
 	mayTry bool
+	// buysInVain says that a ban would buy an exit for a site that is no longer crawled.
+	buysInVain bool
 }
 
 // exitEffect is what must be done after a transition.

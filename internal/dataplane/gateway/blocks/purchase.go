@@ -14,6 +14,9 @@ func purchase(k streak, f exitFacts, now time.Time) exitEffect {
 	case f.disposable, t.lastingAfter == 0:
 		// A vendor's ID costs nothing to replace, and some signs never mean a ban.
 		return noEffect
+	case f.buysInVain:
+		// The exit stays paused, and is judged again if the crawl returns.
+		return noEffect
 	case f.role != noRole:
 		// The site refuses the whole group. Only its timed trial buys an exit, so that the next trial has a new address.
 		if f.role == buyingTrial && k.sign.Outcome == site.Refused {

@@ -37,7 +37,7 @@ func (o *observation) rejected(r *Rejection) {
 	case x.phase == confirming:
 		x.check.waiting = append(x.check.waiting, r)
 	case x.phase == suspected && s.history.first.IsZero():
-		o.decide(r, Judgement{Verdict: Occasional, Untried: before.phase == untried && r.Sign.Outcome == site.Failed && traitsOf(r.Sign).lastingAfter > 0})
+		o.decide(r, Judgement{Verdict: Occasional})
 	case x.phase == suspected:
 		o.note(gatewayapi.Errs, r.Sign)
 		o.decide(r, Judgement{Verdict: Guessed})
@@ -67,6 +67,9 @@ func (o *observation) count(r *Rejection, x *exit, g *group, before exitState) {
 	}
 	if x.incident == nil {
 		x.incident = &incident{exit: x, began: r.Sent, unserved: !x.served, servedBefore: s.rates.served}
+	}
+	if before.phase == untried {
+		g.rejectedAtOnce++
 	}
 	if before.phase < confirming {
 		s.history.trouble.since = cmp.Or(s.history.trouble.since, o.now)

@@ -97,3 +97,6 @@ func (all facts) haveEnded(sign site.Sign, now time.Time) bool {
 }
 
 func (all facts) forget(f fact, sign site.Sign) { delete(all, factKey{f, sign}) }
+
+// MayBeBan reports whether some sites ban an address with that sign.
+func MayBeBan(sign site.Sign) bool { return traitsOf(sign).lastingAfter > 0 }

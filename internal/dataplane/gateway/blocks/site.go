@@ -28,6 +28,8 @@ type Site struct {
 	// seen, Host and principal are those of the last request.
 	seen            time.Time
 	Host, principal string
+	// Abandoned says that the crawl has left the site, so that a new exit would get no request. The caller of Observe keeps it current.
+	Abandoned bool
 
 	exits  map[string]*exit
 	groups map[string]*group

@@ -12,6 +12,8 @@ import (
 type GroupStanding struct {
 	// Unpromising says that the group has never worked, and has been refused several times in a row.
 	Blocked, HasWorked, Unpromising bool
+	// Unexplored says that it has never worked, but that too few of its exits were tried to give up on the others.
+	Unexplored bool
 }
 
 // Group returns the standing of the named group.
@@ -20,7 +22,10 @@ func (s *Site) Group(name string) GroupStanding {
 		return GroupStanding{}
 	}
 	g := s.groups[name]
-	return GroupStanding{Blocked: g.phase == blocked, HasWorked: g.hasWorked(), Unpromising: !g.hasWorked() && g.refusals >= rejectionsToBan}
+	if g.hasWorked() {
+		return GroupStanding{Blocked: g.phase == blocked, HasWorked: true}
+	}
+	return GroupStanding{Blocked: g.phase == blocked, Unpromising: g.refusals >= rejectionsToBan, Unexplored: g.rejectedAtOnce < asideToGiveUp}
 }
 
 // Access says whether an exit may take a request for a site.
@@ -48,6 +53,8 @@ type Standing struct {
 	Test, Trial bool
 	// Unreliable says that the exit has not worked although others have, or that it keeps failing. Unusable says that it has also been rejected.
 	Unreliable, Unusable bool
+	// OnlyRejected says that the exit has had tries, of which none was served.
+	OnlyRejected bool
 }
 
 var (
@@ -62,7 +69,11 @@ func (s *Site) Standing(e Exit, now time.Time) Standing {
 	}
 	x, g := s.records(e)
 	neverWorked := !x.served && !s.history.first.IsZero()
-	st := Standing{Unreliable: neverWorked || x.streak.pauses > 2, Unusable: !x.served && x.phase == paused && g.hasWorked()}
+	st := Standing{
+		Unreliable:   neverWorked || x.streak.pauses > 2,
+		Unusable:     !x.served && x.phase == paused && g.hasWorked(),
+		OnlyRejected: !x.served && x.phase != untried,
+	}
 	resume := s.resume(x, g, e, now)
 	outlivesBlock := x.phase == working && !e.Disposable
 	testedByControl := x.phase == paused && x.check != nil

@@ -11,10 +11,11 @@ import (
 // begin starts a try through p, under l if that is not nil.
 func (r *request) begin(p *proxy, l *lease, now time.Time) *Try {
 	m, e := r.m, r.exitOf(p, l, now)
-	t := &Try{m: m, request: r, client: r.client, host: r.query.Host, exit: e, spec: e.currentSpec(), lease: l}
+	t := &Try{m: m, request: r, client: r.client, host: r.query.Host, crawled: r.crawled, exit: e, spec: e.currentSpec(), lease: l}
 	t.site = m.view.siteOf(t.spec.Namespace, t.host)
 	if r.inspected() {
 		t.purpose = forInspection
+		r.crawled.Tried(now)
 		known := t.known()
 		standing := known.Standing(m.evidence.describe(e), now)
 		t.isTest = (standing.Test || standing.Trial) && !r.query.Page.BestEffort && !r.lastResort

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
@@ -17,6 +18,8 @@ type request struct {
 	need  Need
 	// client is that of the query, without its session while the request tests a tunnel.
 	client *Client
+	// crawled is the record of the host. It is nil unless the request is a part of a crawl.
+	crawled *breadth.Host
 	// floor is the lowest tier that further tries may use.
 	floor policy.Tier
 	// dearer has the tiers that a control request or a second try must not use.
@@ -109,7 +112,7 @@ func (r *request) standing(e exit, now time.Time) blocks.Standing {
 		return blocks.Standing{}
 	}
 	known := r.m.evidence.about(e.proxy.spec.Namespace, r.query.Host)
-	if known == nil {
+	if known == nil || r.effort(e.proxy.spec.Namespace, now) != breadth.Full {
 		return blocks.Standing{}
 	}
 	standing, bestEffort, inSession := known.Standing(r.m.evidence.describe(e), now), r.query.Page.BestEffort, r.client.Session != ""

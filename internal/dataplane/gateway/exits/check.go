@@ -50,6 +50,7 @@ func (m *Manager) addOwnCheck(checks []*Check, t *Try, l *lease, now time.Time) 
 func (m *Manager) newCheck(q *blocks.Check, from *Try, l *lease, now time.Time) *Check {
 	// A check can last for minutes, and must not keep the request in memory.
 	origin := &Try{m: m, client: from.client, host: from.host, exit: from.exit, spec: from.spec, site: from.site, lease: l, purpose: forCheck, slowest: from.slowest}
+	origin.crawled = from.crawled
 	origin.generation = from.proxy.quality.Rotation.Generation
 	c := &Check{m: m, check: q, origin: origin}
 	if from.rotation != nil {
@@ -143,8 +144,12 @@ func (c *Check) stepLocked(now time.Time) blocks.Step {
 	return step
 }
 
+// isWanted reports whether a test is worth sending. A broad crawl has usually left a small host by then.
 func (c *Check) isWanted(step blocks.Step) bool {
-	return !step.IfWanted || c.m.waiting.byHost.Held(c.origin.host) > 0
+	if step.IfWanted || c.origin.crawled.IsSmall(c.m.o.Clock.Now()) {
+		return c.m.waiting.byHost.Held(c.origin.host) > 0
+	}
+	return true
 }
 
 // Report takes the result of the control request. It returns further checks.
@@ -247,6 +252,9 @@ func (c *Check) acquire(ctx context.Context, client *Client, deadline time.Time)
 	s.Begin(c.m, Query{Client: client, Host: c.origin.host, Peer: nobody, Page: Page{Address: c.check.Origin.Address, Deadline: deadline}})
 	s.dearer = policy.Above(c.origin.spec.Tier)
 	t, _ := s.Acquire(ctx, Need{Responded: true})
+	if t != nil {
+		t.crawled = c.origin.crawled
+	}
 	return t
 }
 

@@ -145,13 +145,15 @@ func (ev *evidence) unban(unbans []gatewayapi.Unban, now time.Time) {
 func (m *Manager) observe(t *Try, event blocks.Event, now time.Time) (checks []*Check) {
 	ev := m.evidence
 	woken := false
-	for _, effect := range ev.open(t, now).Observe(event, now) {
+	known := ev.open(t, now)
+	known.Abandoned = !m.isStillCrawled(t, now)
+	for _, effect := range known.Observe(event, now) {
 		switch e := effect.(type) {
 		case blocks.SendControls:
 			if e.Check.Exit.ID == t.exit.id() {
 				t.check = e.Check
 			} else if p := m.view.picker.instance(e.Check.Exit.Name, e.Check.Exit.ID); p != nil {
-				checks = append(checks, m.newCheck(e.Check, &Try{client: t.client, host: t.host, exit: exit{proxy: p}, spec: p.spec, site: t.site}, nil, now))
+				checks = append(checks, m.newCheck(e.Check, &Try{client: t.client, host: t.host, crawled: t.crawled, exit: exit{proxy: p}, spec: p.spec, site: t.site}, nil, now))
 			} else { // that exit is gone
 				m.observe(t, blocks.TestSkipped{Check: e.Check}, now)
 			}

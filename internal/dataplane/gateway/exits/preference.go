@@ -21,7 +21,11 @@ func (r *request) isSecondChoice(p *proxy, now time.Time) bool {
 		return true
 	}
 	// A request that has been rejected is not the test of an unreliable exit.
-	return len(r.rejections) > 0 && r.standing(exit{proxy: p}, now).Unreliable
+	if len(r.rejections) == 0 {
+		return false
+	}
+	standing := r.standing(exit{proxy: p}, now)
+	return standing.Unreliable || standing.OnlyRejected
 }
 
 // speeds returns what is known about the fixed exits like p at the site of r, or nil.

@@ -65,7 +65,9 @@ func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok b
 	if !r.Uncounted {
 		m.acks.countDue = false
 		open = m.tries.snapshot()
+		r.Findings = append(r.Findings, m.breadth.Findings(now)...)
 		m.evidence.known.Report(r, m.Shared(), now)
+		r.Findings = r.Findings[:min(len(r.Findings), gatewayapi.MaxFindings)]
 		r.ProxyFindings = m.noticed.report(now)
 		r.Waiting = m.waiting.report(m.Shared(), now)
 		r.MovedUp = m.demand.report(m.view, m.o.Budgets, now)
@@ -113,5 +115,6 @@ func (m *Manager) Sweep() {
 	m.evidence.known.Sweep(now, func(e blocks.Exit) bool { return m.view.picker.instance(e.Name, cmp.Or(e.Vendor, e.ID)) == nil })
 	m.vendor.sweep(now)
 	m.quality.Sweep(now)
+	m.breadth.Sweep(now)
 	maps.DeleteFunc(m.crawls, func(_ string, c crawl) bool { return now.Sub(c.last) > broadCrawlTime })
 }

@@ -57,6 +57,9 @@ func (t *Try) Normal(s site.Summary) []*Check {
 	}
 	now, page := m.o.Clock.Now(), &r.query.Page
 	checks := m.observe(t, &blocks.Served{Request: t.described(), Grade: s.Grade, Static: s.Static, Large: s.Large}, now)
+	if s.Grade == site.Served && !blocks.IsRobots(page.Path) { // many hosts refuse everything else
+		r.crawled.Served(now)
+	}
 	if !page.staysInTier() {
 		m.crawls.served(t.client.Principal, t.site.Key, now)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
@@ -88,6 +89,7 @@ func (s *Search) decide(c *chooser) choice {
 	if c.deadline.IsZero() {
 		c.deadline = s.waitsUntil(c.now)
 	}
+	s.countURL(c.now)
 	s.forgetEarlyFailures()
 	next := c.decide()
 	if next.action == wait || next.action == ask && next.call.request.Wait > 0 {
@@ -141,6 +143,9 @@ type Rank struct {
 	HasDearer, Unpromising bool
 	// Watched says that the site has worked, so that control requests can tell why it is unreachable.
 	Watched bool
+	// CanExplore says that the site has served no exit of the group, and that the tier has one that it has not rejected yet.
+	CanExplore bool
+	Effort     breadth.Effort
 }
 
 // Rank returns that of t.
@@ -149,7 +154,11 @@ func (s *Search) Rank(t *Try) Rank {
 	defer s.m.mu.Unlock()
 	// The single exits of a vendor often fail, and a session finds a better one sooner by a tunnel test.
 	watched := t.known().Overview().Reached && (t.vendor == nil || t.client.Session == "")
-	return Rank{HasDearer: s.hasDearer(t.spec.Tier, s.m.o.Clock.Now()), Unpromising: t.known().Group(t.spec.Group).Unpromising, Watched: watched}
+	now := s.m.o.Clock.Now()
+	return Rank{
+		HasDearer: s.hasDearer(t.spec.Tier, now), Unpromising: t.known().Group(t.spec.Group).Unpromising, Watched: watched,
+		CanExplore: s.canExplore(t, now), Effort: s.effort(t.spec.Namespace, now),
+	}
 }
 
 // HasPeer reports whether the tier of t has another available proxy that matches the request.

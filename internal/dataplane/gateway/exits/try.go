@@ -8,6 +8,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
@@ -22,6 +23,8 @@ type Try struct {
 	request *request
 	client  *Client
 	host    string
+	// crawled is as in request.
+	crawled *breadth.Host
 	exit
 	// spec is the state of the proxy when it was chosen, with the credentials of the exit.
 	spec *spec
@@ -165,6 +168,7 @@ func (t *Try) End() (checks []*Check) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.o.Clock.Now()
+	t.crawled.Tried(now)
 	if t.rejection != nil {
 		checks = m.judge(t, now)
 	}

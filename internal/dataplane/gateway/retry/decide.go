@@ -31,7 +31,8 @@ const (
 )
 
 // Decide says what follows e for a request in the state s. The rules for failures are in decide_failures.go and chance.go, and those for rejections
-// in decide_rejections.go. diagnose says what a failure means.
+// in decide_rejections.go. effort.go shortens or extends both.
+// diagnose says what a failure means.
 func Decide(s State, e Event) (State, Action) {
 	var a Action
 	if e.Rank.Watched { // the tries from before the site had ever worked say nothing about the URL

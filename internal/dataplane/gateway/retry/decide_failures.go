@@ -41,6 +41,9 @@ type failedTry struct {
 func (t *failedTry) mayBeForged() bool { return t.blame == exits.BlameCertificate && t.Rank.Watched }
 
 func (s *State) afterFailure(e *Event) Action {
+	if s.isBrief(e) {
+		return s.afterBriefFailure(e)
+	}
 	if e.Kind == BrokenOff { // some sites end every response too early, and some clients accept that
 		s.blocked.responses++
 		s.phase = owingResponse

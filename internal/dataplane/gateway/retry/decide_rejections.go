@@ -12,6 +12,9 @@ import (
 )
 
 func (s *State) afterRejection(e *Event) Action {
+	if s.isBrief(e) {
+		return s.afterBriefRejection(e)
+	}
 	a := Action{Step: AwaitVerdict}
 	saysLimit := e.Sign.Outcome == site.Limited || e.Sign.NamesEnd
 	onlyExitRefused := s.Binding == StrictSession && e.Sign.Outcome == site.Refused && !saysLimit
@@ -50,6 +53,8 @@ func (s *State) afterVerdict(e *Event) Action {
 		return s.abandon(e)
 	case v == blocks.ExitRefused, v == blocks.Paused, v == blocks.Presumed, v == blocks.Guessed:
 		return s.afterExitsFault(e)
+	case s.explores(e):
+		return s.explore(e)
 	case v == blocks.Occasional:
 		return s.afterChance(e)
 	}
@@ -102,8 +107,7 @@ func (s *State) afterChance(e *Event) Action {
 		pause = max(pause, e.restOf(lastPause))
 	}
 	switch resume := e.Now.Add(pause); {
-	case left <= 0 && e.Untried && b.spent < maxFree && e.Now.Before(s.Deadline):
-		return Action{Step: Retry}
+
 	case left <= 0, resume.After(s.Deadline):
 		return s.abandon(e)
 	default:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
@@ -122,7 +123,9 @@ func TestDecide(t *testing.T) {
 		held, chance            = judged(blocks.Paused), judged(blocks.Occasional)
 		crowded                 = chance.with(func(e *played) { e.Excused = 3 })
 		guessed                 = judged(blocks.Guessed)
-		untried                 = chance.with(func(e *played) { e.Untried = true })
+		untried                 = chance.with(func(e *played) { e.Rank.CanExplore = true })
+		brief                   = func(e played) played { return e.with(func(e *played) { e.Rank.Effort = breadth.Brief }) }
+		single                  = func(e played) played { return e.with(func(e *played) { e.Rank.Effort = breadth.Single }) }
 		reached                 = func(e played) played { return e.with(func(e *played) { e.Rank.Watched = true }) }
 		serverError             = blocked.with(func(e *played) { e.Sign.Outcome = site.Failed })
 		deadHost                = unreachable.with(func(e *played) { e.Sign = site.NoConnection })
@@ -203,7 +206,15 @@ func TestDecide(t *testing.T) {
 		"waits for its own end":                     {page, 4, []played{limited(5 * time.Second), chance}, "verdict, retry in 5s"},
 		"unless that is beyond the wait":            {page, 4, []played{limited(time.Hour), chance.dearer()}, "verdict, replay"},
 		"a strict session waits for a limit":        {bound(page, StrictSession), 4, []played{short, held}, "verdict, retry"},
-		"untried exits get a try beyond maxTries":   {page, 2, []played{serverError, untried, serverError, untried, serverError, chance}, "verdict, retry in 250ms, verdict, retry, verdict, replay"},
+		"untried exits get a try beyond maxTries":   {page, 2, slices.Repeat([]played{blocked, untried}, 22), strings.Repeat("verdict, retry if free, ", 20) + "verdict, retry in 250ms, verdict, replay"},
+		"but not for an error that is never a ban":  {page, 2, []played{serverError, untried, serverError, untried}, "verdict, retry in 250ms, verdict, replay"},
+		"a brief effort relays the last refusal":    {page, 4, slices.Repeat([]played{brief(blocked)}, 4), "retry if free, retry if free, retry if free, relay"},
+		"or takes it to a higher tier":              {page, 4, slices.Repeat([]played{brief(blocked).dearer()}, 4), "retry if free, retry if free, retry if free, retry higher if free"},
+		"it does not pay for a server error":        {page, 4, slices.Repeat([]played{brief(serverError).dearer()}, 2), "retry if free, relay"},
+		"nor pause for a dead host":                 {page, 4, slices.Repeat([]played{brief(deadHost)}, 3), "retry if free (unclear), retry if free (unclear), fail destination_unavailable (unclear)"},
+		"nor wait twice for a silent one":           {page, 4, []played{brief(silence)}, "fail http_response_timeout (unclear)"},
+		"nor repeat a POST":                         {order, 4, []played{brief(reset)}, "fail connection_terminated (unclear)"},
+		"a host that was given up gets one try":     {page, 4, []played{single(dead), single(blocked).dearer()}, "retry (proxy), relay"},
 		"early failures are forgiven":               {page, 2, []played{reset, reached(serverError), reached(chance)}, "retry (unclear), verdict, retry in 250ms"},
 	} {
 		if got := play(c.request, c.maxTries, c.events); got != c.want {

@@ -48,6 +48,9 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		if next.Suspect != nil {
 			r.last.Attempt.KeepIn = r.current.Suspect(next.Suspect)
 		}
+		if r.state.endsBriefEffort(&event, next.Step) {
+			r.search.GiveUpHost(r.current)
+		}
 		if next.Step == Relay {
 			return r.relay(), nil
 		}
@@ -92,6 +95,9 @@ func (r *run) endTry(event Event, next Action) {
 	case NoExit, Normal, Judged:
 	}
 	r.req.FailedTries = r.state.failures.counted() + r.state.failures.ordinary
+	if next.PassExit {
+		r.search.Pass(t)
+	}
 	if next.MoveUp {
 		r.search.MoveUp(t)
 	}

@@ -69,6 +69,7 @@ type State struct {
 	phase    phase
 	failures failures
 	blocked  blockedTries
+	brief    briefEffort
 	// kept says that a withheld response is in memory.
 	kept bool
 	// slow says that a try has got no response in time. Later ones may take longer, because the page may just be slow.
@@ -122,6 +123,8 @@ type blockedTries struct {
 	unanswered, broken int
 	// early counts those among spent from before the site had ever worked.
 	early int
+	// explored counts the tries after which the request has gone on to an exit that the site had not seen.
+	explored int
 	// forbidden counts that verdict, and byChance the others that have not blamed the exit.
 	forbidden, byChance int
 	// sign and retryAfter are those of the last rejection.
@@ -269,6 +272,8 @@ type Action struct {
 	MoveUp bool
 	// SameExits lets the exits that have failed be tried again.
 	SameExits bool
+	// PassExit keeps further tries from the exit of this one, although no verdict is asked for.
+	PassExit bool
 	// Suspect, unless it is nil, asks what the try means for its exit.
 	Suspect *blocks.Rejection
 	// Cause and Blame explain a try that has failed.

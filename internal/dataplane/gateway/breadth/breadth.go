@@ -1,0 +1,174 @@
+// Package breadth tells a broad crawl, which takes a few URLs from each of many hosts, from the crawl of a site. A quarter of all hosts
+// never give a page, so the cost of a failure sets the speed of a broad crawl. The package does no I/O and is given the time. Nothing in
+// it is safe for concurrent use.
+package breadth
+
+import (
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+)
+
+const (
+	// A crawl is broad while it has met manyHosts new hosts within memory. A host that has had no request for that long is new again.
+	manyHosts, memory = 8, 5 * time.Minute
+	// fewURLs is how many URLs a host of a broad crawl can have before it counts as a site that is crawled.
+	fewURLs = 30
+	// crawlGap is how long after its last try a host still counts as being crawled. It is shorter than the time that it takes to confirm a ban.
+	crawlGap = 10 * time.Second
+	// maxHosts bounds the hosts that are remembered for one principal.
+	maxHosts = 4096
+)
+
+// Table has the hosts that each principal has recently asked for. The zero value is empty.
+type Table struct {
+	hosts  fair.LRU[hostKey, *Host]
+	crawls map[string]*crawl
+}
+
+type hostKey struct{ principal, host string }
+
+// crawl is what one principal does.
+type crawl struct {
+	// met has when the latest new hosts were met. The oldest is at next.
+	met  [manyHosts]time.Time
+	next int
+	// givenUp counts the hosts in that state, and example is the last of them.
+	givenUp int
+	example struct{ namespace, host string }
+}
+
+func (c *crawl) isBroad(now time.Time) bool { return now.Sub(c.met[c.next]) < memory }
+
+// Host is what one principal has asked of one host. A nil *Host has been forgotten.
+type Host struct {
+	crawl *crawl
+	name  string
+	urls  int
+	// tried and served are when the last try began, and when the last page arrived.
+	tried, served time.Time
+	givenUp       bool
+}
+
+// Request counts a URL, and returns its host.
+func (t *Table) Request(principal, host string, now time.Time) *Host {
+	h := t.Find(principal, host)
+	if h == nil || now.Sub(h.tried) > memory {
+		h = &Host{crawl: t.crawlOf(principal), name: strings.Clone(host)}
+		h.crawl.met[h.crawl.next] = now
+		h.crawl.next = (h.crawl.next + 1) % manyHosts
+	}
+	h.urls++
+	h.tried = now
+	t.hosts.Put(principal, hostKey{principal, h.name}, h, 1)
+	t.hosts.Trim(principal, maxHosts)
+	return h
+}
+
+func (t *Table) crawlOf(principal string) *crawl {
+	if t.crawls == nil {
+		t.crawls = map[string]*crawl{}
+	}
+	if t.crawls[principal] == nil {
+		t.crawls[principal] = &crawl{}
+	}
+	return t.crawls[principal]
+}
+
+// Find returns the record of a host, or nil.
+func (t *Table) Find(principal, host string) *Host { return t.hosts.Get(hostKey{principal, host}) }
+
+// Sweep forgets the hosts that would be new again.
+func (t *Table) Sweep(now time.Time) {
+	for key, h := range t.hosts.All() {
+		if now.Sub(h.tried) > memory {
+			t.hosts.Delete(key)
+		}
+	}
+	maps.DeleteFunc(t.crawls, func(principal string, _ *crawl) bool { return t.hosts.Held(principal) == 0 })
+}
+
+// Findings returns one finding for each broad crawl that has given up hosts.
+func (t *Table) Findings(now time.Time) (all []gatewayapi.Finding) {
+	for principal, c := range t.crawls {
+		if c.givenUp > 0 && c.isBroad(now) {
+			all = append(all, gatewayapi.Finding{
+				Namespace: c.example.namespace, Host: c.example.host, Principal: principal, Conclusion: gatewayapi.NeverServed, Hosts: c.givenUp,
+			})
+		}
+	}
+	return all
+}
+
+// Effort says how hard the gateway tries to get a URL.
+type Effort uint8
+
+// The efforts.
+const (
+	// Full finds the cause of each rejection, and waits for as long as the request may.
+	Full Effort = iota
+	// Brief tries a few exits without a pause, and concludes nothing.
+	Brief
+	// Single sends one try, because a brief effort has already failed at that host.
+	Single
+)
+
+// Effort returns the effort that a URL of h is worth.
+func (h *Host) Effort(now time.Time) Effort {
+	switch {
+	case !h.IsSmall(now), !h.served.IsZero():
+		return Full
+	case h.givenUp:
+		return Single
+	}
+	return Brief
+}
+
+// IsSmall reports whether h has only a few URLs of a broad crawl.
+func (h *Host) IsSmall(now time.Time) bool {
+	return h != nil && h.urls <= fewURLs && h.crawl.isBroad(now)
+}
+
+// IsStillCrawled reports whether a new exit would get requests for h, of which so many wait now. A small host is usually done by then.
+func (h *Host) IsStillCrawled(waiting int, now time.Time) bool {
+	switch {
+	case h == nil:
+		return waiting > 0
+	case h.IsSmall(now):
+		return waiting > 0 && now.Sub(h.served) > crawlGap
+	}
+	return waiting > 0 || now.Sub(h.tried) <= crawlGap
+}
+
+// Tried notes that a try begins or ends.
+func (h *Host) Tried(now time.Time) {
+	if h != nil {
+		h.tried = now
+	}
+}
+
+// Served notes a page.
+func (h *Host) Served(now time.Time) {
+	if h == nil {
+		return
+	}
+	h.served = now
+	if h.givenUp {
+		h.givenUp = false
+		h.crawl.givenUp--
+	}
+}
+
+// GiveUp notes that a brief effort through the exits of a namespace has failed.
+func (h *Host) GiveUp(namespace string) {
+	if h.givenUp || !h.served.IsZero() {
+		return
+	}
+	h.givenUp = true
+	h.crawl.givenUp++
+	h.crawl.example.namespace = namespace
+	h.crawl.example.host = h.name
+}
