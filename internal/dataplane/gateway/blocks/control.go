@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
@@ -25,6 +26,8 @@ type Audience struct {
 	Address, ServerName, Host string
 	// exit is set for a control with a query that only this exit may use.
 	exit string
+	// class is set for a control that belongs to it.
+	class sections.Class
 }
 
 // Origin is what a control request takes from the request that causes it.
@@ -34,6 +37,8 @@ type Origin struct {
 	// ControlPath is that of the Site, if it has one. NoControls says that the Site allows only one try.
 	ControlPath string
 	NoControls  bool
+	// Class is that of the request if its host has several, and otherwise zero.
+	Class sections.Class
 }
 
 // Control is a URL for a control request.
@@ -126,9 +131,9 @@ func (b *controlBook) offer(e *Served, now time.Time) (_ question, _ Control, wa
 	case e.Use == NeverAgain:
 		return isFrontPageUsable, frontPage, e.Body != 0 && !e.BestEffort && e.Origin.ControlPath == "" && b.wantsFrontPage(a, now)
 	case e.Use == AsSent:
-		b.learn(a, e.Exit, page, now)
+		b.learnPage(&e.Origin, e.Exit, page, now)
 	default:
-		return isPageUsable, page, !e.BestEffort && b.wantsCheck(a, page, now)
+		return isPageUsable, page, !e.BestEffort && b.wantsCheck(e.Origin.inClass(), page, now)
 	}
 	return 0, Control{}, false
 }
@@ -142,6 +147,21 @@ func (b *controlBook) worked(q *Check, now time.Time) {
 		c := b.open(q.Origin.Audience, now)
 		c.frontPage = now
 		c.posts = 0
+	}
+}
+
+// inClass returns the audience of the controls that belong to the request's class.
+func (o *Origin) inClass() Audience {
+	a := o.Audience
+	a.class = o.Class
+	return a
+}
+
+// learnPage is learn for the whole host, and for the class of the page.
+func (b *controlBook) learnPage(origin *Origin, e Exit, offer Control, now time.Time) {
+	b.learn(origin.Audience, e, offer, now)
+	if origin.Class != (sections.Class{}) {
+		b.learn(origin.inClass(), e, offer, now)
 	}
 }
 
@@ -225,6 +245,18 @@ func (b *controlBook) find(origin Origin, e Exit, now time.Time) Control {
 		control.Source = Verified
 	}
 	return control
+}
+
+// controlFor returns the control for r. A limit may cover only the class of r, so that a page of another class would blame the URL.
+func (m moment) controlFor(r *Rejection) Control {
+	if r.Sign.Outcome == site.Limited || m.site.Section != "" {
+		narrow := r.Origin
+		narrow.Audience = r.Origin.inClass()
+		if control := m.site.controls.find(narrow, r.Exit, m.now); control.Source > FrontPage && !control.Static {
+			return control
+		}
+	}
+	return m.site.controls.find(r.Origin, r.Exit, m.now)
 }
 
 func (b *controlBook) sweep(now time.Time) {

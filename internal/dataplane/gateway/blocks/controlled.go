@@ -20,7 +20,7 @@ func (o *observation) controlled(c *ControlResult) {
 	case q.question == isPageUsable, q.question == isFrontPageUsable:
 		q.step = Step{}
 		if q.question == isPageUsable && c.Normal() && c.Grade == site.Served {
-			s.controls.learn(q.Origin.Audience, q.Exit, Control{Path: q.Control.Path, Static: c.Static, Large: c.Large}, o.now)
+			s.controls.learnPage(&q.Origin, q.Exit, Control{Path: q.Control.Path, Static: c.Static, Large: c.Large}, o.now)
 		}
 	case q.question == whySilent:
 		o.silenceChecked(x, q, c)

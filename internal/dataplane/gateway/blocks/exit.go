@@ -121,6 +121,8 @@ type exitFacts struct {
 	mayTry bool
 	// buysInVain says that a ban would buy an exit for a site that is no longer crawled.
 	buysInVain bool
+	// banOnlyHarms says that the exit is rejected in a section, and that nothing would replace it.
+	banOnlyHarms bool
 }
 
 // exitEffect is what must be done after a transition.

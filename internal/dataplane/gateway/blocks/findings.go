@@ -91,6 +91,7 @@ func findingsOf(s *Site, now time.Time) (all []gatewayapi.Finding) {
 	add := func(c gatewayapi.Conclusion, sign site.Sign, since time.Time, exits int) {
 		f := gatewayapi.Finding{
 			Namespace: s.key.Namespace, Host: s.Host, Principal: s.principal, Conclusion: c, Sign: sign.Name, For: gatewayapi.MillisOf(now.Sub(since)), Exits: exits,
+			Section: s.Section,
 		}
 		if c == gatewayapi.Limits {
 			loginEnd, onLogin := s.Logins.statedEnd(sign)

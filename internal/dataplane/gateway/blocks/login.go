@@ -265,3 +265,12 @@ func (all *Logins) statedEnd(sign site.Sign) (end time.Time, limited bool) {
 	}
 	return end, limited
 }
+
+// forget frees the logins that were limited with that sign.
+func (all *Logins) forget(sign site.Sign) {
+	for key, l := range all.byKey.All() {
+		if l.sign.Name == sign.Name {
+			all.byKey.Delete(key)
+		}
+	}
+}

@@ -14,6 +14,9 @@ func purchase(k streak, f exitFacts, now time.Time) exitEffect {
 	case f.disposable, t.lastingAfter == 0:
 		// A vendor's ID costs nothing to replace, and some signs never mean a ban.
 		return noEffect
+	case f.banOnlyHarms:
+		// A cooldown would also take the exit from the rest of the site.
+		return noEffect
 	case f.buysInVain:
 		// The exit stays paused, and is judged again if the crawl returns.
 		return noEffect

@@ -47,7 +47,7 @@ func (o *observation) rejected(r *Rejection) {
 		o.decide(r, Judgement{Verdict: x.verdict()})
 	}
 	if effect == beginPause && !r.BestEffort {
-		o.scheduleTests(x, newCheck(whyRejected, r.Exit, r.Origin, s.controls.find(r.Origin, r.Exit, o.now)), r.Last)
+		o.scheduleTests(x, newCheck(whyRejected, r.Exit, r.Origin, o.controlFor(r)), r.Last)
 	}
 }
 
@@ -93,7 +93,7 @@ func (o *observation) count(r *Rejection, x *exit, g *group, before exitState) {
 
 // beginCheck begins to find out whether x is the cause of r.
 func (o *observation) beginCheck(x *exit, r *Rejection) {
-	control := o.site.controls.find(r.Origin, r.Exit, o.now)
+	control := o.controlFor(r)
 	q := newCheck(whyRejected, r.Exit, r.Origin, control)
 	q.waiting = []*Rejection{r}
 	q.posted = r.Body != 0 && control.Source == FrontPage && x.hasWorked(o.site.guardsStatic)

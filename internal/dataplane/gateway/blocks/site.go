@@ -3,6 +3,7 @@ package blocks
 import (
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
@@ -20,7 +21,7 @@ type Exit struct {
 	Replaceable bool
 }
 
-// Site is what is known about the exits of one namespace for one site. Only Observe and Logins.Admit change it. A nil *Site knows nothing,
+// Site is what is known about the exits of one namespace for one site. Observe, Separate and Logins.Admit change it. A nil *Site knows nothing,
 // and ignores events.
 type Site struct {
 	table *Table
@@ -30,16 +31,20 @@ type Site struct {
 	Host, principal string
 	// Abandoned says that the crawl has left the site, so that a new exit would get no request. The caller of Observe keeps it current.
 	Abandoned bool
+	// Section is the name of the section that the record is for. It is empty for a whole site, with which its Sections are kept.
+	Section  string
+	Sections sections.Tracker
 
 	exits  map[string]*exit
 	groups map[string]*group
 	// paused has the exits in that phase, by ID.
 	paused map[string]*exit
 
-	facts    facts
-	history  history
-	rates    rates
-	controls controlBook
+	facts   facts
+	history history
+	rates   rates
+	// controls are shared with the site's sections.
+	controls *controlBook
 	Logins   Logins
 	notes    notes
 	// guardsStatic says that the site refuses even static files to an exit that it bans, so that they show that an exit works.
@@ -77,10 +82,14 @@ func (s *Site) Observe(event Event, now time.Time) []Effect {
 	if s == nil {
 		return nil
 	}
-	m := moment{s, now}
-	o := observation{moment: m, judge: judge{m}, learner: rateLearner{m}}
+	o := s.observation(now)
 	o.take(event)
 	return o.effects
+}
+
+func (s *Site) observation(now time.Time) observation {
+	m := moment{s, now}
+	return observation{moment: m, judge: judge{m}, learner: rateLearner{m}}
 }
 
 // Overview is what a request needs to know about its site.

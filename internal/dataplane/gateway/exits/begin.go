@@ -13,6 +13,7 @@ func (r *request) begin(p *proxy, l *lease, now time.Time) *Try {
 	m, e := r.m, r.exitOf(p, l, now)
 	t := &Try{m: m, request: r, client: r.client, host: r.query.Host, crawled: r.crawled, exit: e, spec: e.currentSpec(), lease: l}
 	t.site = m.view.siteOf(t.spec.Namespace, t.host)
+	t.scope = m.evidence.scopeOf(t.siteKey(), r.class)
 	if r.inspected() {
 		t.purpose = forInspection
 		r.crawled.Tried(now)
@@ -20,11 +21,17 @@ func (r *request) begin(p *proxy, l *lease, now time.Time) *Try {
 		standing := known.Standing(m.evidence.describe(e), now)
 		t.isTest = (standing.Test || standing.Trial) && !r.query.Page.BestEffort && !r.lastResort
 		t.loginLimited = r.query.Page.Login != 0 && known != nil && known.Logins.Limited(r.client.Principal, r.query.Page.Login) && !r.lastResort
+		if isHeld := standing.Access == blocks.AwaitsTest || t.loginLimited; isHeld && r.mayTestScope(e, now) {
+			t.testsScope = true
+			t.isTest = true
+			t.loginLimited = false
+		}
 		t.slowest = known.Overview().Slowest
 		r.moveAffinity(e)
 	}
 	if t.vendor != nil && r.inspected() {
 		t.vendor.addSite(t.siteKey())
+		t.vendor.addSite(t.scope.key)
 		t.unpaced = !r.keepsExit() && t.Performance().site(now).AddressLimit.Holds()
 	}
 	if p.tier > 0 && l == nil && !r.need.Extra.Has(p.tier) && r.client.Pin == "" {
@@ -45,7 +52,10 @@ func (t *Try) beginTest() bool {
 	defer m.mu.Unlock()
 	now, e := m.o.Clock.Now(), m.evidence.describe(t.exit)
 	standing := t.known().Standing(e, now)
-	if standing.Access != blocks.Open {
+	if t.testsScope && m.evidence.sectionsOf(t.siteKey()).BeginTest(t.request.inClass(t.exit, now)) {
+		return true
+	}
+	if t.testsScope || standing.Access != blocks.Open {
 		m.end(t, now)
 		return false
 	}
@@ -86,7 +96,7 @@ func (r *request) exitOf(p *proxy, l *lease, now time.Time) exit {
 // reusable returns the idle exit with that key that was used last and suits r, or nil.
 func (r *request) reusable(key reuseKey, now time.Time) *vendorExit {
 	ev := r.m.evidence
-	known := ev.about(key.proxy.spec.Namespace, r.query.Host)
+	known := r.known(key.proxy.spec.Namespace)
 	for _, idle := range slices.Backward(r.m.vendor.reusable[key]) {
 		e := exit{idle.proxy, idle}
 		standing := known.Standing(ev.describe(e), now)

@@ -7,6 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
@@ -20,6 +21,8 @@ type request struct {
 	client *Client
 	// crawled is the record of the host. It is nil unless the request is a part of a crawl.
 	crawled *breadth.Host
+	// class is zero unless the request is inspected.
+	class sections.Class
 	// floor is the lowest tier that further tries may use.
 	floor policy.Tier
 	// dearer has the tiers that a control request or a second try must not use.
@@ -111,7 +114,7 @@ func (r *request) standing(e exit, now time.Time) blocks.Standing {
 	if !r.inspected() || r.lastResort {
 		return blocks.Standing{}
 	}
-	known := r.m.evidence.about(e.proxy.spec.Namespace, r.query.Host)
+	known := r.known(e.proxy.spec.Namespace)
 	if known == nil || r.effort(e.proxy.spec.Namespace, now) != breadth.Full {
 		return blocks.Standing{}
 	}
@@ -121,6 +124,8 @@ func (r *request) standing(e exit, now time.Time) blocks.Standing {
 	needsWorkingExit := r.query.Peer == nobody || len(r.beside) > 0
 	switch {
 	case hasNoOther && refused(standing), bestEffort && standing.Access == blocks.AwaitsControl:
+		return blocks.Standing{}
+	case standing.Access == blocks.AwaitsTest && r.mayTestScope(e, now):
 		return blocks.Standing{}
 	case inSession && !hasNoOther && standing.Unusable && standing.Access == blocks.AwaitsTest: // the session has nothing to lose by moving
 		standing.Access = blocks.Excluded
@@ -193,7 +198,7 @@ func (r *request) hasDearer(tier policy.Tier, now time.Time) bool {
 		if r.hasTried(p) || !r.affords(p, now) || v.cooldowns.of(p, r.query.Host, now).Active() {
 			continue
 		}
-		if !refused(ev.about(p.spec.Namespace, r.query.Host).Standing(ev.describe(exit{proxy: p}), now)) {
+		if !refused(r.known(p.spec.Namespace).Standing(ev.describe(exit{proxy: p}), now)) {
 			return true
 		}
 	}

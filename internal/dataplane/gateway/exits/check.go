@@ -51,6 +51,7 @@ func (m *Manager) newCheck(q *blocks.Check, from *Try, l *lease, now time.Time) 
 	// A check can last for minutes, and must not keep the request in memory.
 	origin := &Try{m: m, client: from.client, host: from.host, exit: from.exit, spec: from.spec, site: from.site, lease: l, purpose: forCheck, slowest: from.slowest}
 	origin.crawled = from.crawled
+	origin.scope = from.scope
 	origin.generation = from.proxy.quality.Rotation.Generation
 	c := &Check{m: m, check: q, origin: origin}
 	if from.rotation != nil {
@@ -217,6 +218,7 @@ func (c *Check) observeLocked(got ControlResult, now time.Time) []*Check {
 	result := blocks.ControlResult{Check: c.check, Exit: m.evidence.describe(t.exit), Summary: got.Summary}
 	if got.Conclusive {
 		result.Sent = t.sent
+		m.observeControl(t, c.sent.Path, &got.Summary, now)
 	}
 
 	return m.observe(t, result, now)
@@ -249,11 +251,14 @@ func (c *Check) beginTest(ctx context.Context, step blocks.Step) *Try {
 // acquire returns the try of a test, through the pinned proxy or else through a working one of the same tier or a lower one.
 func (c *Check) acquire(ctx context.Context, client *Client, deadline time.Time) *Try {
 	s := &Search{}
-	s.Begin(c.m, Query{Client: client, Host: c.origin.host, Peer: nobody, Page: Page{Address: c.check.Origin.Address, Deadline: deadline}})
+	s.Begin(c.m, Query{Client: client, Host: c.origin.host, Peer: nobody, Page: Page{Address: c.check.Origin.Address, Path: c.check.Control.Path, Deadline: deadline}})
 	s.dearer = policy.Above(c.origin.spec.Tier)
 	t, _ := s.Acquire(ctx, Need{Responded: true})
 	if t != nil {
 		t.crawled = c.origin.crawled
+		if t.siteKey() == c.origin.siteKey() { // the control may belong to another section
+			t.scope = c.origin.scope
+		}
 	}
 	return t
 }

@@ -270,8 +270,8 @@ type pause struct {
 }
 
 func (r *request) pauseOf(p *proxy, s blocks.Standing) pause {
-	key := blocks.Key{Namespace: p.spec.Namespace, Site: r.m.view.siteOf(p.spec.Namespace, r.query.Host).Key}
-	return pause{until: s.Until, stated: s.Stated, site: key.Site, down: r.m.evidence.known.Get(key).Overview().DownSince}
+	namespace := p.spec.Namespace
+	return pause{until: s.Until, stated: s.Stated, site: r.siteKey(namespace).Site, down: r.known(namespace).Overview().DownSince}
 }
 
 // forPause returns how long the request may wait for p. A site that is down, and has not said for how long, holds its clients only once.

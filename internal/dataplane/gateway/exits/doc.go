@@ -6,6 +6,8 @@
 // Package quality gets the speed and the failures of each try (performance.go). From that follow the proxies to pass over (preference.go),
 // second tries (second.go), the entries of a list that rotate (rotation.go), and the IDs of a vendor to drop (vendor_renewal.go).
 //
+// Package breadth says how much effort a host is worth (effort.go), and package sections which part of a site a limit covers (sections.go).
+//
 // choose.go has the order in which an exit is looked for:
 //
 //  1. A session resumes its lease (leases.go), and a redirect or a login returns to its exit (affinity.go).

@@ -52,7 +52,9 @@ func (ev *evidence) about(namespace, host string) *blocks.Site {
 
 // open returns what is known about the site of t, for adding to it.
 func (ev *evidence) open(t *Try, now time.Time) *blocks.Site {
-	return ev.known.Open(t.siteKey(), t.host, t.client.Principal, now)
+	known := ev.known.Open(t.scope.key, t.host, t.client.Principal, now)
+	known.Section = t.scope.section
+	return known
 }
 
 // ban bans an exit for the site of t. It takes effect in this gateway at once, also while the operator is away.
@@ -65,7 +67,7 @@ func (ev *evidence) ban(t *Try, b blocks.Ban, now time.Time) {
 	ev.open(t, now).Observe(blocks.Exclusion{ID: b.Exit.ID, Until: until}, now)
 	if len(ev.bans) < gatewayapi.MaxBans {
 		ban := gatewayapi.Ban{Name: b.Exit.Name, ID: b.Exit.ID, Principal: t.client.Principal, Host: t.host, Trial: b.Trial}
-		ev.bans = append(ev.bans, pendingBan{Ban: ban, site: t.siteKey(), until: until})
+		ev.bans = append(ev.bans, pendingBan{Ban: ban, site: t.scope.key, until: until})
 	}
 	ev.reportDue.Send()
 }
@@ -153,7 +155,8 @@ func (m *Manager) observe(t *Try, event blocks.Event, now time.Time) (checks []*
 			if e.Check.Exit.ID == t.exit.id() {
 				t.check = e.Check
 			} else if p := m.view.picker.instance(e.Check.Exit.Name, e.Check.Exit.ID); p != nil {
-				checks = append(checks, m.newCheck(e.Check, &Try{client: t.client, host: t.host, crawled: t.crawled, exit: exit{proxy: p}, spec: p.spec, site: t.site}, nil, now))
+				other := &Try{client: t.client, host: t.host, crawled: t.crawled, exit: exit{proxy: p}, spec: p.spec, site: t.site, scope: t.scope}
+				checks = append(checks, m.newCheck(e.Check, other, nil, now))
 			} else { // that exit is gone
 				m.observe(t, blocks.TestSkipped{Check: e.Check}, now)
 			}

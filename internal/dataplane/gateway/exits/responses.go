@@ -30,9 +30,12 @@ func (t *Try) described() blocks.Request {
 		r.body = rand.Uint64() | 1 //nolint:gosec // it only tells requests apart
 	}
 	origin := blocks.Origin{
-		Site:       t.siteKey(),
+		Site:       t.scope.key,
 		Audience:   blocks.Audience{Principal: t.client.Principal, Group: t.spec.Group, Address: page.Address, ServerName: page.ServerName, Host: page.Authority},
 		NoControls: t.site.MaxTries() == 1,
+	}
+	if t.m.evidence.sectionsOf(t.siteKey()).IsOneOfSeveral(r.class) {
+		origin.Class = r.class
 	}
 	if t.site.Spec != nil {
 		origin.ControlPath = t.site.Spec.ControlPath
@@ -56,6 +59,7 @@ func (t *Try) Normal(s site.Summary) []*Check {
 		return nil
 	}
 	now, page := m.o.Clock.Now(), &r.query.Page
+	m.observeClass(t, &s, now)
 	checks := m.observe(t, &blocks.Served{Request: t.described(), Grade: s.Grade, Static: s.Static, Large: s.Large}, now)
 	if s.Grade == site.Served && !blocks.IsRobots(page.Path) { // many hosts refuse everything else
 		r.crawled.Served(now)
@@ -126,6 +130,11 @@ func (t *Try) Suspect(r *blocks.Rejection) transport.Pool {
 // judge takes the rejection of t, which has not ended yet.
 func (m *Manager) judge(t *Try, now time.Time) (checks []*Check) {
 	r, rejection := t.request, t.rejection
+	m.observeClass(t, &site.Summary{Sign: rejection.Sign, RetryAfter: rejection.RetryAfter}, now)
+	// What the request has met before its section was separated has been explained by that.
+	r.rejections = slices.DeleteFunc(slices.Clone(r.rejections), func(earlier *blocks.Rejection) bool {
+		return t.scope.section != "" && earlier.Origin.Site != t.scope.key
+	})
 	rejection.Request = t.described()
 	groupHasWorked := t.known().Group(t.spec.Group).HasWorked
 	if rejection.Sign.Outcome == site.Refused && !groupHasWorked && t.proxy.load > 1 && len(m.tries) <= maxSearched {

@@ -34,7 +34,7 @@ func (m *Manager) learnRate(t *Try, limit blocks.Limit, now time.Time) {
 	isProven := rotation.Found() && !rotation.Unproven()
 	switch {
 	case t.vendor == nil, t.spec.Rotating != nil, isProven:
-		m.o.Pacing.Learn(t.siteKey(), limit)
+		m.o.Pacing.Learn(t.scope.key, limit)
 	case rotation.Unproven() && !t.Performance().site(now).AddressLimit.Holds():
 		rotation.Disprove(now)
 		m.vendor.dropIfFixed(t.proxy)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
@@ -22,6 +23,9 @@ type Search struct{ request }
 // Begin prepares s for q.
 func (s *Search) Begin(m *Manager, q Query) {
 	s.request = request{m: m, query: q, lastResort: q.Client.Pin != ""}
+	if q.Page.Address != "" {
+		s.class = sections.ClassOf(q.Host, q.Page.Path)
+	}
 }
 
 // Acquire begins a try, which its caller must end. It blocks while it waits for an exit or for a turn at a paced site, but not once ctx has

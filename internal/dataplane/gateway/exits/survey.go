@@ -6,6 +6,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
@@ -47,6 +48,7 @@ type surveyKey struct {
 	selector, host      string
 	session, bestEffort bool
 	tiers               policy.Tiers
+	class               sections.Class
 }
 
 // surveyKey returns false if the survey of r is its own.
@@ -54,6 +56,7 @@ func (r *request) surveyKey(tiers policy.Tiers) (surveyKey, bool) {
 	common := len(r.failed.proxies) == 0 && len(r.passed.proxies) == 0 && len(r.query.Barred) == 0 && !r.lastResort && !r.strict() && r.query.Peer != nobody && len(r.beside) == 0
 	return surveyKey{
 		login: r.client.Password, selector: r.client.Selector, host: r.query.Host, session: r.client.Session != "", bestEffort: r.query.Page.BestEffort, tiers: tiers,
+		class: r.surveyClass(),
 	}, common
 }
 
@@ -96,7 +99,7 @@ func (r *request) takeSurvey(tiers policy.Tiers, now time.Time) *survey {
 			s.unpaid = cmp.Or(s.unpaid, closed)
 			continue
 		}
-		known := r.m.evidence.about(p.spec.Namespace, host)
+		known := r.known(p.spec.Namespace)
 		s.groupLeft = s.groupLeft || !known.Group(p.spec.Group).Blocked
 		standing := r.standing(exit{proxy: p}, now)
 		if standing.Access == blocks.GroupBlocked {

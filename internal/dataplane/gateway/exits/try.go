@@ -27,8 +27,9 @@ type Try struct {
 	crawled *breadth.Host
 	exit
 	// spec is the state of the proxy when it was chosen, with the credentials of the exit.
-	spec *spec
-	site site.Site
+	spec  *spec
+	site  site.Site
+	scope scope
 	// lease is the one under which the proxy is used, or nil.
 	lease   *lease
 	purpose purpose
@@ -48,6 +49,8 @@ type Try struct {
 	slowest time.Duration
 	// isTest says that the exit or its group is held back, so that only one request at a time may test it.
 	isTest bool
+	// testsScope says that the try ignores a limit which only another class of requests has met.
+	testsScope bool
 	// loginLimited says that the site limits the request's credentials.
 	loginLimited bool
 	// unpaced says that no learned rate applies, because the ID is dropped before it meets the limit.
@@ -89,7 +92,7 @@ func (t *Try) Site() site.Site { return t.site }
 
 func (t *Try) siteKey() blocks.Key { return blocks.Key{Namespace: t.spec.Namespace, Site: t.site.Key} }
 
-func (t *Try) known() *blocks.Site { return t.m.evidence.known.Get(t.siteKey()) }
+func (t *Try) known() *blocks.Site { return t.m.evidence.known.Get(t.scope.key) }
 
 // UsageKey names the row of the usage that t counts in.
 func (t *Try) UsageKey() accounting.Key {

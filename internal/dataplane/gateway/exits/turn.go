@@ -11,13 +11,32 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
-// paced reports whether t must wait for a turn. The queue calls back into the Manager, so its mutex must not be held.
-func (t *Try) paced() bool {
-	return t.m.o.Pacing.Applies(t.siteKey(), t.site.RateLimit(), t.obeysLearnedRate())
+// queue is one of those in which a try must get a turn.
+type queue uint8
+
+// The queues, in their order. A stated rate follows a section's learned one, and a Crawl-delay comes last, so that nothing moves two
+// requests together again.
+const (
+	ofSection queue = iota
+	ofSite
+	ofCrawlDelay
+	queues
+)
+
+// waitsIn reports whether t needs a turn in q. The queue calls back into the Manager, so its mutex must not be held.
+func (t *Try) waitsIn(q queue) bool {
+	switch inSection := t.scope.section != ""; q {
+	case ofSection:
+		return inSection && t.m.o.Pacing.Applies(t.scope.key, site.RateLimit{}, t.obeysLearnedRate())
+	case ofSite:
+		return t.m.o.Pacing.Applies(t.siteKey(), t.site.RateLimit(), t.obeysLearnedRate() && !inSection)
+	default:
+		return t.crawlDelay() > 0
+	}
 }
 
 func (t *Try) obeysLearnedRate() bool {
-	if t.unpaced {
+	if t.unpaced || t.testsScope {
 		return false
 	}
 	return t.purpose == forCheck || t.purpose == forInspection && !t.request.query.Page.BestEffort
@@ -44,23 +63,24 @@ type ticket struct {
 }
 
 // pace returns the try for the turn of the request, which has been given t. It returns nothing if the request must choose again.
-// A Crawl-delay comes last, so that nothing moves two requests together again.
-func (s *Search) pace(ctx context.Context, t *Try) (_ *Try, refusal *Refusal) {
-	paced := t.paced()
-	if paced {
+func (s *Search) pace(ctx context.Context, t *Try) (*Try, *Refusal) {
+	hasTurn := false
+	for q := range queues {
+		if isExempt := q == ofCrawlDelay && s.query.Undelayed; isExempt || !t.waitsIn(q) {
+			continue
+		}
 		s.escapes = false // a request that has waited would be served under any limit
-		if t, refusal = s.redeem(ctx, s.newTicket(t, false)); t == nil {
+		granted, refusal := s.redeem(ctx, s.newTicket(t, hasTurn).in(q))
+		if refusal != nil && q == ofCrawlDelay {
+			refusal.CrawlDelay = t.crawlDelay()
+		}
+		if granted == nil {
 			return nil, refusal
 		}
+		t = granted
+		hasTurn = true
 	}
-	delay := t.crawlDelay()
-	if delay == 0 || s.query.Undelayed {
-		return t, nil
-	}
-	if t, refusal = s.redeem(ctx, s.newTicket(t, paced).forDelay(delay)); refusal != nil {
-		refusal.CrawlDelay = delay
-	}
-	return t, refusal
+	return t, nil
 }
 
 func (s *Search) redeem(ctx context.Context, k *ticket) (*Try, *Refusal) {
@@ -95,7 +115,7 @@ func (s *Search) newTicket(t *Try, keep bool) *ticket {
 	if s.inspected() {
 		k.Deadline = s.query.Page.Deadline
 	}
-	if keep || t.lease != nil || t.vendor != nil || s.client.Pin != "" || s.following.exit == t.exit {
+	if keep || t.testsScope || t.lease != nil || t.vendor != nil || s.client.Pin != "" || s.following.exit == t.exit {
 		k.keepExit()
 		return k
 	}
@@ -108,6 +128,9 @@ func (s *Search) newTicket(t *Try, keep bool) *ticket {
 	}
 	if len(s.query.Barred) > 0 {
 		k.Line.Without += ";" + strings.Join(s.query.Barred, " ")
+	}
+	if t.scope.section != "" { // it has its own paused exits
+		k.Line.Without += "!" + t.scope.key.Site
 	}
 	if len(s.rejections) > 0 {
 		k.Line.Priority = pacing.Retry
@@ -147,11 +170,17 @@ func (k *ticket) keptExit() exit {
 	return k.t.exit
 }
 
-// forDelay moves k to the queue of a Crawl-delay, which is for one host of the Site.
-func (k *ticket) forDelay(delay time.Duration) *ticket {
-	k.Site = blocks.Key{Namespace: k.t.spec.Namespace, Site: site.CrawlDelayKey(k.t.host)}
-	k.Rate = site.RateOfDelay(delay)
-	k.MayMoveUp = false
+// in moves k to q. A Crawl-delay is for one host of the Site.
+func (k *ticket) in(q queue) *ticket {
+	switch t := k.t; q {
+	case ofSection:
+		k.Site = t.scope.key
+	case ofCrawlDelay:
+		k.Site = blocks.Key{Namespace: t.spec.Namespace, Site: site.CrawlDelayKey(t.host)}
+		k.Rate = site.RateOfDelay(t.crawlDelay())
+		k.MayMoveUp = false
+	default:
+	}
 	return k
 }
 
@@ -234,12 +263,12 @@ func (s *Search) takeTurn(k *ticket, turn pacing.Turn) *Try {
 
 // awaitTurn waits for a turn of the exit of c if its site is paced. It reports false if there is none.
 func (c *Check) awaitTurn(ctx context.Context) bool {
-	granted := func(k *ticket) bool { return c.m.o.Pacing.Await(ctx, &k.Request, nobody.Left).Result == pacing.Granted }
-	if c.try.paced() && !granted(c.newTicket()) {
-		return false
+	for q := range queues {
+		if c.try.waitsIn(q) && c.m.o.Pacing.Await(ctx, &c.newTicket().in(q).Request, nobody.Left).Result != pacing.Granted {
+			return false
+		}
 	}
-	delay := c.try.crawlDelay()
-	return delay == 0 || granted(c.newTicket().forDelay(delay))
+	return true
 }
 
 func (c *Check) newTicket() *ticket {

@@ -1,0 +1,92 @@
+package blocks
+
+import (
+	"maps"
+	"math"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// Separate gives a section a record of its own, to which it moves what the section's limit has left in s. It returns the effects for s.
+func (s *Site) Separate(e sections.Separation, now time.Time) []Effect {
+	key := Key{Namespace: s.key.Namespace, Site: e.Key}
+	if outdated := s.table.Get(key); outdated != nil {
+		s.table.remove(outdated)
+	}
+	part := s.table.Open(key, e.Host, s.principal, now)
+	part.Section = e.Name
+	part.inherit(s, e.Share)
+	moment{part, now}.note(gatewayapi.Limits, e.Sign)
+
+	o := s.observation(now)
+	for _, x := range s.exits {
+		o.handOver(x, part, &e)
+	}
+	o.forgetLimit(e.Sign)
+	return o.effects
+}
+
+// inherit copies what is known about the whole site. The section has had that share of its pages.
+func (s *Site) inherit(whole *Site, share float64) {
+	s.controls = whole.controls
+	s.guardsStatic = whole.guardsStatic
+	s.facts = maps.Clone(whole.facts)
+	s.history = whole.history
+	s.history.trouble.urls = nil
+	s.rates = whole.rates
+	s.rates.run = whole.rates.run.part(share)
+	for name, g := range whole.groups {
+		copied := &group{name: name, seen: g.seen, served: g.served, setAside: maps.Clone(g.setAside)}
+		s.groups[name] = copied
+		if g.phase == blocked {
+			copied.breaker = copied.block(g.interval, g.since)
+			s.table.blocked[copied] = s
+		}
+	}
+}
+
+func (r run) part(share float64) run {
+	r.count = int(math.Ceil(share * float64(r.count)))
+	return r
+}
+
+// handOver copies x to part. If the section's limit has held x back, that goes on only there.
+func (o *observation) handOver(x *exit, part *Site, e *sections.Separation) {
+	copied := &exit{Exit: x.Exit, seen: x.seen, served: x.served, servedPage: x.servedPage, meter: x.meter}
+	copied.meter.run = x.meter.run.part(e.Share)
+	copied.exitState, _ = x.next(exitEvent{kind: unexplained, sent: o.now, now: o.now}, exitFacts{}) // no check continues there
+	part.exits[x.ID] = copied
+	if copied.phase == paused {
+		part.paused[x.ID] = copied
+	}
+	x.meter.recent = 0
+	if !x.served || x.streak.sign.Name != e.Sign.Name {
+		return
+	}
+	if x.incident != nil {
+		copied.incident = x.incident
+		copied.incident.exit = copied
+		x.incident = nil
+	}
+	if x.check != nil {
+		o.finish(x, x.check, Judgement{Verdict: Paused})
+	}
+	o.move(x, exitEvent{kind: cleared, sent: o.now, now: o.now}, ask)
+}
+
+// forgetLimit drops what the site was thought to do with that sign.
+func (o *observation) forgetLimit(sign site.Sign) {
+	s := o.site
+	if o.knows(meansLimit, sign) {
+		o.emit(LearnRate{Limit{Limit: gatewayapi.Limit{Revoked: true}, At: o.now}})
+	}
+	maps.DeleteFunc(s.facts, func(key factKey, _ time.Time) bool { return key.sign.Name == sign.Name })
+	maps.DeleteFunc(s.notes, func(_ gatewayapi.Conclusion, n note) bool { return n.sign.Name == sign.Name })
+	s.Logins.forget(sign)
+	s.rates.recent = 0
+	s.history.trouble = trouble{}
+	o.emit(Wake{})
+}
