@@ -249,12 +249,13 @@ func (b *controlBook) find(origin Origin, e Exit, now time.Time) Control {
 
 // controlFor returns the control for r. A limit may cover only the class of r, so that a page of another class would blame the URL.
 func (m moment) controlFor(r *Rejection) Control {
-	if r.Sign.Outcome == site.Limited || m.site.Section != "" {
-		narrow := r.Origin
-		narrow.Audience = r.Origin.inClass()
-		if control := m.site.controls.find(narrow, r.Exit, m.now); control.Source > FrontPage && !control.Static {
-			return control
-		}
+	narrow := r.Origin
+	narrow.Audience = r.Origin.inClass()
+	control := m.site.controls.find(narrow, r.Exit, m.now)
+	// A URL with a query may work only once, and would then be refused too.
+	mayBeUsedUp := hasQuery(control.Path) && r.Sign.Outcome == site.Refused && m.site.Section == ""
+	if control.Source > FrontPage && !control.Static && !mayBeUsedUp && MayLimitSection(r.Sign) {
+		return control
 	}
 	return m.site.controls.find(r.Origin, r.Exit, m.now)
 }

@@ -119,7 +119,7 @@ type exitFacts struct {
 	endsByItself, statesTrueEnds, addressIsKey, addressIsNotKey bool
 	// mayTry says that the exit's pool may have a trial now.
 	mayTry bool
-	// buysInVain says that a ban would buy an exit for a site that is no longer crawled.
+	// buysInVain says that a ban would buy an exit although the site needs none.
 	buysInVain bool
 	// banOnlyHarms says that the exit is rejected in a section, and that nothing would replace it.
 	banOnlyHarms bool

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
@@ -266,11 +267,15 @@ func (all *Logins) statedEnd(sign site.Sign) (end time.Time, limited bool) {
 	return end, limited
 }
 
-// forget frees the logins that were limited with that sign.
-func (all *Logins) forget(sign site.Sign) {
+// handOver copies the logins to a section, and frees those that its limit has held back.
+func (all *Logins) handOver(section *Logins, e *sections.Separation) {
 	for key, l := range all.byKey.All() {
-		if l.sign.Name == sign.Name {
-			all.byKey.Delete(key)
+		copied := *l
+		copied.inARow = slices.Clone(l.inARow)
+		copied.accepted = l.accepted.part(e.Share)
+		section.byKey.Put(key.principal, key, &copied, 1)
+		if l.phase == free || l.sign.Name == e.Sign.Name {
+			*l = login{accepted: l.accepted}
 		}
 	}
 }

@@ -19,7 +19,10 @@ func (s *Site) Separate(e sections.Separation, now time.Time) []Effect {
 	part := s.table.Open(key, e.Host, s.principal, now)
 	part.Section = e.Name
 	part.inherit(s, e.Share)
-	moment{part, now}.note(gatewayapi.Limits, e.Sign)
+	s.Logins.handOver(&part.Logins, &e)
+	if e.Proven {
+		moment{part, now}.note(gatewayapi.Limits, e.Sign)
+	}
 
 	o := s.observation(now)
 	for _, x := range s.exits {
@@ -85,8 +88,13 @@ func (o *observation) forgetLimit(sign site.Sign) {
 	}
 	maps.DeleteFunc(s.facts, func(key factKey, _ time.Time) bool { return key.sign.Name == sign.Name })
 	maps.DeleteFunc(s.notes, func(_ gatewayapi.Conclusion, n note) bool { return n.sign.Name == sign.Name })
-	s.Logins.forget(sign)
 	s.rates.recent = 0
 	s.history.trouble = trouble{}
 	o.emit(Wake{})
+}
+
+// MayLimitSection reports whether servers show a limit on a part of a site by that sign.
+func MayLimitSection(sign site.Sign) bool {
+	canLimit := sign.Outcome == site.Limited || MayBeBan(sign)
+	return canLimit && !sign.Final && !cannotConnect(sign)
 }

@@ -29,8 +29,9 @@ type Site struct {
 	// seen, Host and principal are those of the last request.
 	seen            time.Time
 	Host, principal string
-	// Abandoned says that the crawl has left the site, so that a new exit would get no request. The caller of Observe keeps it current.
-	Abandoned bool
+	// NeedsNoExit says that a new exit would get no page, because the crawl has left the site, or because the section may be forbidden to
+	// everybody. The caller of Observe keeps it current.
+	NeedsNoExit bool
 	// Section is the name of the section that the record is for. It is empty for a whole site, with which its Sections are kept.
 	Section  string
 	Sections sections.Tracker

@@ -29,7 +29,7 @@ func (m moment) factsAbout(x *exit, g *group, e exitEvent) exitFacts {
 		addressIsNotKey: m.knows(addressIsNotKey, k.sign), statesTrueEnds: m.knows(statesTrueEnds, k.sign),
 		groupStopped: e.kind != groupServed && g.served.Sub(k.since) < min(s.history.slowest+pauses[0], justBefore),
 		mayTry:       x.Replaceable && poolMayTry && g.phase != blocked && !g.nextPurchase.After(m.now),
-		buysInVain:   x.Replaceable && s.Abandoned,
+		buysInVain:   x.Replaceable && s.NeedsNoExit,
 		banOnlyHarms: !x.Replaceable && s.Section != "",
 	}
 }

@@ -171,7 +171,7 @@ func (c *Check) Report(got ControlResult) (further []*Check) {
 		found = c.rotation.take(&got, now)
 	}
 	switch {
-	case c.origin.predatesRotation(): // another check has found that
+	case c.origin.isOutdated():
 		c.over = true
 	case found == quality.Testing:
 	case !t.proxy.quality.Rotation.Accept(found, t.site.Key, now):

@@ -148,7 +148,7 @@ func (m *Manager) observe(t *Try, event blocks.Event, now time.Time) (checks []*
 	ev := m.evidence
 	woken := false
 	known := ev.open(t, now)
-	known.Abandoned = !m.isStillCrawled(t, now)
+	known.NeedsNoExit = !m.isStillCrawled(t, now) || t.scope.unproven
 	for _, effect := range known.Observe(event, now) {
 		switch e := effect.(type) {
 		case blocks.SendControls:

@@ -34,7 +34,7 @@ func (t *Try) described() blocks.Request {
 		Audience:   blocks.Audience{Principal: t.client.Principal, Group: t.spec.Group, Address: page.Address, ServerName: page.ServerName, Host: page.Authority},
 		NoControls: t.site.MaxTries() == 1,
 	}
-	if t.m.evidence.sectionsOf(t.siteKey()).IsOneOfSeveral(r.class) {
+	if t.m.evidence.sectionsOf(t.siteKey()).MayBeSection(r.class) {
 		origin.Class = r.class
 	}
 	if t.site.Spec != nil {
@@ -55,7 +55,7 @@ func (t *Try) Normal(s site.Summary) []*Check {
 	m, r := t.m, t.request
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if t.predatesRotation() {
+	if t.isOutdated() {
 		return nil
 	}
 	now, page := m.o.Clock.Now(), &r.query.Page
@@ -81,7 +81,7 @@ func (t *Try) Normal(s site.Summary) []*Check {
 // suspectAgain follows the success of the request of the earlier try t, which has fetched a page through another exit.
 func (m *Manager) suspectAgain(t *Try, fetched blocks.Control, now time.Time) []*Check {
 	p := t.proxy
-	if t.predatesRotation() || p.removed || !p.spec.Available || m.view.cooldownFor(t.client, t.exit, t.host, now).Active() {
+	if t.isOutdated() || p.removed || !p.spec.Available || m.view.cooldownFor(t.client, t.exit, t.host, now).Active() {
 		return nil
 	}
 	if p.spec.Capped || t.request.query.Page.Use != blocks.AsSent { // the lease of a capped one has been given back
@@ -149,7 +149,7 @@ func (m *Manager) judge(t *Try, now time.Time) (checks []*Check) {
 	switch {
 	case m.view.cooldowns.of(t.proxy, t.host, now).Banned, t.vendor != nil && t.vendor.state != usable: // the request was sent before the ban
 		rejection.Verdict = blocks.ExitRefused
-	case t.predatesRotation():
+	case t.isOutdated():
 		rejection.Verdict = blocks.ExitRefused
 	case forbiddenBelow && !groupHasWorked: // the response is no evidence against this group
 		m.vendor.giveUp(t.vendor)
@@ -189,7 +189,7 @@ func (t *Try) takeJudgement() (blocks.Judgement, <-chan struct{}) {
 	defer m.mu.Unlock()
 	j, hasBody := t.rejection.Judgement, r.query.Page.HasBody
 	switch v := j.Verdict; {
-	case t.predatesRotation():
+	case t.isOutdated():
 		return blocks.Judgement{Verdict: blocks.ExitRefused}, nil
 	case t.overlapping != nil && t.known().Group(t.spec.Group).HasWorked:
 		return blocks.Judgement{Verdict: blocks.Paused}, nil

@@ -22,9 +22,13 @@ func (p *proxy) rotation() *rotating.Spec {
 	return p.spec.Rotating
 }
 
-// predatesRotation reports whether t has begun before its proxy was found to rotate. What it shows is about one connection only.
-func (t *Try) predatesRotation() bool {
-	return t.vendor == nil && t.generation != t.proxy.quality.Rotation.Generation
+// isOutdated reports whether the proxy of t was found to rotate, or to be fixed after all, since t has begun. What t shows is then about
+// the wrong kind of exit.
+func (t *Try) isOutdated() bool {
+	if t.vendor != nil {
+		return t.proxy.rotation() == nil
+	}
+	return t.generation != t.proxy.quality.Rotation.Generation
 }
 
 // learnRate has the site of t paced, unless t is on a connection that is only assumed to be an exit. A rate per exit would then be far too

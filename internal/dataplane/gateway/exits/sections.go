@@ -14,12 +14,14 @@ type scope struct {
 	key blocks.Key
 	// section is the name of the section with that key, or empty for a whole site.
 	section string
+	// unproven says that the section may be forbidden to everybody.
+	unproven bool
 }
 
 // scopeOf returns the scope of a class at the site with that key.
 func (ev *evidence) scopeOf(key blocks.Key, class sections.Class) scope {
 	if section := ev.sectionsOf(key).SectionOf(class); section != nil {
-		return scope{key: blocks.Key{Namespace: key.Namespace, Site: section.Key}, section: section.Name}
+		return scope{key: blocks.Key{Namespace: key.Namespace, Site: section.Key}, section: section.Name, unproven: !section.Proven}
 	}
 	return scope{key: key}
 }
@@ -84,10 +86,10 @@ func (m *Manager) observeControl(t *Try, path string, s *site.Summary, now time.
 }
 
 func (m *Manager) observeSections(t *Try, response *sections.Response, s *site.Summary, now time.Time) {
-	switch mayBeSectionsLimit := mayBeAddress(s.Sign) || s.Sign == site.Reset; {
+	switch {
 	case s.Outcome == site.Normal:
 		response.Static = s.Static
-	case mayBeSectionsLimit && !s.Final:
+	case blocks.MayLimitSection(s.Sign):
 		response.Sign = s.Sign
 		response.RetryAfter = s.RetryAfter
 	default:

@@ -48,7 +48,7 @@ func (all *vendorExits) rejected(t *Try, now time.Time) {
 
 	// A URL that always fails must not count again and again.
 	counts := r.escapes || !slices.ContainsFunc(r.rejections, func(before *blocks.Rejection) bool {
-		return before.Sign == sign && before.Verdict != blocks.ExitRefused
+		return before.Exit.Disposable && before.Sign == sign && before.Verdict != blocks.ExitRefused
 	})
 	r.escapes = false
 	if counts && (mayBeAddress(sign) || sign.Outcome == site.Unreachable) {

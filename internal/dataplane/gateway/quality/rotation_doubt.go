@@ -21,6 +21,8 @@ type Rotation struct {
 	// site has shown it, and only its rejections count.
 	site           string
 	streak, credit int
+	// pages counts those since the result was accepted.
+	pages int
 	// disproved is when a result was last dropped.
 	disproved time.Time
 	// Generation counts the results that have been accepted.
@@ -42,9 +44,14 @@ func (r *Rotation) Found() bool { return r.result >= MayRotate }
 // Unproven reports whether that is only assumed.
 func (r *Rotation) Unproven() bool { return r.result == MayRotate }
 
+// HasRoom reports whether the proxy may get another request beside so many. While it is only assumed to rotate, that number grows with each
+// page, so that a fixed proxy does not meet its limit with all waiting requests at once.
+func (r *Rotation) HasRoom(open int) bool { return !r.Unproven() || open < unprovenStreak+r.pages }
+
 // Served notes that a connection has now got so many responses, of which the last is a page.
 func (r *Rotation) Served(responses int) {
 	r.streak = 0
+	r.pages++
 	if responses == 1 {
 		r.credit = min(r.credit+1, mostCredit)
 	}

@@ -17,7 +17,7 @@ var (
 	// forLimit spaces the free tries of a request that one exit after the other rejects.
 	forLimit = schedule{250 * time.Millisecond, 8 * time.Second}
 	// forFalseEnd is for a site that keeps stating the same near end.
-	forFalseEnd = schedule{2 * time.Second, 8 * time.Second}
+	forFalseEnd = schedule{2 * time.Second, 16 * time.Second}
 )
 
 // lastPause precedes the last try of a request that is told to slow down. Otherwise all its tries could fall into one second's quota.

@@ -1,6 +1,7 @@
 package sections
 
 import (
+	"cmp"
 	"maps"
 	"time"
 
@@ -16,6 +17,22 @@ const (
 	clearlyEarly = 2 * time.Second
 	// A closure without a stated end is evidence for closureLifetime. maxClosures bounds the closures of one class.
 	closureLifetime, maxClosures = 30 * time.Second, 64
+	// brokenAfter outlasts the usual limits per minute.
+	brokenAfter = 75 * time.Second
+)
+
+// phase is where a class stands.
+//
+//	suspected ── others are served meanwhile ──> separate ── no page for brokenAfter, and not Proven ──> broken
+//	    ^                                           │                                                      │
+//	    └──────── others are rejected too ──────────┴──────────────────── a page ──────────────────────────┘
+type phase uint8
+
+const (
+	suspected phase = iota
+	separate
+	// broken is for a class that is forbidden or out of order. It stays with its site, whose control requests show that no exit is to blame.
+	broken
 )
 
 // limit is the evidence that the rejections of a class do not apply to the requests beside it.
@@ -24,20 +41,24 @@ type limit struct {
 	sign site.Sign
 	// rejected is when the class last got the sign.
 	rejected time.Time
-	// passes says that the sign is a limit, or that a rejected URL has worked later. A section that is forbidden or broken stays with its
-	// site, whose control requests show that no exit is to blame.
-	passes   bool
+	// failingSince is when the class was first rejected after its last page, or zero.
+	failingSince time.Time
+	// hadLogin says that the first rejected request had cookies or authorization. A request without them would also get past a limit on the login.
+	hadLogin bool
 	score    int
-	separate bool
-	closures map[string]*closure
+	// contradicted says that another class has got the sign too. lead is by how many pages the other classes have outnumbered this one since
+	// its last rejected URL has worked.
+	contradicted bool
+	lead         int
+	phase        phase
+	closures     map[string]*closure
 }
 
 // closure is about an exit whose last request of the class was rejected.
 type closure struct {
-	// since is when that rejection arrived, and end is the end that it has stated, or zero.
-	since, end time.Time
-	// hadLogin says that the request had cookies or authorization. A request without them would also get past a limit on the login.
-	hadLogin bool
+	// began and since are when the first and the last of those rejections arrived. end is the end that the last has stated, or zero.
+	began, since, end time.Time
+
 	// pagesBeside counts the pages of other classes since then.
 	pagesBeside int
 }
@@ -50,7 +71,7 @@ func (c *closure) holds(now time.Time) bool {
 func (l *limit) closureFor(r *Request) *closure {
 	c := l.closures[r.Exit]
 	switch {
-	case c == nil, r.Sent.Before(c.since), !c.holds(r.Sent), c.hadLogin && !r.HasLogin:
+	case c == nil, r.Sent.Before(c.began), !c.holds(r.Sent), l.hadLogin && !r.HasLogin:
 		return nil
 	}
 	return c
@@ -60,23 +81,38 @@ func (l *limit) add(points int) { l.score = min(max(l.score+points, 0), highestS
 
 // takeOwn takes a response to a request of the class.
 func (l *limit) takeOwn(r *Response, now time.Time) {
-	earlier := l.closures[r.Exit]
 	switch {
 	case r.Sign.Outcome == site.Normal:
-		l.passes = l.passes || r.WasRejected
-		if l.closureFor(&r.Request) == nil {
-			return
-		}
-		delete(l.closures, r.Exit)
-		if !l.separate && earlier.pagesBeside < pagesOutweighChance { // the exit may have reopened for all classes together
-			l.add(-1)
-		}
+		l.served(r)
 	case r.Sign.Name == l.sign.Name:
 		l.rejected = now
-		if earlier != nil && earlier.holds(r.Sent) { // other classes were served between two rejections
+		l.failingSince = cmp.Or(l.failingSince, now)
+		if earlier := l.closureFor(&r.Request); earlier != nil { // other classes were served between two rejections
 			l.add(min(earlier.pagesBeside, 2))
 		}
 		l.close(r, now)
+	}
+}
+
+func (l *limit) served(r *Response) {
+	l.failingSince = time.Time{}
+	if r.WasRejected {
+		l.Proven = true
+		if l.lead > 0 && !l.contradicted { // a limit on the whole site would more likely have met another class
+			l.add(1)
+		}
+		l.lead = 0
+	} else {
+		l.lead--
+	}
+	c := l.closureFor(&r.Request)
+	if c == nil {
+		return
+	}
+	delete(l.closures, r.Exit)
+	mayHaveReopenedForAll := l.contradicted && c.pagesBeside < pagesOutweighChance
+	if mayBeURL := !l.Proven; l.phase == suspected && (mayHaveReopenedForAll || mayBeURL) {
+		l.add(-1)
 	}
 }
 
@@ -88,7 +124,10 @@ func (l *limit) close(r *Response, now time.Time) {
 	if earlier == nil && len(l.closures) >= maxClosures {
 		return
 	}
-	c := &closure{since: now, hadLogin: r.HasLogin}
+	c := &closure{began: now, since: now}
+	if earlier != nil && earlier.holds(r.Sent) {
+		c.began = earlier.began
+	}
 	if r.RetryAfter > 0 {
 		c.end = now.Add(r.RetryAfter)
 	}
@@ -97,8 +136,14 @@ func (l *limit) close(r *Response, now time.Time) {
 
 // takeBeside takes a response to a request of another class.
 func (l *limit) takeBeside(r *Response, now time.Time) {
+	l.contradicted = l.contradicted || r.Sign.Name == l.sign.Name
+	if r.isPage() && r.HasLogin == l.hadLogin {
+		l.lead++
+	}
 	switch c := l.closureFor(&r.Request); {
 	case c == nil:
+	case r.isPage() && r.Sent.Before(c.since): // a page takes longer than the next rejection
+		l.add(1)
 	case r.isPage():
 		c.pagesBeside++
 		if c.pagesBeside <= pagesOutweighChance && c.end.Sub(now) >= clearlyEarly {
@@ -109,12 +154,13 @@ func (l *limit) takeBeside(r *Response, now time.Time) {
 	}
 }
 
-// decide reports whether the class has just been separated.
-func (l *limit) decide() bool {
-	if l.separate {
-		l.separate = l.score > 0
-		return false
+// nextPhase returns the phase that the evidence calls for.
+func (l *limit) nextPhase(now time.Time) phase {
+	switch {
+	case !l.Proven && !l.failingSince.IsZero() && now.Sub(l.failingSince) > brokenAfter && l.phase != suspected:
+		return broken
+	case l.score >= scoreToSeparate, l.score > 0 && l.phase == separate:
+		return separate
 	}
-	l.separate = l.passes && l.score >= scoreToSeparate
-	return l.separate
+	return suspected
 }

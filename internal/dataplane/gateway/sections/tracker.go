@@ -31,6 +31,8 @@ const (
 type Section struct {
 	// Key takes the place of site.Site.Key, and Name is as in gatewayapi.Finding.Section.
 	Key, Name, Host string
+	// Proven says that the site calls the rejections a limit, or that a rejected URL has worked later.
+	Proven bool
 }
 
 // Request is a client's try or a control request.
@@ -100,7 +102,7 @@ func (t *Tracker) SectionOf(c Class) *Section {
 		return nil
 	}
 	for _, r := range [...]*record{t.find(c), t.find(c.wholeHost())} {
-		if r != nil && r.limit != nil && r.limit.separate {
+		if r != nil && r.limit != nil && r.limit.phase == separate {
 			return &r.limit.Section
 		}
 	}
@@ -110,9 +112,12 @@ func (t *Tracker) SectionOf(c Class) *Section {
 // Knows reports whether c is among the classes that have been served.
 func (t *Tracker) Knows(c Class) bool { return t != nil && t.find(c) != nil }
 
-// IsOneOfSeveral reports whether c has been served before, and its host has other classes too.
-func (t *Tracker) IsOneOfSeveral(c Class) bool {
+// MayBeSection reports whether c has been served and is not broken, and its host has other classes too.
+func (t *Tracker) MayBeSection(c Class) bool {
 	if !t.Knows(c) {
+		return false
+	}
+	if l := t.find(c).limit; l != nil && l.phase == broken {
 		return false
 	}
 	return slices.ContainsFunc(t.classes, func(r record) bool { return !r.class.isHost() && r.pages > 0 && c.isBeside(r.class) })
@@ -142,7 +147,9 @@ func (t *Tracker) Observe(r *Response, now time.Time) (separated []Separation) {
 			rec.limit.takeBeside(r, now)
 		}
 		from := t.SectionOf(rec.class)
-		if rec.limit.decide() {
+		before := rec.limit.phase
+		rec.limit.phase = rec.limit.nextPhase(now)
+		if rec.limit.phase == separate && before != separate {
 			separated = append(separated, t.separation(rec, from))
 		}
 	}
@@ -201,15 +208,15 @@ func (t *Tracker) suspect(c Class, r *Response, now time.Time) {
 	}
 	name := c.name(r.Path)
 	rec.limit = &limit{
-		Section: Section{Key: site.SectionKey(r.Host, name), Name: name, Host: strings.Clone(r.Host)},
-		sign:    r.Sign, rejected: now, passes: r.Sign.Outcome == site.Limited, closures: map[string]*closure{},
+		Section: Section{Key: site.SectionKey(r.Host, name), Name: name, Host: strings.Clone(r.Host), Proven: r.Sign.Outcome == site.Limited},
+		sign:    r.Sign, rejected: now, hadLogin: r.HasLogin, closures: map[string]*closure{},
 	}
 }
 
 // expire drops the limit of rec if that is old, and reports whether it has.
 func (t *Tracker) expire(rec *record, now time.Time) bool {
 	lifetime := doubtLifetime
-	if rec.limit.separate || rec.limit.sign.NamesEnd {
+	if rec.limit.phase == separate || rec.limit.sign.NamesEnd {
 		lifetime = sectionLifetime
 	}
 	if now.Sub(rec.limit.rejected) <= lifetime {
@@ -249,7 +256,7 @@ func (t *Tracker) testedBy(r *Request) (tested *closure) {
 		case rec.class == r.Class && rec.limit.closureFor(r) != nil:
 			// The request's own class has met the limit.
 			return nil
-		case rec.class.isBeside(r.Class) && rec.limit.passes && !rec.limit.separate:
+		case rec.class.isBeside(r.Class) && rec.limit.phase == suspected:
 			tested = cmp.Or(tested, rec.limit.closureFor(r))
 		}
 	}

@@ -1,0 +1,107 @@
+package pushback_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// broadCrawl takes three URLs from each host.
+func broadCrawl(s *setup) {
+	s.pages = 600
+	s.clients = 32
+	s.members = 10
+	s.url = func(page int) (string, string) {
+		return fmt.Sprintf("host-%d.test", page/3), fmt.Sprint("/page/", page)
+	}
+}
+
+func TestAHopelessHostOfABroadCrawlCostsFewRequestsAndNoTime(t *testing.T) {
+	for name, r := range map[string]*rejection{
+		"403": status(403), "a challenge": challenge, "429": status(429), "429 with an end": status(429).with("Retry-After", "60"), "503": status(503), "500": status(500),
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(s *setup) check {
+				broadCrawl(s)
+				s.model = when(func(v *visit) bool { return strings.HasSuffix(v.host, "7.test") }, r)
+				return func(r *result) error {
+					if r.slowest > 3*time.Second || len(r.failures) > 0 || !slices.Equal(r.findings, []string{"never_served"}) {
+						return fmt.Errorf("the slowest URL took %v, and the gateway's own errors are %v", r.slowest, r.failures)
+					}
+					return bounds{lost: 60, rejected: 60 * 4}.check(r)
+				}
+			})
+		})
+	}
+}
+
+func TestSmallHostsThatRefuseSomeAddressesBuyNothing(t *testing.T) {
+	with := func(r *rejection) func(*setup) bounds {
+		return func(s *setup) bounds {
+			s.url = func(page int) (string, string) {
+				return fmt.Sprintf("host-%d.test", page%100), fmt.Sprint("/page/", page)
+			}
+			s.afterwards = time.Minute
+			s.model = among(3, when(func(v *visit) bool { return strings.HasSuffix(v.host, "7.test") }, r))
+			return bounds{rejected: 60 * 4}
+		}
+	}
+	cases{"a challenge": with(challenge), "403": with(status(403))}.run(t, broadCrawl)
+}
+
+func TestALargeSiteWithinABroadCrawlGetsTheFullEffort(t *testing.T) {
+	cases{"a ban": func(s *setup) bounds {
+		patient(s)
+		s.members = 4
+		small, ban := s.url, quota(60, status(403))
+		s.url = func(page int) (string, string) {
+			if page%2 == 0 {
+				return mainHost, fmt.Sprint("/page/", page)
+			}
+			return small(page)
+		}
+		s.model = func(v *visit) *rejection {
+			if v.host == mainHost {
+				return ban(v)
+			}
+			return nil
+		}
+		return bounds{rejected: 300, bought: 6}
+	}}.run(t, broadCrawl)
+}
+
+func TestAJobWithOnePageFindsTheExitThatWorks(t *testing.T) {
+	with := func(r *rejection) func(*setup) bounds {
+		return func(s *setup) bounds {
+			s.afterwards = time.Minute
+			s.model = among(15, always(r))
+			return bounds{rejected: 15 * 8}
+		}
+	}
+	cases{"403": with(status(403)), "a challenge": with(challenge), "429": with(status(429)), "503": with(status(503))}.run(t, func(s *setup) {
+		s.listed = true
+		s.members = 16
+		s.pages = 1
+	})
+}
+
+func TestABanAtTheEndOfACrawlBuysNothing(t *testing.T) {
+	cases{"403": func(s *setup) bounds {
+		s.pages = 40
+		s.afterwards = 2 * time.Minute
+		s.model = among(1, quota(5, status(403)))
+		return bounds{rejected: 30}
+	}}.run(t, unchanged)
+}
+
+func TestOneRequestThatIsAlwaysToldToWaitASecondSparesTheSite(t *testing.T) {
+	cases{"five exits": func(s *setup) bounds {
+		s.members = 5
+		s.pages = 1
+		s.parameters = ",wait=40"
+		s.model = always(status(429).with("Retry-After", "1"))
+		return bounds{lost: 1, rejected: 15}
+	}}.run(t, unchanged)
+}
