@@ -47,6 +47,12 @@ func (j judge) approachFor(r *Rejection, x *exit, g *group) approach {
 	case r.hasNoGuessLeft(), !knownLimit && r.isDueForControl():
 		// The URL must be judged before it pauses further exits, or is given back.
 		return ask
+	case j.retriesAreInVain(r) && r.isSuspect():
+		// One control ends the tries.
+		return ask
+	case j.retriesAreInVain(r) && oftenPasses && x.phase == working:
+		// The second try gets that control.
+		return guess
 	case mayBeLogin && x.served && j.frequency(r.Sign) != rarely:
 		// Only a control tells the login from the exit.
 		return ask

@@ -89,6 +89,8 @@ type Judgement struct {
 	Excused int
 	// OnLogin says that the request's credentials are limited, so that no other tier helps.
 	OnLogin bool
+	// Final says that further tries have not helped such requests, so that this one gets none.
+	Final bool
 }
 
 // Verdict says what has caused a Rejection.

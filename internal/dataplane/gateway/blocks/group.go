@@ -141,8 +141,7 @@ type group struct {
 	// refusals counts those since then. frontPageRefused says that "/" was among them, so that it is no use as a control.
 	refusals         int
 	frontPageRefused bool
-	// rejectedAtOnce counts the exits whose very first try was rejected.
-	rejectedAtOnce int
+	firstTries       firstTries
 	// setAside has the IDs of the exits that were set aside since then.
 	setAside map[string]struct{}
 	// tried says that an exit was banned as a trial, and that it is not known yet whether that has helped.

@@ -107,6 +107,9 @@ func (j judge) withEarlierTries(r *Rejection, found Judgement) Judgement {
 			tries[max(earlier.frequency, r.frequency)]++
 		}
 	}
+	if found.Verdict == Occasional && r.blamed && r.isSuspect() && j.retriesAreInVain(r) {
+		found.Final = true
+	}
 	most := excusedSometimes
 	if r.Sign.Outcome == site.Failed { // repeating an error provokes no ban
 		most *= 2
@@ -155,6 +158,9 @@ func (j judge) givenBack(rejections []*Rejection) {
 		return
 	}
 	j.learn(meansBadURL, last.Sign)
+	if last.blamed && len(rejections) > 1 {
+		s.badURLs.add(last)
+	}
 	for _, r := range rejections {
 		if x := s.exits[r.Exit.ID]; x != nil && r.Sign == last.Sign && r.mayBeURL() {
 			s.rates.run.add(r.Sent, s.rates.activeSince)

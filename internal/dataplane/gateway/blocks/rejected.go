@@ -10,6 +10,11 @@ import (
 
 func (o *observation) rejected(r *Rejection) {
 	s, x, g := o.site, o.exit(r.Exit), o.group(r.Exit.Group)
+	if o.judge.isClientsRetry(r, x) {
+		r.blamed = true
+		o.decide(r, Judgement{Verdict: Occasional, Final: true})
+		return
+	}
 	if r.Sign.Outcome == site.Limited {
 		s.history.toldToWait = o.now
 	}
@@ -69,7 +74,7 @@ func (o *observation) count(r *Rejection, x *exit, g *group, before exitState) {
 		x.incident = &incident{exit: x, began: r.Sent, unserved: !x.served, servedBefore: s.rates.served}
 	}
 	if before.phase == untried {
-		g.rejectedAtOnce++
+		g.firstTries.inARow++
 	}
 	if before.phase < confirming {
 		s.history.trouble.since = cmp.Or(s.history.trouble.since, o.now)

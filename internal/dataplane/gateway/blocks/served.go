@@ -20,6 +20,7 @@ func (o *observation) served(e *Served) {
 	if ask, control, wanted := s.controls.offer(e, o.now); wanted {
 		o.emit(SendControls{newCheck(ask, e.Exit, e.Origin, control)})
 	}
+	s.badURLs.served(&e.Request)
 	for _, r := range e.Earlier {
 		o.urlWorks(r, e)
 	}
@@ -34,6 +35,7 @@ func (o *observation) urlWorks(r *Rejection, e *Served) {
 	if x, _ := s.records(r.Exit); r.blamed || x.phase == working {
 		o.learn(meansChance, r.Sign)
 		s.history.falseRejections.mark(1)
+		delete(s.badURLs.inVain, r.Sign)
 	}
 	announced := r.Sign.NamesEnd && r.Sign.Outcome == site.Limited
 	mayBeLogin := r.blamed || r.Verdict == Guessed || announced
@@ -58,6 +60,9 @@ func (o *observation) accept(x *exit, e exitEvent, origin Origin, static bool) {
 	wasRejected := x.phase > working && !e.sent.Before(x.streak.last)
 	if i := x.incident; i != nil && e.sent.Before(i.last) { // the request was under way when the exit was rejected
 		i.unserved = false
+	}
+	if x.phase == untried {
+		g.firstTries.addServed()
 	}
 	x.served = true
 	x.servedPage = x.servedPage || !static

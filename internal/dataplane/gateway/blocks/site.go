@@ -51,6 +51,7 @@ type Site struct {
 	// guardsStatic says that the site refuses even static files to an exit that it bans, so that they show that an exit works.
 	guardsStatic bool
 	doubted      doubtedBodies
+	badURLs      badURLs
 }
 
 // exit is the record of one exit at one site.

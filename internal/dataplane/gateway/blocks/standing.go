@@ -25,7 +25,7 @@ func (s *Site) Group(name string) GroupStanding {
 	if g.hasWorked() {
 		return GroupStanding{Blocked: g.phase == blocked, HasWorked: true}
 	}
-	return GroupStanding{Blocked: g.phase == blocked, Unpromising: g.refusals >= rejectionsToBan, Unexplored: g.rejectedAtOnce < asideToGiveUp}
+	return GroupStanding{Blocked: g.phase == blocked, Unpromising: g.refusals >= rejectionsToBan, Unexplored: g.firstTries.inARow < asideToGiveUp}
 }
 
 // Access says whether an exit may take a request for a site.
@@ -143,3 +143,6 @@ func (s *Site) lastingAfter(k *streak, now time.Time) time.Duration {
 	}
 	return after
 }
+
+// HasServed reports whether the site has served the exit with that ID since its last ban.
+func (s *Site) HasServed(id string) bool { return s != nil && s.exits[id] != nil && s.exits[id].served }

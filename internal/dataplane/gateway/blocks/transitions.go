@@ -111,7 +111,10 @@ func (o *observation) keepPaused(x *exit, f exitFacts) {
 	// An exit that has never worked, unlike its group, says nothing about the others.
 	unusable := !x.served && f.groupHasWorked
 	countsForGroup := !unusable && x.GroupSize > smallGroup
-	if x.Disposable || countsForGroup {
+	if x.Disposable {
+		countsForGroup = !o.group(x.Group).expectsRejectionOf(x)
+	}
+	if countsForGroup {
 		o.moveGroup(x.Exit, memberPaused)
 	}
 	if x.Disposable && k.confirmed && k.sign.Outcome == site.Unreachable {
@@ -124,7 +127,7 @@ func (o *observation) setAside(x *exit) {
 	if x.role >= timedTrial {
 		o.moveGroup(x.Exit, trialFailed)
 	}
-	if _, again := g.setAside[x.ID]; !again {
+	if _, again := g.setAside[x.ID]; !again && !g.expectsRejectionOf(x) {
 		o.moveGroup(x.Exit, memberSetAside)
 	}
 	if x.Joined.After(g.boughtAt) && !traitsOf(x.streak.sign).rareTrials {

@@ -127,6 +127,9 @@ func (h *Host) Effort(now time.Time) Effort {
 	return Brief
 }
 
+// IsNew reports whether h has had only one URL.
+func (h *Host) IsNew() bool { return h.urls == 1 }
+
 // IsSmall reports whether h has only a few URLs of a broad crawl.
 func (h *Host) IsSmall(now time.Time) bool {
 	return h != nil && h.urls <= fewURLs && h.crawl.isBroad(now)

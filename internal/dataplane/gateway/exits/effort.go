@@ -13,6 +13,7 @@ func (r *request) countURL(now time.Time) {
 	isCrawled := r.inspected() && r.query.Peer != nobody && r.client.Pin == "" && !r.query.Page.BestEffort
 	if isCrawled && r.crawled == nil {
 		r.crawled = r.m.breadth.Request(r.client.Principal, r.query.Host, now)
+		r.isFirstURL = r.crawled.IsNew()
 	}
 }
 
@@ -34,18 +35,41 @@ func (r *request) effort(namespace string, now time.Time) breadth.Effort {
 // canExplore reports whether the tier of t has an exit that the site has not seen yet, although it has served none of the group. A forbidden
 // robots.txt is too common to be worth that.
 func (r *request) canExplore(t *Try, now time.Time) bool {
-	group := t.known().Group(t.spec.Group)
-	if t.rejection == nil || !group.Unexplored || t.site.StatesMaxTries() || blocks.IsRobots(r.query.Page.Path) {
+	unexplored := t.known().Group(t.spec.Group).Unexplored
+	if t.rejection == nil { // no record is kept of failed connections to such a site, so only one request may go through the exits
+		unexplored = r.isFirstURL && t.vendor == nil && !t.known().Overview().Reached
+	}
+	if !unexplored || t.site.StatesMaxTries() || blocks.IsRobots(r.query.Page.Path) {
 		return false
 	}
+	return r.hasBetterExit(t, now)
+}
+
+// hasBetterExit reports whether the tier of t has another free exit that the site has served, or has not seen yet.
+func (r *request) hasBetterExit(t *Try, now time.Time) bool {
 	for p := range r.m.view.classOf(r.client).members(policy.Only(t.spec.Tier)) {
 		standing := r.standing(exit{proxy: p}, now)
 		isFree := standing.Access == blocks.Open && !r.hasTried(p) && r.affords(p, now)
-		if isFree && !standing.OnlyRejected && !r.m.view.cooldowns.of(p, r.query.Host, now).Active() {
+		isOther := p != t.proxy || t.vendor != nil
+		if isFree && isOther && !standing.OnlyRejected && !r.m.view.cooldowns.of(p, r.query.Host, now).Active() {
 			return true
 		}
 	}
 	return false
+}
+
+// mayMoveSession reports whether the session of t has nothing to lose by a move, because neither it nor the site has got anything through its
+// exit so far.
+func (t *Try) mayMoveSession() bool {
+	if t.client.Session == "" || t.client.Strict || t.lease == nil || t.lease.served || t.vendor != nil || t.site.StatesMaxTries() {
+		return false
+	}
+	return !t.known().HasServed(t.exit.id())
+}
+
+// movesSession reports whether the session leaves the exit of t although that is not known to be the cause, because another may do better.
+func (r *request) movesSession(t *Try, now time.Time) bool {
+	return t.mayMoveSession() && r.hasBetterExit(t, now)
 }
 
 // Pass keeps further tries from the exit of t, which has ended with a rejection that nothing is concluded from.

@@ -45,6 +45,8 @@ type lease struct {
 	wanted time.Time
 	// doubted says that the ledger may have ended or moved the session, so it is asked before the next use.
 	doubted bool
+	// served says that the lease has carried something other than rejections.
+	served bool
 	// expiry closes the connections to a capped proxy.
 	expiry clock.Timer
 }

@@ -59,6 +59,9 @@ func (t *Try) Normal(s site.Summary) []*Check {
 		return nil
 	}
 	now, page := m.o.Clock.Now(), &r.query.Page
+	if t.lease != nil {
+		t.lease.served = true
+	}
 	m.observeClass(t, &s, now)
 	checks := m.observe(t, &blocks.Served{Request: t.described(), Grade: s.Grade, Static: s.Static, Large: s.Large}, now)
 	if s.Grade == site.Served && !blocks.IsRobots(page.Path) { // many hosts refuse everything else
@@ -202,6 +205,8 @@ func (t *Try) takeJudgement() (blocks.Judgement, <-chan struct{}) {
 		// Without a control, a request can use up its tries before the other requests have shown that the exit is the cause.
 		r.passed = passedExits{}
 		return blocks.Judgement{Verdict: blocks.Paused}, nil
+	case v != blocks.Forbidden && r.movesSession(t, m.o.Clock.Now()):
+		r.failed.proxies = append(r.failed.proxies, t.spec.Name)
 	case r.client.Session != "" && v == blocks.Unknown:
 	case t.vendor != nil:
 		r.passed.vendorExits = append(r.passed.vendorExits, t.vendor)

@@ -160,6 +160,10 @@ func (r *request) doubtRotation(t *Try, earlier int, now time.Time) {
 	rotation := &t.proxy.quality.Rotation
 	if earlier > 0 {
 		r.escapes = rotation.Unproven()
+		if r.escapes { // that costs the site less than control requests on each connection
+			rotation.RejectedOld(t.proxy.load)
+			r.m.vendor.dropIfFree(t.vendor, now)
+		}
 		return
 	}
 	r.rejectedNew = t.proxy

@@ -149,7 +149,9 @@ type Rank struct {
 	Watched bool
 	// CanExplore says that the site has served no exit of the group, and that the tier has one that it has not rejected yet.
 	CanExplore bool
-	Effort     breadth.Effort
+	// MovesSession says that the request's session has got nothing through its exit, and goes on to another.
+	MovesSession bool
+	Effort       breadth.Effort
 }
 
 // Rank returns that of t.
@@ -161,7 +163,7 @@ func (s *Search) Rank(t *Try) Rank {
 	now := s.m.o.Clock.Now()
 	return Rank{
 		HasDearer: s.hasDearer(t.spec.Tier, now), Unpromising: t.known().Group(t.spec.Group).Unpromising, Watched: watched,
-		CanExplore: s.canExplore(t, now), Effort: s.effort(t.spec.Namespace, now),
+		CanExplore: s.canExplore(t, now), MovesSession: s.movesSession(t, now), Effort: s.effort(t.spec.Namespace, now),
 	}
 }
 

@@ -193,6 +193,7 @@ func (m *Manager) register(t *Try, now time.Time) {
 	m.vendor.use(t.vendor)
 	if t.lease != nil {
 		t.lease.users++
+		t.lease.served = t.lease.served || t.purpose == forRelay
 	}
 }
 

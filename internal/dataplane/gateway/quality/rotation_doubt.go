@@ -21,7 +21,7 @@ type Rotation struct {
 	// site has shown it, and only its rejections count.
 	site           string
 	streak, credit int
-	// pages counts those since the result was accepted.
+	// pages counts those since the result was accepted. Each rejection takes a part off.
 	pages int
 	// disproved is when a result was last dropped.
 	disproved time.Time
@@ -56,6 +56,9 @@ func (r *Rotation) Served(responses int) {
 		r.credit = min(r.credit+1, mostCredit)
 	}
 }
+
+// RejectedOld notes that a site has rejected a connection that it had served. A fixed proxy has then met its limit again.
+func (r *Rotation) RejectedOld(open int) { r.pages = min(r.pages, open) * 3 / 4 }
 
 // RejectedNew notes that a site has rejected the first request of a connection.
 func (r *Rotation) RejectedNew(site string, now time.Time) {

@@ -54,6 +54,9 @@ func (s *State) afterFailure(e *Event) Action {
 	if e.Kind == Failed && e.Sign.Outcome == site.Unreachable && e.Rank.Watched && s.phase != lastResort && !s.BestEffort {
 		return s.afterUnreachable(e)
 	}
+	if t := s.assess(e); s.exploresAfter(&t) {
+		return s.exploreAfter(&t)
+	}
 	t := s.describe(e)
 
 	if e.Fault.Cause == transport.TimedOut && t.sent && t.repeatable && s.checksSilence(e.MaxTries) {

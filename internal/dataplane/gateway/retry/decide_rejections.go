@@ -49,7 +49,7 @@ func (s *State) suspicion(e *Event, awaited bool) *blocks.Rejection {
 
 func (s *State) afterVerdict(e *Event) Action {
 	switch v := e.Verdict; {
-	case v == blocks.Undecided, v == blocks.ExitRefused && s.Binding == StrictSession && s.blocked.sign.Outcome == site.Refused:
+	case v == blocks.Undecided, e.Final, v == blocks.ExitRefused && s.Binding == StrictSession && s.blocked.sign.Outcome == site.Refused:
 		return s.abandon(e)
 	case v == blocks.ExitRefused, v == blocks.Paused, v == blocks.Presumed, v == blocks.Guessed:
 		return s.afterExitsFault(e)

@@ -96,13 +96,41 @@ func (s *State) endsBriefEffort(e *Event, step Step) bool {
 	return s.brief.tries > 0 && isLast && e.Kind != Normal
 }
 
-// explores reports whether a request that no control could help goes on to an exit that the site has not seen. The site may accept only a
+// mayExplore reports whether the request goes on to an exit that the site has not rejected, beyond its maxTries. The site may accept only a
 // few addresses, and the request may be all that its client has. Where a higher tier is at hand, the usual rules get the page sooner.
+func (s *State) mayExplore(e *Event) bool {
+	if s.blocked.explored >= maxExplored || !e.Now.Before(s.Deadline) {
+		return false
+	}
+	if s.inSession() {
+		return e.Rank.MovesSession && e.Verdict != blocks.Forbidden
+	}
+	return e.Rank.CanExplore && !e.Rank.HasDearer && s.Binding == Unbound
+}
+
+// explores is mayExplore after a verdict, unless that has shown the URL to be the cause.
 func (s *State) explores(e *Event) bool {
-	b := &s.blocked
-	isUnexplained := e.Verdict == blocks.Unknown || e.Verdict == blocks.Occasional || e.Unproven
-	mayGoOn := b.explored < maxExplored && e.Now.Before(s.Deadline) && s.Binding == Unbound
-	return isUnexplained && mayGoOn && e.Rank.CanExplore && !e.Rank.HasDearer && blocks.MayBeBan(b.sign)
+	isUnexplained := e.Verdict != blocks.Forbidden || e.Unproven
+	return isUnexplained && blocks.MayBeBan(s.blocked.sign) && s.mayExplore(e)
+}
+
+// exploresAfter is mayExplore after a connection that the site may have turned away.
+func (s *State) exploresAfter(t *failedTry) bool {
+	// Only a reset shows that the site is up, and a site that is down moves no session.
+	turnedAway := t.Sign == site.Reset
+	if !s.inSession() {
+		turnedAway = turnedAway || t.Sign == site.NoConnection
+	}
+	return turnedAway && t.blame == exits.BlameUnclear && !t.isFinal() && !t.ClientLeft && s.mayExplore(t.Event)
+}
+
+// exploreAfter is explore after such a connection.
+func (s *State) exploreAfter(t *failedTry) Action {
+	s.failures.last = t.cause
+	a := s.explore(t.Event)
+	a.Cause = t.cause
+	a.Blame = t.blame
+	return a
 }
 
 // explore tries the next exit at once. It leaves the request its last two tries with their pauses, in case the site fails only for a moment.

@@ -1,0 +1,79 @@
+package blocks
+
+import (
+	"hash/maphash"
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+const (
+	// maxBadURLs bounds the URLs that a site remembers as given back.
+	maxBadURLs = 64
+	// urlsToDoubtRetries is how many URLs must be given back with a sign, without a retry having helped, before the next get fewer tries.
+	urlsToDoubtRetries = 3
+)
+
+// badURLs is what the URLs have shown that kept failing through exits that work.
+type badURLs struct {
+	recent []badURL
+	// inVain counts them by their sign, since a retry has last helped against that sign.
+	inVain map[site.Sign]int
+}
+
+type badURL struct {
+	principal   string
+	hash, login uint64
+	sign        site.Sign
+}
+
+func badURLOf(r *Request, sign site.Sign) badURL {
+	return badURL{principal: r.Origin.Principal, hash: r.hash() + maphash.String(urlSeed, r.Origin.Host), login: r.Login, sign: sign}
+}
+
+func (b *badURLs) add(r *Rejection) {
+	if b.has(r) {
+		return
+	}
+	b.recent = append(b.recent, badURLOf(&r.Request, r.Sign))
+	b.recent = slices.Delete(b.recent, 0, max(len(b.recent)-maxBadURLs, 0))
+	if b.inVain == nil {
+		b.inVain = map[site.Sign]int{}
+	}
+	b.inVain[r.Sign]++
+}
+
+func (b *badURLs) has(r *Rejection) bool {
+	return slices.Contains(b.recent, badURLOf(&r.Request, r.Sign))
+}
+
+// served forgets a URL that works after all.
+func (b *badURLs) served(r *Request) {
+	if len(b.recent) == 0 {
+		return
+	}
+	served := badURLOf(r, site.Sign{})
+	b.recent = slices.DeleteFunc(b.recent, func(bad badURL) bool {
+		if bad.hash == served.hash {
+			delete(b.inVain, bad.sign)
+		}
+		return bad.hash == served.hash
+	})
+}
+
+// isClientsRetry reports whether r only repeats a URL that was just given back. The client's retries and the gateway's would multiply, and
+// such a URL would pause one exit after the other. A stated end still binds, and a refusal has its own small number of tries.
+func (j judge) isClientsRetry(r *Rejection, x *exit) bool {
+	isError := r.Sign.Outcome == site.Failed || r.Sign.Outcome == site.Limited
+	return isError && !r.Sign.NamesEnd && x.served && j.knows(meansBadURL, r.Sign) && j.site.badURLs.has(r)
+}
+
+// retriesAreInVain reports whether the sign of r has lately meant a bad URL, and nothing else.
+func (j judge) retriesAreInVain(r *Rejection) bool {
+	hasOtherMeaning := j.knows(meansChance, r.Sign) || j.knows(meansLimit, r.Sign) || j.site.Logins.limitedBy(r)
+	if hasOtherMeaning || r.Sign.NamesEnd || !j.knows(meansBadURL, r.Sign) {
+		return false
+	}
+	// A limit that has just begun shows in the number of rejections, before any retry could succeed.
+	return j.site.badURLs.inVain[r.Sign] >= urlsToDoubtRetries && j.site.history.rejections.count() < frequentAtSite
+}

@@ -1,0 +1,34 @@
+package blocks
+
+import "math"
+
+// firstTries is about the very first try of each exit of a group. Some sites refuse most of a vendor's addresses and serve the others, so
+// a run of refused IDs says something about the group only if it is unusually long.
+type firstTries struct {
+	// inARow counts the rejections since one was last served.
+	inARow int
+	// served counts those that were, and afterRejection those among them that have ended a run.
+	served, afterRejection float64
+}
+
+func (f *firstTries) addServed() {
+	const decay = 0.98
+	f.served = decay*f.served + 1
+	f.afterRejection *= decay
+	if f.inARow > 0 {
+		f.afterRejection++
+	}
+	f.inARow = 0
+}
+
+// runIsUsual reports whether chance explains the present run. Each earlier run counts once, so that an outage does not make long runs usual.
+func (f *firstTries) runIsUsual() bool {
+	const mostRefused, unlikely = 0.85, 0.01
+	refused := min(f.afterRejection/(f.served+1), mostRefused)
+	return math.Pow(refused, float64(max(f.inARow, 1))) > unlikely
+}
+
+// expectsRejectionOf reports whether x is a new ID that the site has rejected as it does many others.
+func (g *group) expectsRejectionOf(x *exit) bool {
+	return x.Disposable && !x.served && g.firstTries.runIsUsual()
+}
