@@ -105,3 +105,28 @@ func TestOneRequestThatIsAlwaysToldToWaitASecondSparesTheSite(t *testing.T) {
 		return bounds{lost: 1, rejected: 15}
 	}}.run(t, unchanged)
 }
+
+func TestASessionThatHasGotNothingLeavesAnExitThatNeverWorks(t *testing.T) {
+	with := func(r *rejection) func(*setup) bounds {
+		return func(s *setup) bounds {
+			s.sessions = true
+			s.cookies = true
+			s.clients = 3
+			s.pages = 60
+			s.model = among(18, always(r))
+			return bounds{rejected: 200}
+		}
+	}
+	cases{"403": with(status(403)), "503": with(status(503)), "a close": with(closed)}.run(t, listOfTwenty)
+}
+
+func TestTheRetriesOfAClientAndOfTheGatewayDoNotMultiply(t *testing.T) {
+	with := func(code int) func(*setup) bounds {
+		return func(s *setup) bounds {
+			s.retries = 3
+			s.model = pages(oneInTen, status(code))
+			return bounds{lost: 100, rejected: 100 * 7}
+		}
+	}
+	cases{"500": with(500), "429": with(429)}.run(t, listOfTwenty)
+}

@@ -47,6 +47,9 @@ func (j judge) approachFor(r *Rejection, x *exit, g *group) approach {
 	case r.hasNoGuessLeft(), !knownLimit && r.isDueForControl():
 		// The URL must be judged before it pauses further exits, or is given back.
 		return ask
+	case x.Disposable && !x.served && r.keepsFailing():
+		// A vendor has a new ID for each try, so the exits would get the blame for ever.
+		return ask
 	case j.retriesAreInVain(r) && r.isSuspect():
 		// One control ends the tries.
 		return ask
@@ -125,3 +128,6 @@ func (r *Rejection) isDueForControl() bool {
 
 // isFourthTry picks the tries that get a control although their cause seems to be known.
 func (r *Rejection) isFourthTry() bool { return len(r.Earlier)%4 == 3 }
+
+// keepsFailing reports whether the URL of r is due for a control although it has met only exits that were never served.
+func (r *Rejection) keepsFailing() bool { return !r.isFirst() || len(r.Earlier)%3 == 2 }

@@ -49,7 +49,11 @@ func (o *observation) silenceChecked(x *exit, q *Check, c *ControlResult) {
 	h.trouble.since = cmp.Or(h.trouble.since, o.now)
 	q.trusted = true
 	x.check = q
-	o.confirm(x, q, exitEvent{sign: site.Timeout, sent: q.silentSince})
+	since := q.silentSince
+	if x.meter.latest.After(since) || x.meter.warnedAt.After(since) { // the site has responded meanwhile, so that silence had another cause
+		since = o.now
+	}
+	o.confirm(x, q, exitEvent{sign: site.Timeout, sent: since})
 }
 
 // answered acts on what a control shows about the rejections of x.

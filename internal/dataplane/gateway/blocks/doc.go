@@ -10,7 +10,7 @@
 // questions, and signs differ only in the table of signs.go.
 //
 //  1. Is it the URL? A Check (check.go) sends a control request (control.go) through the same exit, unless a cheaper
-//     approach (judge.go) will do. If that is normal, the URL, the request's credentials (login.go) or chance is to blame.
+//     approach (approach.go) will do. If that is normal, the URL, the request's credentials (login.go) or chance is to blame.
 //  2. Is it lasting? Otherwise the exit is paused, and tested after growing times (exit.go). If it works again, the rejection was a limit,
 //     from which a rate is learned (rates.go).
 //  3. Is it the address? A lasting rejection bans the exit if others are served meanwhile. purchase.go alone decides that.
@@ -30,5 +30,57 @@
 //	                                  └──── lasting, and the address is the cause ──────────┘
 //
 // Each group of exits has a circuit breaker (group.go). What has been learned about the site as a whole is in signs.go and history.go, and
-// findings.go puts it into words for the operator.
+// findings.go puts it into words for the operator. A section with a limit of its own is a Site too (section.go).
+//
+// # Words
+//
+//   - A control is a request of the gateway's own, for a URL that is expected to work.
+//   - A check is a series of controls through one exit.
+//   - A test is a request or a control through an exit that is held back, which shows whether that is still necessary.
+//   - A trial asks whether another address helps: it is a request through a blocked group, or the replacement of one exit.
+//   - A probe is the operator's health check of a proxy, and never goes to the site.
+//
+// # Rules and thresholds
+//
+// A failed connection gets here only if package quality cannot put it down to its proxy. The rejections of a small host that has never served
+// a broad crawl do not get here at all (package breadth).
+//
+// Is it the URL? If in doubt, the gateway sends a control through the same exit, without cookies and authorization. It fetches the Site's
+// controlPath, or else a recent page of the same principal or /, with a random parameter _ to bypass caches. It prefers a page with the same
+// first path segment. Where traffic has a price, it tries HEAD first.
+//
+//   - If the control works, the request gets maxTries tries, or two if the URL is forbidden, and more while the site rejects many working URLs.
+//     Cached responses and static files do not count, because banned addresses often get those.
+//   - Once three URLs were given back with a sign against which no retry has helped, further URLs get two tries. A URL that was just given
+//     back with a server error or 429 gets one (bad_urls.go).
+//   - If several URLs with the same cookies or authorization are rejected, only those requests are paused and paced.
+//   - If the control is rejected, the exit is to blame. If no control is possible, that takes ten different rejected URLs. Such tries do not
+//     count against maxTries.
+//
+// Is it lasting? The exit is paused until the end that the site states, for at most a day, or else tested after 0.25, 1, 4 and 11 seconds, and
+// at least every five minutes. If it works again, the gateway learns a rate. A stated end bans nothing until it has twice proved false, and one
+// request tests it every five minutes.
+//
+// Is it the address? A lasting rejection bans the exit if others are served meanwhile. After a recent limit, it must last at least a minute.
+//
+//   - If all exits are rejected together, a pool replaces one as a trial. For 429, 503 and a firewall, it does so at most once in ten minutes,
+//     whatever the site. After a refusal, the next trial for that site follows a minute after the new exit was refused too, and then at
+//     doubling intervals.
+//   - For an hour after a ban, the same refusal or firewall bans without waiting. So do a challenge, a Site's rule, and any refusal of a
+//     rotating vendor.
+//   - A member of a pool is banned only for a site that is still being crawled. Any other exit is never banned because of one section.
+//   - While requests wait, a banned exit is tested every 15 to 120 seconds. Its cooldown ends if it works, unless the Site sets cooldown.
+//
+// If a crawl sends only POSTs, the gateway fetches / every five minutes to have a page for controls. If / does not work, three different
+// POSTs that are refused in a row pause the exit.
+//
+// If a site refuses a whole group, replacing its exits would only cost money:
+//
+//   - A refused exit that has never worked is set aside for a minute, and banned only once another exit of its group works.
+//   - A group is blocked when all its exits, or three in a row, are set aside. That takes ten if it has worked before or is a rotating vendor,
+//     and more if the site refuses many of that vendor's addresses anyway (first_tries.go).
+//   - One request tries a blocked group after a minute, and at doubling intervals up to an hour. If no other group is left, a failed trial bans
+//     its exit, so that the next has a new address.
+//   - If every group is blocked, a request waits for the next trial. If that comes after its wait, the request is sent once without retries.
+//   - Uninspected tunnels and leases skip a blocked group only if another is usable.
 package blocks

@@ -110,7 +110,7 @@ func (o *observation) beginCheck(x *exit, r *Rejection) {
 	}
 	x.reschedule(sent)
 	x.check = q
-	if !o.isWorthSending(control, x) {
+	if !o.isWorthSending(control, x, r) {
 		q.Control = Control{}
 		o.withoutControl(x, q)
 		return
@@ -119,12 +119,14 @@ func (o *observation) beginCheck(x *exit, r *Rejection) {
 }
 
 // isWorthSending reports whether a control could tell anything about x. The front page cannot if it is refused to the whole group.
-func (o *observation) isWorthSending(control Control, x *exit) bool {
+func (o *observation) isWorthSending(control Control, x *exit, r *Rejection) bool {
 	if control.Source != FrontPage {
 		return control.Source != None
 	}
 	refusedBefore := o.group(x.Group).frontPageRefused && !x.served
-	return x.role == noRole && !refusedBefore
+	// A request that goes from exit to exit at a site that has served none has had that answer twice.
+	answered := r.Sign.Outcome == site.Refused && len(r.Earlier) >= 2 && o.site.history.first.IsZero()
+	return x.role == noRole && !refusedBefore && !answered
 }
 
 // servedElsewhere suspects an exit again, unless the question has been settled since.

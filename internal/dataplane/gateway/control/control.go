@@ -124,6 +124,9 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) exits.Cont
 		return exits.ControlResult{Summary: summary, Conclusive: summary.Outcome == site.Unreachable && !t.WasCut() && s.life.Err() == nil}
 	}
 	defer resp.Body.Close()
+	if c.NeedsConnection && resp.Length <= maxDrained { // a slow body would otherwise close it
+		resp.Body.Peek(maxDrained, s.o.Timeout/3)
+	}
 	summary := Summarize(t, attempt, req, resp, s.o.Clock.Now())
 	s.o.Usage.AddControl(t.UsageKey(), summary, true)
 	if resp.Length <= maxDrained {

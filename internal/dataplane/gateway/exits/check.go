@@ -79,6 +79,8 @@ type ControlRequest struct {
 	// Slowest is about the longest time that the site's recent responses have taken.
 	Slowest    time.Duration
 	Connection quality.Connection
+	// NeedsConnection says that the next control request may have to use the same one.
+	NeedsConnection bool
 }
 
 // ControlResult is what a control request has shown.
@@ -124,6 +126,7 @@ func (c *Check) request(step blocks.Step) *ControlRequest {
 	metered := t.spec.PerGB > 0 || t.vendor != nil || t.proxy.coverage.Load() != nil
 	return &ControlRequest{
 		Try: t, Step: step, Slowest: c.origin.slowest, Costly: metered && c.check.Control.Large && !step.Full, Connection: c.rotation.connection(),
+		NeedsConnection: c.rotation != nil && c.rotation.test != nil,
 	}
 }
 

@@ -49,8 +49,9 @@ func (m *Manager) learnRate(t *Try, limit blocks.Limit, now time.Time) {
 // connection. If it is rejected too, a quality.RotationTest repeats it before package blocks gets the result, so the entry stays out of use.
 // Whatever the result, no client gets a rejected connection again.
 type rotationCheck struct {
-	budget   *quality.RotationBudget
-	listSize int
+	budget      *quality.RotationBudget
+	listSize    int
+	neverServed bool
 	// outcome is that of the rejection. mayTest says that the budget allows a test, and that requests still wait for the verdict.
 	outcome site.Outcome
 	mayTest bool
@@ -72,7 +73,10 @@ func newRotationCheck(t *Try, now time.Time) *rotationCheck {
 		return nil
 	}
 	budget := t.Performance().group(now).RotationBudget(occasion)
-	return &rotationCheck{budget: budget, listSize: listSize, outcome: sign.Outcome, mayTest: budget.HasRoom(now)}
+	return &rotationCheck{
+		budget: budget, listSize: listSize, outcome: sign.Outcome, mayTest: budget.HasRoom(now),
+		neverServed: !occasion.SiteHasWorked && sign.Outcome == site.Refused,
+	}
 }
 
 // connection returns the connection for the next control request. c can be nil.
@@ -118,7 +122,7 @@ func (c *rotationCheck) begin(got *ControlResult, reply quality.Reply, now time.
 	c.budget.Spend(now)
 
 	c.first = *got
-	c.test = &quality.RotationTest{ListSize: c.listSize}
+	c.test = &quality.RotationTest{ListSize: c.listSize, NeverServed: c.neverServed}
 	return quality.Testing
 }
 

@@ -82,13 +82,15 @@ func (m *Manager) observeClass(t *Try, s *site.Summary, now time.Time) {
 // observeControl is observeClass for a control request to that path.
 func (m *Manager) observeControl(t *Try, path string, s *site.Summary, now time.Time) {
 	control := sections.Request{Class: sections.ClassOf(t.host, path), Exit: t.exit.id(), Sent: t.sent}
-	m.observeSections(t, &sections.Response{Request: control, Path: path}, s, now)
+	if m.evidence.sectionsOf(t.siteKey()).Knows(control.Class) { // a page that no client wants is no reason to separate anything
+		m.observeSections(t, &sections.Response{Request: control, Path: path}, s, now)
+	}
 }
 
 func (m *Manager) observeSections(t *Try, response *sections.Response, s *site.Summary, now time.Time) {
 	switch {
 	case s.Outcome == site.Normal:
-		response.Static = s.Static
+		response.Static = s.Static || s.Grade != site.Served
 	case blocks.MayLimitSection(s.Sign):
 		response.Sign = s.Sign
 		response.RetryAfter = s.RetryAfter

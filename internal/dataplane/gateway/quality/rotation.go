@@ -13,6 +13,8 @@ const (
 
 	// testsPerList is after how many tests without a rotating entry a list is not tested for a while.
 	testsPerList = 2
+	// longerSearch is how many more connections look for a first page through a list's only entry.
+	longerSearch = 5
 )
 
 // Connection says which connection through an entry a control request uses.
@@ -76,9 +78,11 @@ var testSteps = [...][]Connection{
 type RotationTest struct {
 	// ListSize counts the entries. Only a list with hardly another entry needs one that MayRotate.
 	ListSize int
+	// NeverServed says that the site has served nothing yet, so that a fixed proxy has little to lose by a longer search.
+	NeverServed bool
 
-	phase testPhase
-	step  int
+	phase          testPhase
+	step, searched int
 }
 
 // Next returns the connection for the next request.
@@ -93,6 +97,9 @@ func (t *RotationTest) Take(reply Reply) RotationResult {
 	switch {
 	case t.phase == searching && reply == Served:
 		return t.enter(comparing)
+	case t.phase == searching && t.NeverServed && t.ListSize == 1 && t.searched < longerSearch:
+		t.searched++
+		return Testing
 	case t.phase == searching:
 		return t.advance(Fixed)
 	case t.phase == comparing && reply == expected:

@@ -128,7 +128,10 @@ func (s *State) afterForbidden(e *Event) Action {
 	looksLikeLimit := b.sign.NamesEnd || rejectsMany
 	mayBeLimit := e.Verdict == blocks.Unknown && looksLikeLimit
 	excused := 0
-	if mayBeLimit && !e.Rank.HasDearer {
+	// A stated end from a group that works is worth more patience than a higher tier is worth its price.
+	statesLimit := b.sign.NamesEnd && rejectsMany
+	worthPatience := !e.Rank.HasDearer || statesLimit
+	if mayBeLimit && worthPatience {
 		excused = e.Excused
 	}
 	b.inTier++
@@ -146,7 +149,7 @@ func (s *State) afterForbidden(e *Event) Action {
 		return later
 	case s.inSession(), s.Binding == Login && e.Verdict == blocks.Forbidden:
 	// A URL is no reason to move a session, and another exit could only get the login form.
-	case tierHasFailed && !staysInTier, e.Rank.HasDearer && b.spent+1 == e.MaxTries:
+	case tierHasFailed && !staysInTier, e.Rank.HasDearer && b.spent+1 == e.MaxTries+excused:
 		// A site can forbid a URL to a whole network, so a higher tier gets at least the last try.
 		b.inTier = 0
 		return Action{Step: Retry, MoveUp: true}

@@ -96,6 +96,9 @@ func (l *limit) takeOwn(r *Response, now time.Time) {
 
 func (l *limit) served(r *Response) {
 	l.failingSince = time.Time{}
+	if l.phase == separate && r.Sent.After(l.rejected) {
+		l.Proven = true
+	}
 	if r.WasRejected {
 		l.Proven = true
 		if l.lead > 0 && !l.contradicted { // a limit on the whole site would more likely have met another class

@@ -31,7 +31,7 @@ const (
 type Section struct {
 	// Key takes the place of site.Site.Key, and Name is as in gatewayapi.Finding.Section.
 	Key, Name, Host string
-	// Proven says that the site calls the rejections a limit, or that a rejected URL has worked later.
+	// Proven says that the site calls the rejections a limit, or that the section has worked since.
 	Proven bool
 }
 
@@ -48,7 +48,7 @@ type Request struct {
 type Response struct {
 	Request
 	Host, Path string
-	// Sign is zero for a normal response. RetryAfter and Static are as in site.Summary.
+	// Sign is zero for a normal response. RetryAfter is as in site.Summary. Static is also set for a redirect or a missing page.
 	Sign       site.Sign
 	RetryAfter time.Duration
 	Static     bool

@@ -1,0 +1,64 @@
+package blocks
+
+import (
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
+	outages := func(n int) func(scene, *incident) {
+		return func(s scene, _ *incident) {
+			s.site.exits["b"] = &exit{served: true}
+			s.site.history.outages = n
+			s.site.history.outage = period{epoch, at(2)}
+		}
+	}
+	unchanged := func(scene, *incident) {}
+	for _, c := range []struct {
+		name   string
+		sign   site.Sign
+		proven int
+		change func(scene, *incident)
+		want   string
+	}{
+		{"one rejection may be chance", tooMany, 1, unchanged, "none"},
+		{"unless it states an end", tooManyTill, 1, unchanged, "exit"},
+		{"but not if its URL never works", tooManyTill, 0, unchanged, "none"},
+		{"one rejection lowers a known rate", tooMany, 1, func(s scene, i *incident) { s.learn(meansLimit, i.sign) }, "isolated"},
+		{"three in a row", forbidden, 3, unchanged, "exit"},
+		{"errors come in clusters", badGateway, 4, unchanged, "none"},
+		{"but not in such long ones", badGateway, 5, unchanged, "exit"},
+		{"frequent ones at one exit", unavailable, 1, func(s scene, _ *incident) { s.exit.meter.recent.mark(5) }, "exit"},
+		{"frequent ones at all exits", unavailable, 1, func(s scene, i *incident) { s.site.rates = rates{recent: 0x7f, sign: i.sign} }, "site"},
+		{"the exit is still rejected", tooMany, 3, func(_ scene, i *incident) { i.reopened = time.Time{} }, "none"},
+		{"it was tested too late", tooMany, 3, func(_ scene, i *incident) { i.reopened = at(60) }, "none"},
+		{"it had never been served", tooMany, 3, func(_ scene, i *incident) { i.unserved = true }, "none"},
+		{"nor had any other", tooMany, 3, func(s scene, _ *incident) { s.site.history.first = at(1) }, "none"},
+		{"one outage may be a restart", unavailable, 3, outages(1), "none"},
+		{"a second is a limit", unavailable, 3, outages(2), "site"},
+		{"so is one with 429", tooMany, 1, outages(1), "site"},
+		{"no firewall is that strict", site.NoConnection, 3, func(_ scene, i *incident) { i.accepted.count = 2 }, "none"},
+	} {
+		s := newScene(c.sign)
+		i := &incident{exit: s.exit, sign: c.sign, began: epoch, last: at(1), reopened: at(2), proven: c.proven, accepted: run{count: 30, since: at(-10)}}
+		c.change(s, i)
+		got := "none"
+		switch limit, found := (rateLearner{s.moment}).limitIn(i); {
+		case !found:
+		case limit.Isolated:
+			got = "isolated"
+		case limit.Exits > 0:
+			got = "site"
+		default:
+			got = "exit"
+			if limit.Accepted != 30 || limit.Span.Duration() != 10*time.Second {
+				t.Errorf("%s: %+v is not what the exit has got", c.name, limit)
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s: the limit is %s, want %s", c.name, got, c.want)
+		}
+	}
+}

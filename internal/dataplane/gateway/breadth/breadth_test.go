@@ -1,0 +1,50 @@
+package breadth
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+func TestTheEffortFollowsTheCrawl(t *testing.T) {
+	var table Table
+	now := time.Now()
+	h := table.Request("team", "shop.test", now)
+	want := func(when string, h *Host, at time.Time, effort Effort, findings int) {
+		t.Helper()
+		if h.Effort(at) != effort || len(table.Findings(at)) != findings {
+			t.Errorf("%s: the effort is %d, and the findings are %v", when, h.Effort(at), table.Findings(at))
+		}
+	}
+	want("alone", h, now, Full, 0)
+	for n := range manyHosts {
+		table.Request("team", fmt.Sprint(n), now)
+	}
+	want("among many hosts", h, now, Brief, 0)
+	want("for another principal", table.Request("other", "shop.test", now), now, Full, 0)
+	h.GiveUp("ns")
+	want("once it is given up", h, now, Single, 1)
+	want("after the broad crawl", h, now.Add(memory), Full, 0)
+	h.Served(now)
+	want("after a page", h, now, Full, 0)
+	for range fewURLs {
+		h = table.Request("team", "0", now)
+	}
+	want("with many URLs", h, now, Full, 0)
+}
+
+func TestEverNewHostsDisplaceOnlyThoseOfTheirPrincipal(t *testing.T) {
+	var table Table
+	now := time.Now()
+	table.Request("other", "shop.test", now)
+	for n := range 3 * maxHosts {
+		table.Request("team", fmt.Sprint(n), now)
+	}
+	if table.hosts.Size() != maxHosts+1 || table.Find("other", "shop.test") == nil {
+		t.Errorf("the table has %d hosts, or has lost the other principal's", table.hosts.Size())
+	}
+	table.Sweep(now.Add(2 * memory))
+	if table.hosts.Size()+len(table.crawls) > 0 {
+		t.Error("a sweep has left records")
+	}
+}
