@@ -134,6 +134,9 @@ func (n *flakyNetwork) RoundTrip(ctx context.Context, req *message.Request, a *t
 	body.fault = c.NextResponse()
 	r := n.exchange(waiting, c, req, body.fault)
 	switch {
+	case r.drops && !reused: // a host that drops packets never accepts the connection
+		sleep(open, a.ConnectTimeout)
+		return nil, &transport.Fault{Cause: transport.TimedOut, Progress: transport.Connected}
 	case waiting.Err() == context.DeadlineExceeded:
 		return nil, &transport.Fault{Cause: transport.TimedOut, Progress: transport.Sent, Reused: reused}
 	case r.refuses && !reused:
@@ -179,6 +182,9 @@ func (n *flakyNetwork) exchange(ctx context.Context, c connection, req *message.
 		n.sites.render(ctx)
 		n.sites.leave(c.address, req)
 		r = status(http.StatusOK)
+	}
+	if r.drops && c.idleSince.IsZero() {
+		return r
 	}
 	if fault.Limit == 0 || r.drops {
 		sleep(ctx, n.Silence)

@@ -21,10 +21,11 @@ func (f *firstTries) addServed() {
 	f.inARow = 0
 }
 
-// runIsUsual reports whether chance explains the present run. Each earlier run counts once, so that an outage does not make long runs usual.
+// runIsUsual reports whether chance explains the present run. Each earlier run counts once, and the first not at all, so that
+// an outage does not make long runs usual.
 func (f *firstTries) runIsUsual() bool {
 	const mostRefused, unlikely = 0.85, 0.01
-	refused := min(f.afterRejection/(f.served+1), mostRefused)
+	refused := min(max(f.afterRejection-1, 0)/max(f.served, 1), mostRefused)
 	return math.Pow(refused, float64(max(f.inARow, 1))) > unlikely
 }
 

@@ -25,7 +25,7 @@ func (r *request) effort(namespace string, now time.Time) breadth.Effort {
 	}
 	governing := r.m.view.siteOf(namespace, r.query.Host)
 	// The hosts of a Site share their limits and bans, so a page from one of them counts for all.
-	siteHasServed := governing.Spec != nil && r.m.evidence.about(namespace, r.query.Host).Overview().Reached
+	siteHasServed := governing.Key != r.query.Host && r.m.evidence.about(namespace, r.query.Host).Overview().Reached
 	if governing.StatesMaxTries() || siteHasServed {
 		return breadth.Full
 	}
