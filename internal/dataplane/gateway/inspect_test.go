@@ -175,9 +175,10 @@ func TestInspect_KeepsMessagesAsTheyAre(t *testing.T) {
 	w.want("its trailer", final.Trailer.Get("Checksum"), "42")
 	resp := c.ask("GET", "/cookies", host+"Cookie: a=1\r\ncookie: b=2\r\n")
 	w.want("repeated fields", fmt.Sprint(resp.Header["Set-Cookie"], resp.Header["X-Egress-Result"]), "[a=1 b=2] []")
-	if text(c.ask("GET", "/", host)) != large {
+	if text(c.ask("GET", "/large", host)) != large {
 		t.Error("a large body has changed")
 	}
+	w.history("/large") // the client has the last byte before the connection to the site is free again
 	uploader := g.crawler("")
 	uploader.header.Set("Expect", "100-continue")
 	if uploader.do("POST", "/upload", strings.NewReader(large)).body != large {

@@ -17,6 +17,8 @@ const (
 	maxBookBytes = 1 << 20
 	// postsBeforeCheck spares the sites that get only a login or a form a request for their front page.
 	postsBeforeCheck = 4
+	// After the first few, a class gets a check for every pagesPerClassCheck pages.
+	pagesPerClassCheck, maxClassDebt = 100, 500
 )
 
 // Audience says who may use a control: one principal, for the exits of one group. A control is sent with the header fields of the blocked
@@ -102,6 +104,8 @@ func (c *controlState) needs(offer Control, now time.Time) bool {
 // controlBook has the controls of one site. Their sizes estimate their bytes.
 type controlBook struct {
 	byAudience fair.LRU[Audience, *controlState]
+	// classDebt is the number of pages that would pay for the checks of classes so far.
+	classDebt int
 }
 
 func (b *controlBook) open(a Audience, now time.Time) *controlState {
@@ -133,7 +137,7 @@ func (b *controlBook) offer(e *Served, now time.Time) (_ question, _ Control, wa
 	case e.Use == AsSent:
 		b.learnPage(&e.Origin, e.Exit, page, now)
 	default:
-		return isPageUsable, page, !e.BestEffort && b.wantsCheck(e.Origin.inClass(), page, now)
+		return isPageUsable, page, !e.BestEffort && b.wantsPage(&e.Origin, page, now)
 	}
 	return 0, Control{}, false
 }
@@ -191,6 +195,19 @@ func (b *controlBook) keepBest(a Audience, offer Control, now time.Time) *contro
 	c.Large = offer.Large
 	c.learned = now
 	return b.open(a, now) // the size has changed
+}
+
+// wantsPage is wantsCheck for the whole host, or else for the class of the page. A site can have many classes, so their checks are rationed.
+func (b *controlBook) wantsPage(origin *Origin, offer Control, now time.Time) bool {
+	b.classDebt = max(b.classDebt-1, 0)
+	if b.wantsCheck(origin.Audience, offer, now) {
+		return true
+	}
+	if origin.Class == (sections.Class{}) || b.classDebt > maxClassDebt || !b.wantsCheck(origin.inClass(), offer, now) {
+		return false
+	}
+	b.classDebt += pagesPerClassCheck
+	return true
 }
 
 // wantsCheck reports whether the URL of a GET with cookies or authorization should be fetched once without them. It asks for that ever

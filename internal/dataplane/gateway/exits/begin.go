@@ -17,6 +17,7 @@ func (r *request) begin(p *proxy, l *lease, now time.Time) *Try {
 	if r.inspected() {
 		t.purpose = forInspection
 		r.crawled.Tried(now)
+		t.Effort = r.effort(t.spec.Namespace, now)
 		known := t.known()
 		standing := known.Standing(m.evidence.describe(e), now)
 		t.isTest = (standing.Test || standing.Trial) && !r.query.Page.BestEffort && !r.lastResort

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 )
 
 // Blame says who has caused a try to fail. A site that is down counts against no proxy.
@@ -135,6 +136,9 @@ func (t *Try) ReachedSite() {
 	defer t.m.mu.Unlock()
 	now := t.m.o.Clock.Now()
 	for _, suspect := range failed.suspects {
+		if suspect.proxy == t.proxy && suspect.Effort != breadth.Full { // the transport would otherwise have repeated that connection itself
+			continue
+		}
 		suspect.blame()
 		if suspect.proxy != t.proxy {
 			t.m.health.strike(suspect, now)

@@ -23,6 +23,8 @@ type Try struct {
 	request *request
 	client  *Client
 	host    string
+	// Effort is that of the request when the try began.
+	Effort breadth.Effort
 	// crawled is as in request.
 	crawled *breadth.Host
 	exit

@@ -4,6 +4,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
@@ -11,8 +12,8 @@ import (
 
 const (
 	// briefTries is how many exits of a tier a brief effort tries if the host may refuse only some addresses, and briefRetries if only
-	// chance could help. A connection gets one try more than that, because it costs the host nothing.
-	briefTries, briefRetries = 4, 2
+	// chance could help. briefConnections is for a connection that fails.
+	briefTries, briefRetries, briefConnections = 4, 2, 3
 	// maxExplored bounds the exits that one request tries at a site that has served none so far.
 	maxExplored = 20
 )
@@ -22,6 +23,8 @@ type briefEffort struct {
 	// tries counts those in tier, and is 0 unless the effort has been brief.
 	tries int
 	tier  policy.Tier
+	// waitedForRoom says that the request has had its extra try for a proxy that may have been full.
+	waitedForRoom bool
 }
 
 // isBrief reports whether e is a failure or a rejection for which the host is not worth a pause or a control request.
@@ -44,8 +47,8 @@ func briefLimit(e *Event) int {
 	case e.Sign == site.Timeout, e.Fault.Cause == transport.TimedOut, e.Fault.Cause == transport.HandshakeTimedOut:
 		// Second tries have had their chance, and the client has waited long enough.
 		return 1
-	case e.Sign.Outcome == site.Unreachable:
-		return briefRetries + 1
+	case e.Kind == Failed && e.Fault.Cause != transport.Untrusted:
+		return briefConnections
 	case blocks.MayBeBan(e.Sign):
 		return briefTries
 	}
@@ -57,8 +60,12 @@ func (s *State) tryBriefly(e *Event) (_ Action, goesOn bool) {
 	if s.brief.tier != e.Tier {
 		s.brief = briefEffort{tier: e.Tier}
 	}
-	s.brief.tries++
 	s.blocked.wait = exits.NoWait
+	if e.MadeRoom && e.Rank.Effort == breadth.Brief && !s.brief.waitedForRoom { // the refusal may have been the proxy's
+		s.brief.waitedForRoom = true
+		return Action{Step: Retry, SameExits: true, NotBefore: e.Now.Add(forLuck.first)}, true
+	}
+	s.brief.tries++
 	if s.brief.tries < briefLimit(e) {
 		return Action{Step: Retry}, true
 	}
@@ -74,7 +81,7 @@ func (s *State) afterBriefRejection(e *Event) Action {
 	}
 	s.blocked.responses++
 	s.failures = failures{}
-	a.PassExit = true
+	a.PassExit = !a.SameExits
 	return a
 }
 
@@ -88,6 +95,18 @@ func (s *State) afterBriefFailure(e *Event) Action {
 	a.Cause = t.cause
 	a.Blame = t.blame
 	return a
+}
+
+// persistence says how often the transport repeats a connection that the proxy cannot open. Most such hosts are dead, so only the last
+// connection of a brief effort asks whether the proxy is merely full.
+func (s *State) persistence(effort breadth.Effort) transport.Persistence {
+	switch {
+	case effort == breadth.Full, s.inSession():
+		return transport.RepeatAll
+	case effort == breadth.Brief && s.brief.tries+1 >= briefConnections:
+		return transport.RepeatForRoom
+	}
+	return transport.RepeatNone
 }
 
 // endsBriefEffort reports whether the step after e ends a brief effort without a page.
@@ -117,7 +136,7 @@ func (s *State) explores(e *Event) bool {
 // exploresAfter is mayExplore after a connection that the site may have turned away.
 func (s *State) exploresAfter(t *failedTry) bool {
 	// Only a reset shows that the site is up, and a site that is down moves no session.
-	turnedAway := t.Sign == site.Reset
+	turnedAway := t.cause == failure.SiteReset
 	if !s.inSession() {
 		turnedAway = turnedAway || t.Sign == site.NoConnection
 	}

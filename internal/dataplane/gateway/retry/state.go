@@ -231,6 +231,8 @@ type Event struct {
 	Aborted *message.Failure
 	// Ordinary says that the fault is put down to chance, because such proxies fail that often.
 	Ordinary bool
+	// MadeRoom is as in transport.Attempt.
+	MadeRoom bool
 	// Sign is set for Rejected, and for a failure of an inspected request that the site may have caused.
 	Sign site.Sign
 	// RetryAfter is set for Rejected.

@@ -64,6 +64,7 @@ func (r *run) plan(t *exits.Try) tries.Plan {
 		Attempt: s.attempt(r.o.Clock.Now()), Inspected: s.inspected(), ChecksSilence: s.checksSilence(maxTries), Repeatable: s.mayRepeat(maxTries),
 	}
 	p.Attempt.Filter = r.req
+	p.Attempt.Persistence = s.persistence(t.Effort)
 	if s.testsTunnel() { // no data of the client passes, but the handshake with an inspected site must work too
 		p.Request = &message.Request{Head: message.Head{Method: http.MethodConnect}, Destination: r.req.Destination}
 		return p
@@ -200,7 +201,7 @@ func (r *run) event(ctx context.Context, kind Kind) Event {
 	t := r.current
 	return Event{
 		Kind: kind, Now: r.o.Clock.Now(), ClientLeft: r.clientLeft(ctx), MaxTries: t.Site().MaxTries(), Tier: t.Proxy().Tier, Rank: r.search.Rank(t),
-		Listed: strings.HasPrefix(t.Proxy().Group, gatewayapi.SourceGroup), Rotating: t.ExitName() != "",
+		Listed: strings.HasPrefix(t.Proxy().Group, gatewayapi.SourceGroup), Rotating: t.ExitName() != "", MadeRoom: r.last.Attempt.MadeRoom,
 	}
 }
 

@@ -114,7 +114,7 @@ func (t *Tracker) Knows(c Class) bool { return t != nil && t.find(c) != nil }
 
 // MayBeSection reports whether c has been served and is not broken, and its host has other classes too.
 func (t *Tracker) MayBeSection(c Class) bool {
-	if !t.Knows(c) {
+	if !t.Knows(c) || t.find(c).pages < pagesToCount {
 		return false
 	}
 	if l := t.find(c).limit; l != nil && l.phase == broken {

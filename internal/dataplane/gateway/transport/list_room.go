@@ -62,7 +62,7 @@ func (l *listRoom) refused(a *Attempt, f *Fault) {
 func (l *listRoom) refusedPlain(a *Attempt) {
 	if a.account != nil {
 		a.refusals.suspectsAccount = a.account.refusedPlain(a.ProxyID, socketClock.Now())
-		l.free(a)
+		a.MadeRoom = l.free(a)
 	}
 }
 

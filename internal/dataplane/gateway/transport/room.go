@@ -11,6 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 const (
@@ -26,6 +27,18 @@ const (
 
 // refusalPauses precede the further tries of a connection that was refused.
 var refusalPauses = [...]time.Duration{10 * time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond, 400 * time.Millisecond}
+
+// Persistence says whether a connection is repeated after the proxy has said that it cannot reach the site, as some full proxies do.
+type Persistence uint8
+
+// The values of Persistence.
+const (
+	// RepeatAll repeats it in case of chance, and then after closing unused connections.
+	RepeatAll Persistence = iota
+	// RepeatForRoom does only the second, because the caller's earlier tries have ruled out chance.
+	RepeatForRoom
+	RepeatNone
+)
 
 // refusals is what the refused connections of one attempt have shown.
 type refusals struct {
@@ -154,9 +167,15 @@ func (r *room) makeFor(ctx context.Context, req *message.Request, a *Attempt, f 
 		r.refusedPlain(a)
 		return false
 	}
+	r.lists.refused(a, f)
+	switch mayBeDeadHost := f.Sign() == site.NoConnection; {
+	case mayBeDeadHost && a.Persistence == RepeatNone:
+		return false
+	case mayBeDeadHost && a.Persistence == RepeatForRoom:
+		a.refusals.count = max(a.refusals.count, chanceRefusals)
+	}
 	pause := refusalPauses[a.refusals.count]
 	a.refusals.count++
-	r.lists.refused(a, f)
 	if !r.giveWay(a) {
 		return false
 	}
@@ -184,6 +203,7 @@ func (r *room) giveWay(a *Attempt) bool {
 func (r *room) refusedPlain(a *Attempt) {
 	r.lists.refusedPlain(a)
 	if r.free(a.ProxyID, a.Stock, closedPerRefusal) {
+		a.MadeRoom = true
 		r.markFull(a.ProxyID)
 	}
 }
