@@ -71,6 +71,12 @@ type SiteSpec struct {
 	// +kubebuilder:validation:MaxItems=32
 	// +optional
 	Rules []SiteRule `json:"rules,omitempty"`
+	// expect lists texts that good HTML pages have. Unless a rule matches, a page with the status 200 or 202 that lacks one of them is
+	// retried and marked as banned. That bans an exit only if a page that had the text has lost it.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=16
+	// +optional
+	Expect []ExpectedText `json:"expect,omitempty"`
 	// cooldown is how long a banned exit is not used for these hosts. Defaults to --cooldown-window. For exits that cannot be
 	// replaced, use the length of the site's bans.
 	// +kubebuilder:validation:XValidation:rule="!self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('720h'))",message="cooldown must be between 1s and 720h"
@@ -129,6 +135,19 @@ type SiteSpec struct {
 	// +kubebuilder:validation:Maximum=9
 	// +optional
 	MaxTier *int32 `json:"maxTier,omitempty"`
+}
+
+// ExpectedText is a text that good HTML pages have.
+type ExpectedText struct {
+	// text must occur in the decompressed body. It is compared as UTF-8, and case matters. A body that the gateway has not read to its
+	// end is accepted.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=1024
+	// +required
+	Text string `json:"text"`
+	// pathPrefix is how the path and query of those pages begin, as the client has sent them. Defaults to every page.
+	// +optional
+	PathPrefix PathPrefix `json:"pathPrefix,omitempty"`
 }
 
 // ResourceKind is a kind of request that a Site can refuse.

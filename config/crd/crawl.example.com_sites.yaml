@@ -87,6 +87,35 @@ spec:
                 - message: must be a duration such as 90s, 1.5h or 1h30m, in the units
                     h, m, s and ms and at most 9999h
                   rule: self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$')
+              expect:
+                description: |-
+                  expect lists texts that good HTML pages have. Unless a rule matches, a page with the status 200 or 202 that lacks one of them is
+                  retried and marked as banned. That bans an exit only if a page that had the text has lost it.
+                items:
+                  description: ExpectedText is a text that good HTML pages have.
+                  properties:
+                    pathPrefix:
+                      description: pathPrefix is how the path and query of those pages
+                        begin, as the client has sent them. Defaults to every page.
+                      maxLength: 1024
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must begin with /; percent-encode spaces and characters
+                          outside ASCII
+                        rule: self.matches('^/[!-~]*$')
+                    text:
+                      description: |-
+                        text must occur in the decompressed body. It is compared as UTF-8, and case matters. A body that the gateway has not read to its
+                        end is accepted.
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                  required:
+                  - text
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: atomic
               hosts:
                 description: |-
                   hosts are host names, each with its subdomains, or IP addresses. They share cooldowns. "*" stands for every host that no

@@ -56,6 +56,7 @@ func passthroughWarnings(s *v1alpha1.Site) (warnings []string) {
 		effect string
 	}{
 		{len(spec.Rules) > 0, "its rules see no response"},
+		{len(spec.Expect) > 0, "no page is checked for the expected text"},
 		{spec.ControlPath != "", "controlPath is not requested"},
 		{len(spec.RepeatablePosts) > 0, "no POST is repeated"},
 		{spec.InsecureSkipVerify, "insecureSkipVerify has no effect"},
@@ -75,6 +76,9 @@ func wildcardWarnings(s *v1alpha1.Site) (warnings []string) {
 		if strings.Contains(prefix, "*") {
 			warnings = append(warnings, fmt.Sprintf("site %s: the path %q is a plain prefix, in which * matches only itself", s.Name, prefix))
 		}
+	}
+	for _, e := range s.Spec.Expect {
+		checkPrefix(string(e.PathPrefix))
 	}
 	for _, prefix := range s.Spec.RepeatablePosts {
 		checkPrefix(string(prefix))

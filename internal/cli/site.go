@@ -26,11 +26,13 @@ import (
 type siteFlags struct {
 	waiting
 	// spec has the fields that a flag sets directly.
-	spec     v1alpha1.SiteSpec
-	hosts    []string
-	cooldown time.Duration
-	maxTries int32
-	dryRun   bool
+	spec        v1alpha1.SiteSpec
+	hosts       []string
+	expect      []string
+	expectPaths []string
+	cooldown    time.Duration
+	maxTries    int32
+	dryRun      bool
 }
 
 func (a *app) createSiteCommand() *cobra.Command {
@@ -46,6 +48,7 @@ one rule, print the Site with --dry-run, edit it and use epx apply.
 
 The rates hold across all gateways. An uninspected tunnel counts as one request.`,
 		Example: `  epx create site shop.example --banned-text 'id="captcha"'
+  epx create site books.example --expect 'class="price"' --expect-path /book/
   epx create site news.example --rate 20/s --rate-per-exit 30/m
   epx create site everywhere --host '*' --robots examplebot --refuse image,font,media
   epx create site shop --host shop.example --host shop-cdn.example --forbidden-path /account/ --cooldown 30m`,
@@ -70,6 +73,8 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 	f := cmd.Flags()
 	f.StringSliceVar(&s.hosts, "host", nil, "`HOST` with its subdomains, an address, or * for every other host; can be repeated (default: NAME, if it has a dot)")
 	registerRuleFlags(f, &s.spec.Rules)
+	f.StringArrayVar(&s.expect, "expect", nil, "`TEXT` that every good HTML page has; a page without it is retried and marked; can be repeated")
+	f.StringArrayVar(&s.expectPaths, "expect-path", nil, "path `PREFIX` of the pages to which --expect applies (default: every page)")
 	f.DurationVar(&s.cooldown, "cooldown", 0, "how long a banned exit is not used for the site (default: the operator's --cooldown-window)")
 	f.Int32Var(&s.maxTries, "max-tries", site.DefaultMaxTries, "maximum `NUMBER` of tries for a request; 1 turns retries and control requests off")
 	f.StringVar(&s.spec.ControlPath, "control-path", "", "`PATH` of a page that shows whether an exit is banned (default: one that was fetched recently)")
@@ -122,6 +127,11 @@ func (s *siteFlags) site(cmd *cobra.Command, name string) (*v1alpha1.Site, error
 		return nil, usagef("--mirror cannot be combined with --passthrough, which turns inspection off")
 	}
 	object := &v1alpha1.Site{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: s.spec}
+	expected, err := s.expectedTexts()
+	if err != nil {
+		return nil, err
+	}
+	object.Spec.Expect = expected
 	hosts := s.hosts
 	if len(hosts) == 0 {
 		if !strings.Contains(name, ".") {
@@ -143,6 +153,27 @@ func (s *siteFlags) site(cmd *cobra.Command, name string) (*v1alpha1.Site, error
 		object.Spec.MaxTries = &s.maxTries
 	}
 	return printableSite(object), nil
+}
+
+func (s *siteFlags) expectedTexts() (all []v1alpha1.ExpectedText, _ error) {
+	var prefix v1alpha1.PathPrefix
+	switch {
+	case slices.Contains(s.expect, ""):
+		return nil, usagef("--expect needs a text that every good page has")
+	case len(s.expectPaths) == 0:
+	case len(s.expect) == 0:
+		return nil, usagef("--expect-path needs --expect")
+	case len(s.expectPaths) > 1, len(splitPaths(s.expectPaths[0])) > 1:
+		return nil, usagef("--expect-path takes one path; for several, print the Site with --dry-run, edit it and use epx apply")
+	case !strings.HasPrefix(s.expectPaths[0], "/"):
+		return nil, usagef("--expect-path must begin with /")
+	default:
+		prefix = v1alpha1.PathPrefix(s.expectPaths[0])
+	}
+	for _, text := range s.expect {
+		all = append(all, v1alpha1.ExpectedText{Text: text, PathPrefix: prefix})
+	}
+	return all, nil
 }
 
 func siteHost(given string) (v1alpha1.SiteHost, error) {
@@ -289,7 +320,7 @@ func (a *app) siteRow(s v1alpha1.Site) []any {
 		waiting = queueText(p.Waiting, float64(p.WaitSeconds))
 	}
 	return []any{
-		a.displayName(s.Namespace, s.Name), strings.Join(hosts, ","), len(s.Spec.Rules), cooldown,
+		a.displayName(s.Namespace, s.Name), strings.Join(hosts, ","), len(s.Spec.Rules) + len(s.Spec.Expect), cooldown,
 		string(s.Spec.RateLimit.Total), string(s.Spec.RateLimit.PerExit), learned, waiting, state, pairs(shadowedBy), age,
 	}
 }

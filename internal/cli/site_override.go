@@ -50,6 +50,9 @@ func lostProtections(old, next *site.Spec) (fields []string) {
 	if old.RateLimit != (site.RateLimit{}) && next.RateLimit == (site.RateLimit{}) {
 		fields = append(fields, "rateLimit")
 	}
+	if len(old.Expect) > 0 && len(next.Expect) == 0 {
+		fields = append(fields, "expect")
+	}
 	if old.Streaming && !next.Streaming {
 		fields = append(fields, "streaming")
 	}

@@ -24,11 +24,28 @@ func TestCreate_ListFlagsTakeCommas(t *testing.T) {
 		"site shop.example --repeat-posts /map/52.5,13.4":          `"repeatablePosts":["/map/52.5,13.4"]`,
 		"site shop.example --forbidden-path /a*,/b":                `"pathPrefix":"/a"},"result":"ok"},{"match":{"status":[403],"pathPrefix":"/b"}`,
 		"site shop.example --banned-text sorry,/b":                 `"bodyContains":"sorry,/b"`,
+		"site shop.example --expect a,b --expect c":                `"expect":[{"text":"a,b"},{"text":"c"}]`,
+		"site shop.example --expect-path /p --expect a":            `"expect":[{"text":"a","pathPrefix":"/p"}]`,
 		"budget team --limit 5/day --principal b,a":                `"principals":["a","b"]`,
 	} {
 		code, stdout, stderr := offline(t, "", strings.Fields("create "+line+" --dry-run -o json")...)
 		if got := strings.Join(strings.Fields(stdout), ""); code != 0 || !strings.Contains(got, want) {
 			t.Errorf("%s: exit code %d and %s%s, want %s", line, code, got, stderr, want)
+		}
+	}
+}
+
+func TestCreateSite_RejectsAnUnusableExpectation(t *testing.T) {
+	for flags, want := range map[string]string{
+		"--expect=":                      "needs a text",
+		"--expect-path /a":               "needs --expect",
+		"--expect a --expect-path a":     "must begin with /",
+		"--expect a --expect-path /a,/b": "takes one path",
+		"--expect a --expect-path /a --expect b --expect-path /b": "takes one path",
+	} {
+		code, _, stderr := offline(t, "", strings.Fields("create site shop.example --dry-run "+flags)...)
+		if code != exitInvalid || !strings.Contains(stderr, want) {
+			t.Errorf("%s: exit code %d: %s", flags, code, stderr)
 		}
 	}
 }

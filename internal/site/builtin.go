@@ -1,7 +1,6 @@
 package site
 
 import (
-	"bytes"
 	"net/http"
 	"net/url"
 	"slices"
@@ -30,22 +29,6 @@ var byStatus = map[int]Outcome{
 // blockPages are the segments of a path, without any extension, that make a redirect to it a refusal.
 var blockPages = []string{"captcha", "recaptcha", "showcaptcha", "validatecaptcha", "sorry"}
 
-// Markers are looked for in the first markerReach bytes of HTML responses that have at most markerPage bytes as they are sent.
-const markerReach, markerPage = 8 << 10, 32 << 10
-
-// markers are the texts by which a challenge with a successful status is known.
-var markers = [...]struct {
-	name  string
-	texts []string
-	// most bounds the page, unless it is 0.
-	most    int
-	outcome Outcome
-}{
-	{name: "CrowdSec", texts: []string{"<title>CrowdSec Captcha</title>"}, outcome: Refused},
-	{name: "Imperva", texts: []string{"<iframe", "_Incapsula_Resource"}, most: 2 << 10, outcome: Refused}, // ordinary pages load that script too
-	{name: "Anubis", texts: []string{`id="anubis_challenge"`}, outcome: Unwelcome},
-}
-
 // builtIn applies the rules that hold for every site. body is as in Classify.
 func builtIn(path string, response *message.Head, body func() []byte) (Classification, Sign) {
 	for i := range challenges {
@@ -67,14 +50,20 @@ func builtIn(path string, response *message.Head, body func() []byte) (Classific
 		// Varnish and Fastly put the field on every error of their own, so the sign stays that of the status.
 		_, sign := ofStatus(byStatus[status], status)
 		return Classification{Result: RateLimited, Rule: "status " + sign.Name + " with Retry-After"}, sign
+	case byStatus[status] == Limited:
+		// A site that asks for a lower rate gets one, whatever page it shows.
+		return ofStatus(Limited, status)
+	}
+	if known := findKnownPage(response, body); known != nil {
+		return known.classify(status)
+	}
+	switch {
 	case byStatus[status] != Normal:
 		return ofStatus(byStatus[status], status)
 	case status/100 == 3:
 		if page := blockPageOf(path, response); page != "" {
 			return Classification{Result: Banned, Rule: "redirect to " + page}, Sign{Outcome: Refused, Name: "redirect to " + page}
 		}
-	case status/100 == 2:
-		return byMarker(response, body)
 	}
 	return Classification{Result: OK}, Sign{}
 }
@@ -116,24 +105,4 @@ func findBlockPage(target string) string {
 		}
 	}
 	return ""
-}
-
-func byMarker(response *message.Head, body func() []byte) (Classification, Sign) {
-	normal := Classification{Result: OK}
-	kind := response.Find("Content-Type")
-	if kind == nil || !strings.HasPrefix(kind.Value, "text/html") || response.Length > markerPage {
-		return normal, Sign{}
-	}
-	sent := body()
-	if len(sent) > markerPage {
-		return normal, Sign{}
-	}
-	page := decode(response, sent, markerReach)
-	missing := func(text string) bool { return !bytes.Contains(page, []byte(text)) }
-	for i := range markers {
-		if m := &markers[i]; (m.most == 0 || len(page) <= m.most) && !slices.ContainsFunc(m.texts, missing) {
-			return named(m.outcome, m.name)
-		}
-	}
-	return normal, Sign{}
 }

@@ -30,7 +30,7 @@ var ruleNames = func() (names [MaxRules]string) {
 // body returns the first bytes of the content as it was sent: without chunk framing, still compressed, and cut anywhere. It is called
 // at most once, and only if the other conditions of a body rule match, or the response could be a small page with a challenge.
 // Classify does not change or keep those bytes, and allocates
-// only to decode them.
+// only to decode or parse them. It does not check the expected texts, which need the whole body.
 func (s Site) Classify(path string, response *message.Head, body func() []byte) Classification {
 	c, _ := s.classify(path, response, body)
 	return c

@@ -129,10 +129,10 @@ func TestSummarize_NamesTheOutcome(t *testing.T) {
 		{head(522), "", Sign{Outcome: Failed, Name: "522"}},
 		{head(403), "", Sign{Outcome: Refused, Name: "403"}},
 		{head(403, "Crawler-Error: StrongAuthRequired"), "", Sign{Outcome: Unwelcome, Name: "crawler-error", Final: true}},
-		{head(200, html), "<title>CrowdSec Captcha</title>", Sign{Outcome: Refused, Name: "CrowdSec", Final: true}},
-		{head(200, html), `<iframe src="/_Incapsula_Resource?x">`, Sign{Outcome: Refused, Name: "Imperva", Final: true}},
+		{head(200, html), "<title>CrowdSec Captcha</title>", Sign{Outcome: Refused, Name: "CrowdSec", Final: true, NeedsGET: true}},
+		{head(200, html), `<iframe src="/_Incapsula_Resource?x">`, Sign{Outcome: Refused, Name: "Imperva", Final: true, NeedsGET: true}},
 		{head(200, html), loadsScript, Sign{}},
-		{head(200, html), `<script id="anubis_challenge">`, Sign{Outcome: Unwelcome, Name: "Anubis", Final: true}},
+		{head(200, html), `<script id="anubis_challenge">`, Sign{Outcome: Unwelcome, Name: "Anubis", Final: true, NeedsGET: true}},
 		{head(200, "Content-Type: text/plain"), "<title>CrowdSec Captcha</title>", Sign{}},
 	} {
 		response := &message.Response{Head: *c.response, Body: &message.Buffer{Content: []byte(c.body)}}

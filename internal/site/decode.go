@@ -2,9 +2,12 @@ package site
 
 import (
 	"bytes"
+	"errors"
 	"io"
+	"math/bits"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/andybalholm/brotli"
 	"github.com/klauspost/compress/flate"
@@ -18,18 +21,24 @@ import (
 const (
 	// maxCodings bounds how often a body is decoded.
 	maxCodings = 3
-	// zstdWindow holds BodyLimit and one more block of the largest size.
-	zstdWindow = 256 << 10
-	// zstdLaterWindow is the largest window that a frame after the first may ask for.
+	// zstdBlock is the size of the largest block.
+	zstdBlock = 128 << 10
+	// zstdLaterWindow is the largest window that a frame after the first may ask for, unless the limit needs more.
 	zstdLaterWindow = 2 << 20
 )
 
-// decoder returns at most limit bytes, which is at most BodyLimit. If the input is cut or invalid, it returns what it has decoded before that.
-type decoder func(encoded []byte, limit int) []byte
+// opaqueCodings are real codings without a decoder. Most need a dictionary that only the client has.
+var opaqueCodings = []string{"dcb", "dcz", "sdch", "compress", "x-compress", "aes128gcm"}
+
+// windowBits is the logarithm of a window that holds limit bytes and one more block.
+func windowBits(limit int) int { return bits.Len(uint(limit + zstdBlock)) } //nolint:gosec // limits are positive
+
+// decoder returns at most limit bytes, and whether those are all. If the input is cut or invalid, it returns what it has decoded before that.
+type decoder func(encoded []byte, limit int) ([]byte, bool)
 
 // apply treats a panic as invalid input. The bytes are a site's or a vendor's, and control requests and probes decode them on goroutines
 // of their own, where a fault in a library would end the process.
-func (d decoder) apply(encoded []byte, limit int) (decoded []byte) {
+func (d decoder) apply(encoded []byte, limit int) (decoded []byte, whole bool) {
 	defer func() {
 		if recover() != nil {
 			decoded = nil
@@ -40,6 +49,13 @@ func (d decoder) apply(encoded []byte, limit int) (decoded []byte) {
 
 // decode undoes the content codings of the response, and returns at most limit bytes.
 func decode(response *message.Head, body []byte, limit int) []byte {
+	content, _ := decodeWhole(response, body, limit)
+	return content
+}
+
+// decodeWhole is decode, and also reports whether the result is all that body encodes.
+func decodeWhole(response *message.Head, body []byte, limit int) (content []byte, whole bool) {
+	whole = true
 	decoders := make([]decoder, 0, maxCodings)
 	for i := range response.Fields {
 		f := &response.Fields[i]
@@ -47,26 +63,30 @@ func decode(response *message.Head, body []byte, limit int) []byte {
 			continue
 		}
 		for coding := range strings.SplitSeq(f.Value, ",") {
+			coding = strings.ToLower(strings.TrimSpace(coding))
 			d := decoderFor(coding)
 			if d == nil {
+				whole = whole && !slices.Contains(opaqueCodings, coding)
 				continue // as browsers do, because sites send values such as "none" and "utf-8"
 			}
 			if len(decoders) == maxCodings {
-				return nil
+				return nil, false
 			}
 			decoders = append(decoders, d)
 		}
 	}
 	for _, d := range slices.Backward(decoders) {
 		if len(body) > 0 {
-			body = d.apply(body, limit)
+			var ended bool
+			body, ended = d.apply(body, limit)
+			whole = whole && ended
 		}
 	}
-	return body[:min(len(body), limit)]
+	return body[:min(len(body), limit)], whole && len(body) <= limit
 }
 
 func decoderFor(coding string) decoder {
-	switch strings.ToLower(strings.TrimSpace(coding)) {
+	switch coding {
 	case "gzip", "x-gzip":
 		return decodeGzip
 	case "deflate":
@@ -79,22 +99,32 @@ func decoderFor(coding string) decoder {
 	return nil
 }
 
-func readPrefix(r io.Reader, limit int) []byte {
+func readPrefix(r io.Reader, limit int) ([]byte, bool) {
 	decoded := make([]byte, limit)
-	n, _ := io.ReadFull(r, decoded) // the bytes before an error count
-	return decoded[:n]
+	for size := 0; size < limit; { // io.ReadFull reports a short stream and a cut one alike
+		n, err := r.Read(decoded[size:])
+		size += n
+		if err != nil {
+			return decoded[:size], errors.Is(err, io.EOF)
+		}
+	}
+	return decoded, false
 }
 
-func decodeGzip(encoded []byte, limit int) []byte {
-	r, err := gzip.NewReader(bytes.NewReader(encoded))
-	if err != nil {
-		return nil
+// gzipReaders saves most small pages the allocation of a window.
+var gzipReaders = sync.Pool{New: func() any { return new(gzip.Reader) }}
+
+func decodeGzip(encoded []byte, limit int) ([]byte, bool) {
+	r, _ := gzipReaders.Get().(*gzip.Reader)
+	defer gzipReaders.Put(r)
+	if r.Reset(bytes.NewReader(encoded)) != nil {
+		return nil, false
 	}
 	return readPrefix(r, limit)
 }
 
 // decodeDeflate also accepts a stream without the zlib wrapper, which some servers send.
-func decodeDeflate(encoded []byte, limit int) []byte {
+func decodeDeflate(encoded []byte, limit int) ([]byte, bool) {
 	if r, err := zlib.NewReader(bytes.NewReader(encoded)); err == nil {
 		return readPrefix(r, limit)
 	}
@@ -103,37 +133,40 @@ func decodeDeflate(encoded []byte, limit int) []byte {
 
 // decodeBrotli narrows the window that the stream declares, because the decoder fills up to 16 MiB of it before it returns a byte. The
 // window's size has no effect on the bytes before it is full.
-func decodeBrotli(encoded []byte, limit int) []byte {
+func decodeBrotli(encoded []byte, limit int) ([]byte, bool) {
 	// If the lowest bit is set and the next three are n > 0, the window has 2^(17+n) bytes (RFC 7932, section 9.1).
-	const sizeBits, size256KiB = 0b1110, 0b0010
+	const sizeBits = 0b1110
+	needed := byte(windowBits(limit)-17) << 1 //nolint:gosec // it is at most 14
 	first := encoded[0]
-	if first&1 == 1 && first&sizeBits != 0 {
-		first = first&^sizeBits | size256KiB
+	if first&1 == 1 && first&sizeBits > needed {
+		first = first&^sizeBits | needed
 	}
 	return readPrefix(brotli.NewReader(io.MultiReader(bytes.NewReader([]byte{first}), bytes.NewReader(encoded[1:]))), limit)
 }
 
 // decodeZstd narrows the window of the first frame, because the decoder allocates all of it. The format allows no decoding of a block
 // that is cut, so only whole blocks count.
-func decodeZstd(encoded []byte, limit int) []byte {
+func decodeZstd(encoded []byte, limit int) ([]byte, bool) {
 	var declared zstd.Header
 	blocks, err := declared.DecodeAndStrip(encoded)
 	if err != nil {
-		return nil
+		return nil, false
 	}
+	window := uint64(1) << windowBits(limit)
+	largest := max(window, zstdLaterWindow)
 	var stream io.Reader = bytes.NewReader(encoded)
 	if !declared.Skippable {
-		narrowed := zstd.Header{WindowSize: zstdWindow, HasCheckSum: declared.HasCheckSum, DictionaryID: declared.DictionaryID}
+		narrowed := zstd.Header{WindowSize: window, HasCheckSum: declared.HasCheckSum, DictionaryID: declared.DictionaryID}
 		header, err := narrowed.AppendTo(nil)
 		if err != nil {
-			return nil
+			return nil, false
 		}
 		stream = io.MultiReader(bytes.NewReader(header), bytes.NewReader(blocks))
 	}
 	r, err := zstd.NewReader(stream, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
-		zstd.WithDecoderMaxWindow(zstdLaterWindow), zstd.WithDecoderMaxMemory(zstdLaterWindow))
+		zstd.WithDecoderMaxWindow(largest), zstd.WithDecoderMaxMemory(largest))
 	if err != nil {
-		return nil
+		return nil, false
 	}
 	defer r.Close()
 	return readPrefix(r, limit)

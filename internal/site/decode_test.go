@@ -152,8 +152,8 @@ func FuzzClassify(f *testing.F) {
 }
 
 func TestDecode_ADecoderThatPanicsYieldsNothing(t *testing.T) {
-	faulty := decoder(func(encoded []byte, _ int) []byte { return encoded[len(encoded)+1:] })
-	if got := faulty.apply(make([]byte, 3), BodyLimit); got != nil {
+	faulty := decoder(func(encoded []byte, _ int) ([]byte, bool) { return encoded[len(encoded)+1:], true })
+	if got, whole := faulty.apply(make([]byte, 3), BodyLimit); got != nil || whole {
 		t.Errorf("got %q", got)
 	}
 }

@@ -25,8 +25,9 @@ type Spec struct {
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
 	// Hosts are canonical host names or addresses, or AnyHost.
-	Hosts []string `json:"hosts"`
-	Rules []Rule   `json:"rules,omitempty"`
+	Hosts  []string       `json:"hosts"`
+	Rules  []Rule         `json:"rules,omitempty"`
+	Expect []ExpectedText `json:"expect,omitempty"`
 	// CooldownSeconds is 0 for the operator's default.
 	CooldownSeconds int64 `json:"cooldownSeconds,omitzero"`
 	// MaxTries is 0 for DefaultMaxTries.

@@ -18,6 +18,8 @@ type Summary struct {
 	Grade         Grade
 	Static, Large bool
 	RetryAfter    time.Duration
+	// Has is set if the page has the texts that its Site expects.
+	Has TextsID
 	// Unmirrored says that the site has seen the gateway's own TLS handshake. Summarize cannot know that.
 	Unmirrored bool
 }
@@ -33,6 +35,10 @@ type Sign struct {
 	Temporary bool
 	// NamesEnd says that the response has stated for how long to wait.
 	NamesEnd bool
+	// NeedsGET says that the response to a HEAD may not show the sign.
+	NeedsGET bool
+	// Lacks is set if the page lacks one of the texts that its Site expects.
+	Lacks TextsID
 }
 
 // Outcome is what a try suggests. Only further behaviour can tell whether the URL or the exit is the cause, and whether that lasts.

@@ -20,6 +20,9 @@ func Object(spec *site.Spec) v1alpha1.Site {
 	for _, rule := range spec.Rules {
 		out.Rules = append(out.Rules, v1alpha1.SiteRule{Match: responseMatchOf(rule.Match), Result: v1alpha1.SiteResult(rule.Result)})
 	}
+	for _, e := range spec.Expect {
+		out.Expect = append(out.Expect, v1alpha1.ExpectedText{Text: e.Text, PathPrefix: v1alpha1.PathPrefix(e.PathPrefix)})
+	}
 	if spec.Robots != "" {
 		out.Robots = &v1alpha1.SiteRobots{UserAgent: spec.Robots}
 	}

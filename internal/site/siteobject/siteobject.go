@@ -21,6 +21,9 @@ func Spec(s *v1alpha1.Site) *site.Spec {
 	for _, rule := range s.Spec.Rules {
 		spec.Rules = append(spec.Rules, site.Rule{Match: matchOf(rule.Match), Result: site.Result(rule.Result)})
 	}
+	for _, e := range s.Spec.Expect {
+		spec.Expect = append(spec.Expect, site.ExpectedText{Text: e.Text, PathPrefix: string(e.PathPrefix)})
+	}
 	for _, prefix := range s.Spec.RepeatablePosts {
 		spec.RepeatablePosts = append(spec.RepeatablePosts, string(prefix))
 	}
