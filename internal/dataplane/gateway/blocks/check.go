@@ -59,6 +59,8 @@ type Step struct {
 	// Random asks for a random parameter, with which caches pass the request on. AsSent asks for all fields of the client's request, and Fresh
 	// for a new connection. Full says that the head of the response may not be enough.
 	Random, AsSent, Fresh, Full bool
+	// Had is as in Control.
+	Had site.TextsID
 	// Elsewhere asks to send the control through another exit of the same tier first, if one works.
 	Elsewhere bool
 	// IfWanted says that the test is worth sending only while requests wait. AfterBan says that it may lift a ban.
@@ -80,6 +82,7 @@ const (
 func newCheck(ask question, e Exit, origin Origin, control Control) *Check {
 	random := control.Source != Stated && ask != whyServedElsewhere && ask != isPageUsable
 	step := Step{Kind: Urgent, Path: control.Path, Random: random, AsSent: ask == whyServedElsewhere, Fresh: ask == whySilent}
+	step.Had = control.Had
 	return &Check{Exit: e, Origin: origin, Control: control, question: ask, step: step}
 }
 

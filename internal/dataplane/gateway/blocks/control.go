@@ -30,6 +30,8 @@ type Audience struct {
 	exit string
 	// class is set for a control that belongs to it.
 	class sections.Class
+	// texts is set for a control that has had them.
+	texts site.TextsID
 }
 
 // Origin is what a control request takes from the request that causes it.
@@ -51,6 +53,8 @@ type Control struct {
 	Static, Large bool
 	// Works says that the site has served the FrontPage to this audience, so that its refusal means something.
 	Works bool
+	// Had is set if the page has had those texts, so that their absence is a rejection.
+	Had site.TextsID
 }
 
 // frontPage is the control of a site without a known page.
@@ -129,7 +133,7 @@ func usableAsControl(a Audience, path string) bool {
 
 // offer takes a page that was served. It may want a control request that shows whether a page could be a control later.
 func (b *controlBook) offer(e *Served, now time.Time) (_ question, _ Control, wanted bool) {
-	a, page := e.Origin.Audience, Control{Path: e.Path, Source: Fetched, Static: e.Static, Large: e.Large}
+	a, page := e.Origin.Audience, Control{Path: e.Path, Source: Fetched, Static: e.Static, Large: e.Large, Had: e.Has}
 	switch {
 	case e.Grade != site.Served || e.Origin.NoControls:
 	case e.Use == NeverAgain:
@@ -164,6 +168,7 @@ func (o *Origin) inClass() Audience {
 // learnPage is learn for the whole host, and for the class of the page.
 func (b *controlBook) learnPage(origin *Origin, e Exit, offer Control, now time.Time) {
 	b.learn(origin.Audience, e, offer, now)
+	b.learnTexts(origin, e, offer, now)
 	if origin.Class != (sections.Class{}) {
 		b.learn(origin.inClass(), e, offer, now)
 	}
@@ -200,7 +205,7 @@ func (b *controlBook) keepBest(a Audience, offer Control, now time.Time) *contro
 // wantsPage is wantsCheck for the whole host, or else for the class of the page. A site can have many classes, so their checks are rationed.
 func (b *controlBook) wantsPage(origin *Origin, offer Control, now time.Time) bool {
 	b.classDebt = max(b.classDebt-1, 0)
-	if b.wantsCheck(origin.Audience, offer, now) {
+	if b.wantsCheck(origin.withTexts(offer.Had), offer, now) {
 		return true
 	}
 	if origin.Class == (sections.Class{}) || b.classDebt > maxClassDebt || !b.wantsCheck(origin.inClass(), offer, now) {
@@ -271,10 +276,10 @@ func (m moment) controlFor(r *Rejection) Control {
 	control := m.site.controls.find(narrow, r.Exit, m.now)
 	// A URL with a query may work only once, and would then be refused too.
 	mayBeUsedUp := hasQuery(control.Path) && r.Sign.Outcome == site.Refused && m.site.Section == ""
-	if control.Source > FrontPage && !control.Static && !mayBeUsedUp && MayLimitSection(r.Sign) {
+	if control.Source > FrontPage && !control.Static && !mayBeUsedUp && MayLimitSection(r.Sign) && r.Sign.Lacks == 0 {
 		return control
 	}
-	return m.site.controls.find(r.Origin, r.Exit, m.now)
+	return m.site.controls.findFor(r.Sign, r.Origin, r.Exit, m.now)
 }
 
 func (b *controlBook) sweep(now time.Time) {

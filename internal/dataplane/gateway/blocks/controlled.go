@@ -20,7 +20,7 @@ func (o *observation) controlled(c *ControlResult) {
 	case q.question == isPageUsable, q.question == isFrontPageUsable:
 		q.step = Step{}
 		if q.question == isPageUsable && c.Normal() && c.Grade == site.Served {
-			s.controls.learnPage(&q.Origin, q.Exit, Control{Path: q.Control.Path, Static: c.Static, Large: c.Large}, o.now)
+			s.controls.learnPage(&q.Origin, q.Exit, Control{Path: q.Control.Path, Static: c.Static, Large: c.Large, Had: c.Has}, o.now)
 		}
 	case q.question == whySilent:
 		o.silenceChecked(x, q, c)
@@ -161,6 +161,9 @@ func (o *observation) withoutControl(x *exit, q *Check) {
 	case sign.Outcome != site.Refused:
 		// Limits and errors often pass.
 		o.unexplained(x, q, Judgement{Verdict: Occasional})
+	case sign.Lacks != 0 && x.role == noRole:
+		// Any number of pages may never have had the text.
+		o.unexplained(x, q, Judgement{Verdict: Unknown, Unproven: true})
 	case urls >= needed && !doubted, x.role != noRole:
 		// So many URLs in a row are not all forbidden, and a blocked group needs no more evidence.
 		q.Control = Control{}

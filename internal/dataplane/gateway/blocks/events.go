@@ -58,6 +58,7 @@ type Served struct {
 	Request
 	Grade         site.Grade
 	Static, Large bool
+	Has           site.TextsID
 }
 
 // Rejection is a try that was limited or refused, has failed or has found the site unreachable.

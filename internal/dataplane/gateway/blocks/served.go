@@ -147,7 +147,7 @@ func (o *observation) retestLasting(fresh *exit, origin Origin) {
 		fresh.tested = o.now.Add(testTime)
 		x.reschedule(exitEvent{kind: testDue, now: o.now})
 		x.tested = time.Time{}
-		q := newCheck(whyRejected, x.Exit, origin, o.site.controls.find(origin, x.Exit, o.now))
+		q := newCheck(whyRejected, x.Exit, origin, o.site.controls.findFor(x.streak.sign, origin, x.Exit, o.now))
 		if x.check != nil && x.check.trusted {
 			*q = *x.check
 		}
@@ -161,7 +161,7 @@ func (o *observation) retestSetAside(g *group, origin Origin) {
 	for id := range g.setAside {
 		if x := o.site.exits[id]; x != nil && x.phase == setAside {
 			o.move(x, exitEvent{kind: groupServed, sent: o.now, now: o.now}, ask)
-			o.scheduleTests(x, newCheck(whyRejected, x.Exit, origin, o.site.controls.find(origin, x.Exit, o.now)), false)
+			o.scheduleTests(x, newCheck(whyRejected, x.Exit, origin, o.site.controls.findFor(x.streak.sign, origin, x.Exit, o.now)), false)
 		}
 	}
 	clear(g.setAside)

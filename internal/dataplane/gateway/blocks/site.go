@@ -130,6 +130,9 @@ func (s *Site) LimitsWith(sign site.Sign, now time.Time) bool {
 // NextStep says which control request q needs next.
 func (s *Site) NextStep(q *Check, now time.Time) Step {
 	step := q.step
+	if s != nil && s.exits[q.Exit.ID] != nil && q.sign(s.exits[q.Exit.ID]).NeedsGET {
+		step.Full = true
+	}
 	if step.Kind != Test {
 		return step
 	}

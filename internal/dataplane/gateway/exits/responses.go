@@ -63,7 +63,7 @@ func (t *Try) Normal(s site.Summary) []*Check {
 		t.lease.served = true
 	}
 	m.observeClass(t, &s, now)
-	checks := m.observe(t, &blocks.Served{Request: t.described(), Grade: s.Grade, Static: s.Static, Large: s.Large}, now)
+	checks := m.observe(t, &blocks.Served{Request: t.described(), Grade: s.Grade, Static: s.Static, Large: s.Large, Has: s.Has}, now)
 	if s.Grade == site.Served && !blocks.IsRobots(page.Path) { // many hosts refuse everything else
 		r.crawled.Served(now)
 	}
@@ -75,7 +75,10 @@ func (t *Try) Normal(s site.Summary) []*Check {
 		if s.Grade < site.Redirected || earlier.spec.Tier != t.spec.Tier && blocks.IsRobots(page.Path) {
 			continue
 		}
-		fetched := blocks.Control{Path: page.Path, Source: blocks.Fetched, Static: s.Static, Large: s.Large}
+		if lacked := earlier.rejection.Sign.Lacks; lacked != 0 && lacked != s.Has { // this response has not shown the text either
+			continue
+		}
+		fetched := blocks.Control{Path: page.Path, Source: blocks.Fetched, Static: s.Static, Large: s.Large, Had: s.Has}
 		checks = append(checks, m.suspectAgain(earlier, fetched, now)...)
 	}
 	return checks
