@@ -88,7 +88,7 @@ func (s *Sender) send(c *exits.ControlRequest, template *message.Request) (got e
 		}
 	}()
 	s.obeyRobots(c, template)
-	if c.Costly {
+	if c.Costly && c.Had == 0 {
 		// Some servers do not implement HEAD, and some refuse it. Only a clear success saves the GET.
 		got = s.fetch(c, controlRequest(template, c, http.MethodHead))
 		succeeded := got.Outcome == site.Normal && got.Grade >= site.Redirected
@@ -124,10 +124,14 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) exits.Cont
 		return exits.ControlResult{Summary: summary, Conclusive: summary.Outcome == site.Unreachable && !t.WasCut() && s.life.Err() == nil}
 	}
 	defer resp.Body.Close()
-	if c.NeedsConnection && resp.Length <= maxDrained { // a slow body would otherwise close it
-		resp.Body.Peek(maxDrained, s.o.Timeout/3)
-	}
+	s.awaitBody(c, resp)
 	summary := Summarize(t, attempt, req, resp, s.o.Clock.Now())
+	if c.Had != 0 {
+		checked := t.Site().CheckExpected(summary, req, &resp.Head, func() message.Prefix { return resp.Peek(maxDrained) })
+		if checked.Lacks == 0 || checked.Lacks == c.Had { // otherwise the Site was edited, and the page may never have had the new text
+			summary = checked
+		}
+	}
 	s.o.Usage.AddControl(t.UsageKey(), summary, true)
 	if resp.Length <= maxDrained {
 		resp.Copy(maxDrained)
@@ -136,6 +140,18 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) exits.Cont
 		attempt.KeepIn = transport.RejectedPool
 	}
 	return exits.ControlResult{Summary: summary, Conclusive: true, Reused: attempt.Reused}
+}
+
+// awaitBody gives a slow body more time than the rules would, if c depends on it.
+func (s *Sender) awaitBody(c *exits.ControlRequest, resp *message.Response) {
+	switch wait := s.o.Timeout / 3; {
+	case resp.Length > maxDrained:
+	case c.NeedsConnection, c.Had != 0:
+		// An unread body closes its connection, and lacks no text.
+		resp.Body.Peek(maxDrained, wait)
+	case c.Full && resp.Length <= site.BodyLimit && site.IsHTML(&resp.Head):
+		resp.Body.Peek(site.BodyLimit, wait)
+	}
 }
 
 func (s *Sender) attempt(c *exits.ControlRequest, reuse bool) *transport.Attempt {

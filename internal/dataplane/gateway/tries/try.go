@@ -78,15 +78,35 @@ func (t *Try) run(ctx context.Context) {
 	}
 	now := t.race.responded(t)
 	t.Status = t.Response.Status
-	t.Summary = control.Summarize(t.Exit, &t.Attempt, t.request, t.Response, now)
-	t.Summary.Unmirrored = t.Attempt.Unmirrored()
-	if t.Summary.Outcome != site.Normal || !plan.Repeatable || t.Response.Tunnel != nil {
+	t.summarize(now)
+	if t.Summary.Outcome != site.Normal || t.Response.Tunnel != nil {
 		return
 	}
-	if t.hold(now) != nil {
+	if plan.Repeatable && t.hold(now) != nil {
 		t.Close()
 		t.Fault = &transport.Fault{Cause: transport.Closed, Progress: transport.Sent}
+		return
 	}
+	if t.held != nil && t.Timing.Size < site.BodyLimit { // a short body is held only if it was too slow for the rules
+		t.summarize(now)
+	}
+	t.Summary = t.Exit.Site().CheckExpected(t.Summary, t.request, &t.Response.Head, func() message.Prefix { return t.page(now) })
+}
+
+func (t *Try) summarize(now time.Time) {
+	t.Summary = control.Summarize(t.Exit, &t.Attempt, t.request, t.Response, now)
+	t.Summary.Unmirrored = t.Attempt.Unmirrored()
+}
+
+// page returns as much of the body as can be held. A page that will not be fetched again is held too, because it must still be marked.
+func (t *Try) page(began time.Time) message.Prefix {
+	if !t.race.plan.Repeatable {
+		_ = t.hold(began) // the client gets the body as far as it has come, and then the error
+	}
+	if t.held != nil {
+		return t.Response.Peek(responsebody.MaxSize)
+	}
+	return t.Response.Peek(site.BodyLimit)
 }
 
 // hold keeps the body from the client for as long as it may, and returns an error if it breaks off meanwhile. A body that passes
