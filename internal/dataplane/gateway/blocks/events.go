@@ -173,6 +173,9 @@ type SharedPause struct {
 // Unban clears the exits with those IDs and the groups with those names.
 type Unban struct{ Exits, Groups map[string]bool }
 
+// Rotation says that each connection of an exit counts as an exit from now on. Its pages are still counted, in case that proves wrong.
+type Rotation struct{ ID string }
+
 // Disposal says that an exit will never be used again.
 type Disposal struct{ ID string }
 

@@ -123,6 +123,8 @@ type exitFacts struct {
 	buysInVain bool
 	// banOnlyHarms says that the exit is rejected in a section, and that nothing would replace it.
 	banOnlyHarms bool
+	// flaky is as in Exit.
+	flaky bool
 }
 
 // exitEffect is what must be done after a transition.

@@ -93,6 +93,11 @@ func (o *observation) take(event Event) {
 		o.share(e)
 	case Unban:
 		o.unban(e)
+	case Rotation:
+		if x := s.exits[e.ID]; x != nil {
+			*x = exit{Exit: x.Exit, seen: x.seen, served: x.served, servedPage: x.servedPage, meter: x.meter}
+			delete(s.paused, e.ID)
+		}
 	case Disposal:
 		delete(s.exits, e.ID)
 		delete(s.paused, e.ID)

@@ -17,6 +17,9 @@ func purchase(k streak, f exitFacts, now time.Time) exitEffect {
 	case f.banOnlyHarms:
 		// A cooldown would also take the exit from the rest of the site.
 		return noEffect
+	case f.flaky && !f.hasWorked && k.sign == site.Timeout:
+		// Among such proxies, one that has never answered in time is more likely slow than shut out. Its health check judges it.
+		return noEffect
 	case f.buysInVain:
 		// The exit stays paused, and is judged again if the crawl returns.
 		return noEffect

@@ -20,3 +20,22 @@ func TestPurchase_ARequestThatHasOvertakenTheFirstRejectionPreventsNoTrial(t *te
 		}
 	}
 }
+
+func TestPurchase_ALastingRejectionBuysAnExitOnlyIfThatHelps(t *testing.T) {
+	for name, c := range map[string]struct {
+		facts exitFacts
+		want  exitEffect
+	}{
+		"a firewall":                      {exitFacts{}, banExit},
+		"the crawl has left":              {exitFacts{buysInVain: true}, noEffect},
+		"a section, and a listed proxy":   {exitFacts{banOnlyHarms: true}, noEffect},
+		"a flaky proxy that never worked": {exitFacts{flaky: true}, noEffect},
+		"a flaky proxy that has":          {exitFacts{flaky: true, hasWorked: true}, banExit},
+	} {
+		c.facts.groupServed = true
+		c.facts.othersServed = true
+		if got := purchase(streak{since: epoch, sign: site.Timeout, lasting: true}, c.facts, at(60)); got != c.want {
+			t.Errorf("%s: the effect is %d, want %d", name, got, c.want)
+		}
+	}
+}

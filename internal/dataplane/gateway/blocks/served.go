@@ -84,6 +84,11 @@ func (o *observation) accept(x *exit, e exitEvent, origin Origin, static bool) {
 		o.move(x, e, ask)
 	}
 	s.rates.count(&x.meter, e.sent)
+	if entry := s.exits[x.Vendor]; entry != nil && !entry.Disposable { // see Rotation
+		entry.served = true
+		entry.servedPage = entry.servedPage || !static
+		entry.meter.run.add(e.sent, s.rates.activeSince)
+	}
 	if g.breaker != (breaker{}) {
 		o.moveGroup(x.Exit, memberServed)
 	}

@@ -19,6 +19,8 @@ type Exit struct {
 	Disposable bool
 	// Replaceable says that a ban could bring a new address.
 	Replaceable bool
+	// Flaky says that connections through the group often fail by chance. It is set only in a ControlResult.
+	Flaky bool
 }
 
 // Site is what is known about the exits of one namespace for one site. Observe, Separate and Logins.Admit change it. A nil *Site knows nothing,

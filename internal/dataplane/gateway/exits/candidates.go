@@ -130,7 +130,7 @@ func (r *request) standing(e exit, now time.Time) blocks.Standing {
 		return blocks.Standing{}
 	case inSession && !hasNoOther && standing.Unusable && standing.Access == blocks.AwaitsTest: // the session has nothing to lose by moving
 		standing.Access = blocks.Excluded
-	case standing.Access == blocks.Open && e.vendor == nil && !bestEffort && !e.proxy.quality.Rotation.HasRoom(e.proxy.load):
+	case standing.Access == blocks.Open && e.vendor == nil && !bestEffort && !e.proxy.quality.Rotation.HasRoom(e.proxy.load, now):
 		standing.Access = blocks.AwaitsControl
 	case needsWorkingExit && (standing.Test || standing.Trial || standing.Unusable):
 		standing.Access = blocks.Excluded

@@ -219,6 +219,7 @@ func (c *Check) mayBeChance(sign site.Sign, now time.Time) bool {
 func (c *Check) observeLocked(got ControlResult, now time.Time) []*Check {
 	t, m := c.try, c.m
 	result := blocks.ControlResult{Check: c.check, Exit: m.evidence.describe(t.exit), Summary: got.Summary}
+	result.Exit.Flaky = t.Performance().group(now).IsFlaky()
 	if got.Conclusive {
 		result.Sent = t.sent
 		m.observeControl(t, c.sent.Path, &got.Summary, now)

@@ -80,6 +80,7 @@ func (p Performance) Responded(took quality.Timing, s *site.Summary) {
 	}
 	record.Passed(group, t.spec.ID, quality.Receiving)
 	record.Served(took, now)
+	t.proxy.quality.Rotation.AddPage()
 	m.quality.Budget(t.client.Principal).Earn()
 	if s.Grade == site.Served {
 		p.addSpeed(record, took, now)

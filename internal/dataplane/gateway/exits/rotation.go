@@ -149,7 +149,7 @@ func replyOf(got *ControlResult) quality.Reply {
 func (m *Manager) foundRotating(t *Try, now time.Time) {
 	m.noticed.add(t.proxy)
 	for _, known := range m.evidence.known.All() {
-		known.Observe(blocks.Disposal{ID: t.spec.ID}, now)
+		known.Observe(blocks.Rotation{ID: t.spec.ID}, now)
 	}
 	if t.known().Group(t.spec.Group).Blocked {
 		m.observe(t, blocks.Unban{Exits: map[string]bool{t.spec.ID: true}, Groups: map[string]bool{t.spec.Group: true}}, now)

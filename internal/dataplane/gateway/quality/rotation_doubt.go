@@ -12,6 +12,8 @@ const (
 	// An entry that MayRotate earns a credit with each new connection that is served, up to mostCredit. It pays falseRejectionCost for each
 	// that is rejected although the URL works.
 	mostCredit, falseRejectionCost = 24, 8
+	// slowStartTime bounds how long the load of a proxy is limited once it counts as fixed again.
+	slowStartTime = 15 * time.Second
 )
 
 // Rotation says whether a proxy that is not declared as rotating is treated so. A limited proxy with a fixed address often passes for one
@@ -21,7 +23,7 @@ type Rotation struct {
 	// site has shown it, and only its rejections count.
 	site           string
 	streak, credit int
-	// pages counts those since the result was accepted. Each rejection takes a part off.
+	// pages counts those since the result has changed. Each rejection takes a part off.
 	pages int
 	// disproved is when a result was last dropped.
 	disproved time.Time
@@ -44,18 +46,24 @@ func (r *Rotation) Found() bool { return r.result >= MayRotate }
 // Unproven reports whether that is only assumed.
 func (r *Rotation) Unproven() bool { return r.result == MayRotate }
 
-// HasRoom reports whether the proxy may get another request beside so many. While it is only assumed to rotate, that number grows with each
-// page, so that a fixed proxy does not meet its limit with all waiting requests at once.
-func (r *Rotation) HasRoom(open int) bool { return !r.Unproven() || open < unprovenStreak+r.pages }
+// HasRoom reports whether the proxy may get another request beside so many. After a test that has not shown it to rotate, that number grows
+// with each page, so that a fixed proxy does not meet its limit again with all waiting requests at once.
+func (r *Rotation) HasRoom(open int, now time.Time) bool {
+	startsSlowly := r.Unproven() || now.Sub(r.disproved) < slowStartTime
+	return !startsSlowly || open < unprovenStreak+r.pages
+}
 
 // Served notes that a connection has now got so many responses, of which the last is a page.
 func (r *Rotation) Served(responses int) {
 	r.streak = 0
-	r.pages++
+
 	if responses == 1 {
 		r.credit = min(r.credit+1, mostCredit)
 	}
 }
+
+// AddPage notes a page through any connection.
+func (r *Rotation) AddPage() { r.pages++ }
 
 // RejectedOld notes that a site has rejected a connection that it had served. A fixed proxy has then met its limit again.
 func (r *Rotation) RejectedOld(open int) { r.pages = min(r.pages, open) * 3 / 4 }

@@ -11,6 +11,8 @@ import (
 const (
 	// A class is separated when its score reaches scoreToSeparate, and joins its site again when the score is back at 0.
 	scoreToSeparate, highestScore = 4, 16
+	// The class must also be rejected that many times as often as the others.
+	rejectedMoreOften = 4
 	// pagesOutweighChance is after how many pages beside a class a rejection there says nothing about the limit any more.
 	pagesOutweighChance = 3
 	// clearlyEarly is how long before a stated end a page shows that the end is not for it. Servers round their ends up.
@@ -46,13 +48,28 @@ type limit struct {
 	// hadLogin says that the first rejected request had cookies or authorization. A request without them would also get past a limit on the login.
 	hadLogin bool
 	score    int
-	// contradicted says that another class has got the sign too. lead is by how many pages the other classes have outnumbered this one since
-	// its last rejected URL has worked.
-	contradicted bool
-	lead         int
-	phase        phase
-	closures     map[string]*closure
+	// own and beside count the recent responses of the class and of the others.
+	own, beside tally
+	// lead is by how many pages the other classes have outnumbered this one since its last rejected URL has worked.
+	lead     int
+	phase    phase
+	closures map[string]*closure
 }
+
+// tally counts pages, and rejections with one sign.
+type tally struct{ pages, rejected float64 }
+
+func (t *tally) add(r *Response, sign site.Sign) {
+	const decay = 0.99
+	switch {
+	case r.isPage():
+		*t = tally{decay*t.pages + 1, decay * t.rejected}
+	case r.Sign.Name == sign.Name:
+		*t = tally{decay * t.pages, decay*t.rejected + 1}
+	}
+}
+
+func (t *tally) share() float64 { return t.rejected / max(t.pages+t.rejected, 1) }
 
 // closure is about an exit whose last request of the class was rejected.
 type closure struct {
@@ -81,6 +98,7 @@ func (l *limit) add(points int) { l.score = min(max(l.score+points, 0), highestS
 
 // takeOwn takes a response to a request of the class.
 func (l *limit) takeOwn(r *Response, now time.Time) {
+	l.own.add(r, l.sign)
 	switch {
 	case r.Sign.Outcome == site.Normal:
 		l.served(r)
@@ -101,7 +119,7 @@ func (l *limit) served(r *Response) {
 	}
 	if r.WasRejected {
 		l.Proven = true
-		if l.lead > 0 && !l.contradicted { // a limit on the whole site would more likely have met another class
+		if l.lead > 0 && l.beside.rejected == 0 { // a limit on the whole site would more likely have met another class
 			l.add(1)
 		}
 		l.lead = 0
@@ -113,7 +131,7 @@ func (l *limit) served(r *Response) {
 		return
 	}
 	delete(l.closures, r.Exit)
-	mayHaveReopenedForAll := l.contradicted && c.pagesBeside < pagesOutweighChance
+	mayHaveReopenedForAll := l.beside.rejected > 0 && c.pagesBeside < pagesOutweighChance
 	if mayBeURL := !l.Proven; l.phase == suspected && (mayHaveReopenedForAll || mayBeURL) {
 		l.add(-1)
 	}
@@ -139,7 +157,7 @@ func (l *limit) close(r *Response, now time.Time) {
 
 // takeBeside takes a response to a request of another class.
 func (l *limit) takeBeside(r *Response, now time.Time) {
-	l.contradicted = l.contradicted || r.Sign.Name == l.sign.Name
+	l.beside.add(r, l.sign)
 	if r.isPage() && r.HasLogin == l.hadLogin {
 		l.lead++
 	}
@@ -162,7 +180,7 @@ func (l *limit) nextPhase(now time.Time) phase {
 	switch {
 	case !l.Proven && !l.failingSince.IsZero() && now.Sub(l.failingSince) > brokenAfter && l.phase != suspected:
 		return broken
-	case l.score >= scoreToSeparate, l.score > 0 && l.phase == separate:
+	case l.score >= scoreToSeparate && l.own.share() > rejectedMoreOften*l.beside.share(), l.score > 0 && l.phase == separate:
 		return separate
 	}
 	return suspected

@@ -179,6 +179,7 @@ func (r *room) makeFor(ctx context.Context, req *message.Request, a *Attempt, f 
 	if !r.giveWay(a) {
 		return false
 	}
+	a.MadeRoom = a.refusals.freedProxy && f.Sign() != site.NoConnection
 	a.Spare = false
 	select {
 	case <-ctx.Done():

@@ -181,7 +181,7 @@ type Attempt struct {
 	TakeFrom, KeepIn Pool
 	// Reused is set by RoundTrip. It says that the connection has carried an earlier request.
 	Reused bool
-	// MadeRoom is set if unused connections were closed because the proxy may have refused this plain request for lack of room.
+	// MadeRoom is set if unused connections were closed because the proxy may have refused this request for lack of room.
 	MadeRoom    bool
 	Persistence Persistence
 
