@@ -31,7 +31,7 @@ const (
 var opaqueCodings = []string{"dcb", "dcz", "sdch", "compress", "x-compress", "aes128gcm"}
 
 // windowBits is the logarithm of a window that holds limit bytes and one more block.
-func windowBits(limit int) int { return bits.Len(uint(limit + zstdBlock)) } //nolint:gosec // limits are positive
+func windowBits(limit int) int { return bits.Len(uint(limit + zstdBlock)) }
 
 // decoder returns at most limit bytes, and whether those are all. If the input is cut or invalid, it returns what it has decoded before that.
 type decoder func(encoded []byte, limit int) ([]byte, bool)

@@ -87,3 +87,25 @@ func TestExpect_AnExitIsBannedOnceAPageHasLostItsText(t *testing.T) {
 		return w.cooling() == "a"
 	})
 }
+
+func TestExpect_ExitsThatAreBlockedFromTheStartLoseNoPage(t *testing.T) {
+	tier.Full(t, "it fetches 200 pages for each kind of crawl")
+	for name, c := range map[string]struct{ cookie, query string }{"plain": {}, "with a cookie": {cookie: "id=1"}, "with a query": {query: "?q=1"}} {
+		t.Run(name, func(t *testing.T) {
+			w := newWeb(t, func(w http.ResponseWriter, v visit) {
+				if v.exit < "c" {
+					sitetest.Page{Status: http.StatusAccepted, Body: "Please wait"}.Send(w)
+					return
+				}
+				pricedPage.Send(w)
+			})
+			w.addExits("a", "b", "c", "d")
+			w.setSite(expectingText("price", "/page/"))
+			crawler := w.startInspector().crawler("")
+			if c.cookie != "" {
+				crawler.header.Set("Cookie", c.cookie)
+			}
+			w.want("statuses", fmt.Sprint(crawler.crawl(200, func(n int) string { return numbered(n) + c.query })), "map[200:200]")
+		})
+	}
+}
