@@ -56,6 +56,7 @@
 //   - If several URLs with the same cookies or authorization are rejected, only those requests are paused and paced.
 //   - If the control is rejected, the exit is to blame. If no control is possible, that takes ten different rejected URLs. Such tries do not
 //     count against maxTries.
+//   - If a page lacks a text that its Site expects, only a page that had the text can be the control (expected.go).
 //
 // Is it lasting? The exit is paused until the end that the site states, for at most a day, or else tested after 0.25, 1, 4 and 11 seconds, and
 // at least every five minutes. If it works again, the gateway learns a rate. A stated end bans nothing until it has twice proved false, and one
