@@ -78,6 +78,17 @@ func (c *chooser) follow() (_ choice, decided bool) {
 	return choice{}, false
 }
 
+// followWithin keeps a pinned request of the gateway's own on the exit of its Affinity, if p still has that. It reports false if the exit
+// is banned or paused.
+func (r *request) followWithin(p *proxy, now time.Time) bool {
+	e, found := r.m.find(r.query.Affinity.exit, now)
+	if !found {
+		e = exit{proxy: p}
+	}
+	r.following = following{exit: e}
+	return r.mayReturnTo(e, now) && r.isOpen(e, now)
+}
+
 // mayReturnTo reports whether e still works for r, apart from Budgets and the evidence about the site.
 func (r *request) mayReturnTo(e exit, now time.Time) bool {
 	p, v := e.proxy, r.m.view

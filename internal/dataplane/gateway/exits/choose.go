@@ -130,6 +130,8 @@ func (c *chooser) pinned() choice {
 		return rejectWith(because(PinUnavailable))
 	case !c.v.siteAllows(p.spec.Namespace, r.query.Host, p.tier):
 		return rejectWith(because(AboveMaxTier))
+	case r.query.Affinity != nil && !r.followWithin(p, c.now):
+		return rejectWith(because(PinUnavailable))
 	}
 	if closed := p.closedBudget(r.client.Principal, c.now); closed != nil {
 		return c.unpaid(closed)

@@ -46,7 +46,7 @@ type Query struct {
 	Peer interface{ Left() bool }
 	// Received is when the client began to wait.
 	Received time.Time
-	// Affinity is nil for most requests, and for all that have a session or are pinned.
+	// Affinity is nil for most requests, and for all that have a session or that a client has pinned.
 	Affinity *Affinity
 	// Barred has the namespaces whose exits must not be used. Undelayed says that no Crawl-delay applies.
 	Barred    []string

@@ -74,6 +74,8 @@ type Progress struct {
 	// Responses counts those to an inspected request, and Classification is that of the last, or of the one that the client has got.
 	Responses      int
 	Classification site.Classification
+	// Received is how many bytes of the last response's body had arrived when its hold ended. It is 0 if the body was not held.
+	Received int64
 	// Took is how long it was until the client got the response to an inspected request.
 	Took time.Duration
 }

@@ -133,6 +133,7 @@ func (r *run) isOrdinary(step quality.Step, sign site.Sign, progress transport.P
 func (r *run) inspect(ctx context.Context) Event {
 	t, resp, summary := r.current, r.last.Response, &r.last.Summary
 	r.req.Classification = summary.Classification
+	r.req.Received = r.last.Timing.Size
 	resp.Fields = slices.DeleteFunc(resp.Fields, isOwnField)
 	r.record(r.last, r.countResponse(r.last))
 	if r.state.Binding == Pinned {
