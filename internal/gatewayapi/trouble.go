@@ -35,6 +35,9 @@ type Finding struct {
 	Timeout           Millis `json:"timeout,omitzero"`
 	EnoughTimeout     Millis `json:"enoughTimeout,omitzero"`
 	EnoughConnections int    `json:"enoughConnections,omitzero"`
+	// Responses counts those of UnknownPage or RuleMatchesAll.
+	Responses int  `json:"responses,omitzero"`
+	Page      Page `json:"page,omitzero"`
 }
 
 // Conclusion is what a site does.
@@ -65,7 +68,14 @@ const (
 	NeverServed Conclusion = "never_served"
 	// ClientsLeave means that the principal's clients leave while they are queued for Host. It has no Sign.
 	ClientsLeave Conclusion = "clients_leave"
+	// UnknownPage means that many URLs get one page or redirect which no rule knows, and so does a URL that had another page before.
+	UnknownPage Conclusion = "unknown_page"
+	// RuleMatchesAll means that the Site's rule in Sign has rejected responses, and that no page has passed since the Site was changed.
+	RuleMatchesAll Conclusion = "rule_matches_all"
 )
+
+// IsWarning reports whether c says that the rules probably misjudge the pages of one host.
+func (c Conclusion) IsWarning() bool { return c == UnknownPage || c == RuleMatchesAll }
 
 // Waiting counts the requests of a principal that wait for an exit for one host. Those that wait for a turn at a paced site are not
 // among them.

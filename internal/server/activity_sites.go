@@ -113,7 +113,7 @@ func (h *siteStates) describe(rows []*activityView, index *site.Index, cooldowns
 
 // aboutOneHost reports whether f says nothing about the other hosts of its Site.
 func (f *siteFindingView) aboutOneHost() bool {
-	return f.Section != "" || f.Conclusion == string(gatewayapi.ClientsLeave)
+	return f.Section != "" || f.Conclusion == string(gatewayapi.ClientsLeave) || gatewayapi.Conclusion(f.Conclusion).IsWarning()
 }
 
 // bySite returns a function that finds the entries for a host. An entry names one host, and holds for all hosts of its Site.

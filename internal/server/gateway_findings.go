@@ -11,6 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // maxReportedSpan bounds the durations of findings and waits, so that they cannot overflow.
@@ -35,13 +36,16 @@ type siteFindingView struct {
 	TimeoutSeconds       float64 `json:"timeoutSeconds,omitzero"`
 	EnoughTimeoutSeconds float64 `json:"enoughTimeoutSeconds,omitzero"`
 	EnoughConnections    int     `json:"enoughConnections,omitzero"`
+
+	Responses int `json:"responses,omitzero"`
+	gatewayapi.Page
 }
 
 // findingViewOf returns the view of a finding that was reported age ago.
 func findingViewOf(f *gatewayapi.Finding, age time.Duration) siteFindingView {
 	return siteFindingView{
 		Namespace: f.Namespace, Target: f.Host, Section: f.Section, Conclusion: string(f.Conclusion), Sign: f.Sign, Login: f.Login,
-		Seconds: f.For.Duration().Seconds(), PausedExits: f.Exits, Hosts: f.Hosts,
+		Seconds: f.For.Duration().Seconds(), PausedExits: f.Exits, Hosts: f.Hosts, Responses: f.Responses, Page: f.Page,
 		EndsInSeconds:        max(f.EndsIn.Duration()-age, 0).Round(time.Millisecond).Seconds(),
 		TimeoutSeconds:       f.Timeout.Duration().Seconds(),
 		EnoughTimeoutSeconds: f.EnoughTimeout.Duration().Seconds(),
@@ -83,10 +87,12 @@ func (t *findingTable) record(gateway string, r *gatewayapi.Report, now time.Tim
 	if !replacesState(r) {
 		return
 	}
-	// Findings about proxies and given-up hosts stay true when their gateway leaves, and the summary of epx run reads them after that.
+	// Findings about proxies, pages and given-up hosts stay true when their gateway leaves, and the summary of epx run reads them after that.
 	reported := reportedFindings{at: now, proxies: proxyFindingsOf(r), findings: findingsOf(r)}
 	if r.Leaving {
-		reported.findings = slices.DeleteFunc(reported.findings, func(f gatewayapi.Finding) bool { return f.Conclusion != gatewayapi.NeverServed })
+		reported.findings = slices.DeleteFunc(reported.findings, func(f gatewayapi.Finding) bool {
+			return f.Conclusion != gatewayapi.NeverServed && !f.Conclusion.IsWarning()
+		})
 	} else {
 		reported.waiting = waitingOf(r)
 	}
@@ -144,7 +150,9 @@ func (t *findingTable) findings(principal string, visible func() map[string]bool
 func mergeFindings(a, b siteFindingView) siteFindingView {
 	if cmp.Or(cmp.Compare(b.EndsInSeconds, a.EndsInSeconds), cmp.Compare(b.Seconds, a.Seconds)) > 0 {
 		a.Sign = b.Sign
+		a.Page = b.Page
 	}
+	a.Responses += b.Responses
 	a.Seconds = max(a.Seconds, b.Seconds)
 	a.PausedExits = max(a.PausedExits, b.PausedExits)
 	a.EndsInSeconds = max(a.EndsInSeconds, b.EndsInSeconds)
@@ -197,6 +205,11 @@ func findingsOf(r *gatewayapi.Report) (findings []gatewayapi.Finding) {
 		f.Timeout = min(max(f.Timeout, 0), maxReportedSpan)
 		f.EnoughTimeout = min(max(f.EnoughTimeout, 0), maxReportedSpan)
 		f.EnoughConnections = min(max(f.EnoughConnections, 0), maxReportedCount)
+		f.Responses = min(max(f.Responses, 0), maxReportedCount)
+		f.Page.Title = site.CleanTitle(f.Page.Title)
+		if !gatewayapi.IsRuleText(f.Page.RuleText) {
+			f.Page.RuleText = ""
+		}
 		findings = append(findings, f)
 	}
 	return findings

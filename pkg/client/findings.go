@@ -12,8 +12,9 @@ type SiteFinding struct {
 	Target string `json:"target"`
 	// Conclusion is the diagnosis. The values down, failing and testing describe the site's current state. The values recovered,
 	// limits, bans, firewalls, forbids, errs, rejects_client and clients_leave describe what happened in the last few minutes. The value
-	// never_served stands for all hosts that were given up in one principal's broad crawl, and Target is an example. Later releases may
-	// add values.
+	// never_served stands for all hosts that were given up in one principal's broad crawl, and Target is an example. The value
+	// unknown_page warns of a probable block that counts as a page, and rule_matches_all of a Site's rule that lets no page pass. Later
+	// releases may add values.
 	Conclusion string `json:"conclusion"`
 	// Sign is the symptom that led to the conclusion, such as an HTTP status. See Rejection.Sign.
 	Sign string `json:"sign,omitempty"`
@@ -35,6 +36,14 @@ type SiteFinding struct {
 	TimeoutSeconds       float64 `json:"timeoutSeconds,omitempty"`
 	EnoughTimeoutSeconds float64 `json:"enoughTimeoutSeconds,omitempty"`
 	EnoughConnections    int     `json:"enoughConnections,omitempty"`
+	// Responses counts the responses of unknown_page or rule_matches_all.
+	Responses int `json:"responses,omitempty"`
+	// Title is the title of an unknown_page. The crawled site has written it, so escape it before you show it.
+	Title string `json:"title,omitempty"`
+	// Redirect reports that the unknown_page is a redirect.
+	Redirect bool `json:"redirect,omitempty"`
+	// RuleText is a part of the unknown_page's body, or of a redirect's Location, by which a rule can recognize it. It can be empty.
+	RuleText string `json:"ruleText,omitempty"`
 }
 
 // WaitingRequests counts the requests for one host that gateways are holding back for the same cause. Requests that are queued by a

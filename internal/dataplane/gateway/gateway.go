@@ -1,8 +1,8 @@
 // Package gateway is the backend of egress-gateway. It admits clients (admission.go), and passes each of their tunnels and requests
 // through a pipeline (route.go), which New builds:
 //
-//	front end ──▶ filter ──▶ robots ──▶ affinity ──▶ resume ──▶ retry ──▶ exits                 which exit, and when
-//	                                                                  └─▶ tries ──▶ transport   the connections
+//	front end ──▶ filter ──▶ pagewatch ──▶ robots ──▶ affinity ──▶ resume ──▶ retry ──▶ exits                 which exit, and when
+//	                                                                                └─▶ tries ──▶ transport   the connections
 //
 // A gateway stores nothing. It follows the operator's updates, and regularly reports back (report.go). This package only wires the
 // parts together. Each of them is a package below this one, and guards its own state.
@@ -21,7 +21,8 @@
 //     and to the evidence about the site in blocks.
 //  8. retry.Decide says whether the client gets the response, or another try follows.
 //  9. After a blocked response, control sends the control requests that exits asks for, and the loop waits for the verdict.
-//  10. resume continues a file that breaks off. Once the client has the body, the try ends, and accounting and requestlog record the request.
+//  10. resume continues a file that breaks off, and pagewatch looks for block pages that no rule knows.
+//     Once the client has the body, the try ends, and accounting and requestlog record the request.
 //
 // A tunnel takes the same path as a request with the method CONNECT, without steps 7 and 9.
 //
@@ -69,6 +70,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/filter"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pagewatch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestbody"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
@@ -139,6 +141,7 @@ type Gateway struct {
 	uploads   *fair.Quota
 	// filters is the first stage of the pipeline.
 	filters   *filter.Stage
+	pages     *pagewatch.Stage
 	exits     *exits.Manager
 	pacing    *pacing.Queue
 	controls  *control.Sender
@@ -180,7 +183,6 @@ func New(o Options) *Gateway {
 	})
 	g.admission = newAdmission(o, g.exits)
 	g.uploads = &fair.Quota{Limit: maxUploadMemory, Shared: g.Shared}
-	g.reporter = &reporter{operator: g.operator, exits: g.exits, pacing: g.pacing, usage: g.usage, budgets: g.budgets, due: reportDue, clock: o.Clock}
 
 	runner := &tries.Runner{Transport: sender, Controls: g.controls, Bodies: responsebody.NewStore(g.Shared, o.Clock, o.Log), Clock: o.Clock, Log: o.Log}
 	retries := retry.New(retry.Options{
@@ -189,7 +191,11 @@ func New(o Options) *Gateway {
 	})
 	resuming := resume.New(o.Clock, o.Log, retries)
 	polite := robots.New(robots.Options{Cache: robotsFiles, NamespacesOf: g.exits.NamespacesOf, Clock: o.Clock}, affinity.New(o.Clock, resuming))
-	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal, HostsOf: g.exits.HostsOf, Sites: &g.sites, NamespacesOf: g.exits.NamespacesOf}, polite)
+	g.pages = pagewatch.New(pagewatch.Options{Sites: &g.sites, Usage: g.usage, Shared: g.Shared, Clock: o.Clock, Log: o.Log}, polite)
+	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal, HostsOf: g.exits.HostsOf, Sites: &g.sites, NamespacesOf: g.exits.NamespacesOf}, g.pages)
+	g.reporter = &reporter{
+		operator: g.operator, exits: g.exits, pacing: g.pacing, pages: g.pages, usage: g.usage, budgets: g.budgets, due: reportDue, clock: o.Clock,
+	}
 	return g
 }
 
@@ -203,6 +209,7 @@ func (g *Gateway) Run(ctx context.Context) {
 	running.Go(func() { g.answerQueries(ctx) })
 	g.reporter.run(ctx)
 	running.Wait()
+	g.pages.Stop()
 	g.controls.Stop(g.exits.CutChecks)
 	g.transport.Close()
 	g.reporter.report(context.WithoutCancel(ctx), exits.Last)

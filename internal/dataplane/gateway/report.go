@@ -10,6 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pagewatch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 )
@@ -24,6 +25,7 @@ type reporter struct {
 	operator *operatorclient.Client
 	exits    *exits.Manager
 	pacing   *pacing.Queue
+	pages    *pagewatch.Stage
 	usage    *accounting.Usage
 	budgets  *accounting.Budgets
 	// due asks for a prompt report.
@@ -54,6 +56,7 @@ func (r *reporter) sweep() {
 		r.swept = now
 		r.exits.Sweep()
 		r.pacing.Sweep()
+		r.pages.Sweep()
 	}
 }
 
@@ -89,6 +92,7 @@ func (r *reporter) compose(kind exits.ReportKind, now time.Time) *gatewayapi.Rep
 	if !report.Uncounted {
 		r.pacing.AddDemand(report.Unleased)
 		r.pacing.AddFindings(report)
+		r.pages.AddFindings(report)
 	}
 	report.Spending = r.budgets.Spending(kind == exits.Prompt, now)
 	return report

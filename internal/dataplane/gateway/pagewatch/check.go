@@ -1,0 +1,139 @@
+package pagewatch
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// A request of a check waits up to turnWait at a paced site, and takes at most fetchTime in all.
+const turnWait, fetchTime = time.Minute, 90 * time.Second
+
+// check asks for an earlier page through an exit that has got a suspected block page.
+type check struct {
+	host    *host
+	group   *group
+	page    *page
+	exit    exit
+	client  *exits.Client
+	filters pipeline.Filters
+	// earlier is one of samples, which are those of the host's other groups.
+	earlier *sample
+	samples []*sample
+	// everywhere says that the crawl has lately got nothing but the suspected page.
+	everywhere bool
+	// sent counts the requests so far.
+	sent int
+}
+
+// cost returns how many requests c can need.
+func (c *check) cost() int {
+	if c.earlier.hadLogin {
+		return 2
+	}
+	return 1
+}
+
+func (s *Stage) start(c *check) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.life.Err() != nil {
+		return
+	}
+	s.checks.Go(func() {
+		var found *gatewayapi.Page
+		defer func() { s.finish(c, found) }()
+		defer failure.Recover(s.o.Log, "checking a page")
+		found = s.run(c)
+	})
+}
+
+// run returns nil unless the URL is not the cause of the suspected page.
+func (s *Stage) run(c *check) *gatewayapi.Page {
+	second, status := s.fetch(c, c.exit)
+	if status != c.group.status || second.text != c.page.text {
+		return nil
+	}
+	if pageOf(&c.earlier.response, c.earlier.body).text == c.page.text { // only its size was different
+		return nil
+	}
+	if c.earlier.hadLogin && s.mayLackLogin(c) {
+		return nil
+	}
+	if c.page.target != "" {
+		return &gatewayapi.Page{Redirect: true, RuleText: c.page.ruleTarget(c.host.host)}
+	}
+	var good []*page
+	for _, taken := range c.samples {
+		if p := pageOf(&taken.response, taken.body); p.text != c.page.text && p.content != "" {
+			good = append(good, p)
+		}
+	}
+	return &gatewayapi.Page{Title: c.page.title, RuleText: c.page.ruleText(second, good)}
+}
+
+// mayLackLogin reports whether the check may have got the suspected page only because it has sent no cookies.
+func (s *Stage) mayLackLogin(c *check) bool {
+	if c.everywhere { // no exit is left to compare with
+		return c.page.mayAskForLogin()
+	}
+	other, status := s.fetch(c, c.earlier.exit)
+	return status == 0 || other.text == c.page.text
+}
+
+// fetch sends a pinned request for the earlier page. That is paced and billed, is never repeated, and is no evidence against its exit.
+// The status is 0 without a normal response.
+func (s *Stage) fetch(c *check, through exit) (_ *page, status int) {
+	ctx, cancel := context.WithCancel(s.life)
+	defer cancel()
+	defer s.o.Clock.AfterFunc(fetchTime, cancel).Stop()
+	m := c.earlier.request
+	m.Head = m.Clone()
+	client := exits.Client{
+		Principal: c.client.Principal, Password: c.client.Password, Filter: c.client.Filter, Selector: c.client.Selector, Mirror: c.client.Mirror,
+		Pin: through.proxy, Wait: turnWait,
+	}
+	req := &pipeline.Request{Request: &m, From: &client, SiteHost: c.host.host, Inspected: true, Affinity: through.id, Filters: c.filters}
+	req.Record.Begin(m.Method, m.Path, s.o.Clock.Now())
+	if c.filters.Check(req) != nil {
+		return nil, 0
+	}
+	resp, failed := s.next.RoundTrip(ctx, req)
+	if req.LastTry != nil {
+		c.sent++
+		s.o.Usage.AddControl(req.LastTry.UsageKey(), site.Summary{Classification: req.Classification}, failed == nil)
+	}
+	if failed != nil {
+		return nil, 0
+	}
+	defer resp.Body.Close()
+	if req.Classification.Result != site.OK || resp.Status >= http.StatusInternalServerError {
+		return nil, 0
+	}
+	p := pageOf(&resp.Head, resp.Peek(site.BodyLimit).Content)
+	resp.Copy(site.BodyLimit) // a body that has been read leaves its connection usable
+	return p, resp.Status
+}
+
+func (s *Stage) finish(c *check, found *gatewayapi.Page) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	h, g := c.host, c.group
+	h.checking = false
+	if c.sent == 0 {
+		return
+	}
+	h.lastCheck = h.responses
+	if found == nil { // soft 404s and empty results go on for the whole crawl, so they get ever fewer checks
+		g.nextReading = g.urls + min(g.urls, longestGap)
+		return
+	}
+	h.unknown = &unknownPage{shape: g.shape, text: c.page.text, described: *found, responses: g.alike, since: g.since, last: h.seen}
+	s.flagged[h.key] = true
+}

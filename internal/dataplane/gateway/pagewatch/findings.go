@@ -1,0 +1,115 @@
+package pagewatch
+
+import (
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// unknownPage is a page that a check has found to be independent of the URL.
+type unknownPage struct {
+	shape
+	text        uint64
+	described   gatewayapi.Page
+	responses   int
+	since, last time.Time
+}
+
+// count reports whether p is another copy of u, which can be nil.
+func (u *unknownPage) count(p *page, now time.Time) bool {
+	if u == nil || u.text != p.text {
+		return false
+	}
+	u.responses++
+	u.last = now
+	return true
+}
+
+// ruleMatches counts the responses that one rule of a Site has rejected.
+type ruleMatches struct {
+	name      string
+	responses int
+	since     time.Time
+	// refuted says that the rule has let a page pass.
+	refuted bool
+}
+
+func (r *ruleMatches) matchesAll() bool { return !r.refuted && r.responses >= site.DefaultMaxTries }
+
+func (s *Stage) countBlocked(req *pipeline.Request) {
+	name := req.Classification.Rule
+	if !strings.HasPrefix(name, "rules[") && !strings.HasPrefix(name, "expect[") {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	h := s.hostLocked(req)
+	if h.rule.name != name {
+		h.rule = ruleMatches{name: name, since: h.seen, refuted: h.rule.refuted}
+	}
+	h.rule.responses += req.Responses
+	if h.rule.matchesAll() {
+		s.flagged[h.key] = true
+	}
+}
+
+// setSpec drops the findings once the user has changed the Site. They return if that has not helped.
+func (h *host) setSpec(spec *site.Spec) {
+	if h.spec != spec && !reflect.DeepEqual(h.spec, spec) {
+		h.rule = ruleMatches{}
+		h.unknown = nil
+	}
+	h.spec = spec
+}
+
+// AddFindings adds them to r, within each principal's share of the room.
+func (s *Stage) AddFindings(r *gatewayapi.Report) {
+	var counts fair.Counts
+	for i := range r.Findings {
+		counts.Add(r.Findings[i].Principal, 1)
+	}
+	now, shared := s.o.Clock.Now(), s.o.Shared()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for k := range s.flagged {
+		f, found := s.findingLocked(k, now)
+		if !found {
+			delete(s.flagged, k)
+		} else if counts.Take(k.principal, gatewayapi.MaxFindings, shared) {
+			r.Findings = append(r.Findings, f)
+		}
+	}
+}
+
+func (s *Stage) findingLocked(k key, now time.Time) (f gatewayapi.Finding, found bool) {
+	h := s.hosts.Get(k)
+	if h == nil {
+		return f, false
+	}
+	h.setSpec(s.o.Sites.Index().Find(k.namespace, k.host).Spec)
+	if h.unknown != nil && now.Sub(h.unknown.last) > memory {
+		h.unknown = nil
+		h.groups = nil // the next warning counts from its own beginning
+	}
+	f = gatewayapi.Finding{Namespace: k.namespace, Host: k.host, Principal: k.principal}
+	switch {
+	case h.unknown != nil:
+		f.Conclusion = gatewayapi.UnknownPage
+		f.Sign = strconv.Itoa(h.unknown.status)
+		f.For = gatewayapi.MillisOf(now.Sub(h.unknown.since))
+		f.Responses = h.unknown.responses
+		f.Page = h.unknown.described
+	case h.rule.matchesAll():
+		f.Conclusion = gatewayapi.RuleMatchesAll
+		f.Sign = h.rule.name
+		f.For = gatewayapi.MillisOf(now.Sub(h.rule.since))
+		f.Responses = h.rule.responses
+	}
+	return f, f.Conclusion != ""
+}

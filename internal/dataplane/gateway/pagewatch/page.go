@@ -1,0 +1,117 @@
+package pagewatch
+
+import (
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"golang.org/x/net/html"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// maxPhrases bounds the candidates for a rule from each part of a page.
+const maxPhrases = 200
+
+var (
+	// A phrase is long enough to be rare, and has no digits, which change.
+	phrase     = regexp.MustCompile(`\pL[\pL ,._-]{12,58}\pL`)
+	loginWords = regexp.MustCompile(`(?i)password|\b(log|sign)[ _-]?[io]n\b|\bo?auth|unauth|\bsso\b`)
+)
+
+// page is a response that has been read. It does not change.
+type page struct {
+	// target is as in targetOf. A redirect has no other field but text.
+	target string
+	// content is what a rule reads, and visible the part of it that a person does.
+	content, visible    string
+	title, titleElement string
+	// text is a hash that is equal for two copies of a block page, although each has its own IDs, times and URL.
+	text uint64
+}
+
+// pageOf takes the body as it was sent.
+func pageOf(resp *message.Head, body []byte) *page {
+	if target := targetOf(resp); target != "" {
+		return &page{target: strings.Clone(target), text: hash(target)}
+	}
+	p := &page{content: string(site.Content(resp, body))}
+	p.title, p.titleElement = site.Title(p.content)
+	p.visible = visibleText(p.content)
+	words := strings.FieldsFunc(p.visible, func(r rune) bool { return unicode.IsSpace(r) || r == '"' })
+	words = slices.DeleteFunc(words, mayChange)
+	p.text = hash(p.title + "\n" + strings.Join(words, " "))
+	return p
+}
+
+// mayChange reports whether a word could be an ID, a time or a URL.
+func mayChange(word string) bool {
+	const longestWord = 15
+	isToken := len(word) > longestWord && word[0] <= unicode.MaxASCII
+	return isToken || strings.ContainsAny(word, "0123456789/")
+}
+
+func visibleText(content string) string {
+	var text strings.Builder
+	tokens := html.NewTokenizer(strings.NewReader(content))
+	hidden := false
+	for kind := tokens.Next(); kind != html.ErrorToken; kind = tokens.Next() {
+		if kind == html.TextToken && !hidden {
+			text.Write(tokens.Raw())
+			text.WriteByte('\n')
+		}
+		name, _ := tokens.TagName()
+		hidden = kind == html.StartTagToken && slices.Contains([]string{"script", "style"}, string(name))
+	}
+	return text.String()
+}
+
+func (p *page) mayAskForLogin() bool { return loginWords.MatchString(p.target + p.content) }
+
+// ruleText returns a text that p and its second copy have, and that no good page has. It is empty if there is none.
+func (p *page) ruleText(second *page, good []*page) string {
+	if len(good) == 0 {
+		return ""
+	}
+	isInGoodPage := func(text string) bool {
+		return slices.ContainsFunc(good, func(g *page) bool { return strings.Contains(g.content, text) })
+	}
+	var candidates []string
+	if !isInGoodPage(p.title) { // the site's name is also the title of some good page
+		candidates = append(candidates, p.titleElement)
+	}
+	candidates = append(candidates, phrase.FindAllString(p.visible, maxPhrases)...)
+	candidates = append(candidates, phrase.FindAllString(p.content, maxPhrases)...)
+	for _, text := range candidates {
+		if gatewayapi.IsRuleText(text) && strings.Contains(second.content, text) && !isInGoodPage(text) {
+			return strings.Clone(text)
+		}
+	}
+	return ""
+}
+
+// ruleTarget returns a part of the redirect's Location that the ordinary redirects of host lack. It is empty if there is none, or if it
+// could be a secret.
+func (p *page) ruleTarget(host string) string {
+	u, err := url.Parse(p.target)
+	if err != nil {
+		return ""
+	}
+	text := u.EscapedPath()
+	if len(text) <= len("/en/") { // a home page is the beginning of every other URL
+		if strings.HasSuffix(host, strings.TrimPrefix(u.Hostname(), "www.")) {
+			return ""
+		}
+		text = "//" + u.Host
+	}
+	if !gatewayapi.IsRuleText(text) || mayBeSecret.MatchString(text) {
+		return ""
+	}
+	return text
+}
+
+var mayBeSecret = regexp.MustCompile(`[[:alnum:]]{20}|[[:xdigit:]]{8}|;`)

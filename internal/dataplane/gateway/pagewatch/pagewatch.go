@@ -1,0 +1,200 @@
+// Package pagewatch warns when the rules misjudge a site's pages. It changes no response, and bans nothing. It has two findings:
+//
+//   - A block page that no rule knows. Each response has a shape, which costs no reading (shape.go), and a host's responses are grouped by
+//     that (host.go). If a group is large, a few of its pages are read (page.go). If different URLs have the same text, a check fetches an
+//     earlier page of another shape through the same exit (check.go). If that has the text too, the URL is not the cause.
+//   - A rule of the user's that matches every response (findings.go).
+//
+// Each principal has its own records, so none learns anything about another's pages.
+package pagewatch
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/go-logr/logr"
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+const (
+	// maxGroups bounds the hosts and groups of one principal together, and maxSampleBytes its samples.
+	maxGroups, maxSampleBytes = 16 << 10, 4 << 20
+	// memory is how long a host, a sample and a finding are kept after their last response.
+	memory = time.Hour
+)
+
+// Options configure a Stage. All are required.
+type Options struct {
+	Sites *site.Holder
+	Usage *accounting.Usage
+	// Shared reports whether the gateway serves more than one principal.
+	Shared func() bool
+	Clock  clock.WithDelayedExecution
+	Log    logr.Logger
+}
+
+// Stage is safe for concurrent use.
+type Stage struct {
+	o    Options
+	next pipeline.Stage
+	// life ends with Stop.
+	life   context.Context //nolint:containedctx // checks outlive the requests that cause them
+	end    context.CancelFunc
+	checks sync.WaitGroup
+
+	// mu also guards the hosts and their groups.
+	mu      sync.Mutex
+	hosts   fair.LRU[key, *host]
+	samples fair.LRU[*group, *sample]
+	// flagged has the hosts that may have a finding.
+	flagged map[key]bool
+}
+
+type key struct{ principal, namespace, host string }
+
+// New returns a stage that must be stopped.
+func New(o Options, next pipeline.Stage) *Stage {
+	s := &Stage{o: o, next: next, flagged: map[key]bool{}}
+	s.life, s.end = context.WithCancel(context.Background())
+	return s
+}
+
+// Stop cancels the checks, and blocks until they have ended.
+func (s *Stage) Stop() {
+	s.mu.Lock()
+	s.end()
+	s.mu.Unlock()
+	s.checks.Wait()
+}
+
+// RoundTrip implements pipeline.Stage.
+func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.Response, *message.Failure) {
+	resp, failed := s.next.RoundTrip(ctx, req)
+	switch {
+	case !req.Inspected, req.Responses == 0, req.From.Pin != "":
+	case req.Classification.Result != site.OK:
+		s.countBlocked(req)
+	case failed == nil:
+		s.watch(req, resp)
+	}
+	return resp, failed
+}
+
+// watch takes a response that counts as normal. It copies and reads bodies without the mutex.
+func (s *Stage) watch(req *pipeline.Request, resp *message.Response) {
+	h, g, needs := s.count(req, resp)
+	if needs.sample {
+		s.keep(h, g, sampleOf(req, resp))
+	}
+	if !needs.reading {
+		return
+	}
+	if c := s.compare(h, g, req, pageOf(&resp.Head, bodyOf(req, resp))); c != nil {
+		resp.Body = &closeHook{Body: resp.Body, closed: func() { s.start(c) }}
+	}
+}
+
+func (s *Stage) count(req *pipeline.Request, resp *message.Response) (*host, *group, needs) {
+	form, watched := shapeOf(req, &resp.Head)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	h := s.hostLocked(req)
+	if !h.rule.refuted && resp.Status/100 == 2 { // a rule for pages matches no image or redirect, however wrong it is
+		h.rule.refuted = watched || !site.Static(req.Path, &resp.Head)
+	}
+	if !watched {
+		return h, nil, needs{}
+	}
+	g := h.add(form, req.Path)
+	return h, g, h.needsOf(g)
+}
+
+func (s *Stage) hostLocked(req *pipeline.Request) *host {
+	k := key{req.From.Principal, req.LastTry.Proxy().Namespace, req.SiteHost}
+	h := s.hosts.Get(k)
+	if h == nil {
+		h = &host{key: key{strings.Clone(k.principal), k.namespace, strings.Clone(k.host)}}
+	}
+	h.seen = req.Record.Arrived
+	h.setSpec(req.LastTry.Site().Spec)
+	s.hosts.Put(h.principal, h.key, h, 1+len(h.groups))
+	s.hosts.Trim(h.principal, maxGroups)
+	return h
+}
+
+func (s *Stage) keep(h *host, g *group, taken *sample) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.samples.Put(h.principal, g, taken, taken.size())
+	s.samples.Trim(h.principal, maxSampleBytes)
+}
+
+// compare takes a page of g that has been read, and returns the check that it calls for, or nil.
+func (s *Stage) compare(h *host, g *group, req *pipeline.Request, p *page) *check {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if h.unknown.count(p, h.seen) {
+		return nil
+	}
+	// A host has one warning at a time, so a further check would add nothing.
+	if repeated := g.read(p, req.Path, h.seen); !repeated || h.unknown != nil || !h.mayCheck(1) {
+		return nil
+	}
+	c := &check{host: h, group: g, page: p, client: req.From, filters: req.Filters, exit: exitOf(req)}
+	var chosen *group
+	for _, other := range h.groups {
+		taken := s.samples.Get(other)
+		if taken == nil || other == g {
+			continue
+		}
+		c.samples = append(c.samples, taken)
+		if h.mayBeBlock(g, other) && other.isBetterThan(chosen) {
+			chosen = other
+			c.earlier = taken
+		}
+	}
+	if chosen == nil || !h.mayCheck(c.cost()) {
+		return nil
+	}
+	chosen.checks++
+	c.everywhere = h.run >= requestsPerCheck
+	h.checking = true
+	return c
+}
+
+// Sweep forgets old hosts and samples.
+func (s *Stage) Sweep() {
+	now := s.o.Clock.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for k, h := range s.hosts.All() {
+		if now.Sub(h.seen) > memory {
+			s.hosts.Delete(k)
+		}
+	}
+	for g := range s.samples.All() {
+		if now.Sub(g.sampled) > memory {
+			s.samples.Delete(g)
+		}
+	}
+}
+
+// closeHook delays a check until the response has given its exit back, which may allow only one connection.
+type closeHook struct {
+	message.Body
+	closed func()
+}
+
+// Close implements message.Body.
+func (b *closeHook) Close() {
+	b.Body.Close()
+	b.closed()
+}

@@ -1,0 +1,90 @@
+package pagewatch
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// sample is an earlier page. It does not change, and shares no memory with the heads that it was taken from, which have secrets.
+type sample struct {
+	// request has the page's own fields, because one URL can give JSON to a script and an app's shell to a browser.
+	request message.Request
+	// hadLogin says that cookies or authorization were removed from request.
+	hadLogin bool
+	exit     exit
+	// response has only the fields that say how body is encoded.
+	response message.Head
+	body     []byte
+}
+
+// exit names a proxy, and the ID if that is a vendor.
+type exit struct {
+	proxy string
+	id    *exits.Affinity
+}
+
+func exitOf(req *pipeline.Request) exit {
+	return exit{req.LastTry.Proxy().Name, req.LastTry.Affinity(req.Record.Arrived)}
+}
+
+// bodyOf returns the beginning of the body, if that has arrived. It does not block.
+func bodyOf(req *pipeline.Request, resp *message.Response) []byte {
+	if req.Received == 0 {
+		return nil
+	}
+	body := resp.Body.Peek(site.BodyLimit, 0).Content
+	return body[:min(len(body), site.BodyLimit)]
+}
+
+func sampleOf(req *pipeline.Request, resp *message.Response) *sample {
+	to := req.Destination
+	to.Host = strings.Clone(to.Host)
+	to.Address = strings.Clone(to.Address)
+	return &sample{
+		request: message.Request{
+			Head:  message.Head{Method: http.MethodGet, Target: "http://" + req.Authority + req.Path, Fields: copyFields(req.Fields, isRepeated)},
+			Style: req.Style, Destination: to, Authority: strings.Clone(req.Authority), Path: strings.Clone(req.Path), Client: message.NoClient{},
+		},
+		hadLogin: control.Login(req.Request) != 0,
+		exit:     exitOf(req),
+		response: message.Head{Fields: copyFields(resp.Fields, func(f message.Field) bool { return f.Is("Content-Encoding") })},
+		body:     slices.Clone(bodyOf(req, resp)),
+	}
+}
+
+// isRepeated reports whether a check sends f.
+func isRepeated(f message.Field) bool {
+	if f.Is("Cookie") || f.Is("Authorization") {
+		return false
+	}
+	return f.Kind == message.Host || f.Kind == message.Connection || f.Kind == message.EndToEnd
+}
+
+func copyFields(fields []message.Field, wanted func(message.Field) bool) (copied []message.Field) {
+	for _, f := range fields {
+		if wanted(f) {
+			copied = append(copied, message.Field{Line: strings.Clone(f.Line), Name: strings.Clone(f.Name), Value: strings.Clone(f.Value), Kind: f.Kind})
+		}
+	}
+	return copied
+}
+
+// size estimates the memory of s in bytes.
+func (s *sample) size() int {
+	const fixed, perField = 1 << 10, 64
+	size := fixed + len(s.body) + 2*len(s.request.Target)
+	for _, f := range slices.Concat(s.request.Fields, s.response.Fields) {
+		size += perField + len(f.Line) + len(f.Name) + len(f.Value)
+	}
+	if mirror := s.request.Mirror; mirror != nil {
+		size += len(mirror.Hello)
+	}
+	return size
+}

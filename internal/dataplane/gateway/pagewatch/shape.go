@@ -1,0 +1,77 @@
+package pagewatch
+
+import (
+	"hash/maphash"
+	"net/http"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+const (
+	// smallPage is the most that a block page has, as it is sent. Every other body has the size large.
+	smallPage, large = 32 << 10, 1 << 30
+	// idRoom is by how many bytes the IDs in a block page can change its size.
+	idRoom = 64
+)
+
+var seed = maphash.MakeSeed()
+
+func hash(text string) uint64 { return maphash.String(seed, text) }
+
+// shape is what a response looks like without its content.
+type shape struct {
+	status, size int
+	// target is the hash of where a redirect leads, and otherwise 0.
+	target uint64
+	isHTML bool
+}
+
+// shapeOf reports false for a response that is not watched.
+func shapeOf(req *pipeline.Request, resp *message.Head) (_ shape, watched bool) {
+	switch {
+	case req.Method != http.MethodGet, req.Length != 0, req.IsThirdParty():
+		return shape{}, false
+	case req.Classification.Rule != "": // the user has said what the response means
+		return shape{}, false
+	case resp.Status >= http.StatusInternalServerError, resp.Status == http.StatusNotModified, resp.Status == http.StatusPartialContent:
+		return shape{}, false
+	case req.LastTry.Site().MaxTries() == 1: // that turns the gateway's own requests off
+		return shape{}, false
+	}
+	if target := targetOf(resp); target != "" {
+		return shape{status: resp.Status, target: hash(target)}, true
+	}
+	kind := resp.Find("Content-Type")
+	if kind == nil {
+		return shape{}, false
+	}
+	s := shape{status: resp.Status, size: large, isHTML: strings.Contains(kind.Value, "html")}
+	if size := max(resp.Length, req.Received); size <= smallPage {
+		s.size = int(size)
+	}
+	hasArrived := req.Received > 0 || resp.Length == 0 // a stream or a download is no page
+	return s, hasArrived && (s.isHTML || strings.Contains(kind.Value, "json"))
+}
+
+// targetOf returns where a redirect leads, without the query, which usually has the URL that was asked for.
+func targetOf(resp *message.Head) string {
+	if resp.Status/100 != 3 {
+		return ""
+	}
+	location := resp.Find("Location")
+	if location == nil {
+		return ""
+	}
+	target, _, _ := strings.Cut(location.Value, "?")
+	return target
+}
+
+// isWithin reports whether the shapes differ only in size, and by at most that percentage.
+func (s shape) isWithin(percent int, other shape) bool {
+	if s.status != other.status || s.target != other.target || s.isHTML != other.isHTML {
+		return false
+	}
+	return max(s.size-other.size, other.size-s.size) <= idRoom+s.size/100*percent
+}

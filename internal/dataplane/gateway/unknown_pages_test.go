@@ -1,0 +1,192 @@
+package gateway_test
+
+import (
+	"compress/gzip"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+func titledPage(title, text string) func(http.ResponseWriter, visit) {
+	return func(w http.ResponseWriter, _ visit) {
+		fmt.Fprintf(w, "<html><title>%s</title><p>%s</p><p>%s</p></html>", title, text, rand.Text())
+	}
+}
+
+// productPage has one title and one size for all URLs, so that it could be taken for the block page.
+var productPage = titledPage("Shop", strings.Repeat("A real product. ", 200))
+
+func redirectTo(target string) func(http.ResponseWriter, visit) {
+	return func(w http.ResponseWriter, v visit) {
+		http.Redirect(w, v.Request, target+"?from="+v.URL.Path, http.StatusFound)
+	}
+}
+
+// findingOf returns the zero value if c sees no finding with that conclusion.
+func (w *web) findingOf(c *client.Client, conclusion string) client.SiteFinding {
+	status, err := c.SiteStatus(w.Context())
+	w.must(err)
+	for _, f := range status.Findings {
+		if f.Conclusion == conclusion {
+			return f
+		}
+	}
+	return client.SiteFinding{}
+}
+
+func (g inspector) crawlerWithCookie(cookie string) *crawler {
+	c := g.crawler("")
+	c.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	if cookie != "" {
+		c.header.Set("Cookie", cookie)
+	}
+	return c
+}
+
+func TestUnknownPage_IsReportedWithARuleThatWorks(t *testing.T) {
+	const holdOnRule = "<title>Hold on</title>"
+	holdOn := titledPage("Hold on", "We are checking your network")
+	compressed := func(w http.ResponseWriter, _ visit) {
+		w.Header().Set("Content-Type", "text/html")
+		w.Header().Set("Content-Encoding", "gzip")
+		w.(http.Flusher).Flush()
+		z := gzip.NewWriter(w)
+		io.WriteString(z, holdOnRule+rand.Text())
+		z.Close()
+	}
+	for name, c := range map[string]struct {
+		block               func(http.ResponseWriter, visit)
+		allLater            bool
+		cookie, title, rule string
+	}{
+		"some exits":             {block: holdOn, title: "Hold on", rule: holdOnRule},
+		"all exits":              {block: holdOn, allLater: true, title: "Hold on", rule: holdOnRule},
+		"cookies and some exits": {block: holdOn, cookie: "a=b", title: "Hold on", rule: holdOnRule},
+		"cookies and all exits":  {block: holdOn, cookie: "a=b", allLater: true, title: "Hold on", rule: holdOnRule},
+		"compressed and chunked": {block: compressed, title: "Hold on", rule: holdOnRule},
+		"a redirect":             {block: redirectTo("/verify"), rule: "/verify"},
+		"the title of good ones": {block: titledPage("Shop", "We are checking"), title: "Shop", rule: "We are checking"},
+		"no title":               {block: serve("<html><script>startTheChallenge()</script>"), rule: "startTheChallenge"},
+		"an odd title":           {block: titledPage("'$(x)\x1b\n&lt;b>", "We are checking"), title: "'$(x) <b>", rule: "We are checking"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWeb(t, func(rw http.ResponseWriter, v visit) {
+				blocked := v.exit < "c"
+				if c.allLater {
+					blocked = v.earlier >= 4
+				}
+				if blocked {
+					c.block(rw, v)
+				} else {
+					productPage(rw, v)
+				}
+			})
+			w.addExits("a", "b", "c", "d")
+			g := w.startInspector()
+			crawler := g.crawlerWithCookie(c.cookie)
+			requests, blocks := 0, 0
+			eventually.True(t, "the warning", func() bool {
+				for range 5 {
+					requests++
+					if !strings.Contains(crawler.get(numbered(requests)).body, "real product") {
+						blocks++
+					}
+				}
+				return w.findingOf(w.client, "unknown_page").Responses > 0
+			})
+			g.stop()
+			f := w.findingOf(w.client, "unknown_page")
+			w.want("the finding", fmt.Sprintln(f.Title, f.RuleText, f.Responses), fmt.Sprintln(c.title, c.rule, blocks))
+			w.want("cooldowns", w.cooldowns(), "")
+			team, _ := w.login(teamToken)
+			w.want("what another principal sees", w.findingOf(team, "unknown_page").Target, "")
+			if checks := len(w.seen()) - requests; checks > requests/20 {
+				t.Errorf("%d checks for %d requests", checks, requests)
+			}
+			if c.allLater {
+				return
+			}
+			match := site.Match{BodyContains: f.RuleText}
+			if f.Redirect {
+				match = site.Match{Header: &site.HeaderMatch{Name: "Location", Contains: f.RuleText}}
+			}
+			w.setSite(site.Spec{Rules: []site.Rule{{Match: match, Result: site.Banned}}})
+			crawler = w.startInspector().crawlerWithCookie(c.cookie)
+			for n := range 12 {
+				if page := crawler.get(numbered(n)); !strings.Contains(page.body, "real product") {
+					t.Errorf("with the rule: %s", page)
+				}
+			}
+		})
+	}
+}
+
+func TestUnknownPage_OrdinarySitesCauseNoWarning(t *testing.T) {
+	for name, c := range map[string]struct {
+		page   func(http.ResponseWriter, visit)
+		cookie string
+	}{
+		"a single-page app":         {page: serve(`<html><title>App</title><div id="root"></div>`)},
+		"soft 404s":                 {page: titledPage("Not found", "This product is gone")},
+		"empty search results":      {page: titledPage("Search", "Nothing matches your search")},
+		"an article about captchas": {page: titledPage("How a captcha works", "Access denied. Verify that you are human.")},
+		"a login page":              {page: titledPage("Members", `<input type="password">`), cookie: "a=b"},
+		"a redirect to a login":     {page: redirectTo("/login"), cookie: "a=b"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWeb(t, func(rw http.ResponseWriter, v visit) {
+				n, _ := strconv.Atoi(strings.TrimPrefix(v.URL.Path, "/page/"))
+				if n < 50 && n%3 == 0 && v.Header.Get("Cookie") == c.cookie {
+					productPage(rw, v)
+				} else {
+					c.page(rw, v)
+				}
+			})
+			w.addExits("a", "b")
+			g := w.startInspector()
+			crawler := g.crawlerWithCookie(c.cookie)
+			requests := 0
+			eventually.True(t, "three checks", func() bool {
+				for range 40 {
+					page := crawler.get(numbered(requests))
+					w.want("tries and result", page.String()[4:], "1")
+					requests++
+				}
+				return len(w.seen()) >= requests+3
+			})
+			g.stop()
+			w.want("the warning", w.findingOf(w.client, "unknown_page").Target, "")
+			if checks := len(w.seen()) - requests; checks > requests/20 {
+				t.Errorf("%d checks for %d requests", checks, requests)
+			}
+		})
+	}
+}
+
+func TestRuleMatchesAll_IsReportedUntilAPagePasses(t *testing.T) {
+	var changed atomic.Bool
+	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
+		if !changed.Load() {
+			productPage(rw, v)
+		}
+	})
+	w.setSite(site.Spec{Rules: []site.Rule{{Match: site.Match{BodyContains: "Shop"}, Result: site.Banned}}})
+	w.addExits("a", "b", "c", "d")
+	crawler := w.startInspector().crawler(",wait=0")
+	for _, want := range []string{"rules[0]", ""} {
+		eventually.True(t, "the finding names "+want, func() bool {
+			crawler.get("/" + rand.Text())
+			return w.findingOf(w.client, "rule_matches_all").Sign == want
+		})
+		changed.Store(true)
+	}
+}

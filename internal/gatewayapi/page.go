@@ -1,0 +1,17 @@
+package gatewayapi
+
+import "regexp"
+
+// Page describes the response of UnknownPage. A site has written its texts, so only the finding's principal and observers may see them.
+type Page struct {
+	Title    string `json:"title,omitzero"`
+	Redirect bool   `json:"redirect,omitzero"`
+	// RuleText is a part of the body, or of a redirect's Location, by which a rule can tell the response from good ones. It can be empty.
+	RuleText string `json:"ruleText,omitzero"`
+}
+
+var ruleText = regexp.MustCompile(`^[\pL</][\pL\pN <>/.,:?!_-]{1,119}$`)
+
+// IsRuleText reports whether text can be a Page.RuleText. Users paste that into a shell or a manifest, so it has no character that could
+// end a quoted word there.
+func IsRuleText(text string) bool { return ruleText.MatchString(text) }
