@@ -211,6 +211,7 @@ func (d *doctor) printComparison(w io.Writer, r compare.Report) {
 		header += " MIRRORED"
 	}
 	table(w, header, rows, func(row []any) []any { return row[:len(strings.Fields(header))] })
+	printPages(w, r.Groups)
 	line := func(label, text string) { fmt.Fprintf(w, "%-9s%s\n", label, printable(text, "")) }
 	fmt.Fprintln(w)
 	line("Finding", r.Message)
@@ -226,6 +227,32 @@ func (d *doctor) printComparison(w io.Writer, r compare.Report) {
 		words = append(words, shellQuote(word))
 	}
 	line("", strings.Join(words, " "))
+}
+
+// printPages lists the size and title of each response, which show a block page that no rule knows.
+func printPages(w io.Writer, groups []compare.Group) {
+	var rows [][]any
+	add := func(proxy, request string, r compare.Response) {
+		size := fmt.Sprint(r.Bytes)
+		if r.Partial {
+			size += "+"
+		}
+		if r.Status != 0 {
+			rows = append(rows, []any{proxy, request, size, r.Title})
+		}
+	}
+	for _, g := range groups {
+		for _, e := range g.Exits {
+			add(e.Proxy, "inspected", e.Inspected)
+			add(e.Proxy, "uninspected", e.Uninspected)
+			add(e.Proxy, "control", e.Control)
+			add(e.Proxy, "mirrored", e.Mirrored)
+		}
+	}
+	if len(rows) > 0 {
+		fmt.Fprintln(w)
+		table(w, "PROXY REQUEST BYTES TITLE", rows, func(row []any) []any { return row })
+	}
 }
 
 func responseCell(r compare.Response) string {

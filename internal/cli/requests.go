@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -66,7 +67,7 @@ requests. With --follow, -o json prints one object per line.`,
 			}
 			out := newRequestPrinter(cmd.OutOrStdout(), a.notes, a.output, time.Now())
 			sites := siteNotes{
-				w: a.notes, site: q.Site,
+				w: a.notes, site: q.Site, installation: diagnosis.InstallationOf(c.hasKube),
 				read: func(ctx context.Context) (troubledSites, error) {
 					return readTroubledSites(ctx, c.Client, "", a.shorten)
 				},

@@ -15,9 +15,10 @@ import (
 type siteNotes struct {
 	w io.Writer
 	// site is the value of --site.
-	site     string
-	read     func(context.Context) (troubledSites, error)
-	problems func(context.Context) (topNotes, error)
+	site         string
+	installation diagnosis.Installation
+	read         func(context.Context) (troubledSites, error)
+	problems     func(context.Context) (topNotes, error)
 }
 
 // write describes the sites of the requests, and those whose crawl has stalled. The notes are optional, so it ignores errors.
@@ -30,7 +31,7 @@ func (n siteNotes) write(ctx context.Context, requests []client.RecentRequest) {
 		}
 		return !s.Stalled && !slices.ContainsFunc(requests, func(r client.RecentRequest) bool { return r.Host == s.Host })
 	})
-	sites.write(n.w)
+	sites.write(n.w, n.installation)
 	if len(sites.problems()) == 0 {
 		return
 	}

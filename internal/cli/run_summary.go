@@ -39,7 +39,7 @@ func failingProxies(f embedded.Failures) []string {
 // A local port has said already if it was not used.
 func (a *app) summarize(ctx context.Context, instance *embedded.Instance, since time.Time, l launch) error {
 	c := instance.Client
-	// A gateway takes its requests and its findings about sites with it. Its usage and its findings about proxies and given-up hosts
+	// A gateway takes its requests and its findings about sites with it. Its usage and its findings about proxies, pages and given-up hosts
 	// are complete only once it has stopped.
 	recent := readRecentTrouble(ctx, c)
 	sites, err := readTroubledSites(ctx, c, "", a.shorten)
@@ -77,14 +77,28 @@ func (a *app) summarize(ctx context.Context, instance *embedded.Instance, since 
 	for _, line := range slices.Concat(failing, diagnosis.Proxies(found.ProxyFindings, a.shorten), trouble) {
 		fmt.Fprintln(a.notes, "epx:", printable(line, ""))
 	}
+	summarizeWarnings(a.notes, diagnosis.Warnings(found.Findings))
 	for _, site := range sites[:min(len(sites), mostSummarizedSites)] {
+		site.Warnings = nil
 		sentence := strings.ReplaceAll(site.Sentence(), diagnosis.SeeFailedRequests, "") // the requests are gone with the gateway
-		fmt.Fprintln(a.notes, "epx:", printable(sentence, ""))
+		if sentence != "" {
+			fmt.Fprintln(a.notes, "epx:", printable(sentence, ""))
+		}
 	}
 	if more := len(sites) - mostSummarizedSites; more > 0 {
 		fmt.Fprintln(a.notes, "epx:", counted(more, "more site has", "more sites have"), "limited, banned or failed")
 	}
 	return a.summarizeBudgets(ctx, c, a.notes)
+}
+
+func summarizeWarnings(w io.Writer, warnings []diagnosis.Warning) {
+	for _, warning := range warnings[:min(len(warnings), mostSummarizedSites)] {
+		fmt.Fprintln(w, "epx: warning:", printable(warning.Target+" "+warning.Behaviour(), ""))
+		writeRemedy(w, "     ", warning.Remedy(diagnosis.Files))
+	}
+	if more := len(warnings) - mostSummarizedSites; more > 0 {
+		fmt.Fprintln(w, "epx:", counted(more, "more site has", "more sites have"), "such a warning")
+	}
 }
 
 func (a *app) summarizeBudgets(ctx context.Context, c *client.Client, w io.Writer) error {

@@ -50,9 +50,10 @@ type status struct {
 	// Problems has the texts of items.
 	Problems []string `json:"problems"`
 
-	items []attention.Item
-	pools []v1alpha1.ProxyPool
-	sites troubledSites
+	items        []attention.Item
+	pools        []v1alpha1.ProxyPool
+	sites        troubledSites
+	installation diagnosis.Installation
 }
 
 func (s *status) add(items []attention.Item) { s.items = append(s.items, items...) }
@@ -82,7 +83,8 @@ minutes, and at least ten, ended blocked. Exhausted vendor accounts are listed
 too, and so are budgets that are at least 80% spent or cannot count all of their
 traffic, files that could not be reloaded, and lists that were not refreshed.
 
-A site also needs attention if clients time out in its queue. The hosts of a
+A site also needs attention if clients time out in its queue, if it seems to send
+an unknown block page, or if a rule rejects all its responses. The hosts of a
 broad crawl that have served no page are summed up in one line, and need none.
 
 It also lists budgets, the rates and queues of paced sites, and what the gateway has
@@ -179,8 +181,9 @@ func (a *app) status(ctx context.Context) (*status, error) {
 	if s.blocking, err = a.blocking(ctx, c, recent, s.sites); err != nil {
 		return nil, err
 	}
-	s.add(a.blockingProblems(s.blocking))
+	s.add(a.blockingProblems(s.withoutWrongRules(s.Findings)))
 	s.add(s.sites.problems())
+	s.installation = diagnosis.InstallationOf(c.hasKube)
 	if s.PacedSites, err = a.pacedSites(ctx, c, recent); err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/attention"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -58,6 +59,19 @@ func (a *app) blocking(ctx context.Context, c *api, recent []client.Usage, troub
 		}
 	}
 	return b, err
+}
+
+// withoutWrongRules leaves out the blocks whose likely cause is a rule of the user's, because a warning names that.
+func (b blocking) withoutWrongRules(findings []client.SiteFinding) blocking {
+	explained := map[string]bool{}
+	for _, f := range findings {
+		if f.Conclusion == string(gatewayapi.RuleMatchesAll) {
+			explained[f.Target] = true
+		}
+	}
+	b.BlockedSites = slices.DeleteFunc(slices.Clone(b.BlockedSites), func(s blockedSite) bool { return explained[s.Target] })
+	b.BlockedGroups = slices.DeleteFunc(slices.Clone(b.BlockedGroups), func(g client.BlockedGroup) bool { return explained[g.Target] })
+	return b
 }
 
 // blockingProblems describes the first few sites and groups of b.

@@ -44,6 +44,9 @@ func readTroubledSites(ctx context.Context, c *client.Client, namespace string, 
 func (sites troubledSites) problems() (problems []attention.Item) {
 	for _, site := range sites[:min(len(sites), mostNamed)] {
 		switch {
+		case len(site.Warnings) > 0: // A notification cannot carry the command, because its markup is replaced.
+			text := site.Sentence() + "; epx status shows the remedy under Sites"
+			problems = append(problems, aboutSite(site.Host, "the warning about the pages of "+site.Host, text)...)
 		case site.Stalled:
 			problems = append(problems, aboutSite(site.Host, "the stalled crawl of "+site.Host+", which has resumed or has no more requests", site.Sentence())...)
 		case site.ClientsLeave:
@@ -57,7 +60,7 @@ func (sites troubledSites) has(host string) bool {
 	return slices.ContainsFunc(sites, func(s diagnosis.Site) bool { return s.Host == host })
 }
 
-func (sites troubledSites) write(w io.Writer) {
+func (sites troubledSites) write(w io.Writer, in diagnosis.Installation) {
 	if len(sites) == 0 {
 		return
 	}
@@ -67,9 +70,20 @@ func (sites troubledSites) write(w io.Writer) {
 		if site.Evidence != "" {
 			fmt.Fprintln(w, "    "+printable(site.Evidence, ""))
 		}
+		for _, warning := range site.Warnings {
+			writeRemedy(w, "    ", warning.Remedy(in))
+		}
 	}
 	if more := len(sites) - mostSites; more > 0 {
 		fmt.Fprintln(w, "  "+counted(more, "more site is", "more sites are"), "listed by epx top")
+	}
+}
+
+// writeRemedy gives the command a line of its own, so that it can be copied.
+func writeRemedy(w io.Writer, indent string, r diagnosis.Remedy) {
+	fmt.Fprintln(w, indent+printable(r.Text, ""))
+	if r.Command != "" {
+		fmt.Fprintln(w, indent+"  "+printable(r.Command, ""))
 	}
 }
 

@@ -205,3 +205,25 @@ func TestTopAndStatus_NameSectionsAndShortTimeouts(t *testing.T) {
 		"top":    {`shop.example [^~\n]*\n  ` + section, timeout},
 	})
 }
+
+func TestStatus_WarnsOfMisjudgedPages(t *testing.T) {
+	unknown := func(host string, page gatewayapi.Page) gatewayapi.Finding {
+		return gatewayapi.Finding{
+			Namespace: "default", Host: host, Principal: "default", Conclusion: gatewayapi.UnknownPage, Sign: "200", For: 40_000, Responses: 90, Page: page,
+		}
+	}
+	serveReport(t, gatewayapi.Report{Findings: []gatewayapi.Finding{
+		unknown("a.example", gatewayapi.Page{Title: "Hold on", RuleText: "<title>Hold on</title>"}),
+		unknown("b.example", gatewayapi.Page{Title: "\x1b[2J\nhttp://x.example", RuleText: "a'; echo '"}),
+		unknown("intranet", gatewayapi.Page{Redirect: true, RuleText: "/verify"}),
+		{Namespace: "default", Host: "d.example", Principal: "default", Conclusion: gatewayapi.RuleMatchesAll, Sign: "rules[0]", Responses: 12},
+		{Namespace: "default", Host: "d.example", Principal: "default", Conclusion: gatewayapi.Bans, Sign: "rules[0]"},
+	}})
+	wantOutputs(t, map[string][]string{"status": {
+		`Needs attention:\n  a.example probably sends a block .*: 90 responses in the last 40 s were the same page with the title "Hold on"`,
+		`epx create site a.example --banned-text '<title>Hold on</title>' --dry-run > site-a.example.yaml\n`,
+		`title "\[2J http: //x. example".*\n.*\n +epx create site b.example --expect TEXT`,
+		`epx create site intranet --host intranet --banned-header 'Location:/verify'`,
+		`d.example has served no page, and the likely cause is rules\[0\] of its Site, which has rejected all 12 responses in the last 1 s\n`,
+	}})
+}

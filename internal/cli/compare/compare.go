@@ -105,6 +105,10 @@ type Response struct {
 	// Status is the site's, and 0 without a response from it.
 	Status int    `json:"status,omitempty"`
 	Rule   string `json:"rule,omitempty"`
+	// Bytes is the size of the body after decoding, as far as it was read. Partial says that the body has more.
+	Bytes   int    `json:"bytes,omitempty"`
+	Partial bool   `json:"partial,omitempty"`
+	Title   string `json:"title,omitempty"`
 	// Error is the code of the gateway or a proxy, and Message explains Failed.
 	Error   string `json:"error,omitempty"`
 	Message string `json:"message,omitempty"`

@@ -87,7 +87,9 @@ func (f *Fetcher) try(ctx context.Context, g *Group, e *Exit) {
 	}
 	e.Uninspected = f.get(ctx, g, f.URL, pin)
 	if !f.ReadsSites && isSiteRule(e.Inspected.Rule) && e.Uninspected.Status == e.Inspected.Status {
-		e.Uninspected = Response{Result: Unknown, Status: e.Uninspected.Status}
+		e.Uninspected.Result = Unknown
+		e.Uninspected.Rule = ""
+		e.Uninspected.Message = ""
 	}
 	if e.refusesInspection() && f.URL.Scheme == "https" && !g.mirrors() {
 		e.Mirrored = f.get(ctx, g, f.URL, pin, client.Inspect, client.Mirror)
@@ -135,12 +137,16 @@ func (f *Fetcher) get(ctx context.Context, g *Group, u *url.URL, words ...string
 	if errorCode(res) != "" {
 		return rejection(res)
 	}
-	r := Response{Status: res.StatusCode}
+	head := headOf(res)
+	body, err := io.ReadAll(io.LimitReader(res.Body, site.BodyLimit)) // The rules read what has arrived.
+	content := site.Content(head, body)
+	r := Response{Status: res.StatusCode, Bytes: len(content), Partial: err != nil || len(content) == site.BodyLimit}
+	r.Title, _ = site.Title(string(content))
 	if slices.Contains(words, client.Inspect) && res.Header.Get("X-Egress-Tries") != "" {
 		r.Result = cmp.Or(site.Result(res.Header.Get("X-Egress-Result")), site.OK)
 		r.Rule = brief(res.Header.Get("X-Egress-Rule"))
 	} else {
-		verdict := classify(g.spec, u, res)
+		verdict := site.Site{Spec: g.spec}.Classify(u.RequestURI(), head, func() []byte { return body })
 		r.Result = verdict.Result
 		r.Rule = verdict.Rule
 	}
@@ -196,16 +202,12 @@ func brief(text string) string {
 	return strings.ToValidUTF8(strings.TrimSpace(text), "")
 }
 
-// classify applies the rules that the gateway would have applied.
-func classify(spec *site.Spec, u *url.URL, res *http.Response) site.Classification {
+func headOf(res *http.Response) *message.Head {
 	head := &message.Head{Status: res.StatusCode}
 	for name, values := range res.Header {
 		for _, value := range values {
 			head.Fields = append(head.Fields, message.Field{Name: name, Value: value})
 		}
 	}
-	return site.Site{Spec: spec}.Classify(u.RequestURI(), head, func() []byte {
-		body, _ := io.ReadAll(io.LimitReader(res.Body, site.BodyLimit)) // The rules read what has arrived.
-		return body
-	})
+	return head
 }

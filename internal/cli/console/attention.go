@@ -37,6 +37,8 @@ func needsAttention(v *view, proxies []client.Proxy, pools []poolRow, sites []*s
 		case t == nil && s.hopeless:
 			continue
 		case t == nil:
+		case len(t.Warnings) > 0:
+			found = append(found, finding{"bad", "Check the pages of " + s.Key, t.Sentence() + ".", v.To("/sites/" + s.Key)})
 		case t.Stalled:
 			found = append(found, finding{"bad", "The crawl of " + s.Key + " has stalled", t.Sentence() + ".", v.To("/sites/" + s.Key)})
 		case t.ClientsLeave:

@@ -14,11 +14,12 @@ type siteTrouble struct {
 	diagnosis.Site
 	// bannedGroups are those of which the site has banned every exit, as namespace/kind/name.
 	bannedGroups []string
+	Installation diagnosis.Installation
 }
 
 // Tone says how bad it is.
 func (t *siteTrouble) Tone() string {
-	if t.Stalled {
+	if t.Stalled || len(t.Warnings) > 0 {
 		return "bad"
 	}
 	return "warn"
@@ -41,7 +42,9 @@ func (c *Console) listTroubledSites(ctx context.Context) (troubledSites, error) 
 	for _, row := range now.Rows {
 		row = diagnosis.InNamespace(row, c.o.Namespace)
 		if diagnosis.InTrouble(&row) {
-			troubled[row.Key] = &siteTrouble{Site: diagnosis.Describe(&row, withoutNamespace), bannedGroups: row.BannedGroups}
+			troubled[row.Key] = &siteTrouble{
+				Site: diagnosis.Describe(&row, withoutNamespace), bannedGroups: row.BannedGroups, Installation: diagnosis.InstallationOf(c.o.Kube != nil),
+			}
 		}
 	}
 	total := diagnosis.InNamespace(now.Total, c.o.Namespace)

@@ -27,7 +27,7 @@ func (d describer) conclusions() (clauses []string) {
 	}
 	said := map[kind]bool{}
 	for _, f := range findings {
-		if k := (kind{f.Conclusion, f.Section, f.Login}); !said[k] && !d.outdated(f) {
+		if k := (kind{f.Conclusion, f.Section, f.Login}); !said[k] && !d.outdated(f) && !gatewayapi.Conclusion(f.Conclusion).IsWarning() {
 			said[k] = true
 			clauses = append(clauses, d.conclusion(f))
 		}

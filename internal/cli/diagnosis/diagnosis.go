@@ -23,10 +23,12 @@ type Site struct {
 	Stalled bool
 	// ClientsLeave says that clients time out in the site's queue, which only their owner can change.
 	ClientsLeave bool
+	// Warnings are not a part of Behaviour.
+	Warnings []Warning
 }
 
 // NeedsAttention reports whether the site is worth a notification.
-func (s Site) NeedsAttention() bool { return s.Stalled || s.ClientsLeave }
+func (s Site) NeedsAttention() bool { return s.Stalled || s.ClientsLeave || len(s.Warnings) > 0 }
 
 // Describe takes a row of the activity by site. shorten drops a namespace that needs no mention from NAMESPACE/NAME.
 func Describe(row *client.ActivityRow, shorten func(string) string) Site {
@@ -34,7 +36,7 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 	if row.Inspected != nil {
 		d.seen = *row.Inspected
 	}
-	return Site{
+	s := Site{
 		Host:         row.Key,
 		Behaviour:    join(append(d.conclusions(), d.deadHost(), d.blockedGroups(), d.bannedGroups(), d.banRate())...),
 		Effects:      join(d.bans(), d.blockedRequests(), d.refusals(), d.cooldowns(), d.pace(), d.oneExit(), d.tier(), d.unserved(), d.noWholePage(), d.waits(), d.handshake()),
@@ -42,16 +44,28 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 		Conclusions:  d.conclusionNames(),
 		Stalled:      d.standsStill() || d.longestWait() >= longWait,
 		ClientsLeave: d.concluded(gatewayapi.ClientsLeave),
+		Warnings:     Warnings(row.Findings),
 	}
+	if d.concluded(gatewayapi.RuleMatchesAll) { // The other conclusions rest on that rule.
+		s.Behaviour = ""
+		s.Effects = join(d.cooldowns(), d.tier(), d.waits())
+	}
+	return s
 }
 
-// Summary joins the behaviour and the effects. It is empty if nothing slows the crawl down or makes it expensive.
-func (s Site) Summary() string { return join(s.Behaviour, s.Effects) }
+// Summary joins the warnings, the behaviour and the effects. It is empty if nothing slows the crawl down or makes it expensive.
+func (s Site) Summary() string {
+	var clauses []string
+	for _, w := range s.Warnings {
+		clauses = append(clauses, w.Behaviour())
+	}
+	return join(append(clauses, s.Behaviour, s.Effects)...)
+}
 
 // Sentence is Summary with the host as its subject, and without a full stop.
 func (s Site) Sentence() string {
 	switch {
-	case s.Behaviour != "":
+	case s.Behaviour != "", len(s.Warnings) > 0:
 		return s.Host + " " + s.Summary()
 	case s.Effects != "":
 		return s.Host + ": " + s.Effects
