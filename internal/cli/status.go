@@ -308,7 +308,7 @@ func (a *app) printStatus(w io.Writer, s *status) {
 		table(w, "BUDGET"+budgetHeader[len("NAME"):], s.Budgets, a.budgetRow)
 	}
 	a.printPacedSites(w, s.PacedSites)
-	s.sites[len(s.sites.problems()):].write(w)
+	s.sites.beyondProblems().write(w, s.installation)
 	if line := diagnosis.NeverServed(s.Findings); line != "" {
 		fmt.Fprintln(w, "\n"+printable(line, "")+".")
 	}

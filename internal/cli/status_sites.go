@@ -56,6 +56,13 @@ func (sites troubledSites) problems() (problems []attention.Item) {
 	return problems
 }
 
+// beyondProblems leaves out the sites about which problems says everything.
+func (sites troubledSites) beyondProblems() troubledSites {
+	named := len(sites.problems())
+	withRemedy := slices.DeleteFunc(slices.Clone(sites[:named]), func(s diagnosis.Site) bool { return len(s.Warnings) == 0 })
+	return append(withRemedy, sites[named:]...)
+}
+
 func (sites troubledSites) has(host string) bool {
 	return slices.ContainsFunc(sites, func(s diagnosis.Site) bool { return s.Host == host })
 }

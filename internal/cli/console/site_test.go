@@ -153,8 +153,11 @@ func TestSite_SaysWhatTheGatewayHasConcluded(t *testing.T) {
 	x.carry(gatewayapi.Usage{Proxy: "crawl/a", Principal: "default", Target: "shop.example", Controls: 2, Rejections: map[string]int64{"<b>": 7}})
 	go wait.Until(func() {
 		resp, err := x.asGateway(http.MethodPost, gatewayapi.ReportPath, gatewayapi.Report{
-			Findings: []gatewayapi.Finding{{Namespace: "crawl", Host: "shop.example", Principal: "default", Conclusion: gatewayapi.Down, Sign: "502", For: 40_000}},
-			Waiting:  []gatewayapi.Waiting{{Principal: "default", Host: "shop.example", Cause: gatewayapi.ForPause, Count: 8, Longest: 12_000}},
+			Findings: []gatewayapi.Finding{
+				{Namespace: "crawl", Host: "shop.example", Principal: "default", Conclusion: gatewayapi.Down, Sign: "502", For: 40_000},
+				{Namespace: "crawl", Host: "news.example", Principal: "default", Conclusion: gatewayapi.UnknownPage, Page: gatewayapi.Page{Title: "<i>", RuleText: "<b>Wait"}},
+			},
+			Waiting: []gatewayapi.Waiting{{Principal: "default", Host: "shop.example", Cause: gatewayapi.ForPause, Count: 8, Longest: 12_000}},
 		})
 		if err == nil {
 			resp.Body.Close()
@@ -169,7 +172,8 @@ func TestSite_SaysWhatTheGatewayHasConcluded(t *testing.T) {
 	const sentence = "has been down for 40 s (502); the crawl stands still: 8 requests have waited up to 12 s for a pause to end"
 	x.shows("/sites/shop.example", "shop.example "+sentence, "rejected tries: 7 with <b>; 2 control requests", "GET /admin Forbidden 403")
 	x.shows("/sites", sentence)
-	x.shows("/", "The crawl of shop.example has stalled")
+	x.shows("/", "The crawl of shop.example has stalled", "Check the pages of news.example")
+	x.shows("/sites/news.example", `the title "<i>"`, "epx create site news.example --banned-text '<b>Wait'")
 }
 
 func TestSite_ShowsSecondTriesAndBrokenBodies(t *testing.T) {
