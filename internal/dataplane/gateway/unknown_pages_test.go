@@ -43,8 +43,20 @@ func (w *web) findingOf(c *client.Client, conclusion string) client.SiteFinding 
 	return client.SiteFinding{}
 }
 
+// checkMark is a field that a check repeats. The search for a control page, which cookies cause, leaves it out.
+const checkMark = "Content-Language"
+
+// markedVisits counts the crawler's requests and the checks.
+func (w *web) markedVisits() (n int) {
+	for _, v := range w.seen() {
+		n += len(v.Header.Values(checkMark))
+	}
+	return n
+}
+
 func (g inspector) crawlerWithCookie(cookie string) *crawler {
 	c := g.crawler("")
+	c.header.Set(checkMark, "en")
 	c.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	if cookie != "" {
 		c.header.Set("Cookie", cookie)
@@ -109,7 +121,7 @@ func TestUnknownPage_IsReportedWithARuleThatWorks(t *testing.T) {
 			w.want("cooldowns", w.cooldowns(), "")
 			team, _ := w.login(teamToken)
 			w.want("what another principal sees", w.findingOf(team, "unknown_page").Target, "")
-			if checks := len(w.seen()) - requests; checks > requests/20 {
+			if checks := w.markedVisits() - requests; checks > requests/20 {
 				t.Errorf("%d checks for %d requests", checks, requests)
 			}
 			if c.allLater {
@@ -161,11 +173,11 @@ func TestUnknownPage_OrdinarySitesCauseNoWarning(t *testing.T) {
 					w.want("tries and result", page.String()[4:], "1")
 					requests++
 				}
-				return len(w.seen()) >= requests+3
+				return w.markedVisits() >= requests+3
 			})
 			g.stop()
 			w.want("the warning", w.findingOf(w.client, "unknown_page").Target, "")
-			if checks := len(w.seen()) - requests; checks > requests/20 {
+			if checks := w.markedVisits() - requests; checks > requests/20 {
 				t.Errorf("%d checks for %d requests", checks, requests)
 			}
 		})
