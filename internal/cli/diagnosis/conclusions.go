@@ -27,7 +27,7 @@ func (d describer) conclusions() (clauses []string) {
 	}
 	said := map[kind]bool{}
 	for _, f := range findings {
-		if k := (kind{f.Conclusion, f.Section, f.Login}); !said[k] && !d.outdated(f) && !gatewayapi.Conclusion(f.Conclusion).IsWarning() {
+		if k := (kind{f.Conclusion, f.Section, f.Login}); !said[k] && !d.outdated(f) {
 			said[k] = true
 			clauses = append(clauses, d.conclusion(f))
 		}
@@ -77,6 +77,8 @@ func (d describer) conclusion(f client.SiteFinding) string {
 		return d.limit(f)
 	case gatewayapi.ClientsLeave:
 		return clientsLeave(f)
+	case gatewayapi.UnknownPage, gatewayapi.RuleMatchesAll: // Site.Warnings has them.
+		return ""
 	case gatewayapi.NeverServed:
 		return "has served no page"
 	case gatewayapi.Bans:
