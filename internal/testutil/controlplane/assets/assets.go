@@ -54,6 +54,22 @@ func EnsureNode(ctx context.Context, progress io.Writer) (string, error) {
 	})
 }
 
+// EnsureControllerManager returns a directory that holds kube-controller-manager: the one named by KUBEBUILDER_ASSETS if it has
+// that program, or else one in this user's cache. The first build takes a few minutes. Otherwise as Ensure.
+func EnsureControllerManager(ctx context.Context, progress io.Writer) (string, error) {
+	if dir := os.Getenv(EnvDir); dir != "" && missingIn(dir, controllerManager) == "" {
+		return dir, nil
+	}
+	m, err := findBuildModule(ctx)
+	if err != nil {
+		return "", err
+	}
+	folder := fmt.Sprintf("controller-manager-%s-%s-%s", m.kubernetes, runtime.GOOS, runtime.GOARCH)
+	return prepare(ctx, folder, controllerManager, progress, func(dir string) error {
+		return m.run(ctx, controllerManager, dir, progress)
+	})
+}
+
 // EnsureKubectl returns a folder that holds kubectl, of the version of Ensure's kube-apiserver: what distributions package can be
 // too old to talk to it. It comes from this user's cache or from Go modules alone, which takes about a minute, once. Otherwise
 // as Ensure.

@@ -24,7 +24,8 @@ var (
 		{"kube-scheduler", kubernetesModule + "/cmd/kube-scheduler"},
 		{"kube-proxy", kubernetesModule + "/cmd/kube-proxy"},
 	}
-	kubectl = []binary{{"kubectl", kubernetesModule + "/cmd/kubectl"}}
+	controllerManager = []binary{{"kube-controller-manager", kubernetesModule + "/cmd/kube-controller-manager"}}
+	kubectl           = []binary{{"kubectl", kubernetesModule + "/cmd/kubectl"}}
 )
 
 // missingIn returns the name of the first binary that dir lacks, "" when it has them all.
