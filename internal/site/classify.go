@@ -115,3 +115,8 @@ func containsFold(s, part string) bool {
 	}
 	return false
 }
+
+// IsOwnRule reports whether the name of a rule or a sign stands for something that the user has written in a Site.
+func IsOwnRule(name string) bool {
+	return strings.HasPrefix(name, "rules[") || strings.HasPrefix(name, "expect[")
+}

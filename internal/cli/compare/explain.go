@@ -180,7 +180,7 @@ func (r *Report) matchedRules() []string {
 	for _, g := range r.Groups {
 		for _, response := range g.responses() {
 			switch {
-			case isSiteRule(response.Rule) && g.Site != "":
+			case site.IsOwnRule(response.Rule) && g.Site != "":
 				rules = append(rules, response.Rule+" of the Site "+g.Site)
 			case response.Rule != "":
 				rules = append(rules, response.Rule)

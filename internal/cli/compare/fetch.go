@@ -32,6 +32,7 @@ const (
 	bodyTimeout     = time.Second
 	maxHeadBytes    = 256 << 10
 	maxMessageBytes = 300
+	maxPageBytes    = 2 << 20
 )
 
 // ErrNoPin is the error for a gateway that rejects the pin.
@@ -86,7 +87,7 @@ func (f *Fetcher) try(ctx context.Context, g *Group, e *Exit) {
 		e.Inspected = f.get(ctx, g, f.URL, pin, client.Inspect)
 	}
 	e.Uninspected = f.get(ctx, g, f.URL, pin)
-	if !f.ReadsSites && isSiteRule(e.Inspected.Rule) && e.Uninspected.Status == e.Inspected.Status {
+	if !f.ReadsSites && site.IsOwnRule(e.Inspected.Rule) && e.Uninspected.Status == e.Inspected.Status {
 		e.Uninspected.Result = Unknown
 		e.Uninspected.Rule = ""
 		e.Uninspected.Message = ""
@@ -106,8 +107,6 @@ func (f *Fetcher) try(ctx context.Context, g *Group, e *Exit) {
 }
 
 func pinTo(g *Group, e *Exit) string { return "pin/" + g.Namespace + "/" + e.Proxy }
-
-func isSiteRule(rule string) bool { return strings.HasPrefix(rule, "rules[") }
 
 // get sends one request on a connection of its own, and follows no redirect.
 func (f *Fetcher) get(ctx context.Context, g *Group, u *url.URL, words ...string) Response {
@@ -146,7 +145,7 @@ func (f *Fetcher) get(ctx context.Context, g *Group, u *url.URL, words ...string
 		r.Result = cmp.Or(site.Result(res.Header.Get("X-Egress-Result")), site.OK)
 		r.Rule = brief(res.Header.Get("X-Egress-Rule"))
 	} else {
-		verdict := site.Site{Spec: g.spec}.Classify(u.RequestURI(), head, func() []byte { return body })
+		verdict := classify(site.Site{Spec: g.spec}, u.RequestURI(), head, message.Prefix{Content: body, Err: err}, res.Body)
 		r.Result = verdict.Result
 		r.Rule = verdict.Rule
 	}
@@ -200,6 +199,16 @@ func rejection(res *http.Response) Response {
 func brief(text string) string {
 	text, _, _ = strings.Cut(text[:min(len(text), maxMessageBytes)], "\n")
 	return strings.ToValidUTF8(strings.TrimSpace(text), "")
+}
+
+// classify applies the rules and the expected texts as the gateway would. Only the texts need the rest of the body.
+func classify(s site.Site, path string, head *message.Head, start message.Prefix, rest io.Reader) site.Classification {
+	verdict := s.Classify(path, head, func() []byte { return start.Content })
+	req := &message.Request{Head: message.Head{Method: http.MethodGet}, Path: path}
+	return s.CheckExpected(site.Summary{Classification: verdict}, req, head, func() message.Prefix {
+		more, err := io.ReadAll(io.LimitReader(rest, maxPageBytes))
+		return message.Prefix{Content: slices.Concat(start.Content, more), Complete: start.Err == nil && err == nil && len(more) < maxPageBytes}
+	}).Classification
 }
 
 func headOf(res *http.Response) *message.Head {

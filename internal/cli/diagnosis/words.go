@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // Share writes a share from 0 to 1 as a percentage. It shows 0% and 100% only for none and all.
@@ -40,7 +42,7 @@ func note(sign string) string {
 	switch {
 	case sign == "":
 		return ""
-	case strings.HasPrefix(sign, "rules["):
+	case site.IsOwnRule(sign):
 		return " (" + sign + " of its Site)"
 	}
 	return " (" + sign + ")"

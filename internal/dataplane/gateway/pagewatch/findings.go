@@ -3,7 +3,6 @@ package pagewatch
 import (
 	"reflect"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
@@ -44,7 +43,7 @@ func (r *ruleMatches) matchesAll() bool { return !r.refuted && r.responses >= si
 
 func (s *Stage) countBlocked(req *pipeline.Request) {
 	name := req.Classification.Rule
-	if !strings.HasPrefix(name, "rules[") && !strings.HasPrefix(name, "expect[") {
+	if !site.IsOwnRule(name) {
 		return
 	}
 	s.mu.Lock()
