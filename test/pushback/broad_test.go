@@ -130,3 +130,25 @@ func TestTheRetriesOfAClientAndOfTheGatewayDoNotMultiply(t *testing.T) {
 	}
 	cases{"500": with(500), "429": with(429)}.run(t, listOfTwenty)
 }
+
+// The rejections of a limit on connections arrive before the first page.
+func TestSitesThatAreBegunTogetherLoseNoPageToALimitOnConnections(t *testing.T) {
+	with := func(r *rejection, members int, sessions bool) func(*setup) bounds {
+		return func(s *setup) bounds {
+			const otherHosts = 10
+			s.members = members
+			s.sessions = sessions
+			s.pages = 50
+			s.pageTime = 1500 * time.Millisecond
+			s.url = func(page int) (string, string) {
+				if page < otherHosts {
+					return fmt.Sprintf("host-%d.test", page), "/"
+				}
+				return mainHost, fmt.Sprint("/page/", page)
+			}
+			s.model = either(when(func(v *visit) bool { return v.host != mainHost }, status(404)), connections(1, r))
+			return bounds{lost: otherHosts, rejected: 200}
+		}
+	}
+	cases{"429": with(status(429), 4, false), "one exit": with(status(429), 1, false), "sessions": with(status(429), 4, true)}.run(t, unchanged)
+}

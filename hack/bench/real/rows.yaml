@@ -41,7 +41,9 @@ nginx:
   http: limit_req_zone $binary_remote_addr zone=search:1m rate=6r/m;
   server: location /search { limit_req zone=search burst=5 nodelay; limit_req_status 429; proxy_pass http://application; }
 ---
+# A 503 may be an error, so it takes control requests to learn so low a rate. The slow limits of test/pushback have the same bound.
 name: nginx_location_503
+bounds: {rejected: 150}
 path: /product/{{.}}
 pages: 1440
 pageTime: 500ms

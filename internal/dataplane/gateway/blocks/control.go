@@ -276,7 +276,7 @@ func (m moment) controlFor(r *Rejection) Control {
 	control := m.site.controls.find(narrow, r.Exit, m.now)
 	// A URL with a query may work only once, and would then be refused too.
 	mayBeUsedUp := hasQuery(control.Path) && r.Sign.Outcome == site.Refused && m.site.Section == ""
-	if control.Source > FrontPage && !control.Static && !mayBeUsedUp && MayLimitSection(r.Sign) && r.Sign.Lacks == 0 {
+	if control.Source > FrontPage && !control.Static && !mayBeUsedUp && MayBeLimit(r.Sign) && r.Sign.Lacks == 0 {
 		return control
 	}
 	return m.site.controls.findFor(r.Sign, r.Origin, r.Exit, m.now)

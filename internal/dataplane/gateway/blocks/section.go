@@ -93,8 +93,8 @@ func (o *observation) forgetLimit(sign site.Sign) {
 	o.emit(Wake{})
 }
 
-// MayLimitSection reports whether servers show a limit on a part of a site by that sign.
-func MayLimitSection(sign site.Sign) bool {
+// MayBeLimit reports whether servers show a limit on requests or connections by that sign.
+func MayBeLimit(sign site.Sign) bool {
 	canLimit := sign.Outcome == site.Limited || MayBeBan(sign)
 	return canLimit && !sign.Final && !cannotConnect(sign)
 }

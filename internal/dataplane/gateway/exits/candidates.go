@@ -20,8 +20,9 @@ type request struct {
 	// client is that of the query, without its session while the request tests a tunnel.
 	client *Client
 	// crawled is the record of the host. It is nil unless the request is a part of a crawl.
-	crawled    *breadth.Host
-	isFirstURL bool
+	crawled *breadth.Host
+	// isFirstURL says that the host has had no other. awaitedFirstPage is for Search.AwaitFirstPage.
+	isFirstURL, awaitedFirstPage bool
 	// class is zero unless the request is inspected.
 	class sections.Class
 	// floor is the lowest tier that further tries may use.

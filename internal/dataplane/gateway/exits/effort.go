@@ -1,10 +1,13 @@
 package exits
 
 import (
+	"context"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
@@ -81,6 +84,51 @@ func (s *Search) Pass(t *Try) {
 		return
 	}
 	s.passed.proxies = append(s.passed.proxies, t.spec.Name)
+}
+
+// firstPageWait bounds how long a brief effort waits for the other tries at its host.
+const firstPageWait = 3 * time.Second
+
+// AwaitFirstPage blocks while other tries at a host that has never served are under way, because the rejections of a limit on connections
+// arrive sooner than the pages. It does so once for each request. If a page has come, the exits that the request has met are not to blame.
+func (s *Search) AwaitFirstPage(ctx context.Context) {
+	if s.awaitedFirstPage {
+		return
+	}
+	s.awaitedFirstPage = true
+	defer s.stopWaiting()
+	until := timing.Earliest(s.m.o.Clock.Now().Add(firstPageWait), s.query.Page.Deadline)
+	changed := s.pendingTries()
+	for changed != nil && timing.Wait(ctx, s.m.o.Clock, changed, until) {
+		changed = s.pendingTries()
+	}
+}
+
+// pendingTries returns nil if there is nothing to wait for, and otherwise a channel that is closed when that may have changed.
+func (s *Search) pendingTries() <-chan struct{} {
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	now := s.m.o.Clock.Now()
+	if s.crawled.Effort(now) == breadth.Full {
+		s.passed = passedExits{}
+		s.failed.proxies = nil
+		return nil
+	}
+	if s.crawled.Pending == 0 {
+		return nil
+	}
+	s.m.waiting.add(&s.request, gatewayapi.ForPause, now)
+	return s.m.view.changed
+}
+
+func (m *Manager) endBriefTry(t *Try) {
+	if t.Effort != breadth.Brief {
+		return
+	}
+	t.crawled.Pending--
+	if m.waiting.byHost.Held(t.host) > 0 {
+		m.view.announce()
+	}
 }
 
 // GiveUpHost says that a brief effort has ended without a page, with t. Many hosts refuse only their robots.txt.

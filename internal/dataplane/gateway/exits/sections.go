@@ -91,7 +91,7 @@ func (m *Manager) observeSections(t *Try, response *sections.Response, s *site.S
 	switch {
 	case s.Outcome == site.Normal:
 		response.Static = s.Static || s.Grade != site.Served
-	case blocks.MayLimitSection(s.Sign):
+	case blocks.MayBeLimit(s.Sign):
 		response.Sign = s.Sign
 		response.RetryAfter = s.RetryAfter
 	default:

@@ -193,6 +193,9 @@ func (m *Manager) register(t *Try, now time.Time) {
 	m.tries[t] = time.Time{}
 	t.proxy.addLoad(1)
 	m.vendor.use(t.vendor)
+	if t.Effort == breadth.Brief {
+		t.crawled.Pending++
+	}
 	if t.lease != nil {
 		t.lease.users++
 		t.lease.served = t.lease.served || t.purpose == forRelay
@@ -205,6 +208,7 @@ func (m *Manager) end(t *Try, now time.Time) {
 	delete(m.tries, t)
 	t.proxy.addLoad(-1)
 	t.proxy.backlog.remove(t)
+	m.endBriefTry(t)
 	if t.lease != nil {
 		m.leases.unuse(t.lease, now)
 	}

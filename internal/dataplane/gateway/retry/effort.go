@@ -67,7 +67,7 @@ func (s *State) tryBriefly(e *Event) (_ Action, goesOn bool) {
 	}
 	s.brief.tries++
 	if s.brief.tries < briefLimit(e) {
-		return Action{Step: Retry}, true
+		return Action{Step: Retry, AwaitFirstPage: blocks.MayBeLimit(e.Sign)}, true
 	}
 	// A host can refuse a whole network.
 	return Action{Step: Retry, MoveUp: true}, e.Rank.Effort == breadth.Brief && e.Rank.HasDearer && blocks.MayBeBan(e.Sign)
@@ -76,12 +76,13 @@ func (s *State) tryBriefly(e *Event) (_ Action, goesOn bool) {
 // afterBriefRejection ends with the host's own response.
 func (s *State) afterBriefRejection(e *Event) Action {
 	a, goesOn := s.tryBriefly(e)
-	if !goesOn || !s.mayRepeat(e.MaxTries) || s.inSession() {
+	sessionHasRetried := s.inSession() && s.brief.tries >= briefRetries
+	if !goesOn || !s.mayRepeat(e.MaxTries) || sessionHasRetried {
 		return Action{Step: Relay}
 	}
 	s.blocked.responses++
 	s.failures = failures{}
-	a.PassExit = !a.SameExits
+	a.PassExit = !a.SameExits && !s.inSession()
 	return a
 }
 

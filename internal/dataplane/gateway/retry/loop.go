@@ -123,6 +123,9 @@ func (r *run) tryAgain(ctx context.Context, next Action) Event {
 	if next.SameExits {
 		r.search.ForgetFailures()
 	}
+	if next.AwaitFirstPage {
+		r.search.AwaitFirstPage(ctx)
+	}
 	r.search.Pause(ctx, next.NotBefore)
 	if r.clientLeft(ctx) {
 		return Event{Kind: NoExit, Refusal: failure.NothingFree, ClientLeft: true}

@@ -276,6 +276,8 @@ type Action struct {
 	SameExits bool
 	// PassExit keeps further tries from the exit of this one, although no verdict is asked for.
 	PassExit bool
+	// AwaitFirstPage lets the other tries at the host end first.
+	AwaitFirstPage bool
 	// Suspect, unless it is nil, asks what the try means for its exit.
 	Suspect *blocks.Rejection
 	// Cause and Blame explain a try that has failed.
