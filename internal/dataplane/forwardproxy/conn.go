@@ -29,7 +29,9 @@ type conn struct {
 	displaceable time.Time
 	// waiting is true between two requests.
 	waiting atomic.Bool
-	idle    idleWatch
+	// awaitsInTLS says that the proxy ends the client's TLS, and that the current request has no body.
+	awaitsInTLS atomic.Bool
+	idle        idleWatch
 
 	// ctx ends with abort.
 	ctx    context.Context //nolint:containedctx // it lasts as long as the connection
@@ -177,6 +179,7 @@ func (c *conn) setDeadline(d time.Duration) bool {
 // roundTrip passes req to the route, which bounds the time until it sends the request. finish closes the response.
 func (c *conn) roundTrip(req *message.Request) (*message.Response, *message.Failure) {
 	req.Client = c
+	c.awaitsInTLS.Store(c.Conn != c.socket && req.Length == 0)
 	c.Suspend()
 	resp, f := c.route.RoundTrip(c.ctx, req)
 	c.Touch()
@@ -196,7 +199,12 @@ func (c *conn) roundTrip(req *message.Request) (*message.Response, *message.Fail
 }
 
 // Left implements message.Client.
-func (c *conn) Left() bool { return c.socket.PeerClosed() }
+func (c *conn) Left() bool {
+	if c.awaitsInTLS.Load() {
+		return c.socket.PeerClosedTLS()
+	}
+	return c.socket.PeerClosed()
+}
 
 // Aborted implements message.Client.
 func (c *conn) Aborted() *message.Failure {

@@ -261,14 +261,34 @@ func (c *Conn) Quiet() bool {
 }
 
 // PeerClosed reports without blocking whether the peer has closed or reset the connection. Any goroutine may call it.
-func (c *Conn) PeerClosed() bool {
+func (c *Conn) PeerClosed() bool { return c.peerLeft(hungUp) }
+
+// PeerClosedTLS is PeerClosed for a connection that carries TLS, and on which no data is due. It also sees a peer that has only sent its
+// closing alert. Python's asyncio then keeps the socket open until it gets the answer.
+func (c *Conn) PeerClosedTLS() bool {
+	return c.peerLeft(func(fd uintptr) bool {
+		var arrived [96]byte
+		return hungUp(fd) || isAlert(unread(fd, arrived[:]))
+	})
+}
+
+// isAlert reports whether data is exactly one TLS record with an alert. TLS 1.3 hides the type, but no request is as short as an alert.
+func isAlert(data []byte) bool {
+	const headBytes, alert, encrypted, encryptedAlertBytes = 5, 21, 23, 19
+	if len(data) < headBytes || data[1] != 3 || data[3] != 0 || int(data[4]) != len(data)-headBytes {
+		return false
+	}
+	return data[0] == alert || data[0] == encrypted && data[4] == encryptedAlertBytes
+}
+
+func (c *Conn) peerLeft(hasLeft func(fd uintptr) bool) bool {
 	tcp, ok := c.socket().(*net.TCPConn)
 	if !ok {
 		return false
 	}
 	raw, err := tcp.SyscallConn()
 	closed := false
-	return err != nil || raw.Control(func(fd uintptr) { closed = hungUp(fd) }) != nil || closed
+	return err != nil || raw.Control(func(fd uintptr) { closed = hasLeft(fd) }) != nil || closed
 }
 
 // Deadline returns the deadline of a socket after d. It is in real time, because the kernel knows no injected clock.

@@ -37,6 +37,12 @@ func peek(fd uintptr) syscall.Errno {
 	return errno
 }
 
+// unread returns the beginning of what has arrived, without consuming it.
+func unread(fd uintptr, p []byte) []byte {
+	n, _ := transfer(unix.SYS_RECVFROM, fd, p, unix.MSG_PEEK)
+	return p[:n]
+}
+
 // hungUp sees the end of the stream even behind unread data.
 func hungUp(fd uintptr) bool {
 	poll := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}} //nolint:gosec // a descriptor fits

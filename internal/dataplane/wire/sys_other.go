@@ -36,6 +36,11 @@ func peek(fd uintptr) syscall.Errno {
 	return errno
 }
 
+func unread(fd uintptr, p []byte) []byte {
+	n, _, _ := syscall.Recvfrom(int(fd), p, syscall.MSG_PEEK)
+	return p[:max(n, 0)]
+}
+
 func hungUp(fd uintptr) bool {
 	n, _, err := syscall.Recvfrom(int(fd), make([]byte, 1), syscall.MSG_PEEK)
 	return n == 0 && err == nil || errors.Is(err, syscall.ECONNRESET)

@@ -46,4 +46,7 @@ func peek(fd uintptr) syscall.Errno {
 	return 0
 }
 
+// unread sees nothing, because it must not block.
+func unread(uintptr, []byte) []byte { return nil }
+
 func hungUp(fd uintptr) bool { return poll(fd)&(pollErr|pollHup|pollNval) != 0 }

@@ -16,7 +16,7 @@ const (
 	// cutPageFactor estimates the whole time of a page from the part for which its client has stayed.
 	cutPageFactor = 2
 	// loadPeriod is about how far back the advice to the user looks, and adviceMargin allows for a rate that varies.
-	loadPeriod, adviceMargin = 4 * time.Minute, 1.5
+	loadPeriod, adviceMargin = 4 * time.Minute, 2
 )
 
 // crawlKey names the requests of one principal for one site.
