@@ -85,3 +85,19 @@ func (s Site) firstMissing(path string, response *message.Head, sent []byte, lim
 	isMissing := func(e ExpectedText) bool { return e.appliesTo(path) && !bytes.Contains(content, []byte(e.Text)) }
 	return slices.IndexFunc(s.Spec.Expect, isMissing), whole
 }
+
+// TextSet has a bit for each position in Spec.Expect.
+type TextSet uint64
+
+// TextsAt returns the texts that are expected of the page at path. s can be nil.
+func (s *Spec) TextsAt(path string) (set TextSet) {
+	if s == nil {
+		return 0
+	}
+	for i, e := range s.Expect {
+		if e.appliesTo(path) {
+			set |= 1 << i
+		}
+	}
+	return set
+}

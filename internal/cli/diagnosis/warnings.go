@@ -30,6 +30,9 @@ var chatLink = regexp.MustCompile(`([.:])([\pL/])`)
 // Behaviour is as in Site.
 func (w Warning) Behaviour() string {
 	responses := counted(w.Responses, "response", "responses") + " in the last " + span(w.Seconds)
+	if w.Conclusion == string(gatewayapi.RuleMatchesAll) && strings.HasPrefix(w.Sign, "expect[") {
+		return "has served no page with its expected text, and the likely cause is " + w.Sign + " of its Site, which has rejected all " + responses
+	}
 	if w.Conclusion == string(gatewayapi.RuleMatchesAll) {
 		return "has served no page, and the likely cause is " + w.Sign + " of its Site, which has rejected all " + responses
 	}
@@ -97,6 +100,8 @@ func (w Warning) Remedy(in Installation) Remedy {
 		command += " --host " + w.Target
 	}
 	command += " " + flag
+	// The crawl would otherwise lose that Site's rate and robots.txt without notice.
+	condition = "A new Site replaces any Site for * at this host, so copy that one's settings. " + condition
 	if in == Files {
 		file := "site-" + name + ".yaml"
 		return Remedy{condition + "run this, and add -f " + file + " to epx run or epx serve:", command + " --dry-run > " + file}

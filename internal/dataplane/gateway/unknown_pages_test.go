@@ -202,3 +202,15 @@ func TestRuleMatchesAll_IsReportedUntilAPagePasses(t *testing.T) {
 		changed.Store(true)
 	}
 }
+
+func TestRuleMatchesAll_PagesOutsideItsPathDoNotExcuseAMistypedText(t *testing.T) {
+	w := newWeb(t, productPage)
+	w.setSite(site.Spec{Expect: []site.ExpectedText{{Text: "prise", PathPrefix: "/product/"}}})
+	w.addExits("a", "b")
+	crawler := w.startInspector().crawler(",wait=0")
+	w.want("another page", fmt.Sprint(crawler.get("/list").StatusCode), "200")
+	eventually.True(t, "the finding names the text", func() bool {
+		crawler.get("/product/" + rand.Text())
+		return w.findingOf(w.client, "rule_matches_all").Sign == "expect[0]"
+	})
+}

@@ -3,6 +3,7 @@ package pagewatch
 import (
 	"reflect"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
@@ -37,9 +38,19 @@ type ruleMatches struct {
 	since     time.Time
 	// refuted says that the rule has let a page pass.
 	refuted bool
+	// texts is set if the rule is an expected text, and has those of the rejected page. found has those of the pages that have passed.
+	texts, found site.TextSet
 }
 
-func (r *ruleMatches) matchesAll() bool { return !r.refuted && r.responses >= site.DefaultMaxTries }
+func (r *ruleMatches) matchesAll() bool {
+	if r.responses < site.DefaultMaxTries {
+		return false
+	}
+	if r.texts != 0 { // a page outside the path of a text says nothing about that
+		return r.texts&^r.found != 0
+	}
+	return !r.refuted
+}
 
 func (s *Stage) countBlocked(req *pipeline.Request) {
 	name := req.Classification.Rule
@@ -50,7 +61,10 @@ func (s *Stage) countBlocked(req *pipeline.Request) {
 	defer s.mu.Unlock()
 	h := s.hostLocked(req)
 	if h.rule.name != name {
-		h.rule = ruleMatches{name: name, since: h.seen, refuted: h.rule.refuted}
+		h.rule = ruleMatches{name: name, since: h.seen, refuted: h.rule.refuted, found: h.rule.found}
+		if strings.HasPrefix(name, "expect[") {
+			h.rule.texts = h.spec.TextsAt(req.Path)
+		}
 	}
 	h.rule.responses += req.Responses
 	if h.rule.matchesAll() {

@@ -10,6 +10,7 @@ package pagewatch
 
 import (
 	"context"
+	"net/http"
 	"strings"
 	"sync"
 	"time"
@@ -109,6 +110,9 @@ func (s *Stage) count(req *pipeline.Request, resp *message.Response) (*host, *gr
 	h := s.hostLocked(req)
 	if !h.rule.refuted && resp.Status/100 == 2 { // a rule for pages matches no image or redirect, however wrong it is
 		h.rule.refuted = watched || !site.Static(req.Path, &resp.Head)
+	}
+	if h.spec != nil && resp.Status == http.StatusOK && site.IsHTML(&resp.Head) {
+		h.rule.found |= h.spec.TextsAt(req.Path)
 	}
 	if !watched {
 		return h, nil, needs{}
