@@ -80,6 +80,13 @@ type Scoper interface {
 	Sites(id string) []string
 }
 
+// Namespaced is implemented by providers whose instances can be objects in the operator's own cluster.
+type Namespaced interface {
+	// InNamespace reports whether every part of the instance is in that namespace of the operator's cluster, so that deleting the
+	// namespace deletes the instance. An empty ID stands for the instance that a Proxy in the namespace would get. It does not block.
+	InNamespace(id, namespace string) bool
+}
+
 // Ref is what a Proxy's status records about its instance.
 type Ref struct {
 	// ID identifies the instance at the provider. The instance cannot exist under any other ID.

@@ -64,7 +64,10 @@ func (ps *pass) tearDown(ctx context.Context) outcome {
 	ps.clearAddress()
 	todo := decide(ps.observed, true)
 	if todo == stepReportOnly {
-		return ps.lookupFailed(ps.err)
+		if !ps.leftToKubernetes(ctx, ps.err) {
+			return ps.lookupFailed(ps.err)
+		}
+		todo = stepRemoveFinalizer
 	}
 	// An instance that was requested but is not yet visible at the backend has no identity, so it cannot be deleted yet.
 	removable := todo == stepDelete && ps.inst.Identity != ""
@@ -115,6 +118,9 @@ func (ps *pass) stageQueuedDeletion() {
 // clone that a user made of the instance does not block it either.
 func (ps *pass) finalize(ctx context.Context) outcome {
 	listed, wait, err := ps.remaining(ctx)
+	if ps.leftToKubernetes(ctx, err) {
+		return ps.removeFinalizer(ctx) // no namespace can be listed, and unread scopes do not block the finalizer
+	}
 	if err != nil {
 		return ps.lookupFailed(err)
 	}

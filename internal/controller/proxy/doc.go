@@ -34,7 +34,7 @@
 //   - R8. Nothing is deleted based on a stale read. The reconcile must first write the Proxy, or read it unchanged from the API server.
 //   - R9. The finalizer is removed only when the instance is confirmed to be gone and a fresh list shows no other instance of the Proxy, not
 //     counting clones. The skip-cleanup annotation overrides this; the garbage collector removes the leftover instance if its provider later
-//     lists it.
+//     lists it. A Pod that the operator may no longer read counts as gone if it is in its Proxy's namespace and that is being deleted.
 //   - R10. An instance in an unrecognized state is reported, but never replaced or collected. Only deleting its Proxy deletes it.
 //   - R11. A duplicate instance is removed only while the instance in the status exists.
 //

@@ -115,8 +115,8 @@ func (a *api) get(ctx context.Context, resource string, at place, into runtime.O
 
 // namespace returns nil if the named namespace exists and the operator may read it.
 func (a *api) namespace(ctx context.Context, name string) error {
-	err := a.rest.Get().MaxRetries(0).Resource(namespaces).Name(name).Do(quiet(ctx)).Into(&corev1.Namespace{})
-	return done(ctx, verbGet, namespaces, name, err)
+	_, err := a.namespaceOwner(ctx, name)
+	return err
 }
 
 // list reads one page of objects. An empty namespace means all namespaces.
@@ -139,9 +139,9 @@ func (a *api) updateSecret(ctx context.Context, s *corev1.Secret) error {
 	return done(ctx, verbUpdate, secrets, s.Name, err)
 }
 
-// patchPod applies a JSON merge patch to a Pod.
+// patchPod applies a strategic merge patch to a Pod.
 func (a *api) patchPod(ctx context.Context, at place, patch []byte) error {
-	err := a.rest.Patch(types.MergePatchType).MaxRetries(0).Namespace(at.namespace).Resource(pods).Name(at.name).Body(patch).Do(quiet(ctx)).Error()
+	err := a.rest.Patch(types.StrategicMergePatchType).MaxRetries(0).Namespace(at.namespace).Resource(pods).Name(at.name).Body(patch).Do(quiet(ctx)).Error()
 	return done(ctx, verbUpdate, pods, at.name, err)
 }
 

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
@@ -17,7 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// target is the backend name in health statuses. The API server is this provider's only failure domain.
+// target is the backend name of the API server.
 const target = "apiserver"
 
 // maxDetail is the maximum length, in bytes, of a value in the health status details.
@@ -25,47 +27,84 @@ const maxDetail = 256
 
 var _ provider.Targeter = (*Provider)(nil)
 
-// Target returns the same backend name for every instance, because all instances depend on one API server.
-func (p *Provider) Target(provider.Ref) string { return target }
+// Target returns the backend of the instance's namespace.
+func (p *Provider) Target(ref provider.Ref) string {
+	namespace, _, _ := strings.Cut(ref.ID, "/")
+	return p.targetOf(namespace)
+}
+
+// targetOf makes each of several configured namespaces a backend with its own circuit breaker, because the operator can lose its
+// permissions in one of them. Otherwise the API server is the only backend.
+func (p *Provider) targetOf(namespace string) string {
+	if len(p.config.Namespaces) > 1 && p.inScope(namespace) {
+		return namespaces + "/" + namespace
+	}
+	return target
+}
 
 // Check reads the API server's version. In each configured namespace it then lists one Pod and one Secret, as ListByTag does, and
 // asks whether the operator may create them. The details contain the version and, if the operator may read quotas, how many more
 // Pods they allow. Check warns about client networks that are too wide and about a Service range that proxies could reach.
+//
+// The API server's status comes first, and is ready if any namespace is. Each namespace that is a backend also has its own status.
 func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	ctx, cancel := p.bound(p.calling(ctx, "check", ""))
 	defer cancel()
 	began := time.Now()
-	s := provider.TargetStatus{Target: target, Details: map[string]string{}}
 	v, err := p.api.version(ctx)
-	s.Latency = time.Since(began)
-	if err == nil {
-		if v = message.Clean(v); len(v) <= maxDetail {
-			s.Details["version"] = v
-		}
-		err = p.checkScopes(ctx)
+	latency := time.Since(began)
+	scopes := p.checkScopes(ctx, err)
+
+	server := scopes[0]
+	if i := slices.IndexFunc(scopes, func(s provider.TargetStatus) bool { return s.Ready }); i >= 0 {
+		server = scopes[i]
 	}
-	if err == nil {
-		p.headroom(ctx, s.Details)
-		s.Ready, s.Reason = true, provider.CheckReachable
-		s.Warn(provider.ClientsWarning("allowClients", p.config.AllowClients))
-		s.Warn(p.servicesWarning(ctx))
-		return []provider.TargetStatus{s}
+	server.Target = target
+	server.Latency = latency
+	server.Details = map[string]string{}
+	if v = message.Clean(v); err == nil && len(v) <= maxDetail {
+		server.Details["version"] = v
 	}
-	s.Reason, s.Message = reasonOf(ctx, err), message.Clean(err.Error())
-	return []provider.TargetStatus{s}
+	if server.Ready {
+		p.headroom(ctx, server.Details)
+		server.Warn(provider.ClientsWarning("allowClients", p.config.AllowClients))
+		server.Warn(p.servicesWarning(ctx))
+	}
+	if len(scopes) == 1 {
+		return []provider.TargetStatus{server}
+	}
+	slices.SortFunc(scopes, func(a, b provider.TargetStatus) int { return strings.Compare(a.Target, b.Target) })
+	return slices.Insert(scopes, 0, server)
 }
 
-// checkScopes checks the operator's access to each configured namespace, and returns the first error with the namespace's name.
-func (p *Provider) checkScopes(ctx context.Context) error {
+// checkScopes returns the status of each configured namespace. If the API server has failed with serverErr, they all report that
+// error, and no request is sent.
+func (p *Provider) checkScopes(ctx context.Context, serverErr error) (out []provider.TargetStatus) {
 	for _, namespace := range p.scopes() {
-		if err := p.checkScope(ctx, namespace); err != nil {
-			if namespace == metav1.NamespaceAll {
-				return fmt.Errorf("all namespaces: %w", err)
-			}
-			return fmt.Errorf("namespace %s: %w", namespace, err)
+		began := time.Now()
+		err := serverErr
+		if err == nil {
+			err = withScope(namespace, p.checkScope(ctx, namespace))
 		}
+		s := provider.TargetStatus{Target: p.targetOf(namespace), Ready: err == nil, Reason: provider.CheckReachable, Latency: time.Since(began)}
+		if err != nil {
+			s.Reason = reasonOf(ctx, err)
+			s.Message = message.Clean(err.Error())
+		}
+		out = append(out, s)
 	}
-	return nil
+	return out
+}
+
+// withScope adds the namespace's name to a non-nil err.
+func withScope(namespace string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case namespace == metav1.NamespaceAll:
+		return fmt.Errorf("all namespaces: %w", err)
+	}
+	return fmt.Errorf("namespace %s: %w", namespace, err)
 }
 
 func (p *Provider) checkScope(ctx context.Context, namespace string) error {

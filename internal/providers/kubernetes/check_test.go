@@ -18,16 +18,18 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
-// checked runs the health check twice, verifies that both results are equal, and returns the result.
+// checked runs the health check twice, verifies that both results are equal, and returns the API server's status.
 func checked(ctx context.Context, t *testing.T, p *kubernetes.Provider) provider.TargetStatus {
 	t.Helper()
 	var last []provider.TargetStatus
 	for range 2 {
 		got := p.Check(ctx)
-		if len(got) != 1 || got[0].Latency <= 0 {
+		if len(got) == 0 || got[0].Latency <= 0 {
 			t.Fatalf("the check says %+v", got)
 		}
-		got[0].Latency = 0
+		for i := range got {
+			got[i].Latency = 0
+		}
 		if last != nil && !reflect.DeepEqual(got, last) {
 			t.Errorf("the check says\n%+v\nand then\n%+v", last, got)
 		}
@@ -147,7 +149,7 @@ func TestCheckEndsWithItsContext(t *testing.T) {
 				}})
 				var got []provider.TargetStatus
 				eventually.Returns(t, "the check", func() { got = w.provider().Check(ctx) })
-				if len(got) != 1 || got[0].Reason != tc.reason || got[0].Ready != (tc.reason == provider.CheckReachable) {
+				if len(got) != 3 || got[0].Reason != tc.reason || got[0].Ready != (tc.reason == provider.CheckReachable) {
 					t.Errorf("the check says %+v", got)
 				}
 			})
@@ -182,9 +184,26 @@ func TestCheckIsCheap(t *testing.T) {
 func TestCheck_WarnsOfWideClientNetworks(t *testing.T) {
 	w := newT(t)
 	w.extra += "allowClients: [0.0.0.0/1]\n"
-	for _, s := range w.provider().Check(t.Context()) {
+	for _, s := range w.provider().Check(t.Context())[:1] {
 		if !s.Ready || !strings.HasPrefix(s.Message, "warning: allowClients: 0.0.0.0/1 ") {
 			t.Errorf("got %+v, want a ready backend with a warning", s)
 		}
+	}
+}
+
+func TestCheck_ADeniedNamespaceIsItsOwnBackend(t *testing.T) {
+	w := newT(t)
+	w.wire.add(&fault{
+		match: func(r *http.Request) bool { return strings.Contains(r.URL.Path, w.namespace) },
+		do:    refuse(http.StatusForbidden, "Forbidden", "you cannot do this", nil),
+	})
+	p := w.provider()
+	var got []string
+	for _, s := range p.Check(t.Context()) {
+		got = append(got, s.Target+" "+s.Reason)
+	}
+	want := []string{"apiserver Reachable", "namespaces/default Reachable", p.Target(w.ref(w.request(), 1)) + " Forbidden"}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

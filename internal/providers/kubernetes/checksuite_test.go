@@ -25,6 +25,7 @@ func TestCheckConforms(t *testing.T) {
 	tier.Standard(t)
 	providertest.RunChecker(providertest.Skipping(t), func(t providertest.T) *providertest.CheckerEnv {
 		w := newWorld(t)
+		w.extra += "namespaces: [" + w.namespace + "]\n"
 		w.config = rest.CopyConfig(w.config)
 		w.config.BearerToken = checkToken // The test's API server authenticates the client certificate, not this token.
 		env := w.conformance()

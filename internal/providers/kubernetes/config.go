@@ -50,6 +50,10 @@ type Config struct {
 	TopologySpreadConstraints []Spread            `json:"topologySpreadConstraints"`
 	// Annotations are added to every Pod, for example for a network plugin that assigns exit addresses.
 	Annotations map[string]string `json:"annotations"`
+	// RunAsUser is the user ID, group ID and fsGroup of the Pods. It defaults to 13.
+	RunAsUser int32 `json:"runAsUser"`
+	// OmitUserIDs leaves those three IDs to a cluster that assigns them, such as OpenShift. It overrides RunAsUser.
+	OmitUserIDs bool `json:"omitUserIDs"`
 	// AllowClients lists the networks that clients may connect from. It is required for Proxies without credentials and must
 	// include the gateway's Pods and the operator's Pod, which sends the probes.
 	AllowClients []netip.Prefix `json:"allowClients"`
@@ -87,7 +91,7 @@ func defaultResources() Resources {
 }
 
 func decode(block provider.Block) (Config, error) {
-	c := Config{Image: DefaultImage}
+	c := Config{Image: DefaultImage, RunAsUser: proxyUser}
 	if err := block.Decode(&c); err != nil {
 		return c, err
 	}
@@ -104,7 +108,7 @@ func decode(block provider.Block) (Config, error) {
 			s.WhenUnsatisfiable = corev1.ScheduleAnyway
 		}
 	}
-	for _, check := range []func(provider.Block, Config) error{checkScope, checkImages, checkResources, checkScheduling, checkLists} {
+	for _, check := range []func(provider.Block, Config) error{checkScope, checkImages, checkUser, checkResources, checkScheduling, checkLists} {
 		if err := check(block, c); err != nil {
 			return c, err
 		}

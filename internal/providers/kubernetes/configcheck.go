@@ -33,6 +33,13 @@ func imageName(ref string) error {
 	return nil
 }
 
+func checkUser(block provider.Block, c Config) error {
+	if c.RunAsUser < 1 {
+		return block.Errorf("runAsUser", "%d: want at least 1, because the Pods must not run as root", c.RunAsUser)
+	}
+	return nil
+}
+
 func checkResources(block provider.Block, c Config) error {
 	if err := resources(*c.Resources); err != nil {
 		return block.Errorf("resources", "%v", err)

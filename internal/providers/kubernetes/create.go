@@ -49,6 +49,7 @@ func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref p
 	}
 	m := p.owner.MarksFor(req, ref)
 	pod := p.pod(at, req, m)
+	p.setNamespaceOwner(ctx, pod)
 	var made types.UID
 	switch {
 	case req.Credentials == nil:

@@ -13,7 +13,8 @@
 //     the same name. It never forces a deletion: a Pod on a lost node may still serve traffic, so the instance stays Deleting
 //     until the API server removes the Pod.
 //   - The Pod has an OwnerReference to its Proxy only if both are in the same namespace of the same cluster. Otherwise the
-//     Kubernetes garbage collector would not find the owner and would delete the Pod at once.
+//     Kubernetes garbage collector would not find the owner and would delete the Pod at once. The namespace is such a Pod's second
+//     owner, so that only the operator deletes the Pod, after the drain.
 //
 // # Image
 //

@@ -15,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
+	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
@@ -66,7 +67,7 @@ annotations: {example.com/network: exits}
 		"annotation":           pod.Annotations["example.com/network"] == "exits",
 		"probes":               c.ReadinessProbe.TCPSocket != nil && c.LivenessProbe.TCPSocket != nil && c.StartupProbe.TCPSocket != nil,
 		"Secret is a folder":   slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == "auth" && m.ReadOnly && m.SubPath == "" }),
-		"owner":                len(pod.OwnerReferences) == 1 && pod.OwnerReferences[0].Kind == "Proxy" && string(pod.OwnerReferences[0].UID) == req.UID,
+		"owner":                len(pod.OwnerReferences) == 2 && pod.OwnerReferences[0].Kind == "Proxy" && string(pod.OwnerReferences[0].UID) == req.UID,
 		"owner does not block": pod.OwnerReferences[0].BlockOwnerDeletion == nil,
 	} {
 		if !ok {
@@ -291,5 +292,25 @@ func TestPodSecurityDenialIsPermanent(t *testing.T) {
 	}
 	if left, _ := w.leftovers(t.Context()); len(left) > 0 {
 		t.Errorf("left: %v", left)
+	}
+}
+
+func TestPod_UserIDs(t *testing.T) {
+	w := newT(t)
+	const omitted = -1
+	for config, want := range map[string]int64{"": 13, "runAsUser: 1000680000": 1000680000, "omitUserIDs: true": omitted} {
+		w.extra = config
+		ref, _ := w.created(w.provider(), w.guarded())
+		got := w.pod(ref.ID).Spec.SecurityContext
+		for _, id := range []*int64{got.RunAsUser, got.RunAsGroup, got.FSGroup} {
+			if ptr.Deref(id, omitted) != want {
+				t.Errorf("with %q, the security context is %v", config, got)
+			}
+		}
+	}
+	for _, id := range []string{"0", "-1", "4294967309"} {
+		if _, err := open("runAsUser: "+id, entry, owner, w.window, w.config); err == nil {
+			t.Errorf("runAsUser %s is accepted", id)
+		}
 	}
 }

@@ -37,7 +37,7 @@ func (p *Provider) meta(at place, req provider.CreateRequest, m provider.Marks) 
 	// would delete the object.
 	if at.namespace == req.Namespace && p.config.Kubeconfig == "" {
 		o.OwnerReferences = []metav1.OwnerReference{{
-			APIVersion: v1alpha1.GroupVersion().String(), Kind: "Proxy", Name: req.ProxyName, UID: types.UID(req.UID), Controller: ptr.To(true),
+			APIVersion: v1alpha1.GroupVersion().String(), Kind: kindProxy, Name: req.ProxyName, UID: types.UID(req.UID), Controller: ptr.To(true),
 		}}
 	}
 	return o
@@ -74,7 +74,7 @@ func (p *Provider) pod(at place, req provider.CreateRequest, m provider.Marks) *
 		TopologySpreadConstraints:     p.spread(),
 		Affinity:                      affinity(req.Placement),
 		SecurityContext: &corev1.PodSecurityContext{
-			RunAsNonRoot: ptr.To(true), RunAsUser: ptr.To[int64](proxyUser), RunAsGroup: ptr.To[int64](proxyUser), FSGroup: ptr.To[int64](proxyUser),
+			RunAsNonRoot: ptr.To(true), RunAsUser: p.user(), RunAsGroup: p.user(), FSGroup: p.user(),
 			SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 		},
 		Containers: []corev1.Container{{
@@ -112,6 +112,14 @@ func (p *Provider) pod(at place, req provider.CreateRequest, m provider.Marks) *
 		}})
 	}
 	return pod
+}
+
+// user returns the Pod's user and group ID, or nil if the cluster assigns them.
+func (p *Provider) user() *int64 {
+	if p.config.OmitUserIDs {
+		return nil
+	}
+	return ptr.To(int64(p.config.RunAsUser))
 }
 
 func probe(period, failures int32) *corev1.Probe {

@@ -52,16 +52,16 @@ func TestCalls_EveryRequestHasASpanAndALogLine(t *testing.T) {
 
 	// When the Pod is rejected, the same Create call deletes the Secret.
 	w.wire.add(&fault{match: on(http.MethodPost, "pods"), once: true, do: refuse(http.StatusForbidden, "Forbidden", "exceeded quota: full", nil)})
-	c := check(p.Create(req, ref), "GET pods 404", "GET secrets 404", "POST secrets 201", "POST pods 403", "DELETE secrets 200")
+	c := check(p.Create(req, ref), "GET pods 404", "GET secrets 404", "GET namespaces 200", "POST secrets 201", "POST pods 403", "DELETE secrets 200")
 	c.WantLines(1, "API call failed quota_exceeded create pods", "call failed quota_exceeded")
-	c.WantLines(2, "API call get pods true", "API call get secrets true", "API call create secrets", "API call delete secrets")
-	if c.Below[3].Status().Code != codes.Error || !strings.HasPrefix(c.Span.Status().Description, "quota_exceeded: create pods ") {
-		t.Errorf("the refused request is %v, and the call %v", c.Below[3].Status(), c.Span.Status())
+	c.WantLines(2, "API call get pods true", "API call get secrets true", "API call get namespaces", "API call create secrets", "API call delete secrets")
+	if c.Below[4].Status().Code != codes.Error || !strings.HasPrefix(c.Span.Status().Description, "quota_exceeded: create pods ") {
+		t.Errorf("the refused request is %v, and the call %v", c.Below[4].Status(), c.Span.Status())
 	}
 
-	c = check(p.Create(req, ref), "GET pods 404", "GET secrets 404", "POST secrets 201", "POST pods 201")
+	c = check(p.Create(req, ref), "GET pods 404", "GET secrets 404", "GET namespaces 200", "POST secrets 201", "POST pods 201")
 	c.WantLines(1, "call succeeded ok")
-	c.WantLines(2, "API call get pods true", "API call get secrets true", "API call create secrets", "API call create pods")
+	c.WantLines(2, "API call get pods true", "API call get secrets true", "API call get namespaces", "API call create secrets", "API call create pods")
 
 	c = check(p.Create(req, ref), "GET pods 200", "GET secrets 200")
 	c.WantLines(1, "call succeeded ok")
@@ -136,6 +136,7 @@ func TestWithoutATraceRequestsBeginNone(t *testing.T) {
 
 func TestLinesOfAChecksFailure(t *testing.T) {
 	w := newT(t)
+	w.extra += "namespace: " + w.namespace + "\n"
 	w.wire.add(&fault{match: on(http.MethodGet, "secrets"), do: refuse(http.StatusForbidden, "Forbidden", "no", nil)})
 	l := logtest.NewRecorder(t, hidden)
 	if s := w.provider().Check(l.Into(t.Context())); s[0].Ready {

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/utils/ptr"
@@ -34,7 +35,8 @@ func rewatch() wait.Backoff {
 }
 
 // Watch calls tell for each of this installation's Pods in the configured namespaces, and for each change, until ctx ends. Secrets
-// are not watched: an instance without a Pod serves no traffic, so the next list finds its Secret soon enough.
+// are not watched: an instance without a Pod serves no traffic, so the next list finds its Secret soon enough. Watch also adds
+// a missing second owner to the Pods that it lists (see needsNamespaceOwner).
 func (p *Provider) Watch(ctx context.Context, tell func(provider.Change)) {
 	var all sync.WaitGroup
 	for _, namespace := range p.scopes() {
@@ -82,10 +84,15 @@ func (w *watcher) run(ctx context.Context) {
 
 // once lists and then watches until the watch ends.
 func (w *watcher) once(ctx context.Context) error {
-	version, err := w.list(ctx)
+	lacking := map[place]types.UID{}
+	version, err := w.list(ctx, lacking)
 	if err != nil {
 		return err
 	}
+	// Patch beside the watch, so that a large fleet does not delay the reports of changes.
+	var patching sync.WaitGroup
+	defer patching.Wait()
+	patching.Go(func() { w.p.patchNamespaceOwners(ctx, lacking) })
 	stream, err := w.p.api.watch(ctx, pods, w.namespace, metav1.ListOptions{
 		LabelSelector: selector(w.p.owner), ResourceVersion: version, TimeoutSeconds: ptr.To[int64](watchSeconds),
 	})
@@ -109,7 +116,8 @@ func (w *watcher) once(ctx context.Context) error {
 }
 
 // list reports every existing Pod, and reports as gone the known Pods that no longer exist. It returns the resourceVersion to watch from.
-func (w *watcher) list(ctx context.Context) (version string, err error) {
+// It adds the Pods that need their second owner to lacking.
+func (w *watcher) list(ctx context.Context, lacking map[place]types.UID) (version string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, firstListTimeout)
 	defer cancel()
 	gone := maps.Clone(w.known)
@@ -119,9 +127,15 @@ func (w *watcher) list(ctx context.Context) (version string, err error) {
 			return "", err
 		}
 		for i := range page.Items {
-			if inst := w.p.ofPod(&page.Items[i]); w.p.listed(*inst) {
-				delete(gone, inst.ID)
-				w.is(inst)
+			pod := &page.Items[i]
+			inst := w.p.ofPod(pod)
+			if !w.p.listed(*inst) {
+				continue
+			}
+			delete(gone, inst.ID)
+			w.is(inst)
+			if needsNamespaceOwner(pod) {
+				lacking[place{pod.Namespace, pod.Name}] = pod.UID
 			}
 		}
 		if version, next = page.ResourceVersion, page.Continue; next == "" {

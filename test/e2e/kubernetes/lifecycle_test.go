@@ -20,7 +20,7 @@ func TestFromAnObjectToARequest(t *testing.T) {
 	p, took := f.isReady("a", 1)
 	pod := f.pod(p)
 	proved(t, "a Proxy is Ready by probe %s after it was created", took.Round(100*time.Millisecond))
-	if owners := pod.OwnerReferences; len(owners) != 1 || owners[0].UID != p.UID {
+	if owners := pod.OwnerReferences; len(owners) != 2 || owners[0].UID != p.UID {
 		t.Errorf("the Pod's owners are %v", owners)
 	}
 	l := f.lease(f.crawler(), "a")

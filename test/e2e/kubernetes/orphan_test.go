@@ -39,7 +39,7 @@ func TestAnOrphanIsCollected(t *testing.T) {
 		return "it is still there"
 	})
 	must(t, f.client.Get(t.Context(), client.ObjectKeyFromObject(orphan), orphan))
-	if len(orphan.OwnerReferences) != 0 || orphan.DeletionTimestamp != nil {
+	if metav1.GetControllerOf(orphan) != nil || orphan.DeletionTimestamp != nil {
 		t.Fatalf("the Pod is no orphan: owners %v, deleted %v", orphan.OwnerReferences, orphan.DeletionTimestamp)
 	}
 	must(t, f.startOperator())
