@@ -3,6 +3,8 @@
 # Object names begin with the release name, unless it equals the chart name. Do not change them while instances exist.
 nameOverride: ""
 fullnameOverride: ""
+# Labels for the chart's objects and Pods. They change no selector, and the more specific label values override them.
+commonLabels: {}
 
 image:
   # `make image` builds `egress-proxies-operator:<version>`. Push it to a registry and set the repository here.
@@ -96,6 +98,8 @@ discovery:
 gateway:
   enabled: false
   replicas: 2
+  # Leave the number of replicas to your own HorizontalPodAutoscaler, and ignore gateway.replicas.
+  autoscaled: false
   token:
     # Your own Secret with the key `token`. If empty, the chart generates a token once and keeps it.
     # Set this with Argo CD or `helm template`, because a new token changes every gateway password.
@@ -123,6 +127,10 @@ gateway:
     limits: {memory: 512Mi}
   podAnnotations: {}
   affinity: {}
+  # If not empty, this replaces the operator's `nodeSelector` for the gateway.
+  nodeSelector: {}
+  # Additional environment variables of the gateway.
+  extraEnv: []
 
 # Lets the gateway inspect HTTPS for clients that ask for it (docs/guides/inspection.md). It requires gateway.enabled.
 # The chart generates each of the two Secrets once and keeps it. Provide both with Argo CD or `helm template`.
@@ -175,7 +183,18 @@ podDisruptionBudget:
   enabled: false
   maxUnavailable: 1
 
+# The user ID, group ID and fsGroup of the operator and the gateway.
+runAsUser: 65532
+# Leave those IDs to a cluster that assigns them, such as OpenShift. Proxy Pods have both keys in their provider's block.
+omitUserIDs: false
+
+rbac:
+  # Let the roles view, edit and admin read the operator's objects, including inline cloud-init, which can contain secrets.
+  aggregateToView: false
+
 serviceAccount:
+  # Your own service account for the operator. The chart binds its roles to that account, and creates none.
+  existingName: ""
   # Annotations for cloud workload identity.
   annotations: {}
 

@@ -12,6 +12,14 @@
 {{- fail (printf "podLabels: %s is reserved for the Deployment and Service selectors; remove it" .) -}}
 {{- end -}}
 {{- end -}}
+{{- range $key, $_ := .Values.commonLabels -}}
+{{- if or (hasKey (include "operator.ownLabels" $ | fromYaml) $key) (eq $key "crawl.example.com/leader") (hasPrefix "pod-security.kubernetes.io/" $key) -}}
+{{- fail (printf "commonLabels: %s is reserved for the chart and the operator; remove it" $key) -}}
+{{- end -}}
+{{- end -}}
+{{- if and .Values.serviceAccount.existingName .Values.serviceAccount.annotations -}}
+{{- fail "serviceAccount.annotations: the chart does not change the account in serviceAccount.existingName; annotate it yourself and remove this value" -}}
+{{- end -}}
 {{- $seen := dict -}}
 {{- range $i, $entry := .Values.providers.entries -}}
 {{- if hasKey $seen $entry.name -}}
@@ -55,6 +63,11 @@
 {{- range .Values.extraEnv -}}
 {{- if eq .name "GATEWAY_TOKEN" -}}
 {{- fail "extraEnv: the chart sets GATEWAY_TOKEN when gateway.enabled is true; use gateway.token.existingSecret instead" -}}
+{{- end -}}
+{{- end -}}
+{{- range .Values.gateway.extraEnv -}}
+{{- if eq .name "GATEWAY_TOKEN" -}}
+{{- fail "gateway.extraEnv: the chart sets GATEWAY_TOKEN; use gateway.token.existingSecret instead" -}}
 {{- end -}}
 {{- end -}}
 {{- if and .Values.gateway.tls.existingSecret (eq (int .Values.gateway.service.port) 3129) -}}

@@ -21,11 +21,39 @@ app.kubernetes.io/name: {{ .Chart.Name }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
-{{- define "operator.labels" -}}
+{{- define "operator.ownLabels" -}}
 {{ include "operator.selectorLabels" . }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | replace "+" "_" | trunc 63 | quote }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | trunc 63 }}
+{{- end -}}
+
+{{- define "operator.labels" -}}
+{{ include "operator.labelsWith" (list . dict) }}
+{{- end -}}
+
+{{- /* The labels of an object that also has label values of its own. Takes (list . labels). */ -}}
+{{- define "operator.labelsWith" -}}
+{{ include "operator.ownLabels" (first .) }}
+{{- with include "operator.userLabels" . }}
+{{ . }}
+{{- end }}
+{{- end -}}
+
+{{- /* commonLabels, overridden by more specific labels, or nothing. Takes (list . labels). */ -}}
+{{- define "operator.userLabels" -}}
+{{- with mergeOverwrite (dict) (default dict (first .).Values.commonLabels) (default dict (last .)) -}}
+{{ toYaml . }}
+{{- end -}}
+{{- end -}}
+
+{{- define "operator.serviceAccount" -}}
+{{ default (include "operator.fullname" .) .Values.serviceAccount.existingName }}
+{{- end -}}
+
+{{- /* The user ID, or nothing if the cluster assigns it. With --reuse-values, the values of an earlier chart lack the default. */ -}}
+{{- define "operator.user" -}}
+{{- if not .Values.omitUserIDs }}{{ .Values.runAsUser | default 65532 | int64 }}{{ end -}}
 {{- end -}}
 
 {{- define "operator.image" -}}

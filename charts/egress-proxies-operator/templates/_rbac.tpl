@@ -23,6 +23,6 @@
 {{- define "operator.subjects" -}}
 subjects:
 - kind: ServiceAccount
-  name: {{ include "operator.fullname" . | quote }}
+  name: {{ include "operator.serviceAccount" . | quote }}
   namespace: {{ .Release.Namespace | quote }}
 {{- end -}}

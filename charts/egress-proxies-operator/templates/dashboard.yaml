@@ -8,8 +8,7 @@ metadata:
   name: {{ include "operator.prefix" $ }}-{{ $name }}
   namespace: {{ default $.Release.Namespace $.Values.monitoring.dashboard.namespace | quote }}
   labels:
-    {{- include "operator.labels" $ | nindent 4 }}
-    {{- toYaml $.Values.monitoring.dashboard.labels | nindent 4 }}
+    {{- include "operator.labelsWith" (list $ $.Values.monitoring.dashboard.labels) | nindent 4 }}
 data:
   {{ $file }}: {{ $.Files.Get (print "files/" $file) | toJson }}
 {{- end }}

@@ -32,8 +32,8 @@ spec:
     metadata:
       labels:
         {{- include "operator.selectorLabels" . | nindent 8 }}
-        {{- with .Values.podLabels }}
-        {{- toYaml . | nindent 8 }}
+        {{- with include "operator.userLabels" (list . .Values.podLabels) }}
+        {{- . | nindent 8 }}
         {{- end }}
       annotations:
         kubectl.kubernetes.io/default-container: operator
@@ -41,7 +41,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
-      serviceAccountName: {{ $fullname | quote }}
+      serviceAccountName: {{ include "operator.serviceAccount" . | quote }}
       automountServiceAccountToken: true
       enableServiceLinks: false
       # An orderly stop takes up to 25 s: passes, probes and requests in flight, and giving up the lease.
@@ -79,10 +79,12 @@ spec:
       {{- end }}
       securityContext:
         runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
+        {{- with include "operator.user" . }}
+        runAsUser: {{ . }}
+        runAsGroup: {{ . }}
         {{- if or $secrets $file }}
-        fsGroup: 65532 # so that only the operator can read the Secrets and write to the volume
+        fsGroup: {{ . }} # so that only the operator can read the Secrets and write to the volume
+        {{- end }}
         {{- end }}
         seccompProfile:
           type: RuntimeDefault

@@ -16,7 +16,9 @@ kind: Deployment
 metadata:
   {{- include "gateway.metadata" . | nindent 2 }}
 spec:
+  {{- if not $gateway.autoscaled }}
   replicas: {{ $gateway.replicas }}
+  {{- end }}
   selector:
     matchLabels:
       {{- include "gateway.selectorLabels" . | nindent 6 }}
@@ -28,8 +30,8 @@ spec:
     metadata:
       labels:
         {{- include "gateway.selectorLabels" . | nindent 8 }}
-        {{- with .Values.podLabels }}
-        {{- toYaml . | nindent 8 }}
+        {{- with include "operator.userLabels" (list . .Values.podLabels) }}
+        {{- . | nindent 8 }}
         {{- end }}
       {{- with $gateway.podAnnotations }}
       annotations:
@@ -40,7 +42,8 @@ spec:
       enableServiceLinks: false
       # This covers the preStop sleep and the drain.
       terminationGracePeriodSeconds: {{ add (int $gateway.drainSeconds) 10 }}
-      {{- range $key, $value := merge (pick .Values "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName") (pick $gateway "affinity") }}
+      {{- $nodes := dict "nodeSelector" (default .Values.nodeSelector $gateway.nodeSelector) }}
+      {{- range $key, $value := merge $nodes (pick .Values "imagePullSecrets" "tolerations" "priorityClassName") (pick $gateway "affinity") }}
       {{- if $value }}
       {{- dict $key $value | toYaml | nindent 6 }}
       {{- end }}
@@ -54,10 +57,12 @@ spec:
             {{- include "gateway.selectorLabels" . | nindent 12 }}
       securityContext:
         runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
+        {{- with include "operator.user" . }}
+        runAsUser: {{ . }}
+        runAsGroup: {{ . }}
         {{- if $tls }}
-        fsGroup: 65532 # lets the gateway read the key
+        fsGroup: {{ . }} # lets the gateway read the key
+        {{- end }}
         {{- end }}
         seccompProfile:
           type: RuntimeDefault
@@ -90,6 +95,9 @@ spec:
           valueFrom: {secretKeyRef: {name: {{ include "gateway.tokenSecret" . | quote }}, key: token}}
         - name: GOMEMLIMIT
           valueFrom: {resourceFieldRef: {resource: limits.memory, divisor: "1"}}
+        {{- with $gateway.extraEnv }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
         ports:
         - name: proxy
           containerPort: 3128

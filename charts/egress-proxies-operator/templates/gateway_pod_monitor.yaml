@@ -2,10 +2,8 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  {{- include "gateway.metadata" . | nindent 2 }}
-    {{- with .Values.monitoring.podMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- $labels := dict "labels" (default dict .Values.monitoring.podMonitor.labels) }}
+  {{- mergeOverwrite (include "gateway.metadata" . | fromYaml) $labels | toYaml | nindent 2 }}
 spec:
   selector:
     matchLabels:

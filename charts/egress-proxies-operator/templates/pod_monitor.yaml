@@ -44,10 +44,7 @@ metadata:
   name: {{ include "operator.fullname" . | quote }}
   namespace: {{ .Release.Namespace | quote }}
   labels:
-    {{- include "operator.labels" . | nindent 4 }}
-    {{- with .Values.monitoring.podMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "operator.labelsWith" (list . .Values.monitoring.podMonitor.labels) | nindent 4 }}
 spec:
   selector:
     matchLabels:

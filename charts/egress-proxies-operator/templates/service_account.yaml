@@ -1,3 +1,4 @@
+{{- if not .Values.serviceAccount.existingName -}}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -11,3 +12,4 @@ metadata:
   {{- end }}
 # The operator's Pod asks for its token; no other that runs under this account should get one by default.
 automountServiceAccountToken: false
+{{- end }}
