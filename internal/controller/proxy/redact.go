@@ -33,13 +33,16 @@ func (ps *pass) redactSecretsOf(ctx context.Context, known *pass) context.Contex
 	if known.creds != nil {
 		words = []string{known.creds.Password}
 	}
+	documents := []string{known.want.cloudInit}
 	if known.want.tls != nil {
 		words = append(words, known.want.tls.Key, encodePair(known.want.tls)[varTLSKey])
+		// A backend can also quote a line from the middle of the key.
+		documents = append(documents, known.want.tls.Key)
 	}
 	if len(words) == 0 && known.want.cloudInit == "" {
 		return ctx
 	}
-	ps.secrets = message.NewSecrets(words, []string{known.want.cloudInit})
+	ps.secrets = message.NewSecrets(words, documents)
 	// The error that opens a backend's circuit breaker also appears in the conditions of other Proxies, so the breaker must redact it
 	// too.
 	ctx = instrument.WithSecrets(ctx, ps.secrets)

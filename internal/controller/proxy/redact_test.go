@@ -121,3 +121,21 @@ func (p loggingProvider) Get(ctx context.Context, ref provider.Ref) (*provider.I
 func (p loggingProvider) Delete(ctx context.Context, ref provider.Ref) error {
 	return p.log(ctx, p.Provider.Delete(ctx, ref))
 }
+
+func TestALineOfTheTLSKeyIsHidden(t *testing.T) {
+	t.Parallel()
+	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
+	secret := x.newCertificate("tls")
+	must(t, x.client.Create(t.Context(), secret))
+	line := strings.Split(string(secret.Data["tls.key"]), "\n")[2]
+	x.backend.OnCall(func(op string, _ provider.Ref) (f providertest.Fault) {
+		if op == providertest.OpCreate {
+			f.Err = provider.Wrap(provider.ErrPermanent, "create", "", "", errors.New("cannot parse "+line))
+		}
+		return f
+	})
+	p := x.until(x.managed("a", encryptedWith("tls")), "the creation fails", func(p *v1alpha1.Proxy) bool { return p.Status.Latch != nil })
+	if got := provisioned(p).Message; !strings.Contains(got, "cannot parse") || strings.Contains(got, line) {
+		t.Errorf("the message is %q", got)
+	}
+}
