@@ -94,3 +94,20 @@ func TestLists_ShowOnlyWhatThePrincipalMaySee(t *testing.T) {
 		t.Errorf("another principal's report got %d", a.StatusCode)
 	}
 }
+
+func TestReport_AnEmptyTargetMeansThatOfTheLease(t *testing.T) {
+	f := newFixture(t)
+	f.put("a")
+	const report = `{"result":"banned","target":""}`
+	f.want(t, http.StatusBadRequest, http.MethodPost, "/v1/cooldowns", `{"proxy":"ns/a","result":"banned","target":""}`)
+	f.want(t, http.StatusBadRequest, http.MethodPost, "/v1/leases/"+f.acquire(t, `{}`).LeaseID+"/report", report)
+	f.want(t, http.StatusNoContent, http.MethodPost, "/v1/leases/"+f.acquire(t, `{"target":"shop.example"}`).LeaseID+"/report", report)
+	var page struct {
+		Cooldowns []cooldownView
+		Count     int
+	}
+	f.want(t, http.StatusOK, http.MethodGet, "/v1/cooldowns", "").into(t, &page)
+	if len(page.Cooldowns) != 1 || page.Cooldowns[0].Target != "shop.example" {
+		t.Errorf("the cooldowns are %v", page.Cooldowns)
+	}
+}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"net/http"
@@ -19,8 +20,9 @@ type reportBody struct {
 	CooldownSeconds jsontext.Value `json:"cooldownSeconds"`
 }
 
-// read decodes the request into body, which is b or embeds it, and returns the report.
-func (b *reportBody) read(x *exchange, r *http.Request, body any) (report lease.Report, failure *apiError) {
+// read decodes the request into body, which is b or embeds it, and returns the report. An empty target stands for leaseTarget.
+// Without one it is rejected, because a client's unset variable must not start a cooldown for all targets.
+func (b *reportBody) read(x *exchange, r *http.Request, body any, leaseTarget string) (report lease.Report, failure *apiError) {
 	if _, failure = decode(r, body); failure != nil {
 		return report, failure
 	}
@@ -29,10 +31,10 @@ func (b *reportBody) read(x *exchange, r *http.Request, body any) (report lease.
 	}
 	report = lease.Report{Principal: x.principal.Name, Shared: x.shared, Result: lease.Result(*b.Result)}
 	if b.Target != nil {
-		if failure = target("field /target", *b.Target); failure != nil {
+		report.Target = cmp.Or(*b.Target, leaseTarget)
+		if failure = target("field /target", report.Target); failure != nil {
 			return report, failure
 		}
-		report.Target = *b.Target
 	}
 	if b.Exit != nil {
 		if !rotating.ValidName(*b.Exit) {
@@ -49,9 +51,18 @@ func (b *reportBody) read(x *exchange, r *http.Request, body any) (report lease.
 	return report, failure
 }
 
+// targetOf returns the target of the caller's active lease id, or "".
+func (s *cooldownRoutes) targetOf(x *exchange, id string) string {
+	l, err := s.o.Ledger.Get(id, x.principal.Name)
+	if err != nil {
+		return ""
+	}
+	return l.Target
+}
+
 func (s *cooldownRoutes) reportLease(x *exchange, r *http.Request) {
 	var body reportBody
-	report, failure := body.read(x, r, &body)
+	report, failure := body.read(x, r, &body, s.targetOf(x, r.PathValue("id")))
 	if failure != nil {
 		x.fail(failure)
 		return
@@ -76,12 +87,12 @@ func (s *cooldownRoutes) reportSession(x *exchange, r *http.Request) {
 		Proxy *string `json:"proxy"`
 		reportBody
 	}
-	report, failure := body.read(x, r, &body)
+	session := r.PathValue("id")
+	report, failure := body.read(x, r, &body, s.targetOf(x, s.o.Ledger.SessionLease(x.principal.Name, session)))
 	if failure != nil {
 		x.fail(failure)
 		return
 	}
-	session := r.PathValue("id")
 	if body.Proxy == nil {
 		s.reportOn(x, r, s.o.Ledger.SessionLease(report.Principal, session), report)
 		return
@@ -106,7 +117,7 @@ func (s *cooldownRoutes) reportProxy(x *exchange, r *http.Request) {
 		Proxy string `json:"proxy"`
 		reportBody
 	}
-	report, failure := body.read(x, r, &body)
+	report, failure := body.read(x, r, &body, "")
 	if failure != nil {
 		x.fail(failure)
 		return
