@@ -60,6 +60,7 @@ type Budget struct {
 	// +required
 	Spec BudgetSpec `json:"spec"`
 	// status says how much has been spent.
+	// +kubebuilder:default={observedGeneration: 0}
 	// +optional
 	Status BudgetStatus `json:"status,omitempty,omitzero"`
 }
@@ -130,7 +131,7 @@ type BudgetStatus struct {
 	// periodStart is when the current period began.
 	// +optional
 	PeriodStart *metav1.Time `json:"periodStart,omitempty"`
-	// conditions are Exhausted, Effective and Durable.
+	// conditions are Exhausted, Effective and Durable. Reconciling and Stalled are present only while they are True.
 	// +listType=map
 	// +listMapKey=type
 	// +optional

@@ -32,6 +32,15 @@ const (
 	ConditionReady = "Ready"
 )
 
+// Condition types of Proxies, ProxyPools, Sites and Budgets that follow the conventions of kstatus. Each is present only while it is
+// True, and repeats the reason and message of another condition.
+const (
+	// ConditionReconciling says that the object has not reached its spec yet.
+	ConditionReconciling = "Reconciling"
+	// ConditionStalled says that the object is unlikely to reach its spec without a person. The operator keeps trying.
+	ConditionStalled = "Stalled"
+)
+
 // Reasons of the Provisioned condition.
 const (
 	ReasonCreated          = "Created"

@@ -36,6 +36,7 @@ type Proxy struct {
 	// +required
 	Spec ProxySpec `json:"spec"`
 	// status is the state that the operator last observed.
+	// +kubebuilder:default={observedGeneration: 0}
 	// +optional
 	Status ProxyStatus `json:"status,omitempty"`
 }

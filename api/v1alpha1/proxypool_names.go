@@ -34,6 +34,8 @@ const (
 	ConditionUpToDate = "UpToDate"
 	// ConditionRotationBlocked is True when members that are banned, old or unhealthy are not being replaced.
 	ConditionRotationBlocked = "RotationBlocked"
+	// ConditionUnownedProxies is present while Proxies have the pool's label but no pool controls them. Its message names them.
+	ConditionUnownedProxies = "UnownedProxies"
 )
 
 // Reasons of the conditions of a ProxyPool, besides ReasonReady and ReasonDeleting.
@@ -44,7 +46,7 @@ const (
 	PoolReasonRollingOut   = "RollingOut"
 	PoolReasonNotBlocked   = "NotBlocked"
 
-	// These can be the reason of any of the three conditions.
+	// These can be the reason of Ready, UpToDate and RotationBlocked.
 	PoolReasonMembersFailing  = "MembersFailing"
 	PoolReasonMemberRejected  = "MemberRejected"
 	PoolReasonNoPlacement     = "NoPlacement"
@@ -55,6 +57,8 @@ const (
 	PoolReasonExitUnknown     = "ExitUnknown"
 	PoolReasonExitsRepeat     = "ExitsRepeat"
 	PoolReasonMostUnhealthy   = "MostUnhealthy"
+
+	PoolReasonRestoredOrOrphaned = "RestoredOrOrphaned"
 )
 
 // PoolRef returns the controller reference of p if it is a member of a pool, and otherwise nil. The result must not be changed.

@@ -36,7 +36,7 @@ type ProxyPoolStatus struct {
 	// rotation is what the operator must remember across restarts to limit replacements.
 	// +optional
 	Rotation RotationStatus `json:"rotation,omitempty,omitzero"`
-	// conditions are Ready, UpToDate and RotationBlocked.
+	// conditions are Ready, UpToDate and RotationBlocked. Reconciling, Stalled and UnownedProxies are present only while they are True.
 	// +kubebuilder:validation:XValidation:rule="self.all(c, c.lastTransitionTime >= timestamp('0001-01-01T00:00:00Z'))",message="lastTransitionTime must be a time in the form 2006-01-02T15:04:05Z"
 	// +listType=map
 	// +listMapKey=type

@@ -28,6 +28,7 @@ type ProxyPool struct {
 	// +required
 	Spec ProxyPoolSpec `json:"spec"`
 	// status is the state that the operator last observed.
+	// +kubebuilder:default={observedGeneration: 0}
 	// +optional
 	Status ProxyPoolStatus `json:"status,omitempty"`
 }
@@ -42,7 +43,7 @@ type ProxyPoolList struct {
 
 // ProxyPoolSpec is the desired state of a ProxyPool.
 //
-// +kubebuilder:validation:XValidation:rule="has(self.replicas) != has(self.autoscaling)",message="exactly one of replicas and autoscaling must be set",fieldPath=".replicas"
+// +kubebuilder:validation:XValidation:rule="has(self.replicas) != has(self.autoscaling)",message="exactly one of replicas and autoscaling must be set; an apply does not remove replicas after kubectl scale, so replace it with autoscaling in kubectl edit; to resize an autoscaled pool, change minReplicas and maxReplicas",fieldPath=".replicas"
 // +kubebuilder:validation:XValidation:rule="has(self.template.spec.provider) || (has(self.placements) && self.placements.all(p, has(p.provider)))",message="provider is required unless every placement names one",reason=FieldValueRequired,fieldPath=".template.spec.provider"
 // +kubebuilder:validation:XValidation:rule="!has(self.autoscaling) || !has(self.autoscaling.loadPerProxy) || !has(self.template.spec.maxConcurrentLeases) || self.autoscaling.loadPerProxy <= self.template.spec.maxConcurrentLeases",message="loadPerProxy must not be greater than template.spec.maxConcurrentLeases",fieldPath=".autoscaling.loadPerProxy"
 // +kubebuilder:validation:XValidation:rule="!has(self.placements) || !has(self.template.spec.attributes) || self.placements.all(p, !has(p.attributes) || size(p.attributes) + size(self.template.spec.attributes) <= 31)",message="the template and a placement may have at most 31 attributes together",fieldPath=".placements"

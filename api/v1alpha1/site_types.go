@@ -43,6 +43,7 @@ type Site struct {
 	// +required
 	Spec SiteSpec `json:"spec"`
 	// status says whether the Site is in use, and how it is paced.
+	// +kubebuilder:default={observedGeneration: 0}
 	// +optional
 	Status SiteStatus `json:"status,omitempty,omitzero"`
 }
@@ -263,7 +264,7 @@ type SiteStatus struct {
 	// 30 seconds, and only if a rate has changed by a tenth or the queue by a factor of two. /v1/usage has the current values.
 	// +optional
 	Pacing *SitePacing `json:"pacing,omitempty"`
-	// conditions has Ready, whose reason is InUse, PartlyShadowed or Shadowed. It is False if all hosts are shadowed.
+	// conditions has Ready, whose reason is InUse, PartlyShadowed or Shadowed. If all hosts are shadowed, it is False and Stalled is True.
 	// While a field has no effect, Applied is False with the reason TenantTrustNotAllowed, HostTooBroad or OlderGateway.
 	// +kubebuilder:validation:XValidation:rule="self.all(c, c.lastTransitionTime >= timestamp('0001-01-01T00:00:00Z'))",message="lastTransitionTime must be a time in the form 2006-01-02T15:04:05Z"
 	// +listType=map

@@ -120,7 +120,7 @@ type ProxyStatus struct {
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional
 	PreviousProbeFailure string `json:"previousProbeFailure,omitempty"`
-	// conditions are Provisioned, Healthy and Ready.
+	// conditions are Provisioned, Healthy and Ready. Reconciling and Stalled are present only while they are True.
 	// +kubebuilder:validation:XValidation:rule="self.all(c, c.lastTransitionTime >= timestamp('0001-01-01T00:00:00Z'))",message="lastTransitionTime must be a time in the form 2006-01-02T15:04:05Z"
 	// +listType=map
 	// +listMapKey=type

@@ -131,10 +131,13 @@ spec:
             - message: exactly one of maxCost and maxBytes must be set
               rule: has(self.maxCost) != has(self.maxBytes)
           status:
+            default:
+              observedGeneration: 0
             description: status says how much has been spent.
             properties:
               conditions:
-                description: conditions are Exhausted, Effective and Durable.
+                description: conditions are Exhausted, Effective and Durable. Reconciling
+                  and Stalled are present only while they are True.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

@@ -644,7 +644,10 @@ spec:
             type: object
             x-kubernetes-validations:
             - fieldPath: .replicas
-              message: exactly one of replicas and autoscaling must be set
+              message: exactly one of replicas and autoscaling must be set; an apply
+                does not remove replicas after kubectl scale, so replace it with autoscaling
+                in kubectl edit; to resize an autoscaled pool, change minReplicas
+                and maxReplicas
               rule: has(self.replicas) != has(self.autoscaling)
             - fieldPath: .template.spec.provider
               message: provider is required unless every placement names one
@@ -663,10 +666,13 @@ spec:
                 || self.placements.all(p, !has(p.attributes) || size(p.attributes)
                 + size(self.template.spec.attributes) <= 31)'
           status:
+            default:
+              observedGeneration: 0
             description: status is the state that the operator last observed.
             properties:
               conditions:
-                description: conditions are Ready, UpToDate and RotationBlocked.
+                description: conditions are Ready, UpToDate and RotationBlocked. Reconciling,
+                  Stalled and UnownedProxies are present only while they are True.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

@@ -27,7 +27,7 @@ func (w *world) createBudget(name, spec string) *v1alpha1.Budget {
 	return b
 }
 
-// awaitBudgetReasons updates b until Exhausted, Effective and Durable have these reasons.
+// awaitBudgetReasons updates b until Exhausted, Effective, Durable and, if it is present, Stalled have these reasons.
 func (w *world) awaitBudgetReasons(b *v1alpha1.Budget, want ...string) {
 	w.Helper()
 	eventually.Succeeds(w.T, "the status of the Budget", func() error {
@@ -53,7 +53,7 @@ func TestBudget_IsSpentByProbesAndPausesThem(t *testing.T) {
 	operator := w.start("--lease-store=file://" + filepath.Join(t.TempDir(), "leases"))
 	w.awaitBudgetReasons(b, "Available", "NoProxies", "Stored")
 	first := w.add("first", proxy, attribute("source", "acme"))
-	w.awaitBudgetReasons(b, "Available", "NoPrice", "Stored")
+	w.awaitBudgetReasons(b, "Available", "NoPrice", "Stored", "NoPrice")
 	fatal(t, w.c.Patch(t.Context(), first, mergePatch(`{"spec":{"price":{"perGB":"1000000"}}}`)))
 	w.awaitBudgetReasons(b, "Spent", "InUse", "Stored")
 	if b.Status.SpentBytes < 500 || b.Status.PeriodStart.UTC().Day() != 1 {

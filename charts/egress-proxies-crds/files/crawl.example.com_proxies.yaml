@@ -781,10 +781,13 @@ spec:
               rule: '!has(self.rotating) || !has(self.healthCheck) || !has(self.healthCheck.observeExit)
                 || !self.healthCheck.observeExit'
           status:
+            default:
+              observedGeneration: 0
             description: status is the state that the operator last observed.
             properties:
               conditions:
-                description: conditions are Provisioned, Healthy and Ready.
+                description: conditions are Provisioned, Healthy and Ready. Reconciling
+                  and Stalled are present only while they are True.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

@@ -333,11 +333,13 @@ spec:
               rule: '!(has(self.mirror) && self.mirror && has(self.passthrough) &&
                 self.passthrough)'
           status:
+            default:
+              observedGeneration: 0
             description: status says whether the Site is in use, and how it is paced.
             properties:
               conditions:
                 description: |-
-                  conditions has Ready, whose reason is InUse, PartlyShadowed or Shadowed. It is False if all hosts are shadowed.
+                  conditions has Ready, whose reason is InUse, PartlyShadowed or Shadowed. If all hosts are shadowed, it is False and Stalled is True.
                   While a field has no effect, Applied is False with the reason TenantTrustNotAllowed, HostTooBroad or OlderGateway.
                 items:
                   description: Condition contains details for one aspect of the current

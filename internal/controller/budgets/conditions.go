@@ -8,6 +8,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/progress"
 	"github.com/egress-proxies/egress-proxies-operator/internal/keeper"
 )
 
@@ -88,4 +89,16 @@ func durable(f facts) metav1.Condition {
 		c.Message = "what has been spent survives a restart of the operator"
 	}
 	return c
+}
+
+// progressOf says whether the Budget does what its spec asks. A spent Budget does, and so does one without proxies, because its pool
+// may be scaled to zero.
+func progressOf(f facts) progress.State {
+	if c := effective(f); c.Reason == v1alpha1.BudgetReasonNoPrice {
+		return progress.Stalled(&c)
+	}
+	if f.account == nil {
+		return progress.Reconciling(new(durable(f)))
+	}
+	return progress.Done()
 }

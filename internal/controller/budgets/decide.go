@@ -76,6 +76,7 @@ func decide(b *v1alpha1.Budget, f facts) *plan {
 		c.LastTransitionTime = metav1.NewTime(f.now)
 		meta.SetStatusCondition(&p.status.Conditions, c)
 	}
+	progressOf(f).Set(&p.status.Conditions, b.Generation, f.now)
 	urgent := !equality.Semantic.DeepEqual(p.status, b.Status)
 	if f.account != nil {
 		p.status.SpentCost = f.account.Spent.Cost.String()

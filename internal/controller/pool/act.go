@@ -102,6 +102,9 @@ func (r *run) announceStatus(ctx context.Context, before *v1alpha1.ProxyPoolStat
 	}
 	var told []string
 	for _, c := range p.status.Conditions {
+		if c.Type == v1alpha1.ConditionReconciling || c.Type == v1alpha1.ConditionStalled {
+			continue // they repeat another condition
+		}
 		if old := meta.FindStatusCondition(before.Conditions, c.Type); troubled(c) && (old == nil || old.Reason != c.Reason) && !slices.Contains(told, c.Reason) {
 			told = append(told, c.Reason)
 			r.event(ctx, corev1.EventTypeWarning, c.Reason, nil, c.Message)

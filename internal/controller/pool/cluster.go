@@ -18,6 +18,9 @@ import (
 // indexPool is the cache's index of Proxies by the name of the pool that controls them.
 const indexPool = "pool"
 
+// indexFormerPool is the cache's index of Proxies by formerPool.
+const indexFormerPool = "formerPool"
+
 // pageSize bounds the memory that one response of the API server takes. All pages of a list are from the same moment.
 const pageSize = 500
 
@@ -28,6 +31,8 @@ type cluster interface {
 	pool(ctx context.Context, key types.NamespacedName, live bool) (*v1alpha1.ProxyPool, error)
 	// members returns the Proxies that are controlled by a pool of that name, whatever its UID.
 	members(ctx context.Context, key types.NamespacedName, live bool) ([]*v1alpha1.Proxy, error)
+	// unowned returns the cached Proxies whose formerPool has that name.
+	unowned(ctx context.Context, key types.NamespacedName) ([]*v1alpha1.Proxy, error)
 
 	setStatus(ctx context.Context, pool *v1alpha1.ProxyPool, status v1alpha1.ProxyPoolStatus) (*v1alpha1.ProxyPool, error)
 	setFinalizer(ctx context.Context, pool *v1alpha1.ProxyPool, present bool) error
@@ -87,6 +92,18 @@ func (k *kubernetes) members(ctx context.Context, key types.NamespacedName, live
 		}
 	}
 	return members, nil
+}
+
+func (k *kubernetes) unowned(ctx context.Context, key types.NamespacedName) ([]*v1alpha1.Proxy, error) {
+	var list v1alpha1.ProxyList
+	if err := k.client.List(ctx, &list, client.InNamespace(key.Namespace), client.MatchingFields{indexFormerPool: key.Name}, client.UnsafeDisableDeepCopy); err != nil {
+		return nil, err
+	}
+	proxies := make([]*v1alpha1.Proxy, len(list.Items))
+	for i := range list.Items {
+		proxies[i] = &list.Items[i]
+	}
+	return proxies, nil
 }
 
 func (k *kubernetes) setStatus(ctx context.Context, pool *v1alpha1.ProxyPool, status v1alpha1.ProxyPoolStatus) (*v1alpha1.ProxyPool, error) {

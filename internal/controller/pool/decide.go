@@ -35,6 +35,10 @@ type input struct {
 	Now     time.Time
 	// Rejected is why the API server refused the last write of a member, or empty.
 	Rejected string
+	// RejectedGeneration is the pool's generation at that write.
+	RejectedGeneration int64
+	// Unowned are the Proxies that come from a pool of this name, and that no pool controls.
+	Unowned []*v1alpha1.Proxy
 	// Hold asks for a plan without writes to members, because one has just failed.
 	Hold bool
 }
@@ -111,6 +115,8 @@ func decide(in input) plan {
 		}
 	}
 	d.summarize()
+	d.reportUnowned()
+	d.progress().Set(&d.status.Conditions, in.Pool.Generation, in.Now)
 	return d.plan
 }
 

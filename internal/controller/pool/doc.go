@@ -9,7 +9,7 @@
 //	remove      delete the members that can go now                    remove.go
 //	create      add members within the surge and the hourly budget    decide.go, budget.go
 //	update      change members in place                               decide.go
-//	status      count, and explain what is blocked                    status.go
+//	status      count, and explain what is blocked                    status.go, progress.go, unowned.go
 //
 // The Reconciler only reads, calls decide and writes. Three rules make that safe with stale caches and crashes:
 //
@@ -29,5 +29,5 @@
 //     member.
 //   - R44. Age, bans, cooldowns and failed health checks together start at most maxPerHour replacements in any hour, across restarts.
 //   - R45. A deleted pool's members are drained and deleted unless the deletion orphans them. A pool never touches a Proxy that it does not
-//     control.
+//     control, except to remove the label with which it kept a former member out of backups.
 package pool

@@ -105,6 +105,11 @@ func (m *member) refused() bool {
 	return false
 }
 
+// creationFailed reports whether the member waits to retry a failed creation, for example because its port is taken.
+func (m *member) creationFailed() bool {
+	return m.provisioned.Status == metav1.ConditionFalse && m.Status.Latch != nil && m.Status.Latch.NextRetryTime != nil
+}
+
 // needsSecret reports whether the member waits for a Secret to be created or corrected. A replacement would wait too.
 func (m *member) needsSecret() bool { return aboutSecret(m.provisioned.Reason) }
 

@@ -67,6 +67,8 @@ type memory struct {
 	// rejected is the API server's reason for refusing the last write of a member. No member is written before retryAt.
 	rejected string
 	retryAt  time.Time
+	// rejectedGeneration is the pool's generation at that write.
+	rejectedGeneration int64
 }
 
 // Reconcile brings one pool a step closer to its spec.
@@ -84,6 +86,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	ctx, cancel := context.WithTimeout(ctx, reconcileTimeout)
 	defer cancel()
 	again, err := run.reconcile(ctx)
+	if err == nil {
+		err = run.includeInBackups(ctx)
+	}
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
 		return ctrl.Result{RequeueAfter: time.Second}, nil // the event of the other write usually comes sooner
 	}
@@ -109,11 +114,16 @@ type run struct {
 	pool    *v1alpha1.ProxyPool
 	// members belong to pool, and strays to an earlier pool of the same name.
 	members, strays []*v1alpha1.Proxy
+	// unowned come from a pool of this name, and no pool controls them.
+	unowned []*v1alpha1.Proxy
 	// held says that the last plan was made without writes to members.
 	held bool
 }
 
 func (r *run) reconcile(ctx context.Context) (again time.Duration, err error) {
+	if r.unowned, err = r.cluster.unowned(ctx, r.key); err != nil {
+		return 0, err
+	}
 	if err := r.read(ctx, false); err != nil {
 		return 0, err
 	}
@@ -203,14 +213,19 @@ func (r *run) next() time.Duration {
 }
 
 func (r *run) decide() plan {
-	in := input{Settings: r.Settings, Pool: r.pool, Members: r.members, Now: r.Clock.Now()}
+	in := input{Settings: r.Settings, Pool: r.pool, Members: r.members, Unowned: r.unowned, Now: r.Clock.Now()}
 	names := make([]string, len(r.members))
 	for i, p := range r.members {
 		names[i] = p.Name
 	}
 	r.offer(&r.pool.Status)
 	in.Demand, in.Uses = r.Ledger.Observe(r.key, names)
-	r.remember(func(m *memory) { in.History, in.Rejected, in.Hold = m.history, m.rejected, in.Now.Before(m.retryAt) })
+	r.remember(func(m *memory) {
+		in.History = m.history
+		in.Rejected = m.rejected
+		in.RejectedGeneration = m.rejectedGeneration
+		in.Hold = in.Now.Before(m.retryAt)
+	})
 	r.held = in.Hold
 	return decide(in)
 }
@@ -261,6 +276,7 @@ func (r *run) apply(ctx context.Context, p plan) error {
 	r.remember(func(m *memory) {
 		if now := r.Clock.Now(); err != nil && !apierrors.IsAlreadyExists(err) {
 			m.rejected, m.retryAt = rejection(err), now.Add(retryDelay)
+			m.rejectedGeneration = r.pool.Generation
 		} else if !r.held {
 			m.rejected = ""
 		}

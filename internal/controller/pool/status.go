@@ -59,7 +59,8 @@ func (d *decision) trouble() explanation {
 	if d.Rejected != "" {
 		return explanation{v1alpha1.PoolReasonMemberRejected, d.Rejected}
 	}
-	if i := slices.IndexFunc(d.members, func(m *member) bool { return m.current() && m.failing() }); i >= 0 && d.creationBlock.reason == "" {
+	faulty := func(m *member) bool { return m.failing() || m.creationFailed() }
+	if i := slices.IndexFunc(d.members, func(m *member) bool { return m.current() && faulty(m) }); i >= 0 && d.creationBlock.reason == "" {
 		m := d.members[i]
 		return explanation{v1alpha1.PoolReasonMembersFailing, fmt.Sprintf("member %s is not Ready: %s: %s", m.Name, m.readiness.Reason, m.readiness.Message)}
 	}

@@ -57,6 +57,10 @@ func newTemplate(pool *v1alpha1.ProxyPool, p v1alpha1.PoolPlacement) *template {
 	}
 	maps.Copy(t.spec.Attributes, from.Attributes)
 	maps.Copy(t.spec.Attributes, p.Attributes)
+	if _, stated := t.labels[labelNoBackup]; !stated {
+		t.labels[labelNoBackup] = v1alpha1.LabelValueTrue
+		t.annotations[annotationNoBackup] = pool.Name
+	}
 	t.annotations[v1alpha1.AnnotationPoolKeys] = templateKeys{sorted(t.labels), sorted(t.annotations), sorted(t.spec.Attributes)}.String()
 	t.hash = instanceHash(&t.spec, t.annotations[v1alpha1.AnnotationReplace])
 	t.spec.Attributes[v1alpha1.AttributePool] = v1alpha1.AttributeValue(pool.Name)

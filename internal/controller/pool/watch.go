@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -65,14 +66,16 @@ type Watch struct {
 // SetupWithManager registers the controller. ProxyPools have a cache of their own, so that the operator also starts in a cluster that
 // lacks their CRD or the permissions for them.
 func (r *Reconciler) SetupWithManager(ctx context.Context, mgr ctrl.Manager, w Watch) error {
-	err := mgr.GetFieldIndexer().IndexField(ctx, &v1alpha1.Proxy{}, indexPool, func(o client.Object) []string {
-		if key, ok := poolOf(o); ok {
-			return []string{key.Name}
+	for index, nameOf := range map[string]func(*v1alpha1.Proxy) string{indexPool: controllingPool, indexFormerPool: formerPool} {
+		err := mgr.GetFieldIndexer().IndexField(ctx, &v1alpha1.Proxy{}, index, func(o client.Object) []string {
+			if p, ok := o.(*v1alpha1.Proxy); ok && nameOf(p) != "" {
+				return []string{nameOf(p)}
+			}
+			return nil
+		})
+		if err != nil {
+			return err
 		}
-		return nil
-	})
-	if err != nil {
-		return err
 	}
 	wake := func(objects ...client.Object) {
 		for _, o := range objects {
@@ -100,7 +103,15 @@ func (r *Reconciler) SetupWithManager(ctx context.Context, mgr ctrl.Manager, w W
 		Complete(r)
 }
 
-// poolOf returns the key of a pool, or that of the pool of a member.
+// controllingPool returns the name of the pool that p is a member of, or "".
+func controllingPool(p *v1alpha1.Proxy) string {
+	if ref := p.PoolRef(); ref != nil {
+		return ref.Name
+	}
+	return ""
+}
+
+// poolOf returns the key of a pool, or that of the pool of a present or former member.
 func poolOf(o any) (types.NamespacedName, bool) {
 	switch o := o.(type) {
 	case toolscache.DeletedFinalStateUnknown:
@@ -108,8 +119,8 @@ func poolOf(o any) (types.NamespacedName, bool) {
 	case *v1alpha1.ProxyPool:
 		return client.ObjectKeyFromObject(o), true
 	case *v1alpha1.Proxy:
-		if ref := o.PoolRef(); ref != nil {
-			return types.NamespacedName{Namespace: o.Namespace, Name: ref.Name}, true
+		if name := cmp.Or(controllingPool(o), formerPool(o)); name != "" {
+			return types.NamespacedName{Namespace: o.Namespace, Name: name}, true
 		}
 	}
 	return types.NamespacedName{}, false
@@ -145,7 +156,7 @@ func wakeAll(ctx context.Context, proxies client.Reader, pools cache.Informer, w
 	}
 	// A pool that has gone while nobody was watching may have left members.
 	var list v1alpha1.ProxyList
-	if err := proxies.List(ctx, &list, client.HasLabels{v1alpha1.LabelPool}, client.UnsafeDisableDeepCopy); err != nil {
+	if err := proxies.List(ctx, &list, client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
 	for i := range list.Items {

@@ -294,6 +294,15 @@ func (a *api) members(_ context.Context, _ types.NamespacedName, live bool) (mem
 	return members, nil
 }
 
+func (a *api) unowned(_ context.Context, key types.NamespacedName) (unowned []*v1alpha1.Proxy, _ error) {
+	for _, p := range ptr.Deref(a.cachedProxies, a.objects).proxies {
+		if formerPool(p) == key.Name {
+			unowned = append(unowned, p)
+		}
+	}
+	return unowned, nil
+}
+
 func (a *api) write(verb string, write func() error) error {
 	if a.writes++; a.fault != nil {
 		if err := a.fault(verb, write); err != nil {

@@ -46,7 +46,7 @@ func (ps *pass) setCondition(kind string, status metav1.ConditionStatus, reason,
 	})
 }
 
-// summarize derives the Ready condition and status.phase from the Provisioned and Healthy conditions.
+// summarize derives Ready, Reconciling, Stalled and status.phase from the Provisioned and Healthy conditions.
 func (ps *pass) summarize() {
 	conds := ps.p.Status.Conditions
 	prov, health := meta.FindStatusCondition(conds, v1alpha1.ConditionProvisioned), meta.FindStatusCondition(conds, v1alpha1.ConditionHealthy)
@@ -63,6 +63,7 @@ func (ps *pass) summarize() {
 	}
 	ps.p.Status.Phase = phase(ps.p)
 	ps.p.Status.ObservedGeneration = ps.p.Generation
+	progressOf(ps.base, ps.p).Set(&ps.p.Status.Conditions, ps.p.Generation, ps.r.Clock.Now())
 }
 
 func (ps *pass) setNotReady(because *metav1.Condition, otherwise string) {

@@ -19,6 +19,8 @@ const (
 	// cause a thousand status writes a minute.
 	waitingMessage     = "replacement is queued because this provider has reached its --max-replacing limit in the namespace; a slot is freed when another replacement becomes healthy"
 	waitingDeadMessage = "replacement is queued because this provider is already recreating --max-replacing dead instances in the namespace"
+	// noReplacementMessage is followed by the provider's error.
+	noReplacementMessage = "the current instance keeps serving because a replacement cannot be created: "
 )
 
 // replace replaces a running instance that has drifted from the spec or has been Unhealthy for too long. The old instance keeps serving
@@ -43,7 +45,7 @@ func (ps *pass) replace(ctx context.Context) outcome {
 	if err != nil {
 		ps.cancelReplacement()
 		f := ps.failureOf(err)
-		return ps.keepServing("the current instance keeps serving because a replacement cannot be created: "+f.message, func() ctrl.Result { return ps.retryWithBackoff(f) })
+		return ps.keepServing(noReplacementMessage+f.message, func() ctrl.Result { return ps.retryWithBackoff(f) })
 	}
 	ps.r.memory.resetFailures(ps.key)
 	if ps.addressClearedForReplacement() {

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/progress"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
@@ -29,9 +30,11 @@ func statusOf(r *record, index *site.Index, paced pacings, ignored []string, now
 		ready.Reason = v1alpha1.SiteReasonPartlyShadowed
 		ready.Message = shadowMessage(status.Shadowed)
 	}
+	state := progress.Done()
 	if len(status.Shadowed) == len(hosts) {
 		ready.Status = metav1.ConditionFalse
 		ready.Reason = v1alpha1.SiteReasonShadowed
+		state = progress.Stalled(&ready)
 	}
 	meta.SetStatusCondition(&status.Conditions, ready)
 	if omissions := slices.Concat(r.omissions, ignoredByGateways(ignored)); len(omissions) > 0 {
@@ -42,6 +45,7 @@ func statusOf(r *record, index *site.Index, paced pacings, ignored []string, now
 	} else {
 		meta.RemoveStatusCondition(&status.Conditions, v1alpha1.ConditionApplied)
 	}
+	state.Set(&status.Conditions, r.generation, now)
 	return status
 }
 
