@@ -39,6 +39,8 @@ type history struct {
 	toldToWait time.Time
 	// nextEndTest is when a request may next test whether a stated end was true.
 	nextEndTest time.Time
+	// lastEnd is the last rejection that has stated an end.
+	lastEnd statedEnd
 }
 
 // trouble is about the rejections since the last normal response, without those of exits that were paused already.
@@ -48,6 +50,19 @@ type trouble struct {
 	urls  urlSet
 	// paused is the sign of the last exit that was paused meanwhile, or zero.
 	paused site.Sign
+}
+
+type statedEnd struct {
+	sign  site.Sign
+	after time.Duration
+}
+
+// endVaries notes the end that r states, and reports whether that differs from the last one with its sign. A limiter computes its ends,
+// while a cache puts the same value on every error.
+func (h *history) endVaries(r *Rejection) bool {
+	last := h.lastEnd
+	h.lastEnd = statedEnd{r.Sign, r.RetryAfter}
+	return last.sign == r.Sign && (last.after-r.RetryAfter).Abs() >= time.Second
 }
 
 type period struct{ began, ended time.Time }

@@ -39,3 +39,15 @@ func TestPurchase_ALastingRejectionBuysAnExitOnlyIfThatHelps(t *testing.T) {
 		}
 	}
 }
+
+func TestPurchase_ARefusalWhoseStatedEndsVaryMustLastLonger(t *testing.T) {
+	sign := site.Sign{Outcome: site.Refused, Name: "403", NamesEnd: true}
+	for second, want := range map[time.Duration]time.Duration{5 * time.Second: banAfter, 3 * time.Second: time.Minute} {
+		s := newScene(sign).site
+		s.Observe(&Rejection{Request: Request{Exit: Exit{ID: "a"}}, Sign: sign, RetryAfter: 5 * time.Second}, epoch)
+		s.Observe(&Rejection{Request: Request{Exit: Exit{ID: "b"}}, Sign: sign, RetryAfter: second}, epoch)
+		if got := s.lastingAfter(&streak{since: epoch, sign: sign}, epoch); got != want {
+			t.Errorf("after ends of 5s and %v, a ban takes %v, want %v", second, got, want)
+		}
+	}
+}

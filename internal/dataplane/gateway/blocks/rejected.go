@@ -18,6 +18,9 @@ func (o *observation) rejected(r *Rejection) {
 	if r.Sign.Outcome == site.Limited {
 		s.history.toldToWait = o.now
 	}
+	if r.Sign.NamesEnd && s.history.endVaries(r) {
+		o.learn(endsByItself, r.Sign)
+	}
 	if x.phase != paused && !r.isSuspect() {
 		s.history.rejections.mark(1)
 	}

@@ -53,7 +53,8 @@ type fact uint8
 const (
 	// meansLimit says that exits which got the sign have worked again by themselves. The limit is not only on a login.
 	meansLimit fact = iota
-	// endsByItself says that an exit which was shown to be the cause of the sign has worked again, as after a limit or an outage.
+	// endsByItself says that an exit which was shown to be the cause of the sign has worked again, as after a limit or an outage. Stated
+	// ends that vary suggest the same.
 	endsByItself
 	// statesTrueEnds says that an exit has worked again after it was told an end. Under a limit on all exits together, the others find
 	// the site closed again by then.
