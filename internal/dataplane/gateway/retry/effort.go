@@ -66,7 +66,10 @@ func (s *State) tryBriefly(e *Event) (_ Action, goesOn bool) {
 		return Action{Step: Retry, SameExits: true, NotBefore: e.Now.Add(forLuck.first)}, true
 	}
 	s.brief.tries++
-	if s.brief.tries < briefLimit(e) {
+	if blocks.IsRobots(s.Path) { // it is often forbidden to everybody, so it is no reason for a control request in a tier that costs more
+		s.blocked.extra |= policy.Above(e.Tier)
+	}
+	if s.brief.tries < briefLimit(e) && !s.blocked.extra.Has(e.Tier) {
 		return Action{Step: Retry, AwaitFirstPage: blocks.MayBeLimit(e.Sign)}, true
 	}
 	// A host can refuse a whole network.
