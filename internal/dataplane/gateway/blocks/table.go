@@ -14,6 +14,8 @@ const (
 	unit, maxTableBytes = 256, 32 << 20
 	// retention is how long something is known without being used. It outlasts the longest time between two trials.
 	retention = 2 * longestInterval
+	// maxNewSites is how many newer sites of its principal displace a site that has served only one page, and has done nothing else.
+	maxNewSites = 1024
 )
 
 // Key names a site in a namespace. Site is a site.Site.Key.
@@ -22,6 +24,8 @@ type Key struct{ Namespace, Site string }
 // Table has the sites that were used recently. When it is full, the principal that has added the most loses its least recently used ones.
 type Table struct {
 	sites fair.LRU[Key, *Site]
+	// recent has the sites that were added last.
+	recent fair.LRU[Key, struct{}]
 	// blocked has the groups in that phase, with their sites.
 	blocked map[*group]*Site
 	// troubled has the sites that have findings or paused exits.
@@ -49,12 +53,26 @@ func (t *Table) Open(key Key, host, principal string, now time.Time) *Site {
 		key.Site = strings.Clone(key.Site)
 		s = &Site{table: t, key: key, exits: map[string]*exit{}, groups: map[string]*group{}, paused: map[string]*exit{}, facts: facts{}, notes: notes{}}
 		s.controls = &controlBook{}
+		t.addRecent(key, principal)
 	}
 	s.seen = now
 	s.Host = host
 	s.principal = principal
 	t.sites.Put(principal, s.key, s, s.estimate())
 	return s
+}
+
+// addRecent keeps the hosts that a broad crawl visits once from filling the table.
+func (t *Table) addRecent(key Key, principal string) {
+	t.recent.Put(principal, key, struct{}{}, 1)
+	if t.recent.Held(principal) <= maxNewSites {
+		return
+	}
+	oldest := t.Get(t.recent.Oldest(principal))
+	t.recent.Delete(oldest.key)
+	if oldest.rates.served == 1 && len(oldest.exits) == 1 && oldest.lastExitWorks() && len(oldest.groups) == 1 {
+		t.remove(oldest)
+	}
 }
 
 // estimate includes the first entries, which follow every Open of a new site.
@@ -64,6 +82,7 @@ func (s *Site) estimate() int {
 
 func (t *Table) remove(s *Site) {
 	t.sites.Delete(s.key)
+	t.recent.Delete(s.key)
 	delete(t.troubled, s)
 	for _, g := range s.groups {
 		delete(t.blocked, g)

@@ -120,3 +120,24 @@ func TestSite_HoldsANewExitUntilThoseThatWereRejectedTogetherAreTested(t *testin
 		t.Errorf("the new exit has the standing %d, and %d two seconds later", soon, later)
 	}
 }
+
+func TestTable_ForgetsOnlyTheHostsThatABroadCrawlHasVisitedOnce(t *testing.T) {
+	table, now, e := blocks.NewTable(), time.Now(), blocks.Exit{ID: "a", Group: "own", GroupSize: 4}
+	visit := func(host, principal string) *blocks.Site {
+		s := table.Open(blocks.Key{Site: host}, host, principal, now)
+		serve(s, e, now)
+		return s
+	}
+	visit("once", "team")
+	visit("foreign", "other")
+	serve(visit("twice", "team"), e, now)
+	refuse(visit("refusing", "team"), e, now)
+	for n := range 1100 {
+		visit(fmt.Sprint(n), "team")
+	}
+	for host, want := range map[string]bool{"once": false, "foreign": true, "twice": true, "refusing": true} {
+		if kept := table.Get(blocks.Key{Site: host}) != nil; kept != want {
+			t.Errorf("%s: kept is %t", host, kept)
+		}
+	}
+}

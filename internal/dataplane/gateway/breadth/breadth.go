@@ -51,8 +51,8 @@ type Host struct {
 	// tried and served are when the last try began, and when the last page arrived.
 	tried, served time.Time
 	givenUp       bool
-	// Pending counts the tries of brief efforts that are under way. The caller keeps it.
-	Pending int
+	// Pending counts the tries of brief efforts that are under way, and Rejected those that were. The caller keeps both.
+	Pending, Rejected int
 }
 
 // Request counts a URL, and returns its host.

@@ -79,6 +79,9 @@ func (r *request) movesSession(t *Try, now time.Time) bool {
 func (s *Search) Pass(t *Try) {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
+	if !blocks.IsRobots(s.query.Page.Path) {
+		s.crawled.Rejected++
+	}
 	if t.vendor != nil {
 		s.passed.vendorExits = append(s.passed.vendorExits, t.vendor)
 		return

@@ -152,6 +152,8 @@ type Rank struct {
 	// MovesSession says that the request's session has got nothing through its exit, and goes on to another.
 	MovesSession bool
 	Effort       breadth.Effort
+	// HostRejections counts the earlier rejections of all brief efforts at the host.
+	HostRejections int
 }
 
 // Rank returns that of t.
@@ -161,10 +163,14 @@ func (s *Search) Rank(t *Try) Rank {
 	// The single exits of a vendor often fail, and a session finds a better one sooner by a tunnel test.
 	watched := t.known().Overview().Reached && (t.vendor == nil || t.client.Session == "")
 	now := s.m.o.Clock.Now()
-	return Rank{
+	rank := Rank{
 		HasDearer: s.hasDearer(t.spec.Tier, now), Unpromising: t.known().Group(t.spec.Group).Unpromising, Watched: watched,
 		CanExplore: s.canExplore(t, now), MovesSession: s.movesSession(t, now), Effort: s.effort(t.spec.Namespace, now),
 	}
+	if rank.Effort == breadth.Brief {
+		rank.HostRejections = s.crawled.Rejected
+	}
+	return rank
 }
 
 // HasPeer reports whether the tier of t has another available proxy that matches the request.

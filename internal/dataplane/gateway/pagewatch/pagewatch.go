@@ -27,7 +27,7 @@ import (
 
 const (
 	// maxGroups bounds the hosts and groups of one principal together, and maxSampleBytes its samples.
-	maxGroups, maxSampleBytes = 16 << 10, 4 << 20
+	maxGroups, maxSampleBytes = 8 << 10, 4 << 20
 	// memory is how long a host, a sample and a finding are kept after their last response.
 	memory = time.Hour
 )

@@ -11,7 +11,7 @@ import (
 
 const (
 	// maxTableBytes bounds the estimate for the sites of a Table. A site takes about siteBytes, and exitBytes for each of its exits.
-	maxTableBytes, siteBytes, exitBytes = 8 << 20, 1024, 192
+	maxTableBytes, siteBytes, exitBytes = 4 << 20, 1024, 192
 	// memory is how long a record or a conclusion lasts without new evidence.
 	memory = 10 * time.Minute
 )

@@ -49,6 +49,9 @@ func briefLimit(e *Event) int {
 		return 1
 	case e.Kind == Failed && e.Fault.Cause != transport.Untrusted:
 		return briefConnections
+	case e.Tier == 0 && e.Rank.HostRejections+1 >= briefTries:
+		// The other URLs of the host have tried enough exits.
+		return briefRetries
 	case blocks.MayBeBan(e.Sign):
 		return briefTries
 	}
