@@ -66,8 +66,9 @@ type room struct {
 	pruned  time.Time
 }
 
-// occupancy says when a proxy was last found full, and when unused connections to it were last closed.
-type occupancy struct{ full, freed time.Time }
+// occupancy says when a proxy was last found full, and when unused connections to it were last closed. wanted is when a refused
+// connection last began to wait for that room.
+type occupancy struct{ full, freed, wanted time.Time }
 
 func newRoom(idle *idleConnections, spares *spares) *room {
 	return &room{idle: idle, spares: spares, lists: newListRoom(idle, spares), byProxy: map[string]occupancy{}}
@@ -133,7 +134,8 @@ type opening struct {
 // begin precedes a new connection. Some full proxies leave it waiting, so room is also made if it is not open after patience.
 func (r *room) begin(a *Attempt, patience time.Duration) opening {
 	proxyID, stock := a.ProxyID, a.Stock
-	if r.isFull(proxyID) {
+	// Other requests would otherwise fill the room that was made for a waiting connection.
+	if o := r.occupancy(proxyID); socketClock.Since(o.full) < fullTime || socketClock.Since(o.wanted) < noticeTime {
 		a.Spare = false
 		r.free(proxyID, stock, 1)
 	}
@@ -193,6 +195,9 @@ func (r *room) makeFor(ctx context.Context, req *message.Request, a *Attempt, f 
 func (r *room) giveWay(a *Attempt) bool {
 	if a.refusals.beyondChance() || r.isFull(a.ProxyID) {
 		a.refusals.freedProxy = r.free(a.ProxyID, a.Stock, closedPerRefusal)
+	}
+	if a.refusals.freedProxy {
+		r.update(a.ProxyID, func(o *occupancy) { o.wanted = socketClock.Now() })
 	}
 	if a.refusals.beyondChance() {
 		return r.lists.free(a) || a.refusals.freedProxy
