@@ -82,6 +82,7 @@ func (s *publicAPI) listBudgets(x *exchange, r *http.Request) {
 		found := s.o.Objects.DescribeBudget(page[i])
 		if !x.principal.Observer {
 			meta.RemoveStatusCondition(&found.Status.Conditions, v1alpha1.BudgetConditionEffective)
+			meta.RemoveStatusCondition(&found.Status.Conditions, v1alpha1.ConditionStalled) // it repeats that condition
 			found.Spec.Principals = slices.DeleteFunc(slices.Clone(found.Spec.Principals), func(name string) bool { return name != x.principal.Name })
 		}
 		return viewObject(found.Namespace, found.Name, found.Spec, found.Status)
