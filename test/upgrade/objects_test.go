@@ -6,6 +6,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -106,8 +107,20 @@ func (f fields) keptIn(t *testing.T, after fields) {
 	for _, path := range slices.Sorted(maps.Keys(f)) {
 		if value, ok := after[path]; !ok {
 			t.Errorf("%s was %v and is lost", path, f[path])
-		} else if value != f[path] && !changing.MatchString(path) && !edited.MatchString(path) {
+		} else if value != f[path] && !gainsOnlyBackupKeys(path, f[path], value) && !changing.MatchString(path) && !edited.MatchString(path) {
 			t.Errorf("%s was %v and is now %v", path, f[path], value)
 		}
 	}
+}
+
+// gainsOnlyBackupKeys reports whether a pool's record of the keys that it manages has only gained those that keep a member out of backups.
+func gainsOnlyBackupKeys(path string, before, after any) bool {
+	var old, current map[string][]string
+	if !strings.HasSuffix(path, "/pool-keys") ||
+		json.Unmarshal(fmt.Append(nil, before), &old) != nil || json.Unmarshal(fmt.Append(nil, after), &current) != nil {
+		return false
+	}
+	old["labels"] = slices.Sorted(slices.Values(append(old["labels"], "velero.io/exclude-from-backup")))
+	old["annotations"] = slices.Sorted(slices.Values(append(old["annotations"], "crawl.example.com/excluded-from-backup-by")))
+	return maps.EqualFunc(old, current, slices.Equal)
 }
