@@ -45,18 +45,20 @@ func TestDeadHostsFailQuickly(t *testing.T) {
 func TestDeadHostsLeaveTheMemoryFlat(t *testing.T) {
 	tier.Full(t, "it takes many seconds")
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, setup{model: always(refused), manyHosts: true, clients: 500, members: 4, gateways: 1, roundTrip: time.Millisecond})
+		w := newWorld(t, setup{model: always(refused), manyHosts: true, clients: 500, members: 4, gateways: 1, roundTrip: 100 * time.Millisecond})
 		defer w.stop()
 		heapAfter := func(hosts int) uint64 {
 			w.pages = hosts
 			w.crawl()
 			var stats runtime.MemStats
 			runtime.GC()
+			runtime.GC() // pools keep their buffers for one collection
 			runtime.ReadMemStats(&stats)
 			return stats.HeapAlloc
 		}
-		early, late := heapAfter(20_000), heapAfter(100_000)
-		t.Logf("%d kB after 20,000 hosts, and %d kB after 100,000", early/1000, late/1000)
+		// It takes that many hosts to fill the bounded tables of the usage.
+		early, late := heapAfter(100_000), heapAfter(250_000)
+		t.Logf("%d kB after 100,000 hosts, and %d kB after 250,000", early/1000, late/1000)
 		if late > early+early/4 {
 			t.Error("the heap has grown by more than a quarter")
 		}
