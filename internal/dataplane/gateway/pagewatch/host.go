@@ -82,10 +82,15 @@ func (h *host) add(s shape, path string) *group {
 }
 
 // needs says what to do with a body. An ordinary response needs nothing.
-type needs struct{ sample, reading bool }
+type needs struct {
+	sample, reading bool
+	// unknown is the page whose copies are counted by reading, or nil. One that is found later has counted this response by its shape.
+	unknown *unknownPage
+}
 
 // needsOf returns the needs of the latest response, and notes that they are met.
 func (h *host) needsOf(g *group) (n needs) {
+	n.unknown = h.unknown
 	if h.wantsSample(g) {
 		n.sample = true
 		g.sampled = h.seen

@@ -98,7 +98,7 @@ func (s *Stage) watch(req *pipeline.Request, resp *message.Response) {
 	if !needs.reading {
 		return
 	}
-	if c := s.compare(h, g, req, pageOf(&resp.Head, bodyOf(req, resp))); c != nil {
+	if c := s.compare(h, g, needs.unknown, req, pageOf(&resp.Head, bodyOf(req, resp))); c != nil {
 		resp.Body = &closeHook{Body: resp.Body, closed: func() { s.start(c) }}
 	}
 }
@@ -142,10 +142,10 @@ func (s *Stage) keep(h *host, g *group, taken *sample) {
 }
 
 // compare takes a page of g that has been read, and returns the check that it calls for, or nil.
-func (s *Stage) compare(h *host, g *group, req *pipeline.Request, p *page) *check {
+func (s *Stage) compare(h *host, g *group, unknown *unknownPage, req *pipeline.Request, p *page) *check {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if h.unknown.count(p, h.seen) {
+	if unknown.count(p, h.seen) {
 		return nil
 	}
 	// A host has one warning at a time, so a further check would add nothing.
