@@ -79,8 +79,9 @@ func inBackground[T any](f func() T) <-chan T {
 	return result
 }
 
-// advanceUntil lets the gateway's time pass quickly. After 25 seconds it slows down, so that a busy machine meets no later timeout.
-func (w *web) advanceUntil(c *clocktesting.FakeClock, what string, done func() bool) {
+// advanceUntil lets the gateway's time pass quickly for as long as the awaited event should take, and then at about the real speed. Sockets
+// do not follow that clock, so on a busy machine it must not run on to the gateway's next deadline.
+func (w *web) advanceUntil(c *clocktesting.FakeClock, expected time.Duration, what string, done func() bool) {
 	w.Helper()
 	began := c.Now()
 	eventually.True(w, what, func() bool {
@@ -88,7 +89,7 @@ func (w *web) advanceUntil(c *clocktesting.FakeClock, what string, done func() b
 			return true
 		}
 		step := time.Second
-		if c.Since(began) > 25*time.Second {
+		if c.Since(began) >= expected {
 			step = 50 * time.Millisecond
 		}
 		c.Step(step)

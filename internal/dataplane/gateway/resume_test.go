@@ -105,7 +105,7 @@ func TestResume_ContinuesAFileThatFallsSilent(t *testing.T) {
 			resp, err := g.crawler(parameters).Get("https://shop.test/")
 			w.must(err)
 			file := inBackground(func() string { return text(resp) })
-			w.advanceUntil(stopped, "the rest is asked for", func() bool { return w.count("/") > 1 })
+			w.advanceUntil(stopped, 7*time.Second, "the rest is asked for", func() bool { return w.count("/") > 1 })
 			if eventually.Receive(t, "the file", file) != longPage(1) {
 				t.Error("the file differs")
 			}

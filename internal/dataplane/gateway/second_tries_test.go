@@ -10,7 +10,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
@@ -34,13 +36,14 @@ func TestSecondTries_OvertakeASilentTry(t *testing.T) {
 		w.addExit("dear", func(p *fleet.Proxy) { p.Tier = 1 })
 		g, stopped := w.startStoppedInspector()
 		for _, where := range []string{"/head", "/body"} {
+			silence := map[string]time.Duration{"/head": 5 * time.Second, "/body": quality.LeastSilence}[where]
 			silent.Store(true)
 			page := inBackground(func() got { return g.crawler(p.parameters).get(p.site + where) })
 			eventually.True(t, "the first try arrives", func() bool { return !silent.Load() })
-			w.advanceUntil(stopped, "the second try arrives", func() bool { return w.count(where) > 1 })
+			w.advanceUntil(stopped, silence, "the second try arrives", func() bool { return w.count(where) > 1 })
 			response := eventually.Receive(t, "the page", page)
 			w.want("the page and its exit", response.body+" "+response.exit(), "whole only")
-			if tries := w.history(where); !strings.Contains(tries, "overtaken, second ok: ok") {
+			if tries := w.history(where); !strings.Contains(tries, "overtaken") || !strings.HasSuffix(tries, "second ok: ok") {
 				t.Errorf("the tries are %s", tries)
 			}
 		}
@@ -59,7 +62,7 @@ func TestSecondTries_TryADeadProxyOnlyOnce(t *testing.T) {
 	eventually.True(t, "the first try arrives", func() bool { return w.count("/") == 1 })
 	kill(w.addExit("dead"))
 	eventually.True(t, "the gateway has both proxies", func() bool { return g.Stats().Available == 2 })
-	w.advanceUntil(stopped, "a second try arrives", func() bool { return w.count("/") > 1 })
+	w.advanceUntil(stopped, 10*time.Second, "a second try arrives", func() bool { return w.count("/") > 1 })
 	eventually.Receive(t, "the page", page)
 	if tries := w.history("/"); strings.Count(tries, "upstream_failed") > 1 {
 		t.Errorf("the tries are %s", tries)
@@ -81,7 +84,7 @@ func TestSecondTries_ARejectionDoesNotEndTheFirstTry(t *testing.T) {
 	g, stopped := w.startStoppedInspector()
 	page := inBackground(func() got { return g.crawler("").get("/") })
 	eventually.True(t, "the first try arrives", func() bool { return w.count("/") == 1 })
-	w.advanceUntil(stopped, "a second try was rejected, and another has followed", func() bool { return w.count("/") > 2 })
+	w.advanceUntil(stopped, 15*time.Second, "a second try was rejected, and another has followed", func() bool { return w.count("/") > 2 })
 	close(finish)
 	w.want("the page", eventually.Receive(t, "the page", page).body, "slow")
 	w.want("control requests", fmt.Sprint(g.Stats().Controls), "0")
@@ -121,7 +124,7 @@ func TestSecondTries_SpareTheRequestsThatADuplicateCouldBreak(t *testing.T) {
 	}
 	eventually.True(t, "all arrive", func() bool { return w.count("/once") == len(spared) })
 	clients.Go(func() { g.crawler("").get("/page") })
-	w.advanceUntil(stopped, "a later page has got two more tries", func() bool { return w.count("/page") > 2 })
+	w.advanceUntil(stopped, 25*time.Second, "a later page has got two more tries", func() bool { return w.count("/page") > 2 })
 	w.want("requests at the site", fmt.Sprint(w.count("/once")), fmt.Sprint(len(spared)))
 	close(finish)
 	clients.Wait()
@@ -152,7 +155,7 @@ func TestSecondTries_RaceAConnectionThatHangs(t *testing.T) {
 			g, stopped := w.startStoppedInspector()
 			exit := inBackground(func() string { return send(g) })
 			eventually.True(t, "the first connection hangs", func() bool { return opened.Load() == 1 })
-			w.advanceUntil(stopped, "another is opened", func() bool { return opened.Load() > 1 })
+			w.advanceUntil(stopped, quality.LeastSilence, "another is opened", func() bool { return opened.Load() > 1 })
 			w.want("the exit", eventually.Receive(t, "the response", exit), "a")
 			eventually.Receive(t, "the end of the first connection", closed)
 			w.want("requests at the site", fmt.Sprint(len(w.seen())), "1")

@@ -111,7 +111,7 @@ func TestWholePages_APageThatPausesIsPassedOnAndStaysWhole(t *testing.T) {
 	g, stopped := w.startStoppedInspector()
 	shop := g.openShop()
 	head := inBackground(func() *http.Response { return shop.ask("GET", "/", "Host: shop.test\r\n") })
-	w.advanceUntil(stopped, "the page begins", func() bool { return len(head) > 0 })
+	w.advanceUntil(stopped, responsebody.LongestHold, "the page begins", func() bool { return len(head) > 0 })
 	close(finish)
 	if text(<-head) != longPage(1)+longPage(2) {
 		t.Error("the page is not whole")
