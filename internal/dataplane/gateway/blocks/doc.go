@@ -63,6 +63,7 @@
 // request tests it every five minutes.
 //
 // Is it the address? A lasting rejection bans the exit if others are served meanwhile. After a recent limit, it must last at least a minute.
+// An exit that may only have been unlucky under a limit on all exits must also fail three tests while others are served.
 //
 //   - If all exits are rejected together, a pool replaces one as a trial. For 429, 503 and a firewall, it does so at most once in ten minutes,
 //     whatever the site. After a refusal, the next trial for that site follows a minute after the new exit was refused too, and then at

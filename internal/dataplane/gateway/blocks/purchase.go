@@ -47,7 +47,11 @@ func purchase(k streak, f exitFacts, now time.Time) exitEffect {
 		addressHelps = standsOut || knownBan
 	}
 	rejectedTogether := t.mostlyBans || !f.groupServed || f.groupStopped
+
 	switch {
+	case addressHelps && !certain && !knownBan && mayBeUnlucky(k, f):
+		// A few more tests cost less than an exit.
+		return noEffect
 	case f.addressIsNotKey && f.endsByItself && !k.sign.Final:
 		// A trial has shown that a new address does no better than waiting.
 		return noEffect
@@ -58,4 +62,12 @@ func purchase(k streak, f exitFacts, now time.Time) exitEffect {
 		return banAsTrial
 	}
 	return noEffect
+}
+
+// mayBeUnlucky reports whether a limit on all exits together could explain k. Under such a limit, an exit can miss every opening for minutes,
+// and its test can come just after another exit has got the last page.
+func mayBeUnlucky(k streak, f exitFacts) bool {
+	laterOutage := f.outage.began.Sub(k.since) > quietPause
+	neverHadATurn := f.endsByItself && !f.hasWorked
+	return (laterOutage || neverHadATurn) && k.singledOut < testsToRuleOutLuck
 }

@@ -51,3 +51,24 @@ func TestPurchase_ARefusalWhoseStatedEndsVaryMustLastLonger(t *testing.T) {
 		}
 	}
 }
+
+func TestPurchase_OneUnluckyTestBuysNoExitWhereTheSiteClosesForAll(t *testing.T) {
+	sign := site.Sign{Outcome: site.Failed, Name: "503"}
+	for name, f := range map[string]exitFacts{"a limit": {endsByItself: true}, "an outage": {hasWorked: true, outage: period{at(20), at(30)}}} {
+		f.groupServed = true
+		f.lastingAfter = slowBanAfter
+		k := streak{since: epoch, last: epoch, sign: sign}
+		now := epoch
+		for i, step := range []struct {
+			othersServed bool
+			want         exitEffect
+		}{{false, noEffect}, {true, noEffect}, {false, noEffect}, {true, noEffect}, {true, banExit}} {
+			now = now.Add(time.Minute)
+			f.othersServed = step.othersServed
+			k.add(exitEvent{kind: confirmed, sign: sign, sent: now, now: now}, f)
+			if got := purchase(k, f, now); got != step.want {
+				t.Errorf("%s: the effect of test %d is %d, want %d", name, i, got, step.want)
+			}
+		}
+	}
+}

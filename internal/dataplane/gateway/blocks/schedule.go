@@ -28,5 +28,6 @@ func (x exitState) rescheduled(e exitEvent) exitState {
 func (k *streak) restart(now time.Time) {
 	k.since = now
 	k.endsPassed = 0
+	k.singledOut = 0
 	k.lasting = false
 }
