@@ -52,6 +52,12 @@ type refusals struct {
 
 func (r *refusals) beyondChance() bool { return r.count > chanceRefusals }
 
+// hadTimeToNotice reports whether a connection that was refused after so long has followed the closing of others, and has itself given a
+// distant proxy more time to notice that than the next pause would.
+func (r *refusals) hadTimeToNotice(took time.Duration) bool {
+	return r.beyondChance() && took > 2*refusalPauses[r.count]
+}
+
 // room keeps the gateway's unused connections from filling a proxy that limits their number. When a proxy keeps refusing a connection or
 // leaves it waiting, some unused ones are closed. If that helps, the proxy counts as full: it gets no spares, and each new connection
 // replaces an idle one.
@@ -172,6 +178,8 @@ func (r *room) makeFor(ctx context.Context, req *message.Request, a *Attempt, f 
 	r.lists.refused(a, f)
 	switch mayBeDeadHost := f.Sign() == site.NoConnection; {
 	case mayBeDeadHost && a.Persistence == RepeatNone:
+		return false
+	case mayBeDeadHost && a.Persistence == RepeatForRoom && a.refusals.hadTimeToNotice(socketClock.Since(a.opened)):
 		return false
 	case mayBeDeadHost && a.Persistence == RepeatForRoom:
 		a.refusals.count = max(a.refusals.count, chanceRefusals)
