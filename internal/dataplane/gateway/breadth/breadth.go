@@ -17,6 +17,8 @@ const (
 	manyHosts, memory = 8, 5 * time.Minute
 	// fewURLs is how many URLs a host of a broad crawl can have before it counts as a site that is crawled.
 	fewURLs = 30
+	// urlsPerConnection is how many of the first URLs of such a host may follow each other through one proxy. Few limits per address are lower.
+	urlsPerConnection = 5
 	// crawlGap is how long after its last try a host still counts as being crawled. It is shorter than the time that it takes to confirm a ban.
 	crawlGap = 10 * time.Second
 	// maxHosts bounds the hosts that are remembered for one principal.
@@ -51,6 +53,8 @@ type Host struct {
 	// tried and served are when the last try began, and when the last page arrived.
 	tried, served time.Time
 	givenUp       bool
+	// connected names a proxy that probably has an idle connection to the host, or is empty.
+	connected string
 	// Pending counts the tries of brief efforts that are under way, and Rejected those that were. The caller keeps both.
 	Pending, Rejected int
 }
@@ -153,6 +157,24 @@ func (h *Host) Tried(now time.Time) {
 	if h != nil {
 		h.tried = now
 	}
+}
+
+// Connected notes that the named proxy has got a normal response.
+func (h *Host) Connected(proxy string) {
+	if h != nil {
+		h.connected = proxy
+	}
+}
+
+// TakeConnected returns the name of a proxy that would save a URL of a small host its handshakes, or nothing. Those take twice as long as
+// a small page. Each response is good for one request, so that requests at the same time get different proxies.
+func (h *Host) TakeConnected(now time.Time) (proxy string) {
+	if !h.IsSmall(now) || h.urls > urlsPerConnection {
+		return ""
+	}
+	proxy = h.connected
+	h.connected = ""
+	return proxy
 }
 
 // Served notes a page.

@@ -55,11 +55,24 @@ func (c *chooser) pickIn(proxies *tierList, suits func(*proxy) bool) *proxy {
 	p := proxies.pick(host, c.now, preferred)
 	switch {
 	case p != nil:
-		return c.passOverSlow(p, proxies, preferred)
+		return c.passOverSlow(c.preferConnected(p, preferred), proxies, preferred)
 	case passedOver:
 		return proxies.pick(host, c.now, suits)
 	}
 	return nil
+}
+
+// preferConnected returns a proxy that is connected to a small host in place of the least loaded one, unless it is much busier.
+func (c *chooser) preferConnected(least *proxy, suits func(*proxy) bool) *proxy {
+	p := c.v.picker.proxies[c.r.crawled.TakeConnected(c.now)]
+	if p == nil || p.tier != least.tier || p.load > 2*(least.load+1) {
+		return least
+	}
+	isListed := p.spec.Available && !p.capped && c.v.classOf(c.r.client).matches(p)
+	if !isListed || !suits(p) || p.reputation.avoided(c.r.query.Host, c.now) {
+		return least
+	}
+	return p
 }
 
 // passOverSlow returns the least loaded proxy of ordinary speed in place of a slow one, unless that is as much busier as it is faster.

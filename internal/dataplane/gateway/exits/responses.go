@@ -64,6 +64,7 @@ func (t *Try) Normal(s site.Summary) []*Check {
 	}
 	m.observeClass(t, &s, now)
 	checks := m.observe(t, &blocks.Served{Request: t.described(), Grade: s.Grade, Static: s.Static, Large: s.Large, Has: s.Has}, now)
+	r.crawled.Connected(t.spec.Name)
 	if s.Grade == site.Served && !blocks.IsRobots(page.Path) { // many hosts refuse everything else
 		r.crawled.Served(now)
 	}
