@@ -129,14 +129,14 @@ func (e *Engine) weigh(c *cause, now time.Duration) (told []types.NamespacedName
 	switch suspicious := c.suspicious(); {
 	case suspicious && c.since == never:
 		c.since = now
-		e.referee.ask()
+		e.control.ask()
 	case !suspicious:
 		c.since = never
 	}
 	held, confirmed := false, false
-	if c.since != never && e.referee.worked {
-		held = !e.referee.worksSince(c.since)
-		confirmed = held && e.referee.failedSince(c.since) && e.referee.inRow >= confirmations
+	if c.since != never && e.control.worked {
+		held = !e.control.worksSince(c.since)
+		confirmed = held && e.control.failedSince(c.since) && e.control.inRow >= confirmations
 	}
 	if held == c.held && confirmed == c.confirmed {
 		return nil
@@ -182,7 +182,7 @@ func (e *Engine) each(c *cause, f func(*state) bool) (told []types.NamespacedNam
 func (e *Engine) hold(st *state) bool {
 	by := e.rulesFor(st.proxy)
 	run := st.cause.since - time.Duration(by.failureThreshold)*interval(st.proxy)
-	fell := st.fellAt != never && st.fellAt >= max(run, e.referee.lastWorked)
+	fell := st.fellAt != never && st.fellAt >= max(run, e.control.lastWorked)
 	return st.judge.hold(by, e.opts.Clock.Now(), fell) && e.publish(st)
 }
 
@@ -197,7 +197,7 @@ func (e *Engine) resume(st *state) bool {
 
 // probeOverdue probes at once what was kept from becoming Unhealthy for nothing.
 func (e *Engine) probeOverdue(st *state) bool {
-	if st.flight == nil && st.judge.verdict.Health != fleet.Unhealthy && st.judge.fails >= e.rulesFor(st.proxy).failureThreshold {
+	if st.running == nil && st.judge.verdict.Health != fleet.Unhealthy && st.judge.fails >= e.rulesFor(st.proxy).failureThreshold {
 		e.schedule(st, e.now())
 		e.wakeFor(st.next)
 	}
@@ -236,7 +236,7 @@ func (e *Engine) Replaceable(key types.NamespacedName, subject fleet.Subject) (r
 // suspected reports whether the failures of st may have a cause outside of the proxy.
 func (e *Engine) suspected(st *state) bool {
 	c := st.cause
-	return c != nil && c.since != never && !e.referee.worksSince(c.since)
+	return c != nil && c.since != never && !e.control.worksSince(c.since)
 }
 
 // countAlone takes in a result after it has been weighed. Those that most others share are forgotten with the suspicion:

@@ -1,8 +1,8 @@
 // Package health probes every proxy of the fleet through the proxy itself and says which of them carry traffic.
 //
-//	fleet.Watch ──► intake ──► one state per Proxy ──► due queues ──► lanes ──► Prober
-//	                                  ▲                                           │
-//	                                  └────────── judge ◄─────── Result ◄─────────┘
+//	fleet.Watch ──► intake ──► one state per Proxy ──► due queues ──► worker pools ──► Prober
+//	                                  ▲                                                  │
+//	                                  └────────── judge ◄─────── Result ◄────────────────┘
 //	                                                │
 //	                     fleet.SetVerdict, then OnTransition(key) or OnLatency(key)
 //

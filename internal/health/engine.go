@@ -27,16 +27,16 @@ type Engine struct {
 	mu      sync.Mutex
 	started bool
 	states  map[types.NamespacedName]*state
-	due     [laneCount]*queue
+	due     [poolCount]*queue
 	lapses  *queue
-	lanes   *lanes
+	workers *workerPools
 	// causes are the probe URLs of those that have had a result.
 	causes  map[causeKey]*cause
-	referee *referee
+	control *controlCheck
 	// suspensions are the Proxies that are not probed because their credentials are missing.
 	suspensions suspensions
-	// blocked: the last look left due probes waiting for a place in the lane.
-	blocked [laneCount]bool
+	// blocked: the last look left due probes waiting for a slot in the worker pool.
+	blocked [poolCount]bool
 	// nextLook is when the loop will look again by itself.
 	nextLook time.Duration
 }
@@ -47,19 +47,19 @@ func New(o Options) (*Engine, error) {
 		return nil, err
 	}
 	e := &Engine{
-		opts:   o,
-		base:   o.Clock.Now(),
-		wake:   make(chan struct{}, 1),
-		states: map[types.NamespacedName]*state{},
-		causes: map[causeKey]*cause{},
-		lanes:  newLanes(o.Workers, o.SlowWorkers),
+		opts:    o,
+		base:    o.Clock.Now(),
+		wake:    make(chan struct{}, 1),
+		states:  map[types.NamespacedName]*state{},
+		causes:  map[causeKey]*cause{},
+		workers: newWorkerPools(o.Workers, o.SlowWorkers),
 
 		suspensions: suspensions{},
 	}
-	for lane := range e.due {
-		e.due[lane] = &queue{current: func(q entry) bool { return q.at == q.st.next }}
+	for pool := range e.due {
+		e.due[pool] = &queue{current: func(q entry) bool { return q.at == q.st.next }}
 	}
-	e.referee = newReferee(o.JudgeURL, o.Fetch)
+	e.control = newControlCheck(o.JudgeURL, o.Fetch)
 	e.lapses = &queue{current: func(q entry) bool { return q.st.judge.seeded && q.at == q.st.lapseAt }}
 	return e, nil
 }

@@ -45,7 +45,7 @@ func (y *play) apply(p *fleet.Proxy) {
 	case e.proxy == nil || e.proxy.Subject() != p.Subject() || e.proxy.Deleting != p.Deleting:
 		e.health, e.run = fleet.HealthUnknown, 0
 		e.life++
-	case !sameAim(e.proxy.Probe, p.Probe):
+	case !sameProbeTarget(e.proxy.Probe, p.Probe):
 		e.run = 0
 		e.life++
 	}

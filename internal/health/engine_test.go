@@ -313,7 +313,7 @@ func TestOverloadDropsNothing(t *testing.T) {
 		if len(seen) != len(names) {
 			t.Errorf("%d of %d were probed", len(seen), len(names))
 		}
-		if got := r.engine.lanes.inUse; got != [laneCount]int{} {
+		if got := r.engine.workers.inUse; got != [poolCount]int{} {
 			t.Errorf("places in use %v", got)
 		}
 	})

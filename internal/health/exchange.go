@@ -33,7 +33,7 @@ type exchange struct {
 	conn   *wire.Conn
 	via    *proxyspec.Proxy
 	answer *bufio.Reader // for that of the target
-	aim    aim
+	url    probeURL
 	target Target
 	roots  *upstream.Roots
 	now    func() time.Time
@@ -49,13 +49,13 @@ type answer struct {
 
 func (x *exchange) run() (got answer, failed *failure) {
 	if !x.tunnelled() {
-		return x.get(x.conn, x.aim.absolute, x.via.Authorization())
+		return x.get(x.conn, x.url.absolute, x.via.Authorization())
 	}
-	if err := upstream.Tunnel(x.conn, x.via, x.aim.authority, "User-Agent: "+userAgent+"\r\n"); err != nil {
+	if err := upstream.Tunnel(x.conn, x.via, x.url.authority, "User-Agent: "+userAgent+"\r\n"); err != nil {
 		return answer{}, tunnelFailure(x.via, err)
 	}
-	if !x.aim.https {
-		return x.get(x.conn, x.aim.path, "")
+	if !x.url.https {
+		return x.get(x.conn, x.url.path, "")
 	}
 	conf, err := x.tlsConfig()
 	if err != nil {
@@ -65,12 +65,12 @@ func (x *exchange) run() (got answer, failed *failure) {
 	// Not HandshakeContext, which starts a goroutine: the deadline is on the connection. And inner is never closed:
 	// its Close would wait for a last alert to be written; closing the connection below is enough.
 	if err := inner.Handshake(); err != nil { //nolint:noctx // the deadline is on the connection, as said above
-		return answer{}, tlsFailure(x.aim.host, err)
+		return answer{}, tlsFailure(x.url.host, err)
 	}
-	return x.get(inner, x.aim.path, "")
+	return x.get(inner, x.url.path, "")
 }
 
-func (x *exchange) tunnelled() bool { return x.aim.https || x.via.Scheme == proxyspec.SOCKS5 }
+func (x *exchange) tunnelled() bool { return x.url.https || x.via.Scheme == proxyspec.SOCKS5 }
 
 func (x *exchange) tlsConfig() (*tls.Config, error) {
 	roots, err := x.roots.Pool(x.target.Probe.CABundle)
@@ -78,7 +78,7 @@ func (x *exchange) tlsConfig() (*tls.Config, error) {
 		return nil, err
 	}
 	return &tls.Config{
-		ServerName: x.aim.host,
+		ServerName: x.url.host,
 		RootCAs:    roots,
 		NextProtos: []string{"http/1.1"},
 		MinVersion: tls.VersionTLS12,
@@ -97,7 +97,7 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 		fields += "Cache-Control: no-cache\r\nPragma: no-cache\r\n"
 	}
 	_, err := fmt.Fprintf(rw, "GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: %s\r\nAccept: */*\r\nAccept-Encoding: identity\r\n%sConnection: close\r\n\r\n",
-		uri, x.aim.hostHeader, userAgent, fields)
+		uri, x.url.hostHeader, userAgent, fields)
 	if err != nil {
 		return answer{}, responseFailure(stageRequest, err)
 	}

@@ -40,8 +40,8 @@ type state struct {
 	alone int
 	// rotatedAt is when the credentials that the proxy is being rotated to were first seen.
 	rotatedAt time.Duration
-	// flight is the probe whose result is awaited. Results of others are dropped.
-	flight *job
+	// running is the probe whose result is awaited. Results of others are dropped.
+	running *job
 	// paused says that the last probe that was due has been skipped.
 	paused bool
 }
@@ -118,7 +118,7 @@ func (e *Engine) seed(st *state, v fleet.Verdict) {
 		v.At = now
 	}
 	if v.Held {
-		e.referee.worked = e.opts.JudgeURL != "" // otherwise it would not have been held
+		e.control.worked = e.opts.JudgeURL != "" // otherwise it would not have been held
 	}
 	st.judge = seededJudge(v)
 	st.seededAt = e.now()
@@ -144,7 +144,7 @@ func (e *Engine) refresh(st *state, p *fleet.Proxy) {
 	old := st.proxy
 	if !sameNext(old, p) && p.Next != nil {
 		st.rotatedAt = e.now()
-		if st.flight == nil {
+		if st.running == nil {
 			e.schedule(st, e.now()+e.fraction(rotationProbe)) // one Secret may be that of the whole fleet
 		}
 	}
@@ -154,13 +154,13 @@ func (e *Engine) refresh(st *state, p *fleet.Proxy) {
 	st.proxy = p
 	now := e.now()
 	switch {
-	case !sameAim(old.Probe, p.Probe), !reflect.DeepEqual(old.TLS, p.TLS), !reflect.DeepEqual(old.Rotating, p.Rotating):
+	case !sameProbeTarget(old.Probe, p.Probe), !reflect.DeepEqual(old.TLS, p.TLS), !reflect.DeepEqual(old.Rotating, p.Rotating):
 		// What was counted and what is under way is about another target. The verdict stands until there is a full
 		// run about the new one.
-		st.judge.oks, st.judge.fails, st.flight = 0, 0, nil
+		st.judge.oks, st.judge.fails, st.running = 0, 0, nil
 		st.traffic.endRun()
 		e.schedule(st, now)
-	case interval(old) != interval(p) && st.flight == nil:
+	case interval(old) != interval(p) && st.running == nil:
 		if st.began == never {
 			e.schedule(st, min(st.next, now+e.fraction(interval(p))))
 		} else {
@@ -185,10 +185,10 @@ func (e *Engine) drop(key types.NamespacedName, st *state) {
 // retire makes every queue entry and every probe under way of st void.
 func (e *Engine) retire(st *state) {
 	e.uncount(st)
-	st.next, st.flight, st.judge.seeded = never, nil, false
+	st.next, st.running, st.judge.seeded = never, nil, false
 }
 
-func sameAim(a, b v1alpha1.Probe) bool {
+func sameProbeTarget(a, b v1alpha1.Probe) bool {
 	return a.URL == b.URL && a.ExpectedStatus == b.ExpectedStatus && a.InsecureSkipVerify == b.InsecureSkipVerify && a.ObserveExit == b.ObserveExit &&
 		bytes.Equal(a.CABundle, b.CABundle)
 }

@@ -102,7 +102,7 @@ type TunnelProber struct {
 	dialer  upstream.Dialer
 	clock   clock.PassiveClock
 	roots   upstream.Roots
-	lastAim atomic.Pointer[aim]
+	lastURL atomic.Pointer[probeURL]
 	readers sync.Pool // of *bufio.Reader: one is half of what a plain probe allocates
 }
 
@@ -164,7 +164,7 @@ func (p *TunnelProber) probe(ctx context.Context, t *Target) (got answer, began 
 
 // try fetches the probe URL over one connection to via.
 func (p *TunnelProber) try(parent context.Context, t *Target, via proxyspec.Proxy, deadline time.Time) (got answer, failed *failure) {
-	a, err := p.aimAt(t.Probe.URL)
+	parsed, err := p.parseCached(t.Probe.URL)
 	if err != nil {
 		// Not wrapped: the URL's query may hold a token.
 		return answer{}, &failure{reason: v1alpha1.ReasonBadResponse, message: "spec.healthCheck.url is not a valid http or https URL"}
@@ -195,7 +195,7 @@ func (p *TunnelProber) try(parent context.Context, t *Target, via proxyspec.Prox
 		reader = bufio.NewReader(nil)
 	}
 	defer func() { reader.Reset(nil); p.readers.Put(reader) }()
-	x := &exchange{conn: conn, via: &via, answer: reader, aim: a, target: *t, roots: &p.roots, now: p.clock.Now}
+	x := &exchange{conn: conn, via: &via, answer: reader, url: parsed, target: *t, roots: &p.roots, now: p.clock.Now}
 	got, failed = x.run()
 	if failed != nil && parent.Err() != nil {
 		return answer{}, interrupted()

@@ -58,11 +58,11 @@ func (e *Engine) delay(st *state) time.Duration {
 // schedule makes the next probe of st due at the given time, in place of the one scheduled before.
 func (e *Engine) schedule(st *state, at time.Duration) {
 	st.next = at
-	lane := fast
+	pool := fast
 	if st.judge.failing() {
-		lane = slow
+		pool = slow
 	}
-	e.due[lane].push(entry{at: at, st: st})
+	e.due[pool].push(entry{at: at, st: st})
 }
 
 func (e *Engine) scheduleLapse(st *state) {
@@ -80,29 +80,29 @@ func (e *Engine) ProbeSoon(key types.NamespacedName) {
 		return
 	}
 	st.traffic.failed = true
-	if st.flight != nil && st.proxy.Rotating != nil { // its next regular probe is minutes away
-		st.flight.repeat = true
+	if st.running != nil && st.proxy.Rotating != nil { // its next regular probe is minutes away
+		st.running.repeat = true
 	}
 	e.probeEarly(st)
 }
 
 // probeEarly brings the next probe of st forward, to a second after the last one at the earliest.
 func (e *Engine) probeEarly(st *state) {
-	if at := max(e.now(), st.began+time.Second); st.flight == nil && at < st.next {
+	if at := max(e.now(), st.began+time.Second); st.running == nil && at < st.next {
 		e.schedule(st, at)
 		e.wakeFor(at)
 	}
 }
 
-// look begins the probes that are due, as far as the lanes have room, and returns how long to wait for the next look.
+// look begins the probes that are due, as far as the worker pools have room, and returns how long to wait for the next look.
 func (e *Engine) look(ctx context.Context) (wait time.Duration) {
 	e.mu.Lock()
 	now := e.now()
 	told := e.endLapsed(now)
-	e.lanes.age(now)
+	e.workers.age(now)
 	next := now + e.opts.Tick
-	for lane, q := range e.due {
-		e.blocked[lane] = false
+	for pool, q := range e.due {
+		e.blocked[pool] = false
 		for {
 			first, ok := q.first()
 			if !ok {
@@ -119,8 +119,8 @@ func (e *Engine) look(ctx context.Context) (wait time.Duration) {
 				}
 				continue
 			}
-			if !e.launch(ctx, first.st, laneName(lane), now) {
-				e.blocked[lane] = true
+			if !e.startProbe(ctx, first.st, poolID(pool), now) {
+				e.blocked[pool] = true
 				break
 			}
 			q.pop()
@@ -129,7 +129,7 @@ func (e *Engine) look(ctx context.Context) (wait time.Duration) {
 	if first, ok := e.lapses.first(); ok {
 		next = min(next, first.at)
 	}
-	if at, ok := e.lanes.nextMove(e.blocked[fast]); ok {
+	if at, ok := e.workers.nextMove(e.blocked[fast]); ok {
 		next = min(next, at)
 	}
 	e.nextLook = max(next, now+e.opts.Tick/looksPerTick)

@@ -237,12 +237,12 @@ func TestTheFleetIsCountedAtTheScrape(t *testing.T) {
 	want(t, "after changes", lines, false, `proxies_not_provisioned{reason="QuotaExceeded"} 1`)
 }
 
-type lanes struct{ up, known bool }
+type fakeProbeEngine struct{ up, known bool }
 
-func (lanes) Lanes() []health.LaneStats {
-	return []health.LaneStats{{Name: "fast", InFlight: 1, Limit: 64, Overdue: 2, Delay: 1500 * time.Millisecond}, {Name: "slow", Limit: 1024}}
+func (fakeProbeEngine) WorkerPools() []health.WorkerPoolStats {
+	return []health.WorkerPoolStats{{Name: "fast", InFlight: 1, Limit: 64, Overdue: 2, Delay: 1500 * time.Millisecond}, {Name: "slow", Limit: 1024}}
 }
-func (l lanes) JudgeUp() (up, known bool) { return l.up, l.known }
+func (e fakeProbeEngine) JudgeUp() (up, known bool) { return e.up, e.known }
 
 type entries []registry.Handle
 
@@ -258,7 +258,7 @@ func (spans) Sent() uint64    { return 7 }
 func (spans) Refused() uint64 { return 8 }
 func (spans) Dropped() uint64 { return 9 }
 
-func (f *fixture) gauges(t *testing.T, l lanes) {
+func (f *fixture) gauges(t *testing.T, engine fakeProbeEngine) {
 	t.Helper()
 	guarded := instrument.WithGuard(idle{}, "cloud", clock.RealClock{})
 	book := &budget.Book{}
@@ -266,7 +266,7 @@ func (f *fixture) gauges(t *testing.T, l lanes) {
 	book.Loaded()
 	for _, err := range []error{
 		metrics.RegisterBudgets(f.noting, book, clock.RealClock{}, func() bool { return true }),
-		metrics.RegisterEngine(f.noting, l),
+		metrics.RegisterEngine(f.noting, engine),
 		metrics.RegisterGuards(f.noting, entries{{Name: "cloud", Provider: guarded}, {Name: "bare", Provider: idle{}}}),
 		metrics.RegisterManaged(f.noting, f.store, func(namespace, provider string) bool { return namespace == "ns" && provider == "cloud" }),
 		metrics.RegisterConnections(f.noting, func() int { return 12 }),
@@ -294,7 +294,7 @@ func (c certificate) Accepted() bool      { return c.accepted }
 
 func TestWhatIsLookedUp(t *testing.T) {
 	f := newFixture(t)
-	f.gauges(t, lanes{up: true, known: true})
+	f.gauges(t, fakeProbeEngine{up: true, known: true})
 	want(t, "looked up", f.scrape(t), true,
 		`healthcheck_probes_in_flight{lane="fast"} 1`, `healthcheck_probes_limit{lane="slow"} 1024`, `healthcheck_probes_overdue{lane="fast"} 2`,
 		`healthcheck_delay_seconds{lane="fast"} 1.5`, `healthcheck_judge_up 1`,
@@ -305,8 +305,8 @@ func TestWhatIsLookedUp(t *testing.T) {
 		t.Errorf("an entry without a guard shows, or a certificate that there is not, or what was built does not:\n%s", lines)
 	}
 	down, none := newFixture(t), newFixture(t)
-	down.gauges(t, lanes{known: true})
-	none.gauges(t, lanes{})
+	down.gauges(t, fakeProbeEngine{known: true})
+	none.gauges(t, fakeProbeEngine{})
 	want(t, "the judge URL fails", down.scrape(t), true, "healthcheck_judge_up 0")
 	want(t, "without a judge URL", none.scrape(t), false, "healthcheck_judge_up 0", "healthcheck_judge_up 1")
 }

@@ -83,7 +83,7 @@ func (p *Probes) Forget(namespace, name string) {
 
 // Engine is what is looked up of the health engine.
 type Engine interface {
-	Lanes() []health.LaneStats
+	WorkerPools() []health.WorkerPoolStats
 	JudgeUp() (up, known bool)
 }
 
@@ -125,11 +125,11 @@ func (engine) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (e engine) Collect(out chan<- prometheus.Metric) {
-	for _, l := range e.Lanes() {
-		out <- gaugeOf(inFlightDesc(), l.InFlight, l.Name)
-		out <- gaugeOf(limitDesc(), l.Limit, l.Name)
-		out <- gaugeOf(overdueDesc(), l.Overdue, l.Name)
-		out <- prometheus.MustNewConstMetric(delayDesc(), prometheus.GaugeValue, l.Delay.Seconds(), l.Name)
+	for _, pool := range e.WorkerPools() {
+		out <- gaugeOf(inFlightDesc(), pool.InFlight, pool.Name)
+		out <- gaugeOf(limitDesc(), pool.Limit, pool.Name)
+		out <- gaugeOf(overdueDesc(), pool.Overdue, pool.Name)
+		out <- prometheus.MustNewConstMetric(delayDesc(), prometheus.GaugeValue, pool.Delay.Seconds(), pool.Name)
 	}
 	up, known := e.JudgeUp()
 	switch {

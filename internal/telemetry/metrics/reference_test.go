@@ -67,7 +67,7 @@ func TestMetricsReference(t *testing.T) {
 		Placements: []v1alpha1.PlacementStatus{{Name: "default"}}, Conditions: []metav1.Condition{{Type: v1alpha1.ConditionReady}},
 	}, 0)
 	f.PoolMemberDeleted(types.NamespacedName{Name: "de"}, "banned")
-	f.gauges(t, lanes{known: true})
+	f.gauges(t, fakeProbeEngine{known: true})
 	reloads, err := metrics.NewReloads(f.noting, time.Unix(100, 0))
 	if err != nil {
 		t.Fatal(err)

@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// refereeInterval is how often the judge URL is fetched, refereeSoon how often while a cause is suspected.
-	refereeInterval, refereeSoon = 30 * time.Second, 5 * time.Second
-	refereeTimeout               = 10 * time.Second
-	maxJudgeURL                  = 2048
+	// controlInterval is how often the control URL is fetched. controlIntervalSuspected applies while a shared cause is suspected.
+	controlInterval, controlIntervalSuspected = 30 * time.Second, 5 * time.Second
+	controlTimeout                            = 10 * time.Second
+	maxJudgeURL                               = 2048
 )
 
-// referee knows whether the judge URL can be fetched from here, without any proxy. Engine.mu guards its fields.
-type referee struct {
+// controlCheck records whether the control URL (--judge-url) can be fetched without a proxy. Engine.mu guards its fields.
+type controlCheck struct {
 	url   string
 	fetch func(ctx context.Context, url string) error
 	// worked: it has done so since the start, or the status of a Proxy shows that it did before.
@@ -31,56 +31,56 @@ type referee struct {
 	asked chan struct{}
 }
 
-func newReferee(url string, fetch func(context.Context, string) error) *referee {
-	return &referee{url: url, fetch: fetch, lastWorked: never, lastFailed: never, asked: make(chan struct{}, 1)}
+func newControlCheck(url string, fetch func(context.Context, string) error) *controlCheck {
+	return &controlCheck{url: url, fetch: fetch, lastWorked: never, lastFailed: never, asked: make(chan struct{}, 1)}
 }
 
 // ask has the URL fetched soon.
-func (r *referee) ask() {
+func (c *controlCheck) ask() {
 	select {
-	case r.asked <- struct{}{}:
+	case c.asked <- struct{}{}:
 	default:
 	}
 }
 
 // worksSince reports whether the latest fetch worked and began at or after since.
-func (r *referee) worksSince(since time.Duration) bool {
-	return r.lastWorked >= since && r.lastWorked > r.lastFailed
+func (c *controlCheck) worksSince(since time.Duration) bool {
+	return c.lastWorked >= since && c.lastWorked > c.lastFailed
 }
 
 // failedSince reports whether the latest fetch failed and began at or after since.
-func (r *referee) failedSince(since time.Duration) bool {
-	return r.lastFailed >= since && r.lastFailed > r.lastWorked
+func (c *controlCheck) failedSince(since time.Duration) bool {
+	return c.lastFailed >= since && c.lastFailed > c.lastWorked
 }
 
-// judge fetches the judge URL again and again until ctx ends.
+// judge fetches the control URL again and again until ctx ends.
 func (e *Engine) judge(ctx context.Context) {
-	r := e.referee
-	timer := e.opts.Clock.NewTimer(refereeInterval)
+	check := e.control
+	timer := e.opts.Clock.NewTimer(controlInterval)
 	defer timer.Stop()
 	for {
 		e.mu.Lock()
 		began := e.now()
 		e.mu.Unlock()
-		err := r.fetch(ctx, r.url)
+		err := check.fetch(ctx, check.url)
 		if ctx.Err() != nil {
 			return
 		}
 		e.mu.Lock()
 		if err == nil {
-			r.worked, r.lastWorked, r.inRow = true, began, 0
+			check.worked, check.lastWorked, check.inRow = true, began, 0
 			for _, c := range e.causes {
 				c.absolve(began)
 			}
 		} else {
-			r.lastFailed = began
-			r.inRow++
+			check.lastFailed = began
+			check.inRow++
 		}
 		told := e.weighAll(e.now())
-		pause := refereeInterval
+		pause := controlInterval
 		for _, c := range e.causes {
 			if c.since != never {
-				pause = refereeSoon
+				pause = controlIntervalSuspected
 			}
 		}
 		e.mu.Unlock()
@@ -93,20 +93,20 @@ func (e *Engine) judge(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-timer.C():
-		case <-r.asked:
+		case <-check.asked:
 			timer.Stop()
 		}
 	}
 }
 
-// CheckJudgeURL says what is wrong with a judge URL. The error does not repeat it.
+// CheckJudgeURL says what is wrong with a control URL. The error does not repeat it.
 func CheckJudgeURL(raw string) error {
 	u, err := url.Parse(raw)
 	switch {
 	case len(raw) > maxJudgeURL:
 		return fmt.Errorf("longer than %d bytes", maxJudgeURL)
 	case err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "":
-		return errAim
+		return errInvalidURL
 	case u.User != nil:
 		return errors.New("must not contain credentials")
 	}
@@ -115,11 +115,11 @@ func CheckJudgeURL(raw string) error {
 
 // fetchDirectly succeeds when url is answered with a 2xx status within ten seconds, without any proxy.
 func fetchDirectly(ctx context.Context, url string) error {
-	ctx, cancel := context.WithTimeout(ctx, refereeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, controlTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
-		return errAim
+		return errInvalidURL
 	}
 	req.Header.Set("User-Agent", userAgent)
 	client := &http.Client{

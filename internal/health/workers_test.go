@@ -17,25 +17,25 @@ import (
 )
 
 func TestOldProbesMakeRoom(t *testing.T) {
-	l := newLanes(2, 4)
-	enter := func(lane laneName, at time.Duration) (*job, bool) {
-		j := &job{lane: lane, began: at}
-		return j, l.enter(j)
+	w := newWorkerPools(2, 4)
+	enter := func(pool poolID, at time.Duration) (*job, bool) {
+		j := &job{pool: pool, began: at}
+		return j, w.enter(j)
 	}
 	a, _ := enter(fast, 0)
 	enter(fast, 0)
 	if _, ok := enter(fast, yieldAge-1); ok {
 		t.Error("a third young probe got in")
 	}
-	if at, ok := l.nextMove(true); !ok || at != yieldAge {
+	if at, ok := w.nextMove(true); !ok || at != yieldAge {
 		t.Errorf("next move at %v, %v", at, ok)
 	}
-	if _, ok := enter(fast, yieldAge); !ok || l.inUse != [laneCount]int{2, 1} || a.lane != slow {
-		t.Errorf("in use %v", l.inUse)
+	if _, ok := enter(fast, yieldAge); !ok || w.inUse != [poolCount]int{2, 1} || a.pool != slow {
+		t.Errorf("in use %v", w.inUse)
 	}
-	l.age(youngAge)
-	if l.inUse != [laneCount]int{1, 2} {
-		t.Errorf("in use %v after the second one got old", l.inUse)
+	w.age(youngAge)
+	if w.inUse != [poolCount]int{1, 2} {
+		t.Errorf("in use %v after the second one got old", w.inUse)
 	}
 	if _, ok := enter(slow, youngAge); !ok {
 		t.Error("no room for a slow probe")
@@ -43,19 +43,19 @@ func TestOldProbesMakeRoom(t *testing.T) {
 	if _, ok := enter(slow, youngAge); ok {
 		t.Error("a slow probe took the room that is kept for old ones")
 	}
-	l.age(10 * youngAge)
-	if l.inUse != [laneCount]int{0, 4} {
-		t.Errorf("in use %v", l.inUse)
+	w.age(10 * youngAge)
+	if w.inUse != [poolCount]int{0, 4} {
+		t.Errorf("in use %v", w.inUse)
 	}
 	late, _ := enter(fast, 10*youngAge)
-	l.age(20 * youngAge)
-	if _, ok := l.nextMove(true); ok || late.lane != fast {
-		t.Error("moved into a full lane")
+	w.age(20 * youngAge)
+	if _, ok := w.nextMove(true); ok || late.pool != fast {
+		t.Error("moved into a full pool")
 	}
-	l.leave(a)
-	l.leave(late)
-	if l.inUse != [laneCount]int{0, 3} || l.young.Len() != 0 {
-		t.Errorf("in use %v, %d young", l.inUse, l.young.Len())
+	w.leave(a)
+	w.leave(late)
+	if w.inUse != [poolCount]int{0, 3} || w.young.Len() != 0 {
+		t.Errorf("in use %v, %d young", w.inUse, w.young.Len())
 	}
 }
 

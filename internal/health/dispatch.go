@@ -10,31 +10,31 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
-// launch begins the probe of st that is due, false when its lane is full. Nothing is ever dropped: what finds no place
-// stays due, the longest waiting first.
-func (e *Engine) launch(ctx context.Context, st *state, lane laneName, now time.Duration) bool {
-	j := &job{st: st, proxy: st.proxy, due: st.next, began: now, lane: lane}
-	if !e.lanes.enter(j) {
+// startProbe starts the due probe of st, or returns false if its worker pool is full. No probe is dropped: a probe without a slot
+// stays due, and the most overdue starts first.
+func (e *Engine) startProbe(ctx context.Context, st *state, pool poolID, now time.Duration) bool {
+	j := &job{st: st, proxy: st.proxy, due: st.next, began: now, pool: pool}
+	if !e.workers.enter(j) {
 		return false
 	}
-	st.flight, st.began, st.next = j, now, never
+	st.running, st.began, st.next = j, now, never
 	e.unpause(st, now)
 	e.jobs.Go(func() {
 		r, rotated := e.probe(ctx, j)
-		e.land(ctx, j, r, rotated)
+		e.finishProbe(ctx, j, r, rotated)
 	})
 	return true
 }
 
-// land takes in the result of j, and whether it came about with the credentials that the proxy is being rotated to.
-func (e *Engine) land(ctx context.Context, j *job, r Result, rotated bool) {
+// finishProbe handles the result of j. rotated says whether the probe used the credentials that the proxy is being rotated to.
+func (e *Engine) finishProbe(ctx context.Context, j *job, r Result, rotated bool) {
 	e.mu.Lock()
-	e.lanes.leave(j)
+	e.workers.leave(j)
 	var told []types.NamespacedName
 	var latencyOnly bool
 	// After the end of ctx another leader may own the verdicts.
-	if st := j.st; st.flight == j && ctx.Err() == nil {
-		st.flight = nil
+	if st := j.st; st.running == j && ctx.Err() == nil {
+		st.running = nil
 		if r.Inconclusive {
 			e.opts.Logger.V(1).Info("Probe inconclusive", "namespace", j.proxy.Key.Namespace, "proxy", j.proxy.Key.Name, "message", r.Message)
 			e.schedule(st, max(e.now(), st.began+e.delay(st)))
@@ -123,7 +123,7 @@ func (e *Engine) followLatency(st *state, tookBefore time.Duration) {
 }
 
 // wakeFor makes the loop look now if it would otherwise look too late: for a probe that is due at the given time, or
-// because the place just given back is waited for.
+// because the slot just given back is waited for.
 func (e *Engine) wakeFor(at time.Duration) {
 	if (at == never || at >= e.nextLook) && !e.blocked[fast] && !e.blocked[slow] {
 		return
