@@ -7,15 +7,15 @@ GO ?= go
 MODULE := github.com/egress-proxies/egress-proxies-operator
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 REVISION ?= $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
-# Of the commit, not of now: the same sources give the same binary.
+# The date of the commit, not the current time, so that builds are reproducible.
 DATE ?= $(shell TZ=UTC git log -1 --date=iso-strict-local --format=%cd 2>/dev/null | sed s/+00:00/Z/)
 LDFLAGS := -s -w $(foreach v,version=$(VERSION) revision=$(REVISION) date=$(DATE),-X $(MODULE)/internal/platform/version.$(v))
 STAMP = -version '$(VERSION)' -revision '$(REVISION)' -date '$(DATE)'
 
-# Programs, tools, vet and linter are all compiled as what is shipped: static, and without the names of folders. Each other way
-# would compile Kubernetes' libraries once more, for minutes; this one is also shared by every clone on a machine. Debug
-# information is a fifth of the compiler's work, and the linker leaves it out of all of them.
-# Without the tag, gRPC's trace pages make the linker keep every exported method of every SDK, which is a third of the operator.
+# Programs, tools, vet and the linter all use the release's build settings: static linking and trimmed paths. Each different set of
+# flags would recompile the Kubernetes libraries, which takes minutes. Trimmed paths also let all clones on a machine share the build
+# cache. Debug information is off, because it is a fifth of the compiler's work and the linker discards it anyway.
+# Without grpcnotrace, gRPC's trace pages make the linker keep every exported method of every SDK, a third of the operator's size.
 COMPILE := -trimpath -gcflags=all=-dwarf=false -tags=grpcnotrace
 export CGO_ENABLED := 0
 export GOFLAGS := $(filter-out $(COMPILE),$(shell $(GO) env GOFLAGS 2>/dev/null)) $(COMPILE)
@@ -63,7 +63,7 @@ reproducible: ## Build the images twice in different directories and compare the
 
 SUPPLY := $(GO) -C hack/supply run .
 
-# The systems on which epx up does not run.
+# The platforms that get only the epx binary. epx up does not run on them.
 CLIENTS := darwin_amd64 darwin_arm64 windows_amd64
 DIST := dist
 
@@ -106,8 +106,8 @@ controlplane: ## Prepare etcd and kube-apiserver for tests and demo (once; five 
 
 # Most tests wait more than they compute, so more of them run at once than there are cores. make verify runs go vet.
 GOTEST = $(GO) test -json -vet=off -timeout 30m -p 4 -parallel 6
-# The race detector needs cgo, and the programs that tests build do not. It stays out of bcrypt's cipher, which shares nothing and
-# would take a second for each password.
+# The race detector needs cgo, but the programs that the tests build do not. Race detection is off for bcrypt's cipher, which shares
+# no state and would otherwise take a second for each password.
 GOTEST_RACE = CGO_ENABLED=1 $(GOTEST) -race -exec "env CGO_ENABLED=0" -gcflags=golang.org/x/crypto/blowfish=-race=false
 COUNT := $(GO) run ./hack/testcount
 
@@ -118,29 +118,29 @@ TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPat
 # These packages mostly wait. Started last, they would leave the cores idle at the end of a run.
 LONGEST := $(addprefix $(MODULE)/,test/operator test/crash test/upgrade internal/controller/proxy internal/providers/kubernetes internal/server)
 LONGEST_FIRST = $(filter $(LONGEST),$(TESTED)) $(filter-out $(LONGEST),$(TESTED))
-# $(call over,COMMAND,PACKAGES) is a quoted command for COUNT, or nothing without packages.
+# $(call over,COMMAND,PACKAGES) expands to a quoted command for COUNT, or to nothing if PACKAGES is empty.
 over = $(if $(2),'$(1) -count=1 $$GO_TEST_FLAGS $(2)')
 
-# Property tests get a fixed seed here, so that a change fails only for its own faults. make test-full draws a new one each time.
+# Property tests get a fixed seed here, so that a change does not fail on an unrelated bug. make test-full uses a new seed each time.
 test-quick test: export RAPID_SEED ?= 1
 
 .PHONY: test-quick
 test-quick: ## Run the tests that need no control plane and no child process. Unchanged packages come from Go's cache.
 	@$(COUNT) '$(GOTEST) -short $$GO_TEST_FLAGS $(PKG)'
 
-# Go's cache of results does not see the programs that these tests build, so it is off.
+# Go's test cache is off, because it does not notice changes to the programs that these tests build.
 .PHONY: test
 test: controlplane ## Also test against a real API server and the built programs, with the race detector where it matters.
 	@$(COUNT) $(call over,$(GOTEST),$(filter-out $(CONCURRENT),$(LONGEST_FIRST))) $(call over,$(GOTEST_RACE),$(filter $(CONCURRENT),$(LONGEST_FIRST)))
 
-# These packages test programs that they build, which the race detector cannot see into.
+# These packages test separately built programs, which the race detector does not instrument.
 PROGRAM_TESTS := $(addprefix $(MODULE)/,cmd/epx test/manifests test/operator test/upgrade)
 # $(call slowest,COMMAND,PACKAGES) runs all tiers of the packages. The tests of the AWS provider need moto.
 slowest = moto=$(if $(filter %/test/clouds,$(2)),$$(hack/python-env moto)); PATH=$$PATH$${moto:+:$$moto/bin} TEST_ALL=1 $(COUNT) $(call over,$(1) -timeout 75m,$(2))
 
 .PHONY: test-full
 test-full: controlplane ## Also run the slowest tier, with the upgrades from every release, and without the race detector.
-	@# The tools are compiled first, so that their minutes do not count against a test.
+	@# Compile the tools first, so that their build time does not count towards a test's timeout.
 	@$(if $(filter %/test/manifests %/test/upgrade,$(TESTED)),{ hack/tool -n helm; hack/tool -n kustomize; $(GO) run ./hack/controlplane -kubectl; } >/dev/null)
 	@$(call slowest,$(GOTEST),$(LONGEST_FIRST))
 
@@ -171,7 +171,7 @@ ifdef KUBECONFIG
 	test/e2e/kubernetes/run
 else
 	$(GO) run ./hack/cluster -check
-	@# Compiled before, for the cluster's network leads nowhere.
+	@# Compile first, because modules cannot be downloaded from inside the cluster's network.
 	$(GO) test -c -tags e2e -o /dev/null ./internal/providers/kubernetes ./test/e2e/kubernetes ./test/docs/walk ./test/upgrade
 	hack/tool -n helm >/dev/null
 	$(GO) run ./hack/controlplane -kubectl >/dev/null
@@ -187,7 +187,7 @@ endif
 .PHONY: e2e-kvm
 e2e-kvm: ## Test the kvm provider on a temporary libvirt with guests that boot (needs root and hack/install hypervisor).
 	$(GO) run ./hack/hypervisor -check
-	@# Compiled before, for the hypervisor's network leads nowhere.
+	@# Compile first, because modules cannot be downloaded from inside the hypervisor's network.
 	$(GO) test -c -tags e2e -o /dev/null ./internal/providers/kvm ./test/crash ./test/e2e/kvm
 	$(GO) build -o dist/e2e-kvm/operator ./cmd/operator
 	image=$$($(GO) run ./hack/hypervisor/image) && assets=$$($(GO) run ./hack/controlplane) && \
@@ -204,13 +204,13 @@ kvm-ssh-secret: ## Store the files KEY and KNOWN_HOSTS in the Secret kvm-ssh in 
 	  if test $$1 = KEY; then grep -q -e '-----BEGIN .*PRIVATE KEY-----' "$$2" || { echo "kvm-ssh-secret: KEY: $$2 is no private key"; exit 2; }; \
 	  elif grep -q -e '-----BEGIN ' "$$2"; then echo "kvm-ssh-secret: $$1: $$2 is no known_hosts file"; exit 2; fi; \
 	} >&2; check KEY '$(KEY)'; check KNOWN_HOSTS '$(KNOWN_HOSTS)'
-	@# Applied on the server's side, so that no copy of the key lands in an annotation.
+	@# Server-side apply keeps the key out of the last-applied-configuration annotation.
 	kubectl create secret generic kvm-ssh --namespace='$(or $(NAMESPACE),egress-proxies-system)' --from-file=key='$(KEY)' \
 	  --from-file=known_hosts='$(KNOWN_HOSTS)' --dry-run=client -o yaml | kubectl apply --server-side --force-conflicts -f -
 
 .PHONY: token-secret
 token-secret: ## Generate a token into the Secret TOKEN_SECRET (egress-proxies-discovery) in NAMESPACE (egress-proxies-system), unless that exists.
-	@# Create fails where the Secret exists. The token is in no argument, no file and no output.
+	@# kubectl create fails if the Secret exists. The token never appears in an argument, a file or the output.
 	@token() { head -c 24 /dev/urandom | od -An -v -tx1 | tr -d ' \n'; }; \
 	  token | kubectl create secret generic '$(or $(TOKEN_SECRET),egress-proxies-discovery)' --namespace='$(or $(NAMESPACE),egress-proxies-system)' --from-file=token=/dev/stdin
 
@@ -315,10 +315,10 @@ generate: ## Generate deep copies, CRDs, RBAC and the references of objects, fla
 	hack/tool controller-gen object crd paths=./api/... output:crd:dir=config/crd
 	hack/tool controller-gen rbac:roleName=egress-proxies-operator paths=./internal/operator/... paths=./internal/controller/... paths=./internal/fleet \
 	  output:rbac:dir=config/rbac
-	@# Apart, because whoever runs no proxies as Pods has no need for it.
+	@# This role is separate, because only installations that run proxies as Pods need it.
 	hack/tool controller-gen rbac:roleName=egress-proxies-operator-pods paths=./internal/providers/kubernetes \
 	  output:rbac:dir=config/components/provider-kubernetes
-	@# Helm reads no files beside a chart.
+	@# Copy these files into the charts, because Helm cannot read files outside a chart.
 	rm -rf charts/*/files && mkdir -p charts/egress-proxies-crds/files charts/egress-proxies-operator/files/rules
 	cp config/crd/crawl.example.com_*.yaml charts/egress-proxies-crds/files/
 	cp config/rbac/role.yaml config/monitoring/dashboard/*.json charts/egress-proxies-operator/files/

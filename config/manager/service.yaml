@@ -1,5 +1,5 @@
-# The discovery and lease API. The leader alone grants leases, and alone carries this label; the value is
-# --leader-election-id.
+# The Service for the discovery and lease API. Only the leader grants leases, so the selector uses a label that only the leader has.
+# The label's value is the operator's --leader-election-id.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,4 @@
-# This role permits scraping. Bind it to the service account of Prometheus. The operator asks the API server for each request.
+# This role permits scraping. Bind it to the service account of Prometheus. The operator has the API server authorize each scrape.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,5 +1,5 @@
-# How one site shows that it blocks a request, and how fast it is crawled. The rules apply to inspected requests through the proxies of this namespace.
-# See docs/guides/inspection.md.
+# Describes how to recognize one site's blocks, and how fast to crawl the site. The rules apply to inspected requests through the
+# proxies of this namespace. See docs/guides/inspection.md.
 apiVersion: crawl.example.com/v1alpha1
 kind: Site
 metadata:

@@ -1,3 +1,3 @@
-// Package components runs what a throw-away environment is made of: processes that can be ended and started again, the
-// steps that bring them up, and the command that all is there for.
+// Package components runs the parts of a temporary test environment: processes that can be stopped and restarted, their startup steps,
+// and the user's command.
 package components

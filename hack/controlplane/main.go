@@ -1,8 +1,8 @@
-// Command controlplane prepares what tests and the demo run a control plane with.
+// Command controlplane prepares the Kubernetes binaries that the tests and the demo need.
 //
-//	go run ./hack/controlplane           prints the folder that holds etcd and kube-apiserver
-//	go run ./hack/controlplane -node     prints the folder that holds kubelet, kube-controller-manager, kube-scheduler and kube-proxy
-//	go run ./hack/controlplane -kubectl  prints the folder that holds kubectl
+//	go run ./hack/controlplane           prints the directory of etcd and kube-apiserver
+//	go run ./hack/controlplane -node     prints the directory of kubelet, kube-controller-manager, kube-scheduler and kube-proxy
+//	go run ./hack/controlplane -kubectl  prints the directory of kubectl
 //	go run ./hack/controlplane -arch ARCH -o DIRECTORY  builds etcd and kube-apiserver for a release
 package main
 

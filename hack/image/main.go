@@ -9,10 +9,12 @@
 //	go run ./hack/image squid -o FILE
 //	go run ./hack/image target -o FILE [-arch ARCH]
 //
-// They have the form of `docker save`, which `docker load`, `kind load image-archive` and `ctr images import` read; an index
-// is an OCI image layout with the image for each architecture. The all-in-one image runs epx up. The same sources, Go version and CA certificates give
-// the same file. programs are what the image has in it of this project: the binaries, and papers about them. All after them are for clusters that tests run:
-// squid comes from this host's package.
+// Images use the format of `docker save`, which `docker load`, `kind load image-archive` and `ctr images import` read. An index is an
+// OCI image layout with one image for each architecture. The same sources, Go version and CA certificates produce the same file.
+//
+// The all-in-one image runs epx up. The subcommand "programs" writes this project's files from the operator image to a directory: the
+// binaries, their licence notices and the bill of materials. The images pause, squid and target are for test clusters. The squid image
+// is built from the package installed on this host.
 package main
 
 import (

@@ -1,5 +1,5 @@
-// Package isolation gives a program a room of its own on this host: namespaces, a folder and cgroups. Processes, mounts,
-// interfaces and firewall rules live in the namespaces and end with their first process, whatever happens. Only the folder
-// and, where there are any, the cgroups outlive them: they carry one name, are removed by whoever made the room, and, where that was killed, by
-// the next one's Sweep.
+// Package isolation runs a program in a sandbox (a Room) with its own Linux namespaces, directory and cgroups. Processes, mounts, interfaces
+// and firewall rules belong to the namespaces, so they disappear when the sandbox's first process exits for any reason. Only the
+// directory and any cgroups remain, and they share one name. The process that created the sandbox removes them. If that process was
+// killed, Sweep removes them in the next run.
 package isolation

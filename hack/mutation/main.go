@@ -1,6 +1,5 @@
 // Command mutation breaks each numbered rule of docs/reference/guarantees.md in turn, in a copy of the repository, and expects the
-// named test to go red. A rule without a mutant, a mutant without a rule, a patch that no longer applies and a mutant that
-// survives all fail it.
+// named test to fail. The command fails if a rule has no mutant, a mutant has no rule, a patch no longer applies or a mutant survives.
 //
 //	go run ./hack/mutation [-only R7]
 package main

@@ -1,4 +1,4 @@
-// Package needs says what a host lacks for a program of this folder.
+// Package needs reports which prerequisites of a program in hack/ are missing on this host.
 package needs
 
 import (

@@ -1,6 +1,6 @@
-// Command reference writes docs/reference from the code: the members of the objects from their CustomResourceDefinitions, those of
-// the providers' configuration from the structs that it is decoded into, and the Helm values from the charts' comments. The
-// references of flags and metrics are written by the tests beside them.
+// Command reference generates pages of docs/reference. It takes the objects' fields from the CustomResourceDefinitions, the provider
+// configuration from its Go structs, and the Helm values from the charts' comments. The references for flags and metrics are generated
+// by tests in the packages that define them.
 //
 //	go run ./hack/reference
 package main

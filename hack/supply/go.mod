@@ -1,5 +1,5 @@
-// The tool that lists the modules and licences of the shipped programs. It has a module of its own, so that the operator does not
-// require what it requires.
+// This tool lists the modules and licences of the shipped programs. It is a separate module so that its dependencies stay out of the
+// operator's go.mod.
 module github.com/egress-proxies/egress-proxies-operator/hack/supply
 
 go 1.26.0

@@ -1,8 +1,8 @@
-// Command supply says what is in the shipped programs:
+// Command supply reports the modules and licences in the shipped programs:
 //
-//	supply licences [-root DIR] PROGRAM...          prints the licence of each module; ends with 1 when one is not taken
+//	supply licences [-root DIR] PROGRAM...          prints the licence of each module; exits with 1 if a licence is not allowed
 //	supply describe [-root DIR] -o DIR PROGRAM...   writes THIRD-PARTY-NOTICES and sbom.cdx.json
-//	supply verify [-root DIR] -sbom FILE PROGRAM... checks that the bill of materials is whole and about these programs
+//	supply verify [-root DIR] -sbom FILE PROGRAM... checks that the bill of materials is complete and matches these programs
 //
 // PROGRAM is a file that was built from the module in DIR.
 package main

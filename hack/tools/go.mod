@@ -1,4 +1,4 @@
-// Generators of this repository, pinned apart from the operator's own requirements.
+// This module pins the code and manifest generators, separately from the operator's dependencies.
 module github.com/egress-proxies/egress-proxies-operator/hack/tools
 
 go 1.26.0

@@ -1,4 +1,5 @@
-// Package compat tests the two promises of docs/development/releases.md against what releases have left in testdata.
+// Package compat tests that released names and stored data keep working, as docs/development/releases.md promises. It uses the names
+// and samples that each release recorded in testdata.
 //
 // testdata/names lists every name that a program may depend on, one per line. Each line must still be found in the repository.
 // testdata/stored has one directory per release, with what that release wrote: the objects and files of local and gcp proxies, pools,
@@ -10,7 +11,10 @@
 //
 //	go test ./test/compat -run TestNames -record
 //
-// When you make a release, record its names. If a stored format changed, add samples to a new directory of test/compat/testdata/stored. As root,
-// go test ./test/compat ./test/upgrade -run WriteSample -samples /ABSOLUTE/PATH writes those of the lease and usage stores, the objects and epx.
+// If a stored format changed in the release, also add samples to a new directory of test/compat/testdata/stored. Run this command as
+// root to write the samples for the lease and usage stores, the objects and epx:
+//
+//	go test ./test/compat ./test/upgrade -run WriteSample -samples /ABSOLUTE/PATH
+//
 // The release's own code must write the names and samples, so do this before any later change.
 package compat

@@ -1,18 +1,21 @@
-// Package crash kills the operator at every effect it has and checks that it still leaves exactly one instance per living
-// Proxy and none without one.
+// Package crash kills the operator at each of its side effects. It checks that every existing Proxy still ends up with exactly one
+// instance, and that no instance is orphaned.
 //
-// A normal run of a flow records every effect: writes to the API server and calls to the backend. Then, for each of them,
-// the flow is run again three times and the operator dies before the effect, after it was sent but before its answer (which
-// then arrives late), and after its answer; a call also once more so that it arrives when the successor has long acted. It is
-// restarted with nothing but what is on record, and has to converge.
+// A normal run of a flow records every effect, which is a write to the API server or a call to the backend. The flow is then repeated
+// three times for each effect. The operator dies before the request, between the request and its response (so that the request takes
+// effect late), or after the response. A backend call gets a fourth run, in which it arrives long after the next operator has acted.
+// The operator restarts with only its persisted state, and must converge.
 //
-// Backends are clouds in memory, whose providers are taken for right, and an emulator of Compute Engine, which the provider
-// gcp reaches through Google's SDK over HTTP. There, each mutating request is an effect of its own.
+// The tests use these backends:
 //
-// So is each mutating request of the providers aws, hetzner and digitalocean to the fake cloud, and each mutating call
-// of the provider kvm to two libvirt daemons in memory. Besides, such a call also arrives in the midst
-// of what the successor does, between two of its calls; and a process is not killed but paused between two of its calls, and
-// wakes up when another one has long acted. Of these two a sample is run, which CRASH_SEED chooses.
+//   - In-memory clouds, whose providers are assumed to be correct.
+//   - A Compute Engine emulator, which the gcp provider calls over HTTP through Google's SDK.
+//   - The fake cloud, for the aws, hetzner and digitalocean providers.
+//   - Two in-memory libvirt daemons, for the kvm provider.
+//
+// With the last three, each mutating request is a separate effect. For kvm, two more cases run on a sample that CRASH_SEED selects. In
+// one, a delayed call arrives between two calls of the next operator. In the other, an operator is paused between two calls instead of
+// killed, and resumes long after another operator has acted.
 //
 // make e2e-kvm runs a sample of the crash matrix on real hypervisors. The whole matrix takes over an hour, as root:
 //

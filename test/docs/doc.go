@@ -1,7 +1,6 @@
-// Package docs holds every page of this repository to the rest of it: links and anchors lead somewhere, and every flag, metric,
-// condition, reason, field, variable, Make target and file that a page names exists. Manifests are applied to a real API
-// server, configurations of providers are built, JSON is parsed. Package walk beside it follows the pages that say how to
-// begin, command by command.
+// Package docs checks the documentation against the rest of the repository. Links and anchors must resolve, and every flag, metric,
+// condition, reason, field, variable, Make target and file that a page names must exist. The tests apply manifests to a real API
+// server, build provider configurations and parse JSON. The subpackage walk runs the commands of the guides.
 //
-// A page is read as its reader reads it. What looks like one of our names and is another program's stands in foreign.go.
+// Names are recognized by how they look on the page. If another program's name looks like one of ours, list it in foreign_test.go.
 package docs

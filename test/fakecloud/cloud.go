@@ -1,4 +1,4 @@
-// Package fakecloud is one stateful cloud in memory, with HTTP fronts that the SDKs of AWS, Hetzner and DigitalOcean can use.
+// Package fakecloud is a stateful in-memory cloud, with HTTP APIs for the SDKs of AWS, Hetzner and DigitalOcean.
 //
 // It models what makes clouds hard: creations that become visible late or fail late, lost and delayed requests, throttling,
 // pages that shift, reused addresses and duplicate names. Time passes only on the clock in its Options.

@@ -1,5 +1,5 @@
-// Package flakyproxy has mocks of the proxies that people buy, which are slow, refuse connections, fall silent and cut bodies. A Profile
-// draws exits and their faults from a seed, for simulated time as well as for the loopback proxies of a Pool.
+// Package flakyproxy simulates commercial proxies that are slow, refuse connections, stop responding and truncate bodies. A Profile
+// generates exits and their faults from a seed, both for tests in simulated time and for the loopback proxies of a Pool.
 //
 // Round trips, failed connections and the shares of the free list follow published figures. The other figures, and the whole profile
 // Shared, are assumptions. No real proxy was measured.

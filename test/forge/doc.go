@@ -1,3 +1,3 @@
-// Package forge checks what a public forge reads from this repository: the workflows run .ci/run with the least permissions, and
-// every module is kept up to date.
+// Package forge tests the repository's GitHub configuration and its release process. For example, workflows must run .ci/run with
+// minimal permissions, every module must get dependency updates, and a snapshot release must be installable.
 package forge

@@ -1,12 +1,17 @@
-// Package gcpemulator is a stateful stand-in for the Compute Engine v1 REST API, as Google's Go clients speak to it: an
-// http.Handler that keeps instances, disks, operations and firewalls with their life cycle, and does nothing but by its
-// clock. Faults are injected per call; a leak probe lists everything that is left.
+// Package gcpemulator emulates the Compute Engine v1 REST API for Google's Go clients. It is a stateful http.Handler that models the
+// lifecycle of instances, disks, operations and firewalls. Time passes only on the clock that it is given. Tests can inject faults per
+// call, and list the remaining resources to find leaks.
 //
-// It answers what the public reference (https://cloud.google.com/compute/docs/reference/rest/v1) describes of the methods
-// in the route table and no more. Where the reference is silent, the place says what the behaviour was taken from.
+// It implements only the methods in its route table, as the public reference describes them
+// (https://cloud.google.com/compute/docs/reference/rest/v1). Where the reference does not specify a behaviour, a comment in the code
+// names the source.
 //
-// It differs from Compute Engine in what follows. Networks, subnets, service accounts, machine types and images are names;
-// nothing is reachable unless Options.OnRunning makes it so. Only what has effects here is checked: other fields come back
-// as they were given. Disks come into being with instances only. Nobody is asked for credentials. No limit of rates holds
-// unless set. Messages are close to the real ones, not the same.
+// It differs from Compute Engine in these ways:
+//
+//   - Networks, subnets, service accounts, machine types and images are only names.
+//   - An instance is unreachable unless Options.OnRunning starts a server for it.
+//   - Only fields that affect the emulator are validated. Other fields are returned unchanged.
+//   - Disks are created only together with instances.
+//   - Requests need no credentials, and have no rate limit unless one is set.
+//   - Messages resemble the real ones, but are not identical.
 package gcpemulator

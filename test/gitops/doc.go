@@ -1,2 +1,2 @@
-// Package gitops tests what deployment and backup tools see of the built operator. It runs in make test-full.
+// Package gitops tests how the built operator's objects appear to deployment and backup tools. It runs in make test-full.
 package gitops

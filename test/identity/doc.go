@@ -1,8 +1,7 @@
-// Package identity sets several whole operators on one backend and lets them live: two clusters with the same installation
-// ID, different installations, an installation ID changed between restarts, operators confined to a namespace, statuses
-// copied between Proxies, and instances of strangers in every disguise. Whatever one operator does, what is not its own
-// stands afterwards as it stood before.
+// Package identity runs several operators on one backend, and checks that no operator changes an instance that it does not own. It
+// covers two clusters with the same installation ID, different installations, an ID that changes between restarts, operators confined
+// to a namespace, statuses copied between Proxies, and foreign instances that resemble the operator's own.
 //
-// An operator here is the real reconciler, observer, collector and fleet store on an API server in memory. Everything moves
-// in rounds on one goroutine, and time passes between them only.
+// Each operator consists of the real reconciler, observer, garbage collector and fleet store, on an in-memory API server. They run in
+// rounds on one goroutine, and the clock advances only between rounds.
 package identity

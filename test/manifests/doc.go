@@ -1,3 +1,3 @@
-// Package manifests tests what config/ and charts/ hold: it builds every kustomization, renders the charts, applies them to a real API server, and runs the
-// operator out of its image under the service account that the manifests make, with the rights that they grant.
+// Package manifests tests config/ and charts/. It builds every kustomization, renders the charts and applies the results to a real API
+// server. It also runs the operator from its image, with the service account and permissions that the manifests define.
 package manifests

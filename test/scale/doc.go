@@ -1,11 +1,10 @@
-// Package scale runs a whole operator over a large fleet in simulated time and measures what a bad day costs.
+// Package scale runs the whole operator with a large fleet in simulated time, and measures the cost of outages and other failures.
 //
-// Everything of the operator is real: the controller with its work queue, the caches, the fleet's read model, observation,
-// health engine, lease ledger and orphan collector, wired by internal/operator. Simulated are only its surroundings: the
-// API server (server_test.go), the cloud (cloud_test.go) and the probes' outcome (prober_test.go). All of it lives in a
-// testing/synctest bubble, where time passes as soon as everybody waits for it: ten minutes of an outage take a moment,
-// and no test waits for anything real.
+// All parts of the operator are real, and wired by internal/operator: the controller and its work queue, the caches, the fleet's read
+// model, the observer, the health engine, the lease ledger and the garbage collector. Only the API server (server_test.go), the cloud
+// (cloud_test.go) and the probe results (prober_test.go) are simulated. Everything runs in a testing/synctest bubble, whose clock
+// advances as soon as all goroutines are blocked, so a test does not have to wait through a ten-minute outage.
 //
-// The order in which goroutines run is not part of the simulation, so two runs differ in detail. What a test asserts
-// holds in every order; random numbers are seeded.
+// Random numbers are seeded, but goroutine scheduling is not controlled, so runs differ in detail. Every assertion must hold under any
+// scheduling order.
 package scale

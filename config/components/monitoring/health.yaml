@@ -1,4 +1,5 @@
-# Verdicts. Phases are the fleet as each replica sees it, so the largest counts, not the sum; the rest comes from the leader.
+# Alerts for health checks. Every replica reports the phases of the whole fleet, so the rules take the maximum, not the sum. The other
+# metrics come from the leader.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:

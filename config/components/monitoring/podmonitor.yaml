@@ -1,4 +1,4 @@
-# Every replica, not only the leader that the Service leads to: who leads is one of the things to know.
+# Scrapes every replica, because leadership itself is monitored. The Service would reach only the leader.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:

@@ -1,4 +1,4 @@
-# ProxyPools. Only the leader exports their metrics.
+# Alerts for ProxyPools. Only the leader exports their metrics.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:

@@ -1,4 +1,4 @@
-# From what is declared to what runs.
+# Alerts for reconciling Proxies and provisioning their instances.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:

@@ -1,5 +1,5 @@
-# Who scrapes: an account that may do nothing but get /metrics, with a token that Prometheus reads from a Secret. A PodMonitor
-# cannot name the token of Prometheus' own account.
+# The service account for scraping, whose only permission is to get /metrics. Prometheus reads its token from a Secret, because a
+# PodMonitor cannot refer to the token of Prometheus' own service account.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

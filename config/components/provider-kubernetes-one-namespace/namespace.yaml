@@ -1,4 +1,4 @@
-# The Pods that the operator makes keep to this.
+# The namespace for proxy Pods. The Pods that the operator creates meet the restricted Pod Security Standard.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -1,3 +1,3 @@
-# Replace the first line with your crawler's image. epx is a static program, so it runs in any.
+# Replace the base image with your crawler's image. epx is statically linked, so it runs in any image.
 FROM python:3-slim
 COPY --from=egress-proxies:local /usr/local/bin/epx /usr/local/bin/epx

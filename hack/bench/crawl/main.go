@@ -1,15 +1,16 @@
 // Command crawl measures how many pages a crawler without retries or reports gets from HTTPS sites that block it, with inspection and
 // with plain round-robin tunnels. It prints each figure as `bench <name> <value>` and exits with 1 if a bound is missed. It needs Linux.
 //
-// This process is the sites, the vendors and the crawlers. Everything else is one epx up. The crawls run side by side, each with a site and
-// exits of its own. That is sound because the bounds are counts and shares. The modes limits and sites measure what else pacing
-// promises.
+// This process simulates the sites, the vendors and the crawlers, and one epx up runs everything else. The crawls run concurrently,
+// each with its own site and exits. That does not distort the results, because the bounds are counts and ratios.
 //
-// In the row tiers, the peers are models of an algorithm, not the products: the scores in proxy_configuration.py of crawlee-python 8ea5bde7, and
-// a waterfall that retries each blocked request through the vendor. They send the same requests one at a time, and try each at most twice.
+// The row "tiers" compares the gateway with models of two algorithms, not with real products: the scores in proxy_configuration.py of
+// crawlee-python 8ea5bde7, and a waterfall that retries each blocked request through the vendor. Both models send the same requests
+// one at a time, and try each at most twice.
 //
-// The mode limits reports the worse of two inspected crawls: the principals share both gateways, or each has its own. Separate runs measure
-// autoscaling, and compare 30 idle seconds with and without 10,000 Sites.
+// The modes "limits" and "sites" measure pacing. The mode "limits" reports the worse of two inspected crawls: in one the principals
+// share both gateways, and in the other each principal has its own. Separate runs measure autoscaling, and compare 30 idle seconds
+// with and without 10,000 Sites.
 package main
 
 import (

@@ -1,5 +1,5 @@
-// Command firstpage measures how soon epx run --proxies delivers its first inspected page, beside epx up with epx import, and how much
-// memory it takes. Each entry of the list has its own credentials, which is the most expensive kind of list.
+// Command firstpage measures the memory use of epx run --proxies and its time to the first inspected page, and compares that time with
+// epx up followed by epx import. Each proxy in the list has its own credentials, which is the most expensive case.
 package main
 
 import (

@@ -1,7 +1,7 @@
 // Command gateway measures the CPU time and memory of egress-gateway, Squid, HAProxy and mitmproxy in one run, each in front of the
 // same egress-proxy processes. It prints each figure as `bench <name> <value>` and exits with 1 if a bound is missed. It needs Linux.
 //
-// This process generates the load and is the site and the operator's API. The programs under test get no tuning from outside.
+// This process generates the load, and serves the site and the operator's API. The programs under test get no external tuning.
 //
 // Squid uses cache_peer round robin without a cache or a log, and HAProxy runs in TCP mode. Inspection is compared with Squid's ssl_bump and
 // mitmproxy. All three sign with one P-256 CA, verify the site, speak HTTP/1.1, and have the site's certificate cached. The clients use TLS 1.3

@@ -1,4 +1,4 @@
-// Package harness is what the benchmarks have in common: figures and their bounds, child processes, and a cheap HTTP client.
+// Package harness holds the code that the benchmarks share: figures and their bounds, child processes, and a lightweight HTTP client.
 package harness
 
 import (

@@ -1,13 +1,18 @@
-// Command leases measures what leases and lists cost, against a reference and against themselves in a larger fleet. It
-// prints `bench <name> <value>` for each figure, the median of its runs, and says on standard error what it means and how
-// far the runs were apart.
+// Command leases measures the cost of lease and list requests. It compares that cost with a reference implementation, and between
+// fleet sizes. It prints each figure, the median of several runs, as `bench <name> <value>`. The figure's meaning and the spread of
+// the runs go to standard error.
 //
-// It runs itself in other roles: a server with the API, its metrics and its leadership check, a server with the frozen reference (reference.go), both with the
-// same fleet and the same changes of verdicts, a load generator, a server with short time limits and a process of bad
-// clients for it, and two processes that acquire without HTTP. The runs take turns, so that whatever else the machine does
-// bears on both sides of a ratio; each ratio is of one run.
+// The command starts copies of itself in these roles:
 //
-// It also compares servers with each lease store to one without (stores.go), which needs valkey-server or redis-server.
+//   - A server with the real API, including its metrics and leadership check.
+//   - A server with the frozen reference (reference.go), which gets the same fleet and the same health changes.
+//   - A load generator.
+//   - A server with short timeouts, and a process of misbehaving clients for it.
+//   - Two processes that acquire leases without HTTP.
+//
+// The two sides of a ratio are measured alternately and within one run, so that other load on the machine affects both.
+//
+// It also compares a server that has no lease store with a server for each store (stores.go). That needs valkey-server or redis-server.
 //
 // It exits with 1 when a figure could not be measured or misses its bound. BENCH_FULL=1 measures three times as long, and
 // BENCH_PROFILE=path writes a CPU profile of each role.

@@ -1,12 +1,16 @@
-// Command probes measures what probing costs, against a reference and against itself with more targets, and how late
-// probes of live targets begin while others are dead. It prints `bench <name> <value>` for each figure and says on
-// standard error what it means. Figures are medians of runs, and each ratio is of one run; lateness is a 99th percentile
-// of thousands of probes and is measured once, as it takes its minutes whatever the machine.
+// Command probes measures the cost of health probes. It compares that cost with a reference implementation, and between fleet sizes.
+// It also measures how late the probes of live proxies start while other proxies are dead.
 //
-// It runs itself in other roles: an https origin, a forward proxy (internal/dataplane/forwardproxy) that answers on every address
-// of 127.0.0.0/8 and of which a part goes dark when told, one process that probes through it with internal/health and
-// one with the frozen reference (reference.go), an engine whose probes do nothing, engines under a clock that the
-// benchmark moves, and one that probes a fleet for real. All of them keep to two cores' worth of threads.
+// It prints each figure as `bench <name> <value>` and explains it on standard error. Figures are medians of several runs, and both
+// sides of a ratio come from the same run. Lateness is the 99th percentile of thousands of probes. It is measured only once, because
+// that takes minutes on any machine.
+//
+// The command starts copies of itself in these roles, each with a GOMAXPROCS of at most 2:
+//
+//   - An HTTPS origin.
+//   - A forward proxy (internal/dataplane/forwardproxy) on all of 127.0.0.0/8, which can be told to stop responding on some addresses.
+//   - Two probers that use this proxy: internal/health, and the frozen reference (reference.go).
+//   - A health engine whose probes do nothing, engines on a fake clock, and an engine that sends real probes to a fleet.
 //
 // It exits with 1 when a figure could not be measured or misses its bound. BENCH_FULL=1 measures three times as long, and
 // BENCH_PROFILE=path writes a CPU profile of each role.

@@ -1,5 +1,5 @@
-// Command usage measures what 35 days of usage for 10,000 sites take: room in each store, the operator's heap, and the time for which
-// epx usage runs. Every site has traffic, blocks and both kinds of cost in every hour and day that is kept.
+// Command usage measures the cost of keeping 35 days of usage for 10,000 sites: the space in each store, the operator's heap, and the
+// run time of epx usage. Every site has traffic, blocks and both kinds of cost in every retained hour and day.
 package main
 
 import (

@@ -1,7 +1,7 @@
 // Package control lets a command that runs inside a test cluster, or against a test hypervisor, stop, kill, start, pause and resume its
 // components.
 //
-// The protocol is lines over a unix socket, one answer for each request in order:
+// The protocol is line-based and runs over a Unix socket. Each request gets one response, in order:
 //
 //	stop|kill|start|pause|resume COMPONENT
 //	ok | error: TEXT

@@ -1,5 +1,5 @@
-// Package node runs the components of a single-node Kubernetes cluster, as processes of this host: inside of namespaces of
-// its own, for addresses, ports and paths are fixed.
+// Package node runs the components of a single-node Kubernetes cluster as local processes. They must run in private Linux namespaces,
+// because their addresses, ports and paths are fixed.
 package node
 
 import (

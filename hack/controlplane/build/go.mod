@@ -1,5 +1,5 @@
-// The clusters that tests and the demo run: kube-apiserver and etcd, and what a node takes, built from their own modules where no
-// ready-made binary is at hand. A module of its own, so that its requirements never reach the operator's go.mod.
+// This module builds kube-apiserver, etcd and the node components from source for the tests and the demo, when no prebuilt binary is
+// available. It is separate so that its dependencies stay out of the operator's go.mod.
 module github.com/egress-proxies/egress-proxies-operator/hack/controlplane/build
 
 go 1.26.0

@@ -1,5 +1,5 @@
-// Package host runs libvirt hosts, each of virtlogd, libvirtd and an sshd in front of it, as processes of this machine:
-// inside of namespaces of their own, for addresses, ports and paths are fixed.
+// Package host runs libvirt hosts as local processes. Each host consists of virtlogd, libvirtd and sshd. They must run in private
+// Linux namespaces, because their addresses, ports and paths are fixed.
 package host
 
 import (

@@ -1,10 +1,10 @@
-// Command image makes the disk of a guest for hack/hypervisor and prints its file:
+// Command image builds the guest disk image for hack/hypervisor and prints its path:
 //
 //	go run ./hack/hypervisor/image [-o FILE]
 //
-// Debian with cloud-init, Squid and QEMU's guest agent, made to boot fast where the processor is emulated; see package
-// guest. It needs root on Linux, the network and Debian's packages that hack/hypervisor/install installs. The file is made
-// once and kept in the user's cache folder. Packages come from where this machine's apt gets its own.
+// The image is Debian with cloud-init, Squid and the QEMU guest agent, tuned to boot quickly on an emulated CPU (see package guest).
+// Building it needs root on Linux, network access and the Debian packages that hack/hypervisor/install installs. The image is built
+// once and kept in the user's cache directory. Its packages come from this machine's apt sources.
 package main
 
 import (

@@ -1,5 +1,5 @@
-// Package images makes the images of this project from its sources: the operator's, and those with which a test cluster does
-// without a registry.
+// Package images builds this project's container images from source: the released images, and the helper images that let a test
+// cluster run without a registry.
 package images
 
 import (

@@ -1,5 +1,5 @@
-// Package layer makes container images out of files, without a registry, a base image or a container engine. The same
-// entries give the same bytes: entries are sorted, and no time of day gets in.
+// Package layer builds container images from files, without a registry, a base image or a container engine. The output is
+// reproducible, because entries are sorted and the current time is never recorded.
 package layer
 
 import (

@@ -1,5 +1,5 @@
-// Command pause holds the namespaces of a Pod on test clusters that cannot fetch the usual image. It does nothing but take
-// the exit codes of processes that nobody else waits for, and ends with 0 on SIGTERM or SIGINT.
+// Command pause holds a Pod's namespaces open on test clusters that cannot pull the usual pause image. It only reaps orphaned
+// processes, and exits with 0 on SIGTERM or SIGINT.
 package main
 
 import (

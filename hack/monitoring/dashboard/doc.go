@@ -1,9 +1,9 @@
 // Package dashboard describes the Grafana dashboards and writes them as JSON.
 //
-// The description is what people edit: overview.go, and one file per row of the internals. The files in
-// config/monitoring/dashboard, which people import, are generated from it:
+// To change a dashboard, edit overview.go, or the file for one row of the internals dashboard. Then regenerate the files in
+// config/monitoring/dashboard, which users import:
 //
 //	go test ./hack/monitoring/dashboard -run TestTheFileIsUpToDate -update
 //
-// What is read back for a run, with Parse, are those files, so that what is proved is what people import.
+// Tests read the generated files back with Parse, so that they check exactly what users import.
 package dashboard

@@ -1,4 +1,4 @@
-// Package sources reads what is written about the operator's metrics: rules, pages and what the operator exposes.
+// Package sources reads the places that name the operator's metrics: Prometheus rules, documentation and the output of /metrics.
 package sources
 
 import (

@@ -1,4 +1,4 @@
-// Package licences says under which terms modules are, whether this project takes them, and what it has to hand on.
+// Package licences identifies each module's licence, checks that this project allows it, and collects the notices to redistribute.
 package licences
 
 import (

@@ -1,4 +1,4 @@
-// Package shipped says what is in Go programs: from the programs themselves, which cannot be wrong about it, and from the
+// Package shipped lists the contents of Go binaries. It reads their embedded build information, which is authoritative, and the
 // sources that they were built from.
 package shipped
 

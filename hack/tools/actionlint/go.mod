@@ -1,4 +1,4 @@
-// The linter of .github/workflows, pinned apart from all else.
+// This module pins actionlint, the linter for .github/workflows, separately from the other tools.
 module github.com/egress-proxies/egress-proxies-operator/hack/tools/actionlint
 
 go 1.26.0

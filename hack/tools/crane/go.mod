@@ -1,4 +1,4 @@
-// What pushes images to a registry, apart from all else because it requires much.
+// This module pins crane, which pushes images to a registry. It is separate because crane has many dependencies.
 module github.com/egress-proxies/egress-proxies-operator/hack/tools/crane
 
 go 1.26.0

@@ -1,4 +1,4 @@
-// Helm for `make`, apart from the other tools because it requires much.
+// This module pins Helm for the Make targets. It is separate because Helm has many dependencies.
 module github.com/egress-proxies/egress-proxies-operator/hack/tools/helm
 
 go 1.26.0

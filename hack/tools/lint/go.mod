@@ -1,4 +1,4 @@
-// The linter of this repository, in a module of its own: its requirements are many and would pull the generators' along.
+// This module pins golangci-lint. It is separate because the linter's many dependencies would force upgrades on the generators.
 module github.com/egress-proxies/egress-proxies-operator/hack/tools/lint
 
 go 1.26.0

@@ -1,20 +1,20 @@
-// Package walk follows pages that say how to begin, word for word: it types their commands into a shell, in the order of the
-// page, and compares what comes back. It runs with WALK=1 alone (make test-docs), for a page may start a control plane and an
-// operator, and needs what its reader needs.
+// Package walk tests the guides by running their commands in a shell, in order and exactly as written, and comparing the output. The
+// guides run only with WALK=1 (make test-docs), because a page may start a control plane and an operator, and needs the same programs
+// as its reader.
 //
-// A block is followed where a comment, which readers do not see, stands on the line before it:
+// A code block is used if one of these HTML comments is on the line before it:
 //
-//	<!-- walk -->                        its commands are typed into the page's shell
-//	<!-- walk: stays until "words" -->   a terminal of its own, which is interrupted at the end of the page
-//	<!-- walk: file NAME -->             the block, in any language, is saved in the shell's directory
+//	<!-- walk -->                        runs the commands in the page's shell
+//	<!-- walk: stays until "words" -->   runs in a separate terminal, waits for the words, and is interrupted when the page ends
+//	<!-- walk: file NAME -->             saves the block, in any language, in the shell's directory
 //
-// In a block of language console, lines that begin with "$ " are commands and the others what they print; "…" stands for
-// anything on a line, a line of it alone for any number of lines, and runs of blanks are equal. A block of language sh is one
-// command, and a block of language text that is followed by one is what it prints.
+// In a console block, lines that begin with "$ " are commands, and the other lines are the expected output. "…" matches any text
+// within a line, or any number of lines if it is alone on its line. Repeated spaces count as one. An sh block is a single command, and
+// a text block can give its expected output.
 //
-// In a console block, a line such as 127.0.81.A stands for an address of that network. Within the block, equal letters are
-// equal addresses and different letters are different ones.
+// In a console block, a line such as 127.0.81.A matches an address of that network. Within the block, the same letter means the same
+// address, and different letters mean different addresses.
 //
-// The ways of docs/getting-started/install.md take nodes, and the one on a host takes the default ports and a default route: make e2e-kubernetes
-// follows them, with all their blocks, in the cluster and the network that it makes.
+// The installation methods in docs/getting-started/install.md need a node or, on a host, the default ports and a default route. They
+// are therefore tested by make e2e-kubernetes, which runs all their blocks in its temporary cluster and network.
 package walk

@@ -1,7 +1,7 @@
-// Package kubernetes proves the operator and its provider kubernetes on a real cluster: it installs the operator from its
-// own manifests and takes Proxies through their lives, with Pods that a kubelet runs.
+// Package kubernetes tests the operator and the kubernetes provider on a real cluster. It installs the operator from the shipped
+// manifests and takes Proxies through their lifecycle, with Pods that a kubelet runs.
 //
-// `make e2e-kubernetes` brings up a cluster of its own for it. Against any other, such as one of kind:
+// `make e2e-kubernetes` starts a temporary cluster. To use another cluster, such as one created by kind, run:
 //
 //	KUBECONFIG=... E2E_OPERATOR_IMAGE=... E2E_SQUID_IMAGE=... E2E_TARGET_IMAGE=... go test -tags e2e -v ./test/e2e/kubernetes
 //

@@ -1,6 +1,6 @@
-// Package kvm proves the provider kvm with real guests on the hypervisor of hack/hypervisor: `make e2e-kvm`.
+// Package kvm tests the kvm provider with real guests on the hypervisor of hack/hypervisor. Run it with `make e2e-kvm`.
 //
-// The operator is the binary that is shipped, in a process of its own that can be killed, against the real control plane. The
-// guests boot a Debian whose Squid is configured by cloud-init, and a website lies on an address that only they and the test
-// reach. Each part prints what it has proven.
+// The shipped operator binary runs against a real control plane, in a separate process that the tests can kill. The guests boot
+// Debian, and cloud-init configures their Squid. A test website listens on an address that only the guests and the test can reach.
+// Each part prints what it has tested.
 package kvm

@@ -1,10 +1,9 @@
-// Command cmd serves the emulated Compute Engine by the real clock, for demonstrations.
+// Command cmd serves the Compute Engine emulator in real time, for demos.
 //
 //	go run ./test/gcpemulator/cmd -listen 127.0.0.1:0 -addresses 127.0.82.1-127.0.82.20 -serve 'exec egress-proxy …'
 //
-// It prints the URL for the operator's endpoint, and a line whenever a virtual machine begins to run or stops. With
-// -serve, each machine that runs has a process, which a shell starts and which ends with the machine; see machine.go for
-// what it finds in its environment.
+// It prints the URL to use as the operator's endpoint, and a line whenever a VM starts or stops. With -serve, it runs the given shell
+// command for each running VM, and ends that process when the VM stops. machine.go lists the command's environment variables.
 package main
 
 import (

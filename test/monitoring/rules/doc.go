@@ -1,3 +1,4 @@
-// Package rules tests the alerts of config/components/monitoring: each fires on its symptom, not on what only looks like it,
-// and ends; each has a section in docs/runbooks; and nothing speaks of a metric that docs/reference/metrics.md does not have.
+// Package rules tests the alerts in config/components/monitoring. Each alert must fire on its symptom, stay silent in similar but
+// harmless cases, resolve after recovery, and have a section in docs/runbooks. Every metric that is mentioned must be listed in
+// docs/reference/metrics.md.
 package rules

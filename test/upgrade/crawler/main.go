@@ -1,5 +1,5 @@
-// Command crawler makes lease traffic for the upgrade tests, which compile it against the Go client of the release. It may therefore
-// use nothing of this repository but what pkg/client had then.
+// Command crawler generates lease traffic for the upgrade tests, which compile it against a released Go client. From this repository
+// it may therefore use only the API that pkg/client had in that release.
 //
 //	TOKEN=… crawler API SITE PROXY...
 //

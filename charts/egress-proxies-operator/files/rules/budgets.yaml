@@ -1,4 +1,4 @@
-# Budgets. Only the leader exports their metric.
+# Alerts for Budgets. Only the leader exports their metric.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:

@@ -1,5 +1,5 @@
-# The collector of orphans: instances that nobody owns cost money and keep addresses. An hour suits the default --gc-interval
-# of ten minutes; whoever raises it raises that, too.
+# Alerts for the garbage collection of orphaned instances, which cost money and hold addresses. The one-hour windows suit the default
+# --gc-interval of ten minutes. If you raise that interval, widen the windows too.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:

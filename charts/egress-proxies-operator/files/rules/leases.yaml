@@ -1,5 +1,5 @@
-# What crawlers notice. The leader alone has a ledger, so what is read from it is read from the leader; counters are summed,
-# for a crawler may have asked a replica that does not lead.
+# Alerts for lease problems that affect crawlers. Only the leader has a ledger, so the ledger's metrics come from the leader. Counters
+# are summed over all replicas, because a crawler's request may have reached a standby.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:

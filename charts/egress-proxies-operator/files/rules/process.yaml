@@ -1,4 +1,4 @@
-# The operator itself.
+# Alerts for the operator process.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:

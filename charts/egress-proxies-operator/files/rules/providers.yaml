@@ -1,5 +1,5 @@
-# Backends, and the files that say which there are. Thresholds of ages suit the default intervals; whoever raises --drift-poll or
-# --provider-check-interval above five minutes raises these, too.
+# Alerts for providers, their backends and the reloading of configuration files. The staleness thresholds suit the default intervals.
+# If you raise --drift-poll or --provider-check-interval above five minutes, raise the thresholds too.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:

@@ -1,2 +1,2 @@
-// Package guest makes the disk of a guest for hack/hypervisor.
+// Package guest builds the guest disk image for hack/hypervisor.
 package guest

@@ -1,5 +1,5 @@
-// Command target is a website for tests in a cluster: over HTTP on port 8080 and over TLS, with a certificate that nobody
-// knows, on port 8443, it answers 204 to /probe and otherwise says who asked and with what.
+// Command target is a website for tests in a cluster. It serves HTTP on port 8080, and HTTPS with a self-signed certificate on port
+// 8443. It returns 204 for /probe, and the client's address and request headers as JSON for any other path.
 package main
 
 import (

@@ -1,5 +1,5 @@
-# Unit tests of promtool. In each, jobs bad… show the symptom and then recover; jobs near… stay just short of it, or show
-# what looks like it, and must never fire.
+# Unit tests for promtool. Jobs named bad… show the symptom and then recover. Jobs named near… stay just below the threshold or only
+# resemble the symptom, and must never fire.
 rule_files: [rules/*.yaml]
 evaluation_interval: 1m
 tests:
