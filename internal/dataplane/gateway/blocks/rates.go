@@ -64,15 +64,17 @@ func (r rateLearner) limitIn(i *incident) (_ Limit, found bool) {
 		return Limit{}, false
 	}
 	x.meter.recent.mark(marks)
+	inOutageOfAll := s.history.inOutage(i.began) && len(s.exits) > 1
 	// If the other exits have gone on meanwhile, the incident says nothing about them.
-	current := !i.began.Before(s.rates.run.since) && s.rates.served-i.servedBefore < recentTries+2*len(s.exits)
+	othersWentOn := !inOutageOfAll && s.rates.served-i.servedBefore >= recentTries+2*len(s.exits)
+	current := !i.began.Before(s.rates.run.since) && !othersWentOn
 	repeated := s.rates.sign == sign
 	if current {
 		s.rates.recent.mark(marks)
 		s.rates.sign = sign
 	}
 	known := r.knows(meansLimit, sign)
-	inOutageOfAll := s.history.inOutage(i.began) && len(s.exits) > 1
+
 	allToldToWait := i.together && sign.Outcome == site.Limited
 	frequent := repeated && s.rates.recent.count() >= frequentAtSite
 	limitsSite := inOutageOfAll || allToldToWait || frequent
@@ -85,6 +87,11 @@ func (r rateLearner) limitIn(i *incident) (_ Limit, found bool) {
 		l.Limit = r.limitOfSite(i)
 	case r.limitsExit(i) && !i.unserved:
 		l.Limit = r.limitOfExit(i)
+		if inOutageOfAll && s.rates.run.afterLimit {
+			// That outage has been measured for all exits. One exit's share says little, because the first to reopen gets most requests.
+			i.used = true
+			return Limit{}, false
+		}
 	case isNew && known: // one rejection can lower a rate that is already known
 		l.Limit = i.limit(i.accepted)
 		exitIsUnpaced := !x.meter.limited() && !r.knows(limitsMostExits, sign)
@@ -135,9 +142,15 @@ func (r rateLearner) limitOfExit(i *incident) gatewayapi.Limit {
 // limitOfSite measures what all exits together have accepted, and begins their next run.
 func (r rateLearner) limitOfSite(i *incident) gatewayapi.Limit {
 	s := r.site
-	l := i.limit(s.rates.run)
-	if s.rates.run.afterLimit {
-		l.Cycle = gatewayapi.MillisOf(s.history.last.Sub(s.rates.run.since))
+	ended, next := s.rates.run, run{since: s.history.last, afterLimit: true}
+	if s.history.inOutage(i.began) { // the pages since the outage belong to the next run
+		next.count = min(s.history.uptime.served, ended.count)
+		next.since = s.history.outage.ended
+		ended.count -= next.count
+	}
+	l := i.limit(ended)
+	if ended.afterLimit {
+		l.Cycle = gatewayapi.MillisOf(next.since.Sub(ended.since))
 	}
 	closed := pauses[0]
 	l.Span = gatewayapi.MillisOf(s.history.last.Sub(s.rates.run.since))
@@ -150,7 +163,7 @@ func (r rateLearner) limitOfSite(i *incident) gatewayapi.Limit {
 		l.Closed = gatewayapi.MillisOf(closed)
 	}
 	l.Exits, _ = s.exitsSince(s.rates.run.since)
-	s.rates = rates{run: run{since: s.history.last, afterLimit: true}, served: s.rates.served, activeSince: s.rates.activeSince}
+	s.rates = rates{run: next, served: s.rates.served, activeSince: s.rates.activeSince}
 	r.learn(limitsMostExits, i.sign)
 	return l
 }

@@ -39,6 +39,14 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		{"one outage may be a restart", unavailable, 3, outages(1), "none"},
 		{"a second is a limit", unavailable, 3, outages(2), "site"},
 		{"so is one with 429", tooMany, 1, outages(1), "site"},
+		{"even if many pages have followed it", tooMany, 3, func(s scene, i *incident) {
+			outages(1)(s, i)
+			s.site.rates.served = 100
+		}, "site"},
+		{"an outage is measured only once", tooMany, 3, func(s scene, i *incident) {
+			outages(1)(s, i)
+			s.site.rates.run = run{since: at(2), afterLimit: true}
+		}, "none"},
 		{"no firewall is that strict", site.NoConnection, 3, func(_ scene, i *incident) { i.accepted.count = 2 }, "none"},
 	} {
 		s := newScene(c.sign)
