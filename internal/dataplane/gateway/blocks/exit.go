@@ -56,7 +56,7 @@ type streak struct {
 	// end is the last one that the site has stated, and endsPassed counts the ends after which the exit was still rejected.
 	end        time.Time
 	endsPassed int
-	// singledOut counts the tests since the last outage that were rejected although another exit had just been served.
+	// singledOut counts the tests, since the site last reopened, that were rejected although another exit had just been served.
 	singledOut int
 	// confirmed says that the exit was shown to be the cause, and lasting that waiting has not helped.
 	confirmed, lasting bool
@@ -119,8 +119,8 @@ type exitFacts struct {
 	lastingAfter time.Duration
 	// othersServed says that another exit was served right before this one was rejected.
 	othersServed bool
-	// outage is the last time that the site has rejected all exits, and has then worked again.
-	outage period
+	// reopened is as in history.
+	reopened time.Time
 	// These are the site's facts about the sign.
 	endsByItself, statesTrueEnds, addressIsKey, addressIsNotKey bool
 	// mayTry says that the exit's pool may have a trial now.
@@ -291,7 +291,7 @@ func (k *streak) add(e exitEvent, f exitFacts) {
 	stillLasting := k.lasting && !crowded
 	hasLasted := f.lastingAfter > 0 && e.now.Sub(k.since) >= f.lastingAfter && rested
 	k.lasting = stillLasting || hasLasted
-	if f.outage.ended.After(k.last) {
+	if f.reopened.After(k.last) {
 		k.singledOut = 0
 	}
 	if f.othersServed && rested {

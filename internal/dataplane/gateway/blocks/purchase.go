@@ -67,7 +67,7 @@ func purchase(k streak, f exitFacts, now time.Time) exitEffect {
 // mayBeUnlucky reports whether a limit on all exits together could explain k. Under such a limit, an exit can miss every opening for minutes,
 // and its test can come just after another exit has got the last page.
 func mayBeUnlucky(k streak, f exitFacts) bool {
-	laterOutage := f.outage.began.Sub(k.since) > quietPause
+	outlastedOutage := f.reopened.After(k.since)
 	neverHadATurn := f.endsByItself && !f.hasWorked
-	return (laterOutage || neverHadATurn) && k.singledOut < testsToRuleOutLuck
+	return (outlastedOutage || neverHadATurn) && k.singledOut < testsToRuleOutLuck
 }

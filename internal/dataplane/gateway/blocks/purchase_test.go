@@ -54,7 +54,7 @@ func TestPurchase_ARefusalWhoseStatedEndsVaryMustLastLonger(t *testing.T) {
 
 func TestPurchase_OneUnluckyTestBuysNoExitWhereTheSiteClosesForAll(t *testing.T) {
 	sign := site.Sign{Outcome: site.Failed, Name: "503"}
-	for name, f := range map[string]exitFacts{"a limit": {endsByItself: true}, "an outage": {hasWorked: true, outage: period{at(20), at(30)}}} {
+	for name, f := range map[string]exitFacts{"a limit": {endsByItself: true}, "an outage": {hasWorked: true, reopened: at(30)}} {
 		f.groupServed = true
 		f.lastingAfter = slowBanAfter
 		k := streak{since: epoch, last: epoch, sign: sign}

@@ -80,6 +80,9 @@ func (o *observation) accept(x *exit, e exitEvent, origin Origin, static bool) {
 	if outage != (site.Sign{}) && !wasNew { // a new exit would also be served if the others were banned
 		o.note(gatewayapi.Recovered, outage)
 	}
+	if outage != (site.Sign{}) && wasRejected {
+		s.history.reopened = e.sent
+	}
 	if x.phase != working {
 		o.move(x, e, ask)
 	}

@@ -32,7 +32,7 @@ func (m moment) factsAbout(x *exit, g *group, e exitEvent) exitFacts {
 		buysInVain:   x.Replaceable && s.NeedsNoExit,
 		banOnlyHarms: !x.Replaceable && s.Section != "",
 		flaky:        x.Flaky,
-		outage:       s.history.outage,
+		reopened:     s.history.reopened,
 	}
 }
 
