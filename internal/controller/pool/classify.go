@@ -49,7 +49,7 @@ func (d *decision) sick(m *member) bool {
 		limit := ptr.Deref(d.Pool.Spec.Template.Spec.ReplaceUnhealthyAfter, *v1alpha1.NewDuration(defaultUnhealthyAfter))
 		return d.Now.Sub(m.healthy.LastTransitionTime.Time) >= limit.Duration.Duration
 	}
-	return d.Now.Sub(m.readiness.LastTransitionTime.Time) >= d.ProvisioningTimeout
+	return d.Now.Sub(m.startingSince()) >= d.ProvisioningTimeout
 }
 
 func (d *decision) rotationCause(m *member) cause {

@@ -28,7 +28,8 @@ type cloud struct {
 	broken, drifted map[string]bool
 	cannotDelete    bool
 	// probesPaused keeps Proxies that are not Ready from becoming so.
-	probesPaused bool
+	probesPaused  bool
+	secretMissing bool
 }
 
 func newCloud() cloud {
@@ -79,6 +80,8 @@ func (w *world) provision(p *v1alpha1.Proxy, used map[string]int) {
 		}
 	}
 	switch limit, limited := w.quota[zone]; {
+	case w.secretMissing:
+		set(false, v1alpha1.ReasonAuthError, v1alpha1.ConditionProvisioned, v1alpha1.ConditionReady)
 	case p.Spec.Provider == "missing":
 		set(false, v1alpha1.ReasonProviderNotConfigured, v1alpha1.ConditionProvisioned, v1alpha1.ConditionReady)
 	case st.Instance == nil && limited && used[zone] >= limit:

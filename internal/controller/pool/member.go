@@ -88,6 +88,16 @@ func (m *member) readyAfter(t time.Time) bool {
 	return m.ready() && m.Status.FirstReadyTime != nil && m.Status.FirstReadyTime.After(t)
 }
 
+// startingSince returns when the provisioning timeout of a member that is not Ready has begun. A wait for a Secret before
+// its first instance does not count, but failed creations do.
+func (m *member) startingSince() time.Time {
+	since, instance := m.readiness.LastTransitionTime.Time, m.Status.Instance
+	if instance != nil && instance.Attempt == 1 && m.Status.Latch == nil && instance.RequestedAt.After(since) {
+		return instance.RequestedAt.Time
+	}
+	return since
+}
+
 func (m *member) failsProbes() bool { return m.healthy.Status == metav1.ConditionFalse }
 
 // current reports whether the member's instance is what the template asks for.

@@ -55,5 +55,5 @@ func (d *decision) mayBecomeReady(m *member) bool {
 	case m.refused() && m.provisioned.Reason != v1alpha1.ReasonProviderUnavailable:
 		return false
 	}
-	return d.Now.Sub(m.readiness.LastTransitionTime.Time) < d.ProvisioningTimeout
+	return d.Now.Sub(m.startingSince()) < d.ProvisioningTimeout
 }

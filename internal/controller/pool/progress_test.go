@@ -77,3 +77,15 @@ func TestBackup_AnOrphanKeepsOnlyTheUsersLabel(t *testing.T) {
 		w.wantReason(v1alpha1.ConditionUnownedProxies, v1alpha1.PoolReasonRestoredOrOrphaned, name)
 	}
 }
+
+func TestProgress_ALateSecretCostsNoMember(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, `replicas: 2`)
+	w.secretMissing = true
+	w.run(settings.ProvisioningTimeout + time.Minute)
+	want(t, "without the Secret", w.progress(), v1alpha1.ConditionStalled)
+	w.secretMissing = false
+	w.settle()
+	want(t, "with it", w.progress(), "")
+	want(t, "causes of deletions", len(w.deleted), 0)
+}
