@@ -32,6 +32,9 @@ func (b *reportBody) read(x *exchange, r *http.Request, body any, leaseTarget st
 	report = lease.Report{Principal: x.principal.Name, Shared: x.shared, Result: lease.Result(*b.Result)}
 	if b.Target != nil {
 		report.Target = cmp.Or(*b.Target, leaseTarget)
+		if report.Target == "" {
+			return report, invalid("field /target is empty, and no active lease has a target in its place; name the host, or omit the field")
+		}
 		if failure = target("field /target", report.Target); failure != nil {
 			return report, failure
 		}
