@@ -42,6 +42,10 @@ func (e *Engine) finishProbe(ctx context.Context, j *job, r Result, rotated bool
 			if told, latencyOnly = e.record(st, r); rotated {
 				told = append(told, j.proxy.Key) // the status says which credentials the verdict is about
 			}
+			if r.OK && st.targetChanged {
+				st.targetChanged = false
+				told = append(told, j.proxy.Key)
+			}
 			e.schedule(st, max(e.now(), st.began+e.delay(st)))
 		} else {
 			e.schedule(st, e.now()+e.opts.Tick)

@@ -123,6 +123,19 @@ func (e *Engine) Verdict(key types.NamespacedName) (fleet.Verdict, bool) {
 	return fleet.Verdict{Reason: v1alpha1.ReasonNotProbed, Message: messageNotProbed}, true
 }
 
+// AwaitsProbe reports whether the verdict about a Proxy stems from an earlier health check than probe. OnTransition is called when that ends.
+func (e *Engine) AwaitsProbe(key types.NamespacedName, probe v1alpha1.Probe) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	st := e.states[key]
+	if st == nil {
+		return false
+	}
+	// The snapshot's bundle can include a site CA, so it cannot be compared with that of a spec.
+	probe.CABundle = st.proxy.Probe.CABundle
+	return st.targetChanged || !sameProbeTarget(st.proxy.Probe, probe)
+}
+
 // now returns the time since the engine was made.
 func (e *Engine) now() time.Duration { return e.opts.Clock.Since(e.base) }
 

@@ -44,6 +44,8 @@ type state struct {
 	running *job
 	// paused says that the last probe that was due has been skipped.
 	paused bool
+	// targetChanged says that no probe has succeeded since the health check was changed.
+	targetChanged bool
 }
 
 // takeIn brings the states of keys up to date with the store. atStart allows verdicts to be seeded from the status:
@@ -159,6 +161,7 @@ func (e *Engine) refresh(st *state, p *fleet.Proxy) {
 		// run about the new one.
 		st.judge.oks, st.judge.fails, st.running = 0, 0, nil
 		st.traffic.endRun()
+		st.targetChanged = true
 		e.schedule(st, now)
 	case interval(old) != interval(p) && st.running == nil:
 		if st.began == never {

@@ -136,7 +136,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 	}
 	c.Reconciler = &proxy.Reconciler{
 		Client: env.Client, Live: env.Live, CloudInit: env.CloudInit, Auth: env.Auth,
-		Providers: env.Providers, Health: c.Health, Observations: c.Observer, Fleet: env.Store, Leases: c.Ledger, MaxReplacing: share,
+		Providers: env.Providers, Health: c.Health, AwaitsProbe: c.Health.AwaitsProbe, Observations: c.Observer, Fleet: env.Store, Leases: c.Ledger, MaxReplacing: share,
 		Events: env.Events, Metrics: env.Metrics, Clock: env.Clock, CallTimeout: o.callTimeout, Random: env.Random,
 		AllowTenantTrust: o.inspection.allowTenantTrust,
 		Intervals: proxy.Intervals{

@@ -63,7 +63,7 @@ func (ps *pass) summarize() {
 	}
 	ps.p.Status.Phase = phase(ps.p)
 	ps.p.Status.ObservedGeneration = ps.p.Generation
-	progressOf(ps.base, ps.p).Set(&ps.p.Status.Conditions, ps.p.Generation, ps.r.Clock.Now())
+	progressOf(ps.base, ps.p, ps.awaitsProbe()).Set(&ps.p.Status.Conditions, ps.p.Generation, ps.r.Clock.Now())
 }
 
 func (ps *pass) setNotReady(because *metav1.Condition, otherwise string) {

@@ -86,8 +86,10 @@ type Reconciler struct {
 	CloudInit client.Reader
 	Auth      client.Reader
 
-	Providers    Providers
-	Health       Health
+	Providers Providers
+	Health    Health
+	// AwaitsProbe is that of the health engine. It is optional.
+	AwaitsProbe  func(types.NamespacedName, v1alpha1.Probe) bool
 	Observations Observations
 	Fleet        Fleet
 	Leases       Leases

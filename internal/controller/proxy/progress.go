@@ -10,9 +10,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/progress"
 )
 
-// progressOf says whether p has reached its spec. stored is p before this reconcile. The result depends only on the other conditions, so
-// it causes no status write of its own.
-func progressOf(stored, p *v1alpha1.Proxy) progress.State {
+// progressOf says whether p has reached its spec. stored is p before this reconcile. Unless p awaits a probe, the result
+// depends only on the other conditions, so it causes no status write of its own.
+func progressOf(stored, p *v1alpha1.Proxy, awaitsProbe bool) progress.State {
 	ready := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionReady)
 	provisioned := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionProvisioned)
 	switch {
@@ -24,12 +24,19 @@ func progressOf(stored, p *v1alpha1.Proxy) progress.State {
 		return progress.Stalled(provisioned)
 	case provisioned.Reason == v1alpha1.ReasonUpdateBlocked, provisioned.Reason == v1alpha1.ReasonOutdated:
 		return progress.Reconciling(provisioned)
+	case ready.Status == metav1.ConditionTrue && awaitsProbe:
+		return progress.Reconciling(&metav1.Condition{Reason: v1alpha1.ReasonNotProbed, Message: "the changed health check has not passed yet"})
 	case ready.Status == metav1.ConditionTrue:
 		return progress.Done()
 	case endpointFails(stored, p):
 		return progress.Stalled(ready)
 	}
 	return progress.Reconciling(ready)
+}
+
+// awaitsProbe reports whether the Proxy's verdict is from before a change of its health check. A pool tests such a change itself.
+func (ps *pass) awaitsProbe() bool {
+	return ps.r.AwaitsProbe != nil && ps.p.PoolRef() == nil && ps.r.AwaitsProbe(ps.key, ps.p.Spec.Probe())
 }
 
 // specRefused reports whether no instance can be created from the spec. A missing Secret does not count, because another controller may
