@@ -10,8 +10,13 @@ type Page struct {
 	RuleText string `json:"ruleText,omitzero"`
 }
 
-var ruleText = regexp.MustCompile(`^[\pL</][\pL\pN <>/.,:?!_-]{1,119}$`)
+var ruleText = regexp.MustCompile(`^[\pL</][\pL\pN <>/.,:?!_-]+$`)
+
+// maxRuleText is in characters. As a part of the expression, it would take megabytes.
+const maxRuleText = 120
 
 // IsRuleText reports whether text can be a Page.RuleText. Users paste that into a shell or a manifest, so it has no character that could
 // end a quoted word there.
-func IsRuleText(text string) bool { return ruleText.MatchString(text) }
+func IsRuleText(text string) bool {
+	return len([]rune(text)) <= maxRuleText && ruleText.MatchString(text)
+}

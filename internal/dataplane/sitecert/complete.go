@@ -93,13 +93,15 @@ func (v *Verifier) search(ctx context.Context, c *chain, from Source) []*x509.Ce
 type links []*url.URL
 
 var (
-	plainHost   = regexp.MustCompile(`^[A-Za-z0-9._:-]{1,253}$`)
-	plainTarget = regexp.MustCompile(`^/[!-~]{0,1000}$`)
+	plainHost   = regexp.MustCompile(`^[A-Za-z0-9._:-]+$`)
+	plainTarget = regexp.MustCompile(`^/[!-~]*$`)
 )
 
 // add accepts only http, as browsers do, because https would need a certificate in turn.
 func (l *links) add(link *url.URL) {
-	valid := link.Scheme == "http" && link.User == nil && plainHost.MatchString(link.Hostname()) && plainTarget.MatchString(link.RequestURI())
+	const maxHost, maxTarget = 253, 1001
+	short := len(link.Hostname()) <= maxHost && len(link.RequestURI()) <= maxTarget
+	valid := short && link.Scheme == "http" && link.User == nil && plainHost.MatchString(link.Hostname()) && plainTarget.MatchString(link.RequestURI())
 	if valid && len(*l) < maxFetches && !l.has(link) {
 		*l = append(*l, link)
 	}
