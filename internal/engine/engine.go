@@ -14,8 +14,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/budgets"
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/sites"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/budgetstatus"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitestatus"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/keeper"
@@ -138,10 +138,10 @@ func (e *Engine) API(o server.Options) (*server.API, error) {
 // DescribeSites implements server.Objects.
 func (e *Engine) DescribeSites(specs []*site.Spec) []v1alpha1.Site {
 	now, index := e.clock.Now(), e.Sites.Index()
-	return sites.Describe(specs, index, usage.PacingBySite(e.Pace.Statuses(now), index), &e.SiteSupport, now)
+	return sitestatus.Describe(specs, index, usage.PacingBySite(e.Pace.Statuses(now), index), &e.SiteSupport, now)
 }
 
 // DescribeBudget implements server.Objects.
 func (e *Engine) DescribeBudget(spec *budget.Spec) v1alpha1.Budget {
-	return budgets.Describe(spec, &e.Budgets, e.Fleet, e.Keeper.State(), e.clock.Now())
+	return budgetstatus.Describe(spec, &e.Budgets, e.Fleet, e.Keeper.State(), e.clock.Now())
 }

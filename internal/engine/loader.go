@@ -13,8 +13,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/budgets"
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/sites"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/budgetstatus"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitestatus"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
@@ -98,7 +98,7 @@ func (l *Loader) SetSites(all []*v1alpha1.Site) (warnings []string) {
 	specs := make([]*site.Spec, len(all))
 	for i, s := range all {
 		var omissions []string
-		specs[i], omissions = sites.TrustedSpec(s)
+		specs[i], omissions = sitestatus.TrustedSpec(s)
 		for _, omission := range omissions {
 			warnings = append(warnings, fmt.Sprintf("Site %s: %s", s.Name, omission))
 		}
@@ -112,7 +112,7 @@ func (l *Loader) SetBudgets(all []*v1alpha1.Budget) {
 	var specs []*budget.Spec
 	for _, b := range all {
 		setUID(v1alpha1.KindBudget, b)
-		specs = append(specs, budgets.SpecOf(b))
+		specs = append(specs, budgetstatus.SpecOf(b))
 	}
-	budgets.Publish(&l.engine.Budgets, specs)
+	budgetstatus.Publish(&l.engine.Budgets, specs)
 }

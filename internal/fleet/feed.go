@@ -9,9 +9,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 	toolscache "k8s.io/client-go/tools/cache"
-	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
@@ -118,7 +118,7 @@ func (f *Feed) refresh(ctx context.Context, key types.NamespacedName) {
 			f.Store.Remove(key, old.UID)
 		}
 	case ctx.Err() == nil:
-		ctrl.LoggerFrom(ctx).Error(err, "reading a Proxy from the cache", "namespace", key.Namespace, "proxy", key.Name)
+		log.FromContext(ctx).Error(err, "reading a Proxy from the cache", "namespace", key.Namespace, "proxy", key.Name)
 	}
 }
 
@@ -126,7 +126,7 @@ func (f *Feed) secretChanged(ctx context.Context, secret types.NamespacedName) {
 	var list v1alpha1.ProxyList
 	if err := f.Proxies.List(ctx, &list, client.InNamespace(secret.Namespace), client.MatchingFields{f.AuthIndex: secret.Name}, client.UnsafeDisableDeepCopy); err != nil {
 		if ctx.Err() == nil {
-			ctrl.LoggerFrom(ctx).Error(err, "listing the Proxies of a credentials Secret", "namespace", secret.Namespace, "secret", secret.Name)
+			log.FromContext(ctx).Error(err, "listing the Proxies of a credentials Secret", "namespace", secret.Namespace, "secret", secret.Name)
 		}
 		return
 	}

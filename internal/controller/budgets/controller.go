@@ -2,10 +2,7 @@
 package budgets
 
 import (
-	"cmp"
 	"context"
-	"reflect"
-	"slices"
 
 	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -19,6 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/optional"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/budgetstatus"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/keeper"
 )
@@ -63,7 +61,7 @@ func (c *Controller) Start(ctx context.Context) error {
 // unavailable keeps the known Budgets if only the permission is lost, because they still exist and should still limit the spending.
 func (c *Controller) unavailable(err error) {
 	if c.Book.Budgets() == nil || !apierrors.IsForbidden(err) {
-		Publish(c.Book, nil)
+		budgetstatus.Publish(c.Book, nil)
 	}
 }
 
@@ -96,24 +94,14 @@ func (c *Controller) keepBook(ctx context.Context, objects client.Reader, change
 		}
 		var specs []*budget.Spec
 		for i := range all {
-			specs = append(specs, SpecOf(&all[i]))
+			specs = append(specs, budgetstatus.SpecOf(&all[i]))
 		}
-		Publish(c.Book, specs)
+		budgetstatus.Publish(c.Book, specs)
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-	}
-}
-
-// Publish gives the Book those Budgets. It skips a list that the Book has already. Every new one is sent to every gateway, so a change of status must not cause one.
-func Publish(book *budget.Book, specs []*budget.Spec) {
-	slices.SortFunc(specs, func(a, b *budget.Spec) int {
-		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
-	})
-	if known := book.Budgets(); known == nil || !reflect.DeepEqual(known.All, specs) {
-		book.SetBudgets(specs)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/budgetstatus"
 )
 
 const (
@@ -54,7 +55,7 @@ func (c *Controller) keepStatus(ctx context.Context, objects client.Reader, chan
 func (c *Controller) follow(ctx context.Context, objects client.Reader, changed <-chan struct{}) error {
 	proxies := c.Fleet.Watch()
 	defer c.Fleet.Stop(proxies)
-	var known map[revision]coverage
+	var known map[revision]budgetstatus.Coverage
 	var amountsWritten time.Time
 	for {
 		all, err := list(ctx, objects)
@@ -93,12 +94,12 @@ type revision struct {
 func revisionOf(b *v1alpha1.Budget) revision { return revision{b.UID, b.Generation} }
 
 // coverages searches the fleet only for the Budgets that are not in known.
-func (c *Controller) coverages(all []v1alpha1.Budget, known map[revision]coverage) map[revision]coverage {
-	next := make(map[revision]coverage, len(all))
+func (c *Controller) coverages(all []v1alpha1.Budget, known map[revision]budgetstatus.Coverage) map[revision]budgetstatus.Coverage {
+	next := make(map[revision]budgetstatus.Coverage, len(all))
 	for i := range all {
 		covered, found := known[revisionOf(&all[i])]
 		if !found {
-			covered = coverageOf(SpecOf(&all[i]), c.Fleet)
+			covered = budgetstatus.CoverageOf(budgetstatus.SpecOf(&all[i]), c.Fleet)
 		}
 		next[revisionOf(&all[i])] = covered
 	}
@@ -106,16 +107,16 @@ func (c *Controller) coverages(all []v1alpha1.Budget, known map[revision]coverag
 }
 
 // writeStatuses goes on after a failed write, and returns the first error.
-func (c *Controller) writeStatuses(ctx context.Context, all []v1alpha1.Budget, covered map[revision]coverage, amountsDue bool) (wrote bool, _ error) {
+func (c *Controller) writeStatuses(ctx context.Context, all []v1alpha1.Budget, covered map[revision]budgetstatus.Coverage, amountsDue bool) (wrote bool, _ error) {
 	var writes errgroup.Group
 	writes.SetLimit(writers)
 	for i := range all {
 		b := &all[i]
-		f := facts{spec: SpecOf(b), coverage: covered[revisionOf(b)], storage: c.Keeper.State(), amountsDue: amountsDue, now: c.Clock.Now()}
-		if account, loaded := c.Book.Status(f.spec, f.now); loaded {
-			f.account = &account
+		f := budgetstatus.Facts{Spec: budgetstatus.SpecOf(b), Coverage: covered[revisionOf(b)], Storage: c.Keeper.State(), AmountsDue: amountsDue, Now: c.Clock.Now()}
+		if account, loaded := c.Book.Status(f.Spec, f.Now); loaded {
+			f.Account = &account
 		}
-		if p := decide(b, f); p != nil && c.Leading() {
+		if p := budgetstatus.Decide(b, f); p != nil && c.Leading() {
 			wrote = true
 			writes.Go(func() error { return c.apply(ctx, b, p) })
 		}
@@ -124,12 +125,12 @@ func (c *Controller) writeStatuses(ctx context.Context, all []v1alpha1.Budget, c
 }
 
 // apply does nothing if the Budget has changed since b, so a stale cache cannot repeat an Event.
-func (c *Controller) apply(ctx context.Context, b *v1alpha1.Budget, p *plan) error {
+func (c *Controller) apply(ctx context.Context, b *v1alpha1.Budget, p *budgetstatus.Plan) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	patch, err := json.Marshal([]map[string]any{
 		{"op": "replace", "path": "/metadata/resourceVersion", "value": b.ResourceVersion},
-		{"op": "add", "path": "/status", "value": p.status},
+		{"op": "add", "path": "/status", "value": p.Status},
 	})
 	if err != nil {
 		return err
@@ -143,8 +144,8 @@ func (c *Controller) apply(ctx context.Context, b *v1alpha1.Budget, p *plan) err
 		return fmt.Errorf("%s/%s: %w", b.Namespace, b.Name, err)
 	}
 	saved.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind(v1alpha1.KindBudget))
-	for _, w := range p.warnings {
-		c.Events.Eventf(saved, nil, corev1.EventTypeWarning, w.reason, "Reconcile", "%s", w.note)
+	for _, w := range p.Warnings {
+		c.Events.Eventf(saved, nil, corev1.EventTypeWarning, w.Reason, "Reconcile", "%s", w.Note)
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/progress"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/progress"
 )
 
 // progress says whether the pool has reached its spec. RotationBlocked plays no part, because rotation is not a deployment.

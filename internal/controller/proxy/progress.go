@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/progress"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/progress"
 )
 
 // progressOf says whether p has reached its spec. stored is p before this reconcile. Unless p awaits a probe, the result

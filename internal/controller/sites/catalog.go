@@ -12,6 +12,7 @@ import (
 	toolscache "k8s.io/client-go/tools/cache"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitestatus"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site/siteobject"
 )
@@ -25,7 +26,7 @@ type record struct {
 	generation      int64
 	status          v1alpha1.SiteStatus
 	// omissions are what the operator has left out of spec.
-	omissions []omission
+	omissions []sitestatus.Omission
 }
 
 func (r *record) key() types.NamespacedName {
@@ -55,7 +56,7 @@ func (c *catalog) compact(object any) (any, error) {
 		return object, nil
 	}
 	r := &record{spec: siteobject.Spec(s), resourceVersion: s.ResourceVersion, generation: s.Generation, status: s.Status}
-	r.spec.UnverifiedHosts, r.omissions = unverifiedHosts(s, c.allowTenantTrust)
+	r.spec.UnverifiedHosts, r.omissions = sitestatus.UnverifiedHosts(s, c.allowTenantTrust)
 	r.spec.Namespace = unique.Make(s.Namespace).Value()
 	r.status.Conditions = slices.Clone(s.Status.Conditions) // the decoder has left room for more
 	for i := range r.status.Conditions {

@@ -24,6 +24,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/optional"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitestatus"
 	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
@@ -177,7 +178,8 @@ func (c *Controller) writeStatuses(ctx context.Context, paced pacings) error {
 	writes.SetLimit(writers)
 	records, index := c.catalog.current()
 	for _, r := range records {
-		status := statusOf(r, index, paced, c.Support.Ignored(r.spec), c.Clock.Now())
+		s := sitestatus.Site{Spec: r.spec, Generation: r.generation, Conditions: r.status.Conditions, Omissions: r.omissions}
+		status := sitestatus.Decide(s, index, paced, c.Support.Ignored(r.spec), c.Clock.Now())
 		if equality.Semantic.DeepEqual(status, r.status) {
 			continue
 		}

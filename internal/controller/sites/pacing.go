@@ -9,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 
-	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
@@ -24,19 +23,6 @@ const (
 
 // pacings are what the status of the paced Sites should show. They do not change once they are shared.
 type pacings map[types.NamespacedName]usage.Pacing
-
-func (ps pacings) statusOf(r *record) *v1alpha1.SitePacing {
-	p, paced := ps[r.key()]
-	if !paced {
-		return nil
-	}
-	text := func(rate site.Rate) v1alpha1.Rate { return v1alpha1.Rate(rate.String()) }
-	stated := r.spec.RateLimit
-	return &v1alpha1.SitePacing{
-		SiteRateLimit: v1alpha1.SiteRateLimit{Total: text(stated.Total), PerExit: text(stated.PerExit)}, LearnedPerExit: text(site.RateOf(p.Learned)),
-		Waiting: int64(p.Waiting), WaitSeconds: int64(p.Wait.Round(time.Second) / time.Second),
-	}
-}
 
 // follow returns current with the old values where they are still about right, and the number of Sites that have changed.
 func (ps pacings) follow(current pacings) (next pacings, changes int) {

@@ -2,6 +2,7 @@ package metrics_test
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -124,6 +125,9 @@ func TestEveryMethodShowsInAScrape(t *testing.T) {
 		`lease_requests_total{outcome="no_match"} 0`, `lease_no_match_total{cause="at_capacity"} 0`, `gc_failures_total{op="proxies",provider=""} 0`,
 		`proxies_withheld{reason="instance_gone"} 0`, `proxies{phase="Ready"} 0`, `events_suppressed_total{type="Warning"} 0`,
 		`reconcile_passes_total{result="error",seen="external"} 0`)
+	for _, result := range []string{proxy.PassOK, proxy.PassDropped, proxy.PassError} {
+		want(t, "at the start", f.scrape(t), true, fmt.Sprintf("reconcile_passes_total{result=%q,seen=%q} 0", result, proxy.ObservedStates()[0]))
+	}
 	f.feed()
 	want(t, "after one of each", f.scrape(t), true,
 		`provider_requests_total{op="get",provider="cloud",result="ok"} 1`,

@@ -1,10 +1,6 @@
 package metrics
 
-import (
-	"github.com/prometheus/client_golang/prometheus"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
-)
+import "github.com/prometheus/client_golang/prometheus"
 
 // Passes are the metrics of the reconciler.
 type Passes struct {
@@ -24,8 +20,9 @@ func newPasses(s *set) *Passes {
 			"provider", "cause"),
 		lost: s.counter("instances_lost_total", "Instances that disappeared without the operator deleting them.", "provider"),
 	}
-	for _, result := range []string{proxy.PassOK, proxy.PassDropped, proxy.PassError} {
-		p.passes.WithLabelValues(proxy.ObservedStates()[0], result) // a first error is a change from 0
+	// A first error must be a change from 0. A test compares these labels with the reconciler's, which epx does not link.
+	for _, result := range []string{"ok", "dropped", "error"} {
+		p.passes.WithLabelValues("external", result)
 	}
 	return p
 }

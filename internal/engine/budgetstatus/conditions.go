@@ -1,4 +1,4 @@
-package budgets
+package budgetstatus
 
 import (
 	"fmt"
@@ -8,17 +8,17 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/progress"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/progress"
 	"github.com/egress-proxies/egress-proxies-operator/internal/keeper"
 )
 
 // exhausted leaves the amount out of the message, because a changed condition is written at once.
-func exhausted(b *v1alpha1.Budget, f facts, l level) metav1.Condition {
+func exhausted(b *v1alpha1.Budget, f Facts, l level) metav1.Condition {
 	field, limit := "maxCost", string(b.Spec.MaxCost)
-	if f.spec.Measure == budget.Bytes {
+	if f.Spec.Measure == budget.Bytes {
 		field, limit = "maxBytes", string(b.Spec.MaxBytes)
 	}
-	_, end := f.spec.Period.Around(f.account.PeriodStart)
+	_, end := f.Spec.Period.Around(f.Account.PeriodStart)
 	refill := end.Format(time.RFC3339)
 	c := metav1.Condition{Type: v1alpha1.BudgetConditionExhausted, Status: metav1.ConditionFalse}
 	switch l {
@@ -43,18 +43,18 @@ func reserved() metav1.Condition {
 	}
 }
 
-func effective(f facts) metav1.Condition {
+func effective(f Facts) metav1.Condition {
 	c := metav1.Condition{Type: v1alpha1.BudgetConditionEffective, Status: metav1.ConditionFalse}
 	switch {
-	case !f.coverage.matches && len(f.spec.Selector) == 0:
+	case !f.Coverage.matches && len(f.Spec.Selector) == 0:
 		c.Reason = v1alpha1.BudgetReasonNoProxies
 		c.Message = "the namespace has no proxies; create the Budget in the namespace of the proxies that it should limit"
-	case !f.coverage.matches:
+	case !f.Coverage.matches:
 		c.Reason = v1alpha1.BudgetReasonNoProxies
 		c.Message = "no proxy of the namespace has all attributes of spec.selector; compare it with spec.attributes of the proxies"
-	case f.spec.Measure == budget.Cost && f.coverage.unpriced != nil:
+	case f.Spec.Measure == budget.Cost && f.Coverage.unpriced != nil:
 		c.Reason = v1alpha1.BudgetReasonNoPrice
-		c.Message = noPriceMessage(f.coverage)
+		c.Message = noPriceMessage(f.Coverage)
 	default:
 		c.Status = metav1.ConditionTrue
 		c.Reason = v1alpha1.BudgetReasonInUse
@@ -64,7 +64,7 @@ func effective(f facts) metav1.Condition {
 }
 
 // noPriceMessage names the pool instead of a member, because the pool would undo an edit of the member.
-func noPriceMessage(c coverage) string {
+func noPriceMessage(c Coverage) string {
 	subject, field := "the proxy "+c.unpriced.Key.Name, "spec.price.perGB"
 	if c.unpriced.Pool != "" {
 		subject, field = "the pool "+c.unpriced.Pool, "spec.template."+field
@@ -72,16 +72,16 @@ func noPriceMessage(c coverage) string {
 	return fmt.Sprintf("%s has no price per GB, so its traffic does not count towards maxCost; set its %s, narrow spec.selector, or use maxBytes", subject, field)
 }
 
-func durable(f facts) metav1.Condition {
+func durable(f Facts) metav1.Condition {
 	c := metav1.Condition{Type: v1alpha1.BudgetConditionDurable, Status: metav1.ConditionFalse, Reason: v1alpha1.BudgetReasonStoreUnavailable}
 	const remedy = "; restore the store of --lease-store, whose error is in the operator's log"
 	switch {
-	case f.storage == keeper.NoStore:
+	case f.Storage == keeper.NoStore:
 		c.Reason = v1alpha1.BudgetReasonNoLeaseStore
 		c.Message = "a restart of the operator would refill the Budget; set --lease-store to a file or to Valkey"
-	case f.account == nil:
+	case f.Account == nil:
 		c.Message = "what has been spent cannot be loaded, so gateways stop the traffic that the Budget covers once their reserves end" + remedy
-	case f.storage == keeper.Unavailable:
+	case f.Storage == keeper.Unavailable:
 		c.Message = "what is being spent cannot be saved, so a restart of the operator would forget it" + remedy
 	default:
 		c.Status = metav1.ConditionTrue
@@ -93,11 +93,11 @@ func durable(f facts) metav1.Condition {
 
 // progressOf says whether the Budget does what its spec asks. A spent Budget does, and so does one without proxies, because its pool
 // may be scaled to zero.
-func progressOf(f facts) progress.State {
+func progressOf(f Facts) progress.State {
 	if c := effective(f); c.Reason == v1alpha1.BudgetReasonNoPrice {
 		return progress.Stalled(&c)
 	}
-	if f.account == nil {
+	if f.Account == nil {
 		return progress.Reconciling(new(durable(f)))
 	}
 	return progress.Done()

@@ -1,4 +1,4 @@
-package budgets
+package budgetstatus
 
 import (
 	"fmt"
@@ -59,14 +59,14 @@ func TestDecide_WritesChangedConditionsAtOnceAndWarnsOncePerLevel(t *testing.T) 
 		book.ChargeProbe("ns", nil, money.Unit, step.gigabytes*1e9, now)
 		account, _ := book.Status(spec, now)
 		got := ""
-		if p := decide(b, facts{spec: spec, account: &account, amountsDue: step.amountsDue, now: now}); p != nil {
-			b.Status = p.status
+		if p := Decide(b, Facts{Spec: spec, Account: &account, AmountsDue: step.amountsDue, Now: now}); p != nil {
+			b.Status = p.Status
 			var warned []string
-			for _, w := range p.warnings {
-				warned = append(warned, w.reason)
+			for _, w := range p.Warnings {
+				warned = append(warned, w.Reason)
 			}
-			exhausted := meta.FindStatusCondition(p.status.Conditions, v1alpha1.BudgetConditionExhausted)
-			got = fmt.Sprintf("%s %s %s %v", p.status.SpentCost, exhausted.Reason, p.status.PeriodStart.Format("Jan 2"), warned)
+			exhausted := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.BudgetConditionExhausted)
+			got = fmt.Sprintf("%s %s %s %v", p.Status.SpentCost, exhausted.Reason, p.Status.PeriodStart.Format("Jan 2"), warned)
 		}
 		if got != step.want {
 			t.Fatalf("%s: wrote %q, want %q", step.what, got, step.want)
@@ -76,14 +76,14 @@ func TestDecide_WritesChangedConditionsAtOnceAndWarnsOncePerLevel(t *testing.T) 
 
 func TestDecide_KeepsTheAmountsWhileTheStoreCannotBeLoaded(t *testing.T) {
 	b := daily(v1alpha1.BudgetSpec{MaxBytes: "1Ki"})
-	f := facts{spec: SpecOf(b), account: &budget.Status{Spent: budget.Spend{Bytes: 1024}}, storage: keeper.Stored, now: noon}
-	b.Status = decide(b, f).status
-	f.account = nil
-	if p := decide(b, f); p != nil {
-		t.Errorf("wrote %+v during the load", p.status)
+	f := Facts{Spec: SpecOf(b), Account: &budget.Status{Spent: budget.Spend{Bytes: 1024}}, Storage: keeper.Stored, Now: noon}
+	b.Status = Decide(b, f).Status
+	f.Account = nil
+	if p := Decide(b, f); p != nil {
+		t.Errorf("wrote %+v during the load", p.Status)
 	}
-	f.storage = keeper.Unavailable
-	status := decide(b, f).status
+	f.Storage = keeper.Unavailable
+	status := Decide(b, f).Status
 	durable := meta.FindStatusCondition(status.Conditions, v1alpha1.BudgetConditionDurable)
 	if status.SpentBytes != 1024 || !meta.IsStatusConditionTrue(status.Conditions, v1alpha1.BudgetConditionExhausted) || durable.Reason != v1alpha1.BudgetReasonStoreUnavailable {
 		t.Errorf("%+v", status)
@@ -92,8 +92,8 @@ func TestDecide_KeepsTheAmountsWhileTheStoreCannotBeLoaded(t *testing.T) {
 
 func TestDecide_SaysWhenTheRestIsReserved(t *testing.T) {
 	b := daily(v1alpha1.BudgetSpec{MaxBytes: "1000"})
-	f := facts{spec: SpecOf(b), account: &budget.Status{Spent: budget.Spend{Bytes: 500}, Remaining: 500, Reserved: true}, storage: keeper.Stored, now: noon}
-	c := meta.FindStatusCondition(decide(b, f).status.Conditions, v1alpha1.BudgetConditionExhausted)
+	f := Facts{Spec: SpecOf(b), Account: &budget.Status{Spent: budget.Spend{Bytes: 500}, Remaining: 500, Reserved: true}, Storage: keeper.Stored, Now: noon}
+	c := meta.FindStatusCondition(Decide(b, f).Status.Conditions, v1alpha1.BudgetConditionExhausted)
 	if c.Status != "True" || c.Reason != v1alpha1.BudgetReasonReserved {
 		t.Errorf("%+v", c)
 	}
@@ -127,7 +127,7 @@ func TestEffective_NamesWhatEscapesTheBudget(t *testing.T) {
 		{"country", "de", "", "False NoProxies"},
 	} {
 		spec := SpecOf(daily(v1alpha1.BudgetSpec{Selector: map[string]v1alpha1.AttributeValue{c.key: v1alpha1.AttributeValue(c.value)}, MaxBytes: c.maxBytes}))
-		got := effective(facts{spec: spec, coverage: coverageOf(spec, proxies)})
+		got := effective(Facts{Spec: spec, Coverage: CoverageOf(spec, proxies)})
 		if !strings.HasPrefix(fmt.Sprint(got.Status, " ", got.Reason, " ", got.Message), c.want) {
 			t.Errorf("%s=%s: got %+v, want %s", c.key, c.value, got, c.want)
 		}

@@ -1,4 +1,4 @@
-package sites
+package sitestatus
 
 import (
 	"strings"
@@ -9,31 +9,31 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/site/siteobject"
 )
 
-// omission is a part of a Site's spec that has no effect.
-type omission struct{ reason, message string }
+// Omission is a part of a Site's spec that has no effect.
+type Omission struct{ reason, message string }
 
-// unverifiedHosts returns the hosts of s that gateways do not verify, and why that is less than s asks for.
-func unverifiedHosts(s *v1alpha1.Site, allowed bool) ([]string, []omission) {
+// UnverifiedHosts returns the hosts of s that gateways do not verify, and why that is less than s asks for.
+func UnverifiedHosts(s *v1alpha1.Site, allowed bool) ([]string, []Omission) {
 	hosts, tooBroad := siteobject.UnverifiedHosts(s)
 	switch {
 	case s.Spec.InsecureSkipVerify && !allowed:
-		return nil, []omission{{v1alpha1.ReasonTenantTrustNotAllowed, "spec.insecureSkipVerify has no effect without the operator's --inspect-allow-tenant-trust"}}
+		return nil, []Omission{{v1alpha1.ReasonTenantTrustNotAllowed, "spec.insecureSkipVerify has no effect without the operator's --inspect-allow-tenant-trust"}}
 	case len(tooBroad) > 0:
 		message := "spec.insecureSkipVerify does not apply to * or a public suffix, so name the sites instead of " + strings.Join(tooBroad, ", ")
-		return hosts, []omission{{v1alpha1.SiteReasonHostTooBroad, message}}
+		return hosts, []Omission{{v1alpha1.SiteReasonHostTooBroad, message}}
 	}
 	return hosts, nil
 }
 
-func ignoredByGateways(fields []string) (omissions []omission) {
+func ignoredByGateways(fields []string) (omissions []Omission) {
 	for _, name := range fields {
-		omissions = append(omissions, omission{v1alpha1.SiteReasonOlderGateway, "a connected gateway ignores spec." + name + " until it is upgraded"})
+		omissions = append(omissions, Omission{v1alpha1.SiteReasonOlderGateway, "a connected gateway ignores spec." + name + " until it is upgraded"})
 	}
 	return omissions
 }
 
 // notApplied has the reason of the first omission, and the messages of all.
-func notApplied(omissions []omission) metav1.Condition {
+func notApplied(omissions []Omission) metav1.Condition {
 	messages := make([]string, len(omissions))
 	for i, o := range omissions {
 		messages[i] = o.message

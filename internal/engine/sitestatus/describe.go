@@ -1,4 +1,4 @@
-package sites
+package sitestatus
 
 import (
 	"time"
@@ -14,8 +14,8 @@ import (
 // TrustedSpec returns the spec of a Site whose author may skip verification, and a message for each part that still has no effect.
 func TrustedSpec(s *v1alpha1.Site) (spec *site.Spec, messages []string) {
 	spec = siteobject.Spec(s)
-	var omissions []omission
-	spec.UnverifiedHosts, omissions = unverifiedHosts(s, true)
+	var omissions []Omission
+	spec.UnverifiedHosts, omissions = UnverifiedHosts(s, true)
 	for _, o := range omissions {
 		messages = append(messages, o.message)
 	}
@@ -27,7 +27,7 @@ func Describe(specs []*site.Spec, index *site.Index, paced map[types.NamespacedN
 	all := make([]v1alpha1.Site, len(specs))
 	for i, spec := range specs {
 		all[i] = siteobject.Object(spec)
-		all[i].Status = statusOf(&record{spec: spec}, index, paced, support.Ignored(spec), now)
+		all[i].Status = Decide(Site{Spec: spec}, index, paced, support.Ignored(spec), now)
 	}
 	return all
 }

@@ -1,18 +1,19 @@
-package budgets
+package budgetstatus
 
 import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
-// coverage describes the proxies that a Budget covers.
-type coverage struct {
+// Coverage describes the proxies that a Budget covers.
+type Coverage struct {
 	matches bool
 	// unpriced is the first by name that has no price per GB, or nil.
 	unpriced *fleet.Proxy
 }
 
-func coverageOf(spec *budget.Spec, proxies *fleet.Store) (c coverage) {
+// CoverageOf searches the fleet for the proxies that spec covers.
+func CoverageOf(spec *budget.Spec, proxies *fleet.Store) (c Coverage) {
 	for _, p := range proxies.Select(spec.Namespace, spec.Selector) {
 		if !spec.Covers(p.Key.Namespace, p.Attributes) { // Select also matches the choices of a rotating proxy
 			continue
