@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"os"
@@ -57,6 +58,8 @@ type Inputs struct {
 	Destinations []netip.Prefix
 	// SiteCA has PEM certificates that verify inspected sites and probe URLs, in addition to the system's.
 	SiteCA []byte
+	// Gateway has the arguments of --gateway-arg.
+	Gateway egressgateway.Tuning
 }
 
 // Options configure an Instance. Tokens, the stores and the logs are optional.
@@ -76,8 +79,9 @@ type Options struct {
 	LeaseStore, UsageStore store.Store
 	StoreSecret            string
 	// NewStores says that the stores are rightly empty.
-	NewStores       bool
-	Log, GatewayLog logr.Logger
+	NewStores  bool
+	Log        logr.Logger
+	GatewayLog io.Writer
 	// KeepFailures keeps the failures of probes for Failures. It is for a single run, because nothing drops those of removed proxies.
 	KeepFailures bool
 	// Notify tells the user something, in a sentence. Several goroutines may call it.
@@ -246,13 +250,14 @@ func (in *Instance) startGateway(ctx context.Context, clients net.Listener) (err
 			return fmt.Errorf("--site-ca-file: %w", err)
 		}
 	}
-	gateway := egressgateway.Embedded{
-		Listener: clients, API: in.API, Token: o.GatewayToken, Destinations: o.Destinations, SiteRoots: roots, MetricsListen: o.GatewayMetrics, Log: o.GatewayLog,
-	}
+	wiring := egressgateway.Wiring{API: in.API, Listen: clients.Addr().String(), MetricsListen: o.GatewayMetrics, AllowDestinations: o.Destinations}
 	if p := o.Public; p != nil {
-		gateway.TLSListen = p.Listen.String()
-		gateway.CertFile = p.CertFile
-		gateway.KeyFile = p.KeyFile
+		wiring.TLSListen = p.Listen.String()
+		wiring.TLSCertFile = p.CertFile
+		wiring.TLSKeyFile = p.KeyFile
+	}
+	gateway := egressgateway.Embedded{
+		Args: append(wiring.Args(), o.Gateway.Args...), Token: o.GatewayToken, Listener: clients, SiteRoots: roots, Log: o.GatewayLog,
 	}
 	in.stopGateway = in.run(ctx, gateway.Run)
 	access, err := in.Client.Access(ctx)

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/go-logr/logr"
 	"github.com/go-logr/logr/funcr"
 	"k8s.io/utils/clock"
 
@@ -125,10 +125,12 @@ func (s *supervisor) ownAddress(ctx context.Context, flag string, given netip.Ad
 // openKeys gives o its logs, and the principals and the CA, which are reloaded until ctx ends.
 func (s *supervisor) openKeys(ctx context.Context, o *embedded.Options) (err error) {
 	// The logs have the names of those of epx up, so that epx logs finds them.
-	if o.Log, err = s.openLogger("operator"); err != nil {
+	engineLog, err := s.openOwnLog("operator")
+	if err != nil {
 		return err
 	}
-	if o.GatewayLog, err = s.openLogger("egress-gateway"); err != nil {
+	o.Log = funcr.NewJSON(func(line string) { fmt.Fprintln(engineLog, line) }, funcr.Options{LogTimestamp: true, TimestampFormat: time.RFC3339})
+	if o.GatewayLog, err = s.openOwnLog("egress-gateway"); err != nil {
 		return err
 	}
 	if err := s.dir.ensureTokens(ctx); err != nil {
@@ -149,11 +151,12 @@ func (s *supervisor) openKeys(ctx context.Context, o *embedded.Options) (err err
 	return nil
 }
 
-func (s *supervisor) openLogger(name string) (logr.Logger, error) {
+// openOwnLog opens the log of a part of this process until the supervisor stops.
+func (s *supervisor) openOwnLog(name string) (io.Writer, error) {
 	out, err := openLog(s.dir.Logs(), name)
 	if err != nil {
-		return logr.Logger{}, err
+		return nil, err
 	}
 	s.onStop(out.close)
-	return funcr.NewJSON(func(line string) { fmt.Fprintln(out, line) }, funcr.Options{LogTimestamp: true, TimestampFormat: time.RFC3339}), nil
+	return out, nil
 }

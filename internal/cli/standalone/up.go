@@ -16,6 +16,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demosite"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -312,15 +313,18 @@ func (s *supervisor) operatorProgram(path string, listen netip.AddrPort) program
 }
 
 func (s *supervisor) gatewayProgram(path string, listen netip.AddrPort, api *client.Client) program {
-	args := []string{"--api=" + s.running.API, "--listen=" + listen.String(), "--drain-timeout=2s", "--metrics-listen=" + s.metrics.gateway}
+	wiring := egressgateway.Wiring{API: s.running.API, Listen: listen.String(), MetricsListen: s.metrics.gateway}
 	if s.running.Public != nil {
-		args = append(args, "--tls-listen="+s.Public.Listen.String(), "--tls-cert-file="+s.dir.publicCertificate(), "--tls-key-file="+s.dir.publicKey())
+		wiring.TLSListen = s.Public.Listen.String()
+		wiring.TLSCertFile = s.dir.publicCertificate()
+		wiring.TLSKeyFile = s.dir.publicKey()
 	}
 	if s.state.Demo {
-		args = append(args, "--allow-destinations=127.0.0.0/8", "--site-ca-file="+s.dir.DemoCertificate())
+		wiring.AllowDestinations = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
+		wiring.SiteCAFile = s.dir.DemoCertificate()
 	}
 	return program{
-		name: "egress-gateway", path: path, dir: string(s.dir), args: append(args, s.GatewayArgs...), grace: 30 * time.Second,
+		name: "egress-gateway", path: path, dir: string(s.dir), args: append(wiring.Args(), s.GatewayArgs...), grace: 30 * time.Second,
 		env: append(os.Environ(), "GATEWAY_TOKEN="+s.state.GatewayToken),
 		ready: func(ctx context.Context) error {
 			access, err := api.Access(ctx)

@@ -12,6 +12,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/go-logr/logr"
+	"github.com/go-logr/logr/funcr"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
@@ -46,6 +49,13 @@ func (o *options) flags() *flag.FlagSet {
 	f.StringVar(&o.siteCAFile, "site-ca-file", "", "A PEM `file` with certificate authorities that verify inspected sites, in addition to the system's.")
 	f.StringVar(&o.metricsListen, "metrics-listen", "", "The `address` for /metrics, /healthz and /readyz, without authentication. It is off by default.")
 	f.StringVar(&o.destinations, "allow-destinations", "", "Comma-separated `CIDRs` of local or private addresses that clients may ask for.")
+	f.BoolVar(&o.version, "version", false, "Print the version and exit.")
+	o.addTuningFlags(f)
+	return f
+}
+
+// addTuningFlags adds the flags that name no address and no file.
+func (o *options) addTuningFlags(f *flag.FlagSet) {
 	f.DurationVar(&o.gateway.MaxStale, "max-stale", 5*time.Minute, "How long to keep serving after the operator was last heard from (0s to 24h).")
 	f.DurationVar(&o.gateway.DialTimeout, "dial-timeout", 15*time.Second, "Time limit for opening a tunnel through one proxy, of which connecting to it may take a third (150ms to 5m). All tries of a request may take twice as long.")
 	f.DurationVar(&o.server.IdleTimeout, "idle-timeout", 5*time.Minute, "How long a connection may carry no data (1s to 24h).")
@@ -55,24 +65,38 @@ func (o *options) flags() *flag.FlagSet {
 	f.IntVar(&o.server.MaxAnonymous, "max-unauthenticated", 1024, "Maximum number of connections that have not authenticated yet (1 to 65536). Newer ones displace those older than a second.")
 	f.IntVar(&o.gateway.MaxSessions, "max-sessions", 50_000, "Maximum number of sessions of one principal (1 to 1000000).")
 	f.BoolVar(&o.accessLog, "access-log", false, "Log one line for each tunnel and plain request.")
-	f.BoolVar(&o.version, "version", false, "Print the version and exit.")
-	return f
 }
 
 func parse(args []string, help io.Writer) (*options, error) {
 	o := &options{}
 	f := o.flags()
-	f.SetOutput(io.Discard)
-	err := f.Parse(args)
+	err := parseFlags(f, args)
 	if errors.Is(err, flag.ErrHelp) {
 		f.SetOutput(help)
 		fmt.Fprint(help, usage)
 		f.PrintDefaults()
 	}
-	if err == nil && f.NArg() > 0 {
-		err = errors.New("unexpected argument; all settings are flags")
-	}
 	return o, err
+}
+
+func parseFlags(f *flag.FlagSet, args []string) error {
+	f.SetOutput(io.Discard)
+	if err := f.Parse(args); err != nil {
+		return err
+	}
+	if f.NArg() > 0 {
+		return errors.New("unexpected argument; all settings are flags")
+	}
+	return nil
+}
+
+// logger writes lines of JSON to w. An empty timeLayout is the library's default.
+func (o *options) logger(w io.Writer, timeLayout string) logr.Logger {
+	settings := funcr.Options{LogTimestamp: true, TimestampFormat: timeLayout}
+	if o.accessLog {
+		settings.Verbosity = 1
+	}
+	return funcr.NewJSON(func(line string) { fmt.Fprintln(w, line) }, settings)
 }
 
 func within[T int | time.Duration](name string, value, least, most T) error {
@@ -82,10 +106,9 @@ func within[T int | time.Duration](name string, value, least, most T) error {
 	return nil
 }
 
-// complete checks the options and reads the files that they name.
-func (o *options) complete(token string) (err error) {
+func (o *options) checkTuning() error {
 	const most = 1 << 16
-	errs := []error{
+	return errors.Join(
 		within("max-stale", o.gateway.MaxStale, 0, 24*time.Hour),
 		within("dial-timeout", o.gateway.DialTimeout, 150*time.Millisecond, 5*time.Minute),
 		within("idle-timeout", o.server.IdleTimeout, time.Second, 24*time.Hour),
@@ -94,7 +117,12 @@ func (o *options) complete(token string) (err error) {
 		within("max-connections-per-principal", o.gateway.MaxPerPrincipal, 1, most),
 		within("max-unauthenticated", o.server.MaxAnonymous, 1, most),
 		within("max-sessions", o.gateway.MaxSessions, 1, 1_000_000),
-	}
+	)
+}
+
+// complete checks the options and reads the files that they name.
+func (o *options) complete(token string) (err error) {
+	errs := []error{o.checkTuning()}
 	check := func(ok bool, problem string) {
 		if !ok {
 			errs = append(errs, errors.New(problem))

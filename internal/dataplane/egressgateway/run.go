@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
-	"github.com/go-logr/logr/funcr"
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
@@ -49,11 +48,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 	stop := make(chan os.Signal, 2)
 	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT)
-	logOptions := funcr.Options{LogTimestamp: true}
-	if o.accessLog {
-		logOptions.Verbosity = 1
-	}
-	p := &process{o: o, log: funcr.NewJSON(func(line string) { fmt.Fprintln(stderr, line) }, logOptions)}
+	p := &process{o: o, log: o.logger(stderr, "")}
 	if err := p.run(stop); err != nil {
 		fmt.Fprintln(stderr, "egress-gateway:", err)
 		return 1
