@@ -20,7 +20,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/compare"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/doctor/compare"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demosite"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )

@@ -7,6 +7,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/advice"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 )
 
 func TestCreate_ReadsFlagsAsPeopleTypeThem(t *testing.T) {
@@ -35,7 +37,7 @@ func TestCreate_ReadsFlagsAsPeopleTypeThem(t *testing.T) {
 		}
 	}
 	for _, rate := range []string{"1 0/s", "10/ms", "10/month"} {
-		if code, stdout, _ := offline(t, "", site("--rate", rate, "--dry-run")...); code != exitInvalid {
+		if code, stdout, _ := offline(t, "", site("--rate", rate, "--dry-run")...); code != exit.Invalid {
 			t.Errorf("--rate %q gives %s", rate, stdout)
 		}
 	}
@@ -54,9 +56,34 @@ func TestNoteRotationLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 		var got strings.Builder
-		noteRotationLimit(&got, &pool, "--rotate-max-per-hour")
+		advice.NoteRotationLimit(&got, &pool, "--rotate-max-per-hour")
 		if !strings.Contains(got.String(), want) || want == "" && got.Len() > 0 {
 			t.Errorf("%s: got %q, want %q", spec, &got, want)
+		}
+	}
+}
+
+func TestCapacityWarning(t *testing.T) {
+	for _, c := range []struct {
+		spec         string
+		limit, taken int
+		says         string
+	}{
+		{spec: "replicas: 16", limit: 20},
+		{spec: "replicas: 0", limit: 20, taken: 25},
+		{spec: "{replicas: 20, strategy: {maxUnavailable: 1}}", limit: 20},
+		{spec: "{replicas: 20, strategy: {maxSurge: 0, maxUnavailable: 1%}}", limit: 20},
+		{spec: "replicas: 17", limit: 20, says: "can replace only 3 proxies at a time instead of 5. Raise maxInstances to 22"},
+		{spec: "replicas: 20", limit: 20, says: "cannot rotate while it has 20 proxies"},
+		{spec: "autoscaling: {maxReplicas: 30}", limit: 20, says: "can have only 20 of its 30 proxies"},
+		{spec: "replicas: 3", limit: 20, taken: 25, says: "can have no proxy. Raise maxInstances to 29"},
+	} {
+		var pool v1alpha1.ProxyPool
+		if err := yaml.UnmarshalStrict([]byte(c.spec), &pool.Spec); err != nil {
+			t.Fatal(err)
+		}
+		if got := advice.CapacityWarning(&pool, c.limit, c.taken); !strings.Contains(got, c.says) || c.says == "" && got != "" {
+			t.Errorf("%s with a limit of %d and %d taken: got %q, want %q", c.spec, c.limit, c.taken, got, c.says)
 		}
 	}
 }

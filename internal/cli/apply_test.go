@@ -5,7 +5,22 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 )
+
+func TestApplyAndEdit(t *testing.T) {
+	c := fakeCluster(t)
+	file := writeFile(t, t.TempDir(), "site.yaml", "{apiVersion: crawl.example.com/v1alpha1, kind: Site, metadata: {name: shop, namespace: team}, spec: {hosts: [shop.example]}}")
+	runSteps(t, c, []step{
+		{"apply", exit.Invalid, `"filename" not set`},
+		{"apply -n other -f " + file, exit.Invalid, `metadata.namespace differs from --namespace`},
+		{"apply -f " + file, 0, `shop applied`},
+		{"get sites", 0, `team/shop +shop.example`},
+		{"edit site shop", exit.NotFound, `there is no site shop in the namespace default`},
+		{"edit shop", exit.Invalid, `must be followed by budget, pool, proxy, site or vendor`},
+	})
+}
 
 func TestFiles_AWrongTypeNamesItsFieldAndLine(t *testing.T) {
 	const own = "apiVersion: crawl.example.com/v1alpha1\nmetadata: {name: a}\nkind: "
@@ -35,7 +50,7 @@ func TestFiles_AWrongTypeNamesItsFieldAndLine(t *testing.T) {
 		for _, args := range [][]string{{"apply", "-f", path}, {"run", "-f", path, "--", "true"}} {
 			code, _, stderr := offline(t, "", args...)
 			hasLine := strings.Contains(stderr, ":4: ") || strings.Contains(stderr, "line 4: ")
-			if code != exitInvalid || !strings.Contains(stderr, want) || !hasLine || strings.Contains(strings.ReplaceAll(stderr, path, ""), "271828") {
+			if code != exit.Invalid || !strings.Contains(stderr, want) || !hasLine || strings.Contains(strings.ReplaceAll(stderr, path, ""), "271828") {
 				t.Errorf("epx %s: exit code %d and %q, want 2, the line 4 and %q", args[0], code, stderr, want)
 			}
 		}

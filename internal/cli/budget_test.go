@@ -13,7 +13,18 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 )
+
+func TestCreateBudget_NamesTheScopeThatItKeeps(t *testing.T) {
+	runSteps(t, fakeCluster(t), []step{
+		{"create budget acme --no-wait --limit 20/day --attr source=acme --principal nobody", 0, `Created the budget acme`},
+		{"create budget acme --no-wait --limit 5/day", 0, `still covers only the proxies with source=acme and the traffic of nobody`},
+		{"get budgets", 0, `acme .* 5/day .* source=acme +nobody\n`},
+		{"create budget acme --no-wait --limit 5/day --pool de --principal team", 0, `^((budget acme|Warning): .*\n)+Updated the budget acme`},
+		{"get budgets", 0, `pool=de +team\n`},
+	})
+}
 
 func TestCreate_APricePerGBSelectsTierOne(t *testing.T) {
 	type priced struct {
@@ -73,7 +84,7 @@ func TestCosts_BadInputNamesTheFlag(t *testing.T) {
 		"create budget Acme --limit 5/day":                          "NAME must be",
 		"create budget acme --limit 5/day --principal=":             "--principal is empty",
 	} {
-		if code, stdout, stderr := offline(t, "", strings.Fields(args)...); code != exitInvalid || stdout != "" || !strings.Contains(stderr, want) {
+		if code, stdout, stderr := offline(t, "", strings.Fields(args)...); code != exit.Invalid || stdout != "" || !strings.Contains(stderr, want) {
 			t.Errorf("epx %s: exit code %d and %q, want 2 and %q", args, code, stdout+stderr, want)
 		}
 	}
@@ -98,7 +109,7 @@ func TestBudgetCommands_SayThatTheClusterLacksTheKind(t *testing.T) {
 	}
 	for _, args := range []string{"get budgets", "create budget acme --limit 5/day", "delete budget acme"} {
 		code, _, stderr := offline(t, "", append(strings.Fields(args), "--kubeconfig", kubeconfig)...)
-		if code != exitUnreachable || !strings.Contains(stderr, "no CustomResourceDefinition for Budgets") {
+		if code != exit.Unreachable || !strings.Contains(stderr, "no CustomResourceDefinition for Budgets") {
 			t.Errorf("epx %s: exit code %d and %q", args, code, stderr)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 )
 
 var update = flag.Bool("update", false, "rewrite the generated part of docs/reference/epx.md")
@@ -28,7 +30,7 @@ func TestReference(t *testing.T) {
 		t.Fatalf("%s lacks the line %q", path, referenceMarker)
 	}
 	var b strings.Builder
-	root := (&app{}).command()
+	root := newRoot(&factory.Factory{})
 	commands := leafCommands(root)
 	shared := sharedFlags(commands)
 	b.WriteString(written + referenceMarker + "\n## Global flags\n")

@@ -1,68 +1,24 @@
 package cli
 
 import (
-	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/go-logr/logr"
 	"github.com/google/go-cmp/cmp"
 	clocktesting "k8s.io/utils/clock/testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
-	"github.com/egress-proxies/egress-proxies-operator/internal/server"
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
 // serveUsage starts an API at noon on 2020-01-02, and points epx at it.
 func serveUsage(t *testing.T) *usage.Archive {
-	return serveUsageAt(t, clocktesting.NewFakeClock(time.Date(2020, 1, 2, 12, 0, 0, 0, time.UTC)))
-}
-
-func serveUsageAt(t *testing.T, clock *clocktesting.FakeClock, changes ...func(*server.Options)) *usage.Archive {
-	archive := usage.NewArchive(clock, logr.Discard())
-	archive.Loaded()
-	proxies := fleet.NewStore()
-	ledger, err := lease.New(lease.Options{Fleet: proxies, Clock: clock})
-	if err != nil {
-		t.Fatal(err)
-	}
-	o := server.Options{Token: "token", Fleet: proxies, Ledger: ledger, Clock: clock, Archive: archive}
-	for _, change := range changes {
-		change(&o)
-	}
-	api, err := server.New(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan error)
-	listener := api.Listener("127.0.0.1:0", nil)
-	go func() { ended <- listener.Start(ctx) }()
-	t.Cleanup(func() {
-		stop()
-		<-ended
-	})
-	address, err := listener.Addr(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("EGRESS_API", "http://"+address.String())
-	t.Setenv("EPX_DATA_DIR", t.TempDir())
-	t.Setenv("DISCOVERY_TOKEN", "token")
-	return archive
-}
-
-func runUsage(args string) (stdout, stderr string, code int) {
-	var out, notes bytes.Buffer
-	code = Run(strings.Fields("epx "+args), nil, &out, &notes)
-	return out.String(), notes.String(), code
+	return serveAPI(t, clocktesting.NewFakeClock(time.Date(2020, 1, 2, 12, 0, 0, 0, time.UTC)))
 }
 
 func TestUsage_PrintsTheLargestCostFirst(t *testing.T) {
@@ -88,7 +44,7 @@ hard.example,400,300,100,0.2500,450,150,0,300000000,9000,2,0,2,6.666666666,0
 easy.example,500,500,0,0.0000,500,0,0,999999,0,0.00000002,0,0.00000002,0.00000004,0
 `,
 	} {
-		got, notes, code := runUsage("usage --since 2020-01-02 " + format)
+		got, notes, code := epx("usage --since 2020-01-02 " + format)
 		if diff := cmp.Diff(want, got); diff != "" || code != 0 {
 			t.Errorf("%q exits with %d: %s%s", format, code, notes, diff)
 		}
@@ -96,7 +52,7 @@ easy.example,500,500,0,0.0000,500,0,0,999999,0,0.00000002,0,0.00000002,0.0000000
 			t.Errorf("the notes are %q", notes)
 		}
 	}
-	text, _, _ := runUsage("usage --since 2020-01-01 --until 2020-01-03 --by group -o json")
+	text, _, _ := epx("usage --since 2020-01-01 --until 2020-01-03 --by group -o json")
 	var got struct {
 		Rows  []struct{ Name, Cost string }
 		Total struct{ Cost string }
@@ -113,7 +69,7 @@ func costing(units money.Amount) usage.Figures {
 // wantUsage compares the output without its header line, and with single blanks.
 func wantUsage(t *testing.T, args, rows, note string) {
 	t.Helper()
-	got, notes, code := runUsage("usage " + args)
+	got, notes, code := epx("usage " + args)
 	_, got, _ = strings.Cut(got, "\n")
 	if got = strings.Join(strings.Fields(got), " "); got != rows || code != 0 || !strings.Contains(notes, note) {
 		t.Errorf("%s exits with %d and prints\n%s\n%swant\n%s\n%s", args, code, got, notes, rows, note)
@@ -123,10 +79,10 @@ func wantUsage(t *testing.T, args, rows, note string) {
 func TestUsage_SaysInEveryFormatThatTheRangeIsCut(t *testing.T) {
 	serveUsage(t)
 	for _, format := range []string{"", "-o csv", "-o json"} {
-		if _, notes, _ := runUsage("usage --since 2019-11-01 " + format); !strings.Contains(notes, "the range begins on 2019-11-28") {
+		if _, notes, _ := epx("usage --since 2019-11-01 " + format); !strings.Contains(notes, "the range begins on 2019-11-28") {
 			t.Errorf("%q: the notes are %q", format, notes)
 		}
-		if _, notes, _ := runUsage("usage --since 2019-11-28 " + format); strings.Contains(notes, "Warning") {
+		if _, notes, _ := epx("usage --since 2019-11-28 " + format); strings.Contains(notes, "Warning") {
 			t.Errorf("%q: the notes for a whole range are %q", format, notes)
 		}
 	}
@@ -136,12 +92,12 @@ func TestUsage_SaysThatNothingOfAnOldRangeIsKept(t *testing.T) {
 	serveUsage(t)
 	const want = "Warning: nothing of that range is kept, because the operator keeps no usage from before 2019-11-28.\n"
 	for _, flags := range []string{"--until 2019-02-01", "--until 2019-11-28", "--until 2019-02-01 -o csv", "--until 2019-02-01 -o json"} {
-		got, notes, code := runUsage("usage --since 2019-01-01 " + flags)
+		got, notes, code := epx("usage --since 2019-01-01 " + flags)
 		if notes != want || code != 0 || (got != "") != strings.Contains(flags, "-o") {
 			t.Errorf("%s exits with %d and prints %q and %q", flags, code, got, notes)
 		}
 	}
-	if _, notes, _ := runUsage("usage --since 2019-01-01 --until 2019-11-29"); !strings.Contains(notes, "the range begins on 2019-11-28") {
+	if _, notes, _ := epx("usage --since 2019-01-01 --until 2019-11-29"); !strings.Contains(notes, "the range begins on 2019-11-28") {
 		t.Errorf("the notes for a range that is partly kept are %q", notes)
 	}
 }
@@ -152,8 +108,8 @@ func TestUsage_LimitsOnlyATableByDefault(t *testing.T) {
 		archive.Add("a", fmt.Sprint("site", int(i)), "ns/source/acme", costing(i+1))
 	}
 	wantUsage(t, "--since 2020-01-02 --limit 1", "site29 1 1 0.0% 1.0kB 30.0000 30000.0000 (total) 30 30 0.0% 30.0kB 465.0000 15500.0000", "29 more rows")
-	for flags, want := range map[string]int{"": tableRows, "--limit 0": 30, "-o csv": 30, "-o json": 30, "-o csv --limit 3": 3} {
-		got, _, _ := runUsage("usage --since 2020-01-02 " + flags)
+	for flags, want := range map[string]int{"": 20, "--limit 0": 30, "-o csv": 30, "-o json": 30, "-o csv --limit 3": 3} {
+		got, _, _ := epx("usage --since 2020-01-02 " + flags)
 		if rows := strings.Count(got, "site") - strings.Count(got, "site,") - strings.Count(got, `"site"`); rows != want {
 			t.Errorf("%q prints %d rows, want %d", flags, rows, want)
 		}
@@ -162,7 +118,7 @@ func TestUsage_LimitsOnlyATableByDefault(t *testing.T) {
 
 func TestUsage_ByDayIsInTheOrderOfTime(t *testing.T) {
 	clock := clocktesting.NewFakeClock(time.Date(2020, 1, 2, 23, 0, 0, 0, time.UTC))
-	archive := serveUsageAt(t, clock)
+	archive := serveAPI(t, clock)
 	// The first entry ends up in a day, the second in an hour, and the last two in the current hour.
 	archive.Add("a", "shop.example", "ns/source/acme", costing(1))
 	clock.Step(49 * time.Hour)
@@ -178,7 +134,7 @@ func TestUsage_ByDayIsInTheOrderOfTime(t *testing.T) {
 
 func TestUsage_ByHourShowsTheBlocksThatRetriesHaveHiddenAtOneSite(t *testing.T) {
 	clock := clocktesting.NewFakeClock(time.Date(2020, 1, 2, 23, 0, 0, 0, time.UTC))
-	archive := serveUsageAt(t, clock)
+	archive := serveAPI(t, clock)
 	retried := usage.Figures{Totals: usage.Totals{Connections: 3, Results: usage.Results{OK: 3, Tries: 4, BlockedTries: 1}}, LatencyMillis: 4500}
 	// The first entry ends up in a day, which has no hours.
 	for _, step := range []time.Duration{49 * time.Hour, time.Hour, 0} {
@@ -201,7 +157,7 @@ func TestUsage_TrafficWithoutAPriceHasAnUnknownCost(t *testing.T) {
 		"mixed.example 2 2 0.0% 2.0kB 2.0000 1000.0000 shop.example 1 1 0.0% 1.0kB unknown - (total) 3 3 0.0% 3.0kB 2.0000 666.6667", note)
 	wantUsage(t, "--since 2020-01-02 --by group -o csv",
 		"ns/source/acme,1,1,0,0.0000,0,0,0,1000,0,2,0,2,2000,0 ns/proxy/other,2,2,0,0.0000,0,0,0,2000,0,0,0,,,0", note)
-	if got, _, _ := runUsage("usage --since 2020-01-02 -o json"); strings.Count(got, `"costUnknown": true`) != 1 || !strings.Contains(got, `"cost": "0"`) {
+	if got, _, _ := epx("usage --since 2020-01-02 -o json"); strings.Count(got, `"costUnknown": true`) != 1 || !strings.Contains(got, `"cost": "0"`) {
 		t.Errorf("got %s", got)
 	}
 }
@@ -221,7 +177,7 @@ func TestUsage_BadFlagsAreNamed(t *testing.T) {
 		"usage -o xml":                "--output must be json, yaml or csv",
 		"status -o csv":               "--output must be json or yaml",
 	} {
-		if _, notes, code := runUsage(args); code != exitInvalid || !strings.Contains(notes, want) {
+		if _, notes, code := epx(args); code != exit.Invalid || !strings.Contains(notes, want) {
 			t.Errorf("%s exits with %d: %s", args, code, notes)
 		}
 	}
@@ -233,7 +189,7 @@ func FuzzPastTime(f *testing.F) {
 	}
 	now := time.Date(2030, 2, 1, 0, 0, 0, 0, time.UTC)
 	f.Fuzz(func(t *testing.T, text string) {
-		if got, err := pastTime("--since", text, now); err == nil && !strings.Contains(text, "-") && got.After(now) {
+		if got, err := cmdline.PastTime("--since", text, now); err == nil && !strings.Contains(text, "-") && got.After(now) {
 			t.Errorf("the age %q is read as %v", text, got)
 		}
 	})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-logr/logr"
 	"github.com/google/go-cmp/cmp"
+	"github.com/spf13/pflag"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -20,8 +21,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cloudcheck"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/compare"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/doctor/cloudcheck"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/doctor/compare"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 	"github.com/egress-proxies/egress-proxies-operator/internal/server"
@@ -186,16 +187,15 @@ func (i imported) repeat(t *testing.T, proxies []v1alpha1.Proxy, secrets []corev
 	must(t, v1alpha1.AddToScheme(scheme))
 	proxyList, secretList := &v1alpha1.ProxyList{Items: proxies}, &corev1.SecretList{Items: secrets}
 	c := fake.NewClientBuilder().WithScheme(scheme).WithLists(proxyList.DeepCopy(), secretList.DeepCopy()).Build()
-	cmd := importer.Command(importer.Env{
-		Kube:   func(context.Context) (client.Client, string, error) { return c, "default", nil },
-		Output: func() string { return "json" },
-	})
+	var list importer.Import
+	flags := pflag.NewFlagSet("import", pflag.ContinueOnError)
+	list.Register(flags)
+	must(t, flags.Parse(i.Arguments))
 	var stdout bytes.Buffer
-	cmd.SetArgs(i.Arguments)
-	cmd.SetIn(strings.NewReader(i.List))
-	cmd.SetOut(&stdout)
-	cmd.SetErr(io.Discard)
-	must(t, cmd.ExecuteContext(t.Context()))
+	must(t, list.Run(t.Context(), importer.Env{
+		Kube:   func(context.Context) (client.Client, string, error) { return c, "default", nil },
+		Output: "json", Stdin: strings.NewReader(i.List), Stdout: &stdout, Stderr: io.Discard,
+	}, flags.Args()))
 	var result imported
 	must(t, json.Unmarshal(stdout.Bytes(), &result.Summary))
 	proxyList, secretList = &v1alpha1.ProxyList{}, &corev1.SecretList{}

@@ -47,6 +47,18 @@ type Operator struct {
 	TLS bool
 
 	token *corev1.SecretKeySelector
+	// gateways are the tunnels that Gateway has returned. The mutex of the Tunnel guards them.
+	gateways []*Tunnel
+}
+
+// Close ends the port-forwards to the operator and to its gateways.
+func (o *Operator) Close() {
+	o.Tunnel.Close()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, tunnel := range o.gateways {
+		tunnel.Close()
+	}
 }
 
 // FindOperator looks only in namespace: anybody who may create Pods elsewhere could label one as the leader, and get the token.
@@ -97,7 +109,11 @@ func (o *Operator) Gateway(ctx context.Context, name, namespace string) (*Tunnel
 		return nil, fmt.Errorf("finding the gateway: %w", err)
 	}
 	selector := labels.SelectorFromSet(service.Spec.Selector).String()
-	return &Tunnel{config: o.config, core: o.core, namespace: namespace, selector: selector, what: "gateway", port: "proxy"}, nil
+	tunnel := &Tunnel{config: o.config, core: o.core, namespace: namespace, selector: selector, what: "gateway", port: "proxy"}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.gateways = append(o.gateways, tunnel)
+	return tunnel, nil
 }
 
 func (t *Tunnel) find(ctx context.Context) (*corev1.Pod, *corev1.Container, int32, error) {

@@ -64,7 +64,7 @@ func (o *options) download(ctx context.Context, stderr io.Writer) ([]proxylist.E
 	}
 	d := downloader{origin, o.authorization, o.prune && !o.force}
 	if strings.ContainsFunc(d.authorization, func(r rune) bool { return r < ' ' }) {
-		return nil, invalidf("%s must be one line", envAuthorization)
+		return nil, invalidf("%s must be one line", EnvAuthorization)
 	}
 	entries, err := d.all(ctx, proxylist.NewParser(o.list), newProgress(stderr, "Downloading pages", 0))
 	if err != nil && mayBeProxy(origin) {
@@ -152,7 +152,7 @@ type statusError struct {
 func (e *statusError) Error() string {
 	text := fmt.Sprintf("the server responded with %d %s", e.code, http.StatusText(e.code))
 	if e.code == http.StatusUnauthorized || e.code == http.StatusForbidden {
-		text += "; check the token in the URL or in " + envAuthorization
+		text += "; check the token in the URL or in " + EnvAuthorization
 	}
 	return text
 }

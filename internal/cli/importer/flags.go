@@ -1,20 +1,20 @@
 package importer
 
 import (
+	"context"
 	"io"
 	"os"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxylist"
 )
 
 const (
-	// ProxiesFlag names the list of epx run and epx serve. Its value fromEnvironment stands for the URL in envURL.
+	// ProxiesFlag names the list of epx run and epx serve. Its value fromEnvironment stands for the URL in EnvURL.
 	ProxiesFlag     = "proxies"
 	fromEnvironment = "env"
 	// ownSource is the source of that list.
@@ -39,18 +39,17 @@ type Flags struct {
 	staysUp bool
 }
 
-// Register adds the flags to cmd. --refresh is only for a command that stays up.
-func (f *Flags) Register(cmd *cobra.Command, staysUp bool) {
+// Register adds the flags to set. --refresh is only for a command that stays up.
+func (f *Flags) Register(set *pflag.FlagSet, staysUp bool) {
 	f.staysUp = staysUp
-	cmd.Flags().StringArrayVar(&f.locations, ProxiesFlag, nil, "`LIST` of proxies, in a format of epx import: a file, a URL, or env for the URL in "+envURL)
-	cmd.Flags().StringArrayVar(&f.proxies, ProxyFlag, nil, "`URL` of one proxy in place of a list, such as http://user:pass@host:port, or env for the URL in "+EnvProxy)
+	set.StringArrayVar(&f.locations, ProxiesFlag, nil, "`LIST` of proxies, in a format of epx import: a file, a URL, or env for the URL in "+EnvURL)
+	set.StringArrayVar(&f.proxies, ProxyFlag, nil, "`URL` of one proxy in place of a list, such as http://user:pass@host:port, or env for the URL in "+EnvProxy)
 	f.reading = pflag.NewFlagSet("list", pflag.ContinueOnError)
 	f.o.registerReading(f.reading)
 	if staysUp {
 		f.reading.DurationVar(&f.o.refresh, "refresh", 0, "download the list again at this interval, and sooner if none of its proxies works (default: never)")
 	}
-	cmd.Flags().AddFlagSet(f.reading)
-	completeReadingFlags(cmd)
+	set.AddFlagSet(f.reading)
 }
 
 // Given reports whether there is a list or a single proxy.
@@ -97,8 +96,8 @@ func (f *Flags) checkOneSource() error {
 	return nil
 }
 
-// Open reads the list or the single proxy, which must be Given, and keeps the objects in memory. Its errors are like those of Command.
-func (f *Flags) Open(cmd *cobra.Command, namespace string) (*List, error) {
+// Open reads the list or the single proxy, which must be Given, and keeps the objects in memory. Its errors are like those of Import.Run.
+func (f *Flags) Open(ctx context.Context, stdin io.Reader, stderr io.Writer, namespace string) (*List, error) {
 	if err := f.checkOneSource(); err != nil {
 		return nil, err
 	}
@@ -113,22 +112,22 @@ func (f *Flags) Open(cmd *cobra.Command, namespace string) (*List, error) {
 		o.proxy = &proxy
 	case args[0] == fromEnvironment:
 		args = nil
-		if strings.TrimSpace(os.Getenv(envURL)) == "" {
-			return nil, invalidf("--%s %s needs the list's URL in %s", ProxiesFlag, fromEnvironment, envURL)
+		if strings.TrimSpace(os.Getenv(EnvURL)) == "" {
+			return nil, invalidf("--%s %s needs the list's URL in %s", ProxiesFlag, fromEnvironment, EnvURL)
 		}
 	}
-	entries, err := o.readFirst(cmd, args, false)
+	entries, err := o.readFirst(ctx, stdin, stderr, args, false)
 	if err != nil {
 		return nil, err
 	}
 	l := &List{o: o, namespace: namespace, destination: newMemory(), schedule: schedule{every: o.refresh, watchesFiles: f.staysUp && o.isRepeatable(), last: time.Now()}}
-	_, err = l.apply(cmd.Context(), entries, nil)
+	_, err = l.apply(ctx, entries, nil)
 	return l, err
 }
 
 // readFirst checks the flags, and returns the entries of the list that args name. Later reads repeat no notices.
-func (o *options) readFirst(cmd *cobra.Command, args []string, parseOnly bool) ([]proxylist.Entry, error) {
-	if err := o.complete(cmd, parseOnly); err != nil {
+func (o *options) readFirst(ctx context.Context, stdin io.Reader, stderr io.Writer, args []string, parseOnly bool) ([]proxylist.Entry, error) {
+	if err := o.complete(parseOnly); err != nil {
 		return nil, err
 	}
 	if err := o.locate(args); err != nil {
@@ -137,9 +136,8 @@ func (o *options) readFirst(cmd *cobra.Command, args []string, parseOnly bool) (
 	if o.refresh > 0 && !o.isRepeatable() {
 		return nil, invalidf("--refresh needs a URL or an existing file, because the list is read again")
 	}
-	stderr := cmd.ErrOrStderr()
 	o.list.Notify = func(text string) { notify(stderr, text) }
-	entries, err := o.read(cmd.Context(), cmd.InOrStdin(), stderr)
+	entries, err := o.read(ctx, stdin, stderr)
 	o.list.Notify = func(string) {}
 	if err != nil {
 		return nil, err

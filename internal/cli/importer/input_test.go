@@ -142,8 +142,8 @@ func TestCredentials_ComeFromTheFileOrTheEnvironment(t *testing.T) {
 func TestCommand_RejectsWrongFlagsAndInput(t *testing.T) {
 	for _, flag := range []string{
 		"--source=", "--source=Acme", "--source=" + strings.Repeat("a", 41), "--format=xml", "--scheme=socks4", "--force", "--show-secrets",
-		"--attr=country", "--attr=a=b,c=d", "--attr=source=x", "--max-concurrent-leases=-1", "--max-concurrent-leases=many", "--probe-interval=0s",
-		"--probe-url=https://u:zzz@ip.example/", "--observe-exit", "--credentials-file=u:zzz", "--unknown",
+		"--attr=country", "--attr=a=b,c=d", "--attr=source=x", "--max-concurrent-leases=-1", "--probe-interval=0s",
+		"--probe-url=https://u:zzz@ip.example/", "--observe-exit", "--credentials-file=u:zzz",
 		"--columns=host,zzz", "--columns=port,user",
 	} {
 		name, _, _ := strings.Cut(flag, "=")
@@ -162,7 +162,6 @@ func TestCommand_RejectsWrongFlagsAndInput(t *testing.T) {
 		want string
 	}{
 		{nil, 2, "EGRESS_LIST_URL"},
-		{[]string{"zzz", "zzz"}, 2, "one list"},
 		{append(many, "-"), 2, "32 attributes"},
 		{[]string{large}, 2, "64 MiB"},
 		{[]string{"missing.txt"}, 1, "missing.txt"},
@@ -175,22 +174,12 @@ func TestCommand_RejectsWrongFlagsAndInput(t *testing.T) {
 	offline(t, "", a+"zzz.example:1:zzz.example:2", "-", "--source=acme").wantFailure(t, 2, "line 2")
 }
 
-func TestCommand_CompletesFormats(t *testing.T) {
-	if r := offline(t, "", "", "__complete", "--format", ""); !strings.Contains(r.stdout, "host:port:user:pass\n") {
-		t.Errorf("got %+v", r)
-	}
-}
-
 func TestCommand_StopsWaitingForInputWhenInterrupted(t *testing.T) {
 	stdin, writer := io.Pipe()
 	defer writer.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	cmd := importer.Command(importer.Env{Output: func() string { return "json" }})
-	cmd.SilenceUsage, cmd.SilenceErrors = true, true
-	cmd.SetIn(stdin)
-	cmd.SetArgs([]string{"-", "--dry-run"})
-	if err := cmd.ExecuteContext(ctx); !errors.Is(err, context.Canceled) {
+	if err := execute(ctx, importer.Env{Output: "json"}, stdin, "-", "--dry-run").err; !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
@@ -19,13 +19,12 @@ import (
 func openList(t *testing.T, path string, args ...string) (*List, func() map[string]string) {
 	t.Helper()
 	var flags Flags
-	cmd := &cobra.Command{}
-	cmd.SetContext(t.Context())
-	flags.Register(cmd, true)
-	if err := cmd.ParseFlags(append(args, "--proxies", path)); err != nil {
+	set := pflag.NewFlagSet("serve", pflag.ContinueOnError)
+	flags.Register(set, true)
+	if err := set.Parse(append(args, "--proxies", path)); err != nil {
 		t.Fatal(err)
 	}
-	l, err := flags.Open(cmd, "default")
+	l, err := flags.Open(t.Context(), nil, t.Output(), "default")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/spf13/pflag"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -54,15 +56,18 @@ func (r result) wantFailure(t *testing.T, code int, text string) {
 	}
 }
 
-func execute(ctx context.Context, env importer.Env, stdin string, args ...string) result {
+func execute(ctx context.Context, env importer.Env, stdin io.Reader, args ...string) result {
 	var stdout, stderr strings.Builder
-	cmd := importer.Command(env)
-	cmd.SilenceUsage = true
-	cmd.SetIn(strings.NewReader(stdin))
-	cmd.SetOut(&stdout)
-	cmd.SetErr(&stderr)
-	cmd.SetArgs(append([]string{}, args...))
-	err := cmd.ExecuteContext(ctx)
+	var list importer.Import
+	set := pflag.NewFlagSet("import", pflag.ContinueOnError)
+	list.Register(set)
+	if err := set.Parse(args); err != nil {
+		return result{err: err}
+	}
+	env.Stdin = stdin
+	env.Stdout = &stdout
+	env.Stderr = &stderr
+	err := list.Run(ctx, env, set.Args())
 	return result{stdout.String(), stderr.String(), err}
 }
 
@@ -70,12 +75,12 @@ func execute(ctx context.Context, env importer.Env, stdin string, args ...string
 func offline(t *testing.T, output, stdin string, args ...string) result {
 	t.Helper()
 	return execute(t.Context(), importer.Env{
-		Output: func() string { return output },
+		Output: output,
 		Kube: func(context.Context) (client.Client, string, error) {
 			t.Error("the command connected to Kubernetes")
 			return nil, "", errors.New("no cluster")
 		},
-	}, stdin, args...)
+	}, strings.NewReader(stdin), args...)
 }
 
 // world is a namespace of the real API server.
@@ -142,12 +147,12 @@ func isDryRun(r *http.Request) bool {
 func (w *world) execute(stdin string, args ...string) result {
 	w.writes.Store(0)
 	return execute(w.t.Context(), importer.Env{
-		Output: func() string { return w.output },
+		Output: w.output,
 		Kube: func(context.Context) (client.Client, string, error) {
 			kube, err := connect(w.config)
 			return kube, w.namespace, err
 		},
-	}, stdin, args...)
+	}, strings.NewReader(stdin), args...)
 }
 
 // try imports list as the source acme.

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/util/validation"
 
@@ -17,11 +16,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxylist"
 )
 
+// These variables keep a list's URL, the Authorization header of its download, and its user:pass off the command line.
 const (
-	envURL           = "EGRESS_LIST_URL"
-	envAuthorization = "EGRESS_LIST_AUTHORIZATION"
-	envCredentials   = "EGRESS_LIST_CREDENTIALS"
+	EnvURL           = "EGRESS_LIST_URL"
+	EnvAuthorization = "EGRESS_LIST_AUTHORIZATION"
+	EnvCredentials   = "EGRESS_LIST_CREDENTIALS"
+)
 
+const (
 	// maxSourceLength keeps the names of objects within 63 characters.
 	maxSourceLength = 40
 	// These are the limits of the Proxy's schema.
@@ -47,10 +49,11 @@ type options struct {
 	list   proxylist.Options
 	// settings apply to every Proxy.
 	settings settings
+	// given reports whether the user has set a flag. It is nil for a saved import.
+	given func(flag string) bool
 }
 
-func (o *options) register(cmd *cobra.Command) {
-	f := cmd.Flags()
+func (o *options) register(f *pflag.FlagSet) {
 	f.StringVar(&o.source, "source", "", "`NAME` of the list, such as the vendor's; labels its Proxies and Secrets and limits --prune to them")
 	f.BoolVar(&o.prune, "prune", false, "delete the source's Proxies that are not in the list, and its unused Secrets")
 	f.BoolVar(&o.force, "force", false, "prune even if that deletes more than half of the source's Proxies, or the download may have been cut off")
@@ -59,15 +62,15 @@ func (o *options) register(cmd *cobra.Command) {
 	f.StringArrayVar(&o.attrs, "attr", nil, "attribute `KEY=VALUE` for every Proxy; overrides the list; can be repeated")
 	f.DurationVar(&o.refresh, "refresh", 0, "make epx up repeat this import at this interval, and sooner if none of its proxies works")
 	o.registerReading(f)
-	completeReadingFlags(cmd)
 }
 
 // registerReading adds the flags that every command with a list has.
 func (o *options) registerReading(f *pflag.FlagSet) {
+	o.given = f.Changed
 	f.StringVar((*string)(&o.list.Format), "format", string(proxylist.Auto), "`FORMAT` of the list: "+strings.Join(proxylist.Formats(), ", "))
 	f.StringSliceVar(&o.list.Columns, "columns", nil, "`NAMES` of the fields of each line, in place of a header, such as host,port,user,pass,country; - skips a field")
 	f.StringVar(&o.list.Scheme, "scheme", "", "`SCHEME` of entries that name none or several: http (default), https or socks5")
-	f.StringVar(&o.credentialsFile, "credentials-file", "", "`FILE` with user:pass for entries without credentials; overrides "+envCredentials)
+	f.StringVar(&o.credentialsFile, "credentials-file", "", "`FILE` with user:pass for entries without credentials; overrides "+EnvCredentials)
 	f.Int32Var(&o.settings.MaxLeases, "max-concurrent-leases", 0, "maximum `NUMBER` of concurrent leases on each Proxy (default: no limit)")
 	f.BoolVar(&o.settings.Rotating, "rotating", false, "state that each new connection through a proxy gets a new address; it then serves no sessions, and is probed every 5m by default")
 	o.settings.Pricing.Register(f)
@@ -76,15 +79,8 @@ func (o *options) registerReading(f *pflag.FlagSet) {
 	f.BoolVar(&o.settings.ObserveExit, "observe-exit", false, "learn each exit address from --probe-url, which must return the caller's address")
 }
 
-func completeReadingFlags(cmd *cobra.Command) {
-	for name, values := range map[string][]string{"format": proxylist.Formats(), "scheme": proxylist.Schemes()} {
-		// This fails only for a flag that does not exist.
-		_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
-	}
-}
-
 // complete checks the flags and loads what they refer to. parseOnly says that the run will only print the parsed entries.
-func (o *options) complete(cmd *cobra.Command, parseOnly bool) error {
+func (o *options) complete(parseOnly bool) error {
 	s := &o.settings
 	o.list.Format, o.list.Scheme = proxylist.Format(strings.ToLower(string(o.list.Format))), strings.ToLower(o.list.Scheme)
 	switch {
@@ -100,11 +96,11 @@ func (o *options) complete(cmd *cobra.Command, parseOnly bool) error {
 		return invalidf("--force needs --prune")
 	case o.showSecrets && !parseOnly:
 		return invalidf("--show-secrets needs --dry-run and -o json or -o yaml")
-	case cmd.Flags().Changed("refresh") && (o.refresh < minRefresh || o.refresh > maxRefresh):
+	case o.given("refresh") && (o.refresh < minRefresh || o.refresh > maxRefresh):
 		return invalidf("--refresh must be from 1s to 720h")
 	case s.MaxLeases < 0 || s.MaxLeases > maxLeases:
 		return invalidf("--max-concurrent-leases must be from 1 to %d, or 0 for no limit", maxLeases)
-	case cmd.Flags().Changed("probe-interval") && (s.ProbeInterval < time.Second || s.ProbeInterval > 24*time.Hour):
+	case o.given("probe-interval") && (s.ProbeInterval < time.Second || s.ProbeInterval > 24*time.Hour):
 		return invalidf("--probe-interval must be from 1s to 24h")
 	case s.ProbeURL != "" && !isProbeURL(s.ProbeURL):
 		return invalidf("--probe-url must be an http or https URL without credentials or a fragment")
@@ -147,7 +143,7 @@ func (o *options) parseAttributes() error {
 }
 
 func (o *options) loadCredentials() error {
-	origin, text := envCredentials, os.Getenv(envCredentials)
+	origin, text := EnvCredentials, os.Getenv(EnvCredentials)
 	if o.credentialsFile != "" {
 		origin = "--credentials-file"
 		f, err := os.Open(o.credentialsFile)

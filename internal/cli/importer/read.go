@@ -22,16 +22,16 @@ func (o *options) locate(args []string) error {
 	case o.proxy != nil:
 		return nil
 	case len(args) == 0:
-		o.url = strings.TrimSpace(os.Getenv(envURL))
+		o.url = strings.TrimSpace(os.Getenv(EnvURL))
 	case strings.Contains(args[0], "://"):
 		o.url = strings.TrimSpace(args[0])
 	default:
 		o.file = args[0]
 	}
 	if len(args) == 0 && o.url == "" {
-		return invalidf("give a file, a URL or - for standard input, or set %s", envURL)
+		return invalidf("give a file, a URL or - for standard input, or set %s", EnvURL)
 	}
-	o.authorization = strings.TrimSpace(os.Getenv(envAuthorization))
+	o.authorization = strings.TrimSpace(os.Getenv(EnvAuthorization))
 	return nil
 }
 

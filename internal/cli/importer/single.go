@@ -18,7 +18,7 @@ const (
 )
 
 // ReadProxyArgument returns the proxy that a flag on the command line names, and warns on stderr if the argument has credentials. The
-// scheme of the result can be empty. Errors are like those of Command, and quote nothing of the value.
+// scheme of the result can be empty. Errors are like those of Import.Run, and quote nothing of the value.
 func ReadProxyArgument(flag, value string, stderr io.Writer) (proxylist.Entry, error) {
 	e, err := readProxy(flag, value)
 	// A user name without a password is an API key.

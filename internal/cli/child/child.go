@@ -1,0 +1,64 @@
+// Package child starts other processes: the user's command or editor, and epx itself in the background.
+package child
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"runtime"
+	"syscall"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+)
+
+// Find returns the error that Run would return for a command that does not exist.
+func Find(name string) error {
+	if _, err := exec.LookPath(name); err != nil {
+		return exit.WithCode(127, err)
+	}
+	return nil
+}
+
+// Run runs a command and waits for it. Without stay, it replaces this process if the system can. The command's own exit code is returned
+// as an exit.Silent error, and a failure to start it has the code 126 or 127.
+func Run(streams output.Streams, args []string, stay bool) error {
+	path, err := exec.LookPath(args[0])
+	if err != nil {
+		return exit.WithCode(127, err)
+	}
+	if !stay && runtime.GOOS != "windows" {
+		return exit.WithCode(126, fmt.Errorf("%s: %w", args[0], syscall.Exec(path, args, os.Environ()))) //nolint:gosec // the user's own command
+	}
+	child := exec.Command(path, args[1:]...) //nolint:gosec,noctx // the user's own command, which decides how to end
+	child.Stdin, child.Stdout, child.Stderr = streams.In, streams.Out, streams.Notes
+	signals := make(chan os.Signal, 8)
+	for _, s := range commandSignals() {
+		// A signal that is ignored, as under nohup, stays ignored for the command only if this process does not handle it.
+		if !signal.Ignored(s) {
+			signal.Notify(signals, s)
+		}
+	}
+	finished, err := startChild(child)
+	if err != nil {
+		return exit.WithCode(126, fmt.Errorf("%s: %w", args[0], err))
+	}
+	defer finished()
+	go func() {
+		for s := range signals {
+			if !sentByTerminal(s) {
+				_ = child.Process.Signal(s)
+			}
+		}
+	}()
+	var ended *exec.ExitError
+	if err = child.Wait(); !errors.As(err, &ended) {
+		return err
+	}
+	if status, ok := ended.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+		return exit.Silent(128 + int(status.Signal()))
+	}
+	return exit.Silent(ended.ExitCode())
+}

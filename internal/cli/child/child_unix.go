@@ -1,0 +1,58 @@
+//go:build unix
+
+package child
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// watchdogScript reads a process ID, and terminates that process when its own input ends.
+const watchdogScript = `read -r pid || exit; read -r _; kill -s TERM "$pid"`
+
+// startChild starts the command. Until finished is called, the command gets SIGTERM if this process is killed, because each of its
+// remaining requests would fail. A shell sends that signal, and the command also runs if there is none. The parent-death signal of
+// Linux would be repeated as the threads of this process end, and many crawlers lose their output on a second SIGTERM.
+func startChild(child *exec.Cmd) (finished func(), err error) {
+	watchdog := exec.Command("/bin/sh", "-c", watchdogScript) //nolint:noctx // it must outlive this process
+	watchdog.Env = []string{}
+	watchdog.SysProcAttr = OwnSession()
+	input, err := watchdog.StdinPipe()
+	if err != nil || watchdog.Start() != nil {
+		return func() {}, child.Start()
+	}
+	finished = func() {
+		_ = watchdog.Process.Kill()
+		_ = watchdog.Wait()
+	}
+	if err := child.Start(); err != nil {
+		finished()
+		return nil, err
+	}
+	fmt.Fprintln(input, child.Process.Pid)
+	return finished, nil
+}
+
+// commandSignals are meant for the command, and must not end this process before it.
+func commandSignals() []os.Signal {
+	return []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2}
+}
+
+// sentByTerminal reports whether a signal is taken for a key press, which the command has received too. Many crawlers stop
+// without saving their state on a second Ctrl-C.
+func sentByTerminal(s os.Signal) bool {
+	if s != syscall.SIGINT && s != syscall.SIGQUIT {
+		return false
+	}
+	terminal, err := os.Open("/dev/tty")
+	if err != nil {
+		return false
+	}
+	defer terminal.Close() //nolint:errcheck // only queried
+	foreground, err := unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCGPGRP)
+	return err == nil && foreground == syscall.Getpgrp()
+}

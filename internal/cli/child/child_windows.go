@@ -1,0 +1,62 @@
+package child
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/windows"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+)
+
+// startChild adapts a command to Windows and starts it. Until finished is called, killing this process also kills the command.
+func startChild(child *exec.Cmd) (finished func(), err error) {
+	if through.IsBatchFile(child.Path) {
+		line, err := through.BatchCommandLine(filepath.Clean(child.Path), child.Args[1:])
+		if err != nil {
+			return nil, err
+		}
+		system, err := windows.GetSystemDirectory()
+		if err != nil {
+			return nil, err
+		}
+		child.Path = filepath.Join(system, "cmd.exe")
+		child.SysProcAttr = &syscall.SysProcAttr{CmdLine: line}
+	}
+	untie := tieChildren()
+	if err := child.Start(); err != nil {
+		untie()
+		return nil, err
+	}
+	return untie, nil
+}
+
+// tieChildren puts this process into a job, which later children inherit and which Windows kills when this process ends. After untie,
+// what the command has left in the background keeps running, as on other systems. The command also runs if Windows denies the job.
+func tieChildren() (untie func()) {
+	job, err := windows.CreateJobObject(nil, nil)
+	if err != nil {
+		return func() {}
+	}
+	limit := func(flags uint32) {
+		info := new(windows.JOBOBJECT_EXTENDED_LIMIT_INFORMATION)
+		var pinner runtime.Pinner // The call takes the address as a number, so it must not move.
+		pinner.Pin(info)
+		defer pinner.Unpin()
+		info.BasicLimitInformation.LimitFlags = flags | windows.JOB_OBJECT_LIMIT_BREAKAWAY_OK
+		_, _ = windows.SetInformationJobObject(job, windows.JobObjectExtendedLimitInformation, uintptr(unsafe.Pointer(info)), uint32(unsafe.Sizeof(*info)))
+	}
+	limit(windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE)
+	_ = windows.AssignProcessToJobObject(job, windows.CurrentProcess())
+	return func() { limit(0) }
+}
+
+// commandSignals are meant for the command, and must not end this process before it.
+func commandSignals() []os.Signal { return []os.Signal{os.Interrupt, syscall.SIGTERM} }
+
+// sentByTerminal is always true, because Windows tells every process of a console about Ctrl-C and about its closing.
+func sentByTerminal(os.Signal) bool { return true }

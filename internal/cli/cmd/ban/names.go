@@ -1,0 +1,44 @@
+package ban
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// fullName returns namespace/name for a proxy or an exit address. A full name is not looked up, because a pool may already have
+// replaced that proxy.
+func fullName(ctx context.Context, in *factory.Installation, c *factory.API, arg string) (string, error) {
+	if namespace, name, _ := strings.Cut(arg, "/"); namespace != "" && name != "" && !strings.Contains(name, "/") {
+		return arg, nil
+	}
+	proxies, err := proxiesNamed(ctx, in, c, arg)
+	if err != nil {
+		return "", err
+	}
+	if len(proxies) > 1 {
+		return "", exit.Usagef("%d proxies have the address %s; name the session's proxy as namespace/name", len(proxies), arg)
+	}
+	return proxies[0].Namespace + "/" + proxies[0].Name, nil
+}
+
+// proxiesNamed returns the proxy with a name, or all with an exit address. Where the exit is unknown, the address that
+// clients connect to stands for it.
+func proxiesNamed(ctx context.Context, in *factory.Installation, c *factory.API, arg string) ([]client.Proxy, error) {
+	proxies, err := factory.Collect(c.Proxies(ctx, client.ListOptions{Namespace: in.Namespace(), PageSize: 1000}))
+	if err != nil {
+		return nil, err
+	}
+	proxies = slices.DeleteFunc(proxies, func(p client.Proxy) bool {
+		return arg == "" || arg != cmp.Or(p.ExitAddress, p.IP) && arg != p.Namespace+"/"+p.Name && arg != in.DisplayName(p.Namespace, p.Name)
+	})
+	if len(proxies) == 0 {
+		return nil, exit.NotFoundf("no proxy has the name or the exit address %q; epx get proxies lists them", arg)
+	}
+	return proxies, nil
+}

@@ -1,0 +1,153 @@
+package ban
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// UnbanOptions are the inputs of epx unban.
+type UnbanOptions struct {
+	*factory.Factory
+	// args has the proxy or the exit address, if there is one.
+	args   []string
+	target string
+}
+
+// NewUnban returns the command epx unban.
+func NewUnban(f *factory.Factory) *cobra.Command {
+	o := &UnbanOptions{Factory: f}
+	cmd := &cobra.Command{
+		Use:   "unban [PROXY | EXIT-ADDRESS]",
+		Short: "End cooldowns",
+		Long: `End the cooldowns of one exit, those for one site, or those of one exit for one
+site. Gateways also try the exits again that they have set aside, and the pools
+and lists that the site has blocked. With --target, the rate that was learned
+for the site is forgotten.`,
+		Example: `  epx unban 203.0.113.9
+  epx unban --target shop.example`,
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: f.CompleteNames(&v1alpha1.ProxyList{}),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.args = args
+			return runUnban(cmd.Context(), o)
+		},
+	}
+	cmd.Flags().StringVar(&o.target, "target", "", "end only the cooldowns for this `HOST` and the other hosts of its Site")
+	return cmd
+}
+
+func runUnban(ctx context.Context, o *UnbanOptions) (err error) {
+	if len(o.args) == 0 && o.target == "" {
+		return exit.Usagef("name a proxy, an exit address or --target")
+	}
+	if o.target, err = cmdline.CanonicalTarget(o.target); err != nil {
+		return err
+	}
+	return o.unban(ctx)
+}
+
+func (o *UnbanOptions) unban(ctx context.Context) error {
+	c, err := o.Installation.API(ctx)
+	if err != nil {
+		return err
+	}
+	var named []client.Proxy
+	if len(o.args) > 0 {
+		if named, err = proxiesNamed(ctx, o.Installation, c, o.args[0]); err != nil {
+			return err
+		}
+	}
+	// The lists before and after show what has ended, because only the operator knows which hosts share a cooldown.
+	before, err := cooldownsOf(ctx, c, named)
+	if err != nil {
+		return err
+	}
+	if named == nil {
+		err = o.clearTarget(ctx, c, o.target, before)
+	} else {
+		err = clearProxies(ctx, c, named, o.target)
+	}
+	if err != nil {
+		return err
+	}
+	after, err := cooldownsOf(ctx, c, named)
+	if err != nil {
+		return err
+	}
+	ended, wider := compareCooldowns(before, after, o.target)
+	fmt.Fprintf(o.Out, "Ended %s.\n", output.Counted(ended, "cooldown", "cooldowns"))
+	if o.target != "" {
+		fmt.Fprintf(o.Notes, "The gateways also forget the pauses, blocked groups and learned rates of %s.\n", o.target)
+	}
+	if wider > 0 {
+		fmt.Fprintf(o.Notes, "%s for a parent domain or for every site; see epx get cooldowns.\n", output.Counted(wider, "cooldown remains", "cooldowns remain"))
+	}
+	return nil
+}
+
+type cooldownName struct{ namespace, proxy, target string }
+
+// compareCooldowns counts the cooldowns for target that have ended, and the wider ones that remain. Those of other sites can end at
+// the same time, so they are left out.
+func compareCooldowns(before, after map[cooldownName]struct{}, target string) (ended, wider int) {
+	covers := policy.Target{Host: target}.CoveredBy
+	for cd := range before {
+		_, remains := after[cd]
+		if !remains && (target == "" || cd.target != policy.EveryTarget && covers(cd.target)) {
+			ended++
+		}
+	}
+	for cd := range after {
+		if target != "" && cd.target != target && covers(cd.target) {
+			wider++
+		}
+	}
+	return ended, wider
+}
+
+// cooldownsOf returns the cooldowns of proxies, or of all proxies if that is nil.
+func cooldownsOf(ctx context.Context, c *factory.API, proxies []client.Proxy) (map[cooldownName]struct{}, error) {
+	all, err := c.CooldownsFor(ctx, "")
+	names := map[cooldownName]struct{}{}
+	for _, cd := range all {
+		if proxies == nil || slices.ContainsFunc(proxies, func(p client.Proxy) bool { return p.Namespace == cd.Namespace && p.Name == cd.Name }) {
+			names[cooldownName{cd.Namespace, cd.Name, cd.Target}] = struct{}{}
+		}
+	}
+	return names, err
+}
+
+// clearTarget clears target on every proxy. An older operator cannot do that at once, so it is asked for each of the cooldowns.
+func (o *UnbanOptions) clearTarget(ctx context.Context, c *factory.API, target string, cooldowns map[cooldownName]struct{}) error {
+	if err := c.ClearTarget(ctx, o.Namespace(), target); !errors.Is(err, client.ErrNotFound) {
+		return err
+	}
+	var cooling []client.Proxy
+	for cd := range cooldowns {
+		if cd.target == target {
+			cooling = append(cooling, client.Proxy{Namespace: cd.namespace, Name: cd.proxy})
+		}
+	}
+	return clearProxies(ctx, c, cooling, target)
+}
+
+func clearProxies(ctx context.Context, c *factory.API, proxies []client.Proxy, target string) error {
+	for _, p := range proxies {
+		if err := c.ClearCooldowns(ctx, p.Namespace, p.Name, target); err != nil && !errors.Is(err, client.ErrNotFound) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,56 @@
+package budget
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
+)
+
+// GetOptions are the inputs of epx get budgets.
+type GetOptions struct {
+	*factory.Factory
+	names []string
+}
+
+// NewGet returns the command epx get budgets.
+func NewGet(f *factory.Factory) *cobra.Command {
+	o := &GetOptions{Factory: f}
+	return &cobra.Command{
+		Use: "budgets [NAME...]", Aliases: []string{"budget"}, Short: "List budgets with what they have spent",
+		Long: `List budgets with what they have spent and when they refill. The amounts can be
+a few seconds old. A warning follows for each budget that is nearly spent, misses
+traffic that it should count, or would be refilled by a restart of the operator.`,
+		ValidArgsFunction: f.CompleteNames(&v1alpha1.BudgetList{}),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.names = args
+			return runGet(cmd.Context(), o)
+		},
+	}
+}
+
+func runGet(ctx context.Context, o *GetOptions) error {
+	var all v1alpha1.BudgetList
+	if err := o.Installation.Objects().List(ctx, &all); err != nil {
+		return err
+	}
+	budgets, err := factory.Named(o.Installation, "budget", all.Items, o.names, func(b v1alpha1.Budget) (string, string) { return b.Namespace, b.Name })
+	if err != nil {
+		return err
+	}
+	for i := range budgets {
+		objects.PrintableBudget(&budgets[i])
+	}
+	err = output.List(o.Streams, budgets, "There are no budgets. Add one with epx create budget.", report.BudgetHeader, report.BudgetRow(o.Installation))
+	if o.Format == output.Text {
+		for i := range budgets {
+			output.Warn(o.Notes, report.BudgetWarnings(o.Installation, &budgets[i])...)
+		}
+	}
+	return err
+}

@@ -1,0 +1,107 @@
+// Package savedflags converts between a command line and the flags that --save keeps in the data directory.
+package savedflags
+
+import (
+	"fmt"
+	"maps"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
+)
+
+// Set is the flags of one command.
+type Set struct {
+	command    string
+	all, local *pflag.FlagSet
+}
+
+// Of returns the flags of cmd, whose command line has been parsed.
+func Of(cmd *cobra.Command) Set {
+	return Set{command: cmd.CommandPath(), all: cmd.Flags(), local: cmd.LocalFlags()}
+}
+
+// canSave reports whether a flag describes the installation, and not one start of it.
+func (s Set) canSave(name string) bool {
+	f := s.local.Lookup(name)
+	return name == "namespace" || f != nil && !f.Hidden && !slices.Contains([]string{"save", "detach", "demo", "help"}, name)
+}
+
+// Given returns the given flags that can be saved, with absolute paths.
+func (s Set) Given() (given standalone.Flags, err error) {
+	given = standalone.Flags{}
+	s.all.Visit(func(f *pflag.Flag) {
+		if !s.canSave(f.Name) {
+			return
+		}
+		given[f.Name] = []string{f.Value.String()}
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			given[f.Name] = slices.Clone(list.GetSlice())
+		}
+	})
+	for name, values := range given {
+		for i, value := range values {
+			if !namesFile(name, value) {
+				continue
+			}
+			if values[i], err = filepath.Abs(value); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return given, nil
+}
+
+func namesFile(flag, value string) bool {
+	if flag == importer.ProxiesFlag {
+		return importer.IsPath(value)
+	}
+	return value != "" && value != "-" && (flag == "filename" || strings.HasSuffix(flag, "-file"))
+}
+
+// Take sets the saved flags that the command line does not have, and describes them without their secrets.
+func (s Set) Take(saved standalone.Flags) (taken []string, _ error) {
+	for _, name := range slices.Sorted(maps.Keys(saved)) {
+		if !s.canSave(name) {
+			return nil, fmt.Errorf("%s cannot save a flag %q", s.command, name)
+		}
+		if s.all.Changed(name) {
+			continue
+		}
+		f := s.all.Lookup(name)
+		for _, value := range saved[name] {
+			if err := f.Value.Set(value); err != nil {
+				return nil, fmt.Errorf("--%s: %w", name, err)
+			}
+			f.Changed = true
+			taken = append(taken, output.ShellQuote("--"+name+"="+withoutSecrets(name, value)))
+		}
+	}
+	return taken, nil
+}
+
+// withoutSecrets leaves only the scheme and the host of a URL that ends a value.
+func withoutSecrets(flag, value string) string {
+	if flag == importer.ProxyFlag && value != "env" { // A proxy's password need not be where a URL has it.
+		return "..."
+	}
+	before, rest, isURL := strings.Cut(value, "://")
+	if !isURL {
+		return value
+	}
+	u, err := url.Parse("//" + rest)
+	switch {
+	case err != nil:
+		return before + "://..."
+	case u.Host == rest:
+		return value
+	}
+	return before + "://" + u.Host + "/..."
+}

@@ -1,0 +1,87 @@
+package pool
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxytls"
+)
+
+// credentials makes pool refer to its Secret, and returns that Secret if it has to be generated.
+func (o *CreateOptions) credentials(pool *v1alpha1.ProxyPool) *corev1.Secret {
+	if o.noAuth {
+		return nil
+	}
+	auth := &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: o.authSecret}}
+	if pool.Spec.Template.Spec.Auth = auth; o.authSecret != "" {
+		return nil
+	}
+	auth.SecretRef.Name = pool.Name + "-auth"
+	return &corev1.Secret{
+		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
+		ObjectMeta: metav1.ObjectMeta{Name: auth.SecretRef.Name, Labels: map[string]string{
+			v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue, v1alpha1.LabelPool: pool.Name,
+		}},
+		Type:       corev1.SecretTypeBasicAuth,
+		StringData: map[string]string{"username": "crawler", "password": rand.Text()},
+	}
+}
+
+// ensureSecret keeps the Secret of an earlier pool with this name, whose orphaned members may still use it.
+func ensureSecret(ctx context.Context, c kube.Client, secret *corev1.Secret) error {
+	if err := c.Create(ctx, secret); !apierrors.IsAlreadyExists(err) {
+		return err
+	}
+	var existing corev1.Secret
+	err := c.Get(ctx, kube.ObjectKeyFromObject(secret), &existing)
+	switch {
+	case err != nil || existing.Labels[v1alpha1.LabelPool] == secret.Labels[v1alpha1.LabelPool]:
+		return err
+	case secret.Type == corev1.SecretTypeTLS:
+		return fmt.Errorf("the Secret %s already exists; choose another name for the pool", secret.Name)
+	}
+	return fmt.Errorf("the Secret %s already exists; pass --auth-secret %[1]s to use it, or choose another name for the pool", secret.Name)
+}
+
+// encryption makes pool refer to a new certificate if --tls is set, and returns its Secret or nil.
+func (o *CreateOptions) encryption(pool *v1alpha1.ProxyPool) (*corev1.Secret, error) {
+	if !o.tls {
+		return nil, nil
+	}
+	secret, err := proxytls.NewSecret(pool.Name + "-tls")
+	if err != nil {
+		return nil, err
+	}
+	secret.Labels[v1alpha1.LabelPool] = pool.Name
+	pool.Spec.Template.Spec.TLS = &v1alpha1.ProxyTLS{SecretRef: v1alpha1.SecretRef{Name: secret.Name}}
+	return secret, nil
+}
+
+// checkEncryption rejects --tls where the certificate cannot reach the proxies, and warns of cloud VMs without it.
+func (o *CreateOptions) checkEncryption(ctx context.Context, spec *v1alpha1.ProxyTemplateSpec) error {
+	providerType := objects.ProviderType(ctx, o.Installation, spec.Provider)
+	switch {
+	case spec.TLS == nil:
+		if objects.IsCloud(providerType) {
+			fmt.Fprintln(o.Notes, "Warning: without --tls, the proxies' password and the names of the sites cross the network unencrypted.")
+		}
+	case providerType == "kubernetes":
+		return exit.Usagef("--tls is not supported for Pods")
+	case spec.CloudInit != nil:
+		if !proxytls.Delivers(spec.CloudInit.Inline) {
+			return exit.Usagef("--tls needs a --cloud-init file that uses ${PROXY_TLS_CERT} and ${PROXY_TLS_KEY}")
+		}
+	case providerType != "local" && providerType != "":
+		return exit.Usagef("--tls cannot be combined with --cloud-init none, because cloud-init gives the VMs their certificate")
+	}
+	return nil
+}

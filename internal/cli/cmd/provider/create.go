@@ -1,0 +1,65 @@
+// Package provider implements epx create provider, which adds a cloud to the providers file of epx up or updates it.
+//
+// A run completes the provider from the cloud's responses and checks it there before it touches the file. New credentials get a new
+// file, so replacing the providers file is the only step that the operator sees, and the only one to undo.
+package provider
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+)
+
+// NewCreate returns the command epx create provider.
+func NewCreate(f *factory.Factory) *cobra.Command {
+	o := &CreateOptions{Factory: f}
+	cmd := &cobra.Command{
+		Use:   "provider NAME --type TYPE --source-range ADDRESS",
+		Short: "Add a cloud account to the providers file of epx up",
+		Long: `Add a cloud account to the providers file of epx up. The command checks the
+credentials with the cloud, copies them into the data directory, and waits until
+a running operator uses the provider. If that fails, the file stays as it was.
+It reads these variables:
+
+  hetzner       HCLOUD_TOKEN, HCLOUD_ENDPOINT
+  digitalocean  DIGITALOCEAN_ACCESS_TOKEN or DIGITALOCEAN_TOKEN, DIGITALOCEAN_API_URL
+  aws           AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, or else
+                AWS_PROFILE or the default profile; AWS_REGION, AWS_ENDPOINT_URL
+  gcp           GOOGLE_APPLICATION_CREDENTIALS, or else gcloud's application default
+                credentials; GOOGLE_CLOUD_PROJECT, CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE
+
+A Hetzner project gets an SSH key with a label that identifies it, unless it has
+one. An AWS profile with temporary credentials is named instead of copied.
+
+Running the command again updates the provider from the flags that you pass and
+from the variables for credentials and endpoints. All other keys and comments stay.
+Moving it to another account, project, region or endpoint needs --type.`,
+		Example: `  HCLOUD_TOKEN=... epx create provider hetzner --type hetzner --source-range "$MY_ADDRESS"
+
+  # After your address has changed
+  epx create provider hetzner --source-range "$MY_ADDRESS"`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.given = cmd.Flags().Changed
+			o.name = args[0]
+			return runCreate(cmd.Context(), o)
+		},
+	}
+	o.register(cmd)
+	return cmd
+}
+
+func runCreate(ctx context.Context, o *CreateOptions) error {
+	host, err := providersHost(o.Installation)
+	if err != nil {
+		return err
+	}
+	if err := o.complete(); err != nil {
+		return err
+	}
+	r := creation{CreateOptions: o, host: host}
+	return r.create(ctx)
+}

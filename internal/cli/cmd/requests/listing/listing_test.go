@@ -1,0 +1,100 @@
+package listing
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+func TestRequests_Text(t *testing.T) {
+	now := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
+	ok := client.RequestEnding{Result: "ok", Status: 200}
+	refused := client.RequestEnding{Result: "banned", Status: 403}
+	requests := []client.RecentRequest{
+		{
+			Time: now.Add(-4 * time.Hour), DurationMillis: 30_000, Principal: "default", Method: "CONNECT", Host: "shop.example",
+			RequestEnding: client.RequestEnding{Result: "failed", Status: 503, Error: "no_proxy"},
+		},
+		{
+			Time: now, DurationMillis: 87, Principal: "team", Session: "cart", Method: "GET", Host: "shop.example", Path: "/é\x1b[2J\u009b\u202e",
+			RequestEnding: ok, OmittedTries: 1,
+			Tries: []client.RecentTry{
+				{Proxy: "default/own-x7k2p", RequestEnding: client.RequestEnding{Result: "banned", Status: 200, Rule: "default/shop\x1b#1"}, Verdict: "refused"},
+				{Proxy: "default/acme", Exit: "k3j2", Tier: 1, RequestEnding: ok},
+			},
+		},
+		{
+			Time: now, DurationMillis: 9, Principal: "default", Method: "GET", Host: "shop.example", Path: "/admin", RequestEnding: refused,
+			Tries: []client.RecentTry{
+				{Proxy: "default/a", RequestEnding: refused, Verdict: "paused"},
+				{Proxy: "default/b", RequestEnding: refused, Verdict: "forbidden"},
+				{Proxy: "default/c", RequestEnding: refused},
+			},
+		},
+	}
+	const want = `TIME      RESULT             TOOK  REQUEST
+2030-01-01
+23:04:05  failed 503        30.0s  CONNECT shop.example
+  error no_proxy
+2030-01-02
+03:04:05  ok 200             87ms  GET shop.example/é%1B[2J%C2%9B%E2%80%AE
+  principal team, session cart, 1 earlier try not kept
+  2. default/own-x7k2p: banned 200, rule default/shop #1,
+     the site refuses this exit
+  3. default/acme exit k3j2 (tier 1): ok 200
+03:04:05  forbidden 403       9ms  GET shop.example/admin
+  1. default/a: banned 403, the exit is paused until a test works
+  2. default/b: forbidden 403, the site forbids this URL
+  3. default/c: forbidden 403
+`
+	var out strings.Builder
+	p := NewPrinter(&out, nil, "", now)
+	p.Stream(Escape(requests[:1]))
+	p.Stream(Escape(requests[1:]))
+	if out.String() != want {
+		t.Errorf("got\n%s\nwant\n%s", &out, want)
+	}
+}
+
+func TestRequests_NotesEachTroubleOnce(t *testing.T) {
+	var notes strings.Builder
+	p := NewPrinter(nil, &notes, "", time.Time{})
+	p.NoteGateways(&client.RecentRequests{Gateways: 2})
+	p.NoteOutage(errors.New("reset"))
+	p.NoteOutage(errors.New("refused"))
+	for _, page := range []client.RecentRequests{{}, {}, {Gateways: 2, SilentGateways: 1}, {Gateways: 2}, {Gateways: 2}} {
+		p.NoteGateways(&page)
+	}
+	const want = `The operator is not available; retrying. The error was: reset
+No gateway is connected to the operator.
+No response from 1 of 2 gateways, which may be busy or of an older release.
+All connected gateways respond again.
+`
+	if notes.String() != want {
+		t.Errorf("got\n%s", &notes)
+	}
+}
+
+func TestRequests_ExplainsKindsOfTriesAndEndingsWithoutAStatus(t *testing.T) {
+	failed := func(code string) client.RequestEnding { return client.RequestEnding{Result: "failed", Error: code} }
+	got := NewPrinter(nil, nil, "", time.Time{}).Text([]client.RecentRequest{{
+		Principal: "default", Method: "GET", Host: "shop.example", RequestEnding: failed("client_left"),
+		Tries: []client.RecentTry{
+			{Proxy: "ns/a", RequestEnding: failed("overtaken")},
+			{Proxy: "ns/b", RequestEnding: failed("http_response_incomplete"), Kind: "second"},
+			{Proxy: "ns/c", RequestEnding: client.RequestEnding{Result: "ok", Status: 206}, Kind: "resumed"},
+		},
+	}})
+	const want = `
+  the client stopped waiting (client_left)
+  1. ns/a: canceled, another try was quicker (overtaken)
+  2. ns/b: failed, the body broke off (http_response_incomplete), second try
+  3. ns/c: ok 206, resumed try
+`
+	if !strings.HasSuffix(got, want) {
+		t.Errorf("got\n%s", got)
+	}
+}

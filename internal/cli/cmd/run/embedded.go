@@ -1,0 +1,121 @@
+package run
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/child"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/embedded"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
+)
+
+// runEmbedded runs a command behind a gateway in this process, and says afterwards how the crawl has gone.
+func runEmbedded(ctx context.Context, o *Options) error {
+	for _, name := range []string{"as", "pool", "api", "kubeconfig", "context", "data-dir"} {
+		if o.given(name) {
+			return exit.Usagef("--%s does not apply with --proxies, --proxy or -f, which run a gateway of their own; use epx serve or epx up", name)
+		}
+	}
+	if _, err := o.route.Parameters(""); err != nil {
+		return err
+	}
+	if o.route.Session != "" && o.inputs.List.Rotating() && len(o.inputs.Files) == 0 {
+		return exit.Usagef("--session cannot be combined with --rotating, because no address lasts; for a vendor with session IDs, use epx create vendor")
+	}
+	if err := o.inputs.List.CheckProxyArgument(o.Notes); err != nil {
+		return err
+	}
+	if err := child.Find(o.command[0]); err != nil {
+		return err
+	}
+	began := time.Now()
+	instance, in, err := o.startEmbedded(ctx)
+	if err != nil {
+		return err
+	}
+	defer instance.Stop()
+	if err := explainWait(instance.AwaitProxies(ctx, o.route.Attributes), &o.route); err != nil {
+		return err
+	}
+	l := launch{Options: o, stays: true}
+	if l.trustDir, err = os.MkdirTemp("", "epx-"); err != nil {
+		return fmt.Errorf("storing the CA bundle: %w", err)
+	}
+	defer os.RemoveAll(l.trustDir) //nolint:errcheck // it holds no secret
+	stopReporting := instance.ReportOutages(ctx, o.route.Attributes)
+	err = l.start(ctx, in)
+	stopReporting()
+	// A silent error is only the command's exit code.
+	if err == nil || exit.IsSilent(err) {
+		if failure := o.summarize(context.WithoutCancel(ctx), in, instance, began); failure != nil {
+			fmt.Fprintln(o.Notes, "epx: the summary is incomplete:", output.Printable(failure.Error(), ""))
+		}
+	}
+	return err
+}
+
+// startEmbedded starts a gateway that keeps nothing, and directs the command's variables to it.
+func (o *Options) startEmbedded(ctx context.Context) (*embedded.Instance, *factory.Installation, error) {
+	read, err := o.inputs.Read(ctx, o.Streams, o.Namespace())
+	if err != nil {
+		return nil, nil, err
+	}
+	certificate, key, err := authority.Generate(time.Now())
+	if err != nil {
+		return nil, nil, err
+	}
+	ca, err := authority.Parse(certificate, key)
+	if err != nil {
+		return nil, nil, err
+	}
+	var gatewayLog io.Writer
+	if read.Gateway.AccessLog { // A run has no log files.
+		gatewayLog = output.PrintableWriter(o.Notes)
+	}
+	anyPort, token := netip.MustParseAddrPort("127.0.0.1:0"), rand.Text()
+	instance, err := embedded.Start(ctx, embedded.Options{
+		Inputs: read, Listen: anyPort, APIListen: anyPort, Token: token, GatewayToken: rand.Text(), KeepFailures: true,
+		GatewayLog: gatewayLog,
+		Authority:  func() *authority.Authority { return ca },
+		Notify:     func(text string) { fmt.Fprintln(o.Notes, output.Printable(text, "")) },
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	err = errors.Join(importer.HideVariables(), os.Unsetenv("EPX_DATA_DIR"), os.Setenv("EGRESS_API", instance.API), os.Setenv("DISCOVERY_TOKEN", token))
+	if err != nil {
+		instance.Stop()
+		return nil, nil, err
+	}
+	return instance, o.Installation.Embedded(instance.Client, instance.API), nil
+}
+
+// explainWait adds the remedy to an error of AwaitProxies.
+func explainWait(err error, r *route.Flags) error {
+	failures, noneWorks := errors.AsType[*embedded.NoneWorksError](err)
+	switch {
+	case noneWorks && failures.AtProxy:
+		return exit.Unreachablef("%w", err)
+	case noneWorks && failures.Reason == v1alpha1.ReasonTLSFailed:
+		return exit.Unreachablef("%w\nIf the probe URL has a certificate from a private authority, pass --site-ca-file. Otherwise choose another with --probe-url.", err)
+	case noneWorks:
+		return exit.Unreachablef("%w\nIf the proxies cannot reach the probe URL, choose another with --probe-url, or with spec.healthCheck.url in a file.", err)
+	case errors.Is(err, embedded.ErrNoProxies) && len(r.Attributes) > 0:
+		return exit.Usagef("no proxy has the attributes of --attr; epx import --dry-run -o yaml shows those of a list")
+	case errors.Is(err, embedded.ErrNoProxies):
+		return exit.Usagef("the files have no Proxy that takes requests; add one, or give a list with --proxies")
+	}
+	return err
+}

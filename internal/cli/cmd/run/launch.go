@@ -1,0 +1,112 @@
+package run
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/child"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+)
+
+// launch is one command of epx run.
+type launch struct {
+	*Options
+	gateway *route.Gateway
+	// trustDir gets the files of the CA. If it is empty, the user's cache does.
+	trustDir string
+	// stays says that this process must outlive the command.
+	stays bool
+}
+
+const unusedGateway = "epx: the command ended without using the gateway; if it made requests, they went out directly"
+
+// start finds the gateway, and runs the command.
+func (l launch) start(ctx context.Context, in *factory.Installation) (err error) {
+	// The variable can also be left from the start of epx serve.
+	if err := os.Unsetenv(importer.EnvProxy); err != nil {
+		return err
+	}
+	if l.gateway, err = route.Find(ctx, in, &l.route); err != nil {
+		return err
+	}
+	if l.route.Inspected() {
+		if err := l.setTrustVariables(); err != nil {
+			return err
+		}
+	}
+	return l.run(ctx)
+}
+
+// run runs the command, behind a local port if it needs one.
+func (l launch) run(ctx context.Context) error {
+	if notice := through.NodeNotice(ctx, l.command[0]); notice != "" {
+		fmt.Fprintln(l.Notes, "epx:", notice)
+	}
+	// Many clients cannot use TLS to a proxy, or would not trust its certificate.
+	if !l.forward && !l.gateway.InCluster() && l.gateway.URL.Scheme != "https" {
+		if err := l.setVariables(); err != nil {
+			return err
+		}
+		return child.Run(l.Streams, l.command, l.stays)
+	}
+	// The command may need the proxy while it handles a signal.
+	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	port, err := l.openPort(ctx)
+	if err != nil {
+		return err
+	}
+	if err := l.setVariables(); err != nil {
+		return err
+	}
+	if l.forward {
+		trustStore, err := l.setJavaOptions(port)
+		if trustStore != "" {
+			defer os.Remove(trustStore) //nolint:errcheck // it holds no secret
+		}
+		if err != nil {
+			return err
+		}
+	}
+	err = child.Run(l.Streams, l.command, true)
+	failedToStart := exit.HasCode(err) && !exit.IsSilent(err)
+	if !port.Used() && !failedToStart {
+		fmt.Fprintln(l.Notes, unusedGateway)
+	}
+	return err
+}
+
+// openPort opens a local port until ctx ends, and makes it the gateway's URL.
+func (l launch) openPort(ctx context.Context) (*through.Port, error) {
+	dial, err := l.gateway.Dialer(ctx)
+	if err != nil {
+		return nil, err
+	}
+	local := &url.URL{Scheme: "http", User: l.gateway.URL.User}
+	var added *url.Userinfo
+	if l.forward {
+		added, local.User = local.User, nil
+	}
+	port, err := through.OpenPort(ctx, dial, added, noteUnreachable(l.Notes))
+	if err != nil {
+		return nil, err
+	}
+	local.Host = port.Address.String()
+	l.gateway.URL = local
+	return port, nil
+}
+
+// noteUnreachable returns what a local port calls when it cannot reach the gateway.
+func noteUnreachable(notes io.Writer) func(error) {
+	return func(err error) {
+		fmt.Fprintln(notes, "epx: the gateway is not reachable:", output.Printable(err.Error(), ""))
+	}
+}

@@ -1,0 +1,120 @@
+package run
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/apiobjects"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/embedded"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// mostSummarizedSites bounds the sites in the summary of a run.
+const mostSummarizedSites = 5
+
+// failingProxies describes the proxies that have failed their last probe, if there are any.
+func failingProxies(f embedded.Failures) []string {
+	if f.Failing == 0 {
+		return nil
+	}
+	line := fmt.Sprintf("%d of %s failed the last health check", f.Failing, output.Counted(f.Proxies, "proxy", "proxies"))
+	if f.Failing > 1 {
+		line += fmt.Sprintf(", %d of them like this", f.Alike)
+	}
+	return []string{line + ": " + f.Message}
+}
+
+// summarize stops the gateway, and prints the pages, the failures, the cost, the failing or unusual proxies and what troubled sites have done.
+// A local port has said already if it was not used.
+func (o *Options) summarize(ctx context.Context, in *factory.Installation, instance *embedded.Instance, since time.Time) error {
+	c := instance.Client
+	// A gateway takes its requests and its findings about sites with it. Its usage and its findings about proxies, pages and given-up hosts
+	// are complete only once it has stopped.
+	recent := summary.ReadTrouble(ctx, c)
+	sites, err := report.ReadTroubledSites(ctx, c, "", in.Shorten)
+	if err != nil {
+		return err
+	}
+	instance.StopGateway()
+	used, err := c.UsageReport(ctx, client.UsageByPrincipal, since, time.Time{})
+	if err != nil {
+		return err
+	}
+	found, err := c.SiteStatus(ctx)
+	if err != nil {
+		return err
+	}
+	trouble := recent.Lines(found.ProxyFindings)
+	if line := diagnosis.NeverServed(found.Findings); line != "" {
+		trouble = append(trouble, line)
+	}
+	var total summary.Totals
+	for _, u := range used.Usage {
+		total.Add(u)
+	}
+	if total.Connections+total.Refused == 0 && len(trouble) == 0 {
+		if !o.forward {
+			fmt.Fprintln(o.Notes, unusedGateway)
+		}
+		return nil
+	}
+	fmt.Fprintln(o.Notes, "epx:", total.String())
+	if total.Connections > 0 && total.Results.Tries == 0 && !o.route.Inspected() {
+		fmt.Fprintln(o.Notes, "epx: without --inspect, blocked pages are neither counted nor retried")
+	}
+	failing := failingProxies(instance.Failures(o.route.Attributes))
+	for _, line := range slices.Concat(failing, diagnosis.Proxies(found.ProxyFindings, in.Shorten), trouble) {
+		fmt.Fprintln(o.Notes, "epx:", output.Printable(line, ""))
+	}
+	summarizeWarnings(o.Notes, diagnosis.Warnings(found.Findings))
+	for _, site := range sites[:min(len(sites), mostSummarizedSites)] {
+		site.Warnings = nil
+		sentence := strings.ReplaceAll(site.Sentence(), diagnosis.SeeFailedRequests, "") // the requests are gone with the gateway
+		if sentence != "" {
+			fmt.Fprintln(o.Notes, "epx:", output.Printable(sentence, ""))
+		}
+	}
+	if more := len(sites) - mostSummarizedSites; more > 0 {
+		fmt.Fprintln(o.Notes, "epx:", output.Counted(more, "more site has", "more sites have"), "limited, banned or failed")
+	}
+	return summarizeBudgets(ctx, in, c, o.Notes)
+}
+
+func summarizeWarnings(w io.Writer, warnings []diagnosis.Warning) {
+	for _, warning := range warnings[:min(len(warnings), mostSummarizedSites)] {
+		fmt.Fprintln(w, "epx: warning:", output.Printable(warning.Target+" "+warning.Behaviour(), ""))
+		report.WriteRemedy(w, "     ", warning.Remedy(diagnosis.Files))
+	}
+	if more := len(warnings) - mostSummarizedSites; more > 0 {
+		fmt.Fprintln(w, "epx:", output.Counted(more, "more site has", "more sites have"), "such a warning")
+	}
+}
+
+func summarizeBudgets(ctx context.Context, in *factory.Installation, c *client.Client, w io.Writer) error {
+	budgets, err := apiobjects.Budgets(ctx, c, "")
+	for i := range budgets {
+		b := &budgets[i]
+		spent, share := report.Spending(b)
+		limit := pricing.LimitOf(&b.Spec)
+		fmt.Fprintf(w, "epx: the budget %s has spent %s of %s (%s). It covers only this run; epx serve keeps the spending.\n",
+			in.DisplayName(b.Namespace, b.Name), spent, &limit, share)
+		if c := objects.BudgetCondition(b, v1alpha1.BudgetConditionEffective); c != nil && c.Status == metav1.ConditionFalse {
+			fmt.Fprintf(w, "epx: budget %s: %s\n", in.DisplayName(b.Namespace, b.Name), output.Printable(c.Message, ""))
+		}
+	}
+	return err
+}

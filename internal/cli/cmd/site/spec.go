@@ -1,0 +1,100 @@
+package site
+
+import (
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/manifest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// site leaves the validation of most values to the API server, whose messages name the field.
+func (o *CreateOptions) site() (*v1alpha1.Site, error) {
+	if len(validation.IsDNS1123Subdomain(o.name)) > 0 {
+		return nil, exit.Usagef("NAME must be lowercase letters, digits, hyphens and dots, such as shop or shop.example")
+	}
+	if o.spec.Mirror && o.spec.Passthrough {
+		return nil, exit.Usagef("--mirror cannot be combined with --passthrough, which turns inspection off")
+	}
+	object := &v1alpha1.Site{ObjectMeta: metav1.ObjectMeta{Name: o.name}, Spec: o.spec}
+	expected, err := o.expectedTexts()
+	if err != nil {
+		return nil, err
+	}
+	object.Spec.Expect = expected
+	hosts := o.hosts
+	if len(hosts) == 0 {
+		if !strings.Contains(o.name, ".") {
+			return nil, exit.Usagef("--host is required unless NAME is a host name, such as shop.example")
+		}
+		hosts = []string{o.name}
+	}
+	for _, given := range hosts {
+		host, err := siteHost(strings.TrimSpace(given))
+		if err != nil {
+			return nil, err
+		}
+		object.Spec.Hosts = append(object.Spec.Hosts, host)
+	}
+	if o.given("cooldown") {
+		object.Spec.Cooldown = v1alpha1.NewDuration(o.cooldown)
+	}
+	if o.given("max-tries") {
+		object.Spec.MaxTries = &o.maxTries
+	}
+	return printableSite(object), nil
+}
+
+func (o *CreateOptions) expectedTexts() (all []v1alpha1.ExpectedText, _ error) {
+	var prefix v1alpha1.PathPrefix
+	switch {
+	case slices.Contains(o.expect, ""):
+		return nil, exit.Usagef("--expect needs a text that every good page has")
+	case len(o.expectPaths) == 0:
+	case len(o.expect) == 0:
+		return nil, exit.Usagef("--expect-path needs --expect")
+	case len(o.expectPaths) > 1, len(splitPaths(o.expectPaths[0])) > 1:
+		return nil, exit.Usagef("--expect-path takes one path; for several, print the Site with --dry-run, edit it and use epx apply")
+	case !strings.HasPrefix(o.expectPaths[0], "/"):
+		return nil, exit.Usagef("--expect-path must begin with /")
+	default:
+		prefix = v1alpha1.PathPrefix(o.expectPaths[0])
+	}
+	for _, text := range o.expect {
+		all = append(all, v1alpha1.ExpectedText{Text: text, PathPrefix: prefix})
+	}
+	return all, nil
+}
+
+func setRate(rate *v1alpha1.Rate) func(string) error {
+	return func(text string) error {
+		text = manifest.NormalizeRate(text)
+		*rate = v1alpha1.Rate(text)
+		_, err := site.ParseRate(text)
+		return err
+	}
+}
+
+func siteHost(given string) (v1alpha1.SiteHost, error) {
+	if given == site.AnyHost {
+		return site.AnyHost, nil
+	}
+	host, err := cmdline.CanonicalTarget(given)
+	if err != nil || host == "" {
+		return "", exit.Usagef("--host must be a host name such as shop.example, which includes its subdomains, an address, or *")
+	}
+	return v1alpha1.SiteHost(host), nil
+}
+
+// printableSite gives s the form that epx apply takes.
+func printableSite(s *v1alpha1.Site) *v1alpha1.Site {
+	s.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind(v1alpha1.KindSite))
+	s.ManagedFields = nil
+	return s
+}

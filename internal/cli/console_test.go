@@ -1,0 +1,38 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+)
+
+func TestConsole_ServesUntilItIsStopped(t *testing.T) {
+	serveReport(t, gatewayapi.Report{})
+	runSteps(t, nil, []step{{"console --listen nowhere", exit.Invalid, `use the form IP:PORT`}})
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	printed, out := io.Pipe()
+	code := make(chan int, 1)
+	go func() {
+		defer out.Close()
+		code <- execute(ctx, &factory.Factory{
+			Program: factory.NewProgram("linux", strings.Fields("epx console --read-only -o json")),
+			Streams: output.Streams{Out: out, Notes: t.Output()},
+		})
+	}()
+	var got struct{ Link string }
+	if err := json.NewDecoder(printed).Decode(&got); err != nil || !strings.HasPrefix(got.Link, "http://127.0.0.1:") {
+		t.Errorf("got the link %q and %v", got.Link, err)
+	}
+	stop()
+	if got := <-code; got != 0 {
+		t.Errorf("the exit code is %d", got)
+	}
+}

@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
+)
+
+func TestDoctor_StopsAtTheFirstBrokenLink(t *testing.T) {
+	serveReport(t, gatewayapi.Report{})
+	runSteps(t, nil, []step{
+		{"doctor shop.example", exit.Invalid, `URL must begin with http`},
+		{"doctor --compare", exit.Invalid, `--compare needs a URL`},
+		{"doctor --region fsn1", exit.Invalid, `--region needs --provider`},
+		{"doctor --provider own", exit.Invalid, `--provider also needs the cluster`},
+		{"doctor --attr contry=de", exit.Failed, `^(ok .*\n){4}failed +selector .* none has the attribute contry.*\n$`},
+		{"doctor -o json", exit.Failed, `"check": "health",\s+"result": "failed"`},
+	})
+}
+
+func TestDoctor_WarnsOfACAThatIsNotValidByThisClock(t *testing.T) {
+	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	ca, _, err := authority.Generate(now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for years, warns := range map[int]bool{-20: true, 0: false, 20: true} {
+		if err := route.CheckCADates(string(ca), now.AddDate(years, 0, 0)); (err != nil) != warns {
+			t.Errorf("%d years later: %v", years, err)
+		}
+	}
+	if err := route.CheckCADates("", now); err != nil {
+		t.Errorf("without a CA: %v", err)
+	}
+}

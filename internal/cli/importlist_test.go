@@ -1,0 +1,23 @@
+package cli
+
+import (
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+)
+
+func TestImport(t *testing.T) {
+	list := writeFile(t, t.TempDir(), "list.txt", "a.test:3128\nb.test:3128\n")
+	runSteps(t, fakeCluster(t), []step{
+		{"import zzz zzz", exit.Invalid, `^[^z]*give one list, not 2[^z]*$`},
+		{"import --unknown", exit.Invalid, `unknown flag: --unknown`},
+		{"import --max-concurrent-leases many", exit.Invalid, `"--max-concurrent-leases" flag`},
+		{"__complete import --format c", 0, `(?m)^csv$`},
+		{"import " + list, exit.Invalid, `--source is required`},
+		{"import --dry-run -o json " + list, 0, `"host": "b.test"`},
+		{"import --source acme " + list, 0, `2 `},
+		{"get sources", 0, `\nacme +0/2`},
+		{"delete source acme", 0, `Deleted the source acme`},
+		{"get sources", 0, `There are no imported lists`},
+	})
+}

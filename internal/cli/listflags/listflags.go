@@ -1,0 +1,145 @@
+// Package listflags has the flags with which epx run and epx serve describe a gateway of their own: a list of proxies, files with
+// objects, and the gateway's settings.
+package listflags
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/advice"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/embedded"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/manifest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxylist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+)
+
+// maxSiteCABytes is many times the size of a system's roots.
+const maxSiteCABytes = 8 << 20
+
+// Flags say from which list and files epx runs a gateway of its own.
+type Flags struct {
+	List  importer.Flags
+	Files []string
+
+	destinations, siteCAFile string
+	gatewayArgs              []string
+	set                      *pflag.FlagSet
+}
+
+// Register adds the flags to cmd. A command that stays up also gets --refresh.
+func (in *Flags) Register(cmd *cobra.Command, staysUp bool) {
+	f := cmd.Flags()
+	in.set = f
+	in.List.Register(f, staysUp)
+	RegisterCompletions(cmd)
+	f.StringArrayVar(&in.gatewayArgs, "gateway-arg", nil, "pass `ARGUMENT` to the gateway, to set a limit, a timeout or --access-log; can be repeated")
+	f.StringArrayVarP(&in.Files, "filename", "f", nil, "`FILE` with External Proxies and their Secrets, Sites and Budgets; can be repeated")
+	f.StringVar(&in.destinations, "allow-destinations", "", "comma-separated `CIDRS` of local or private addresses that clients may ask for")
+	f.StringVar(&in.siteCAFile, "site-ca-file", "", "PEM `FILE` with certificate authorities that verify inspected sites and the probe URL, besides the system's")
+}
+
+// Given reports whether there is a list, a single proxy or a file.
+func (in *Flags) Given() bool {
+	return in.List.Given() || len(in.Files) > 0
+}
+
+// CheckUnused rejects the flags that would have no effect without a list or a file.
+func (in *Flags) CheckUnused() error {
+	if err := in.List.CheckUnused(); err != nil {
+		return err
+	}
+	if !in.Given() && in.destinations+in.siteCAFile != "" {
+		return exit.Usagef("--allow-destinations and --site-ca-file need --proxies, --proxy or -f; otherwise they are flags of the running gateway")
+	}
+	if !in.Given() && len(in.gatewayArgs) > 0 {
+		return exit.Usagef("--gateway-arg needs --proxies, --proxy or -f; otherwise give it to epx serve or epx up")
+	}
+	return nil
+}
+
+// Read checks the flags and reads what they name. It reads the list last, because a download can use up a vendor's quota.
+func (in *Flags) Read(ctx context.Context, streams output.Streams, namespace string) (read embedded.Inputs, err error) {
+	if err := in.CheckUnused(); err != nil {
+		return read, err
+	}
+	read.Namespace = cmp.Or(namespace, "default")
+	if read.Gateway, err = egressgateway.ParseTuning(in.gatewayArgs); err != nil {
+		return read, exit.Usagef("--gateway-arg: %w", err)
+	}
+	if read.Destinations, err = forwardproxy.ParsePrefixes(in.destinations); err != nil {
+		return read, exit.Usagef("--allow-destinations: %w", err)
+	}
+	if read.SiteCA, err = in.readSiteCA(streams.In); err != nil {
+		return read, exit.Usagef("--site-ca-file: %w", err)
+	}
+	for _, path := range in.Files {
+		data, err := cmdline.ReadFile(streams.In, path, manifest.MaxBytes)
+		if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+			err = pathErr.Err
+		}
+		if err != nil {
+			return read, exit.Usagef("%s: %w", path, err)
+		}
+		read.Files = append(read.Files, embedded.File{Path: path, Data: data})
+	}
+	if read.Objects, err = embedded.Decode(ctx, read.Files, read.Namespace); err != nil {
+		return read, exit.Usagef("%w", withListHint(err, read.Files))
+	}
+	for _, s := range read.Objects.Sites {
+		output.Warn(streams.Notes, advice.SiteWarnings(s)...)
+	}
+	for _, b := range read.Objects.Budgets {
+		output.Warn(streams.Notes, advice.SmallVolumeWarnings(b)...)
+	}
+	if in.List.Given() {
+		read.List, err = in.List.Open(ctx, streams.In, streams.Notes, read.Namespace)
+	}
+	return read, err
+}
+
+func (in *Flags) readSiteCA(stdin io.Reader) ([]byte, error) {
+	if in.siteCAFile == "" {
+		return nil, nil
+	}
+	data, err := cmdline.ReadFile(stdin, in.siteCAFile, maxSiteCABytes)
+	if err == nil && !x509.NewCertPool().AppendCertsFromPEM(data) {
+		err = fmt.Errorf("%s contains no PEM certificate", in.siteCAFile)
+	}
+	return data, err
+}
+
+// withListHint adds to the error about files that one of them may be meant for --proxies.
+func withListHint(err error, files []embedded.File) error {
+	if slices.ContainsFunc(files, func(f embedded.File) bool { return len(f.Data) > 0 && !bytes.Contains(f.Data, []byte("kind")) }) {
+		return fmt.Errorf("%w\nA list of proxies belongs after --proxies, and not after -f.", err)
+	}
+	return err
+}
+
+// SetDefaults sets the flags that the user has not given, by name.
+func (in *Flags) SetDefaults(values map[string]string) error {
+	return cmdline.SetDefaults(in.set, values)
+}
+
+// RegisterCompletions completes --format and --scheme, which every command with a list has.
+func RegisterCompletions(cmd *cobra.Command) {
+	for name, values := range map[string][]string{"format": proxylist.Formats(), "scheme": proxylist.Schemes()} {
+		// This fails only for a flag that does not exist.
+		_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
+	}
+}

@@ -1,0 +1,139 @@
+package objects
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/utils/ptr"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/config"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+)
+
+const maxCloudInitBytes = 256 << 10
+
+// The values of --cloud-init that name no file.
+const (
+	CloudInitDefault = "default"
+	CloudInitNone    = "none"
+)
+
+// placementDefaults holds, by provider type, a machine type and an image that run the default template. They are written into the
+// pool, so changing them here replaces no instance.
+var placementDefaults = map[string]v1alpha1.Placement{
+	"aws":          {MachineType: "t4g.micro"}, // These three choose Ubuntu 24.04 themselves.
+	"digitalocean": {MachineType: "s-1vcpu-1gb"},
+	"hetzner":      {MachineType: "cx23"},
+	"gcp":          {MachineType: "e2-micro", Image: "projects/ubuntu-os-cloud/global/images/family/ubuntu-2404-lts-amd64"},
+}
+
+// IsCloud reports whether a type of provider rents VMs from a public cloud.
+func IsCloud(providerType string) bool {
+	_, cloud := placementDefaults[providerType]
+	return cloud
+}
+
+// VMOptions say how CompleteVM sets up a VM.
+type VMOptions struct {
+	// CloudInit is a file, CloudInitDefault or CloudInitNone. If it is empty, the provider's type decides.
+	CloudInit string
+	NoAuth    bool
+	// DryRun says that the result is only printed, as a pool with the name Pool.
+	DryRun bool
+	Pool   string
+}
+
+// CompleteVM gives the members of a pool their cloud-init, and the placement defaults of their provider's type. The template is
+// copied into the pool, so a newer epx or a changed Secret replaces no member, and deleting the pool leaves nothing behind.
+func CompleteVM(ctx context.Context, f *factory.Factory, vm VMOptions, spec *v1alpha1.ProxyTemplateSpec) error {
+	providerType := ProviderType(ctx, f.Installation, spec.Provider)
+	choice := vm.CloudInit
+	if choice == "" {
+		switch providerType {
+		case "local", "kubernetes":
+			return nil
+		case "":
+			// A placement suggests VMs, which would cost money and never serve without a template.
+			if spec.Placement != nil && !vm.DryRun {
+				return exit.Usagef("cannot read the type of the provider %s from its ProviderHealth; pass --cloud-init default if it runs VMs, or else --cloud-init none", spec.Provider)
+			}
+			fmt.Fprintf(f.Notes, "Cannot read the type of the provider %s. If it runs VMs, the pool needs --cloud-init default.\n", output.Printable(spec.Provider, ""))
+			return nil
+		}
+		choice = CloudInitDefault
+	}
+	template, err := cloudInitTemplate(f.In, choice, vm.NoAuth)
+	if err != nil {
+		return err
+	}
+	if choice == CloudInitDefault && vm.DryRun && spec.TLS == nil && mayHaveCloudInitV1(ctx, f, vm.Pool) {
+		fmt.Fprintln(f.Notes, "Printing version 1 of the cloud-init template, because a pool with this name may use it and version 2 would replace its VMs.")
+		template.Inline = config.CloudInitV1
+	}
+	defaults := placementDefaults[providerType]
+	if template == nil {
+		defaults.Image = "" // The default image contains no proxy.
+	}
+	at := ptr.Deref(spec.Placement, v1alpha1.Placement{})
+	switch {
+	case vm.DryRun: // The printed pool can still get placements.
+	case (providerType == "hetzner" || providerType == "digitalocean") && (at.Region == "" || at.Zone != ""):
+		return exit.Usagef("a provider of the type %s needs --region and takes no --zone", providerType)
+	case (providerType == "aws" || providerType == "gcp") && at.Zone == "":
+		return exit.Usagef("a provider of the type %s needs --zone", providerType)
+	}
+	at.MachineType, at.Image = cmp.Or(at.MachineType, defaults.MachineType), cmp.Or(at.Image, defaults.Image)
+	spec.CloudInit, spec.Placement = template, UnlessZero(at)
+	return nil
+}
+
+// mayHaveCloudInitV1 reports whether the output of a dry run may be applied to a pool that has the previous built-in template.
+// It is true if the pool cannot be read.
+func mayHaveCloudInitV1(ctx context.Context, f *factory.Factory, name string) bool {
+	hasV1 := func(pool v1alpha1.ProxyPool) bool {
+		return ptr.Deref(pool.Spec.Template.Spec.CloudInit, v1alpha1.CloudInit{}).Inline == config.CloudInitV1
+	}
+	c, namespace, err := f.Installation.Kube(ctx)
+	if err != nil {
+		return true
+	}
+	var pool v1alpha1.ProxyPool
+	if err := c.Get(ctx, kube.ObjectKey{Namespace: namespace, Name: name}, &pool); !apierrors.IsNotFound(err) {
+		return err != nil || hasV1(pool)
+	}
+	// The output names no namespace, so it may be applied in another one. A user who cannot list them all is taken to mean their own.
+	var pools v1alpha1.ProxyPoolList
+	if err := c.List(ctx, &pools, kube.MatchingFields{"metadata.name": name}); err != nil {
+		return !apierrors.IsForbidden(err)
+	}
+	return slices.ContainsFunc(pools.Items, hasV1)
+}
+
+// cloudInitTemplate returns the template that a value of --cloud-init stands for, which is nil for none.
+func cloudInitTemplate(stdin io.Reader, choice string, noAuth bool) (*v1alpha1.CloudInit, error) {
+	switch {
+	case choice == CloudInitNone:
+		return nil, nil
+	case choice == CloudInitDefault && noAuth:
+		return nil, exit.Usagef("--no-auth needs --cloud-init FILE or --cloud-init none, because the default template requires credentials")
+	case choice == CloudInitDefault:
+		return &v1alpha1.CloudInit{Inline: config.CloudInit}, nil
+	}
+	text, err := cmdline.ReadFile(stdin, choice, maxCloudInitBytes)
+	if err != nil {
+		return nil, exit.Usagef("--cloud-init: %w", err)
+	}
+	if len(text) == 0 {
+		return nil, exit.Usagef("--cloud-init: the file is empty; pass --cloud-init none if the image contains the proxy")
+	}
+	return &v1alpha1.CloudInit{Inline: string(text)}, nil
+}

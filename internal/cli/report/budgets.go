@@ -1,0 +1,136 @@
+package report
+
+import (
+	"context"
+	"fmt"
+	"math/big"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/attention"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/money"
+)
+
+// BudgetHeader names the columns of BudgetRow.
+const BudgetHeader = "NAME SPENT LIMIT SHARE REFILLS STATE SELECTOR PRINCIPALS"
+
+// BudgetRow returns the row function of a table of Budgets.
+func BudgetRow(in *factory.Installation) func(v1alpha1.Budget) []any {
+	return func(b v1alpha1.Budget) []any { return budgetCells(in, b) }
+}
+
+func budgetCells(in *factory.Installation, b v1alpha1.Budget) []any {
+	spent, share, refills := "", "", ""
+	if start := b.Status.PeriodStart; start != nil {
+		spent, share = Spending(&b)
+		_, end := budget.Period(b.Spec.Period).Around(start.Time)
+		refills = output.Remaining(end)
+	}
+	state := "Pending"
+	if c := objects.BudgetCondition(&b, v1alpha1.BudgetConditionExhausted); c != nil {
+		state = c.Reason
+	}
+	for _, c := range budgetFaults(&b) {
+		state += "," + c.Reason
+	}
+	selector := map[string]string{}
+	for key, value := range b.Spec.Selector {
+		selector[key] = string(value)
+	}
+	limit := pricing.LimitOf(&b.Spec)
+	return []any{in.DisplayName(b.Namespace, b.Name), spent, limit.String(), share, refills, state, output.Pairs(selector), strings.Join(b.Spec.Principals, ",")}
+}
+
+// Spending returns what b has spent in the unit of its limit, and as a share of it. Admission has checked the limit.
+func Spending(b *v1alpha1.Budget) (spent, share string) {
+	if b.Spec.MaxBytes != "" {
+		limit, _ := resource.ParseQuantity(string(b.Spec.MaxBytes))
+		return output.Volume(b.Status.SpentBytes), percent(b.Status.SpentBytes, limit.Value())
+	}
+	limit, _ := money.Parse(string(b.Spec.MaxCost))
+	cost, _ := money.Parse(b.Status.SpentCost)
+	// Small amounts keep all their digits, so that they do not look like nothing.
+	const cent = money.Unit / 100
+	shown := cost
+	if cost >= money.Unit {
+		shown -= cost % cent
+	}
+	return shown.String(), percent(int64(cost), int64(limit))
+}
+
+// percent rounds down, so that only a spent Budget shows 100%.
+func percent(part, whole int64) string {
+	if whole == 0 {
+		return "100%"
+	}
+	n := new(big.Int).Mul(big.NewInt(part), big.NewInt(100))
+	return n.Quo(n, big.NewInt(whole)).String() + "%"
+}
+
+// budgetFaults returns the conditions that say why b limits less than it should.
+func budgetFaults(b *v1alpha1.Budget) (faults []*metav1.Condition) {
+	for _, kind := range []string{v1alpha1.BudgetConditionEffective, v1alpha1.BudgetConditionDurable} {
+		if c := objects.BudgetCondition(b, kind); c != nil && c.Status == metav1.ConditionFalse {
+			faults = append(faults, c)
+		}
+	}
+	return faults
+}
+
+// BudgetWarnings says what needs attention about b.
+func BudgetWarnings(in *factory.Installation, b *v1alpha1.Budget) []string {
+	return textsOf(budgetProblems(in, *b))
+}
+
+func budgetProblems(in *factory.Installation, budgets ...v1alpha1.Budget) (problems []attention.Item) {
+	for i := range budgets {
+		b := &budgets[i]
+		conditions := budgetFaults(b)
+		if c := objects.BudgetCondition(b, v1alpha1.BudgetConditionExhausted); c != nil && c.Reason != v1alpha1.BudgetReasonAvailable {
+			conditions = slices.Insert(conditions, 0, c)
+		}
+		name := "budget " + in.DisplayName(b.Namespace, b.Name)
+		for _, c := range conditions {
+			subject := name
+			if c.Type != v1alpha1.BudgetConditionExhausted {
+				subject = "that " + name + " is not " + c.Type
+			}
+			problems = append(problems, attention.Item{Subject: subject, Reason: c.Reason, Text: name + ": " + c.Message})
+		}
+	}
+	return problems
+}
+
+// visibleBudgets leaves out what the user may not read. The result is not nil, so that it is [] in JSON.
+func visibleBudgets(ctx context.Context, c *factory.API) []v1alpha1.Budget {
+	var all v1alpha1.BudgetList
+	_ = c.Objects().List(ctx, &all) // ObjectProblems reports an API server that fails.
+	for i := range all.Items {
+		objects.PrintableBudget(&all.Items[i])
+	}
+	return append([]v1alpha1.Budget{}, all.Items...)
+}
+
+// budgetShares says in one line how much the first few budgets have spent. It is empty without any.
+func budgetShares(in *factory.Installation, budgets []v1alpha1.Budget) string {
+	var shares []string
+	for i := range budgets[:min(len(budgets), mostNamed)] {
+		b := &budgets[i]
+		_, share := Spending(b)
+		limit := pricing.LimitOf(&b.Spec)
+		shares = append(shares, fmt.Sprintf("%s %s of %s", in.DisplayName(b.Namespace, b.Name), share, &limit))
+	}
+	if len(shares) == 0 {
+		return ""
+	}
+	return "Budgets: " + strings.Join(shares, ", ")
+}

@@ -1,0 +1,31 @@
+package report
+
+import (
+	"context"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+)
+
+// Headlines are the part of the status that is cheap enough for a live view.
+type Headlines struct {
+	Problems []string `json:"problems"`
+	// Budgets says in one line what they have spent. It can be empty.
+	Budgets string `json:"-"`
+}
+
+// ReadHeadlines describes the pools, the budgets and the blocked groups that need attention.
+func ReadHeadlines(ctx context.Context, in *factory.Installation, c *factory.API) (Headlines, error) {
+	groups, err := c.BlockedGroups(ctx)
+	if err != nil {
+		return Headlines{}, err
+	}
+	var pools v1alpha1.ProxyPoolList
+	_ = c.Objects().List(ctx, &pools) // There may be no Kubernetes, and the user need not be allowed to read pools.
+	problems := append([]string{}, poolProblems(pools.Items, in.DisplayName)...)
+	budgets := visibleBudgets(ctx, c)
+	problems = append(problems, textsOf(budgetProblems(in, budgets...))...)
+	problems = append(problems, InputProblems(in)...)
+	problems = append(problems, textsOf(blockingProblems(in, blocking{BlockedGroups: groups}))...)
+	return Headlines{Problems: problems, Budgets: budgetShares(in, budgets)}, nil
+}

@@ -1,0 +1,105 @@
+package report
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+)
+
+// PoolHeader names the columns of PoolRow.
+const PoolHeader = "NAME READY SIZE PROVIDER STATE ROLLOUT ROTATION AGE"
+
+// PoolRow returns the row function of a table of pools.
+func PoolRow(in *factory.Installation) func(v1alpha1.ProxyPool) []any {
+	return func(p v1alpha1.ProxyPool) []any { return poolCells(in, p) }
+}
+
+func poolCells(in *factory.Installation, p v1alpha1.ProxyPool) []any {
+	reason := func(kind string) string {
+		if c := meta.FindStatusCondition(p.Status.Conditions, kind); c != nil {
+			return c.Reason
+		}
+		return ""
+	}
+	size, state := "fixed", reason(v1alpha1.ConditionReady)
+	if s := p.Spec.Autoscaling; s != nil {
+		size = fmt.Sprintf("%d..%d", s.MinReplicas, s.MaxReplicas)
+	}
+	if p.DeletionTimestamp != nil {
+		state = "Deleting"
+	}
+	return []any{
+		in.DisplayName(p.Namespace, p.Name), fmt.Sprintf("%d/%d", p.Status.ReadyReplicas, p.Status.DesiredReplicas), size, p.Spec.Template.Spec.Provider,
+		state, reason(v1alpha1.ConditionUpToDate), reason(v1alpha1.ConditionRotationBlocked), duration.HumanDuration(time.Since(p.CreationTimestamp.Time)),
+	}
+}
+
+// ObjectProblems returns the pools, and what is wrong with providers and pools. used counts proxies by provider. It
+// leaves out what the user may not read. With onlyPool, it leaves out the other pools and the providers that only they use.
+func ObjectProblems(ctx context.Context, in *factory.Installation, used map[string]int, onlyPool string) (_ []v1alpha1.ProxyPool, problems []string) {
+	var providers v1alpha1.ProviderHealthList
+	var pools v1alpha1.ProxyPoolList
+	if err := in.Objects().List(ctx, &providers); err != nil && !apierrors.IsForbidden(err) {
+		return nil, []string{"the Kubernetes API failed: " + err.Error()}
+	}
+	_ = in.Objects().List(ctx, &pools)
+	if onlyPool != "" {
+		pools.Items = slices.DeleteFunc(pools.Items, func(p v1alpha1.ProxyPool) bool { return p.Name != onlyPool })
+		providers.Items = slices.DeleteFunc(providers.Items, func(h v1alpha1.ProviderHealth) bool {
+			return !slices.ContainsFunc(pools.Items, func(p v1alpha1.ProxyPool) bool { return slices.Contains(objects.ProvidersOf(&p), h.Name) })
+		})
+	}
+	said := map[string]bool{} // Every provider repeats an error that concerns the whole file.
+	for _, p := range providers.Items {
+		delete(used, p.Name)
+		for _, c := range p.Status.Conditions {
+			if c.Status == metav1.ConditionFalse && !said[c.Message] {
+				said[c.Message], problems = c.Type == v1alpha1.ConditionConfigurationAccepted, append(problems, fmt.Sprintf("provider %s: %s", p.Name, c.Message))
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(used)) {
+		if name != "" && len(providers.Items) > 0 {
+			problems = append(problems, fmt.Sprintf("provider %s is not in the providers file, but has %s; add it again, or their instances cannot be deleted",
+				name, output.Counted(used[name], "proxy", "proxies")))
+		}
+	}
+	return pools.Items, slices.Concat(problems, poolProblems(pools.Items, in.DisplayName), providerWarnings(providers.Items))
+}
+
+// poolProblems says what holds each pool back.
+func poolProblems(pools []v1alpha1.ProxyPool, displayName func(namespace, name string) string) (problems []string) {
+	for _, p := range pools {
+		if problem := objects.PoolProblem(&p); problem != "" {
+			problems = append(problems, fmt.Sprintf("pool %s: %s", displayName(p.Namespace, p.Name), problem))
+		}
+	}
+	return problems
+}
+
+// providerWarnings returns the first warning of each provider.
+func providerWarnings(providers []v1alpha1.ProviderHealth) (warnings []string) {
+	for _, p := range providers {
+		for _, target := range p.Status.Targets {
+			if text, ok := strings.CutPrefix(target.Message, provider.WarningPrefix); ok {
+				warnings = append(warnings, fmt.Sprintf("provider %s: %s", p.Name, text))
+				break
+			}
+		}
+	}
+	return warnings
+}

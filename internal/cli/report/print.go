@@ -1,0 +1,59 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// PrintStatus writes s as text.
+func PrintStatus(in *factory.Installation, w io.Writer, s *Status) {
+	h := s.LastHour
+	fmt.Fprintf(w, "API         %s\nGateway     %s\n", s.API, output.Printable(cmp.Or(s.Gateway, "none"), ""))
+	fmt.Fprintf(w, "Proxies     %d of %d available\nLeases      %d, including sessions\nCooldowns   %d\n", s.Available, s.Proxies, s.Leases, s.Cooldowns)
+	requests := fmt.Sprintf("%s (%d failed)", output.Counted(int(h.Connections), "request", "requests"), h.Failures)
+	if h.Refused > 0 {
+		requests += fmt.Sprintf(", %d refused", h.Refused)
+	}
+	fmt.Fprintf(w, "Last hour   %s, %.1f MB, %s\n", requests, float64(h.Bytes)/1e6, output.Counted(int(h.Bans), "ban", "bans"))
+	printResults(w, h.Results)
+	if len(s.pools) > 0 {
+		fmt.Fprintln(w)
+		output.Table(w, "POOL"+PoolHeader[len("NAME"):], s.pools, PoolRow(in))
+	} else if s.Proxies == 0 {
+		fmt.Fprintln(w, "\nAdd proxies with epx create pool, epx create vendor or epx import.")
+	}
+	if len(s.Budgets) > 0 {
+		fmt.Fprintln(w)
+		output.Table(w, "BUDGET"+BudgetHeader[len("NAME"):], s.Budgets, BudgetRow(in))
+	}
+	printPacedSites(in, w, s.PacedSites)
+	s.Sites.beyondProblems().Write(w, s.installation)
+	if line := diagnosis.NeverServed(s.Findings); line != "" {
+		fmt.Fprintln(w, "\n"+output.Printable(line, "")+".")
+	}
+	if lines := diagnosis.Proxies(s.ProxyFindings, in.Shorten); len(lines) > 0 {
+		fmt.Fprintln(w, "\nProxies:")
+		for _, line := range lines {
+			fmt.Fprintln(w, "  "+output.Printable(line, ""))
+		}
+	}
+	if len(s.Problems) > 0 {
+		fmt.Fprintln(w, "\nNeeds attention:")
+	}
+	for _, problem := range s.Problems {
+		fmt.Fprintln(w, "  "+output.Printable(problem, ""))
+	}
+}
+
+func printResults(w io.Writer, r client.UsageResults) {
+	if r != (client.UsageResults{}) {
+		fmt.Fprintf(w, "Inspected   %s: %d ok, %d banned or forbidden, %d rate limited; %d of %d tries were blocked\n",
+			output.Counted(int(r.Requests()), "completed request", "completed requests"), r.OK, r.Banned, r.RateLimited, r.BlockedTries, r.Tries)
+	}
+}

@@ -1,0 +1,113 @@
+package report
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/attention"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// sampledSites bounds the busiest sites among which trouble is looked for.
+const sampledSites = 1000
+
+// mostSites bounds the sites whose behaviour a command prints.
+const mostSites = 10
+
+// TroubledSites are those with a finding, with requests that wait for more than their turn, or with a group that is used up. Those that
+// need attention come first, and then the busiest.
+type TroubledSites []diagnosis.Site
+
+// ReadTroubledSites reads the recent activity, and finds no sites if the operator is too old. It leaves out what concerns only other
+// namespaces, unless namespace is empty.
+func ReadTroubledSites(ctx context.Context, c *client.Client, namespace string, shorten func(string) string) (TroubledSites, error) {
+	activity, err := c.Activity(ctx, client.ActivityQuery{Limit: sampledSites})
+	if err != nil && !errors.Is(err, client.ErrNotFound) {
+		return nil, err
+	}
+	var urgent, others TroubledSites
+	for _, row := range activity.Rows {
+		row = diagnosis.InNamespace(row, namespace)
+		if !diagnosis.InTrouble(&row) {
+			continue
+		}
+		if site := diagnosis.Describe(&row, shorten); site.NeedsAttention() {
+			urgent = append(urgent, site)
+		} else {
+			others = append(others, site)
+		}
+	}
+	return append(urgent, others...), nil
+}
+
+// Problems names the first few sites that need attention.
+func (sites TroubledSites) Problems() (problems []attention.Item) {
+	for _, site := range sites[:min(len(sites), mostNamed)] {
+		switch {
+		case len(site.Warnings) > 0: // A notification cannot carry the command, because its markup is replaced.
+			text := site.Sentence() + "; epx status shows the remedy under Sites"
+			problems = append(problems, aboutSite(site.Host, "the warning about the pages of "+site.Host, text)...)
+		case site.Stalled:
+			problems = append(problems, aboutSite(site.Host, "the stalled crawl of "+site.Host+", which has resumed or has no more requests", site.Sentence())...)
+		case site.ClientsLeave:
+			problems = append(problems, aboutSite(site.Host, "the clients that timed out in the queue for "+site.Host, site.Sentence())...)
+		}
+	}
+	return problems
+}
+
+// Write describes the first few sites, with the remedies for that kind of installation.
+func (sites TroubledSites) Write(w io.Writer, in diagnosis.Installation) {
+	if len(sites) == 0 {
+		return
+	}
+	fmt.Fprintln(w, "\nSites:")
+	for _, site := range sites[:min(len(sites), mostSites)] {
+		fmt.Fprintln(w, "  "+output.Printable(site.Sentence(), ""))
+		if site.Evidence != "" {
+			fmt.Fprintln(w, "    "+output.Printable(site.Evidence, ""))
+		}
+		for _, warning := range site.Warnings {
+			WriteRemedy(w, "    ", warning.Remedy(in))
+		}
+	}
+	if more := len(sites) - mostSites; more > 0 {
+		fmt.Fprintln(w, "  "+output.Counted(more, "more site is", "more sites are"), "listed by epx top")
+	}
+}
+
+// WriteRemedy gives the command a line of its own, so that it can be copied.
+func WriteRemedy(w io.Writer, indent string, r diagnosis.Remedy) {
+	fmt.Fprintln(w, indent+output.Printable(r.Text, ""))
+	if r.Command != "" {
+		fmt.Fprintln(w, indent+"  "+output.Printable(r.Command, ""))
+	}
+}
+
+// beyondProblems leaves out the sites about which Problems says everything.
+func (sites TroubledSites) beyondProblems() TroubledSites {
+	named := len(sites.Problems())
+	withRemedy := slices.DeleteFunc(slices.Clone(sites[:named]), func(s diagnosis.Site) bool { return len(s.Warnings) == 0 })
+	return append(withRemedy, sites[named:]...)
+}
+
+func (sites TroubledSites) has(host string) bool {
+	return slices.ContainsFunc(sites, func(s diagnosis.Site) bool { return s.Host == host })
+}
+
+// readSiteStatus returns lists that are not nil, so that they are [] in JSON.
+func readSiteStatus(ctx context.Context, c *client.Client, namespace string) (client.SiteStatus, error) {
+	s, err := c.SiteStatus(ctx)
+	findings := slices.DeleteFunc(s.Findings, func(f client.SiteFinding) bool { return namespace != "" && f.Namespace != namespace })
+	proxies := slices.DeleteFunc(s.ProxyFindings, func(f client.ProxyFinding) bool { return namespace != "" && f.Namespace != namespace })
+	return client.SiteStatus{
+		Findings:      append([]client.SiteFinding{}, findings...),
+		Waiting:       append([]client.WaitingRequests{}, s.Waiting...),
+		ProxyFindings: append([]client.ProxyFinding{}, proxies...),
+	}, err
+}

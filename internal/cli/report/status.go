@@ -1,0 +1,158 @@
+// Package report reads how an installation is doing and what needs attention. epx status prints all of it, and epx top, epx doctor
+// and the notifications use parts.
+package report
+
+import (
+	"context"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/attention"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// Status is the form of epx status -o json.
+type Status struct {
+	API       string `json:"api"`
+	Gateway   string `json:"gateway,omitempty"`
+	Proxies   int    `json:"proxies"`
+	Available int    `json:"available"`
+	Leases    int    `json:"leases"`
+	Cooldowns int    `json:"cooldowns"`
+	LastHour  struct {
+		Connections int64               `json:"connections"`
+		Failures    int64               `json:"failures"`
+		Refused     int64               `json:"refused,omitempty"`
+		Bytes       int64               `json:"bytes"`
+		Bans        int64               `json:"bans"`
+		Results     client.UsageResults `json:"results"`
+	} `json:"lastHour"`
+	blocking
+	client.SiteStatus
+	// PacedSites has the longest queue first, and then the busiest site.
+	PacedSites []client.PacedTarget `json:"pacedSites"`
+	// ExhaustedAccounts are the rotating proxies whose vendor has no traffic left for them.
+	ExhaustedAccounts []ExhaustedAccount `json:"exhaustedAccounts"`
+	// Budgets are those that the user may see.
+	Budgets []v1alpha1.Budget `json:"budgets"`
+	// Problems has the texts of Items.
+	Problems []string `json:"problems"`
+
+	// Items are what needs attention, and Sites are what the gateway has concluded.
+	Items []attention.Item `json:"-"`
+	Sites TroubledSites    `json:"-"`
+
+	pools        []v1alpha1.ProxyPool
+	installation diagnosis.Installation
+}
+
+func (s *Status) add(items []attention.Item) { s.Items = append(s.Items, items...) }
+
+// ExhaustedAccount is a rotating proxy whose vendor has no traffic left for it.
+type ExhaustedAccount struct {
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+	Reason    string `json:"reason"`
+}
+
+// Available reports whether p can take requests.
+func Available(p client.Proxy) bool {
+	// An operator of the first release does not set Unavailable.
+	return p.Unavailable == "" && p.Healthy && !p.Cordoned && p.Phase != string(v1alpha1.PhaseDeleting)
+}
+
+// ReadStatus reads the status from the API, from Kubernetes and from the data directory, as far as the installation has them.
+func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) {
+	c, err := in.API(ctx)
+	if err != nil {
+		return nil, err
+	}
+	storage, err := ReadStorage(ctx, in, c)
+	if err != nil {
+		return nil, err
+	}
+	s := &Status{API: c.Where, ExhaustedAccounts: []ExhaustedAccount{}}
+	s.add(itemsOf(storage.Problems))
+	s.add(itemsOf(InputProblems(in)))
+	if err := checkPublicCertificate(in); err != nil {
+		s.add(about("the certificate of --public-host", err.Error()))
+	}
+	unhealthy, withoutSecret := 0, 0
+	used := map[string]int{}
+	for p, err := range c.Proxies(ctx, client.ListOptions{Namespace: in.Namespace(), PageSize: 1000}) {
+		if err != nil {
+			return nil, err
+		}
+		s.Proxies, s.Leases = s.Proxies+1, s.Leases+p.ActiveLeases
+		used[p.Provider]++
+		if Available(p) {
+			s.Available++
+		} else if p.Exhausted != "" {
+			s.ExhaustedAccounts = append(s.ExhaustedAccounts, ExhaustedAccount{p.Namespace, p.Name, p.Exhausted})
+			name := "proxy " + in.DisplayName(p.Namespace, p.Name)
+			s.add(about(name, name+": "+p.Exhausted))
+		} else if p.Phase == string(v1alpha1.PhaseUnhealthy) || p.Phase == string(v1alpha1.PhaseFailed) {
+			unhealthy++
+		} else if p.Unavailable == string(fleet.WithheldCredentials) {
+			withoutSecret++
+		}
+	}
+	if unhealthy > 0 {
+		s.add(about("the unhealthy proxies", output.Counted(unhealthy, "proxy is", "proxies are")+" Unhealthy or Failed; epx doctor names the cause"))
+	}
+	if withoutSecret > 0 {
+		s.add(about("the missing Secrets", output.Counted(withoutSecret, "proxy has", "proxies have")+" a missing or invalid Secret; epx doctor names it"))
+	}
+	if err := checkLocalGateway(ctx, in); err != nil {
+		s.add(about("the gateway", err.Error()))
+	}
+	cooldowns, err := c.CooldownsFor(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	s.Cooldowns = len(cooldowns)
+	if access, err := c.Access(ctx); err == nil {
+		s.Gateway = access.URL
+	}
+	for u, err := range c.Usage(ctx, client.UsageByPrincipal, time.Hour) {
+		if err != nil {
+			return nil, err
+		}
+		h := &s.LastHour
+		h.Connections, h.Failures, h.Bytes, h.Bans = h.Connections+u.Connections, h.Failures+u.Failures, h.Bytes+u.BytesUp+u.BytesDown, h.Bans+u.Bans
+		h.Refused += u.Refused
+		diagnosis.AddResults(&h.Results, u.Results)
+	}
+	recent, err := factory.Collect(c.Usage(ctx, client.UsageByTarget, recentTraffic))
+	if err != nil {
+		return nil, err
+	}
+	if s.SiteStatus, err = readSiteStatus(ctx, c.Client, in.Namespace()); err != nil {
+		return nil, err
+	}
+	if s.Sites, err = ReadTroubledSites(ctx, c.Client, in.Namespace(), in.Shorten); err != nil {
+		return nil, err
+	}
+	if s.blocking, err = readBlocking(ctx, in, c, recent, s.Sites); err != nil {
+		return nil, err
+	}
+	s.add(blockingProblems(in, s.withoutWrongRules(s.Findings)))
+	s.add(s.Sites.Problems())
+	s.installation = diagnosis.InstallationOf(c.HasKube)
+	if s.PacedSites, err = pacedSites(ctx, in, c, recent); err != nil {
+		return nil, err
+	}
+	if c.HasKube {
+		var problems []string
+		s.pools, problems = ObjectProblems(ctx, in, used, "")
+		s.add(itemsOf(problems))
+	}
+	s.Budgets = visibleBudgets(ctx, c)
+	s.add(budgetProblems(in, s.Budgets...))
+	s.Problems = textsOf(s.Items)
+	return s, nil
+}

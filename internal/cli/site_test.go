@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+)
+
+func TestCreateSite_AcceptsTheStatusesThatASiteDoes(t *testing.T) {
+	for _, flag := range []string{"--banned-status", "--rate-limited-status"} {
+		for status, valid := range map[string]bool{"199": false, "200": true, "999": true, "1000": false} {
+			code, stdout, stderr := offline(t, "", "create", "site", "shop.example", "--dry-run", flag, status)
+			accepted := code == 0 && strings.Contains(stdout, "- "+status)
+			rejected := code == exit.Invalid && strings.Contains(stderr, "from 200 to 999")
+			if accepted != valid || rejected == valid {
+				t.Errorf("%s %s: exit code %d: %s%s", flag, status, code, stdout, stderr)
+			}
+		}
+	}
+}
+
+func TestCreate_ListFlagsTakeCommas(t *testing.T) {
+	for line, want := range map[string]string{
+		"site shop.example --repeat-posts /a,/b --repeat-posts /c": `"repeatablePosts":["/a","/b","/c"]`,
+		"site shop.example --repeat-posts /map/52.5,13.4":          `"repeatablePosts":["/map/52.5,13.4"]`,
+		"site shop.example --forbidden-path /a*,/b":                `"pathPrefix":"/a"},"result":"ok"},{"match":{"status":[403],"pathPrefix":"/b"}`,
+		"site shop.example --banned-text sorry,/b":                 `"bodyContains":"sorry,/b"`,
+		"site shop.example --expect a,b --expect c":                `"expect":[{"text":"a,b"},{"text":"c"}]`,
+		"site shop.example --expect-path /p --expect a":            `"expect":[{"text":"a","pathPrefix":"/p"}]`,
+		"budget team --limit 5/day --principal b,a":                `"principals":["a","b"]`,
+	} {
+		code, stdout, stderr := offline(t, "", strings.Fields("create "+line+" --dry-run -o json")...)
+		if got := strings.Join(strings.Fields(stdout), ""); code != 0 || !strings.Contains(got, want) {
+			t.Errorf("%s: exit code %d and %s%s, want %s", line, code, got, stderr, want)
+		}
+	}
+}
+
+func TestCreateSite_RejectsAnUnusableExpectation(t *testing.T) {
+	for flags, want := range map[string]string{
+		"--expect=":                      "needs a text",
+		"--expect-path /a":               "needs --expect",
+		"--expect a --expect-path a":     "must begin with /",
+		"--expect a --expect-path /a,/b": "takes one path",
+		"--expect a --expect-path /a --expect b --expect-path /b": "takes one path",
+	} {
+		code, _, stderr := offline(t, "", strings.Fields("create site shop.example --dry-run "+flags)...)
+		if code != exit.Invalid || !strings.Contains(stderr, want) {
+			t.Errorf("%s: exit code %d: %s", flags, code, stderr)
+		}
+	}
+}
+
+func TestCreateSite_SetsStreaming(t *testing.T) {
+	code, stdout, stderr := offline(t, "", "create", "site", "shop.example", "--streaming", "--dry-run")
+	if code != 0 || !strings.Contains(stdout, "streaming: true") {
+		t.Errorf("exit code %d: %s%s", code, stdout, stderr)
+	}
+}
