@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -96,4 +98,28 @@ func filesWith(t *testing.T, dir, text string) string {
 		t.Fatal(err)
 	}
 	return strings.Join(found, ", ")
+}
+
+func TestGatewayArg_TurnsOnTheAccessLogOfRunAndOfALaterServe(t *testing.T) {
+	t.Parallel()
+	u := newUser(t).in(t, "EGRESS_LIST_CREDENTIALS="+rotatingLogin)
+	u.origin = startSite(t)
+	site := strings.Trim(strings.TrimPrefix(u.origin, "http:"), "/")
+	flags := []string{"--proxy", startRotatingEndpoint(t), "--probe-url", u.origin, allowLoopback, "--gateway-arg=--access-log"}
+	logsTheRequest := regexp.MustCompile(`"level":1.*` + regexp.QuoteMeta(site)).MatchString
+
+	r := u.run("", slices.Concat([]string{"run"}, flags, []string{"curl", "-fsS", u.origin})...)
+	if r.code != 0 || !logsTheRequest(r.stderr) {
+		t.Errorf("epx run: %+v", r)
+	}
+
+	u.epx(slices.Concat([]string{"serve", "--detach", "--save"}, flags, u.listen)...)
+	u.epx("down")
+	u.expect(2, "--gateway-arg: --max-sessions is 0", "serve", "--detach", "--save", "--gateway-arg=--max-sessions=0")
+	u.epx("serve", "--detach")
+	u.mustExit(u.epx("url"))
+	u.epx("down")
+	if log := u.epx("logs", "gateway"); !logsTheRequest(log) {
+		t.Errorf("the log of epx serve is:\n%s", log)
+	}
 }
