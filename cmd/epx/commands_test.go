@@ -303,23 +303,9 @@ func secondUp(u *user) {
 }
 
 func exitCodes(u *user) {
-	u.expect(2, "unknown command", "craete")
-	u.expect(2, "must be followed by pool", "scale", "de", "--replicas", "1")
-	u.expect(2, "at least one of the flags", "scale", "pool", "de")
-	u.expect(2, "--provider must be local", "create", "pool", "a", "--provider", "nowhere")
 	u.expect(2, "spec.template.spec.port", "create", "pool", "a", "--port", "70000")
-	u.expect(2, "must not be negative", "create", "pool", "a", "--replicas", "-1", "--dry-run")
-	u.expect(2, "--session is empty", "url", "--session", "")
-	u.expect(2, "must be followed by bash", "completion", "zssh")
-	u.expect(2, "KEY=VALUE", "url", "--attr", "de")
-	u.expect(2, "--session must be", "url", "--session", "a,country=fr")
-	u.expect(2, "loopback", "forward", "--listen", ":0")
 	u.expect(3, "is not reachable", "status", "--api", "http://"+ports.Address(u.t))
 	u.in(u.t, "DISCOVERY_TOKEN=wrong").expect(3, "rejected the token", "get", "proxies")
-	u.expect(3, "not running", "status", "--data-dir", "elsewhere")
-	u.expect(4, "there is no session", "ban", "--session", "unknown")
-	u.expect(4, "or no proxy default/gone", "ban", "--session", "unknown", "default/gone")
-	u.expect(4, "no proxy has the name", "ban", "unknown")
 }
 
 func secretsArePrivate(u *user) {

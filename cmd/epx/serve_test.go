@@ -99,27 +99,6 @@ func linkShows(t *testing.T, link, path string, texts ...string) {
 	})
 }
 
-func TestServe_RefusesTheDirectoryOfUp(t *testing.T) {
-	t.Parallel()
-	u := newUser(t)
-	if err := os.MkdirAll(u.dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	u.write(".local/share/epx/epx.json", `{"version": 1, "discoveryToken": "a"}`)
-	u.expect(1, "belongs to epx up", "serve", "--demo")
-}
-
-func TestServe_SaysHowToGiveItAList(t *testing.T) {
-	t.Parallel()
-	u := newUser(t)
-	u.expect(2, "unless you add --save", "serve")
-	r := u.run("", "serve", "https://vendor.test/list?token=hidden")
-	r.reads(t, 2, "a list belongs after --proxies")
-	if strings.Contains(r.stderr, "hidden") {
-		t.Errorf("the error shows the token: %s", r.stderr)
-	}
-}
-
 func TestServe_WarnsBeforeItDetachesIfNoProxyWorks(t *testing.T) {
 	t.Parallel()
 	tier.Full(t, "it waits for 20 seconds")

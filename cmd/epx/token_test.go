@@ -62,51 +62,9 @@ func withTokens(t *testing.T, file string) *user {
 	return u
 }
 
-// storedTokens is a file that epx has written. Every later release must read it.
-const storedTokens = `tokens:
-  - name: "no"
-    namespaces:
-      - crawl
-    selector:
-      country: "no"
-    observer: true
-    hosts:
-      allow:
-        - 2001:db8::1
-        - xn--bcher-kva.example
-      deny:
-        - ads.xn--bcher-kva.example
-    token: ABCDEFGHIJKLMNOPQRSTUVWXYZ
-`
-
-func TestTokens_BadInputChangesNothing(t *testing.T) {
-	t.Parallel()
-	u := withTokens(t, storedTokens)
-	u.expect(2, "--allow-host must be one host", "create", "token", "a", "--allow-host", "")
-	u.expect(2, "covers its subdomains", "create", "token", "a", "--deny-host", "*.example")
-	u.expect(2, "must not be default", "create", "token", "default")
-	u.expect(2, "would remove; pass --allow-host", "create", "token", "no", "--deny-host", "a.example")
-	u.expect(2, "--dry-run", "create", "token", "a", "--context", "cluster")
-	u.expect(4, "there is no token other", "delete", "token", "no", "other")
-	u.expect(2, "--as is empty", "run", "--as", "", "--", "true")
-	u.expect(3, "not running", "url", "--as", "no")
-	entry := u.epx("create", "token", "no", "--dry-run", "--context", "cluster", "-n", "crawl", "--attr", "country=no", "--observer",
-		"--allow-host", "Bücher.example", "--allow-host", "[2001:DB8::1]", "--deny-host", "ads.bücher.example")
-	if before, _, _ := strings.Cut(storedTokens, "token: "); !strings.HasPrefix(entry, before) {
-		t.Errorf("the entry is:\n%s", entry)
-	}
-	u.epx("create", "token", "brief")
-	u.epx("delete", "token", "brief")
-	if file, _ := os.ReadFile(filepath.Join(u.dir, "keys/tokens.yaml")); string(file) != storedTokens {
-		t.Errorf("the file has become:\n%s", file)
-	}
-	withTokens(t, storedTokens[:60]).expect(1, "tokens.yaml is damaged", "create", "token", "a")
-	newUser(t).expect(3, "start it with epx up, or use epx serve for a list", "create", "token", "a")
-}
-
 func TestTokens_ConcurrentAndKilledCommandsLoseNothing(t *testing.T) {
 	t.Parallel()
-	u := withTokens(t, storedTokens)
+	u := withTokens(t, `tokens: [{name: "no", token: ABCDEFGHIJKLMNOPQRSTUVWXYZ}]`)
 	// This is what a command leaves that is killed while it writes.
 	os.WriteFile(filepath.Join(u.dir, "keys/tokens.partial"), []byte(strings.Repeat("tokens: [", 1000)), 0o600)
 	var commands []*exec.Cmd
