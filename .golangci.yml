@@ -44,27 +44,83 @@ linters:
   settings:
     depguard:
       rules:
+        # Each directory of internal is denied to those that come before it in docs/development/architecture.md.
+        # The rules "reconcilers" and "providers" are stricter for those two.
+        order-telemetry:
+          files: ["**/internal/platform/**", "!$test"]
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/telemetry}]
+        order-crawl:
+          files: ["**/internal/{platform,telemetry}/**", "!$test"]
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/crawl}]
+        order-provider:
+          files: ["**/internal/{platform,telemetry,crawl}/**", "!$test"]
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/provider}]
+        order-dataplane:
+          files: ["**/internal/{platform,telemetry,crawl,provider,providers}/**", "!$test"]
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane}]
+        order-input:
+          files: ["**/internal/{platform,telemetry,crawl,provider,providers,dataplane}/**", "!$test"]
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/input}]
+        order-engine:
+          files: ["**/internal/{platform,telemetry,crawl,provider,providers,dataplane,input}/**", "!$test"]
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/engine}]
+        order-host:
+          files: ["**/internal/{platform,telemetry,crawl,provider,providers,dataplane,input,engine,controller}/**", "!$test"]
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/host}]
+        order-operator:
+          files: ["**/internal/{platform,telemetry,crawl,provider,providers,dataplane,input,engine,controller,host}/**", "!$test"]
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/operator}]
+        order-cli:
+          files: ["**/internal/{platform,telemetry,crawl,provider,providers,dataplane,input,engine,controller,host,operator}/**", "!$test"]
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/cli}]
+        order-testutil:
+          files: ["**/internal/{platform,telemetry,crawl,provider,providers,dataplane,input,engine,controller,host,operator,cli}/**", "!$test"]
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/testutil}]
+        cli-basics: # they know no installation
+          files: ["**/internal/cli/{output,exit,child,cmdline,cluster,logs}/**", "!$test"]
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/cli/factory}]
+        commands: # a command may use only its own subpackages
+          files: ["**/internal/cli/*/**", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/doctor/
+            - github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/host/
+            - github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/requests/
+            - github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/, desc: move what commands share into a package beside cli/cmd}]
+        parts-of-doctor:
+          files: ["**/internal/**", "!**/internal/cli/cmd/doctor/**", "!$test"]
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/doctor/}]
+        parts-of-host:
+          files: ["**/internal/**", "!**/internal/cli/cmd/host/**", "!$test"]
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/host/}]
+        parts-of-requests:
+          files: ["**/internal/**", "!**/internal/cli/cmd/requests/**", "!$test"]
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/requests/}]
+        parts-of-run:
+          files: ["**/internal/**", "!**/internal/cli/cmd/run/**", "!$test"]
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/}]
+        cobra:
+          files: ["$all", "!**/internal/cli/**", "!$test"]
+          deny: [{pkg: github.com/spf13/cobra, desc: only internal/cli knows the commands}]
+        reconcilers:
+          files: ["**/internal/**", "**/cmd/**", "**/pkg/**", "**/api/**", "!**/internal/{operator,controller}/**", "!$test"]
+          deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/controller/, desc: only internal/operator knows the controllers}]
         dataplane:
           files: ["**/internal/dataplane/**"]
           deny:
             - {pkg: k8s.io/client-go, desc: the data plane has no access to Kubernetes}
             - {pkg: sigs.k8s.io/controller-runtime, desc: the data plane has no access to Kubernetes}
-        shared: # what the operator and the gateway share is below both
-          files: ["**/internal/message/*.go", "**/internal/proxyspec/*.go", "**/internal/gatewayapi/*.go", "**/internal/site/*.go", "**/internal/pace/*.go", "**/internal/budget/*.go", "**/internal/rotating/*.go", "!$test"]
-          deny:
-            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/}
-            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/server}
-            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/lease$}
         frontend: # a front end and the protocols know nothing of retries and exits
           files: ["**/internal/dataplane/forwardproxy/*.go", "**/internal/dataplane/http1/*.go", "**/internal/dataplane/wire/*.go", "**/internal/dataplane/upstream/*.go", "!$test"]
           deny:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway}
-            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi}
         transport: # it knows neither why a request is sent nor how its exit was chosen
           files: ["**/internal/dataplane/gateway/transport/*.go", "!$test"]
           deny:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy}
-            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting}
@@ -74,7 +130,7 @@ linters:
           deny:
             - {pkg: net$}
             - {pkg: net/http}
-            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/message}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/crawl/message}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire}
@@ -103,7 +159,7 @@ linters:
           deny:
             - {pkg: github.com/refraction-networking/utls, desc: only internal/dataplane/mirrortls may run it}
         policy:
-          files: ["**/internal/policy/*.go", "!$test"]
+          files: ["**/internal/crawl/policy/*.go", "!$test"]
           allow: [$gostd]
         client: # crawlers compile whatever it imports
           files: ["**/pkg/client/*.go", "!$test"]

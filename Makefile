@@ -112,11 +112,11 @@ GOTEST_RACE = CGO_ENABLED=1 $(GOTEST) -race -exec "env CGO_ENABLED=0" -gcflags=g
 COUNT := $(GO) run ./hack/testcount
 
 # The packages in which goroutines share state. make test runs them under the race detector.
-CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,budget controller/gc controller/observe controller/providerhealth dataplane/% \
-  cli/attention cli/console cli/embedded cli/importer engine fleet health keeper lease% operator% pace platform/% provider/instrument provider/registry providers/kvm/% server% telemetry/% usage))
+CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,controller/gc controller/observe controller/providerhealth crawl/budget crawl/pace \
+  dataplane/% engine% host/attention host/console host/embedded input/importer operator% platform/% provider/instrument provider/registry providers/kvm/% telemetry/%))
 TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG))
 # These packages mostly wait. Started last, they would leave the cores idle at the end of a run.
-LONGEST := $(addprefix $(MODULE)/,test/operator test/crash test/upgrade internal/controller/proxy internal/providers/kubernetes internal/server)
+LONGEST := $(addprefix $(MODULE)/,test/operator test/crash test/upgrade internal/controller/proxy internal/providers/kubernetes internal/engine/server)
 LONGEST_FIRST = $(filter $(LONGEST),$(TESTED)) $(filter-out $(LONGEST),$(TESTED))
 # $(call over,COMMAND,PACKAGES) expands to a quoted command for COUNT, or to nothing if PACKAGES is empty.
 over = $(if $(2),'$(1) -count=1 $$GO_TEST_FLAGS $(2)')
@@ -313,7 +313,7 @@ lint: ## Run the linters of .golangci.yml and of .github/workflows, and ruff and
 .PHONY: generate
 generate: ## Generate deep copies, CRDs, RBAC and the references of objects, flags, metrics, configuration and Helm values.
 	hack/tool controller-gen object crd paths=./api/... output:crd:dir=config/crd
-	hack/tool controller-gen rbac:roleName=egress-proxies-operator paths=./internal/operator/... paths=./internal/controller/... paths=./internal/fleet \
+	hack/tool controller-gen rbac:roleName=egress-proxies-operator paths=./internal/operator/... paths=./internal/controller/... paths=./internal/engine/fleet \
 	  output:rbac:dir=config/rbac
 	@# This role is separate, because only installations that run proxies as Pods need it.
 	hack/tool controller-gen rbac:roleName=egress-proxies-operator-pods paths=./internal/providers/kubernetes \
@@ -325,7 +325,7 @@ generate: ## Generate deep copies, CRDs, RBAC and the references of objects, fla
 	cp config/components/provider-kubernetes/role.yaml charts/egress-proxies-operator/files/role-pods.yaml
 	cp $$(grep -l '^kind: PrometheusRule$$' config/components/monitoring/*.yaml) charts/egress-proxies-operator/files/rules/
 	$(GO) test ./internal/operator -run TestFlagsReference -update
-	$(GO) test ./internal/telemetry/metrics -run TestMetricsReference -update
+	$(GO) test ./internal/engine/metrics -run TestMetricsReference -update
 	$(GO) test ./internal/dataplane/egressgateway -run TestReference -update
 	$(GO) test ./internal/cli -run TestReference -update
 	$(GO) run ./hack/reference

@@ -20,7 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/admission"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/admission"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 

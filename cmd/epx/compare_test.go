@@ -21,7 +21,7 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/doctor/compare"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demosite"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/demosite"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demovendor"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
 )
 
 // rotatingLogin has no ID, so the vendor gives each connection a new address in 127.128.0.0/10.

@@ -21,12 +21,12 @@ import (
 	"github.com/prometheus/common/model"
 	"k8s.io/utils/clock"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/publictls"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/file"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/publictls"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store/file"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
-	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
 // TestASharedHost follows a team from its first start to the morning after a crash.

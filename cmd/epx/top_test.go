@@ -14,11 +14,11 @@ import (
 
 	clocktesting "k8s.io/utils/clock/testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
-	"github.com/egress-proxies/egress-proxies-operator/internal/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
-	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 

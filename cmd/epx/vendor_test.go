@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demovendor"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 

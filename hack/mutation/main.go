@@ -112,7 +112,7 @@ func complete() error {
 	// The page links to the package comments that have the rules for maintainers.
 	for _, path := range []string{
 		"docs/reference/guarantees.md", "internal/controller/proxy/doc.go", "internal/controller/pool/doc.go",
-		"internal/health/doc.go", "internal/provider/doc.go", "internal/lease/doc.go", "internal/dataplane/gateway/gateway.go",
+		"internal/engine/health/doc.go", "internal/provider/doc.go", "internal/engine/lease/doc.go", "internal/dataplane/gateway/gateway.go",
 	} {
 		text, err := os.ReadFile(path)
 		if err != nil {

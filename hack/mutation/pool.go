@@ -12,7 +12,7 @@ func poolMutants() []mutant {
 			from: "strategy.MaxSurge == nil)", to: "true)", pkg: pkg, test: banned},
 		{rule: "R42", what: "banned members exceed the surge although no request waits", file: dir + "decide.go",
 			from: "d.mayExceedSurge(m) && m.use.Awaited", to: "d.mayExceedSurge(m)", pkg: pkg, test: banned},
-		{rule: "R42", what: "requests for another site let banned members exceed the surge", file: "internal/lease/awaited.go",
+		{rule: "R42", what: "requests for another site let banned members exceed the surge", file: "internal/engine/lease/awaited.go",
 			from: " && s.cooldownFor(w.target, now).Banned", to: "", pkg: pkg, test: banned},
 		{rule: "R42", what: "banned members are replaced in turn while requests wait", file: dir + "decide.go",
 			from: "d.surge + uncounted", to: "d.surge + 0*uncounted", pkg: pkg, test: banned},

@@ -2,7 +2,7 @@ package main
 
 // storeMutants break the rules of the lease store.
 func storeMutants() []mutant {
-	const dir, pkg = "internal/lease/", "./internal/lease"
+	const dir, pkg = "internal/engine/lease/", "./internal/engine/lease"
 	const crash = "TestStore_WhatIsAcknowledgedSurvivesACrash"
 	return []mutant{
 		{rule: "R46", what: "a grant is acknowledged before the store has it", file: dir + "acquire.go",

@@ -22,8 +22,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 )
 

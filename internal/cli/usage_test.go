@@ -12,8 +12,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
-	"github.com/egress-proxies/egress-proxies-operator/internal/money"
-	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
 
 // serveUsage starts an API at noon on 2020-01-02, and points epx at it.

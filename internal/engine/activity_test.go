@@ -8,9 +8,9 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine"
-	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/health"
-	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
 
 func TestActivity_ForgetsThePagesOfADeletedProxy(t *testing.T) {

@@ -13,18 +13,18 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/budgetstatus"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/keeper"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitestatus"
-	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/health"
-	"github.com/egress-proxies/egress-proxies-operator/internal/keeper"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
-	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
-	"github.com/egress-proxies/egress-proxies-operator/internal/server"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
 )
 
 // Options configure an Engine. Fleet, Clock and Health.Prober are required.

@@ -16,10 +16,10 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine"
-	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/health"
-	"github.com/egress-proxies/egress-proxies-operator/internal/server"
-	"github.com/egress-proxies/egress-proxies-operator/internal/server/tokenfile"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/tokenfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )

@@ -1,6 +1,6 @@
 package engine
 
-import "github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+import "github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 
 // probeMeter is the health.Meter of an Engine.
 type probeMeter struct{ e *Engine }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 )
 
 const about = `The operator creates the egress proxies that Proxy objects describe, probes them, replaces the ones that fail, and leases

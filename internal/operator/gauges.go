@@ -6,11 +6,11 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/health"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/metrics"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/listener"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
-	"github.com/egress-proxies/egress-proxies-operator/internal/server/listener"
-	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/metrics"
-	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
 // gauges registers what is looked up when metrics are scraped.

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/certfile"
-	"github.com/egress-proxies/egress-proxies-operator/internal/server"
 )
 
 // inspectionOptions are the CA for inspection, and the port on which gateways get their intermediates if the API is plain HTTP.

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/file"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/valkey"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store/file"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store/valkey"
 )
 
 const memoryStore = "memory"

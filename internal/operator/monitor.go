@@ -4,11 +4,11 @@ import (
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/providerhealth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/metrics"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
-	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/metrics"
 )
 
 // monitor checks the providers and shows how they are. problem says why an entry is not what the file says.

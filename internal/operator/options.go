@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/health"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/installations"
 )
 

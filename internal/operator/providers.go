@@ -9,12 +9,12 @@ import (
 
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/metrics"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/reload"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/filewatch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
-	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/metrics"
 )
 
 // providersFile is the providers' configuration as it was at the start.

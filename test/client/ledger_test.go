@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 

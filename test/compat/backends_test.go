@@ -17,13 +17,13 @@ import (
 	"google.golang.org/api/option"
 	"k8s.io/utils/clock"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/hostlist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/tokenfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/gcp"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
-	"github.com/egress-proxies/egress-proxies-operator/internal/server"
-	"github.com/egress-proxies/egress-proxies-operator/internal/server/tokenfile"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/attention"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/attention"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 )
 
 func TestSavedFlags_AreReadWhole(t *testing.T) {

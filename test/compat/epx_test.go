@@ -23,10 +23,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/doctor/cloudcheck"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/doctor/compare"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
-	"github.com/egress-proxies/egress-proxies-operator/internal/server"
-	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 	api "github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 

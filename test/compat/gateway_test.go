@@ -10,11 +10,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
+	sites "github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
-	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
-	sites "github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 func gatewayFlags(*testing.T) []string {
@@ -27,7 +27,7 @@ func gatewayFlags(*testing.T) []string {
 // counts only if the source has it too. The gateway's own tests check what each does.
 func gatewayNames(t *testing.T) (out []string) {
 	const reference = "docs/reference/gateway.md"
-	code := source(t, "internal/dataplane") + source(t, "internal/message") + source(t, "internal/gatewayapi")
+	code := source(t, "internal/dataplane") + source(t, "internal/crawl/message") + source(t, "internal/crawl/gatewayapi")
 	add := func(kind, name string) {
 		if regexp.MustCompile(`[^:]"` + regexp.QuoteMeta(name) + `[":]`).MatchString(code) { // a struct tag does not count
 			out = append(out, kind+" "+name)

@@ -14,12 +14,12 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/file"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/valkey"
-	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store/file"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store/valkey"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/valkeytest"
 )
 

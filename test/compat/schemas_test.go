@@ -93,7 +93,7 @@ func crds(t *testing.T) (out []string) {
 
 // httpAPI reads the OpenAPI document, which the server's contract tests hold to the real routes and responses.
 func httpAPI(t *testing.T) (out []string) {
-	document := decode[object](t, filepath.Join(root, "internal/server/openapi.json"))
+	document := decode[object](t, filepath.Join(root, "internal/engine/server/openapi.json"))
 	in, back := schema{document: document, input: true}, schema{document: document}
 	body := func(node any) any { return at[any](in.resolve(node), "content", "application/json", "schema") }
 	for path, item := range at[object](document, "paths") {

@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/tokenfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
@@ -25,7 +26,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
-	"github.com/egress-proxies/egress-proxies-operator/internal/server/tokenfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/file"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store/file"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )

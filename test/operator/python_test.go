@@ -15,8 +15,8 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demovendor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
 )
 
 // TestPython_PackagePassesItsTestsFromAWheel runs clients/python/tests with each interpreter of TEST_PYTHON. The first one builds

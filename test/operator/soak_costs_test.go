@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demovendor"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
 )
 
 const (

@@ -7,10 +7,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
-	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 	api "github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demovendor"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )

@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demovendor"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 

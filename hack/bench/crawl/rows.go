@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demosite"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/demosite"
 )
 
 // row is one way in which a site blocks, and what a crawl of it must achieve.

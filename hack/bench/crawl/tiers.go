@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demosite"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demovendor"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/demosite"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
 )
 
 const pagesPerSite = 500

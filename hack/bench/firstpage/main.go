@@ -17,8 +17,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/epxup"
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demosite"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/demosite"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
-	"github.com/egress-proxies/egress-proxies-operator/internal/health"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
-	"github.com/egress-proxies/egress-proxies-operator/internal/health"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
-	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/metrics"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/metrics"
 )
 
 const (

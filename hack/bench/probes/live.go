@@ -11,9 +11,9 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
-	"github.com/egress-proxies/egress-proxies-operator/internal/health"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
-	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/metrics"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/metrics"
 )
 
 // longestPause is the longest time from the beginning of one probe of a live target to when the next is due: the

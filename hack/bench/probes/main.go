@@ -9,7 +9,7 @@
 //
 //   - An HTTPS origin.
 //   - A forward proxy (internal/dataplane/forwardproxy) on all of 127.0.0.0/8, which can be told to stop responding on some addresses.
-//   - Two probers that use this proxy: internal/health, and the frozen reference (reference.go).
+//   - Two probers that use this proxy: internal/engine/health, and the frozen reference (reference.go).
 //   - A health engine whose probes do nothing, engines on a fake clock, and an engine that sends real probes to a fleet.
 //
 // It exits with 1 when a figure could not be measured or misses its bound. BENCH_FULL=1 measures three times as long, and

@@ -8,7 +8,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
-	"github.com/egress-proxies/egress-proxies-operator/internal/health"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
 )
 
 const (
@@ -22,7 +22,7 @@ type (
 	spent struct{ CPU time.Duration }
 )
 
-// probeInRounds is a process that probes when told, with internal/health or with the reference.
+// probeInRounds is a process that probes when told, with internal/engine/health or with the reference.
 func probeInRounds(ctx context.Context, role, arg string) error {
 	r, err := parseRoute(arg)
 	if err != nil {
@@ -51,7 +51,7 @@ func proberOf(ctx context.Context, role string, r route) (func() error, error) {
 			return nil
 		}, nil
 	}
-	// The roots are those that internal/health makes, and keeps, of the same bundle.
+	// The roots are those that internal/engine/health makes, and keeps, of the same bundle.
 	roots, err := x509.SystemCertPool()
 	if err != nil {
 		roots = x509.NewCertPool()

@@ -24,7 +24,7 @@ import (
 	"syscall"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 )
 
 // These are the values of a row's Client.

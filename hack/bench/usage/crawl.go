@@ -9,10 +9,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	clocktesting "k8s.io/utils/clock/testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
-	"github.com/egress-proxies/egress-proxies-operator/internal/money"
-	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
 )
 
 const (

@@ -19,13 +19,13 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
-	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/file"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/valkey"
-	"github.com/egress-proxies/egress-proxies-operator/internal/server"
-	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store/file"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store/valkey"
 )
 
 const (

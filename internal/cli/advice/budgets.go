@@ -9,7 +9,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
 )
 
 // Flags holds the flags of a command that waits for its effect.

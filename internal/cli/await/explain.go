@@ -10,8 +10,8 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
 )
 
 // maxExplained bounds the Proxies that each poll reads.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 )
 
 // startChild adapts a command to Windows and starts it. Until finished is called, killing this process also kills the command.

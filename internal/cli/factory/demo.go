@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
 )
 
 // Demo has the defaults of proxies in a demo, whose exits reach nothing but its site.

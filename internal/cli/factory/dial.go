@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/publictls"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/publictls"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 

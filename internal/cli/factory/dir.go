@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 )
 
 // Dir returns the data directory, which need not exist. It returns ErrClientOnly if that could only be for an epx up which does not

@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 

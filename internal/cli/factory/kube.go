@@ -15,7 +15,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
 )
 
 // KubeTimeout bounds a request to the Kubernetes API.

@@ -11,7 +11,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/apiobjects"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/apiobjects"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 

@@ -4,7 +4,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 )
 
 // envDetachedProxy carries the value of --proxy to the process that --detach starts, whose arguments ps shows for as long as it runs.

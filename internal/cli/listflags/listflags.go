@@ -18,14 +18,14 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/advice"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/manifest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxylist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/manifest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxylist"
 )
 
 // maxSiteCABytes is many times the size of a system's roots.

@@ -9,7 +9,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
 
 // NewBudget returns a Budget without a namespace, for the proxies that match selector.

@@ -15,8 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/yamledit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/yamledit"
 )
 
 // ProviderType returns the type of a provider, or "" if it cannot be read: a dry run needs no cluster, a user may lack the permission,

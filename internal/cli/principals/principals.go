@@ -14,9 +14,9 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
-	"github.com/egress-proxies/egress-proxies-operator/internal/tokenlist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/tokenlist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 

@@ -11,13 +11,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/attention"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/attention"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
 
 // BudgetHeader names the columns of BudgetRow.

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/attention"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/attention"
 )
 
 // figure matches numbers, times and durations, which change while a problem stays the same.

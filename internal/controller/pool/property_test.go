@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 )
 
 // The world checks the surge and maxUnavailable at every write. This test supplies the disorder, and checks that the pool recovers

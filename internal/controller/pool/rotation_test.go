@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 )
 
 func TestRotation_BehindAQuotaNamesTheRemedies(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 )
 
 // waitInGateway has a gateway report once that requests for host wait inside it.

@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxytls"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxytls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
 // slotQueue identifies one queue of Proxies that wait for a replacement slot. There is a queue for each budget, provider and namespace.

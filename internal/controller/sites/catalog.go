@@ -12,9 +12,9 @@ import (
 	toolscache "k8s.io/client-go/tools/cache"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site/siteobject"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitestatus"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site/siteobject"
 )
 
 // record is all that the operator keeps of a Site. The informer stores it in place of the object, which is several times as large. It is

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"io"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // The types of TLS records lie in this range. Servers skip some of them before a hello, so each counts as the beginning of TLS.

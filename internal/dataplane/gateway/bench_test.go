@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
-	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 )
 
 // BenchmarkPick measures admitting a connection, picking its proxy with a tenth of the fleet in cooldown, and giving the proxy back.

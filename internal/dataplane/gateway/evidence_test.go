@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 func TestBlocks_AServerErrorDoesNotShowThatAnExitWorks(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
 // addIPv6Exits adds n exits that reach no site, and returns the count of their tries. If explains is set, they have the dialer of

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 // helloOf returns the records with which a client begins.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 

@@ -8,6 +8,9 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/hostlist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
@@ -15,9 +18,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/issuer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/mirrortls"
-	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 

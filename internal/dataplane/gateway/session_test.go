@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"

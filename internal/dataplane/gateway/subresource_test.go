@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
 // images is a browser's client for the images of another site.

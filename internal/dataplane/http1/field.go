@@ -3,7 +3,7 @@ package http1
 import (
 	"strings"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
 // maxFields bounds the fields of one head or trailer. Browsers bound only the size of a response's head, so a site may send more.

@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // Errors of parsing. Their texts never repeat the input.

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // Peek buffers a body of the given Head.Length until it is complete, limit bytes of content have arrived, or the deadline has passed.

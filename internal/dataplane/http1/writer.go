@@ -3,8 +3,8 @@ package http1
 import (
 	"strconv"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // Writer writes the body of one message. It implements message.Sink, and its errors are of the type *wire.WriteError.

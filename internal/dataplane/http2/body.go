@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // errAbandoned is what a body returns once it has been closed. As a deadline, it is not taken for the fault of its sender.

@@ -10,7 +10,7 @@ import (
 	framing "golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
 // maxFragments bounds the frames of one block of fields.

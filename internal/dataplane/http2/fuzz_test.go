@@ -14,10 +14,10 @@ import (
 
 	framing "golang.org/x/net/http2"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // translate returns what a site that speaks HTTP/1.1 gets of one request. The client waits after each frame, so that all is passed on that can be.

@@ -6,7 +6,7 @@ import (
 
 	framing "golang.org/x/net/http2"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
 // maxOpening bounds the recorded frames. Later ones are left out.

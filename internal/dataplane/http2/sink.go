@@ -7,8 +7,8 @@ import (
 
 	framing "golang.org/x/net/http2"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // sink writes our half of a stream. It implements message.Sink, and its errors are of the type *wire.WriteError.

@@ -7,7 +7,7 @@ import (
 
 	framing "golang.org/x/net/http2"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
 // Stream is one request with its response.

@@ -5,7 +5,7 @@ import (
 	"net/textproto"
 	"strings"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
 // ForHTTP1 returns the request of an HTTP/2 client as HTTP/1.1 needs it. The names of fields get their usual case, cookies are joined, and

@@ -1,7 +1,7 @@
 package http2
 
 import (
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
 // upload is the body of a client's request. It implements message.Rewinder.

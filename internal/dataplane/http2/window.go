@@ -3,7 +3,7 @@ package http2
 import (
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
 // receiveWindow is what the peer may still send on a connection or a stream.

@@ -12,7 +12,7 @@ import (
 	framing "golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
 // buffers are for bytes on their way, so that an idle connection holds none.

@@ -10,8 +10,8 @@ import (
 	"net/netip"
 	"strconv"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
-	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 // Errors of Tunnel for SOCKS5 proxies.

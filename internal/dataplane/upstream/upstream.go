@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
-	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 // PolicyError says that Dialer.Policy rejected the proxy's address.

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
-	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // scripted is a connection to a proxy that sends a fixed response, whatever it is asked.

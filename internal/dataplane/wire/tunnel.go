@@ -3,7 +3,7 @@ package wire
 import (
 	"net/http"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
 // Established returns the response to a CONNECT whose tunnel is c.

@@ -7,9 +7,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/keeper"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/progress"
-	"github.com/egress-proxies/egress-proxies-operator/internal/keeper"
 )
 
 // exhausted leaves the amount out of the message, because a changed condition is written at once.

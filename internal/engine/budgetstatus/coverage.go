@@ -1,8 +1,8 @@
 package budgetstatus
 
 import (
-	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
-	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
 // Coverage describes the proxies that a Budget covers.

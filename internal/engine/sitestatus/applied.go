@@ -6,7 +6,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site/siteobject"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site/siteobject"
 )
 
 // Omission is a part of a Site's spec that has no effect.

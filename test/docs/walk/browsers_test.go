@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demosite"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demovendor"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/demosite"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
 )
 
 const browserGuide = "docs/guides/browsers.md"

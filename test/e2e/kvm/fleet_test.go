@@ -25,7 +25,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/config"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxytls"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxytls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 

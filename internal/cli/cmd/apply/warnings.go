@@ -11,10 +11,10 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/advice"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
 )
 
 // warnAbout names what is valid but will not work yet. It is no error, because a provider or a label can be added later.

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/console"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/console"
 )
 
 // Options are the inputs of epx console.

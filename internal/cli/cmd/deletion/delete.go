@@ -11,11 +11,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/await"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/billing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
 
 // Options are the inputs of epx delete.

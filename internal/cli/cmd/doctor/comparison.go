@@ -21,8 +21,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site/siteobject"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site/siteobject"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 

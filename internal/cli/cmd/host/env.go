@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/principals"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
 )
 
 // EnvOptions are the inputs of epx env.

@@ -12,15 +12,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/host/savedflags"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demosite"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demovendor"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/listflags"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/preset"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/demosite"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/preset"
 )
 
 // ServeOptions are the inputs of epx serve.

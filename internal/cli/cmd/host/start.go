@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
 )
 
 // service is what differs between the starts of epx up and epx serve.

@@ -7,12 +7,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/host/savedflags"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demosite"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demovendor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/preset"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/demosite"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/preset"
 )
 
 // UpOptions are the inputs of epx up.

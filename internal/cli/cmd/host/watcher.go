@@ -8,11 +8,11 @@ import (
 	"os"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/attention"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/attention"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
 )
 
 const (

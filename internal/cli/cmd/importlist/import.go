@@ -9,8 +9,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/listflags"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 )
 
 // Options are the inputs of epx import.

@@ -22,7 +22,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
 
 // CreateOptions are the inputs of epx create pool.

@@ -10,11 +10,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/advice"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/await"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/billing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
 )
 
 // ScaleOptions are the inputs of epx scale pool.

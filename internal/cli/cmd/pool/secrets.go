@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxytls"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxytls"
 )
 
 // credentials makes pool refer to its Secret, and returns that Secret if it has to be generated.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/yamledit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/yamledit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/filewatch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/providersetup"
 )

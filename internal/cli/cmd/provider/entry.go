@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/yamledit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/yamledit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	changes "github.com/egress-proxies/egress-proxies-operator/internal/cli/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	changes "github.com/egress-proxies/egress-proxies-operator/internal/input/change"
 )
 
 // result is the output with -o json.

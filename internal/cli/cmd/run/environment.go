@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"slices"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 )
 
 // ForwardOptions are the inputs of epx forward.

@@ -10,10 +10,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/child"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 )
 
 // launch is one command of epx run.

@@ -11,15 +11,15 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/apiobjects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/apiobjects"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 

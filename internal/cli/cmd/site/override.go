@@ -10,8 +10,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site/siteobject"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site/siteobject"
 )
 
 // overridden warns of each host that the new Site s takes from one with a protection that s lacks. Only one Site governs a host.

@@ -15,8 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/principals"
-	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
-	"github.com/egress-proxies/egress-proxies-operator/internal/tokenlist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/hostlist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/tokenlist"
 )
 
 // CreateOptions are the inputs of epx create token.

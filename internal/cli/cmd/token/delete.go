@@ -9,7 +9,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/principals"
-	"github.com/egress-proxies/egress-proxies-operator/internal/tokenlist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/tokenlist"
 )
 
 // DeleteOptions are the inputs of epx delete token.

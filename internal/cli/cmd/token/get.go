@@ -9,7 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/principals"
-	"github.com/egress-proxies/egress-proxies-operator/internal/tokenlist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/tokenlist"
 )
 
 // GetOptions are the inputs of epx get tokens.

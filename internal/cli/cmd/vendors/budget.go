@@ -12,10 +12,10 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/await"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
 
 // budget returns nil without --budget.

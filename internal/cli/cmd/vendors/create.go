@@ -14,9 +14,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/preset"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxylist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/preset"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxylist"
 )
 
 // CreateOptions are the inputs of epx create vendor.

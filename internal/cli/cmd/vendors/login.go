@@ -10,7 +10,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/preset"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/preset"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/preset"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/preset"
 )
 
 // PresetsOptions are the inputs of epx get presets.

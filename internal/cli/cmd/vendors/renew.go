@@ -9,9 +9,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/preset"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/preset"
 )
 
 // renew is create vendor without --endpoint. It replaces the credentials of an existing vendor, and changes nothing else.

@@ -17,8 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/preset"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxylist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/preset"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxylist"
 )
 
 func vendorSecretName(vendor string) string { return vendor + "-auth" }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/preset"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/preset"
 )
 
 // attributeSource is also set by epx import, so that a crawler selects a vendor in the same way whatever it sells.

@@ -14,8 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/await"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
 
 // vendor is what the checked flags describe.

@@ -11,9 +11,9 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
 )
 
 // writeVendor stores the Secret, the Budget and the Proxy, and prints what has changed. before is nil for a new vendor.

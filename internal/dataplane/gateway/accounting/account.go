@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 )
 
 // BudgetAccount is the gateway's account of one Budget.

@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/net/publicsuffix"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // maxCookies bounds those that are looked at in one message. Chromium keeps 180 for a domain.

@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 func TestTable_AFloodOfOnePrincipalDisplacesOnlyItsOwnEntries(t *testing.T) {

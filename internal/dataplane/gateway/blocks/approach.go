@@ -3,7 +3,7 @@ package blocks
 import (
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 // longEnd is a stated end that is worth a control request, because a single URL that always gets it would keep every exit paused.

@@ -3,8 +3,8 @@ package blocks
 import (
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 // pauses follow each other while an exit is rejected. Some servers extend a block of ten seconds with each request, so one is longer.

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
-	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 const (

@@ -3,8 +3,8 @@ package blocks
 import (
 	"slices"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 // judge says what a client's request has to do with its rejection. It changes the phase of no exit.

@@ -3,8 +3,8 @@ package blocks
 import (
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 // testTime is how long other requests wait for the one that tests an exit, beyond the site's usual delay.

@@ -3,7 +3,7 @@ package blocks
 import (
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 // purchase decides whether an exit is banned that has been shown to be the cause of the rejections in k. A pool replaces a banned member, so

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 // traits are all the ways in which signs differ.

@@ -3,8 +3,8 @@ package blocks
 import (
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // Exit is a proxy as it matters here.

@@ -14,12 +14,12 @@ import (
 	"github.com/go-logr/logr"
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // maxDrained is up to what length a page is read although nothing needs it. The vendor has sent and billed it by then, and the

@@ -1,6 +1,6 @@
 package exits
 
-import "github.com/egress-proxies/egress-proxies-operator/internal/policy"
+import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 
 // withoutWaiting is heldBack for a request that is best effort. It may only wait for a slot of a capped proxy, as a tunnel would.
 func (c *chooser) withoutWaiting(s *survey) choice {

@@ -1,6 +1,6 @@
 package exits
 
-import "github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
+import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/hostlist"
 
 // HostsOf returns the hosts that c may reach, or nil for all. It takes no lock. A filter checks each request when it arrives, and the
 // checks in this file apply a changed list to the requests that have passed it.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 )
 
 // quietTime is how long a tunnel must have carried nothing, after data from the site, to count as being between two requests.

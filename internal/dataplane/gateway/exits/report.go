@@ -5,8 +5,8 @@ import (
 	"maps"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 )
 
 // ReportKind says what a report contains.

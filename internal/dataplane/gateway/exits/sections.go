@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // scope says under which key the evidence and the learned rate of a request are kept.

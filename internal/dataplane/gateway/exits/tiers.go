@@ -3,7 +3,7 @@ package exits
 import (
 	"cmp"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 )
 
 // lowestTier goes up the tiers of matching until one has a proxy for which suits is true, or is worth waiting for. A proxy that keeps

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // followTime is how long an ID is kept after a request to which a redirect or a login may return.

@@ -4,9 +4,9 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // publicDestination rejects a host that is local or private without a DNS lookup. The upstream proxy judges what other names resolve to.

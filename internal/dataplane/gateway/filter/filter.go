@@ -5,11 +5,11 @@ import (
 	"context"
 	"net/netip"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/hostlist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
-	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // Filter returns the response to a request that must not be sent, and otherwise nil. It does not block.

@@ -3,11 +3,11 @@ package filter
 import (
 	"cmp"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/hostlist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
-	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // AllowedHosts rejects a request that names a host which its token does not allow. The request is then recorded under that host.

@@ -4,11 +4,11 @@ import (
 	"context"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 const (

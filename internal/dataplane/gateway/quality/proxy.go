@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 )
 
 // A proxy is flaky if at least flakyShare of its recent tries have failed, and at least flakyFailures of them.

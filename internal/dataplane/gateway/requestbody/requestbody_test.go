@@ -3,7 +3,7 @@ package requestbody
 import (
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
 // arriving is a body that is not in memory yet.

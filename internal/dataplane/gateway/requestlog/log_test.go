@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 )
 
 func TestRecent_AFastCrawlPushesOutOnlyItsOwnSmoothRequests(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 )
 
 // Record is what has happened to one request. It is not safe for concurrent use, and must not be copied after Begin.

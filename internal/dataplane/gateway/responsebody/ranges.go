@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
 // settledAfter is how old a Last-Modified must be to count as a strong validator. A file can change twice within one second, and the

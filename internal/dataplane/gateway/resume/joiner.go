@@ -9,9 +9,9 @@ import (
 
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // overlap is how many bytes are fetched again and compared, because a proxy or a cache can send other bytes than its head says.

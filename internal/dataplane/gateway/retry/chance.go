@@ -1,10 +1,10 @@
 package retry
 
 import (
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // maxOrdinary bounds the failures in a row that are put down to chance. maxOrdinaryBound is for a request that returns to the same exit.

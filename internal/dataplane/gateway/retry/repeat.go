@@ -3,8 +3,8 @@ package retry
 import (
 	"net/http"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // methodQuery is a safe method with a body.

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // maxCached bounds the bytes of all files, each of which counts at least entrySize.

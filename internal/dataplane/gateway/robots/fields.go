@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
 // describingFields are the names, in lower case, of the header fields that say what kind of client is asking. Some sites reject a request

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 const (

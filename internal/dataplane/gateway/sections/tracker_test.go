@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 // play passes responses through one exit to a new tracker, a second apart. The letters s and p are pages of /search and /product, and S and P

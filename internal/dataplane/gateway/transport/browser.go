@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
 // maxBrowserConnections is how many HTTP/1.1 connections Chromium and Firefox open to one site.

@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // Filter decides on the requests that the transport sends by itself for a client.

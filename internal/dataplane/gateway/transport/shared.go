@@ -5,9 +5,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // sharedKey is equal for requests that may use one connection at the same time. Those of two clients may not, because a client that reads

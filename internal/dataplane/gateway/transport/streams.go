@@ -5,9 +5,9 @@ import (
 	"errors"
 	"net"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // maxRefusedStreams is how often a request is sent to a site that does not process it. Servers refuse those that cross their GOAWAY,

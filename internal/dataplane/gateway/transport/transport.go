@@ -23,14 +23,14 @@ import (
 
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
-	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 // socketClock times idle connections and what a proxy does with them. As for the deadlines of sockets, the peer knows no injected clock.

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
-	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // MayDuplicate reports whether a request that can be repeated may also be at its site twice at the same time. A duplicate can break a long

@@ -17,7 +17,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxytls"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxytls"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 

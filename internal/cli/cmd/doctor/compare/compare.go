@@ -3,7 +3,7 @@
 package compare
 
 import (
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 // Finding says how a site treats a URL. Scripts depend on the values.

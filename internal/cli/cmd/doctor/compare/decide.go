@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 // Question is what was compared.

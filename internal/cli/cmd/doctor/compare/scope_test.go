@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 func TestDecide_TellsALimitPerAddressFromOneOnTheTotal(t *testing.T) {

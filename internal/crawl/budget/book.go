@@ -1,0 +1,162 @@
+package budget
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+)
+
+// Book is the operator's account of all Budgets. It is safe for concurrent use. The zero value does not know the Budgets yet, and gives
+// no allowance before Loaded has been called. A nil *Book supports the methods that only read, and Settle, and has no Budgets.
+type Book struct {
+	set atomic.Pointer[Set]
+
+	mu    sync.Mutex
+	specs map[string]*Spec
+	// accounts and dirty are by Spec.ID. dirty has the accounts that the store lacks the last state of.
+	accounts map[string]*account
+	dirty    map[string]struct{}
+	loaded   bool
+	changed  chan struct{}
+	probes   money.Till
+}
+
+// Budgets returns the current Budgets without blocking, or nil until they are known.
+func (b *Book) Budgets() *Set {
+	if b == nil {
+		return noBudgets
+	}
+	return b.set.Load()
+}
+
+var noBudgets = &Set{}
+
+// Watch returns what Budgets does, and a channel that is closed when that changes.
+func (b *Book) Watch() (*Set, <-chan struct{}) {
+	if b == nil {
+		return noBudgets, nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.changed == nil {
+		b.changed = make(chan struct{})
+	}
+	return b.set.Load(), b.changed
+}
+
+// SetBudgets replaces the Budgets. all must not change afterwards. It takes time in proportion to their number.
+func (b *Book) SetBudgets(all []*Spec) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.specs = make(map[string]*Spec, len(all))
+	for _, spec := range all {
+		b.specs[spec.ID] = spec
+	}
+	b.set.Store(&Set{All: all})
+	if b.changed != nil {
+		close(b.changed)
+		b.changed = nil
+	}
+}
+
+func (b *Book) accountLocked(id string) *account {
+	if b.accounts == nil {
+		b.accounts = map[string]*account{}
+		b.dirty = map[string]struct{}{}
+	}
+	a := b.accounts[id]
+	if a == nil {
+		a = &account{}
+		b.accounts[id] = a
+	}
+	return a
+}
+
+// Settle takes the report of a gateway, and returns its allowances by Spec.ID. leaving says that the gateway is exiting. A Budget that
+// the Book does not know gets none, and neither does any while the stored accounts are not loaded.
+func (b *Book) Settle(gateway string, reported []Spending, leaving bool, now time.Time) map[string]Allowance {
+	if b == nil || len(reported) == 0 {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	allowances := make(map[string]Allowance, len(reported))
+	for _, s := range reported {
+		spec := b.specs[s.Budget]
+		if spec == nil || !b.loaded {
+			continue
+		}
+		a := b.accountLocked(spec.ID)
+		allowance := a.settle(spec, gateway, s, now)
+		b.dirty[spec.ID] = struct{}{}
+		if leaving {
+			a.release(gateway)
+		} else {
+			allowances[spec.ID] = allowance
+		}
+	}
+	return allowances
+}
+
+// ChargeProbe counts the traffic of a probe through a proxy with that namespace, those attributes and that price.
+func (b *Book) ChargeProbe(namespace string, attributes map[string]string, perGB money.Amount, bytes int64, now time.Time) {
+	covering := b.coveringProbes(namespace, attributes)
+	if len(covering) == 0 {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	spend := Spend{Bytes: bytes, Cost: b.probes.Bytes(bytes, perGB)}
+	for _, spec := range covering {
+		b.accountLocked(spec.ID).charge(spend, now)
+		b.dirty[spec.ID] = struct{}{}
+	}
+}
+
+// StopsProbes reports whether a Budget that counts the probes of such a proxy is spent. Of several, it names the first in alphabetical
+// order, so that a message with the name stays the same.
+func (b *Book) StopsProbes(namespace string, attributes map[string]string, now time.Time) (name string, stops bool) {
+	for _, spec := range b.coveringProbes(namespace, attributes) {
+		status, known := b.Status(spec, now)
+		if known && status.Remaining == 0 && (!stops || spec.Name < name) {
+			name = spec.Name
+			stops = true
+		}
+	}
+	return name, stops
+}
+
+func (b *Book) coveringProbes(namespace string, attributes map[string]string) (covering []*Spec) {
+	set := b.Budgets()
+	if set == nil {
+		return nil
+	}
+	for _, spec := range set.All {
+		if spec.Binds("") && spec.Covers(namespace, attributes) {
+			covering = append(covering, spec)
+		}
+	}
+	return covering
+}
+
+// Status is the state of one Budget in its current period.
+type Status struct {
+	Spent Spend
+	// Remaining is in the Budget's measure, and 0 once the Budget is spent.
+	Remaining   int64
+	PeriodStart time.Time
+	// Reserved says that all that remains is withheld for gateways that have stopped reporting.
+	Reserved bool
+}
+
+// Status returns the state of a Budget. known is false while the stored accounts are not loaded.
+func (b *Book) Status(spec *Spec, now time.Time) (_ Status, known bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	a := b.accountLocked(spec.ID)
+	t := a.current(spec.Period, now)
+	newcomer := a.allow(spec, "", now)
+	return Status{Spent: t.Spent, Remaining: a.remaining(spec, now), PeriodStart: t.Start, Reserved: newcomer.Withheld && newcomer.Left == 0}, b.loaded
+}

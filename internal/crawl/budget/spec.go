@@ -1,0 +1,120 @@
+// Package budget limits what the traffic through some proxies may cost in a day or a month.
+//
+// The operator's Book (book.go) adds up what has been spent. Each gateway counts its own traffic in a Balance (balance.go) for each Budget,
+// tells the operator its running total twice a second, and gets two amounts that it may spend beyond that total:
+//
+//   - Left is all that remains, and is valid for a second. Gateways that spend it together overshoot by a second of their traffic.
+//   - Reserve is this gateway's own part of it, and is valid for five minutes. It carries the gateway through an outage of the operator,
+//     and the Book withholds it from the others while the gateway is silent.
+//
+// Totals only grow, so a report that is lost or repeated changes nothing. The package does no I/O and is given the time.
+//
+// With n gateways, each reserve is what remains divided by n+1.
+package budget
+
+import (
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+)
+
+// Period is the time after which a Budget refills. Periods begin at midnight UTC.
+type Period string
+
+// The periods.
+const (
+	Day   Period = "Day"
+	Month Period = "Month"
+)
+
+// Around returns the period that includes now.
+func (p Period) Around(now time.Time) (start, end time.Time) {
+	year, month, day := now.UTC().Date()
+	if p == Month {
+		start = time.Date(year, month, 1, 0, 0, 0, 0, time.UTC)
+		return start, start.AddDate(0, 1, 0)
+	}
+	start = time.Date(year, month, day, 0, 0, 0, 0, time.UTC)
+	return start, start.AddDate(0, 0, 1)
+}
+
+// Spend is an amount of traffic and its cost.
+type Spend struct {
+	Bytes int64        `json:"bytes,omitzero"`
+	Cost  money.Amount `json:"cost,omitzero"`
+}
+
+func (s Spend) plus(more Spend) Spend { return Spend{s.Bytes + more.Bytes, s.Cost.Plus(more.Cost)} }
+
+// beyond returns by how much s exceeds earlier.
+func (s Spend) beyond(earlier Spend) Spend {
+	return Spend{max(s.Bytes-earlier.Bytes, 0), max(s.Cost-earlier.Cost, 0)}
+}
+
+// Measure says which part of a Spend a Budget limits.
+type Measure string
+
+// The measures.
+const (
+	Cost  Measure = "cost"
+	Bytes Measure = "bytes"
+)
+
+// Of returns that part of s, in bytes or as a money.Amount.
+func (m Measure) Of(s Spend) int64 {
+	if m == Bytes {
+		return s.Bytes
+	}
+	return int64(s.Cost)
+}
+
+// Spec is a Budget in the form that gateways receive. It does not change once it is shared.
+type Spec struct {
+	// ID is the UID of the object, so that a Budget that is created again begins at zero.
+	ID        string            `json:"id"`
+	Namespace string            `json:"namespace"`
+	Name      string            `json:"name"`
+	Selector  map[string]string `json:"selector,omitempty"`
+	// Principals is empty for all.
+	Principals []string `json:"principals,omitempty"`
+	Period     Period   `json:"period"`
+	Measure    Measure  `json:"measure"`
+	// Limit is in Measure.
+	Limit int64 `json:"limit"`
+}
+
+// Bar returns what keeps a request from the proxies of s.
+func (s *Spec) Bar() policy.Bar {
+	return policy.Bar{Namespace: s.Namespace, Selector: s.Selector, Tiers: policy.AllTiers}
+}
+
+// Covers reports whether s applies to a proxy with that namespace and those attributes.
+func (s *Spec) Covers(namespace string, attributes map[string]string) bool {
+	bar := s.Bar()
+	return bar.Applies(namespace, attributes, 0)
+}
+
+// Binds reports whether s applies to the traffic of principal. The operator's probes have the empty principal.
+func (s *Spec) Binds(principal string) bool {
+	return len(s.Principals) == 0 || slices.Contains(s.Principals, principal)
+}
+
+// Set is all Budgets at one time. It is immutable.
+type Set struct {
+	All []*Spec `json:"all"`
+}
+
+// Bars returns what keeps principal from every proxy whose traffic a Budget must count. s can be nil.
+func (s *Set) Bars(principal string) (bars policy.Bars) {
+	if s == nil {
+		return nil
+	}
+	for _, spec := range s.All {
+		if spec.Binds(principal) {
+			bars = append(bars, spec.Bar())
+		}
+	}
+	return bars
+}

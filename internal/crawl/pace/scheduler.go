@@ -1,0 +1,164 @@
+// Package pace gives out the turns for paced sites, and learns the rate of a site that limits it. It does no I/O and is given the time.
+//
+// Requests wait in their gateways. Each gateway regularly says how many wait and which exits they could use, and gets the turns of the next
+// moments (timeline.go). No turn is set aside for a gateway that has not asked, so one that dies costs the others nothing. Principals share
+// the turns evenly because the one that has had the fewest may book further ahead than the others (fairness.go).
+// estimate.go learns a rate and which exits it applies to, and payoff.go undoes it if it has not helped.
+//
+// The operator has the Scheduler of the fleet. While it is away, each gateway runs one of its own with its share of the rates.
+// Dividing the rates for good would need no calls, but the requests of several gateways would not be evenly spaced.
+package pace
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+)
+
+const (
+	// MaxSilence is the longest time that a gateway lets pass between two questions about a site for which requests wait.
+	MaxSilence = time.Second
+	// presence is how long a gateway, a principal or an exit counts as present after a question that names it.
+	presence = 2 * MaxSilence
+	// maxSites bounds the sites whose next turn is in the future or whose rate is learned. One takes about 1 KiB.
+	maxSites      = 20_000
+	sweepInterval = 10 * time.Second
+)
+
+// Key names a site in a namespace. Site is a site.Site.Key.
+type Key struct{ Namespace, Site string }
+
+// Scheduler is safe for concurrent use. The zero value is empty. It does nothing between two calls.
+type Scheduler struct {
+	mu    sync.Mutex
+	sites map[Key]*timeline
+	// owners counts the sites by the principal that has asked first.
+	owners fair.Counts
+	swept  time.Time
+}
+
+// Caller is a gateway that asks for turns.
+type Caller struct {
+	Gateway string
+	// Shared says that the installation has several principals.
+	Shared bool
+}
+
+// Grant returns the turns for d. If there is no room for another site, its requests get none for now.
+func (s *Scheduler) Grant(c Caller, d *gatewayapi.SiteDemand, now time.Time) gatewayapi.SiteTurns {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if t := s.openLocked(d, c.Shared, now); t != nil {
+		return t.grant(c.Gateway, d, now)
+	}
+	none := gatewayapi.SiteTurns{Lines: make([]gatewayapi.LineTurns, len(d.Lines))}
+	for i := range none.Lines {
+		none.Lines[i].Next = gatewayapi.MillisOf(MaxSilence)
+	}
+	return none
+}
+
+// Handover is what a gateway last knew about a site when it lost the operator.
+type Handover struct {
+	// Share is its part of the rates, above 0. Learned is the learned rate of the fleet, or 0.
+	Share, Learned float64
+	LastTurn       time.Time
+}
+
+// TakeOver prepares a gateway's own scheduler for the site of d, unless it knows the site already.
+func (s *Scheduler) TakeOver(d *gatewayapi.SiteDemand, h Handover, now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.sites[Key{d.Namespace, d.Site}] != nil {
+		return
+	}
+	if t := s.openLocked(d, false, now); t != nil {
+		t.share = h.Share
+		t.inherited = h.LastTurn
+		t.last = h.LastTurn
+		if h.Learned > 0 {
+			t.estimate = &estimate{phase: steady, reach: reach{all: true}, base: h.Learned * h.Share, window: time.Second, limitedAt: now, incidentEnds: now}
+		}
+	}
+}
+
+func (s *Scheduler) openLocked(d *gatewayapi.SiteDemand, shared bool, now time.Time) *timeline {
+	s.sweepLocked(now)
+	key := Key{d.Namespace, d.Site}
+	if t := s.sites[key]; t != nil || len(d.Lines) == 0 {
+		return t
+	}
+	owner := d.Lines[0].Principal
+	if !s.owners.Take(owner, maxSites, shared) {
+		return nil
+	}
+	if s.sites == nil {
+		s.sites = map[Key]*timeline{}
+	}
+	s.sites[key] = &timeline{owner: owner, share: 1, exits: map[string]*exit{}}
+	return s.sites[key]
+}
+
+func (s *Scheduler) sweepLocked(now time.Time) {
+	if now.Sub(s.swept) < sweepInterval {
+		return
+	}
+	s.swept = now
+	maps.DeleteFunc(s.sites, func(_ Key, t *timeline) bool {
+		t.expire(now)
+		idle := t.idle(now)
+		if idle {
+			s.owners.Add(t.owner, -1)
+		}
+		return idle
+	})
+}
+
+// Forget drops the learned rates of the sites for which which is true. host is one host of the site.
+func (s *Scheduler) Forget(which func(key Key, host string) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key, t := range s.sites {
+		if t.estimate != nil && which(key, t.host) {
+			t.estimate = nil
+		}
+	}
+}
+
+// Status is the state of one paced site.
+type Status struct {
+	Key
+	// Host is the host of the last request.
+	Host      string
+	RateLimit site.RateLimit
+	// Learned is in requests per second and exit, or 0.
+	Learned float64
+	// Queues has an entry for each principal that has asked for a turn in the last minute.
+	Queues map[string]Queue
+}
+
+// Queue describes the requests of one principal that wait for their turn now.
+type Queue struct {
+	Waiting int
+	// Wait is for how long the first of them has waited.
+	Wait time.Duration
+}
+
+// Statuses returns the sites that were asked for in the last minute or have a learned rate, in no order.
+func (s *Scheduler) Statuses(now time.Time) []Status {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.sweepLocked(now)
+	var all []Status
+	for key, t := range s.sites {
+		queues := t.claims.queues(now)
+		if len(queues) > 0 || t.estimate != nil {
+			all = append(all, Status{Key: key, Host: t.host, RateLimit: t.limit, Learned: t.estimate.rate(), Queues: queues})
+		}
+	}
+	return all
+}

@@ -1,0 +1,278 @@
+package pace
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+)
+
+// A line books turns up to near ahead, and up to Far if it is the one whose turn it is. near leaves time for the next question.
+const (
+	near = 150 * time.Millisecond
+	Far  = 300 * time.Millisecond
+)
+
+// timeline has the last turns of one site.
+type timeline struct {
+	owner, host string
+	limit       site.RateLimit
+	// share is the part of the stated rates that this scheduler may use. It is whole again at wholeAt, unless that is zero.
+	share   float64
+	wholeAt time.Time
+	// resumed is when the questions began after the last silence.
+	resumed time.Time
+	// asked is when a gateway last asked, and last is the latest turn. inherited counts as a turn of every exit.
+	asked, last, inherited time.Time
+	exits                  map[string]*exit
+	// present counts the exits that were offered recently, as of counted.
+	present  int
+	counted  time.Time
+	claims   claims
+	estimate *estimate
+}
+
+type exit struct{ offered, last time.Time }
+
+// spacing is the least time between two turns of the site, and between two of one exit.
+type spacing struct{ total, perExit time.Duration }
+
+func (t *timeline) stated() spacing {
+	scale := func(r site.Rate) time.Duration { return time.Duration(float64(r.Interval()) / t.share) }
+	return spacing{total: scale(t.limit.Total), perExit: scale(t.limit.PerExit)}
+}
+
+// spacingFor adds a learned rate for all exits to an inspected request's. Its turns are also spread over the exits, which would otherwise all
+// send at the same moment, and exceed a limit that is not per address.
+func (t *timeline) spacingFor(inspected bool) spacing {
+	s := t.stated()
+	if inspected && t.estimate != nil && t.estimate.reach.all {
+		s.perExit = max(s.perExit, t.learnedGap())
+		s.total = max(s.total, t.learnedGap()/time.Duration(max(t.present, 1)))
+	}
+	return s
+}
+
+// learnedGap returns the time between two requests at the learned rate, or 0.
+func (t *timeline) learnedGap() time.Duration {
+	if t.estimate == nil {
+		return 0
+	}
+	return time.Duration(float64(time.Second) / t.estimate.rate())
+}
+
+// bid is a line with what it has been granted so far.
+type bid struct {
+	*gatewayapi.Line
+	granted *gatewayapi.LineTurns
+	exits   []*exit
+	spacing spacing
+	// gaps has the least time between two turns of each exit.
+	gaps  []time.Duration
+	claim *claim
+}
+
+func (t *timeline) grant(gateway string, d *gatewayapi.SiteDemand, now time.Time) gatewayapi.SiteTurns {
+	out := gatewayapi.SiteTurns{Lines: make([]gatewayapi.LineTurns, len(d.Lines))}
+	elapsed := min(now.Sub(t.asked), MaxSilence)
+	t.takeBack(d.Return, now)
+	t.asked = now
+	t.host = d.Host
+	t.limit = d.RateLimit
+	if now.Sub(t.counted) >= Far {
+		t.expire(now)
+	}
+	bids := t.bids(gateway, d, out.Lines, now)
+	t.learn(d.Limits, now)
+	for i := range bids {
+		t.space(&bids[i])
+	}
+	for t.grantOne(bids, now) {
+	}
+	if t.estimate != nil && slices.ContainsFunc(bids, func(b bid) bool { return b.Inspected && b.delayed() }) {
+		t.estimate.strain(elapsed, now)
+	}
+	s := t.spacingFor(true)
+	interval := max(s.total, s.perExit/time.Duration(max(t.present, 1)), time.Microsecond)
+	t.claims.limitLag(2 + Far.Seconds()/interval.Seconds())
+	out.Learned = t.estimate.rate()
+	out.Share = t.claims.promise(gateway, now)
+	out.Sharers = t.claims.sharers(now)
+	out.ExitBound = t.exitBound()
+	return out
+}
+
+// takeBack takes over from a gateway that has paced alone, if r is not nil. The other gateways may still do so for a moment, and keep their parts.
+func (t *timeline) takeBack(r *gatewayapi.Return, now time.Time) {
+	if !t.wholeAt.IsZero() && now.After(t.wholeAt) {
+		t.share = 1
+		t.wholeAt = time.Time{}
+	}
+	if now.Sub(t.asked) > presence {
+		t.resumed = now
+	}
+	if r == nil || r.Share <= 0 {
+		return
+	}
+	t.last = policy.Later(t.last, now.Add(min(r.Ahead.Duration(), Far)))
+	switch {
+	case !t.wholeAt.IsZero():
+		t.share = min(t.share+r.Share, 1)
+	case now.Sub(t.resumed) < presence:
+		t.share = min(r.Share, 1)
+		t.wholeAt = now.Add(presence)
+	}
+}
+
+func (t *timeline) space(b *bid) {
+	b.spacing = t.spacingFor(b.Inspected)
+	stated, learned := t.stated().perExit, t.learnedGap()
+	for _, id := range b.Exits {
+		gap := stated
+		if e := t.estimate; e != nil && b.Inspected && !b.Pinned && e.reach.covers(id, b.Vendor) {
+			gap = max(gap, learned)
+		}
+		b.gaps = append(b.gaps, gap)
+	}
+}
+
+func (b *bid) delayed() bool {
+	turns := b.granted.Turns
+	return b.granted.Next > 0 || len(turns) > 0 && turns[len(turns)-1].After > 0
+}
+
+func (t *timeline) bids(gateway string, d *gatewayapi.SiteDemand, granted []gatewayapi.LineTurns, now time.Time) []bid {
+	t.claims.reset(gateway, now)
+	bids := make([]bid, len(d.Lines))
+	for i := range d.Lines {
+		line := &d.Lines[i]
+		bids[i] = bid{Line: line, granted: &granted[i], claim: t.claims.add(gateway, line, now)}
+		for _, id := range line.Exits {
+			bids[i].exits = append(bids[i].exits, t.offer(id, now))
+		}
+	}
+	return bids
+}
+
+func (t *timeline) offer(id string, now time.Time) *exit {
+	x := t.exits[id]
+	if x == nil {
+		x = &exit{last: t.inherited}
+		t.exits[id] = x
+	}
+	if t.counted.Sub(x.offered) >= presence {
+		t.present++
+	}
+	x.offered = now
+	return x
+}
+
+func (t *timeline) learn(limits []gatewayapi.Limit, now time.Time) {
+	for _, l := range limits {
+		if l.Revoked {
+			t.estimate = nil
+		}
+		if l.Accepted <= 0 || l.Span < 0 || l.Pause <= 0 || l.Closed < 0 || l.Isolated && t.estimate == nil {
+			continue
+		}
+		if t.estimate == nil {
+			t.estimate = &estimate{}
+		}
+		if !l.Isolated {
+			t.estimate.reach.add(l.Exit)
+		}
+		if t.estimate.reach.covers(l.Exit, "") {
+			t.estimate.limit(l, max(t.claims.sharers(now), 1), t.present, now)
+		}
+	}
+}
+
+// earliest returns the first time at which b could have a turn, and the exit for it. Of several, that is the one with the oldest turn.
+func (t *timeline) earliest(b *bid, now time.Time) (at time.Time, index int) {
+	free := now
+	if b.spacing.total > 0 { // otherwise the turns of different exits have no order
+		free = policy.Later(now, t.last.Add(b.spacing.total))
+	}
+	for i, x := range b.exits {
+		ready := free
+		if b.gaps[i] > 0 {
+			ready = policy.Later(free, x.last.Add(b.gaps[i]))
+		}
+		if i == 0 || ready.Before(at) || ready.Equal(at) && x.last.Before(b.exits[index].last) {
+			at, index = ready, i
+		}
+	}
+	return at, index
+}
+
+// grantOne books the earliest turn that a line may have, and reports whether there was one. Among lines that could have the same, the
+// one that is most behind gets it.
+func (t *timeline) grantOne(bids []bid, now time.Time) bool {
+	var best *bid
+	var bestAt time.Time
+	var bestExit int
+	for i := range bids {
+		b := &bids[i]
+		b.granted.Next = 0
+		if len(b.granted.Turns) >= min(b.Waiting, gatewayapi.MaxTurns) || len(b.exits) == 0 {
+			continue
+		}
+		at, index := t.earliest(b, now)
+		b.granted.Next = gatewayapi.MillisOf(at.Sub(now)) + 1
+		if ahead := at.Sub(now); ahead > Far || ahead > near && !t.claims.isDue(b.claim, now) {
+			continue
+		}
+		if best == nil || at.Before(bestAt) || at.Equal(bestAt) && b.precedes(best) {
+			best, bestAt, bestExit = b, at, index
+		}
+	}
+	if best == nil {
+		return false
+	}
+	t.last = policy.Later(t.last, bestAt)
+	best.exits[bestExit].last = bestAt
+	best.granted.Turns = append(best.granted.Turns, gatewayapi.Turn{Exit: bestExit, After: gatewayapi.MillisOf(bestAt.Sub(now))})
+	best.claim.serve()
+	if e := t.estimate; e != nil && best.Inspected && e.reach.covers(best.Exits[bestExit], best.Vendor) {
+		e.payoff.turns++
+	}
+	return true
+}
+
+func (b *bid) precedes(other *bid) bool {
+	if b.claim != other.claim {
+		return b.claim.principal.served < other.claim.principal.served
+	}
+	return len(b.granted.Turns) < len(other.granted.Turns)
+}
+
+// exitBound reports whether the rate of each exit, and not a limit for all together, is what requests wait for.
+func (t *timeline) exitBound() bool {
+	perAddress := t.estimate == nil || !t.estimate.notPerAddress
+	return perAddress && t.spacingFor(true).perExit/time.Duration(max(t.present, 1)) > t.stated().total
+}
+
+// expire forgets what no longer affects a turn.
+func (t *timeline) expire(now time.Time) {
+	if t.estimate.stale(now) {
+		t.estimate = nil
+	}
+	perExit := max(t.stated().perExit, t.learnedGap())
+	t.present = 0
+	t.counted = now
+	maps.DeleteFunc(t.exits, func(_ string, x *exit) bool {
+		if now.Sub(x.offered) < presence {
+			t.present++
+			return false
+		}
+		return now.Sub(x.last) > perExit
+	})
+	t.claims.all = slices.DeleteFunc(t.claims.all, func(c *claim) bool { return now.Sub(c.asked) > memory })
+}
+
+func (t *timeline) idle(now time.Time) bool {
+	return t.estimate == nil && len(t.exits) == 0 && len(t.claims.all) == 0 && now.Sub(t.last) > t.stated().total
+}

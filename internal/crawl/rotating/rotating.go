@@ -1,0 +1,121 @@
+// Package rotating describes endpoints with many exits, which a vendor chooses by an ID in the credentials or by the port. It does no I/O
+// and imports no Kubernetes package, because the operator and the gateways both use it.
+//
+// An ID that a site has refused gets no cooldown. Its holder drops it, and a Sequence does not return it again before all others. Memory
+// therefore depends only on the IDs that are in use.
+package rotating
+
+import (
+	"crypto/rand"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
+)
+
+// Spec is spec.rotating of a Proxy, with its defaults applied. It does not change once it is shared.
+type Spec struct {
+	Username Template `json:"username"`
+	Password Template `json:"password"`
+	// IDs is zero for an endpoint that rotates by itself.
+	IDs           IDs                   `json:"ids,omitzero"`
+	MaxAgeSeconds int64                 `json:"maxAgeSeconds"`
+	Choices       policy.Choices        `json:"choices,omitempty"`
+	Errors        []proxyspec.ErrorRule `json:"errors,omitempty"`
+}
+
+// MaxAge returns how long an ID may be used.
+func (s *Spec) MaxAge() time.Duration { return time.Duration(s.MaxAgeSeconds) * time.Second }
+
+// KeepsSessions reports whether two connections can get the same exit. That is so for a nil s, which stands for an ordinary proxy.
+func (s *Spec) KeepsSessions() bool { return s == nil || s.IDs.Count > 0 }
+
+// Selectable returns the choices, which a nil s does not have.
+func (s *Spec) Selectable() policy.Choices {
+	if s == nil {
+		return nil
+	}
+	return s.Choices
+}
+
+// IDs is a range of numbers, which are written in Base 10 or 36, or are ports if Base is 0.
+type IDs struct {
+	First uint64 `json:"first"`
+	Count uint64 `json:"count"`
+	Base  int    `json:"base,omitzero"`
+}
+
+// Ports returns the IDs that are the ports from first to last.
+func Ports(first, last uint16) IDs {
+	return IDs{First: uint64(first), Count: uint64(max(first, last)-first) + 1}
+}
+
+// Words returns the IDs of that length, at most 12, in base 10 or 36. None begins with a zero.
+func Words(length, base int) IDs {
+	radix := uint64(base) //nolint:gosec // it is 10 or 36
+	first := uint64(1)
+	for range length - 1 {
+		first *= radix
+	}
+	return IDs{First: first, Count: first * (radix - 1), Base: base}
+}
+
+// Exit is one exit of a rotating Proxy.
+type Exit struct {
+	// Name is random. It stands for the exit in responses and reports.
+	Name string `json:"name"`
+	// Number is the position of the ID in IDs, which are those of the Spec when the exit was made.
+	Number uint64 `json:"number,omitzero"`
+	IDs    IDs    `json:"ids,omitzero"`
+	// Choices are the values that the client has selected.
+	Choices map[string]string `json:"choices,omitempty"`
+}
+
+// nameLength gives a name 80 random bits.
+const nameLength = 16
+
+// ValidName reports whether name has the form of an Exit.Name.
+func ValidName(name string) bool {
+	return len(name) == nameLength && strings.Trim(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") == ""
+}
+
+// NewExit returns the exit with that number for a request with these selectors. It takes only the values that the choices admit, so a
+// client cannot add parameters to the credentials.
+func (s *Spec) NewExit(number uint64, selectors ...map[string]string) Exit {
+	e := Exit{Name: rand.Text()[:nameLength], Number: number, IDs: s.IDs}
+	for key := range s.Choices {
+		for _, selector := range selectors {
+			value := selector[key]
+			if !s.Choices.Admits(key, value) {
+				continue
+			}
+			if e.Choices == nil {
+				e.Choices = map[string]string{}
+			}
+			e.Choices[key] = strings.Clone(value)
+		}
+	}
+	return e
+}
+
+// Has reports whether e still leads to the same address, which it does not once the form of the IDs has changed. s can be nil.
+func (s *Spec) Has(e Exit) bool { return s != nil && s.IDs == e.IDs }
+
+// Finish returns how to reach e through the proxy p, which has the Secret's credentials. The spec may have changed since e was made.
+func (s *Spec) Finish(p proxyspec.Proxy, e Exit) proxyspec.Proxy {
+	values := values{username: p.Username, password: p.Password, selected: e.Choices, choices: s.Choices}
+	if ids := s.IDs; ids.Count > 0 {
+		id := ids.First + e.Number%ids.Count
+		if ids.Base == 0 {
+			p.Port = uint16(id) //nolint:gosec // Ports bounds it
+		} else {
+			values.id = strconv.FormatUint(id, ids.Base)
+		}
+	}
+	p.Username = s.Username.fill(&values)
+	p.Password = s.Password.fill(&values)
+	p.Errors = s.Errors
+	return p
+}

@@ -1,0 +1,173 @@
+package site
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"math/bits"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/andybalholm/brotli"
+	"github.com/klauspost/compress/flate"
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zlib"
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+)
+
+const (
+	// maxCodings bounds how often a body is decoded.
+	maxCodings = 3
+	// zstdBlock is the size of the largest block.
+	zstdBlock = 128 << 10
+	// zstdLaterWindow is the largest window that a frame after the first may ask for, unless the limit needs more.
+	zstdLaterWindow = 2 << 20
+)
+
+// opaqueCodings are real codings without a decoder. Most need a dictionary that only the client has.
+var opaqueCodings = []string{"dcb", "dcz", "sdch", "compress", "x-compress", "aes128gcm"}
+
+// windowBits is the logarithm of a window that holds limit bytes and one more block.
+func windowBits(limit int) int { return bits.Len(uint(limit + zstdBlock)) }
+
+// decoder returns at most limit bytes, and whether those are all. If the input is cut or invalid, it returns what it has decoded before that.
+type decoder func(encoded []byte, limit int) ([]byte, bool)
+
+// apply treats a panic as invalid input. The bytes are a site's or a vendor's, and control requests and probes decode them on goroutines
+// of their own, where a fault in a library would end the process.
+func (d decoder) apply(encoded []byte, limit int) (decoded []byte, whole bool) {
+	defer func() {
+		if recover() != nil {
+			decoded = nil
+		}
+	}()
+	return d(encoded, limit)
+}
+
+// decode undoes the content codings of the response, and returns at most limit bytes.
+func decode(response *message.Head, body []byte, limit int) []byte {
+	content, _ := decodeWhole(response, body, limit)
+	return content
+}
+
+// decodeWhole is decode, and also reports whether the result is all that body encodes.
+func decodeWhole(response *message.Head, body []byte, limit int) (content []byte, whole bool) {
+	whole = true
+	decoders := make([]decoder, 0, maxCodings)
+	for i := range response.Fields {
+		f := &response.Fields[i]
+		if !f.Is("Content-Encoding") {
+			continue
+		}
+		for coding := range strings.SplitSeq(f.Value, ",") {
+			coding = strings.ToLower(strings.TrimSpace(coding))
+			d := decoderFor(coding)
+			if d == nil {
+				whole = whole && !slices.Contains(opaqueCodings, coding)
+				continue // as browsers do, because sites send values such as "none" and "utf-8"
+			}
+			if len(decoders) == maxCodings {
+				return nil, false
+			}
+			decoders = append(decoders, d)
+		}
+	}
+	for _, d := range slices.Backward(decoders) {
+		if len(body) > 0 {
+			var ended bool
+			body, ended = d.apply(body, limit)
+			whole = whole && ended
+		}
+	}
+	return body[:min(len(body), limit)], whole && len(body) <= limit
+}
+
+func decoderFor(coding string) decoder {
+	switch coding {
+	case "gzip", "x-gzip":
+		return decodeGzip
+	case "deflate":
+		return decodeDeflate
+	case "br":
+		return decodeBrotli
+	case "zstd":
+		return decodeZstd
+	}
+	return nil
+}
+
+func readPrefix(r io.Reader, limit int) ([]byte, bool) {
+	decoded := make([]byte, limit)
+	for size := 0; size < limit; { // io.ReadFull reports a short stream and a cut one alike
+		n, err := r.Read(decoded[size:])
+		size += n
+		if err != nil {
+			return decoded[:size], errors.Is(err, io.EOF)
+		}
+	}
+	return decoded, false
+}
+
+// gzipReaders saves most small pages the allocation of a window.
+var gzipReaders = sync.Pool{New: func() any { return new(gzip.Reader) }}
+
+func decodeGzip(encoded []byte, limit int) ([]byte, bool) {
+	r, _ := gzipReaders.Get().(*gzip.Reader)
+	defer gzipReaders.Put(r)
+	if r.Reset(bytes.NewReader(encoded)) != nil {
+		return nil, false
+	}
+	return readPrefix(r, limit)
+}
+
+// decodeDeflate also accepts a stream without the zlib wrapper, which some servers send.
+func decodeDeflate(encoded []byte, limit int) ([]byte, bool) {
+	if r, err := zlib.NewReader(bytes.NewReader(encoded)); err == nil {
+		return readPrefix(r, limit)
+	}
+	return readPrefix(flate.NewReader(bytes.NewReader(encoded)), limit)
+}
+
+// decodeBrotli narrows the window that the stream declares, because the decoder fills up to 16 MiB of it before it returns a byte. The
+// window's size has no effect on the bytes before it is full.
+func decodeBrotli(encoded []byte, limit int) ([]byte, bool) {
+	// If the lowest bit is set and the next three are n > 0, the window has 2^(17+n) bytes (RFC 7932, section 9.1).
+	const sizeBits = 0b1110
+	needed := byte(windowBits(limit)-17) << 1 //nolint:gosec // it is at most 14
+	first := encoded[0]
+	if first&1 == 1 && first&sizeBits > needed {
+		first = first&^sizeBits | needed
+	}
+	return readPrefix(brotli.NewReader(io.MultiReader(bytes.NewReader([]byte{first}), bytes.NewReader(encoded[1:]))), limit)
+}
+
+// decodeZstd narrows the window of the first frame, because the decoder allocates all of it. The format allows no decoding of a block
+// that is cut, so only whole blocks count.
+func decodeZstd(encoded []byte, limit int) ([]byte, bool) {
+	var declared zstd.Header
+	blocks, err := declared.DecodeAndStrip(encoded)
+	if err != nil {
+		return nil, false
+	}
+	window := uint64(1) << windowBits(limit)
+	largest := max(window, zstdLaterWindow)
+	var stream io.Reader = bytes.NewReader(encoded)
+	if !declared.Skippable {
+		narrowed := zstd.Header{WindowSize: window, HasCheckSum: declared.HasCheckSum, DictionaryID: declared.DictionaryID}
+		header, err := narrowed.AppendTo(nil)
+		if err != nil {
+			return nil, false
+		}
+		stream = io.MultiReader(bytes.NewReader(header), bytes.NewReader(blocks))
+	}
+	r, err := zstd.NewReader(stream, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
+		zstd.WithDecoderMaxWindow(largest), zstd.WithDecoderMaxMemory(largest))
+	if err != nil {
+		return nil, false
+	}
+	defer r.Close()
+	return readPrefix(r, limit)
+}

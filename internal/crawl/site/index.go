@@ -1,0 +1,184 @@
+package site
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+)
+
+// Index finds the Site that governs a host. It is immutable. A nil *Index is valid and empty.
+type Index struct {
+	specs []*Spec
+	// winners has an entry for each host that a Site names, including AnyHost.
+	winners map[scopedHost]Site
+	// Each of these lists the namespaces that have a Site with Passthrough, Mirror, BarredTiers, Refuse or Robots.
+	passthrough, mirroring, barring, refusing, obeying []string
+}
+
+type scopedHost struct{ namespace, host string }
+
+// Site is what governs one host in one namespace.
+type Site struct {
+	// Spec is nil if no Site governs the host.
+	Spec *Spec
+	// Key is equal for the hosts of a namespace that share state. For the named hosts of a Site it is namespace/name, which no host
+	// can equal. For every other host it is the host itself.
+	Key string
+
+	// shared is a pointer so that Sites can be compared.
+	shared *[]string
+}
+
+// NewIndex indexes specs, which must not change afterwards.
+func NewIndex(specs []*Spec) *Index {
+	x := &Index{winners: map[scopedHost]Site{}}
+	x.specs = slices.DeleteFunc(slices.Clone(specs), func(s *Spec) bool { return s == nil })
+	slices.SortFunc(x.specs, func(a, b *Spec) int {
+		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+	})
+	for _, spec := range x.specs {
+		x.add(spec)
+	}
+	return x
+}
+
+// add gives spec those of its hosts that no earlier Site has.
+func (x *Index) add(spec *Spec) {
+	named := Site{Spec: spec, Key: spec.Namespace + "/" + spec.Name, shared: new([]string)}
+	for _, host := range spec.Hosts {
+		key := scopedHost{spec.Namespace, host}
+		if _, taken := x.winners[key]; taken || host == "" {
+			continue
+		}
+		x.winners[key] = named
+		if host != AnyHost {
+			*named.shared = append(*named.shared, host)
+		}
+	}
+	list := func(namespaces *[]string, has bool) {
+		if n := len(*namespaces); has && (n == 0 || (*namespaces)[n-1] != spec.Namespace) {
+			*namespaces = append(*namespaces, spec.Namespace)
+		}
+	}
+	list(&x.passthrough, spec.Passthrough)
+	list(&x.mirroring, spec.Mirror)
+	list(&x.barring, spec.BarredTiers != 0)
+	list(&x.refusing, len(spec.Refuse) > 0)
+	list(&x.obeying, spec.Robots != "")
+}
+
+// Specs returns all Sites, ordered by namespace and name. The caller must not change the slice.
+func (x *Index) Specs() []*Spec {
+	if x == nil {
+		return nil
+	}
+	return x.specs
+}
+
+// Find returns what governs a canonical host for the exits of a namespace. The Site with the longest matching host wins, and then the
+// one whose name sorts first. It does not allocate.
+func (x *Index) Find(namespace, host string) Site {
+	if x == nil || len(x.winners) == 0 {
+		return Site{Key: host}
+	}
+	for name := range (policy.Target{Host: host}).Names() {
+		if name == policy.EveryTarget || name == AnyHost {
+			continue
+		}
+		if found, ok := x.winners[scopedHost{namespace, name}]; ok {
+			return found
+		}
+	}
+	return Site{Spec: x.winners[scopedHost{namespace, AnyHost}].Spec, Key: host}
+}
+
+// PassthroughNamespaces returns, in order, the namespaces in which the Site that governs host has Passthrough.
+func (x *Index) PassthroughNamespaces(host string) []string {
+	if x == nil {
+		return nil
+	}
+	return x.namespacesWith(x.passthrough, host, func(s *Spec) bool { return s.Passthrough })
+}
+
+// MirrorNamespaces is PassthroughNamespaces for Mirror.
+func (x *Index) MirrorNamespaces(host string) []string {
+	if x == nil {
+		return nil
+	}
+	return x.namespacesWith(x.mirroring, host, func(s *Spec) bool { return s.Mirror })
+}
+
+// RobotsNamespaces is PassthroughNamespaces for Robots.
+func (x *Index) RobotsNamespaces(host string) []string {
+	if x == nil {
+		return nil
+	}
+	return x.namespacesWith(x.obeying, host, func(s *Spec) bool { return s.Robots != "" })
+}
+
+// RefusesAny reports whether some Site has Refuse. RefusingNamespaces may only be called then.
+func (x *Index) RefusesAny() bool { return x != nil && len(x.refusing) > 0 }
+
+// RefusingNamespaces is PassthroughNamespaces for the Sites that refuse that kind of request.
+func (x *Index) RefusingNamespaces(host string, kind Resource) []string {
+	return x.namespacesWith(x.refusing, host, func(s *Spec) bool { return s.Refuses(kind) })
+}
+
+func (x *Index) namespacesWith(candidates []string, host string, has func(*Spec) bool) (namespaces []string) {
+	for _, namespace := range candidates {
+		if spec := x.Find(namespace, host).Spec; spec != nil && has(spec) {
+			namespaces = append(namespaces, namespace)
+		}
+	}
+	return namespaces
+}
+
+// Bars returns what keeps requests for a canonical host from the tiers that its Sites do not allow, ordered by namespace.
+func (x *Index) Bars(host string) (bars policy.Bars) {
+	if x == nil || host == "" {
+		return nil
+	}
+	for _, namespace := range x.barring {
+		if spec := x.Find(namespace, host).Spec; spec != nil && spec.BarredTiers != 0 {
+			bars = append(bars, policy.Bar{Namespace: namespace, Tiers: spec.BarredTiers})
+		}
+	}
+	return bars
+}
+
+// MaxTries returns how often a request may be sent, which is at least once.
+func (s Site) MaxTries() int {
+	if !s.StatesMaxTries() {
+		return DefaultMaxTries
+	}
+	return s.Spec.MaxTries
+}
+
+// StatesMaxTries reports whether the user has chosen MaxTries.
+func (s Site) StatesMaxTries() bool { return s.Spec != nil && s.Spec.MaxTries >= 1 }
+
+// SkipsVerification reports whether any certificate is accepted for a canonical host that s governs.
+func (s Site) SkipsVerification(host string) bool {
+	if s.Spec == nil || len(s.Spec.UnverifiedHosts) == 0 {
+		return false
+	}
+	for name := range (policy.Target{Host: host}).Names() {
+		if slices.Contains(s.Spec.UnverifiedHosts, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// SharedHosts returns the hosts that share cooldowns: those that the Site names and wins. It returns nil for a host that only AnyHost
+// matches, and without a Site. The caller must not change the slice.
+func (s Site) SharedHosts() []string {
+	if s.shared == nil {
+		return nil
+	}
+	return *s.shared
+}
+
+// Streams reports whether the Site has turned off holding bodies back, resuming them and second tries.
+func (s Site) Streams() bool { return s.Spec != nil && s.Spec.Streaming }

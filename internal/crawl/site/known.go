@@ -1,0 +1,120 @@
+package site
+
+import (
+	"net/url"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+)
+
+// A page is small if it has at most smallPage bytes. Signs are looked for in its first signReach bytes.
+const signReach, smallPage = 16 << 10, 32 << 10
+
+// knownPage is one sign of a widely used defence. It has a header, a redirect or marks.
+type knownPage struct {
+	defence string
+	header  *HeaderMatch
+	// redirect is how the target of a redirect begins, from its host or from its path.
+	redirect string
+	// marks must all be in the page. Only a page that contains the text of the first is parsed, so that text should be rare, and needs at
+	// least shortestKeyword bytes.
+	marks []mark
+	// maxSize bounds the decoded page, unless it is 0.
+	maxSize int
+	// final is as in Sign, and holds only with a successful status.
+	final bool
+	// unwelcome says that the defence challenges every address alike.
+	unwelcome bool
+}
+
+// knownPages is checked in order. Each entry needs a case in package sitetest, and each defence a place in docs/reference/gateway.md.
+// The page of a single site belongs in a Site.
+var knownPages = []knownPage{
+	{defence: "Akamai", marks: []mark{{refreshTarget, "bm-verify="}}, maxSize: smallPage},
+	{defence: "Akamai", marks: []mark{{elementID, "sec-if-cpt-container"}}, maxSize: smallPage},
+	{defence: "Akamai", marks: []mark{{elementID, "sec-cpt-if"}, {pageTitle, "Challenge Validation"}}, maxSize: smallPage},
+	{defence: "Amazon", marks: []mark{{formAction, "/errors/validateCaptcha"}}, maxSize: smallPage},
+	{defence: "Anubis", marks: []mark{{elementID, "anubis_challenge"}}, final: true, unwelcome: true},
+	{defence: "Anubis", redirect: "/.within.website/?redir=", unwelcome: true},
+	{defence: "CrowdSec", marks: []mark{{pageTitle, "CrowdSec Captcha"}}, final: true},
+	{defence: "F5", marks: []mark{{pageTitle, "Request Rejected"}, {visibleText, "support ID"}}, maxSize: smallPage},
+	{defence: "Fastly", marks: []mark{{pageTitle, "Client Challenge"}, {resourceURL, "/_fs-ch-"}}, maxSize: smallPage},
+	{defence: "HUMAN", marks: []mark{{elementID, "px-captcha"}}, maxSize: smallPage},
+	// Ordinary pages load _Incapsula_Resource too, but without a frame and with another hash.
+	{defence: "Imperva", marks: []mark{{resourceURL, "_Incapsula_Resource"}, {elementName, "iframe"}}, maxSize: 2 << 10, final: true},
+	{defence: "Imperva", marks: []mark{{scriptText, "_Incapsula_Resource"}, {elementName, "iframe"}}, maxSize: 2 << 10, final: true},
+	{defence: "Imperva", marks: []mark{{resourceURL, "SWJIYLWA=5074a744"}}, maxSize: 2 << 10},
+	{defence: "Imperva", marks: []mark{{pageTitle, "Pardon Our Interruption"}}, maxSize: smallPage},
+	{defence: "Imunify360", marks: []mark{{pageTitle, "One moment, please..."}}, maxSize: smallPage},
+	{defence: "Radware", redirect: "validate.perfdrive.com/"},
+	{defence: "Radware", marks: []mark{{pageTitle, "Radware Captcha Page"}}, maxSize: smallPage},
+	{defence: "Radware", marks: []mark{{pageTitle, "ShieldSquare Captcha"}}, maxSize: smallPage},
+	{defence: "SiteGround", header: &HeaderMatch{Name: "sg-captcha", Contains: "challenge"}},
+	{defence: "SiteGround", marks: []mark{{refreshTarget, "/.well-known/sgcaptcha/"}}, maxSize: smallPage},
+	{defence: "Sucuri", marks: []mark{{scriptText, "sucuri_cloudproxy_js"}, {pageTitle, "You are being redirected..."}}, maxSize: smallPage},
+}
+
+var knownKeywords = func() *keywords {
+	all := &keywords{}
+	for _, known := range knownPages {
+		if len(known.marks) > 0 {
+			all.add(known.marks[0].text)
+		}
+	}
+	return all
+}()
+
+// findKnownPage returns nil for any other response. body is as in Classify.
+func findKnownPage(response *message.Head, body func() []byte) *knownPage {
+	suspect, target := suspectPage(response, body), redirectTarget(response)
+	for i := range knownPages {
+		switch known := &knownPages[i]; {
+		case known.header != nil && known.header.matches(response),
+			target != nil && known.matchesRedirect(target),
+			suspect != nil && known.matchesPage(suspect):
+			return known
+		}
+	}
+	return nil
+}
+
+// suspectPage returns nil unless the response is small HTML with a keyword. That spares ordinary pages the parser.
+func suspectPage(response *message.Head, body func() []byte) *markup {
+	if response.Length > smallPage || !IsHTML(response) {
+		return nil
+	}
+	sent := body()
+	if len(sent) > smallPage || !knownKeywords.occurIn(decode(response, sent, signReach)) {
+		return nil
+	}
+	return parseMarkup(decode(response, sent, smallPage+1))
+}
+
+func redirectTarget(response *message.Head) *url.URL {
+	if response.Status/100 != 3 {
+		return nil
+	}
+	target, _ := url.Parse(valueOf(response, "Location")) // an invalid one is no sign
+	return target
+}
+
+func (k *knownPage) matchesRedirect(target *url.URL) bool {
+	if k.redirect == "" {
+		return false
+	}
+	path := target.RequestURI()
+	return strings.HasPrefix(path, k.redirect) || strings.HasPrefix(target.Host+path, k.redirect)
+}
+
+func (k *knownPage) matchesPage(page *markup) bool {
+	fits := k.maxSize == 0 || page.size <= k.maxSize
+	return fits && len(k.marks) > 0 && page.hasAll(k.marks)
+}
+
+func (k *knownPage) classify(status int) (Classification, Sign) {
+	sign := Sign{Outcome: Refused, Name: k.defence, Final: k.final && status/100 == 2, NeedsGET: true}
+	if k.unwelcome {
+		sign.Outcome = Unwelcome
+	}
+	return Classification{Result: Banned, Rule: k.defence}, sign
+}

@@ -1,0 +1,60 @@
+package site
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+)
+
+// Resource is a kind of request that a Site can refuse.
+type Resource string
+
+// The kinds. Everything covers all requests, and also tunnels.
+const (
+	Image      Resource = "image"
+	Font       Resource = "font"
+	Media      Resource = "media"
+	Style      Resource = "style"
+	Script     Resource = "script"
+	Everything Resource = "all"
+)
+
+var (
+	byDestination = resources(map[Resource]string{
+		Image: "image", Font: "font", Media: "audio video track", Style: "style", Script: "script worker sharedworker serviceworker audioworklet paintworklet",
+	})
+	byExtension = resources(map[Resource]string{
+		Image:  ".apng .avif .bmp .gif .ico .jpeg .jpg .jxl .png .svg .tif .tiff .webp",
+		Font:   ".eot .otf .ttf .woff .woff2",
+		Media:  ".aac .avi .flac .m3u8 .m4a .m4s .m4v .mkv .mov .mp3 .mp4 .mpd .oga .ogg .ogv .opus .vtt .wav .webm",
+		Style:  ".css",
+		Script: ".js .mjs",
+	})
+)
+
+func resources(names map[Resource]string) map[string]Resource {
+	byName := map[string]Resource{}
+	for kind, list := range names {
+		for name := range strings.FieldsSeq(list) {
+			byName[name] = kind
+		}
+	}
+	return byName
+}
+
+// ResourceOf returns the kind of req, or "". The file's extension counts unless a browser has said what the request is for. It has not if
+// a script has made the request, as video players do.
+func ResourceOf(req *message.Request) Resource {
+	if purpose := req.Find("Sec-Fetch-Dest"); purpose != nil && purpose.Value != "empty" {
+		return byDestination[purpose.Value]
+	}
+	file, _, _ := strings.Cut(req.Path, "?")
+	return byExtension[strings.ToLower(path.Ext(file))]
+}
+
+// Refuses reports whether s refuses requests of that kind, which can be "".
+func (s *Spec) Refuses(kind Resource) bool {
+	return slices.Contains(s.Refuse, Everything) || slices.Contains(s.Refuse, kind)
+}

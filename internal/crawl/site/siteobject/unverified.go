@@ -1,0 +1,36 @@
+package siteobject
+
+import (
+	"net/netip"
+
+	"golang.org/x/net/publicsuffix"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+)
+
+// UnverifiedHosts divides the hosts of a Site with insecureSkipVerify into those to which it can apply, and those that stand for the sites
+// of many owners. Spec leaves the field out, because it also needs the administrator's permission.
+func UnverifiedHosts(s *v1alpha1.Site) (hosts, tooBroad []string) {
+	if !s.Spec.InsecureSkipVerify {
+		return nil, nil
+	}
+	for _, host := range s.Spec.Hosts {
+		if isTooBroad(string(host)) {
+			tooBroad = append(tooBroad, string(host))
+		} else {
+			hosts = append(hosts, string(host))
+		}
+	}
+	return hosts, tooBroad
+}
+
+func isTooBroad(host string) bool {
+	if _, err := netip.ParseAddr(host); err == nil {
+		return false
+	}
+	// The second lookup finds a name whose subdomains are all public suffixes.
+	suffix, _ := publicsuffix.PublicSuffix(host)
+	below, _ := publicsuffix.PublicSuffix("any." + host)
+	return host == site.AnyHost || suffix == host || len(below) > len(host)
+}

@@ -1,0 +1,83 @@
+// Package site holds what the operator and the gateways know about crawled sites: which Site governs a host, and what a response
+// means. It does no I/O and imports no Kubernetes package.
+package site
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+)
+
+// DefaultMaxTries applies to a host without a Site, and to a Site that sets no limit.
+const DefaultMaxTries = 4
+
+// MaxRules is how many rules a Site can have.
+const MaxRules = 32
+
+// BodyLimit is how many bytes of a body the rules read, after decoding.
+const BodyLimit = 64 << 10
+
+// AnyHost in Spec.Hosts stands for every host that no other Site of the namespace names. Each such host is counted separately.
+const AnyHost = "*"
+
+// Spec is a Site in the form that gateways receive. It does not change once it is shared.
+type Spec struct {
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+	// Hosts are canonical host names or addresses, or AnyHost.
+	Hosts  []string       `json:"hosts"`
+	Rules  []Rule         `json:"rules,omitempty"`
+	Expect []ExpectedText `json:"expect,omitempty"`
+	// CooldownSeconds is 0 for the operator's default.
+	CooldownSeconds int64 `json:"cooldownSeconds,omitzero"`
+	// MaxTries is 0 for DefaultMaxTries.
+	MaxTries    int       `json:"maxTries,omitzero"`
+	ControlPath string    `json:"controlPath,omitzero"`
+	Passthrough bool      `json:"passthrough,omitzero"`
+	Mirror      bool      `json:"mirror,omitzero"`
+	RateLimit   RateLimit `json:"rateLimit,omitzero"`
+	// BarredTiers are those above the Site's maxTier.
+	BarredTiers policy.Tiers `json:"barredTiers,omitzero"`
+	// RepeatablePosts are prefixes of a path with its query.
+	RepeatablePosts []string   `json:"repeatablePosts,omitempty"`
+	Refuse          []Resource `json:"refuse,omitempty"`
+	// Robots is the name by which robots.txt is obeyed, or empty if it is not.
+	Robots string `json:"robots,omitzero"`
+	// Streaming says that no body is held back until it is complete or resumed, and that no second try is started.
+	Streaming bool `json:"streaming,omitzero"`
+	// UnverifiedHosts are those of Hosts to which insecureSkipVerify applies.
+	UnverifiedHosts []string `json:"unverifiedHosts,omitempty"`
+}
+
+// Cooldown returns how long a ban lasts, or 0 for the operator's default.
+func (s *Spec) Cooldown() time.Duration { return time.Duration(s.CooldownSeconds) * time.Second }
+
+// Rule gives a result to the responses that it matches.
+type Rule struct {
+	Match  Match  `json:"match"`
+	Result Result `json:"result"`
+}
+
+// Match selects responses. All conditions that are set must hold.
+type Match struct {
+	Status       []int        `json:"status,omitempty"`
+	PathPrefix   string       `json:"pathPrefix,omitzero"`
+	Header       *HeaderMatch `json:"header,omitzero"`
+	BodyContains string       `json:"bodyContains,omitzero"`
+}
+
+// HeaderMatch selects responses that have a header field whose value contains a text. An empty text matches every value.
+type HeaderMatch struct {
+	Name     string `json:"name"`
+	Contains string `json:"contains,omitzero"`
+}
+
+// Result is what a response means.
+type Result string
+
+// The results.
+const (
+	OK          Result = "ok"
+	Banned      Result = "banned"
+	RateLimited Result = "rate_limited"
+)

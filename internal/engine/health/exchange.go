@@ -1,0 +1,195 @@
+package health
+
+import (
+	"bufio"
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+)
+
+const userAgent = "egress-proxies-operator"
+
+var errBudget = errors.New("larger than 64 KiB")
+
+// Bounds of what a probe reads. A larger header is a BadResponse; of a larger body the rest is left unread.
+const (
+	maxHeaderBytes = 64 << 10
+	maxBodyBytes   = 64 << 10
+	// maxInterim is how many 1xx answers may precede the real one.
+	maxInterim = 5
+)
+
+// exchange is one probe over one connection to the proxy. Everything in it ends with the connection's deadline.
+type exchange struct {
+	conn   *wire.Conn
+	via    *proxyspec.Proxy
+	answer *bufio.Reader // for that of the target
+	url    probeURL
+	target Target
+	roots  *upstream.Roots
+	now    func() time.Time
+}
+
+// answer is what a successful probe learned.
+type answer struct {
+	status int
+	exit   string
+	// bytes is the traffic, and is set after a failure too.
+	bytes int64
+}
+
+func (x *exchange) run() (got answer, failed *failure) {
+	if !x.tunnelled() {
+		return x.get(x.conn, x.url.absolute, x.via.Authorization())
+	}
+	if err := upstream.Tunnel(x.conn, x.via, x.url.authority, "User-Agent: "+userAgent+"\r\n"); err != nil {
+		return answer{}, tunnelFailure(x.via, err)
+	}
+	if !x.url.https {
+		return x.get(x.conn, x.url.path, "")
+	}
+	conf, err := x.tlsConfig()
+	if err != nil {
+		return answer{}, &failure{reason: v1alpha1.ReasonTLSFailed, message: "spec.healthCheck.tls.caBundle contains no PEM certificate"}
+	}
+	inner := tls.Client(x.conn, conf)
+	// Not HandshakeContext, which starts a goroutine: the deadline is on the connection. And inner is never closed:
+	// its Close would wait for a last alert to be written; closing the connection below is enough.
+	if err := inner.Handshake(); err != nil { //nolint:noctx // the deadline is on the connection, as said above
+		return answer{}, tlsFailure(x.url.host, err)
+	}
+	return x.get(inner, x.url.path, "")
+}
+
+func (x *exchange) tunnelled() bool { return x.url.https || x.via.Scheme == proxyspec.SOCKS5 }
+
+func (x *exchange) tlsConfig() (*tls.Config, error) {
+	roots, err := x.roots.Pool(x.target.Probe.CABundle)
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Config{
+		ServerName: x.url.host,
+		RootCAs:    roots,
+		NextProtos: []string{"http/1.1"},
+		MinVersion: tls.VersionTLS12,
+		// A probe's content is no secret. The post-quantum key exchange would add a third to its CPU time and 2 kB to its traffic.
+		CurvePreferences:   []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384, tls.CurveP521},
+		Time:               x.now,
+		InsecureSkipVerify: x.target.Probe.InsecureSkipVerify, //nolint:gosec // asked for in the spec of this Proxy
+	}, nil
+}
+
+// get asks for uri over rw and judges the answer. authorization is empty inside a tunnel.
+func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer, failed *failure) {
+	inTunnel := x.tunnelled()
+	fields := authorization
+	if !inTunnel { // a response from the proxy's cache would say nothing about its way to the target
+		fields += "Cache-Control: no-cache\r\nPragma: no-cache\r\n"
+	}
+	_, err := fmt.Fprintf(rw, "GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: %s\r\nAccept: */*\r\nAccept-Encoding: identity\r\n%sConnection: close\r\n\r\n",
+		uri, x.url.hostHeader, userAgent, fields)
+	if err != nil {
+		return answer{}, responseFailure(stageRequest, err)
+	}
+	limited := &budget{r: rw, left: maxHeaderBytes}
+	x.answer.Reset(limited)
+	resp, err := readResponse(x.answer) //nolint:bodyclose // would read the rest of the body; the connection is closed instead
+	if err != nil && !inTunnel {
+		return answer{}, firstResponseFailure(stageAnswer, limited.cause(err))
+	}
+	if err != nil {
+		return answer{}, responseFailure(stageAnswer, limited.cause(err))
+	}
+	limited.left = maxBodyBytes
+	if !inTunnel {
+		if failed := explainPlain(x.via, resp); failed != nil {
+			return answer{}, failed
+		}
+	}
+	switch {
+	case !inTunnel && resp.StatusCode == http.StatusProxyAuthRequired:
+		return answer{}, proxyAuthFailure(x.via)
+	case !expected(resp.StatusCode, x.target.Probe.ExpectedStatus):
+		failed = statusFailure(resp.StatusCode, x.target.Probe.ExpectedStatus, inTunnel)
+		failed.proxyForbids = !inTunnel && resp.StatusCode == http.StatusForbidden && isFromProxy(resp.Header)
+		return answer{}, failed
+	}
+	var body bytes.Buffer
+	to := io.Discard
+	if x.target.Probe.ObserveExit {
+		to = &body
+	}
+	if _, err := io.Copy(to, resp.Body); err != nil && !errors.Is(limited.cause(err), errBudget) {
+		return answer{}, responseFailure(stageBody, limited.cause(err))
+	}
+	got.status = resp.StatusCode
+	if body.Len() > 0 {
+		got.exit = ExitIn(body.Bytes())
+	}
+	return got, nil
+}
+
+// readResponse reads the first answer that is final.
+func readResponse(r *bufio.Reader) (*http.Response, error) {
+	for range maxInterim + 1 {
+		resp, err := http.ReadResponse(r, nil)
+		if err != nil {
+			return nil, err
+		}
+		if !interim(resp.StatusCode) {
+			return resp, nil
+		}
+	}
+	return nil, upstream.ErrInterim
+}
+
+func interim(status int) bool {
+	return status >= 100 && status < 200 && status != http.StatusSwitchingProtocols
+}
+
+func expected(status, want int) bool {
+	if want == 0 {
+		return success(status)
+	}
+	return status == want
+}
+
+func success(status int) bool { return status >= 200 && status <= 299 }
+
+// budget is a reader that fails with errBudget after left bytes.
+type budget struct {
+	r    io.Reader
+	left int
+	// failed is what the last Read ended with.
+	failed error
+}
+
+func (b *budget) Read(p []byte) (n int, err error) {
+	if b.left <= 0 {
+		err = errBudget
+	} else {
+		n, err = b.r.Read(p[:min(len(p), b.left)])
+		b.left -= n
+	}
+	b.failed = err
+	return n, err
+}
+
+// cause returns why reading ended where a parser of what was read says err. bufio.Reader.ReadLine returns the part of
+// a line that came before an error without that error, so that a timeout would pass for a malformed line.
+func (b *budget) cause(err error) error {
+	if b.failed != nil {
+		return b.failed
+	}
+	return err
+}

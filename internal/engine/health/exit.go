@@ -1,0 +1,93 @@
+package health
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"net/netip"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+)
+
+const (
+	// noExit is appended to the message of a successful probe whose response should have contained an address.
+	noExit = "; spec.healthCheck.observeExit is set, but the response contains no IP address"
+	// An exit keeps changing once it has changed maxExitChanges times without staying the same for stableExit probes in between.
+	maxExitChanges = 3
+	stableExit     = 20
+)
+
+// ExitIn returns the caller's address from the body of a "what is my IP" service in canonical form, or "".
+func ExitIn(body []byte) string {
+	body = bytes.TrimPrefix(body, []byte("\ufeff"))
+	var fields struct{ IP, Origin string }
+	if json.Unmarshal(body, &fields) == nil {
+		// httpbin lists X-Forwarded-For before the address that connected to it.
+		return cmp.Or(address(fields.IP), address(fields.Origin[strings.LastIndexByte(fields.Origin, ',')+1:]))
+	}
+	for line := range bytes.Lines(body) {
+		if value, ok := bytes.CutPrefix(line, []byte("ip=")); ok {
+			return address(string(value))
+		}
+	}
+	return address(string(body))
+}
+
+func address(text string) string {
+	a, err := netip.ParseAddr(strings.TrimSpace(text))
+	if a = a.Unmap(); err != nil || a.Zone() != "" || a.IsUnspecified() {
+		return ""
+	}
+	return a.String()
+}
+
+// exitTracker decides which of the addresses that probes observe goes into the verdict.
+type exitTracker struct {
+	last string
+	// run counts the consecutive probes that saw last, and changes counts the changes since the exit was last stable.
+	run, changes int
+	// relapses doubles the run that is needed each time, so that an endpoint that rotates among few addresses stays empty.
+	relapses int
+}
+
+// observe records one observed address and reports whether it changed v.
+func (t *exitTracker) observe(v *fleet.Verdict, exit string) (changed bool) {
+	if exit != t.last {
+		if t.last != "" {
+			t.changes++
+		}
+		t.last, t.run = exit, 0
+	}
+	t.run++
+	stable := t.run >= stableExit<<t.relapses
+	if stable {
+		t.changes = 0
+	}
+	switch {
+	case v.ExitVaries && !stable, v.Exit == exit:
+		return false
+	case t.changes >= maxExitChanges:
+		v.Exit, v.ExitVaries = "", true
+	default:
+		if v.ExitVaries {
+			t.relapses++
+		}
+		v.Exit, v.ExitVaries = exit, false
+	}
+	return true
+}
+
+// followExit updates the verdict of st with the exit that r observed, and reports whether that needs to be published.
+func (e *Engine) followExit(st *state, r Result) (changed bool) {
+	v := &st.judge.verdict
+	if !r.OK {
+		return false
+	}
+	// Whether the response has an address is part of the message, which is otherwise kept until the health changes.
+	if v.Health == fleet.Healthy && !v.Held && strings.HasSuffix(v.Message, noExit) != strings.HasSuffix(r.Message, noExit) &&
+		e.opts.Clock.Since(v.At) >= e.opts.MinReportInterval {
+		v.Message, v.At, changed = r.Message, e.opts.Clock.Now(), true
+	}
+	return r.Exit != "" && st.exit.observe(v, r.Exit) || changed
+}

@@ -1,0 +1,76 @@
+package health
+
+import (
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+)
+
+func messagePaused(budget string) string {
+	return "probes are paused because the Budget " + budget + " is spent; raise its limit, or wait until it refills"
+}
+
+// lastFailure follows messagePaused for an unhealthy proxy.
+const lastFailure = " (the last probes failed with "
+
+// Meter counts the traffic of probes. Its methods are called concurrently, and must neither block nor call the engine.
+type Meter interface {
+	// Charge is called after each probe with the bytes to and from the proxy.
+	Charge(p *fleet.Proxy, bytes int64)
+	// Spent reports whether the probes of p must pause, and names the Budget that is the cause.
+	Spent(p *fleet.Proxy) (budget string, spent bool)
+}
+
+type noMeter struct{}
+
+func (noMeter) Charge(*fleet.Proxy, int64)        {}
+func (noMeter) Spent(*fleet.Proxy) (string, bool) { return "", false }
+
+// skip takes the place of a probe of st that may not be made, and reports whether the reconciler is to be told. The proxy keeps its
+// health. Its earlier results become stale, so they count neither towards a threshold nor towards a shared cause or a replacement.
+func (e *Engine) skip(st *state, budget string, now time.Duration) (tell bool) {
+	e.uncount(st)
+	st.traffic.endRun()
+	st.paused = true
+	st.alone = 0
+	st.began = now
+	tell = st.judge.pause(messagePaused(budget)) && e.publish(st)
+	delay := e.delay(st)
+	if st.judge.verdict.Health != fleet.Healthy { // it cannot be used before it has passed a probe
+		delay = min(delay, undecidedInterval)
+	}
+	e.schedule(st, now+delay)
+	return tell
+}
+
+// unpause gives a verdict from before a restart its full time to be confirmed.
+func (e *Engine) unpause(st *state, now time.Duration) {
+	if st.paused && st.judge.seeded {
+		st.seededAt = now
+		e.scheduleLapse(st)
+	}
+	st.paused = false
+}
+
+// pause makes the verdict of an unavailable proxy say why it cannot change, which keeps a pool from replacing it. The reason stays until
+// probes lead to a new verdict. Gateways need the reason AccountExhausted, and no pool has a proxy with it.
+func (j *judge) pause(message string) (report bool) {
+	j.oks, j.fails = 0, 0
+	v := &j.verdict
+	if v.Health == fleet.Healthy || v.Held || j.exhausted() {
+		return false
+	}
+	if v.Reason == v1alpha1.ReasonProbesPaused { // another Budget may have become the cause
+		earlier, _, _ := strings.Cut(v.Message, lastFailure)
+		v.Message = message + v.Message[len(earlier):]
+		return message != earlier
+	}
+	v.Message = message
+	if v.Health == fleet.Unhealthy {
+		v.Message += lastFailure + v.Reason + ")"
+	}
+	v.Reason = v1alpha1.ReasonProbesPaused
+	return true
+}

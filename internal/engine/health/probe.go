@@ -1,0 +1,218 @@
+package health
+
+import (
+	"bufio"
+	"context"
+	"net"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unique"
+
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/rotating"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+)
+
+// Prober makes one probe.
+type Prober interface {
+	// Probe blocks until the probe ended: at the latest when its timeout passes or ctx ends.
+	Probe(ctx context.Context, t Target) Result
+}
+
+// Target is what one probe goes through and to.
+type Target struct {
+	// Key and Due are for those who observe probes; they do not influence them. Due is when the probe should have begun.
+	Key types.NamespacedName
+	Due time.Time
+	// Endpoint is the proxy, Credentials what it asks for, if anything.
+	Endpoint    fleet.Endpoint
+	TLS         *v1alpha1.EndpointTLS
+	Credentials *provider.Credentials
+	// Rotating is nil unless the endpoint has many exits.
+	Rotating *rotating.Spec
+	// External: the endpoint was named by whoever wrote the Proxy, so the prober's DialPolicy applies to it.
+	External bool
+	// Listed says that the proxy is an entry of an imported list.
+	Listed bool
+	Probe  v1alpha1.Probe
+}
+
+// TargetOf returns the probe target that p describes.
+func TargetOf(p *fleet.Proxy) Target {
+	t := Target{
+		Key:         p.Key,
+		Endpoint:    p.Endpoint,
+		TLS:         p.TLS,
+		Credentials: p.Credentials,
+		Rotating:    p.Rotating,
+		External:    p.Mode == v1alpha1.ModeExternal,
+		Listed:      p.Source != "",
+		Probe:       p.Probe,
+	}
+	t.Probe.ObserveExit = p.Probe.ObserveExit && p.ExitAddress == ""
+	return t
+}
+
+// Result is the outcome of one probe.
+type Result struct {
+	OK bool
+	// Reason is one of the reasons of the Healthy condition.
+	Reason string
+	// Message is the same for the same outcome, free of secrets, valid UTF-8 and at most MaxMessageBytes long.
+	Message string
+	// Latency is how long the whole probe took, or its last try if it made several.
+	Latency time.Duration
+	// Bytes counts what all tries have sent to the proxy and received from it.
+	Bytes int64
+	// Exit is the address that the response named, if Probe.ObserveExit asked for it.
+	Exit string
+	// TargetRefused: the proxy forwarded and the target answered 401, 403 or 429. It is a failure, but one that says
+	// more about the target than about the proxy.
+	TargetRefused bool
+	// AtProxy says that the proxy could not be reached or rejected the credentials, which the probe URL cannot be the cause of.
+	AtProxy bool
+	// Symptom is set for each failure of a Managed proxy.
+	Symptom fleet.Symptom
+	// Inconclusive: the probe was interrupted or this process ran out of descriptors. It says nothing about the proxy.
+	Inconclusive bool
+}
+
+// ProberOptions configure a TunnelProber. The zero value is usable.
+type ProberOptions struct {
+	// DialPolicy refuses addresses of External endpoints before they are dialled; nil refuses none. It is asked about
+	// the very address that is going to be dialled, after name resolution. Its errors appear in conditions.
+	DialPolicy func(netip.Addr) error
+	// Resolver of endpoint host names; nil is the system's.
+	Resolver *net.Resolver
+	// Clock measures latencies; nil is the real one. Timeouts always pass in real time.
+	Clock clock.PassiveClock
+}
+
+// TunnelProber probes over real connections: a new one each time, always through the given proxy, whatever the proxy
+// variables of the environment say.
+type TunnelProber struct {
+	dialer  upstream.Dialer
+	clock   clock.PassiveClock
+	roots   upstream.Roots
+	lastURL atomic.Pointer[probeURL]
+	readers sync.Pool // of *bufio.Reader: one is half of what a plain probe allocates
+}
+
+var _ Prober = (*TunnelProber)(nil)
+
+// NewProber returns a prober.
+func NewProber(o ProberOptions) *TunnelProber {
+	if o.Clock == nil {
+		o.Clock = clock.RealClock{}
+	}
+	return &TunnelProber{dialer: upstream.Dialer{Policy: o.DialPolicy, Resolver: o.Resolver, Now: o.Clock.Now}, clock: o.Clock}
+}
+
+// Probe implements Prober. The connection is closed when it returns.
+func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
+	got, begin, failed := p.probe(ctx, &t)
+	r := Result{OK: true, Reason: v1alpha1.ReasonProbeSucceeded, Message: answered(got.status), Exit: got.exit}
+	if t.Probe.ObserveExit && got.exit == "" {
+		r.Message += noExit
+	}
+	if failed != nil {
+		r = Result{
+			Reason:        failed.reason,
+			Message:       failed.message,
+			TargetRefused: failed.targetRefused,
+			AtProxy:       failed.atProxy || failed.reason == v1alpha1.ReasonProxyAuthFailed,
+			Inconclusive:  failed.inconclusive,
+		}
+		if !t.External {
+			r.addSymptom(failed)
+		}
+	}
+	r.Message = unique.Make(clean(r.Message)).Value() // verdicts keep it, and most have the same
+	r.Bytes = got.bytes
+	r.Latency = p.clock.Since(begin)
+	return r
+}
+
+func (p *TunnelProber) probe(ctx context.Context, t *Target) (got answer, began time.Time, failed *failure) {
+	timeout := t.Probe.Timeout
+	if timeout <= 0 {
+		timeout = v1alpha1.DefaultProbeTimeout
+	}
+	deadline := time.Now().Add(timeout)
+	if sooner, ok := ctx.Deadline(); ok && sooner.Before(deadline) {
+		deadline = sooner
+	}
+	via := t.Endpoint.Upstream(t.TLS, t.Credentials, t.External)
+	if t.Rotating != nil {
+		return p.tryExits(ctx, t, via, deadline)
+	}
+	if t.Listed {
+		return p.tryConnections(ctx, t, via, deadline)
+	}
+	began = p.clock.Now()
+	got, failed = p.try(ctx, t, via, deadline)
+	return got, began, failed
+}
+
+// try fetches the probe URL over one connection to via.
+func (p *TunnelProber) try(parent context.Context, t *Target, via proxyspec.Proxy, deadline time.Time) (got answer, failed *failure) {
+	parsed, err := p.parseCached(t.Probe.URL)
+	if err != nil {
+		// Not wrapped: the URL's query may hold a token.
+		return answer{}, &failure{reason: v1alpha1.ReasonBadResponse, message: "spec.healthCheck.url is not a valid http or https URL"}
+	}
+	ctx, cancel := context.WithDeadline(parent, deadline)
+	defer cancel()
+	dialled := t.Endpoint
+	dialled.Port = int32(via.Port)
+	conn, err := p.dialer.Dial(ctx, &via, deadline)
+	if err != nil {
+		failed = dialFailure(parent, dialled, err)
+		failed.atProxy, failed.dialErr = true, err
+		return answer{}, failed
+	}
+	defer func() {
+		conn.Cut()
+		sent, received := conn.TakeTraffic()
+		got.bytes = sent + received
+	}()
+	// The deadline of the socket ends everything that follows without a goroutine that waits for it.
+	if err := conn.SetDeadline(deadline); err != nil {
+		return answer{}, dialFailure(parent, dialled, err)
+	}
+	defer interruptWith(parent, conn)()
+
+	reader, ok := p.readers.Get().(*bufio.Reader)
+	if !ok {
+		reader = bufio.NewReader(nil)
+	}
+	defer func() { reader.Reset(nil); p.readers.Put(reader) }()
+	x := &exchange{conn: conn, via: &via, answer: reader, url: parsed, target: *t, roots: &p.roots, now: p.clock.Now}
+	got, failed = x.run()
+	if failed != nil && parent.Err() != nil {
+		return answer{}, interrupted()
+	}
+	return got, failed
+}
+
+// interruptWith makes conn fail once ctx ends. The returned function undoes that; nothing is left when it returned.
+func interruptWith(ctx context.Context, conn net.Conn) (undo func()) {
+	done := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		defer close(done)
+		_ = conn.SetDeadline(time.Unix(1, 0))
+	})
+	return func() {
+		if !stop() {
+			<-done
+		}
+	}
+}

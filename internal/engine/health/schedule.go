@@ -1,0 +1,166 @@
+package health
+
+import (
+	"context"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+)
+
+const (
+	// maxBackoff bounds how far failing targets stretch their interval.
+	maxBackoff = 4
+	// jitter is the share by which each interval is made longer or shorter, lest probes fall into step.
+	jitter = 0.1
+	// looksPerTick bounds how often the loop looks: nearby probes begin together.
+	looksPerTick = 20
+)
+
+// interval returns the time between two probes of p.
+func interval(p *fleet.Proxy) time.Duration {
+	if p.Probe.Interval <= 0 {
+		return v1alpha1.DefaultProbeInterval
+	}
+	return p.Probe.Interval
+}
+
+// fraction returns a random share of d.
+func (e *Engine) fraction(d time.Duration) time.Duration {
+	return time.Duration(e.opts.Rand.Float64() * float64(d))
+}
+
+// delay returns the time from the beginning of the last probe to that of the next.
+func (e *Engine) delay(st *state) time.Duration {
+	whole := interval(st.proxy)
+	d := whole * time.Duration(st.judge.backoff(e.rulesFor(st.proxy)))
+	d += time.Duration(float64(d) * jitter * (2*e.opts.Rand.Float64() - 1))
+	if d > maxBackoff*whole {
+		d = maxBackoff * whole
+	}
+	if st.proxy.Rotating != nil {
+		d = e.rotatingDelay(st, d)
+	}
+	if st.proxy.Source != "" {
+		d = e.listedDelay(st, d)
+	}
+	if st.proxy.Next != nil && e.now()-st.rotatedAt < rotationTime {
+		d = min(d, rotationProbe)
+	}
+	if st.traffic.awaitsReport() && st.judge.fails >= e.rulesFor(st.proxy).failureThreshold {
+		d = min(d, st.traffic.firstFailure+reportWait-st.began)
+	}
+	return d
+}
+
+// schedule makes the next probe of st due at the given time, in place of the one scheduled before.
+func (e *Engine) schedule(st *state, at time.Duration) {
+	st.next = at
+	pool := fast
+	if st.judge.failing() {
+		pool = slow
+	}
+	e.due[pool].push(entry{at: at, st: st})
+}
+
+func (e *Engine) scheduleLapse(st *state) {
+	window := interval(st.proxy) * time.Duration(e.rulesFor(st.proxy).failureThreshold)
+	st.lapseAt = st.seededAt + window
+	e.lapses.push(entry{at: st.lapseAt, st: st})
+}
+
+// ProbeSoon records that a connection through the Proxy under key has failed, and probes it early. It does not block.
+func (e *Engine) ProbeSoon(key types.NamespacedName) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	st := e.states[key]
+	if st == nil {
+		return
+	}
+	st.traffic.failed = true
+	if st.running != nil && st.proxy.Rotating != nil { // its next regular probe is minutes away
+		st.running.repeat = true
+	}
+	e.probeEarly(st)
+}
+
+// probeEarly brings the next probe of st forward, to a second after the last one at the earliest.
+func (e *Engine) probeEarly(st *state) {
+	if at := max(e.now(), st.began+time.Second); st.running == nil && at < st.next {
+		e.schedule(st, at)
+		e.wakeFor(at)
+	}
+}
+
+// look begins the probes that are due, as far as the worker pools have room, and returns how long to wait for the next look.
+func (e *Engine) look(ctx context.Context) (wait time.Duration) {
+	e.mu.Lock()
+	now := e.now()
+	told := e.endLapsed(now)
+	e.workers.age(now)
+	next := now + e.opts.Tick
+	for pool, q := range e.due {
+		e.blocked[pool] = false
+		for {
+			first, ok := q.first()
+			if !ok {
+				break
+			}
+			if first.at > now {
+				next = min(next, first.at)
+				break
+			}
+			if budget, spent := e.opts.Meter.Spent(first.st.proxy); spent {
+				q.pop()
+				if e.skip(first.st, budget, now) {
+					told = append(told, first.st.proxy.Key)
+				}
+				continue
+			}
+			if !e.startProbe(ctx, first.st, poolID(pool), now) {
+				e.blocked[pool] = true
+				break
+			}
+			q.pop()
+		}
+	}
+	if first, ok := e.lapses.first(); ok {
+		next = min(next, first.at)
+	}
+	if at, ok := e.workers.nextMove(e.blocked[fast]); ok {
+		next = min(next, at)
+	}
+	e.nextLook = max(next, now+e.opts.Tick/looksPerTick)
+	wait = e.nextLook - now
+	e.mu.Unlock()
+	e.tell(told)
+	return wait
+}
+
+// endLapsed withdraws the seeded verdicts whose time is up.
+func (e *Engine) endLapsed(now time.Duration) (told []types.NamespacedName) {
+	for {
+		first, ok := e.lapses.first()
+		if !ok || first.at > now {
+			return told
+		}
+		e.lapses.pop()
+		st := first.st
+		if c := st.cause; st.paused || c != nil && c.held {
+			st.seededAt = now
+			e.scheduleLapse(st)
+			continue
+		}
+		if st.next != never && st.next <= now { // due, but without a place so far
+			st.lapseAt = now + e.opts.Tick
+			e.lapses.push(entry{at: st.lapseAt, st: st})
+			continue
+		}
+		if st.judge.lapse(e.opts.Clock.Now()) && e.publish(st) {
+			e.opts.Logger.Info("Verdict from before the restart expired", "namespace", st.proxy.Key.Namespace, "proxy", st.proxy.Key.Name)
+			told = append(told, st.proxy.Key)
+		}
+	}
+}

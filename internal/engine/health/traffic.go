@@ -1,0 +1,174 @@
+package health
+
+import (
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+)
+
+const (
+	// reportLag is how long a report of traffic can take to arrive. One that follows the first failed probe more closely may be about
+	// the time before the proxy died.
+	reportLag = time.Second
+	// reportWait is how long after its first failed probe a busy proxy has to show that it still works.
+	reportWait = 2 * reportLag
+
+	messageTraffic = "probes are failing (%s), but real traffic succeeds through this proxy or through others that fail the same probe, " +
+		"so it stays available; check spec.healthCheck.url"
+)
+
+// traffic weighs what real requests show about a proxy against its failed probes.
+type traffic struct {
+	// workedAt is when traffic through the proxy was last reported to succeed, or never.
+	workedAt time.Duration
+	// failed says that a gateway's connection through the proxy has failed since then, and since the last successful probe.
+	failed bool
+	// firstFailure and lastFailure are when the first and the latest of the current run of failed probes ended, or never.
+	firstFailure, lastFailure time.Duration
+	// unexplained counts the failed probes since traffic last spoke for the proxy.
+	unexplained int
+	// atProxy counts the consecutive probes that the proxy itself did not accept.
+	atProxy int
+}
+
+func newTraffic() traffic { return traffic{workedAt: never, firstFailure: never, lastFailure: never} }
+
+// endRun forgets the failed probes.
+func (t *traffic) endRun() {
+	*t = traffic{workedAt: t.workedAt, firstFailure: never, lastFailure: never}
+}
+
+// worksWhileFailing reports whether traffic has succeeded since the probes began to fail.
+func (t *traffic) worksWhileFailing() bool {
+	return t.firstFailure != never && t.workedAt > t.firstFailure+reportLag
+}
+
+// inDoubt reports whether the proxy has failed in a way that the probe URL cannot explain, and further failed probes would make it
+// Unhealthy in spite of its earlier traffic.
+func (t *traffic) inDoubt(threshold int) bool {
+	return t.atProxy > 0 && t.atProxy < threshold || t.failed && t.unexplained < threshold
+}
+
+// awaitsReport reports whether the proxy was busy when its latest probe failed, and a report about the time since could not have arrived.
+func (t *traffic) awaitsReport() bool {
+	busy := t.workedAt != never && t.lastFailure-t.workedAt < reportWait
+	return t.firstFailure != never && t.atProxy == 0 && busy && t.lastFailure < t.firstFailure+reportWait
+}
+
+// urlEvidence is what the proxies that probe one URL show about that URL.
+type urlEvidence struct {
+	// passedAt is when the latest successful probe began, or never.
+	passedAt time.Duration
+	// witnessedAt is when a proxy whose failures the outage explains last carried traffic. It is never after a successful probe.
+	witnessedAt time.Duration
+	// casualties says that a proxy whose failures the outage explains has been Unhealthy since the last successful probe.
+	casualties bool
+}
+
+// explains reports whether the URL can be the cause of a proxy's failed probes: the proxy accepts them, and none through any proxy
+// has succeeded since they began to fail.
+func (o *urlEvidence) explains(t *traffic) bool {
+	return t.firstFailure > o.passedAt && t.atProxy == 0
+}
+
+// Working records that real traffic through the Proxy under key has just succeeded. It does not block. Traffic never makes a proxy
+// available that has not been Healthy.
+func (e *Engine) Working(key types.NamespacedName) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	st := e.states[key]
+	if st == nil {
+		return
+	}
+	now, t := e.now(), &st.traffic
+	t.workedAt, t.failed = now, false
+	if v := &st.judge.verdict; v.Health == fleet.Healthy && !v.Held {
+		st.judge.seeded = false
+	}
+	if st.cause == nil || !t.worksWhileFailing() {
+		return
+	}
+	if st.revivable() {
+		e.probeEarly(st)
+	}
+	if o := &st.cause.outage; o.explains(t) {
+		if o.witnessedAt == never || now-o.witnessedAt > interval(st.proxy) {
+			e.probeCasualties(st.cause)
+		}
+		o.witnessedAt = now
+	}
+}
+
+// revivable reports whether st is Unhealthy, and traffic could make it available again.
+func (st *state) revivable() bool {
+	return st.judge.verdict.Health == fleet.Unhealthy && st.fellAt != never && st.traffic.atProxy == 0
+}
+
+// weighTraffic takes in a result of st, and reports whether it is a failure that real traffic outweighs.
+func (e *Engine) weighTraffic(st *state, r Result) (outweighed bool) {
+	t, o := &st.traffic, &st.cause.outage
+	if r.OK {
+		t.endRun()
+		e.probeCasualties(st.cause)
+		*o = urlEvidence{passedAt: max(o.passedAt, st.began), witnessedAt: never}
+		return false
+	}
+	if t.firstFailure == never {
+		t.firstFailure = e.now()
+	}
+	if r.AtProxy {
+		t.atProxy++
+	} else {
+		t.atProxy = 0
+	}
+	evidence := never
+	if t.worksWhileFailing() {
+		evidence = t.workedAt
+	}
+	if o.explains(t) && !t.failed {
+		evidence = max(evidence, o.witnessedAt)
+	}
+	threshold := e.rulesFor(st.proxy).failureThreshold
+	t.unexplained++
+	if evidence > t.lastFailure {
+		t.unexplained = min(1, threshold-1) // This failure starts a new count, unless it would complete it too.
+	}
+	t.lastFailure = e.now()
+	return evidence != never && t.unexplained < threshold && t.atProxy < threshold
+}
+
+// noteCasualty records that st is Unhealthy although the outage of its probe URL may be the only reason.
+func (st *state) noteCasualty() {
+	if o := &st.cause.outage; st.judge.verdict.Health == fleet.Unhealthy && o.explains(&st.traffic) {
+		o.casualties = true
+	}
+}
+
+// probeCasualties ends the backoff of the proxies that are Unhealthy in an outage, because the URL works again or has been shown to be
+// at fault.
+func (e *Engine) probeCasualties(c *cause) {
+	if !c.outage.casualties {
+		return
+	}
+	for st := range c.members {
+		if st.judge.verdict.Health == fleet.Unhealthy && c.outage.explains(&st.traffic) {
+			e.probeEarly(st)
+		}
+	}
+}
+
+// keepAvailable makes the verdict Healthy in spite of the failed probe r, and says why.
+func (j *judge) keepAvailable(r Result, at time.Time) (report bool) {
+	if j.verdict.Reason == v1alpha1.ReasonTrafficSucceeded {
+		return false
+	}
+	j.before = nil
+	j.verdict.Health, j.verdict.Held = fleet.Healthy, false
+	j.verdict.Reason, j.verdict.Message = v1alpha1.ReasonTrafficSucceeded, fmt.Sprintf(messageTraffic, r.Message)
+	j.verdict.At = at
+	return true
+}

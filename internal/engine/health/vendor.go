@@ -1,0 +1,126 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+)
+
+const (
+	// exitsPerProbe is how many exits of a rotating proxy must fail before its probe does. Residential exits often fail.
+	exitsPerProbe = 3
+	// undecidedInterval is the longest time between two probes of a rotating proxy while they count towards a threshold.
+	undecidedInterval = 5 * time.Second
+	// unhealthyInterval replaces a longer interval while a rotating proxy is Unhealthy. It backs off unless the account is exhausted.
+	unhealthyInterval = 30 * time.Second
+)
+
+// tryExits probes a rotating proxy through one new exit after another, until one works or another could not help. began is when the
+// last try began.
+func (p *TunnelProber) tryExits(ctx context.Context, t *Target, via proxyspec.Proxy, deadline time.Time) (got answer, began time.Time, failed *failure) {
+	for range exitsPerProbe {
+		began = p.clock.Now()
+		exit := t.Rotating.NewExit(rand.Uint64()) //nolint:gosec // an ID is no secret
+		earlier := got.bytes
+		got, failed = p.try(ctx, t, t.Rotating.Finish(via, exit), deadline)
+		got.bytes += earlier
+		if failed == nil || !failed.dependsOnExit() {
+			break
+		}
+	}
+	hasTemplates := t.Rotating.Username != "{username}" || t.Rotating.Password != "{password}"
+	if failed != nil && failed.reason == v1alpha1.ReasonProxyAuthFailed && t.Credentials != nil && hasTemplates {
+		failed.message += "; also check the templates in spec.rotating"
+	}
+	return got, began, failed
+}
+
+// dependsOnExit reports whether another exit may succeed within the same probe. A timeout has left no time for one.
+func (f *failure) dependsOnExit() bool {
+	return !f.everyExit && !f.inconclusive && f.reason != v1alpha1.ReasonProxyAuthFailed && f.reason != v1alpha1.ReasonTimeout
+}
+
+func vendorFailure(e *proxyspec.VendorError) *failure {
+	f := &failure{reason: v1alpha1.ReasonProxyRefused, everyExit: e.Meaning != proxyspec.NoExit}
+	switch e.Meaning {
+	case proxyspec.Exhausted:
+		f.reason = v1alpha1.ReasonAccountExhausted
+		f.message = "the vendor's account is exhausted (" + e.Reason + "); add traffic or credit to it, and the proxy returns by itself"
+	case proxyspec.NoExit:
+		f.message = "the vendor has no exit available (" + e.Reason + ")"
+	case proxyspec.SiteProhibited:
+		f.message = "the vendor does not allow the probe URL (" + e.Reason + "); choose another spec.healthCheck.url"
+	}
+	return f
+}
+
+// explainPlain applies the vendor's rules to the response to a plain request, and returns nil if none matches. It may consume the body.
+func explainPlain(via *proxyspec.Proxy, resp *http.Response) *failure {
+	if len(via.Errors) == 0 || resp.StatusCode < http.StatusBadRequest {
+		return nil
+	}
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxBodyBytes)) // the bytes before an error count
+	_, reason, _ := strings.Cut(resp.Status, " ")
+	head := message.Head{Status: resp.StatusCode, Reason: reason, Length: int64(len(body))}
+	for name, values := range resp.Header {
+		for _, value := range values {
+			head.Fields = append(head.Fields, message.Field{Name: name, Value: value})
+		}
+	}
+	if explained, ok := errors.AsType[*proxyspec.VendorError](via.Explain(&head, func() []byte { return body })); ok {
+		return vendorFailure(explained)
+	}
+	return nil
+}
+
+// exhausted reports whether the verdict is that the vendor's account is exhausted.
+func (j *judge) exhausted() bool {
+	return j.verdict.Health == fleet.Unhealthy && j.verdict.Reason == v1alpha1.ReasonAccountExhausted
+}
+
+// recordExhausted makes st Unhealthy at once, and reports whether the reconciler is to be told. The vendor has named the cause, so the
+// result is no evidence about the probe URL, and neither traffic nor a shared cause can undo the verdict.
+func (e *Engine) recordExhausted(st *state, r Result) (tell bool) {
+	e.uncount(st)
+	st.traffic.endRun()
+	st.fellAt = never
+	j := &st.judge
+	j.oks, j.fails, j.seeded = 0, 0, false
+	if j.exhausted() && j.verdict.Message == r.Message {
+		return false
+	}
+	v := &j.verdict
+	v.Health, v.Held = fleet.Unhealthy, false
+	v.Reason, v.Message, v.At = r.Reason, r.Message, e.opts.Clock.Now()
+	if !e.publish(st) {
+		return false
+	}
+	e.logChange(st)
+	return true
+}
+
+// rotatingDelay shortens d, the time until the next probe of a rotating proxy. Its interval is long in order to save paid traffic, which
+// must not keep a whole account unavailable, or a dead one available.
+func (e *Engine) rotatingDelay(st *state, d time.Duration) time.Duration {
+	j, by := &st.judge, e.rulesFor(st.proxy)
+	switch {
+	case j.exhausted():
+		return min(d, unhealthyInterval)
+	case j.verdict.Health == fleet.Healthy && j.fails > 0 && st.traffic.inDoubt(by.failureThreshold):
+		return min(d, undecidedInterval)
+	case j.verdict.Health == fleet.Healthy && (j.fails == 0 || j.fails >= by.failureThreshold):
+		return d
+	case j.fails < by.failureThreshold:
+		return min(d, undecidedInterval)
+	}
+	return min(d, unhealthyInterval*time.Duration(j.backoff(by)))
+}

@@ -1,0 +1,139 @@
+package lease
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+)
+
+// Block says that a site refuses every exit of a group.
+type Block struct {
+	Group fleet.Group
+	// Host is one canonical host of the site, and Principal made the request that showed the block.
+	Host, Principal string
+	// NextTrial is how long it is until a request tries the group again.
+	NextTrial time.Duration
+}
+
+// blockKey names a group and, by its site.Site.Key, a site.
+type blockKey struct {
+	group fleet.Group
+	site  string
+}
+
+func keyOfBlock(sites *site.Index, group fleet.Group, host string) blockKey {
+	return blockKey{group, sites.Find(group.Namespace, host).Key}
+}
+
+// reportedBlocks are the blocks of one gateway's report.
+type reportedBlocks struct {
+	at    time.Time
+	byKey map[blockKey]Block
+}
+
+// blockTable has the blocks of each gateway that reports any. They are not stored, because every counted report repeats them.
+type blockTable map[string]reportedBlocks
+
+// record replaces the blocks of the gateway that has sent r.
+func (t blockTable) record(r *GatewayReport, sites *site.Index, now time.Time) {
+	if r.Uncounted && !r.Leaving {
+		return
+	}
+	if r.Leaving || len(r.Blocked) == 0 {
+		delete(t, r.Gateway)
+		return
+	}
+	byKey := make(map[blockKey]Block, len(r.Blocked))
+	for _, b := range r.Blocked {
+		byKey[keyOfBlock(sites, b.Group, b.Host)] = b
+	}
+	t[r.Gateway] = reportedBlocks{at: now, byKey: byKey}
+}
+
+// expire forgets the blocks of silent gateways.
+func (t blockTable) expire(now time.Time) {
+	if len(t) > 0 {
+		maps.DeleteFunc(t, func(_ string, r reportedBlocks) bool { return now.Sub(r.at) > GatewaySilence })
+	}
+}
+
+// forget drops the blocks of group for the site of host, or for every site if host is empty.
+func (t blockTable) forget(sites *site.Index, group fleet.Group, host string) {
+	for _, r := range t {
+		if host == "" {
+			maps.DeleteFunc(r.byKey, func(key blockKey, _ Block) bool { return key.group == group })
+		} else {
+			delete(r.byKey, keyOfBlock(sites, group, host))
+		}
+	}
+}
+
+func (t blockTable) has(key blockKey) bool {
+	for _, r := range t {
+		if _, blocked := r.byKey[key]; blocked {
+			return true
+		}
+	}
+	return false
+}
+
+// covers reports whether group is blocked for target.
+func (t blockTable) covers(sites *site.Index, group fleet.Group, target policy.Target) bool {
+	if len(t) == 0 || target.Host == "" {
+		return false
+	}
+	return t.has(keyOfBlock(sites, group, target.Host)) || target.Site != "" && t.has(keyOfBlock(sites, group, target.Site))
+}
+
+// blockedFor returns a function that reports whether a proxy's group is blocked for target.
+func (t blockTable) blockedFor(sites *site.Index, target policy.Target) func(*fleet.Proxy) bool {
+	return func(p *fleet.Proxy) bool { return t.covers(sites, p.Group(), target) }
+}
+
+// of returns the blocks that principal has met, or all if it is empty. Of several gateways' blocks, the one with the first trial counts.
+func (t blockTable) of(principal string, now time.Time) map[blockKey]Block {
+	merged := map[blockKey]Block{}
+	for _, r := range t {
+		for key, b := range r.byKey {
+			if principal != "" && b.Principal != principal {
+				continue
+			}
+			b.NextTrial = max(0, b.NextTrial-now.Sub(r.at))
+			if other, known := merged[key]; !known || b.NextTrial < other.NextTrial {
+				merged[key] = b
+			}
+		}
+	}
+	return merged
+}
+
+// Blocks returns the blocks that principal has met, or all if it is empty, sorted by host and group. It leaves out the groups in which
+// keep selects no proxy. keep must be quick and must not call the ledger.
+func (l *Ledger) Blocks(principal string, keep func(*fleet.Proxy) bool) (blocks []Block) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	met := l.roster.blocks.of(principal, l.begin())
+	if len(met) == 0 {
+		return nil
+	}
+	visible := map[fleet.Group]bool{}
+	for _, s := range l.roster.seats {
+		if group := s.proxy.Group(); !visible[group] && keep(s.proxy) {
+			visible[group] = true
+		}
+	}
+	for _, b := range met {
+		if visible[b.Group] {
+			blocks = append(blocks, b)
+		}
+	}
+	slices.SortFunc(blocks, func(a, b Block) int {
+		return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Group.Namespace, b.Group.Namespace), cmp.Compare(a.Group.ID(), b.Group.ID()))
+	})
+	return blocks
+}

@@ -1,0 +1,61 @@
+package lease
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+)
+
+// durability says whether a change stands while the store cannot be reached.
+type durability uint8
+
+const (
+	mayStayInMemory durability = iota
+	// mustBeStored is for changes without which the next leader could exceed a cap.
+	mustBeStored
+)
+
+// durabilityOn returns what a lease on p needs.
+func durabilityOn(p *fleet.Proxy) durability {
+	if p.Cap > 0 {
+		return mustBeStored
+	}
+	return mayStayInMemory
+}
+
+// awaitStore blocks until the store has every change up to version, or cannot be reached. l.mu must not be held.
+//
+// Errors: ErrStoreUnavailable (only for mustBeStored), ErrMayNotGrant, ctx's error.
+func (l *Ledger) awaitStore(ctx context.Context, version uint64, need durability) error {
+	if l.writer == nil {
+		return nil
+	}
+	for {
+		l.mu.Lock()
+		progress, err := l.journal.progressToward(version, l.o.MayGrant)
+		l.mu.Unlock()
+		switch {
+		case errors.Is(err, ErrStoreUnavailable) && need == mayStayInMemory:
+			return nil
+		case progress == nil:
+			return err
+		case ctx.Err() != nil:
+			return ctx.Err()
+		}
+		select {
+		case <-progress:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// commit is update followed by awaitStore, for a change that may stay in memory.
+func (l *Ledger) commit(ctx context.Context, change func(now time.Time) error) error {
+	version, err := l.update(change)
+	if err != nil {
+		return err
+	}
+	return l.awaitStore(ctx, version, mayStayInMemory)
+}

@@ -1,0 +1,123 @@
+package lease
+
+import (
+	"maps"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+)
+
+// GatewaySilence is for how long the last report of a gateway stays valid, and so holds up drains.
+const GatewaySilence = 15 * time.Second
+
+// gatewayLag is for how long a gateway that has stopped reporting holds up responses to reports.
+const gatewayLag = 3 * time.Second
+
+// gateway is what a gateway last reported.
+type gateway struct {
+	seen    time.Time
+	version uint64
+	counts
+}
+
+// counts are the connections of a gateway, which it counted after it had applied the version countedAt.
+type counts struct {
+	countedAt      uint64
+	open, unleased map[string]int
+	moved          []move
+	waiting        []HostWait
+}
+
+func (g *gateway) silent(now time.Time) bool { return now.Sub(g.seen) > GatewaySilence }
+
+// gatewayTable has what each gateway last reported.
+type gatewayTable struct {
+	byID map[string]*gateway
+	// reported is closed and replaced with each report.
+	reported chan struct{}
+	// grace is Options.GatewayGrace. It counts from leadingSince, which is zero until the ledger may grant.
+	grace        time.Duration
+	leadingSince time.Time
+}
+
+func newGatewayTable(grace time.Duration) *gatewayTable {
+	return &gatewayTable{byID: map[string]*gateway{}, reported: make(chan struct{}), grace: grace}
+}
+
+// beginGrace starts the time that gateways get to reconnect, once mayGrant is true.
+func (t *gatewayTable) beginGrace(mayGrant func() bool, now time.Time) {
+	if t.grace > 0 && t.leadingSince.IsZero() && mayGrant() {
+		t.leadingSince = now
+	}
+}
+
+// connect adds a gateway that has started to watch, and forgets the silent ones.
+func (t *gatewayTable) connect(id string, now time.Time) {
+	maps.DeleteFunc(t.byID, func(_ string, g *gateway) bool { return g.silent(now) })
+	if t.byID[id] == nil {
+		t.byID[id] = &gateway{seen: now}
+	}
+}
+
+// record takes the version and the counts from r, of which moved are the moves.
+func (t *gatewayTable) record(r *GatewayReport, moved []move, now time.Time) {
+	g := t.byID[r.Gateway]
+	if g == nil {
+		g = &gateway{}
+		t.byID[r.Gateway] = g
+	}
+	g.seen = now
+	g.version = r.Version
+	if !r.Uncounted {
+		g.counts = counts{countedAt: r.Version, open: r.Open, unleased: r.Unleased, moved: moved, waiting: r.Waiting}
+	}
+	if r.Leaving {
+		delete(t.byID, r.Gateway)
+	}
+	close(t.reported)
+	t.reported = make(chan struct{})
+}
+
+// behind reports whether the gateway id is worth waiting for until it has applied version.
+func (t *gatewayTable) behind(id string, version uint64, now time.Time) bool {
+	g := t.byID[id]
+	return g != nil && g.version < version && now.Sub(g.seen) < gatewayLag
+}
+
+// users counts the connections through key, which was withdrawn in the change withdrawnAt. A gateway that may not know of the
+// withdrawal yet counts as one, and so do all that may still reconnect.
+func (t *gatewayTable) users(key fleet.LeaseKey, withdrawnAt uint64, now time.Time) (n int) {
+	if t.grace > 0 && (t.leadingSince.IsZero() || now.Sub(t.leadingSince) < t.grace) {
+		n++
+	}
+	for _, g := range t.byID {
+		switch {
+		case g.silent(now):
+		case g.countedAt < withdrawnAt:
+			n++
+		default:
+			n += g.open[key.ID()]
+		}
+	}
+	return n
+}
+
+// openOn counts the connections through key.
+func (t *gatewayTable) openOn(key fleet.LeaseKey, now time.Time) (n int) {
+	for _, g := range t.byID {
+		if len(g.open) > 0 && !g.silent(now) {
+			n += g.open[key.ID()]
+		}
+	}
+	return n
+}
+
+// unleasedOn counts the connections through key that have no lease.
+func (t *gatewayTable) unleasedOn(key fleet.LeaseKey, now time.Time) (n int) {
+	for _, g := range t.byID {
+		if len(g.unleased) > 0 && !g.silent(now) {
+			n += g.unleased[key.ID()]
+		}
+	}
+	return n
+}

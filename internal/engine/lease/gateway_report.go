@@ -1,0 +1,150 @@
+package lease
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+)
+
+// GatewayReport is what a gateway tells the ledger regularly.
+type GatewayReport struct {
+	Gateway string
+	// Version is that of the last Changes that the gateway had applied, which was before it counted Open.
+	Version uint64
+	// Uncounted says that Open and Unleased are left out. The earlier counts then still apply.
+	Uncounted bool
+	// Open counts connections by fleet.LeaseKey.ID.
+	Open map[string]int
+	// Unleased counts the connections that have no lease, by the same ID.
+	Unleased map[string]int
+	// Used are the proxies that have carried traffic since the last report.
+	Used []types.NamespacedName
+	// Extend says how much longer the gateway needs leases, by ID. Release are those under which it has no connection any more.
+	Extend  map[string]time.Duration
+	Release []string
+	// Leaving says that the gateway has closed all connections and is exiting.
+	Leaving bool
+	// Bans are applied like reports, with Shared as in Report. ReportGateway does not wait until they are stored.
+	Bans   []GatewayBan
+	Shared bool
+	// Lifted are bans of exits that work again. They are applied before Bans, so that an exit which is in both stays banned.
+	Lifted []GatewayBan
+	// Spent are exits of sessions that the gateway has given up.
+	Spent []SpentExit
+	// Blocked replaces the gateway's blocks, unless the report is Uncounted.
+	Blocked []Block
+	// MovedUp and Waiting replace what the gateway has reported before, unless the report is Uncounted.
+	MovedUp []MovedUp
+	Waiting []HostWait
+}
+
+// ReportGateway applies r, and returns for how long the gateway may use each lease in r.Extend; a lease that has ended is left out. A lease is
+// extended even while its proxy drains, so that downloads can finish. One that the store cannot record gets
+// 0, which leaves the gateway with what it had.
+//
+// Errors: ErrMayNotGrant, ctx's error.
+func (l *Ledger) ReportGateway(ctx context.Context, r GatewayReport) (map[string]time.Duration, error) {
+	var granted extensions
+	var started []Cooldown
+	version, err := l.update(func(now time.Time) error {
+		if r.Version > l.feeds.version {
+			r.Version = 0 // it is from the last leader
+		}
+		moved := movesOf(r.MovedUp, l.o.Sites())
+		l.gateways.record(&r, moved, now)
+		l.roster.blocks.record(&r, l.o.Sites(), now)
+		for i := range moved {
+			l.demand.noteMove(&moved[i], now)
+		}
+		for _, name := range r.Used {
+			if s := l.roster.seats[name]; s != nil {
+				s.lastUsed = now
+			}
+		}
+		for _, id := range r.Release {
+			l.leases.releaseBy(id, r.Gateway, now)
+		}
+		for _, e := range r.Spent {
+			l.leases.spend(e)
+		}
+		l.roster.liftBans(r.Lifted, now)
+		started = l.roster.applyBans(&r, now)
+		l.reports[ResultBanned] += uint64(len(started))
+		granted = l.leases.extend(r.Gateway, r.Extend, now)
+		return nil
+	})
+	for _, c := range started {
+		l.o.OnCooldown(c)
+	}
+	if err != nil || len(granted.ttls) == 0 {
+		return granted.ttls, err
+	}
+	err = l.awaitStore(ctx, version, mustBeStored)
+	if errors.Is(err, ErrStoreUnavailable) {
+		for _, id := range granted.capped {
+			granted.ttls[id] = 0
+		}
+		return granted.ttls, nil
+	}
+	return granted.ttls, err
+}
+
+// extensions say for how long a gateway may use leases, by ID, and which of them are on capped proxies.
+type extensions struct {
+	ttls   map[string]time.Duration
+	capped []string
+}
+
+// extend extends those of the wanted leases that gateway holds.
+func (t *leaseTable) extend(gateway string, wanted map[string]time.Duration, now time.Time) extensions {
+	granted := extensions{ttls: make(map[string]time.Duration, len(wanted))}
+	for id, ttl := range wanted {
+		r := t.byID[id]
+		if r == nil || !slices.Contains(r.gateways, gateway) {
+			continue
+		}
+		if r.account.capped() {
+			granted.capped = append(granted.capped, id)
+			if t.journal.withholds(r.account.seat().proxy) {
+				granted.ttls[id] = 0
+				continue
+			}
+		}
+		if r.retired { // the gateway may not know yet, and ask for the whole time of the session
+			ttl = min(ttl, gatewayapi.CappedValidity)
+		}
+		t.setTTL(r, ttl, now)
+		r.heldBy(gateway, now)
+		granted.ttls[id] = earlier(r.gatewayUntil, r.expires).Sub(now)
+	}
+	return granted
+}
+
+// AwaitGateways blocks until the connected gateways have applied all changes of cooldowns and sessions so far, for at most a second.
+// A client that reports a ban and reconnects at once then never gets the banned exit again.
+func (l *Ledger) AwaitGateways(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	l.mu.Lock()
+	version, now := l.feeds.urgent, l.begin()
+	l.mu.Unlock()
+	for {
+		l.mu.Lock()
+		behind := slices.ContainsFunc(l.feeds.all, func(f *Feed) bool { return l.gateways.behind(f.gateway, version, now) })
+		reported := l.gateways.reported
+		l.mu.Unlock()
+		if !behind {
+			return
+		}
+		select {
+		case <-reported:
+		case <-ctx.Done():
+			return
+		}
+	}
+}

@@ -1,0 +1,234 @@
+package lease
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease/picker"
+)
+
+// maxPicks bounds how often one acquisition picks again because the fleet has changed meanwhile.
+const maxPicks = 32
+
+// granter decides which lease a request gets. It has no state of its own.
+type granter struct {
+	o        *Options
+	roster   *roster
+	leases   *leaseTable
+	sessions *sessionTable
+	waiters  *waiters
+	demand   *demandTable
+	journal  *journal
+}
+
+// claim is a request together with the targets that follow from it and from its session. Its Bars include those of their Sites.
+type claim struct {
+	Request
+	// target is what a new proxy must suit. The proxy that a session already has must suit only target.Host.
+	target policy.Target
+	// leaseTarget is the default target of reports on the lease.
+	leaseTarget string
+	// restored is the exit that the lease must get, or nil for a new one.
+	restored *VendorExit
+}
+
+func (c *claim) query() picker.Query { return picker.Query{Class: c.class(), Target: c.target} }
+
+func (c *claim) need() need { return need{class: c.class(), target: c.target, count: 1} }
+
+func (c *claim) matches(p *fleet.Proxy) bool {
+	class := c.class()
+	return class.Matches(p)
+}
+
+// outcome is the response to a request: a lease or an error.
+type outcome struct {
+	lease Lease
+	err   error
+}
+
+// claimOf works out the targets and the bars of req.
+func (g *granter) claimOf(req Request, now time.Time) claim {
+	c := claim{Request: req, leaseTarget: cmp.Or(req.Session.Target, req.Target)}
+	if s := g.sessions.alive(req.keyName(), now); s != nil {
+		c.leaseTarget = cmp.Or(s.target, c.leaseTarget)
+	}
+	c.target.Host = cmp.Or(req.Target, c.leaseTarget)
+	if req.Gateway != "" && c.leaseTarget != c.target.Host {
+		c.target.Site = c.leaseTarget
+	}
+	c.Bars = withSiteBars(c.Bars, g.o.Sites(), c.target)
+	return c
+}
+
+// withSiteBars returns bars and those of the Sites of target. It does not change bars.
+func withSiteBars(bars policy.Bars, sites *site.Index, target policy.Target) policy.Bars {
+	bars = append(slices.Clip(bars), sites.Bars(target.Host)...)
+	return append(bars, sites.Bars(target.Site)...)
+}
+
+// acquire grants or refuses c, without waiting.
+func (g *granter) acquire(c *claim, now time.Time) outcome {
+	if !g.o.MayGrant() {
+		return outcome{err: ErrMayNotGrant}
+	}
+	if result, decided := g.existing(c, now); decided {
+		return result
+	}
+	if g.waiters.missed {
+		// The right to grant has come back since this operation began, and waiting requests come first.
+		g.serve(now)
+		if g.waiters.missed {
+			return outcome{err: ErrMayNotGrant}
+		}
+	}
+	if result, decided := g.restoreSession(c, now); decided {
+		return result
+	}
+	if result, decided := g.moveSession(c, now); decided {
+		return result
+	}
+	return g.grantBest(c, now)
+}
+
+// grantBest grants a lease on the best free proxy that no waiting request needs.
+func (g *granter) grantBest(c *claim, now time.Time) outcome {
+	err := ErrOverloaded
+	for picks := 0; picks < maxPicks; picks++ {
+		best, refusal := g.pick(c, now)
+		if best == nil {
+			err = g.noMatch(c, refusal, now)
+			// A refusal must be true of one instant: nothing may have changed since the fleet was last taken in.
+			if !g.roster.follow(now) {
+				break
+			}
+			continue
+		}
+		err = ErrOverloaded
+		if w := g.waiters.aheadFor(best, now); w != nil {
+			if g.give(best, w, now) {
+				picks--
+			}
+			continue
+		}
+		if result, decided := g.grantOn(best, c, now); decided {
+			return result
+		}
+		// The fleet changed between the pick and the check, and maybe not this proxy alone.
+		g.roster.follow(now)
+	}
+	return outcome{err: err}
+}
+
+// pick returns the best seat for c, or nil and the reason why there is none. It prefers a proxy whose group the site has not blocked.
+func (g *granter) pick(c *claim, now time.Time) (*seat, picker.Refusal) {
+	if len(g.roster.blocks) > 0 && c.target.Host != "" {
+		unblocked := c.query()
+		unblocked.Skip = g.roster.blocks.blockedFor(g.o.Sites(), c.target)
+		if best, _ := g.pickAmong(unblocked, c, now); best != nil {
+			return best, picker.Refusal{}
+		}
+	}
+	return g.pickAmong(c.query(), c, now)
+}
+
+// pickAmong picks among the proxies of q. After EndSession, it prefers another proxy than the session had, within a tier.
+func (g *granter) pickAmong(q picker.Query, c *claim, now time.Time) (*seat, picker.Refusal) {
+	var other *seat
+	if left, ended := g.sessions.leftProxy(c.keyName()); ended {
+		other, _ = g.pickExcept(q, c, append(slices.Clip(c.Avoid), left), now)
+	}
+	return unlessDearer(other, func() (*seat, picker.Refusal) { return g.pickExcept(q, c, c.Avoid, now) })
+}
+
+// pickExcept leaves out the proxies in avoid. For a gateway, it prefers a proxy without a cap within a tier, as the gateway itself does.
+func (g *granter) pickExcept(q picker.Query, c *claim, avoid []types.NamespacedName, now time.Time) (*seat, picker.Refusal) {
+	var preferred *seat
+	if c.Gateway != "" {
+		uncapped := q
+		uncapped.Uncapped = true
+		preferred, _ = g.roster.pick(uncapped, avoid, now)
+	}
+	return unlessDearer(preferred, func() (*seat, picker.Refusal) { return g.roster.pick(q, avoid, now) })
+}
+
+// unlessDearer returns preferred, unless it is nil or pickAny finds a seat of a lower tier.
+func unlessDearer(preferred *seat, pickAny func() (*seat, picker.Refusal)) (*seat, picker.Refusal) {
+	if preferred != nil && preferred.proxy.Tier == 0 {
+		return preferred, picker.Refusal{}
+	}
+	best, refusal := pickAny()
+	if preferred != nil && (best == nil || preferred.proxy.Tier <= best.proxy.Tier) {
+		return preferred, picker.Refusal{}
+	}
+	return best, refusal
+}
+
+func (g *granter) noMatch(c *claim, refusal picker.Refusal, now time.Time) *NoMatchError {
+	return &NoMatchError{
+		Considered: refusal.Considered, AtCapacity: refusal.Full, InCooldown: refusal.Cooling, Unhealthy: refusal.Unavailable,
+		FreeAt: refusal.FreeAt, Expected: refusal.Considered == 0 && g.demand.expects(c.class()),
+		Barred: g.barred(c, refusal, now), OtherScheme: refusal.Considered == 0 && g.otherScheme(c, now),
+	}
+}
+
+// otherScheme reports whether c would match something if it accepted every scheme.
+func (g *granter) otherScheme(c *claim, now time.Time) bool {
+	q := c.query()
+	if q.Schemes == AllSchemes || g.demand.expects(q.Class) {
+		return false
+	}
+	q.Schemes = AllSchemes
+	best, refusal := g.roster.pick(q, c.Avoid, now)
+	return best != nil || refusal.Considered > 0 || g.demand.expects(q.Class)
+}
+
+// barred reports whether the bars of a direct request are the reason for refusal. A gateway knows its own reasons.
+func (g *granter) barred(c *claim, refusal picker.Refusal, now time.Time) bool {
+	if len(c.Bars) == 0 || c.Gateway != "" {
+		return false
+	}
+	q := c.query()
+	q.Bars = nil
+	best, without := g.roster.pick(q, c.Avoid, now)
+	return best != nil || refusal.Considered == 0 && (without.Considered > 0 || g.demand.expects(q.Class))
+}
+
+// grantOn grants a lease on exactly the instance at s. It decides nothing if that is not free.
+func (g *granter) grantOn(s *seat, c *claim, now time.Time) (_ outcome, decided bool) {
+	if fresh := g.o.Fleet.Get(s.proxy.Key); fresh != s.proxy {
+		g.roster.takeIn(s.proxy.Key, fresh, now)
+		return outcome{}, false
+	}
+	if !s.freeFor(c.target, now) {
+		return outcome{}, false
+	}
+	// A session that moves adds nothing to what its principal holds.
+	moving := c.Session.ID != "" && g.sessions.hasLease(c.keyName())
+	if !g.leases.held.HasRoom(c.Principal, g.o.MaxLive, c.Shared && !moving) {
+		return outcome{err: ErrOverloaded}, true
+	}
+	// The pick took time, and the right to grant may have run out meanwhile.
+	if !g.o.MayGrant() {
+		return outcome{err: ErrMayNotGrant}, true
+	}
+	r := g.leases.grant(s, c, now)
+	if s.proxy.Tier > 0 {
+		g.countMove(r, &move{need: c.need(), tier: s.proxy.Tier}, now)
+	}
+	return outcome{lease: r.lease(s.proxy)}, true
+}
+
+// countMove makes the new lease r count as m for as long as it lives, if a pool of a lower tier could have served it.
+func (g *granter) countMove(r *record, m *move, now time.Time) {
+	if g.demand.noteMove(m, now) {
+		m.className = g.roster.picker.ClassName(m.class)
+		r.moved = g.leases.moved.add(m)
+	}
+}

@@ -1,0 +1,76 @@
+package lease
+
+import (
+	"slices"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+)
+
+// maxSessionIDs bounds Holder.SessionIDs.
+const maxSessionIDs = 10
+
+// Holder sums up the live leases of one principal on one proxy.
+type Holder struct {
+	Proxy     types.NamespacedName
+	Principal string
+	// Leases includes those of the Sessions.
+	Leases, Sessions int
+	// SessionIDs are the first ten in alphabetical order.
+	SessionIDs []string
+}
+
+// HolderQuery selects a page of holders.
+type HolderQuery struct {
+	// Keep selects the proxies. It must be quick and must not call the ledger.
+	Keep func(*fleet.Proxy) bool
+	// Principal is empty for all.
+	Principal string
+	// AfterProxy and AfterPrincipal identify the last entry of the previous page.
+	AfterProxy     types.NamespacedName
+	AfterPrincipal string
+	Limit          int
+}
+
+// Holders returns one entry per proxy and principal, sorted by namespace, name and principal, and whether there are more.
+func (l *Ledger) Holders(q HolderQuery) (page []Holder, more bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.begin()
+	return pageOfSeats(l.roster, position{q.AfterProxy, q.AfterPrincipal}, q.Limit,
+		func(s *seat) bool { return s.account != nil && s.account.held.Len() > 0 && q.Keep(s.proxy) },
+		func(s *seat) map[string]Holder { return s.holders(q.Principal) })
+}
+
+// holders groups the leases of s by principal. If only is set, it leaves out all others.
+func (s *seat) holders(only string) map[string]Holder {
+	holders := map[string]Holder{}
+	for r := range s.account.held.all() {
+		if only != "" && r.principal != only {
+			continue
+		}
+		h := holders[r.principal]
+		h.Proxy, h.Principal = s.proxy.Key, r.principal
+		h.Leases++
+		if r.session != nil {
+			h.Sessions++
+			at, _ := slices.BinarySearch(h.SessionIDs, r.session.id)
+			h.SessionIDs = slices.Insert(h.SessionIDs, at, r.session.id)[:min(h.Sessions, maxSessionIDs)]
+		}
+		holders[r.principal] = h
+	}
+	return holders
+}
+
+// OpenOnEach returns how many connections gateways have last reported through each of proxies.
+func (l *Ledger) OpenOnEach(proxies []*fleet.Proxy) []int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.begin()
+	open := make([]int, len(proxies))
+	for i, p := range proxies {
+		open[i] = l.gateways.openOn(p.LeaseKey(), now)
+	}
+	return open
+}

@@ -1,0 +1,101 @@
+package lease
+
+import (
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+)
+
+// ending is how a lease came to its end.
+type ending uint8
+
+const (
+	endNone ending = iota
+	endReleased
+	endExpired
+	endGone
+)
+
+// record is one live lease inside the ledger, whose mutex guards it.
+type record struct {
+	id        string
+	principal string
+	target    string
+	account   *account
+	proxy     types.NamespacedName
+	start     time.Time
+	expires   time.Time
+	ttl       time.Duration
+	// exit is nil unless the proxy rotates. spent says that the exit must not get new connections.
+	exit  *VendorExit
+	spent bool
+	// credentials are those that the holder was last given.
+	credentials *provider.Credentials
+	// key is set where the request had one; body goes with it.
+	key  keyName
+	body [32]byte
+	// session is the one whose current lease this is, or nil.
+	session *session
+	// moved is set if the lease counts as demand for a lower tier.
+	moved *move
+	// gateways may have connections under the lease. direct says that a client without a gateway has been given it.
+	gateways []string
+	direct   bool
+	// gatewayUntil is the latest time until which any gateway was allowed to use the lease.
+	gatewayUntil time.Time
+	// retired says that the lease ends as soon as its gateways have released it.
+	retired bool
+	// sent says that the store may have the lease. version is its last change in the journal.
+	sent    bool
+	version uint64
+	// Positions in the queues that hold the record.
+	inLive, inAccount int
+}
+
+// lease describes r on p. While the Secret of p is unreadable, the holder keeps the credentials that it has.
+func (r *record) lease(p *fleet.Proxy) Lease {
+	if p.CredentialsMissing {
+		withLast := *p
+		withLast.Credentials = r.credentials
+		p = &withLast
+	}
+	r.credentials = p.Credentials
+	lease := Lease{
+		ID: r.id, Key: r.account.key, Proxy: p, Exit: r.exit, Live: r.account.held.Len(), Target: r.target, Principal: r.principal,
+		Start: r.start, ExpiresAt: r.expires, GatewayUntil: earlier(r.gatewayUntil, r.expires), TTL: r.ttl, Direct: r.direct, version: r.version,
+	}
+	if r.session != nil {
+		lease.Session = r.session.id
+	}
+	return lease
+}
+
+// heldBy records who was given r: a gateway, or a client if gateway is empty. r must already have its new expiry.
+func (r *record) heldBy(gateway string, now time.Time) {
+	if gateway == "" {
+		r.direct = true
+		return
+	}
+	if !slices.Contains(r.gateways, gateway) {
+		r.gateways = append(r.gateways, gateway)
+	}
+	until := r.expires
+	if r.account.capped() {
+		until = earlier(until, now.Add(gatewayapi.CappedValidity))
+	}
+	if until.After(r.gatewayUntil) {
+		r.gatewayUntil = until
+	}
+}
+
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}

@@ -1,0 +1,95 @@
+package lease
+
+import (
+	"iter"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease/picker"
+)
+
+// seat is the ledger's record of one proxy of the fleet. A proxy gets a new seat when its lease key or anything in matchAlike changes,
+// because the picker requires an entry to keep matching the same queries. The ledger's mutex guards it.
+type seat struct {
+	entry picker.Entry[*seat]
+	// gone: the seat has left.
+	gone  bool
+	proxy *fleet.Proxy
+	key   fleet.LeaseKey
+	// offered is what the fleet says, worked out once per snapshot.
+	offered bool
+	// account is nil while nothing is kept for the proxy.
+	account *account
+	// exits are those of Proxy.ExitKeys; either can be nil.
+	exits [2]*exit
+	// lastUsed is when the proxy last got a lease or carried gateway traffic.
+	lastUsed time.Time
+	// status is as of the last change, and considers only the cooldowns for every target. full says that the cap was reached then.
+	status policy.Status
+	full   bool
+}
+
+// Status implements picker.Item.
+func (s *seat) Status(target policy.Target, now time.Time) policy.Status {
+	if s.status.Hindrance == policy.Unavailable || target == (policy.Target{}) {
+		return s.status
+	}
+	return policy.Exit{Available: true, Full: s.full, FreeAt: s.status.FreeAt, Cooldown: s.cooldownFor(target, now)}.Status()
+}
+
+// freeFor reports whether s can take a new lease for target.
+func (s *seat) freeFor(target policy.Target, now time.Time) bool {
+	return s.Status(target, now).Hindrance == policy.Free
+}
+
+// free reports whether s can take a new lease for some targets at least.
+func (s *seat) free() bool { return s.status.Hindrance == policy.Free }
+
+// cooldownFor returns the sum of the cooldowns that apply to s for target.
+func (s *seat) cooldownFor(target policy.Target, now time.Time) (sum policy.Cooldown) {
+	for set := range s.cooldownSets() {
+		sum = set.addTo(sum, target, now)
+	}
+	return sum
+}
+
+// cooldownSets yields the sets that apply to s: its own and those of its exits.
+func (s *seat) cooldownSets() iter.Seq[*cooldownSet] {
+	return func(yield func(*cooldownSet) bool) {
+		if s.account != nil && !yield(&s.account.cooldowns) {
+			return
+		}
+		for _, e := range s.exits {
+			if e != nil && !yield(&e.cooldowns) {
+				return
+			}
+		}
+	}
+}
+
+func (s *seat) withdrawn() bool { return s.account != nil && s.account.withdrawn }
+
+// rank returns the values by which s is ordered.
+func (s *seat) rank() policy.Rank {
+	rank := policy.Rank{Tier: s.proxy.Tier, Latency: s.proxy.Latency(), Name: s.proxy.Key.Name, Namespace: s.proxy.Key.Namespace}
+	if s.account != nil {
+		rank.Load = s.account.held.Len()
+		rank.LastUse = s.account.lastLeased
+	}
+	return rank
+}
+
+// rememberExits keeps the exits in the account, for reports that arrive after the proxy has lost its address or has left.
+func (s *seat) rememberExits() {
+	if s.account == nil {
+		return
+	}
+	for i, e := range s.exits {
+		if e != nil {
+			s.account.exits[i] = e.key
+		} else if s.offered && !s.gone {
+			s.account.exits[i] = fleet.ExitKey{}
+		}
+	}
+}

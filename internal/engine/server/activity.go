@@ -1,0 +1,130 @@
+package server
+
+import (
+	"bytes"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+)
+
+// maxSummaries bounds the summaries that are added up at one time, half of them for one principal.
+const maxSummaries = 2
+
+func (s *trafficRoutes) listActivity(x *exchange, r *http.Request) {
+	q, failure := parseActivity(r.URL.RawQuery)
+	if failure != nil {
+		x.fail(failure)
+		return
+	}
+	summary, ok := s.summarize(r, &x.principal, q)
+	if !ok {
+		x.Header().Set("Retry-After", retryAfter(time.Second))
+		x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "too many activity requests are in progress; retry later"})
+		return
+	}
+	total := bytes.NewBufferString(`"total":`)
+	encode(total, summary.total)
+	window := `"windowSeconds":` + strconv.FormatFloat(summary.window.Seconds(), 'f', 1, 64)
+	rows := summary.rows
+	s.lists.write(x, r, "activity", len(rows), func(i int) any { return rows[i] }, "", `"omitted":`+strconv.Itoa(summary.omitted), window, total.String())
+}
+
+func parseActivity(raw string) (q usage.ActivityQuery, failure *apiError) {
+	params, failure := parameters(raw, "", "by", "site", "limit")
+	if failure != nil {
+		return q, failure
+	}
+	q.By = usage.BySite
+	if by, given := params["by"]; given {
+		if q.By = usage.By(by); !slices.Contains([]usage.By{usage.BySite, usage.ByExit, usage.ByPrincipal}, q.By) {
+			return q, invalid("by must be site, exit or principal")
+		}
+	}
+	if host, given := params["site"]; given {
+		if failure = target("site", host); failure != nil {
+			return q, failure
+		}
+		q.Host = host
+	}
+	q.Limit, failure = pageLimit(params)
+	return q, failure
+}
+
+// summaryView has the parts of the response for a usage.Summary.
+type summaryView struct {
+	rows    []*activityView
+	total   *activityView
+	omitted int
+	window  time.Duration
+}
+
+// summarize returns the summary for q. It returns false if too many others are being added up.
+func (s *trafficRoutes) summarize(r *http.Request, principal *Principal, q usage.ActivityQuery) (summaryView, bool) {
+	leave, ok := s.summaries.enter(r.Context(), principal.Name, listPatience)
+	if !ok {
+		return summaryView{}, false
+	}
+	defer leave()
+	q.Principal = principal.observed()
+	q.PerHour = s.o.Archive.PerHour()
+	var states siteStates
+	switch {
+	case q.By == usage.BySite:
+		states = s.siteStatesOf(principal)
+		states.paced = s.pacedSitesOf(principal)
+		q.Waiting = states.hosts(q.Host)
+	case q.By == usage.ByExit && q.Host != "":
+		q.Waiting = s.exitsInCooldown(principal, q.Host)
+	}
+	summary := s.o.Activity.Summary(q)
+	rows := make([]*activityView, len(summary.Rows))
+	keys := make([]string, len(summary.Rows))
+	for i, row := range summary.Rows {
+		keys[i] = row.Key
+		rows[i] = activityViewOf(row, summary.Window)
+	}
+	switch {
+	case q.By == usage.BySite:
+		states.describe(rows, s.o.Sites.Index(), s.o.Ledger.InCooldown(keys, principal.sees))
+	case q.By == usage.ByExit && q.Host != "":
+		s.describeExits(rows, principal, q.Host)
+	}
+	total := activityViewOf(&summary.Total, summary.Window)
+	if q.Host == "" {
+		total.Findings = firstOf(states.neverServed, maxRowFindings)
+	}
+	return summaryView{rows: rows, total: total, omitted: summary.Omitted, window: summary.Window}, true
+}
+
+// exitsInCooldown returns up to maxLimit exits that have no traffic for host because of a cooldown, each with 0.
+func (s *trafficRoutes) exitsInCooldown(principal *Principal, host string) map[string]int {
+	exits := map[string]int{}
+	cooldowns, _ := s.o.Ledger.Cooldowns(lease.CooldownQuery{Keep: principal.sees, Target: host, Limit: maxLimit})
+	for _, c := range cooldowns {
+		exits[c.Proxy.Key.String()] = 0
+	}
+	return exits
+}
+
+// describeExits adds until when each exit is in cooldown for host.
+func (s *trafficRoutes) describeExits(rows []*activityView, principal *Principal, host string) {
+	listed := map[string]*activityView{}
+	for _, row := range rows {
+		listed[row.Key] = row
+	}
+	// A proxy has at most one cooldown for each name that covers the host.
+	names := len(slices.Collect(policy.Target{Host: host}.Names()))
+	keep := func(p *fleet.Proxy) bool { return listed[p.Key.String()] != nil && principal.sees(p) }
+	cooldowns, _ := s.o.Ledger.Cooldowns(lease.CooldownQuery{Keep: keep, Target: host, Limit: len(rows) * names})
+	for _, c := range cooldowns {
+		if row := listed[c.Proxy.Key.String()]; c.Until.After(row.CooldownUntil) {
+			row.CooldownUntil = c.Until.UTC()
+		}
+	}
+}

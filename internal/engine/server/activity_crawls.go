@@ -1,0 +1,109 @@
+package server
+
+import (
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+)
+
+// A gateway reports only how many hosts it has given up. A host with more recent requests than givenUpRequests, or with a longer wait than
+// givenUpWait, is not among them, because the gateway gives up only hosts with few URLs, and does so within seconds.
+const givenUpRequests, givenUpWait = 50, 30 * time.Second
+
+// crawls relates each host to the rest of the crawls that ask for it. It tells principals apart, so that in an observer's view one
+// principal's crawl does not hide the trouble of another.
+type crawls struct {
+	hosts map[string]*crawledHost
+	// broad has the principals with the finding NeverServed, and served has those that have recently got a page.
+	broad, served map[string]bool
+}
+
+type crawledHost struct {
+	principals  []string
+	requests    int64
+	served      bool
+	longestWait time.Duration
+	// lacksExit says that a request waits for something other than a pause.
+	lacksExit    bool
+	clientsLeave bool
+}
+
+// crawlsOf returns the crawls that viewer may see.
+func (s *trafficRoutes) crawlsOf(viewer *Principal, now time.Time) *crawls {
+	c := &crawls{hosts: map[string]*crawledHost{}, broad: map[string]bool{}, served: map[string]bool{}}
+	for _, use := range s.o.Activity.HostUses(viewer.observed()) {
+		host := c.add(use.Principal, use.Host)
+		host.requests += min(use.Requests, maxReportedCount)
+		if use.Served > 0 {
+			host.served = true
+			c.served[use.Principal] = true
+		}
+	}
+	for _, r := range s.findings.current(now) {
+		c.addReport(r, viewer.observed())
+	}
+	for principal := range c.broad {
+		for _, b := range s.o.Ledger.Blocks(principal, viewer.sees) {
+			c.add(principal, b.Host)
+		}
+	}
+	return c
+}
+
+// addReport adds what r says about principal, or about all if principal is empty.
+func (c *crawls) addReport(r reportedFindings, principal string) {
+	for _, f := range r.findings {
+		if principal != "" && f.Principal != principal {
+			continue
+		}
+		host := c.add(f.Principal, f.Host)
+		host.clientsLeave = host.clientsLeave || f.Conclusion == gatewayapi.ClientsLeave
+		if f.Conclusion == gatewayapi.NeverServed {
+			c.broad[f.Principal] = true
+		}
+	}
+	for _, w := range r.waiting {
+		if principal != "" && w.Principal != principal {
+			continue
+		}
+		host := c.add(w.Principal, w.Host)
+		host.longestWait = max(host.longestWait, w.Longest.Duration())
+		host.lacksExit = host.lacksExit || w.Cause != gatewayapi.ForPause
+	}
+}
+
+func (c *crawls) add(principal, name string) *crawledHost {
+	host := c.hosts[name]
+	if host == nil {
+		host = &crawledHost{}
+		c.hosts[name] = host
+	}
+	if !slices.Contains(host.principals, principal) {
+		host.principals = append(host.principals, principal)
+	}
+	return host
+}
+
+func (h *crawledHost) askedOnlyBy(principals map[string]bool) bool {
+	return !slices.ContainsFunc(h.principals, func(p string) bool { return !principals[p] })
+}
+
+// othersServe reports whether the host serves no pages now, while each principal that asks for it gets pages from other hosts.
+func (c *crawls) othersServe(name string) bool {
+	host := c.hosts[name]
+	return host != nil && !host.served && host.askedOnlyBy(c.served)
+}
+
+// neverServed reports whether a finding NeverServed stands for the host. lastPage is zero if the host has served no page.
+func (c *crawls) neverServed(name string, lastPage time.Time) bool {
+	host := c.hosts[name]
+	if host == nil || !host.askedOnlyBy(c.broad) {
+		return false
+	}
+	hasServed := host.served || !lastPage.IsZero()
+	stillTried := host.requests > givenUpRequests || host.longestWait > givenUpWait || host.clientsLeave
+	// If no host gets an exit, the cause is in the proxies, a Budget or the operator.
+	crawlLacksExits := host.lacksExit && !c.othersServe(name)
+	return !hasServed && !stillTried && !crawlLacksExits
+}

@@ -1,0 +1,41 @@
+package server
+
+import (
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+)
+
+const (
+	// A page that is reported within pageReportDelay of the start of an outage may have been served before the outage.
+	pageReportDelay = 3 * time.Second
+	// pageShowsUp is for how long a page shows that its site is not down.
+	pageShowsUp = time.Minute
+)
+
+// correctDown returns the findings without the outages that a later page contradicts. A gateway knows only its own exits in one namespace,
+// and keeps its finding for a while after its last request. lastPage returns the zero time if a target has served no page.
+func correctDown(findings []siteFindingView, lastPage func(target string) time.Time, now time.Time) (corrected []siteFindingView) {
+	for _, f := range findings {
+		if f.Conclusion != string(gatewayapi.Down) {
+			corrected = append(corrected, f)
+			continue
+		}
+		sincePage := now.Sub(lastPage(f.Target))
+		alreadyFailing := func(other siteFindingView) bool {
+			return other.Namespace == f.Namespace && other.Target == f.Target && other.Conclusion == string(gatewayapi.Failing)
+		}
+		switch {
+		case sincePage.Seconds() >= f.Seconds-pageReportDelay.Seconds(): // no page has come since
+		case sincePage > pageShowsUp:
+			f.Seconds = sincePage.Round(time.Millisecond).Seconds()
+		case f.PausedExits > 0 && !slices.ContainsFunc(findings, alreadyFailing):
+			f.Conclusion = string(gatewayapi.Failing)
+		default:
+			continue
+		}
+		corrected = append(corrected, f)
+	}
+	return corrected
+}

@@ -1,0 +1,139 @@
+package server
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+)
+
+// siteStates is what one principal may know about sites, apart from their traffic and cooldowns.
+type siteStates struct {
+	paced    pacedSites
+	blocks   []blockedGroupView
+	findings []siteFindingView
+	waiting  []waitingView
+	pages    func(host string) usage.SitePages
+	crawls   func() *crawls
+	now      time.Time
+	// neverServed has the findings with that conclusion, which are about a crawl and not about one site.
+	neverServed []siteFindingView
+}
+
+// siteStatesOf returns everything but the paced sites.
+func (s *trafficRoutes) siteStatesOf(principal *Principal) siteStates {
+	now := s.o.Clock.Now()
+	visible := func() map[string]bool { return namespacesWith(s.o.Fleet, principal.sees) }
+	states := siteStates{waiting: s.findings.waiting(principal.observed(), now), now: now}
+	states.pages = func(host string) usage.SitePages { return s.o.Activity.Pages(principal.observed(), host) }
+	lastPage := func(host string) time.Time { return states.pages(host).Last }
+	states.crawls = sync.OnceValue(func() *crawls { return s.crawlsOf(principal, now) })
+	for _, f := range correctDown(s.findings.findings(principal.observed(), visible, now), lastPage, now) {
+		if f.Conclusion == string(gatewayapi.NeverServed) {
+			states.neverServed = append(states.neverServed, f)
+			continue
+		}
+		// A rule in the Site for every other host would apply to all of them, so that Site is not named.
+		if spec := s.o.Sites.Index().Find(f.Namespace, f.Target).Spec; spec != nil && !slices.Contains(spec.Hosts, site.AnyHost) {
+			f.Site = spec.Name
+		}
+		states.findings = append(states.findings, f)
+	}
+	for _, b := range s.o.Ledger.Blocks(principal.observed(), principal.sees) {
+		view := blockedGroupView{Namespace: b.Group.Namespace, Group: b.Group.ID(), Target: b.Host, NextTrialAt: timestamp(now.Add(b.NextTrial))}
+		view.NeverServed = states.crawls().neverServed(b.Host, lastPage(b.Host))
+		states.blocks = append(states.blocks, view)
+	}
+	return states
+}
+
+// hosts returns those to list even without traffic, or only the given one, each with the number of requests that wait.
+func (h *siteStates) hosts(only string) map[string]int {
+	waiting := map[string]int{}
+	add := func(host string, requests int) {
+		if only == "" || host == only {
+			waiting[host] += requests
+		}
+	}
+	paced := map[string]usage.Totals{}
+	h.paced.addTargets(paced)
+	for host := range paced {
+		for _, view := range h.paced.views(host) {
+			if view.Waiting > 0 {
+				add(host, view.Waiting)
+			}
+		}
+	}
+	for _, w := range h.waiting {
+		add(w.Target, w.Requests)
+	}
+	for _, b := range h.blocks {
+		add(b.Target, 0)
+	}
+	for _, f := range h.findings {
+		add(f.Target, 0)
+	}
+	return waiting
+}
+
+// describe adds the states to the rows of sites. cooldowns has an entry for each row.
+func (h *siteStates) describe(rows []*activityView, index *site.Index, cooldowns []lease.HostCooldowns) {
+	blocks := bySite(index, h.blocks, func(b blockedGroupView) (string, string) { return b.Namespace, b.Target })
+	findings := bySite(index, h.findings, func(f siteFindingView) (string, string) { return f.Namespace, f.Target })
+	waiting := map[string][]waitingView{}
+	for _, w := range h.waiting {
+		waiting[w.Target] = append(waiting[w.Target], w)
+	}
+	for i, row := range rows {
+		row.Pacing = h.paced.views(row.Key)
+		row.BlockedGroups = firstOf(blocks(row.Key), maxRowGroups)
+		pages := h.pages(row.Key)
+		row.LastPageAt = pages.Last.UTC()
+		row.PagesPerBan = pages.PerBan
+		// A finding holds for all hosts of its Site, but this host may serve pages while the one that the finding names does not.
+		lastPage := func(string) time.Time { return pages.Last }
+		own := slices.DeleteFunc(findings(row.Key), func(f siteFindingView) bool { return f.Target != row.Key && f.aboutOneHost() })
+		row.Findings = firstOf(correctDown(own, lastPage, h.now), maxRowFindings)
+		row.Waiting = firstOf(waiting[row.Key], maxRowFindings)
+		if row.PerSecond == 0 {
+			row.NeverServed = h.crawls().neverServed(row.Key, pages.Last)
+			row.OthersServe = h.crawls().othersServe(row.Key)
+		}
+		row.ExitsInCooldown = cooldowns[i].Proxies
+		for _, group := range firstOf(cooldowns[i].BannedGroups, maxRowGroups) {
+			row.BannedGroups = append(row.BannedGroups, group.Namespace+"/"+group.ID())
+		}
+	}
+}
+
+// aboutOneHost reports whether f says nothing about the other hosts of its Site.
+func (f *siteFindingView) aboutOneHost() bool {
+	return f.Section != "" || f.Conclusion == string(gatewayapi.ClientsLeave) || gatewayapi.Conclusion(f.Conclusion).IsWarning()
+}
+
+// bySite returns a function that finds the entries for a host. An entry names one host, and holds for all hosts of its Site.
+func bySite[T any](index *site.Index, entries []T, about func(T) (namespace, host string)) func(host string) []T {
+	byNamespace := map[string]map[string][]T{}
+	for _, entry := range entries {
+		namespace, host := about(entry)
+		if byNamespace[namespace] == nil {
+			byNamespace[namespace] = map[string][]T{}
+		}
+		key := index.Find(namespace, host).Key
+		byNamespace[namespace][key] = append(byNamespace[namespace][key], entry)
+	}
+	namespaces := slices.Sorted(maps.Keys(byNamespace))
+	return func(host string) (found []T) {
+		for _, namespace := range namespaces {
+			found = append(found, byNamespace[namespace][index.Find(namespace, host).Key]...)
+		}
+		return found
+	}
+}
+
+func firstOf[T any](all []T, n int) []T { return all[:min(len(all), n)] }

@@ -1,0 +1,119 @@
+package server
+
+import (
+	"math"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+)
+
+// maxRowGroups bounds each list of groups in one row, and maxRowFindings its findings and its kinds of waiting requests.
+const maxRowGroups, maxRowFindings = 8, 16
+
+type activityView struct {
+	Key             string             `json:"key"`
+	Requests        int64              `json:"requests"`
+	Failures        int64              `json:"failures"`
+	Refused         int64              `json:"refused,omitzero"`
+	PerSecond       float64            `json:"perSecond"`
+	BytesUp         int64              `json:"bytesUp"`
+	BytesDown       int64              `json:"bytesDown"`
+	Bans            int64              `json:"bans"`
+	CostPerHour     money.Amount       `json:"costPerHour"`
+	Inspected       *inspectedView     `json:"inspected,omitzero"`
+	Groups          []groupUseView     `json:"groups,omitempty"`
+	OnlyProxy       string             `json:"onlyProxy,omitzero"`
+	Pacing          []pacingView       `json:"pacing,omitempty"`
+	BlockedGroups   []blockedGroupView `json:"blockedGroups,omitempty"`
+	ExitsInCooldown int                `json:"exitsInCooldown,omitzero"`
+	CooldownUntil   time.Time          `json:"cooldownUntil,omitzero"`
+	Rejections      []rejectionView    `json:"rejections,omitempty"`
+	Findings        []siteFindingView  `json:"findings,omitempty"`
+	Waiting         []waitingView      `json:"waiting,omitempty"`
+	BannedGroups    []string           `json:"bannedGroups,omitempty"`
+	LastPageAt      time.Time          `json:"lastPageAt,omitzero"`
+	NeverServed     bool               `json:"neverServed,omitzero"`
+	OthersServe     bool               `json:"othersServe,omitzero"`
+	PagesPerBan     int64              `json:"pagesPerBan,omitzero"`
+}
+
+type rejectionView struct {
+	Sign  string `json:"sign"`
+	Tries int64  `json:"tries"`
+}
+
+type inspectedView struct {
+	OK               int64   `json:"ok"`
+	Banned           int64   `json:"banned"`
+	RateLimited      int64   `json:"rateLimited"`
+	Tries            int64   `json:"tries"`
+	BannedShare      float64 `json:"bannedShare"`
+	RateLimitedShare float64 `json:"rateLimitedShare"`
+	TriesPerRequest  float64 `json:"triesPerRequest"`
+	LatencyMillis    int64   `json:"latencyMillis"`
+	Rule             string  `json:"rule,omitzero"`
+	Forbidden        int64   `json:"forbidden,omitzero"`
+	ServerErrors     int64   `json:"serverErrors,omitzero"`
+	Controls         int64   `json:"controls,omitzero"`
+
+	UnmirroredRefusals int64 `json:"unmirroredRefusals,omitzero"`
+}
+
+type groupUseView struct {
+	Group    string `json:"group"`
+	Tier     int    `json:"tier"`
+	Rotating bool   `json:"rotating,omitzero"`
+	Requests int64  `json:"requests"`
+}
+
+func activityViewOf(row *usage.ActivityRow, window time.Duration) *activityView {
+	served := float64(row.Connections) - float64(row.Failures) - float64(row.Results.Banned) - float64(row.Results.RateLimited)
+	view := &activityView{
+		Key: row.Key, Requests: row.Connections, Failures: row.Failures, Refused: row.Refused, PerSecond: ratio(max(served, 0), window.Seconds()),
+		BytesUp: row.BytesUp, BytesDown: row.BytesDown, Bans: row.Bans, CostPerHour: row.CostPerHour, Inspected: inspectedViewOf(&row.Recent),
+		OnlyProxy: row.OnlyProxy(),
+	}
+	for _, use := range row.Groups[:min(len(row.Groups), maxRowGroups)] {
+		view.Groups = append(view.Groups, groupUseView{Group: use.Group, Tier: int(use.Tier), Rotating: use.Rotating, Requests: use.Requests})
+	}
+	for _, rejection := range row.Rejections {
+		view.Rejections = append(view.Rejections, rejectionView(rejection))
+	}
+	return view
+}
+
+func inspectedViewOf(recent *usage.Recent) *inspectedView {
+	r := recent.Results
+	if r == (usage.Results{}) && recent.ServerErrors == 0 && recent.Controls == 0 {
+		return nil
+	}
+	ended := float64(r.OK) + float64(r.Banned) + float64(r.RateLimited)
+	blocked := min(r.BlockedTries, r.Tries)
+	limited := min(recent.RateLimitedTries, blocked)
+	// A request whose body broke off is among the failures, and has had a response that was neither blocked nor a page.
+	failedAfterResponse := max(recent.ServerErrors, min(recent.Failures, r.Tries-blocked-r.OK))
+	view := &inspectedView{
+		OK: r.OK, Banned: r.Banned, RateLimited: r.RateLimited, Tries: r.Tries, Rule: recent.Rule,
+		BannedShare:      ratio(float64(blocked-limited), float64(r.Tries)),
+		RateLimitedShare: ratio(float64(limited), float64(r.Tries)),
+		TriesPerRequest:  ratio(float64(r.Tries), ended+float64(failedAfterResponse)),
+		Forbidden:        min(recent.Forbidden, r.Banned),
+		ServerErrors:     min(recent.ServerErrors, recent.Failures),
+		Controls:         recent.Controls,
+
+		UnmirroredRefusals: recent.UnmirroredRefusals,
+	}
+	if ended > 0 {
+		view.LatencyMillis = recent.LatencyMillis / int64(min(ended, math.MaxInt32))
+	}
+	return view
+}
+
+// ratio returns part / whole with four decimals, or 0 if whole is 0.
+func ratio(part, whole float64) float64 {
+	if whole == 0 {
+		return 0
+	}
+	return math.Round(part/whole*1e4) / 1e4
+}

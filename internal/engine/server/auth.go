@@ -1,0 +1,167 @@
+package server
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/hostlist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/tokenlist"
+)
+
+// Principal is on whose behalf a request is made. Leases, reports and idempotency keys belong to it.
+type Principal struct {
+	// Name is unique among the principals.
+	Name string
+	// Namespaces are those whose proxies the principal sees; empty for all.
+	Namespaces []string
+	// Selector holds attributes that a proxy must have for the principal to see it.
+	Selector map[string]string
+	// Observer also sees the usage and the lease holders of other principals.
+	Observer bool
+	// Hosts limits what the principal may reach, unless it is nil. Only a gateway can enforce that, so it gets no direct lease.
+	Hosts *hostlist.List
+}
+
+// DefaultPrincipal is who holds the one token, and everybody while the API is open. It sees everything.
+const DefaultPrincipal = tokenlist.DefaultPrincipal
+
+// sees reports whether p exists as far as the principal is concerned.
+func (pr *Principal) sees(p *fleet.Proxy) bool {
+	return p.Passes(policy.Filter{Namespaces: pr.Namespaces, Selector: pr.Selector})
+}
+
+// observed returns the principal whose usage and leases this one may list, or "" for all.
+func (pr *Principal) observed() string {
+	if pr.Observer {
+		return ""
+	}
+	return pr.Name
+}
+
+// admits narrows q down to what the principal sees; it is false when nothing can be left.
+func (pr *Principal) admits(q *lease.Query) bool {
+	switch {
+	case len(pr.Namespaces) == 0:
+	case len(q.Namespaces) == 0:
+		q.Namespaces = pr.Namespaces
+	default:
+		for _, ns := range q.Namespaces {
+			if !slices.Contains(pr.Namespaces, ns) {
+				return false
+			}
+		}
+	}
+	if len(pr.Selector) == 0 {
+		return true
+	}
+	merged := maps.Clone(pr.Selector)
+	for k, v := range q.Selector {
+		if had, ok := merged[k]; ok && had != v {
+			return false
+		}
+		merged[k] = v
+	}
+	q.Selector = merged
+	return true
+}
+
+// Tokens finds principals by their token. It is safe for concurrent use and does not block.
+type Tokens interface {
+	// Principal returns whose token has this SHA-256 hash.
+	Principal(hash [sha256.Size]byte) (Principal, bool)
+	// All returns every principal by the hash of its token. The result must not be changed.
+	All() map[[sha256.Size]byte]Principal
+	// Changed returns a channel that is closed with the next change. It can be nil, and gateways then learn of one with a heartbeat.
+	Changed() <-chan struct{}
+}
+
+// authenticator knows the token by its hash only: comparing hashes takes the same time whatever a client sends.
+type authenticator struct {
+	set    bool
+	hash   [sha256.Size]byte
+	tokens Tokens
+}
+
+func newAuthenticator(token string, tokens Tokens) *authenticator {
+	return &authenticator{set: token != "", hash: sha256.Sum256([]byte(token)), tokens: tokens}
+}
+
+func (a *authenticator) required() bool { return a.set || a.tokens != nil }
+
+// changed is Tokens.Changed.
+func (a *authenticator) changed() <-chan struct{} {
+	if a.tokens == nil {
+		return nil
+	}
+	return a.tokens.Changed()
+}
+
+// shared reports whether there is more than one principal.
+func (a *authenticator) shared() bool {
+	if a.tokens == nil {
+		return false
+	}
+	first := ""
+	if a.set {
+		first = DefaultPrincipal
+	}
+	for _, p := range a.tokens.All() {
+		if first != "" && p.Name != first {
+			return true
+		}
+		first = p.Name
+	}
+	return false
+}
+
+// principal says who sends a request with these Authorization headers. presented tells whether it carried credentials
+// at all.
+func (a *authenticator) principal(authorization []string) (p Principal, presented, ok bool) {
+	if !a.required() {
+		return Principal{Name: DefaultPrincipal}, false, true
+	}
+	if len(authorization) == 0 {
+		return Principal{}, false, false
+	}
+	hash, ok := bearerHash(authorization)
+	if !ok {
+		return Principal{}, true, false
+	}
+	if a.set && subtle.ConstantTimeCompare(hash[:], a.hash[:]) == 1 {
+		return Principal{Name: DefaultPrincipal, Observer: true}, true, true
+	}
+	if a.tokens == nil {
+		return Principal{}, true, false
+	}
+	p, ok = a.tokens.Principal(hash)
+	return p, true, ok
+}
+
+// bearerHash returns the hash of the token in the Authorization headers.
+func bearerHash(authorization []string) (hash [sha256.Size]byte, ok bool) {
+	// Two headers are refused rather than one chosen: what stands in front may have chosen the other.
+	if len(authorization) != 1 {
+		return hash, false
+	}
+	scheme, token, _ := strings.Cut(authorization[0], " ")
+	return sha256.Sum256([]byte(strings.TrimLeft(token, " "))), strings.EqualFold(scheme, "Bearer")
+}
+
+// unauthorized answers 401 in the words of RFC 6750, section 3: no error attribute when nothing was presented.
+func (x *exchange) unauthorized(presented bool) {
+	challenge, message := `Bearer realm="egress-proxies"`, "the request has no token; send it in the header Authorization: Bearer"
+	if presented {
+		challenge, message = challenge+`, error="invalid_token"`, "the token is not valid"
+	}
+	x.Header().Set("WWW-Authenticate", challenge)
+	// Whoever shows no token keeps no connection: idle ones would take the places of those who do.
+	x.Header().Set("Connection", "close")
+	x.fail(&apiError{http.StatusUnauthorized, "unauthorized", message})
+}

@@ -1,0 +1,126 @@
+package server
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"errors"
+	"net/http"
+	"net/netip"
+	"strings"
+	"sync/atomic"
+
+	"github.com/go-json-experiment/json"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/connlimit"
+)
+
+const (
+	minGatewayToken     = 16
+	maxGatewayBodyBytes = 16 << 20
+)
+
+// GatewayOptions configure the routes for gateways.
+type GatewayOptions struct {
+	// Token is what gateways authenticate with. It also keys the passwords of /v1/access.
+	Token string
+	// URL is what /v1/access advertises. It can be empty.
+	URL string
+	// ExternalAllow are the internal networks in which External proxies may be dialled.
+	ExternalAllow []netip.Prefix
+	// Probe asks for an early probe of a proxy. It must not block, and can be nil.
+	Probe func(types.NamespacedName)
+	// Working is told of a proxy through which a site has just sent data, according to a gateway or to the holder of a lease. It must not
+	// block, and can be nil.
+	Working func(types.NamespacedName)
+	// SiteSupport is told which fields of Sites each connected gateway applies. It can be nil.
+	SiteSupport *site.Support
+}
+
+func (o *GatewayOptions) check(apiToken string) error {
+	switch {
+	case o.Token == "":
+	case len(o.Token) < minGatewayToken || strings.ContainsFunc(o.Token, func(c rune) bool { return c <= ' ' || c > '~' }):
+		return errors.New("GATEWAY_TOKEN must be at least 16 visible ASCII characters, without a trailing newline")
+	case o.Token == apiToken:
+		return errors.New("GATEWAY_TOKEN must differ from DISCOVERY_TOKEN, because it gives access to the credentials of all proxies")
+	}
+	return nil
+}
+
+// servesGateways is false for an open API, whose clients have no tokens from which to derive gateway passwords.
+func (o *Options) servesGateways() bool {
+	return o.Gateway.Token != "" && (o.Token != "" || o.Tokens != nil)
+}
+
+func noGateway() *apiError {
+	return notFound("this operator serves no gateway; set GATEWAY_TOKEN, and DISCOVERY_TOKEN or --token-file")
+}
+
+// gatewayProtocol serves the private routes that gatewayapi describes. It has its own token, and its requests do not pass the
+// middleware of the public API.
+type gatewayProtocol struct {
+	o         *Options
+	auth      *authenticator
+	tokenHash [sha256.Size]byte
+	// routes is indexed by method and path.
+	routes map[string]gatewayHandler
+
+	receipts usageReceipts
+	pauses   pauseTable
+	// watchers counts the gateways that are connected.
+	watchers atomic.Int32
+	// The public API reads findings, and sends its queries for recent requests through recent.
+	findings *findingTable
+	recent   *recentQueries
+}
+
+// gatewayHandler serves an authenticated request from the gateway with the given ID.
+type gatewayHandler func(x *exchange, r *http.Request, gateway string)
+
+func newGatewayProtocol(o *Options, auth *authenticator) *gatewayProtocol {
+	g := &gatewayProtocol{o: o, auth: auth, tokenHash: sha256.Sum256([]byte(o.Gateway.Token)), findings: &findingTable{}, recent: newRecentQueries()}
+	g.routes = map[string]gatewayHandler{
+		"GET " + gatewayapi.WatchPath:   g.watch,
+		"POST " + gatewayapi.LeasePath:  g.acquireLease,
+		"POST " + gatewayapi.ReportPath: g.takeReport,
+		"POST " + gatewayapi.SignPath:   g.sign,
+		"POST " + gatewayapi.PacePath:   g.grantTurns,
+		"POST " + gatewayapi.RecentPath: g.takeRecent,
+	}
+	return g
+}
+
+// serve authenticates a request below gatewayapi.Prefix and passes it to its route.
+func (g *gatewayProtocol) serve(x *exchange, r *http.Request) {
+	x.began = g.o.Clock.Now()
+	got, presented := bearerHash(r.Header.Values("Authorization"))
+	route, id := g.routes[r.Method+" "+r.URL.Path], r.URL.Query().Get("id")
+	switch {
+	case !g.o.servesGateways():
+		x.Header().Set("Connection", "close")
+		x.fail(noGateway())
+	case !presented || subtle.ConstantTimeCompare(got[:], g.tokenHash[:]) != 1:
+		x.unauthorized(presented)
+	case route == nil:
+		x.fail(notFound("the API has no such path"))
+	case !gatewayapi.ValidSession(id):
+		x.fail(invalid("id must be 1 to 64 URL-safe characters"))
+	case !g.o.Leading():
+		x.fail(notLeader())
+	default:
+		connlimit.Of(r).Prove()
+		route(x, r, id)
+	}
+}
+
+// readMessage decodes the body of r, or responds with an error and returns false.
+func readMessage(x *exchange, r *http.Request, into any) bool {
+	if json.UnmarshalRead(http.MaxBytesReader(x.ResponseWriter, r.Body, maxGatewayBodyBytes), into) != nil {
+		x.fail(invalid("the body is not a valid message"))
+		return false
+	}
+	return true
+}

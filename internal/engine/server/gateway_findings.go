@@ -1,0 +1,237 @@
+package server
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/hostlist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
+)
+
+// maxReportedSpan bounds the durations of findings and waits, so that they cannot overflow.
+const maxReportedSpan = gatewayapi.Millis(365 * 24 * time.Hour / time.Millisecond)
+
+const maxSectionBytes = 256
+
+type siteFindingView struct {
+	Namespace   string  `json:"namespace"`
+	Target      string  `json:"target"`
+	Conclusion  string  `json:"conclusion"`
+	Sign        string  `json:"sign,omitzero"`
+	Seconds     float64 `json:"seconds"`
+	PausedExits int     `json:"pausedExits,omitzero"`
+
+	EndsInSeconds float64 `json:"endsInSeconds,omitzero"`
+	Login         bool    `json:"login,omitzero"`
+	Site          string  `json:"site,omitzero"`
+	Section       string  `json:"section,omitzero"`
+	Hosts         int     `json:"hosts,omitzero"`
+
+	TimeoutSeconds       float64 `json:"timeoutSeconds,omitzero"`
+	EnoughTimeoutSeconds float64 `json:"enoughTimeoutSeconds,omitzero"`
+	EnoughConnections    int     `json:"enoughConnections,omitzero"`
+
+	Responses int `json:"responses,omitzero"`
+	gatewayapi.Page
+}
+
+// findingViewOf returns the view of a finding that was reported age ago.
+func findingViewOf(f *gatewayapi.Finding, age time.Duration) siteFindingView {
+	return siteFindingView{
+		Namespace: f.Namespace, Target: f.Host, Section: f.Section, Conclusion: string(f.Conclusion), Sign: f.Sign, Login: f.Login,
+		Seconds: f.For.Duration().Seconds(), PausedExits: f.Exits, Hosts: f.Hosts, Responses: f.Responses, Page: f.Page,
+		EndsInSeconds:        max(f.EndsIn.Duration()-age, 0).Round(time.Millisecond).Seconds(),
+		TimeoutSeconds:       f.Timeout.Duration().Seconds(),
+		EnoughTimeoutSeconds: f.EnoughTimeout.Duration().Seconds(),
+		EnoughConnections:    f.EnoughConnections,
+	}
+}
+
+// mergeKey returns the fields of f that are equal in the findings that are shown as one.
+func mergeKey(f *gatewayapi.Finding) gatewayapi.Finding {
+	if f.Conclusion == gatewayapi.NeverServed { // Each gateway has its own example.
+		return gatewayapi.Finding{Principal: f.Principal, Conclusion: f.Conclusion}
+	}
+	return gatewayapi.Finding{Namespace: f.Namespace, Host: f.Host, Section: f.Section, Conclusion: f.Conclusion, Login: f.Login}
+}
+
+type waitingView struct {
+	Target      string  `json:"target"`
+	Cause       string  `json:"cause"`
+	Requests    int     `json:"requests"`
+	WaitSeconds float64 `json:"waitSeconds"`
+}
+
+// findingTable has the findings and the waiting requests of each gateway that reports any. The zero value is empty.
+type findingTable struct {
+	mu        sync.Mutex
+	byGateway map[string]reportedFindings
+}
+
+// reportedFindings are the checked parts of one report. They never change.
+type reportedFindings struct {
+	at       time.Time
+	findings []gatewayapi.Finding
+	waiting  []gatewayapi.Waiting
+	proxies  []proxyFinding
+}
+
+// record replaces what the gateway has reported before, and forgets silent gateways.
+func (t *findingTable) record(gateway string, r *gatewayapi.Report, now time.Time) {
+	if !replacesState(r) {
+		return
+	}
+	// Findings about proxies, pages and given-up hosts stay true when their gateway leaves, and the summary of epx run reads them after that.
+	reported := reportedFindings{at: now, proxies: proxyFindingsOf(r), findings: findingsOf(r)}
+	if r.Leaving {
+		reported.findings = slices.DeleteFunc(reported.findings, func(f gatewayapi.Finding) bool {
+			return f.Conclusion != gatewayapi.NeverServed && !f.Conclusion.IsWarning()
+		})
+	} else {
+		reported.waiting = waitingOf(r)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.byGateway, func(id string, old reportedFindings) bool { return id == gateway || old.stale(now) })
+	if len(reported.findings)+len(reported.waiting)+len(reported.proxies) == 0 {
+		return
+	}
+	if t.byGateway == nil {
+		t.byGateway = map[string]reportedFindings{}
+	}
+	t.byGateway[gateway] = reported
+}
+
+func (r reportedFindings) stale(now time.Time) bool { return now.Sub(r.at) > lease.GatewaySilence }
+
+// current returns the last reports of the gateways that are not silent, in a fixed order.
+func (t *findingTable) current(now time.Time) (reports []reportedFindings) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(t.byGateway)) {
+		if r := t.byGateway[id]; !r.stale(now) {
+			reports = append(reports, r)
+		}
+	}
+	return reports
+}
+
+// findings returns those that principal has met, or all if it is empty, sorted by target. visible returns the namespaces to include, and
+// is called only if there is a finding.
+func (t *findingTable) findings(principal string, visible func() map[string]bool, now time.Time) []siteFindingView {
+	namespaces := sync.OnceValue(visible)
+	merged := map[gatewayapi.Finding]siteFindingView{}
+	for _, r := range t.current(now) {
+		for _, f := range r.findings {
+			if principal != "" && f.Principal != principal || !namespaces()[f.Namespace] {
+				continue
+			}
+			key := mergeKey(&f)
+			view := findingViewOf(&f, now.Sub(r.at))
+			if other, known := merged[key]; known {
+				view = mergeFindings(other, view)
+			}
+			merged[key] = view
+		}
+	}
+	return slices.SortedFunc(maps.Values(merged), func(a, b siteFindingView) int {
+		return cmp.Or(cmp.Compare(a.Target, b.Target), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Conclusion, b.Conclusion),
+			cmp.Compare(a.Section, b.Section), cmp.Compare(a.Sign, b.Sign), cmp.Compare(a.Hosts, b.Hosts))
+	})
+}
+
+// mergeFindings combines two gateways' equal conclusions. The sign is that of the later stated end, or else that of the older finding.
+func mergeFindings(a, b siteFindingView) siteFindingView {
+	if cmp.Or(cmp.Compare(b.EndsInSeconds, a.EndsInSeconds), cmp.Compare(b.Seconds, a.Seconds)) > 0 {
+		a.Sign = b.Sign
+		a.Page = b.Page
+	}
+	a.Responses += b.Responses
+	a.Seconds = max(a.Seconds, b.Seconds)
+	a.PausedExits = max(a.PausedExits, b.PausedExits)
+	a.EndsInSeconds = max(a.EndsInSeconds, b.EndsInSeconds)
+	// The gateways share a crawl's requests, so a sum would count a host several times.
+	a.Hosts = max(a.Hosts, b.Hosts)
+	// The advice must work at every gateway.
+	a.TimeoutSeconds = leastKnown(a.TimeoutSeconds, b.TimeoutSeconds)
+	a.EnoughTimeoutSeconds = max(a.EnoughTimeoutSeconds, b.EnoughTimeoutSeconds)
+	a.EnoughConnections = leastKnown(a.EnoughConnections, b.EnoughConnections)
+	return a
+}
+
+// leastKnown returns the smaller number that is not 0, if there is one.
+func leastKnown[N int | float64](a, b N) N { return cmp.Or(min(a, b), a, b) }
+
+// waiting adds up the waiting requests of principal, or of all if it is empty, by target and cause. The longest wait comes first.
+func (t *findingTable) waiting(principal string, now time.Time) []waitingView {
+	merged := map[waitingView]waitingView{}
+	for _, r := range t.current(now) {
+		for _, w := range r.waiting {
+			if principal != "" && w.Principal != principal {
+				continue
+			}
+			key := waitingView{Target: w.Host, Cause: string(w.Cause)}
+			sum := cmp.Or(merged[key], key)
+			sum.Requests += w.Count
+			sum.WaitSeconds = max(sum.WaitSeconds, w.Longest.Duration().Seconds())
+			merged[key] = sum
+		}
+	}
+	return slices.SortedFunc(maps.Values(merged), func(a, b waitingView) int {
+		return cmp.Or(cmp.Compare(b.WaitSeconds, a.WaitSeconds), cmp.Compare(a.Target, b.Target), cmp.Compare(a.Cause, b.Cause))
+	})
+}
+
+// findingsOf returns the findings of a report, without malformed ones. It keeps an unknown conclusion, which a newer gateway may have.
+func findingsOf(r *gatewayapi.Report) (findings []gatewayapi.Finding) {
+	for _, f := range firstOf(r.Findings, gatewayapi.MaxFindings) {
+		if !hostlist.IsCanonical(f.Host) || !isWord(string(f.Conclusion)) || max(len(f.Namespace), len(f.Principal)) > maxNameBytes {
+			continue
+		}
+		if f.Section != "" && !isSection(f.Section) {
+			continue
+		}
+		f.Sign = clipped(f.Sign, maxWordBytes)
+		f.For = min(max(f.For, 0), maxReportedSpan)
+		f.EndsIn = min(max(f.EndsIn, 0), maxReportedSpan)
+		f.Exits = min(max(f.Exits, 0), maxReportedCount)
+		f.Hosts = min(max(f.Hosts, 0), maxReportedCount)
+		f.Timeout = min(max(f.Timeout, 0), maxReportedSpan)
+		f.EnoughTimeout = min(max(f.EnoughTimeout, 0), maxReportedSpan)
+		f.EnoughConnections = min(max(f.EnoughConnections, 0), maxReportedCount)
+		f.Responses = min(max(f.Responses, 0), maxReportedCount)
+		f.Page.Title = site.CleanTitle(f.Page.Title)
+		if !gatewayapi.IsRuleText(f.Page.RuleText) {
+			f.Page.RuleText = ""
+		}
+		findings = append(findings, f)
+	}
+	return findings
+}
+
+// waitingOf returns the waiting requests of a report, without malformed entries.
+func waitingOf(r *gatewayapi.Report) (waiting []gatewayapi.Waiting) {
+	for _, w := range firstOf(r.Waiting, gatewayapi.MaxWaiting) {
+		if w.Count <= 0 || !hostlist.IsCanonical(w.Host) || !isWord(string(w.Cause)) || len(w.Principal) > maxNameBytes {
+			continue
+		}
+		w.Count = min(w.Count, maxReportedCount)
+		w.Longest = min(max(w.Longest, 0), maxReportedSpan)
+		waiting = append(waiting, w)
+	}
+	return waiting
+}
+
+// isSection reports whether text is a slash with at most one path segment, and has no query.
+func isSection(text string) bool {
+	segment, ok := strings.CutPrefix(text, "/")
+	return ok && len(text) <= maxSectionBytes && !strings.ContainsAny(segment, "/?")
+}
+
+func isWord(text string) bool { return text != "" && len(text) <= maxWordBytes }

@@ -1,0 +1,45 @@
+package server
+
+import (
+	"bytes"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+)
+
+// password derives the gateway password of an API token. Browsers can leak it to sites, so it is keyed with a secret: it neither
+// opens the API nor lets anyone test guesses of the token.
+func (o *GatewayOptions) password(tokenHash [sha256.Size]byte) string {
+	mac := hmac.New(sha256.New, []byte(o.Token))
+	mac.Write([]byte("gateway password"))
+	mac.Write(tokenHash[:])
+	return hex.EncodeToString(mac.Sum(nil)[:16])
+}
+
+// logins returns what gateways need to check the password of each token, in a fixed order. A gateway that does not enforce hosts
+// gets no principal that has them.
+func (g *gatewayProtocol) logins(enforcesHosts bool) (logins []gatewayapi.Login) {
+	add := func(hash [sha256.Size]byte, p Principal) {
+		if p.Hosts != nil && !enforcesHosts {
+			return
+		}
+		logins = append(logins, gatewayapi.Login{
+			Digest:    sha256.Sum256([]byte(g.o.Gateway.password(hash))),
+			Principal: gatewayapi.Principal{Name: p.Name, Filter: gatewayapi.Filter{Namespaces: p.Namespaces, Selector: p.Selector}},
+			Hosts:     p.Hosts,
+		})
+	}
+	if g.auth.set {
+		add(g.auth.hash, Principal{Name: DefaultPrincipal})
+	}
+	if g.auth.tokens != nil {
+		for hash, p := range g.auth.tokens.All() {
+			add(hash, p)
+		}
+	}
+	slices.SortFunc(logins, func(a, b gatewayapi.Login) int { return bytes.Compare(a.Digest[:], b.Digest[:]) })
+	return logins
+}

@@ -1,0 +1,27 @@
+package server
+
+import (
+	"net/http"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
+)
+
+// grantTurns gives a gateway the next turns for the paced sites at which its requests wait.
+func (g *gatewayProtocol) grantTurns(x *exchange, r *http.Request, gateway string) {
+	var in gatewayapi.PaceRequest
+	if !readMessage(x, r, &in) {
+		return
+	}
+	if !in.Bounded() {
+		x.fail(invalid("the message has too many sites, lines or exits"))
+		return
+	}
+	caller := pace.Caller{Gateway: gateway, Shared: g.auth.shared()}
+	var out gatewayapi.PaceResponse
+	for i := range in.Sites {
+		out.Sites = append(out.Sites, g.o.Pace.Grant(caller, &in.Sites[i], g.o.Clock.Now()))
+	}
+	g.o.OnPace()
+	x.json(http.StatusOK, out)
+}

@@ -1,0 +1,128 @@
+package server
+
+import (
+	"context"
+	"crypto/rand"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+)
+
+const (
+	// maxRecentQueries bounds the queries that wait for gateways at one time, half of them for one principal.
+	maxRecentQueries = 16
+	// recentTimeout is how long a query waits for the gateways.
+	recentTimeout = time.Second
+)
+
+// recentReply is the response of one gateway, and when it arrived.
+type recentReply struct {
+	gatewayapi.RecentResponse
+	gateway string
+	at      time.Time
+}
+
+// pendingQuery waits for gateways. replies has room for one from each of them.
+type pendingQuery struct {
+	awaited map[string]bool
+	replies chan *recentReply
+}
+
+// recentQueries passes queries to the watches of gateways, and their responses back.
+type recentQueries struct {
+	running *readers
+	timeout time.Duration
+
+	mu      sync.Mutex
+	watches map[string]chan gatewayapi.RecentQuery
+	pending map[string]*pendingQuery
+}
+
+func newRecentQueries() *recentQueries {
+	return &recentQueries{
+		running: newReaders(maxRecentQueries), timeout: recentTimeout,
+		watches: map[string]chan gatewayapi.RecentQuery{}, pending: map[string]*pendingQuery{},
+	}
+}
+
+// subscribe returns the queries for a gateway. They no longer go to its earlier watch.
+func (q *recentQueries) subscribe(gateway string) <-chan gatewayapi.RecentQuery {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.watches[gateway] = make(chan gatewayapi.RecentQuery, maxRecentQueries)
+	return q.watches[gateway]
+}
+
+func (q *recentQueries) unsubscribe(gateway string, queries <-chan gatewayapi.RecentQuery) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.watches[gateway] == queries {
+		delete(q.watches, gateway)
+	}
+}
+
+// ask sends query to the gateways, each from its position in cursor, and calls each for every response that arrives in time. It returns
+// how many gateways are connected.
+func (q *recentQueries) ask(ctx context.Context, query gatewayapi.RecentQuery, cursor recentCursor, each func(*recentReply)) int {
+	ctx, cancel := context.WithTimeout(ctx, q.timeout)
+	defer cancel()
+	query.ID = rand.Text()
+	replies, connected := q.send(query, cursor)
+	defer q.forget(query.ID)
+	for range cap(replies) {
+		select {
+		case reply := <-replies:
+			each(reply)
+		case <-ctx.Done():
+			return connected
+		}
+	}
+	return connected
+}
+
+func (q *recentQueries) send(query gatewayapi.RecentQuery, cursor recentCursor) (replies <-chan *recentReply, connected int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	gateways := slices.Sorted(maps.Keys(q.watches))
+	awaited := map[string]bool{}
+	for _, gateway := range gateways[:min(len(gateways), maxCursorGateways)] {
+		query.After = cursor.after(gateway)
+		select {
+		case q.watches[gateway] <- query:
+			awaited[gateway] = true
+		default: // the gateway does not read its watch
+		}
+	}
+	p := &pendingQuery{awaited: awaited, replies: make(chan *recentReply, len(awaited))}
+	q.pending[query.ID] = p
+	return p.replies, len(gateways)
+}
+
+func (q *recentQueries) forget(id string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	delete(q.pending, id)
+}
+
+// deliver drops a reply that is late, repeated or from a gateway that was not asked.
+func (q *recentQueries) deliver(reply *recentReply) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if p := q.pending[reply.ID]; p != nil && p.awaited[reply.gateway] {
+		delete(p.awaited, reply.gateway)
+		p.replies <- reply
+	}
+}
+
+func (g *gatewayProtocol) takeRecent(x *exchange, r *http.Request, gateway string) {
+	reply := &recentReply{gateway: gateway, at: x.began}
+	if !readMessage(x, r, &reply.RecentResponse) {
+		return
+	}
+	g.recent.deliver(reply)
+	x.json(http.StatusOK, struct{}{})
+}

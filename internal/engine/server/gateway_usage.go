@@ -1,0 +1,44 @@
+package server
+
+import (
+	"strings"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+)
+
+// countUsage records one row of a gateway's report.
+func (g *gatewayProtocol) countUsage(u *gatewayapi.Usage) {
+	requests := usage.Totals{
+		Connections: u.Connections, BytesUp: u.BytesUp, BytesDown: u.BytesDown, Failures: u.Failures, Results: usage.Results(u.Results), Refused: u.Refused,
+	}
+	tries := requests
+	if u.OfProxy != nil {
+		tries.Connections, tries.Failures = u.OfProxy.Connections, u.OfProxy.Failures
+	}
+	g.o.Usage.AddTraffic(u.Principal, u.Proxy, u.Target, requests, tries)
+	group := u.Group
+	if group == "" && u.Proxy != "" { // the gateway is older
+		key, _ := object(u.Proxy)
+		group = usage.GroupOf(g.o.Fleet.Get(key))
+	}
+	figures := usage.Figures{Totals: requests, LatencyMillis: int64(u.Latency), TrafficCost: u.Cost}
+	g.o.Archive.Add(u.Principal, u.Target, group, figures)
+	g.countActivity(u, group, figures)
+}
+
+// countActivity records one row of a gateway's report, which has the given figures.
+func (g *gatewayProtocol) countActivity(u *gatewayapi.Usage, group string, f usage.Figures) {
+	namespace, name, _ := strings.Cut(u.Proxy, "/")
+	g.o.Activity.Add(&usage.Traffic{
+		Principal: u.Principal, Host: u.Target, Proxy: u.Proxy, Group: group, OfProxy: u.OfProxy,
+		Through: g.o.Fleet.Get(types.NamespacedName{Namespace: namespace, Name: name}),
+		Recent: usage.Recent{
+			Figures: f, RateLimitedTries: u.RateLimitedTries, Rule: u.Rule,
+			Rejections: usage.RejectionsOf(u.Rejections), Controls: u.Controls, Forbidden: u.Forbidden, ServerErrors: u.ServerErrors,
+			UnmirroredRefusals: u.UnmirroredRefusals,
+		},
+	})
+}

@@ -1,0 +1,141 @@
+package server
+
+import (
+	"net/http"
+	"reflect"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/listener"
+)
+
+// updateTime is how long a gateway may take to receive one update.
+const updateTime = 10 * time.Second
+
+// watch streams the fleet to a gateway until either side stops or this replica no longer leads.
+func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
+	if g.o.Budgets.Budgets() == nil { // the gateway would use proxies without counting
+		x.fail(notLeader())
+		return
+	}
+	feed := g.o.Ledger.Follow(gateway)
+	defer feed.Close()
+	g.watchers.Add(1)
+	defer g.watchers.Add(-1)
+	disconnect := g.o.Gateway.SiteSupport.Connect(r.URL.Query()[gatewayapi.SiteFieldParameter])
+	defer disconnect()
+	queries := g.recent.subscribe(gateway)
+	defer g.recent.unsubscribe(gateway, queries)
+	control, encoder := http.NewResponseController(x), jsontext.NewEncoder(x)
+	_ = control.SetReadDeadline(time.Time{}) // it would end the stream
+	x.isJSON()
+	heartbeat := time.NewTicker(gatewayapi.Heartbeat)
+	defer heartbeat.Stop()
+	var sent *gatewayapi.Settings
+	var sentSites *site.Index
+	var sentBudgets *budget.Set
+	enforcesHosts := r.URL.Query().Has(gatewayapi.HostsParameter)
+	var tokensChanged <-chan struct{}
+	var asked []gatewayapi.RecentQuery
+	for beat := true; g.o.Leading(); {
+		update := g.update(feed.Take())
+		update.Recent = asked
+		asked = nil
+		if beat {
+			tokensChanged = g.auth.changed()
+			settings := &gatewayapi.Settings{Logins: g.logins(enforcesHosts), ExternalAllow: g.o.Gateway.ExternalAllow, MaxTTL: gatewayapi.MillisOf(g.o.MaxTTL)}
+			settings.Cooldown = gatewayapi.MillisOf(g.o.Ledger.CooldownWindow())
+			settings.Authority = g.o.Inspection.authorityID()
+			if !reflect.DeepEqual(settings, sent) {
+				update.Settings, sent = settings, settings
+			}
+		}
+		sites, sitesChanged := g.o.Sites.Watch()
+		if sites != sentSites {
+			update.Sites = &gatewayapi.Sites{All: sites.Specs()}
+			sentSites = sites
+		}
+		budgets, budgetsChanged := g.o.Budgets.Watch()
+		if budgets != sentBudgets {
+			update.Budgets = budgets
+			sentBudgets = budgets
+		}
+		_ = control.SetWriteDeadline(time.Now().Add(updateTime))
+		if json.MarshalEncode(encoder, update) != nil || control.Flush() != nil {
+			return
+		}
+		select {
+		case <-feed.Ready():
+			beat = false
+		case <-sitesChanged:
+			beat = false
+		case <-budgetsChanged:
+			beat = false
+		case query := <-queries:
+			asked = append(asked, query)
+			beat = false
+		case <-tokensChanged:
+			beat = true
+		case <-heartbeat.C:
+			beat = true
+		case <-r.Context().Done():
+			return
+		case <-listener.Stopping(r):
+			return
+		}
+	}
+}
+
+func (g *gatewayProtocol) update(changes lease.Changes) *gatewayapi.Update {
+	u := &gatewayapi.Update{Epoch: g.o.Ledger.Epoch(), Version: changes.Version}
+	for _, p := range changes.Proxies {
+		u.Proxies = append(u.Proxies, gatewayProxy(p))
+	}
+	for _, name := range changes.Removed {
+		u.Removed = append(u.Removed, name.String())
+	}
+	for _, c := range changes.Cooldowns {
+		left := gatewayapi.MillisOf(c.Left + time.Millisecond - 1)
+		u.Cooldowns = append(u.Cooldowns, gatewayapi.Cooldown{Owner: c.Owner, Target: c.Target, Banned: c.Banned, Left: left})
+	}
+	for _, r := range changes.Retired {
+		u.Retired = append(u.Retired, gatewayapi.Retired(r))
+	}
+	for _, unban := range changes.Unbans {
+		u.Unbans = append(u.Unbans, gatewayapi.Unban{Name: unban.Proxy.String(), Target: unban.Target})
+	}
+	for _, e := range changes.Spent {
+		spent := gatewayapi.SpentExit{Name: e.Name, Principal: e.Principal, Target: e.Target, Banned: e.Banned}
+		if e.Name == "" {
+			spent.Proxy = e.Proxy.String()
+		}
+		u.Spent = append(u.Spent, spent)
+	}
+	return u
+}
+
+func gatewayProxy(p lease.ProxyState) gatewayapi.Proxy {
+	out := gatewayapi.Proxy{
+		Namespace: p.Key.Namespace, Name: p.Key.String(), ID: p.LeaseKey().ID(), Attributes: p.Attributes, Capped: p.Cap > 0,
+		Available: !p.Withdrawn && p.Withheld() == fleet.WithheldNot, Serving: !p.Withdrawn && p.Serving(),
+		Unhealthy: p.Verdict.Health == fleet.Unhealthy, Group: p.Group().ID(), Rotating: p.Rotating, Exhausted: p.Exhausted(),
+		Tier: p.Tier, PerGB: p.Price.PerGB, SiteCA: p.SiteCA,
+	}
+	if out.Serving {
+		out.Upstream = p.Endpoint.Upstream(p.TLS, p.Credentials, p.Mode == v1alpha1.ModeExternal)
+	}
+	for _, key := range p.ExitKeys() {
+		if key != (fleet.ExitKey{}) {
+			out.Exits = append(out.Exits, key.String())
+		}
+	}
+	return out
+}

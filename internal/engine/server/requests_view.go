@@ -1,0 +1,82 @@
+package server
+
+import (
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+)
+
+// Bounds of the texts that a gateway sends. A longer one is cut, so that one odd request cannot hide the others.
+const (
+	maxWordBytes = 64
+	// maxNameBytes fits namespace/name.
+	maxNameBytes = 320
+)
+
+type requestView struct {
+	ended          time.Time
+	Time           string `json:"time"`
+	DurationMillis int64  `json:"durationMillis"`
+	Gateway        string `json:"gateway"`
+	Principal      string `json:"principal"`
+	Session        string `json:"session,omitzero"`
+	Method         string `json:"method"`
+	Host           string `json:"host"`
+	Path           string `json:"path,omitzero"`
+	endingView
+	Tries        []tryView `json:"tries"`
+	OmittedTries int       `json:"omittedTries,omitzero"`
+}
+
+type endingView struct {
+	Result string `json:"result"`
+	Status int    `json:"status,omitzero"`
+	Rule   string `json:"rule,omitzero"`
+	Error  string `json:"error,omitzero"`
+}
+
+type tryView struct {
+	Proxy string      `json:"proxy"`
+	Group string      `json:"group"`
+	Exit  string      `json:"exit,omitzero"`
+	Tier  policy.Tier `json:"tier"`
+	endingView
+	Verdict string `json:"verdict,omitzero"`
+	Kind    string `json:"kind,omitzero"`
+}
+
+func viewOfRequest(r *gatewayapi.RecentRequest, from *recentReply) *requestView {
+	// The gateway sends an age, so that its clock need not agree with the others.
+	ended := from.at.Add(-max(r.Age.Duration(), 0))
+	path, _, _ := strings.Cut(r.Path, "?")
+	tries := lastOf(r.Tries, gatewayapi.MaxRecentTries)
+	v := &requestView{
+		ended: ended, Time: timestamp(ended), DurationMillis: max(int64(r.Took), 0), Gateway: from.gateway,
+		Principal: clipped(r.Principal, maxNameBytes), Session: clipped(r.Session, maxWordBytes),
+		Method: clipped(r.Method, maxWordBytes), Host: clipped(r.Host, maxNameBytes), Path: clipped(path, gatewayapi.MaxRecentPath),
+		endingView: viewOfEnding(r.Ending), OmittedTries: max(r.Omitted, 0) + len(r.Tries) - len(tries),
+	}
+	for _, t := range tries {
+		v.Tries = append(v.Tries, tryView{
+			Proxy: clipped(t.Proxy, maxNameBytes), Group: clipped(t.Group, maxNameBytes), Exit: clipped(t.Exit, maxWordBytes), Tier: t.Tier,
+			endingView: viewOfEnding(t.Ending), Verdict: clipped(t.Verdict, maxWordBytes), Kind: clipped(string(t.Kind), maxWordBytes),
+		})
+	}
+	return v
+}
+
+func viewOfEnding(e gatewayapi.Ending) endingView {
+	return endingView{
+		Result: clipped(string(e.Result), maxWordBytes), Status: e.Status, Rule: clipped(e.Rule, maxNameBytes), Error: clipped(e.Error, maxWordBytes),
+	}
+}
+
+// clipped cuts valid UTF-8 to at most n bytes, between two characters.
+func clipped(text string, n int) string {
+	if len(text) <= n {
+		return text
+	}
+	return strings.ToValidUTF8(strings.Clone(text[:n]), "")
+}

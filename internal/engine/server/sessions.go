@@ -1,0 +1,27 @@
+package server
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
+)
+
+// fingerprint stands for the namespace and selector of q. fmt prints a map sorted by key.
+func fingerprint(q lease.Query) [16]byte {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", q.Namespaces, q.Selector))
+	return [16]byte(sum[:])
+}
+
+// ofSession applies the handler of a lease to the current or last lease of the session in the path.
+func (s *leaseRoutes) ofSession(next handler) handler {
+	return func(x *exchange, r *http.Request) {
+		r.SetPathValue("id", s.o.Ledger.SessionLease(x.principal.Name, r.PathValue("id")))
+		next(x, r)
+	}
+}
+
+func (s *leaseRoutes) endSession(x *exchange, r *http.Request) {
+	x.doneOnceApplied(r, s.o.Ledger, s.o.Ledger.EndSession(r.Context(), x.principal.Name, r.PathValue("id")))
+}

@@ -1,0 +1,117 @@
+package server
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
+)
+
+const (
+	// maxReports bounds the reports that are added up at one time, half of them for one principal.
+	maxReports = 2
+	// reportLife is how long a report is kept for its next page.
+	reportLife = time.Minute
+)
+
+type costView struct {
+	Key string `json:"key"`
+	usage.Totals
+	LatencyMillis int64        `json:"latencyMillis"`
+	Cost          money.Amount `json:"cost"`
+	TrafficCost   money.Amount `json:"trafficCost"`
+	HourlyCost    money.Amount `json:"hourlyCost"`
+}
+
+// listUsageRange responds with a page of the usage that lasts.
+func (s *trafficRoutes) listUsageRange(x *exchange, r *http.Request, q usageQuery) {
+	query := usage.Query{By: q.by, Principal: x.principal.observed(), Site: q.site, Since: q.since, Until: q.until}
+	report := s.reports.take(x.principal.Name, query)
+	if report == nil || q.from == "" {
+		var failure *apiError
+		if report, failure = s.addUp(r, x.principal.Name, query); failure != nil {
+			x.Header().Set("Retry-After", retryAfter(time.Second))
+			x.fail(failure)
+			return
+		}
+	}
+	keys, next := q.page(report.keys)
+	if next != "" {
+		s.reports.keep(x.principal.Name, report)
+	}
+	view := func(i int) any {
+		f := report.Sums[keys[i]]
+		return &costView{keys[i], f.Totals, f.LatencyMillis, f.Cost(), f.TrafficCost, f.HourlyCost}
+	}
+	covered := fmt.Sprintf(`"since":%q,"until":%q`, report.Since.UTC().Format(time.RFC3339), report.Until.UTC().Format(time.RFC3339))
+	s.lists.write(x, r, "usage", len(keys), view, next, covered)
+}
+
+func (s *trafficRoutes) addUp(r *http.Request, principal string, q usage.Query) (*report, *apiError) {
+	leave, ok := s.reports.adding.enter(r.Context(), principal, listPatience)
+	if !ok {
+		return nil, &apiError{http.StatusServiceUnavailable, "overloaded", "too many usage requests are in progress; retry later"}
+	}
+	defer leave()
+	sums, err := s.o.Archive.Report(q)
+	if err != nil {
+		return nil, &apiError{http.StatusServiceUnavailable, "overloaded", err.Error() + "; check the lease store if this lasts"}
+	}
+	return &report{Report: sums, query: q, keys: slices.Sorted(maps.Keys(sums.Sums))}, nil
+}
+
+type report struct {
+	usage.Report
+	query usage.Query
+	// keys is sorted.
+	keys []string
+}
+
+// usageReports keeps the last report of each principal that has further pages. Those then cost little, and show the same moment as
+// the first. A page whose report is gone comes from a new one.
+type usageReports struct {
+	adding *readers
+
+	mu   sync.Mutex
+	kept map[string]*keptReport
+}
+
+type keptReport struct {
+	report *report
+	expiry *time.Timer
+}
+
+func newUsageReports() *usageReports {
+	return &usageReports{adding: newReaders(maxReports), kept: map[string]*keptReport{}}
+}
+
+func (u *usageReports) keep(principal string, r *report) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.dropLocked(principal)
+	u.kept[principal] = &keptReport{r, time.AfterFunc(reportLife, func() { u.take(principal, r.query) })}
+}
+
+// take removes and returns the principal's report if it answers q, and returns nil otherwise.
+func (u *usageReports) take(principal string, q usage.Query) *report {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	k := u.kept[principal]
+	if k == nil || k.report.query != q {
+		return nil
+	}
+	u.dropLocked(principal)
+	return k.report
+}
+
+func (u *usageReports) dropLocked(principal string) {
+	if k := u.kept[principal]; k != nil {
+		k.expiry.Stop()
+		delete(u.kept, principal)
+	}
+}

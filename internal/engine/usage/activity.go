@@ -1,0 +1,209 @@
+package usage
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+)
+
+const (
+	// An Activity keeps activitySteps steps, of which the newest is incomplete. It therefore covers 24 to 32 seconds.
+	activityStep  = 8 * time.Second
+	activitySteps = 4
+	// Beyond these numbers of cells in one step, new hosts count as gatewayapi.Other. A busy site keeps its name, because it is among
+	// the first of every step. With spareCells more, proxies and groups lose their names too. A cell takes about 500 bytes.
+	maxSiteCells, maxExitCells, spareCells = 20_000, 10_000, 4_000
+)
+
+// NoProxy is the exit of the requests that got none.
+const NoProxy = "(none)"
+
+// Activity has the traffic of about the last 30 seconds, for live views. It is safe for concurrent use.
+type Activity struct {
+	// Fleet, if it is set before the first use, lets the Activity forget the proxies that have been deleted.
+	Fleet *fleet.Store
+
+	clock clock.PassiveClock
+
+	mu sync.Mutex
+	// steps has the newest last. The others never change, so a query reads them without the lock.
+	steps  []*step
+	banned recentBans
+	pages  pageTable
+}
+
+type step struct {
+	start time.Time
+	// first is when each principal was first counted.
+	first map[string]time.Time
+	// The cells of sites have no proxy, so that a crawl through many exits does not use up the room for its sites.
+	sites, exits cells
+}
+
+type cellKey struct{ principal, host, group, proxy string }
+
+type cell struct {
+	cellKey
+	Recent
+	tier     policy.Tier
+	rotating bool
+	used     proxiesUsed
+}
+
+// proxiesUsed tells traffic through one proxy from traffic through several, without a list of them.
+type proxiesUsed struct {
+	first   string
+	several bool
+}
+
+func (u *proxiesUsed) add(more proxiesUsed) {
+	u.first = cmp.Or(u.first, more.first)
+	u.several = u.several || more.several || more.first != "" && more.first != u.first
+}
+
+// Recent is what an Activity adds up.
+type Recent struct {
+	Figures
+	// RateLimitedTries is the part of the blocked tries that was not banned.
+	RateLimitedTries int64
+	// Rule names a rule that has found a response to be banned.
+	Rule string
+	// Rejections and the counts after it are as in gatewayapi.Usage.
+	Rejections                                            Rejections
+	Controls, Forbidden, ServerErrors, UnmirroredRefusals int64
+}
+
+func (r *Recent) add(more *Recent) {
+	r.Add(&more.Figures)
+	r.RateLimitedTries = plus(r.RateLimitedTries, more.RateLimitedTries)
+	r.Rule = cmp.Or(more.Rule, r.Rule)
+	r.Rejections = r.Rejections.plus(more.Rejections)
+	r.Controls = plus(r.Controls, more.Controls)
+	r.Forbidden = plus(r.Forbidden, more.Forbidden)
+	r.ServerErrors = plus(r.ServerErrors, more.ServerErrors)
+	r.UnmirroredRefusals = plus(r.UnmirroredRefusals, more.UnmirroredRefusals)
+}
+
+// cells is one table of a step. The zero value is empty.
+type cells struct {
+	all   []cell
+	index map[cellKey]int
+	// named counts the cells that have a host, and spare the others. They are apart so that one principal's spare cells take no names
+	// from another.
+	named, spare fair.Counts
+}
+
+// Traffic is one entry for an Activity.
+type Traffic struct {
+	Principal, Host string
+	// Proxy and Group are empty for requests that got no proxy.
+	Proxy, Group string
+	// Through is nil if the proxy is not in the fleet.
+	Through *fleet.Proxy
+	Recent
+	// OfProxy, if set, replaces the connections and failures in the view by exit.
+	OfProxy *gatewayapi.Tries
+}
+
+// NewActivity returns an empty Activity.
+func NewActivity(c clock.PassiveClock) *Activity {
+	return &Activity{clock: c, banned: recentBans{}, pages: newPageTable()}
+}
+
+// Add records t at the current time.
+func (a *Activity) Add(t *Traffic) {
+	c := cell{cellKey: cellKey{principal: usable(t.Principal), host: usable(t.Host)}, Recent: t.Recent}
+	if c.Rule != "" {
+		c.Rule = usable(c.Rule)
+	}
+	if t.Through != nil {
+		c.tier = t.Through.Tier
+		c.rotating = t.Through.Rotating != nil
+	}
+	exit := c
+	exit.proxy = NoProxy
+	if t.Proxy != "" {
+		c.group = usable(t.Group)
+		exit.group = c.group
+		exit.proxy = usable(t.Proxy)
+		c.used.first = exit.proxy
+		if t.OfProxy != nil {
+			exit.Connections = t.OfProxy.Connections
+			exit.Failures = t.OfProxy.Failures
+		}
+	}
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	now := a.clock.Now()
+	s := a.advanceLocked(now)
+	if _, seen := s.first[c.principal]; !seen {
+		s.first[c.principal] = now
+	}
+	s.sites.add(&c, maxSiteCells)
+	s.exits.add(&exit, maxExitCells)
+	a.pages.add(c.principal, &exit, now)
+	a.pages.add("", &exit, now)
+	if t.Bans > 0 {
+		a.banned.add(c.principal, c.host, now)
+	}
+}
+
+func (t *cells) add(c *cell, most int) {
+	i, known := t.index[c.cellKey]
+	counts := &t.named
+	if !known && !counts.HasRoom(c.principal, most, true) {
+		counts = &t.spare
+		c.host = gatewayapi.Other
+		i, known = t.index[c.cellKey]
+	}
+	if !known && counts == &t.spare && !counts.HasRoom(c.principal, spareCells, true) {
+		*c = cell{cellKey: cellKey{c.principal, gatewayapi.Other, gatewayapi.Other, gatewayapi.Other}, Recent: c.Recent}
+		i, known = t.index[c.cellKey]
+	}
+	if !known {
+		if t.index == nil {
+			t.index = map[cellKey]int{}
+		}
+		i = len(t.all)
+		t.index[c.cellKey] = i
+		t.all = append(t.all, cell{cellKey: c.cellKey})
+		counts.Add(c.principal, 1)
+	}
+	sum := &t.all[i]
+	sum.add(&c.Recent)
+	sum.tier = max(sum.tier, c.tier)
+	sum.rotating = sum.rotating || c.rotating
+	sum.used.add(c.used)
+}
+
+// advanceLocked drops what is too old, and returns the current step. If the clock has been set back, it starts again.
+func (a *Activity) advanceLocked(now time.Time) *step {
+	start := now.Truncate(activityStep)
+	if n := len(a.steps); n > 0 {
+		last := a.steps[n-1]
+		if last.start.Equal(start) {
+			return last
+		}
+		last.sites.index = nil
+		last.exits.index = nil
+	}
+	a.steps = slices.DeleteFunc(a.steps, func(s *step) bool {
+		return !s.start.Before(start) || start.Sub(s.start) >= activitySteps*activityStep
+	})
+	a.banned.expire(now)
+	if a.Fleet != nil {
+		a.pages.keepOnly(a.Fleet)
+	}
+	s := &step{start: start, first: map[string]time.Time{}}
+	a.steps = append(a.steps, s)
+	return s
+}

@@ -1,0 +1,151 @@
+package usage
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/lru"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+)
+
+const (
+	// pageMemory is for how long the last page of a site is remembered.
+	pageMemory = 24 * time.Hour
+	// Beyond these numbers of records, the least recently used are forgotten. A record takes about 400 bytes.
+	maxSiteRecords, maxExitRecords = 10_000, 20_000
+	// A site's pages per ban come from at most maxBansKept bans within banSampleAge.
+	maxBansKept  = 15
+	banSampleAge = time.Hour
+	// latePages is for how long after a ban the pages of its exit still count as before it, because gateways report with a delay.
+	latePages = 3 * time.Second
+)
+
+// SitePages is what an Activity remembers of a site's pages beyond its window. A page is an inspected request with the result ok.
+type SitePages struct {
+	// Last is when the last page was reported. It is zero if no page is remembered.
+	Last time.Time
+	// PerBan is the median of the pages that the recently banned exits had each delivered, or 0 if there are no such exits.
+	PerBan int64
+}
+
+// pageKey names a site as one principal sees it, or as all do if principal is empty. proxy is set for the record of one exit.
+type pageKey struct{ principal, host, proxy string }
+
+type siteRecord struct {
+	lastPage time.Time
+	// banned has the oldest ban first.
+	banned []*exitRecord
+}
+
+// exitRecord counts the pages of one exit from its first page until its ban.
+type exitRecord struct {
+	pages    int64
+	bannedAt time.Time
+}
+
+// pageTable has a *siteRecord for each site, and an *exitRecord for each exit of a site.
+type pageTable struct {
+	sites, exits *lru.Cache
+	// keysOf has the keys of exits, by proxy.
+	keysOf map[string]sets.Set[pageKey]
+}
+
+func newPageTable() pageTable {
+	keysOf := map[string]sets.Set[pageKey]{}
+	unindex := func(removed lru.Key, _ any) {
+		key, _ := removed.(pageKey)
+		if keysOf[key.proxy].Delete(key).Len() == 0 {
+			delete(keysOf, key.proxy)
+		}
+	}
+	return pageTable{sites: lru.New(maxSiteRecords), exits: lru.NewWithEvictionFunc(maxExitRecords, unindex), keysOf: keysOf}
+}
+
+// keepOnly drops the exit records of the proxies that are not in the fleet. A site keeps its own references to its banned exits.
+func (t pageTable) keepOnly(proxies *fleet.Store) {
+	for proxy, keys := range t.keysOf {
+		namespace, name, _ := strings.Cut(proxy, "/")
+		if proxies.Get(types.NamespacedName{Namespace: namespace, Name: name}) != nil {
+			continue
+		}
+		for key := range keys {
+			t.exits.Remove(key)
+		}
+	}
+}
+
+// recordIn returns the record under key, or nil.
+func recordIn[T any](records *lru.Cache, key pageKey) *T {
+	value, _ := records.Get(key)
+	record, _ := value.(*T)
+	return record
+}
+
+// add counts the pages and the bans of c, which is the cell of an exit, for principal.
+func (t pageTable) add(principal string, c *cell, now time.Time) {
+	key := pageKey{principal: principal, host: c.host}
+	// The lookup also keeps the record of a site that is still crawled, but no longer serves pages.
+	site := recordIn[siteRecord](t.sites, key)
+	if c.Results.OK <= 0 && c.Bans <= 0 {
+		return
+	}
+	if site == nil {
+		site = &siteRecord{}
+		t.sites.Add(key, site)
+	}
+	if c.Results.OK > 0 {
+		site.lastPage = now
+	}
+	if c.rotating || c.proxy == NoProxy { // a vendor's pages come from many exits
+		return
+	}
+	key.proxy = c.proxy
+	exit := t.currentExit(key, now)
+	exit.pages = plus(exit.pages, c.Results.OK)
+	if c.Bans > 0 && exit.bannedAt.IsZero() {
+		exit.bannedAt = now
+		site.banned = append(site.banned, exit)
+		site.banned = slices.Delete(site.banned, 0, max(len(site.banned)-maxBansKept, 0))
+	}
+}
+
+// currentExit returns the record that counts the pages of an exit now. An exit that is used again after its ban gets a new record.
+func (t pageTable) currentExit(key pageKey, now time.Time) *exitRecord {
+	exit := recordIn[exitRecord](t.exits, key)
+	if exit == nil || !exit.bannedAt.IsZero() && now.Sub(exit.bannedAt) > latePages {
+		exit = &exitRecord{}
+		t.exits.Add(key, exit)
+		if t.keysOf[key.proxy] == nil {
+			t.keysOf[key.proxy] = sets.New[pageKey]()
+		}
+		t.keysOf[key.proxy].Insert(key)
+	}
+	return exit
+}
+
+// Pages returns what principal has got from host, or what all principals have if principal is empty.
+func (a *Activity) Pages(principal, host string) SitePages {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	now := a.clock.Now()
+	site := recordIn[siteRecord](a.pages.sites, pageKey{principal: principal, host: host})
+	if site == nil || now.Sub(site.lastPage) > pageMemory {
+		return SitePages{}
+	}
+	var counts []int64
+	for _, exit := range site.banned {
+		// An exit without pages was banned before it was used, so it does not show how many pages the site allows.
+		if exit.pages > 0 && now.Sub(exit.bannedAt) <= banSampleAge {
+			counts = append(counts, exit.pages)
+		}
+	}
+	if len(counts) == 0 {
+		return SitePages{Last: site.lastPage}
+	}
+	slices.Sort(counts)
+	return SitePages{Last: site.lastPage, PerBan: counts[len(counts)/2]}
+}

@@ -1,0 +1,177 @@
+package usage
+
+import (
+	"maps"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"github.com/go-logr/logr"
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+)
+
+const (
+	day = 24 * time.Hour
+	// An Archive keeps hours for keepHours, and then adds each to its day in UTC, which it keeps for keepDays.
+	keepHours, keepDays = 2 * day, 35 * day
+	// maxName is the most bytes in the name of a principal, site or group.
+	maxName = 512
+)
+
+// These stand in for the principal and the site of costs that no request has caused.
+const (
+	// Idle has the hourly prices of the hours in which a group had no requests.
+	Idle = "(idle)"
+	// Probes has the traffic of the operator's health probes.
+	Probes = "(probes)"
+)
+
+// The groupings of an Archive, besides ByPrincipal.
+const (
+	BySite  By = "site"
+	ByGroup By = "group"
+	// ByDay has UTC dates such as 2030-01-31 as its keys.
+	ByDay By = "day"
+	// ByHour has times in RFC 3339 as its keys. It leaves out the days whose hours are no longer kept.
+	ByHour By = "hour"
+)
+
+// Archive keeps 35 days of usage and its cost, by principal and site and by principal and group. It is a keeper.Content, and is safe
+// for concurrent use. The first call in an hour packs the previous one, which takes time in proportion to its series.
+type Archive struct {
+	clock clock.PassiveClock
+	log   logr.Logger
+
+	mu      sync.Mutex
+	current *hour
+	// blocks has the earlier hours and days, and the part of the current hour that an earlier leader has counted. A block never changes.
+	blocks map[period][]byte
+	meter  meter
+	probes money.Till
+	saving saving
+}
+
+// period names a block.
+type period struct {
+	by By
+	// start is a Unix time, and span is an hour or a day.
+	start int64
+	span  time.Duration
+}
+
+func (p period) end() time.Time { return time.Unix(p.start, 0).Add(p.span) }
+
+// NewArchive returns an empty Archive. It counts at once, but answers no query before Loaded has been called.
+func NewArchive(c clock.PassiveClock, log logr.Logger) *Archive {
+	return &Archive{
+		clock: c, log: log, current: newHour(c.Now()), blocks: map[period][]byte{},
+		saving: saving{restored: map[string][]byte{}, dirty: map[period]struct{}{}},
+	}
+}
+
+// GroupOf returns the key of a proxy's group, as gateways report it, or gatewayapi.Other for nil.
+func GroupOf(p *fleet.Proxy) string {
+	if p == nil {
+		return gatewayapi.Other
+	}
+	return p.Key.Namespace + "/" + p.Group().ID()
+}
+
+// Add records f at the current time. A name that is empty or malformed counts as gatewayapi.Other.
+func (a *Archive) Add(principal, site, group string, f Figures) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.addLocked(usable(principal), usable(site), usable(group), &f)
+}
+
+// AddProbe records the bytes of a health probe through p.
+func (a *Archive) AddProbe(p *fleet.Proxy, bytes int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.addLocked(Probes, Probes, GroupOf(p), &Figures{Totals: Totals{BytesDown: bytes}, TrafficCost: a.probes.Bytes(bytes, p.Price.PerGB)})
+}
+
+func usable(name string) string {
+	if name == "" || len(name) > maxName || !utf8.ValidString(name) {
+		return gatewayapi.Other
+	}
+	return name
+}
+
+func (a *Archive) addLocked(principal, site, group string, f *Figures) {
+	a.advanceLocked(a.clock.Now())
+	a.current.add(principal, site, group, f)
+	a.saving.counted = true
+}
+
+// advanceLocked closes the hours that have ended. If the clock has been set back, the current hour lasts longer.
+func (a *Archive) advanceLocked(now time.Time) {
+	if now.Before(a.current.end()) {
+		return
+	}
+	a.accrueLocked(a.current.end())
+	a.closeLocked(a.current)
+	a.current = newHour(now)
+	a.catchUpLocked(a.meter.until, a.current.start, a.meter.rates)
+	a.meter.until = later(a.meter.until, a.current.start)
+	a.ageLocked()
+}
+
+func (a *Archive) closeLocked(h *hour) {
+	for by, lines := range h.settled() {
+		p := period{by, h.start.Unix(), time.Hour}
+		a.putLocked(p, combine(lines, a.blocks[p]))
+	}
+}
+
+// putLocked replaces a block, or deletes it if block is nil.
+func (a *Archive) putLocked(p period, block []byte) {
+	if block == nil && a.blocks[p] == nil {
+		return
+	}
+	a.saving.dirty[p] = struct{}{}
+	a.blocks[p] = block
+	if block == nil {
+		delete(a.blocks, p)
+	}
+}
+
+// firstHourLocked and firstDayLocked return the start of the oldest hour and the oldest day that are kept.
+func (a *Archive) firstHourLocked() time.Time { return a.current.start.Add(-keepHours) }
+func (a *Archive) firstDayLocked() time.Time  { return a.current.start.Add(-keepDays).Truncate(day) }
+
+// ageLocked moves old hours into their days, and drops old days.
+func (a *Archive) ageLocked() {
+	moved := map[period][][]byte{}
+	for p, block := range maps.Clone(a.blocks) {
+		switch {
+		case !p.end().After(a.firstDayLocked()):
+			a.putLocked(p, nil)
+		case p.span == time.Hour && !p.end().After(a.firstHourLocked()):
+			into := period{p.by, time.Unix(p.start, 0).Truncate(day).Unix(), day}
+			moved[into] = append(moved[into], block)
+			a.putLocked(p, nil)
+		}
+	}
+	for p, hours := range moved {
+		a.putLocked(p, combine(nil, append(hours, a.blocks[p])...))
+	}
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
+}

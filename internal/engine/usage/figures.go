@@ -1,0 +1,55 @@
+package usage
+
+import (
+	"math"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+)
+
+// Figures are what an Archive adds up. None is negative, and a sum stops at the largest int64.
+type Figures struct {
+	Totals
+	// LatencyMillis adds up how long the inspected requests took until their client got a response.
+	LatencyMillis int64
+	// TrafficCost comes from prices per GB, and HourlyCost from prices per hour.
+	TrafficCost, HourlyCost money.Amount
+}
+
+// columnCount is the number of figures, apart from Refused.
+const columnCount = 13
+
+// columns returns the figures in the order of the stored format.
+func (f *Figures) columns() [columnCount]*int64 {
+	r := &f.Results
+	return [...]*int64{
+		&f.Connections, &f.BytesUp, &f.BytesDown, &f.Failures, &f.Bans, &r.OK, &r.Banned, &r.RateLimited, &r.Tries, &r.BlockedTries,
+		&f.LatencyMillis, (*int64)(&f.TrafficCost), (*int64)(&f.HourlyCost),
+	}
+}
+
+// Add adds more to f. It ignores negative figures.
+func (f *Figures) Add(more *Figures) {
+	from := more.columns()
+	for i, to := range f.columns() {
+		*to = plus(*to, *from[i])
+	}
+	f.Refused = plus(f.Refused, more.Refused)
+}
+
+// Cost returns the sum of both costs.
+func (f *Figures) Cost() money.Amount { return f.TrafficCost.Plus(f.HourlyCost) }
+
+// size says how much a series matters, in bytes. A request, a refusal or a ban counts like a small page.
+func (t *Totals) size() int64 {
+	const requestBytes = 10_000
+	requests := min(plus(plus(t.Connections, t.Refused), t.Bans), math.MaxInt64/requestBytes) * requestBytes
+	return plus(plus(t.BytesUp, t.BytesDown), requests)
+}
+
+// size also counts a byte that costs 1 per GB like a hundred free ones, so that an expensive series keeps its name.
+func (f *Figures) size() int64 {
+	const costFactor = 100
+	return plus(f.Totals.size(), min(int64(f.Cost()), math.MaxInt64/costFactor)*costFactor)
+}
+
+func plus(a, b int64) int64 { return a + min(max(b, 0), math.MaxInt64-a) }

@@ -1,0 +1,128 @@
+package usage
+
+import (
+	"context"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+)
+
+// meterInterval is how often a Meter looks at the fleet, and so how exactly the life of an instance is known.
+const meterInterval = 10 * time.Second
+
+// Meter is a manager runnable that tells an Archive what the fleet costs per hour. Start it once the fleet has been read.
+type Meter struct {
+	Archive *Archive
+	Fleet   *fleet.Store
+}
+
+// Start runs until ctx ends.
+func (m *Meter) Start(ctx context.Context) error {
+	tick := time.NewTicker(meterInterval)
+	defer tick.Stop()
+	for {
+		m.Archive.SetFleet(m.Fleet.Select("", nil))
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+	}
+}
+
+// NeedLeaderElection is true, because only the leader counts usage.
+func (*Meter) NeedLeaderElection() bool { return true }
+
+// rates are the prices per hour of each group.
+type rates map[string]money.Amount
+
+// meter is the state of the hourly costs of an Archive.
+type meter struct {
+	rates rates
+	// until is the time up to which the rates have been charged.
+	until time.Time
+	// The outage lasts from when the previous leader stopped charging until this one began. It is charged once both times are known.
+	outageFrom, outageTo time.Time
+	outageRates          rates
+}
+
+// SetFleet says which proxies exist from now on. The first call also says what existed while there was no leader.
+func (a *Archive) SetFleet(proxies []*fleet.Proxy) {
+	next := rates{}
+	for _, p := range proxies {
+		if p.Price.PerHour > 0 && billed(p) {
+			group := GroupOf(p)
+			next[group] = next[group].Plus(p.Price.PerHour)
+		}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	now := a.clock.Now()
+	a.updateLocked(now)
+	m := &a.meter
+	m.rates = next
+	if m.outageTo.IsZero() {
+		m.until = now
+		m.outageTo = now
+		m.outageRates = next
+		a.chargeOutageLocked()
+	}
+}
+
+// billed reports whether p costs its hourly price. An External proxy always has an endpoint. A Managed one has an instance if it has an
+// endpoint, and also while that is being created, drained or deleted, or cannot be observed.
+func billed(p *fleet.Proxy) bool {
+	switch p.Missing {
+	case v1alpha1.ReasonProvisioning, v1alpha1.ReasonUnobserved, v1alpha1.ReasonDraining, v1alpha1.ReasonReplacing, v1alpha1.ReasonDeleting:
+		return p.ProviderID != ""
+	}
+	return p.Endpoint.Host != ""
+}
+
+// updateLocked brings the hours and their costs up to now.
+func (a *Archive) updateLocked(now time.Time) {
+	a.advanceLocked(now)
+	a.accrueLocked(now)
+}
+
+// accrueLocked charges the current hour up to a time within it.
+func (a *Archive) accrueLocked(until time.Time) {
+	if m := &a.meter; until.After(m.until) {
+		a.chargeLocked(a.current, m.rates, until.Sub(m.until))
+		m.until = until
+	}
+}
+
+func (a *Archive) chargeLocked(h *hour, r rates, d time.Duration) {
+	for group, perHour := range r {
+		till := h.tills[group]
+		h.rent[group] = h.rent[group].Plus(till.Time(d, perHour))
+		h.tills[group] = till
+		a.saving.counted = true
+	}
+}
+
+// chargeOutageLocked charges the time without a leader, during which the instances went on running.
+func (a *Archive) chargeOutageLocked() {
+	if m := &a.meter; !m.outageFrom.IsZero() && !m.outageTo.IsZero() {
+		a.catchUpLocked(m.outageFrom, m.outageTo, m.outageRates)
+		a.ageLocked()
+	}
+}
+
+// catchUpLocked charges a time in which no requests were counted.
+func (a *Archive) catchUpLocked(from, to time.Time, r rates) {
+	for from = later(from, a.firstDayLocked()); len(r) > 0 && from.Before(to); {
+		h := newHour(from)
+		until := earlier(h.end(), to)
+		if h.start.Equal(a.current.start) {
+			a.chargeLocked(a.current, r, until.Sub(from))
+		} else {
+			a.chargeLocked(h, r, until.Sub(from))
+			a.closeLocked(h)
+		}
+		from = until
+	}
+}

@@ -1,0 +1,60 @@
+package usage
+
+import (
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+)
+
+// Pacing sums up the current state of one or more paced sites.
+type Pacing struct {
+	RateLimit site.RateLimit
+	// Learned is the lowest learned rate in requests per second and exit, or 0 if there is none.
+	Learned float64
+	// Waiting counts the requests that wait for their turn, and Wait is for how long the first has waited.
+	Waiting int
+	Wait    time.Duration
+}
+
+// Add includes a site with the queue of one principal, or of all if principal is "".
+func (p *Pacing) Add(s pace.Status, principal string) {
+	p.RateLimit = s.RateLimit
+	if s.Learned > 0 && (p.Learned == 0 || s.Learned < p.Learned) {
+		p.Learned = s.Learned
+	}
+	for owner, queue := range s.Queues {
+		if principal == "" || owner == principal {
+			p.Waiting += queue.Waiting
+			p.Wait = max(p.Wait, queue.Wait)
+		}
+	}
+}
+
+// PacingBySite sums up statuses by the Site that governs them. The hosts of a namespace that have no Site share the name "". The queues
+// for the Crawl-delay and the sections of a host count for its Site. The learned rate of a section does not.
+func PacingBySite(statuses []pace.Status, index *site.Index) map[types.NamespacedName]Pacing {
+	sums := map[types.NamespacedName]Pacing{}
+	for _, s := range statuses {
+		governing := index.Find(s.Namespace, s.Host)
+		isDelay := governing.ObeysRobots() && s.Site == site.CrawlDelayKey(s.Host)
+		_, _, isSection := site.ParseSectionKey(s.Site)
+		if governing.Key != s.Site && !isDelay && !isSection { // the Sites have changed since the last request
+			continue
+		}
+		if isSection {
+			s.Learned = 0
+		}
+		name := types.NamespacedName{Namespace: s.Namespace}
+		if governing.Spec != nil {
+			name.Name = governing.Spec.Name
+		}
+		s.RateLimit = governing.RateLimit()
+		sum := sums[name]
+		sum.Add(s, "")
+		sums[name] = sum
+	}
+	return sums
+}

@@ -1,0 +1,182 @@
+package usage
+
+import (
+	"encoding/binary"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
+)
+
+const (
+	// keyPrefix begins every key. That of a block goes on with its grouping, its hours and its Unix time, as in usage/site/24/1893456000.
+	keyPrefix = "usage/"
+	// chargedKey has blockVersion and then meter.until, as a varint of Unix nanoseconds.
+	chargedKey = keyPrefix + "charged"
+	// storeTTL is how long an entry outlives its end. It also covers the rest of the oldest day.
+	storeTTL = keepDays + day
+)
+
+// saving is what an Archive knows about its store.
+type saving struct {
+	// restored has the stored entries until they are all there.
+	restored map[string][]byte
+	loaded   bool
+	// dirty has the blocks that have been replaced or deleted, and counted says that the current hour has changed.
+	dirty   map[period]struct{}
+	counted bool
+}
+
+func (p period) key() string {
+	return fmt.Sprintf("%s%s/%d/%d", keyPrefix, p.by, p.span/time.Hour, p.start)
+}
+
+func parsePeriod(key string) (p period, ok bool) {
+	start, err := strconv.ParseInt(key[strings.LastIndexByte(key, '/')+1:], 10, 64)
+	for _, by := range []By{BySite, ByGroup} {
+		for _, span := range []time.Duration{time.Hour, day} {
+			if p = (period{by, start, span}); err == nil && p.key() == key {
+				return p, true
+			}
+		}
+	}
+	return p, false
+}
+
+func parseCharged(value []byte) (_ time.Time, ok bool) {
+	if len(value) == 0 || value[0] != blockVersion {
+		return time.Time{}, false
+	}
+	nanoseconds, n := binary.Varint(value[1:])
+	if n <= 0 {
+		return time.Time{}, false
+	}
+	return time.Unix(0, nanoseconds), true
+}
+
+// Restore implements keeper.Content.
+func (a *Archive) Restore(entries []store.Entry) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, e := range entries {
+		if strings.HasPrefix(e.Key, keyPrefix) {
+			a.saving.restored[e.Key] = e.Value
+		}
+	}
+}
+
+// Loaded implements keeper.Content. It adds the stored usage to what has been counted meanwhile, and must be called only once.
+func (a *Archive) Loaded() {
+	var u unpacker
+	var charged time.Time
+	blocks := map[period][]byte{}
+	for key, value := range a.takeRestored() {
+		p, ok := parsePeriod(key)
+		if key == chargedKey {
+			charged, ok = parseCharged(value)
+		} else if _, err := u.unpack(value); ok && err == nil {
+			blocks[p] = value
+		} else {
+			ok = false
+		}
+		if !ok {
+			a.log.Info("WARNING: an entry of the usage store cannot be read and is ignored", "key", key)
+		}
+	}
+	a.adopt(blocks, charged)
+}
+
+func (a *Archive) takeRestored() map[string][]byte {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	restored := a.saving.restored
+	a.saving.restored = map[string][]byte{}
+	return restored
+}
+
+func (a *Archive) adopt(blocks map[period][]byte, charged time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.advanceLocked(a.clock.Now())
+	for p, block := range blocks {
+		if own := a.blocks[p]; own != nil {
+			a.putLocked(p, combine(nil, block, own))
+		} else {
+			a.blocks[p] = block
+		}
+	}
+	a.saving.loaded = true
+	a.meter.outageFrom = charged
+	a.chargeOutageLocked()
+	a.ageLocked()
+}
+
+// Changes implements keeper.Content. The current hour is stored as if it ended now.
+func (a *Archive) Changes(all bool, now time.Time) []store.Entry {
+	c := a.takeChanges(all, now)
+	for by, lines := range c.current {
+		p := period{by, c.start.Unix(), time.Hour}
+		if block := combine(lines, c.blocks[p]); block != nil {
+			c.blocks[p] = block
+		} else {
+			delete(c.blocks, p)
+		}
+	}
+	var entries []store.Entry
+	for p, block := range c.blocks {
+		entries = append(entries, store.Entry{Key: p.key(), Value: block, TTL: p.end().Add(storeTTL).Sub(now)})
+	}
+	if !c.charged.IsZero() {
+		entries = append(entries, store.Entry{Key: chargedKey, Value: binary.AppendVarint([]byte{blockVersion}, c.charged.UnixNano()), TTL: storeTTL})
+	}
+	return entries
+}
+
+// changes is what has to be written. It is packed without the lock.
+type changes struct {
+	// blocks has nil for those that are to be deleted.
+	blocks map[period][]byte
+	// current has the series of the hour that begins at start, or is nil if that has not changed.
+	current map[By][]line
+	start   time.Time
+	charged time.Time
+}
+
+func (a *Archive) takeChanges(all bool, now time.Time) changes {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.updateLocked(now)
+	if all {
+		a.markAllLocked()
+	}
+	c := changes{blocks: map[period][]byte{}, start: a.current.start}
+	if a.saving.counted {
+		c.current = a.current.settled()
+		for by := range c.current {
+			a.saving.dirty[period{by, c.start.Unix(), time.Hour}] = struct{}{}
+		}
+	}
+	for p := range a.saving.dirty {
+		c.blocks[p] = a.blocks[p]
+	}
+	if !a.meter.outageTo.IsZero() {
+		c.charged = a.meter.until
+	}
+	clear(a.saving.dirty)
+	a.saving.counted = false
+	return c
+}
+
+// markAllLocked also marks the hours that days have taken in. A store that has gone back to an earlier state can still have them, and
+// they would count twice after the next load.
+func (a *Archive) markAllLocked() {
+	a.saving.counted = true
+	for p := range a.blocks {
+		a.saving.dirty[p] = struct{}{}
+		for at := time.Unix(p.start, 0); p.span == day && at.Before(earlier(p.end(), a.firstHourLocked())); at = at.Add(time.Hour) {
+			a.saving.dirty[period{p.by, at.Unix(), time.Hour}] = struct{}{}
+		}
+	}
+}

@@ -1,0 +1,145 @@
+package usage
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+)
+
+const (
+	// A full table folds one in foldedShare of a principal's series at once, so that a broad crawl rarely has them sorted.
+	foldedShare = 8
+	// One in keptShare of them stays for its size over the whole retention, however idle it is now.
+	keptShare = 4
+)
+
+// table has a bounded number of series. A new one always gets its name, and the least busy ones make room for it.
+type table struct {
+	// series are by principal, then by proxy or target.
+	series map[string]map[string][]bucket
+	// count includes the gatewayapi.Other of each principal, which may exceed the limits.
+	count, most, mostPerOne int
+}
+
+type ownedKey struct{ principal, key string }
+
+type bucket struct {
+	// start and end are Unix times.
+	start, end int64
+	Totals
+}
+
+func (t *table) add(principal, key string, b bucket) {
+	series := t.series[principal]
+	if series == nil {
+		series = map[string][]bucket{}
+		t.series[principal] = series
+	}
+	if series[key] == nil {
+		t.count++
+	}
+	series[key] = merge(series[key], b)
+}
+
+func (t *table) remove(principal, key string) {
+	delete(t.series[principal], key)
+	t.count--
+}
+
+// makeRoom prepares for add, and returns the series that it has folded into gatewayapi.Other. They are those of the asking principal if
+// that is at its own limit, and otherwise those of the principal that has the most.
+func (t *table) makeRoom(asking, key string, now time.Time) (folded []ownedKey) {
+	own := t.series[asking]
+	if own[key] != nil || len(own) < t.mostPerOne && t.count < t.most {
+		return nil
+	}
+	owner := asking
+	if len(own) < t.mostPerOne {
+		owner = fair.Largest(t.series, func(series map[string][]bucket) int { return len(series) }, asking)
+	}
+	var buckets []bucket
+	for _, idle := range leastBusy(t.series[owner], now) {
+		buckets = append(buckets, t.series[owner][idle]...)
+		t.remove(owner, idle)
+		folded = append(folded, ownedKey{owner, idle})
+	}
+	if other := t.series[owner][gatewayapi.Other]; other != nil {
+		buckets = append(buckets, other...)
+		t.remove(owner, gatewayapi.Other)
+	}
+	slices.SortFunc(buckets, func(a, b bucket) int { return cmp.Compare(a.start, b.start) })
+	for _, b := range buckets {
+		t.add(owner, gatewayapi.Other, b)
+	}
+	return folded
+}
+
+// leastBusy returns the keys to fold: those with the least traffic in the last five to ten minutes. Totals alone would let yesterday's
+// sites keep out a crawl that has just begun.
+func leastBusy(series map[string][]bucket, now time.Time) []string {
+	type ranked struct {
+		key           string
+		recent, total int64
+	}
+	since := now.Add(-fine).Unix()
+	order := make([]ranked, 0, len(series))
+	for key, buckets := range series {
+		if key == gatewayapi.Other {
+			continue
+		}
+		r := ranked{key: key}
+		for _, b := range buckets {
+			r.total = plus(r.total, b.size())
+			if b.end > since {
+				r.recent = plus(r.recent, b.size())
+			}
+		}
+		order = append(order, r)
+	}
+	keys := make([]string, (len(order)+foldedShare-1)/foldedShare)
+	slices.SortFunc(order, func(a, b ranked) int { return cmp.Compare(b.total, a.total) })
+	order = order[len(order)/keptShare:]
+	slices.SortFunc(order, func(a, b ranked) int { return cmp.Or(cmp.Compare(a.recent, b.recent), cmp.Compare(a.total, b.total)) })
+	for i := range keys {
+		keys[i] = order[i].key
+	}
+	return keys
+}
+
+// merge adds b to the last bucket if that starts at the same time, and otherwise appends it.
+func merge(buckets []bucket, b bucket) []bucket {
+	if n := len(buckets); n > 0 && buckets[n-1].start >= b.start {
+		buckets[n-1].add(b.Totals)
+		buckets[n-1].end = max(buckets[n-1].end, b.end)
+		return buckets
+	}
+	return append(buckets, b)
+}
+
+// compact drops what is past the retention, and merges what is older than an hour into one bucket per hour.
+func (t *table) compact(now time.Time) {
+	const hour = int64(time.Hour / time.Second)
+	for principal, series := range t.series {
+		for key, buckets := range series {
+			kept := buckets[:0]
+			for _, b := range buckets {
+				if b.end <= now.Unix()-hour {
+					b.start -= b.start % hour
+				}
+				if b.end > now.Add(-Retention).Unix() {
+					kept = merge(kept, b)
+				}
+			}
+			series[key] = kept
+			if len(kept) == 0 {
+				t.remove(principal, key)
+			}
+		}
+		if len(series) == 0 {
+			delete(t.series, principal)
+		}
+	}
+}

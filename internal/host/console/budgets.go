@@ -1,0 +1,154 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/apiobjects"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+type budgetRow struct {
+	*v1alpha1.Budget
+	// Spent and Limit are ready to be shown, as costs or as sizes.
+	Spent, Limit string
+	// Percent is rounded down, so that only a spent Budget shows 100.
+	Percent int64
+}
+
+// listBudgets returns the most spent first, and none if the cluster has no such kind.
+func (c *Console) listBudgets(ctx context.Context) ([]budgetRow, error) {
+	budgets, err := c.readBudgets(ctx)
+	if meta.IsNoMatchError(err) {
+		return nil, nil
+	}
+	rows := make([]budgetRow, len(budgets))
+	for i := range budgets {
+		rows[i] = newBudgetRow(&budgets[i])
+	}
+	slices.SortStableFunc(rows, func(a, b budgetRow) int { return cmp.Compare(b.Percent, a.Percent) })
+	return rows, err
+}
+
+func (c *Console) readBudgets(ctx context.Context) ([]v1alpha1.Budget, error) {
+	if c.o.Kube == nil {
+		budgets, err := apiobjects.Budgets(ctx, c.o.API, c.o.Namespace)
+		if errors.Is(err, client.ErrNotFound) { // the operator is too old
+			err = errors.New("this console has no access to Kubernetes, and the operator is too old to list them")
+		}
+		return budgets, err
+	}
+	return listPermitted(ctx, c, func(in kube.InNamespace) ([]v1alpha1.Budget, error) {
+		var list v1alpha1.BudgetList
+		err := c.o.Kube.List(ctx, &list, in)
+		return list.Items, err
+	})
+}
+
+// newBudgetRow ignores parse errors: admission has checked the limit, and a status without a cost means 0.
+func newBudgetRow(b *v1alpha1.Budget) budgetRow {
+	if b.Spec.MaxBytes != "" {
+		limit, _ := resource.ParseQuantity(string(b.Spec.MaxBytes))
+		return budgetRow{b, size(float64(b.Status.SpentBytes)), size(float64(limit.Value())), wholePercent(b.Status.SpentBytes, limit.Value())}
+	}
+	limit, _ := money.Parse(string(b.Spec.MaxCost))
+	spent, _ := money.Parse(b.Status.SpentCost)
+	return budgetRow{b, cost(spent), limit.String(), wholePercent(int64(spent), int64(limit))}
+}
+
+func wholePercent(spent, limit int64) int64 {
+	if spent >= limit {
+		return 100
+	}
+	return int64(new(money.Till).Share(100, spent, limit))
+}
+
+// State follows the operator's verdict, and not the amounts, which it writes less often.
+func (b budgetRow) State() badge {
+	switch exhausted := meta.FindStatusCondition(b.Status.Conditions, v1alpha1.BudgetConditionExhausted); {
+	case exhausted == nil || exhausted.Status == metav1.ConditionUnknown:
+		return badge{"Unknown", "idle"}
+	case exhausted.Reason == v1alpha1.BudgetReasonReserved:
+		return badge{"Reserved", "bad"}
+	case exhausted.Status == metav1.ConditionTrue:
+		return badge{"Spent", "bad"}
+	case exhausted.Reason == v1alpha1.BudgetReasonNearlySpent:
+		return badge{"Nearly spent", "warn"}
+	}
+	return badge{"Available", "ok"}
+}
+
+// Problems are the conditions that say why the Budget may not limit what it should.
+func (b budgetRow) Problems() []metav1.Condition {
+	return slices.DeleteFunc(slices.Clone(b.Status.Conditions), func(c metav1.Condition) bool {
+		return c.Type == v1alpha1.BudgetConditionExhausted || c.Status != metav1.ConditionFalse
+	})
+}
+
+// Refill is the end of the current period.
+func (b budgetRow) Refill() time.Time {
+	_, end := budget.Period(b.Spec.Period).Around(time.Now())
+	return end
+}
+
+// Tags returns the selector as key=value, sorted.
+func (b budgetRow) Tags() (tags []string) {
+	for _, key := range slices.Sorted(maps.Keys(b.Spec.Selector)) {
+		tags = append(tags, key+"="+string(b.Spec.Selector[key]))
+	}
+	return tags
+}
+
+// stopping returns the Budgets that are spent for every principal.
+func stopping(budgets []budgetRow) []budgetRow {
+	return slices.DeleteFunc(slices.Clone(budgets), func(b budgetRow) bool { return len(b.Spec.Principals) > 0 || b.State().Tone != "bad" })
+}
+
+// covered reports whether any of budgets covers p.
+func covered(p *client.Proxy, budgets []budgetRow) bool {
+	return slices.ContainsFunc(budgets, func(b budgetRow) bool { return b.covers(p) })
+}
+
+func (b budgetRow) covers(p *client.Proxy) bool {
+	if b.Namespace != p.Namespace {
+		return false
+	}
+	for key, value := range b.Spec.Selector {
+		if got, has := p.Attributes[key]; !has || got != string(value) {
+			return false
+		}
+	}
+	return true
+}
+
+func (b budgetRow) findings(link string) (found []finding) {
+	period := "today’s"
+	if b.Spec.Period == v1alpha1.BudgetPeriodMonth {
+		period = "this month’s"
+	}
+	switch tone := b.State().Tone; tone {
+	case "bad":
+		cause := fmt.Sprintf("The traffic that it covers is stopped for %s, unless you raise its limit of %s.", left(b.Refill()), b.Limit)
+		found = append(found, finding{tone, fmt.Sprintf("All of %s budget %s is spent", period, b.Name), cause, link})
+	case "warn":
+		cause := fmt.Sprintf("It has counted %s of %s, and refills in %s.", b.Spent, b.Limit, left(b.Refill()))
+		found = append(found, finding{tone, fmt.Sprintf("%d%% of %s budget %s is spent", b.Percent, period, b.Name), cause, link})
+	}
+	for _, c := range b.Problems() {
+		found = append(found, finding{"warn", "Budget " + b.Name + ": " + c.Reason, c.Message, link})
+	}
+	return found
+}

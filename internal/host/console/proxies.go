@@ -1,0 +1,178 @@
+package console
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// badge is a state, and the tone that the style sheet shows it in: ok, warn, bad or idle.
+type badge struct{ Label, Tone string }
+
+var (
+	stateAvailable = badge{"Available", "ok"}
+	stateCooldown  = badge{"Cooldown", "warn"}
+	stateStarting  = badge{"Starting", "idle"}
+	stateCordoned  = badge{"Cordoned", "idle"}
+	stateDraining  = badge{"Draining", "idle"}
+	stateUnhealthy = badge{"Unhealthy", "bad"}
+	stateFailed    = badge{"Failed", "bad"}
+)
+
+// stateOf ignores cooldowns.
+func stateOf(p *client.Proxy) badge {
+	switch why := fleet.Withheld(p.Unavailable); {
+	case why == fleet.WithheldNot:
+		return stateAvailable
+	case why == fleet.WithheldDeleting, why == fleet.WithheldDraining:
+		return stateDraining
+	case why == fleet.WithheldCordoned:
+		return stateCordoned
+	case p.Phase == string(v1alpha1.PhaseFailed):
+		return stateFailed
+	case why == fleet.WithheldUnavailable, why == fleet.WithheldUnprobed:
+		return stateStarting
+	}
+	return stateUnhealthy
+}
+
+// proxyRow is a proxy with what the other feeds know about it.
+type proxyRow struct {
+	*client.Proxy
+	// Key is namespace/name.
+	Key       string
+	State     badge
+	Usage     client.Usage
+	Cooldowns []client.Cooldown
+}
+
+func proxyRows(v *view) []*proxyRow {
+	proxies, usage := fromAPI(v, v.c.feeds.proxies), fromAPI(v, v.usage().byProxy)
+	cooldowns := map[string][]client.Cooldown{}
+	for _, cd := range fromAPI(v, v.c.feeds.cooldowns) {
+		key := cd.Namespace + "/" + cd.Name
+		cooldowns[key] = append(cooldowns[key], cd)
+	}
+	rows := make([]*proxyRow, len(proxies))
+	for i := range proxies {
+		p := &proxies[i]
+		key := p.Namespace + "/" + p.Name
+		rows[i] = &proxyRow{Proxy: p, Key: key, State: stateOf(p), Usage: usage[key], Cooldowns: cooldowns[key]}
+		if rows[i].State == stateAvailable && len(cooldowns[key]) > 0 {
+			rows[i].State = stateCooldown
+		}
+	}
+	return rows
+}
+
+// Bytes counts both directions.
+func (r *proxyRow) Bytes() int64 { return r.Usage.BytesUp + r.Usage.BytesDown }
+
+// Tags returns the attributes as key=value and the choices as key=value|value, sorted.
+func (r *proxyRow) Tags() (tags []string) {
+	for _, key := range slices.Sorted(maps.Keys(r.Attributes)) {
+		tags = append(tags, key+"="+r.Attributes[key])
+	}
+	choices := selectable(r.Proxy)
+	for _, key := range slices.Sorted(maps.Keys(choices)) {
+		tags = append(tags, key+"="+strings.Join(choices[key], "|"))
+	}
+	return tags
+}
+
+// selectable returns the choices of a rotating proxy, and nil for any other.
+func selectable(p *client.Proxy) policy.Choices {
+	if p.Rotating == nil {
+		return nil
+	}
+	return p.Rotating.Choices
+}
+
+// satisfies reports whether the selector key=value matches p, by an attribute or by a choice.
+func satisfies(p *client.Proxy, key, value string) bool {
+	got, has := p.Attributes[key]
+	return has && got == value || selectable(p).Admits(key, value)
+}
+
+// matches reports whether r fits every term: key=value is an exact attribute, choice, group, namespace or provider, and anything else is part of any name.
+func (r *proxyRow) matches(terms []string) bool {
+	return !slices.ContainsFunc(terms, func(term string) bool {
+		if key, value, exact := strings.Cut(term, "="); exact {
+			return !satisfies(r.Proxy, key, value) && r.Group != key+"/"+value && (key != "namespace" || r.Namespace != value) && (key != "provider" || r.Provider != value)
+		}
+		term = strings.ToLower(term)
+		contains := func(text string) bool { return strings.Contains(strings.ToLower(text), term) }
+		for _, value := range r.Attributes {
+			if contains(value) {
+				return false
+			}
+		}
+		for _, values := range selectable(r.Proxy) {
+			if slices.ContainsFunc(values, contains) {
+				return false
+			}
+		}
+		return !slices.ContainsFunc([]string{r.Key, r.ExitAddress, r.IP, r.Provider}, contains)
+	})
+}
+
+// inState reports whether r passes the filter for a state. A proxy in cooldown is also available, as it is on the overview.
+func (r *proxyRow) inState(wanted string) bool {
+	return wanted == "" || strings.EqualFold(wanted, r.State.Label) || r.State == stateCooldown && strings.EqualFold(wanted, stateAvailable.Label)
+}
+
+type stateFilter struct {
+	badge
+	Count int
+}
+
+func proxiesPage(v *view) any {
+	rows, terms := proxyRows(v), strings.Fields(clip(v.Query.Get("q")))
+	known := len(rows)
+	rows = slices.DeleteFunc(rows, func(r *proxyRow) bool { return !r.matches(terms) })
+	found, counts, wanted := len(rows), map[badge]int{}, v.Query.Get("state")
+	for _, r := range rows {
+		counts[r.State]++
+	}
+	counts[stateAvailable] += counts[stateCooldown]
+	var filters []stateFilter
+	for _, state := range []badge{stateAvailable, stateCooldown, stateUnhealthy, stateFailed, stateStarting, stateCordoned, stateDraining} {
+		if counts[state] > 0 || strings.EqualFold(state.Label, wanted) {
+			filters = append(filters, stateFilter{state, counts[state]})
+		}
+	}
+	rows = slices.DeleteFunc(rows, func(r *proxyRow) bool { return !r.inState(wanted) })
+	sortProxies(rows, v.Query.Get("sort"))
+	return map[string]any{"Known": known, "Found": found, "Filters": filters, "Page": pageOf(v, "page", rows, rowsPerPage)}
+}
+
+// sortProxies sorts by a column, downwards if its name has a minus in front, and then by namespace and name.
+func sortProxies(rows []*proxyRow, order string) {
+	column, down := strings.CutPrefix(order, "-")
+	compare := map[string]func(a, b *proxyRow) int{
+		"name":      func(a, b *proxyRow) int { return cmp.Compare(a.Name, b.Name) },
+		"state":     func(a, b *proxyRow) int { return cmp.Compare(a.State.Label, b.State.Label) },
+		"exit":      func(a, b *proxyRow) int { return cmp.Compare(a.ExitAddress, b.ExitAddress) },
+		"tier":      func(a, b *proxyRow) int { return cmp.Compare(a.Tier, b.Tier) },
+		"latency":   func(a, b *proxyRow) int { return cmp.Compare(a.Latency, b.Latency) },
+		"leases":    func(a, b *proxyRow) int { return cmp.Compare(a.ActiveLeases, b.ActiveLeases) },
+		"open":      func(a, b *proxyRow) int { return cmp.Compare(a.OpenConnections, b.OpenConnections) },
+		"bytes":     func(a, b *proxyRow) int { return cmp.Compare(a.Bytes(), b.Bytes()) },
+		"cooldowns": func(a, b *proxyRow) int { return cmp.Compare(len(a.Cooldowns), len(b.Cooldowns)) },
+	}[column]
+	if compare == nil {
+		return
+	}
+	slices.SortFunc(rows, func(a, b *proxyRow) int {
+		if down {
+			return cmp.Or(compare(b, a), cmp.Compare(a.Key, b.Key))
+		}
+		return cmp.Or(compare(a, b), cmp.Compare(a.Key, b.Key))
+	})
+}

@@ -1,0 +1,200 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+type siteRow struct {
+	client.Usage
+	// Cooldowns counts those that name the site itself.
+	Cooldowns int
+	// Usable counts the exits that the gateway can use for the site, out of the Exits of all available proxies that no Budget has stopped.
+	Usable, Exits int
+	Blocked       []client.BlockedGroup
+	// Pacing has an entry for each namespace in which the site is paced, and for each paced section.
+	Pacing []client.PacedTarget
+	// Trouble is nil unless the site is in trouble now.
+	Trouble *siteTrouble
+	// hopeless says that the host has served no page to a broad crawl.
+	hopeless bool
+}
+
+// Queue returns the pacing with the longest wait, or nil if the site is not paced.
+func (s *siteRow) Queue() *client.PacedTarget {
+	if len(s.Pacing) == 0 {
+		return nil
+	}
+	return new(slices.MaxFunc(s.Pacing, func(a, b client.PacedTarget) int { return cmp.Compare(a.WaitSeconds, b.WaitSeconds) }))
+}
+
+// Tone says how bad the loss of exits is.
+func (s *siteRow) Tone() string {
+	switch {
+	case s.Usable == 0:
+		return "bad"
+	case 2*s.Usable <= s.Exits:
+		return "warn"
+	}
+	return "ok"
+}
+
+// Named is false for the row that stands for all sites beyond the operator's limits.
+func (s *siteRow) Named() bool { return s.Key != gatewayapi.Other }
+
+// sites joins traffic, cooldowns, blocked groups and pacing by target.
+type sites struct {
+	byHost    map[string]*siteRow
+	cooldowns []client.Cooldown
+	// Available proxies and their exits are numbered. exits counts the proxies of each exit, and exitOf has the exit of each proxy.
+	exits  []int
+	exitOf []int
+	// cooling has the available proxies in cooldown by target, and members those of each group that a site blocks.
+	cooling map[string][]int
+	members map[fleet.Group][]int
+}
+
+func readSites(v *view, proxies []client.Proxy) *sites {
+	s := &sites{members: map[fleet.Group][]int{}, cooldowns: fromAPI(v, v.c.feeds.cooldowns), cooling: map[string][]int{}}
+	traffic := fromAPI(v, v.usage().byTarget)
+	s.byHost = make(map[string]*siteRow, len(traffic)+len(s.cooldowns))
+	type name struct{ namespace, name string }
+	available, exits := make(map[name]int, len(proxies)), make(map[string]int, len(proxies))
+	for _, g := range fromAPI(v, v.c.feeds.blocked) {
+		row := s.row(g.Target)
+		row.Blocked = append(row.Blocked, g)
+		s.members[fleet.GroupWithID(g.Namespace, g.Group)] = []int{}
+	}
+	spent := stopping(peek(v, v.c.feeds.budgets).value)
+	for i := range proxies {
+		if p := &proxies[i]; p.Unavailable == "" && !covered(p, spent) {
+			exit, known := exits[p.ExitAddress]
+			if !known || p.ExitAddress == "" { // an unknown exit counts as one of its own
+				exit, s.exits = len(s.exits), append(s.exits, 0)
+				exits[p.ExitAddress] = exit
+			}
+			s.exits[exit]++
+			if group := groupOf(p); s.members[group] != nil {
+				s.members[group] = append(s.members[group], len(s.exitOf))
+			}
+			available[name{p.Namespace, p.Name}], s.exitOf = len(s.exitOf), append(s.exitOf, exit)
+		}
+	}
+	hopeless := diagnosis.HopelessHosts(maps.Values(traffic))
+	for _, u := range traffic {
+		s.row(u.Key).hopeless = hopeless[u.Key]
+		s.row(u.Key).Usage = u
+	}
+	for _, cd := range s.cooldowns {
+		if i, ok := available[name{cd.Namespace, cd.Name}]; ok {
+			s.cooling[cd.Target] = append(s.cooling[cd.Target], i)
+		}
+		if cd.Target != "" {
+			s.row(cd.Target).Cooldowns++
+		}
+	}
+	for _, p := range fromAPI(v, v.c.feeds.paced) {
+		if v.c.shows(p.Namespace) {
+			row := s.row(p.Target)
+			row.Pacing = append(row.Pacing, p)
+		}
+	}
+	for host, trouble := range fromAPI(v, v.c.feeds.troubled).byHost {
+		s.row(host).Trouble = trouble
+	}
+	return s
+}
+
+// row returns the row of a host, which it adds if there is none.
+func (s *sites) row(host string) *siteRow {
+	if s.byHost[host] == nil {
+		s.byHost[host] = &siteRow{Usage: client.Usage{Key: host}}
+	}
+	return s.byHost[host]
+}
+
+// sorted returns the sites that block a group first, then those with the most cooldowns, and then the busiest.
+func (s *sites) sorted() []*siteRow {
+	return slices.SortedFunc(maps.Values(s.byHost), func(a, b *siteRow) int {
+		return cmp.Or(cmp.Compare(len(b.Blocked), len(a.Blocked)), cmp.Compare(b.Cooldowns, a.Cooldowns), cmp.Compare(b.Connections, a.Connections), cmp.Compare(a.Key, b.Key))
+	})
+}
+
+// countExits fills in Usable and Exits. Like the gateway, it skips blocked groups, and applies the cooldowns for a site, for its parent
+// domains and for all sites.
+func (s *sites) countExits(rows []*siteRow) []*siteRow {
+	free, seen := make([]int, len(s.exits)), make([]bool, len(s.exitOf))
+	for _, row := range rows {
+		copy(free, s.exits)
+		clear(seen)
+		row.Usable, row.Exits = len(s.exits), len(s.exits)
+		exclude := func(proxies []int) {
+			for _, proxy := range proxies {
+				if exit := s.exitOf[proxy]; !seen[proxy] {
+					if seen[proxy], free[exit] = true, free[exit]-1; free[exit] == 0 {
+						row.Usable--
+					}
+				}
+			}
+		}
+		for target := range (policy.Target{Host: row.Key}).Names() {
+			exclude(s.cooling[target])
+		}
+		for _, g := range row.Blocked {
+			exclude(s.members[fleet.GroupWithID(g.Namespace, g.Group)])
+		}
+	}
+	return rows
+}
+
+// cooldownsWhere returns the cooldowns whose target keep accepts, the longest first.
+func (s *sites) cooldownsWhere(keep func(target string) bool) (kept []*client.Cooldown) {
+	for i := range s.cooldowns {
+		if keep(s.cooldowns[i].Target) {
+			kept = append(kept, &s.cooldowns[i])
+		}
+	}
+	slices.SortFunc(kept, func(a, b *client.Cooldown) int {
+		return cmp.Or(b.Until.Compare(a.Until), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Target, b.Target))
+	})
+	return kept
+}
+
+func (c *Console) listBlockedGroups(ctx context.Context) ([]client.BlockedGroup, error) {
+	groups, err := c.o.API.BlockedGroups(ctx)
+	return slices.DeleteFunc(groups, func(g client.BlockedGroup) bool { return !c.shows(g.Namespace) }), err
+}
+
+func sitesPage(v *view) any {
+	s, search := readSites(v, fromAPI(v, v.c.feeds.proxies)), strings.ToLower(strings.TrimSpace(v.Query.Get("q")))
+	page := pageOf(v, "page", slices.DeleteFunc(s.sorted(), func(r *siteRow) bool { return !strings.Contains(r.Key, search) }), 25)
+	s.countExits(page.Rows)
+	cooldowns := s.cooldownsWhere(func(target string) bool {
+		return strings.Contains(target, search) || policy.Target{Host: search}.CoveredBy(target)
+	})
+	var blocked []client.BlockedGroup
+	for _, g := range fromAPI(v, v.c.feeds.blocked) {
+		if strings.Contains(g.Target, search) {
+			blocked = append(blocked, g)
+		}
+	}
+	var troubled []*siteTrouble
+	for _, row := range page.Rows {
+		if row.Trouble != nil {
+			troubled = append(troubled, row.Trouble)
+		}
+	}
+	return map[string]any{
+		"Troubled": troubled, "NeverServed": fromAPI(v, v.c.feeds.troubled).neverServed,
+		"Sites": page, "Today": today(v, client.UsageBySite), "Blocked": pageOf(v, "blocked", blocked, 25), "Cooldowns": pageOf(v, "cooldowns", cooldowns, 25),
+	}
+}

@@ -1,0 +1,104 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// conclusions puts the gateways' findings into words, the gravest first. Of equal ones in several namespaces, the one with the latest stated
+// end counts, or else the oldest.
+func (d describer) conclusions() (clauses []string) {
+	order := []gatewayapi.Conclusion{
+		gatewayapi.Down, gatewayapi.RejectsClient, gatewayapi.Firewalls, gatewayapi.Bans, gatewayapi.Limits, gatewayapi.Failing,
+		gatewayapi.Testing, gatewayapi.Recovered, gatewayapi.Forbids, gatewayapi.Errs, gatewayapi.ClientsLeave,
+	}
+	rank := func(f client.SiteFinding) int { return slices.Index(order, gatewayapi.Conclusion(f.Conclusion)) }
+	findings := slices.SortedFunc(slices.Values(d.row.Findings), func(a, b client.SiteFinding) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Conclusion, b.Conclusion),
+			cmp.Compare(b.EndsInSeconds, a.EndsInSeconds), cmp.Compare(b.Seconds, a.Seconds))
+	})
+	type kind struct {
+		conclusion, section string
+		login               bool
+	}
+	said := map[kind]bool{}
+	for _, f := range findings {
+		if k := (kind{f.Conclusion, f.Section, f.Login}); !said[k] && !d.outdated(f) {
+			said[k] = true
+			clauses = append(clauses, d.conclusion(f))
+		}
+	}
+	return clauses
+}
+
+// conclusionNames leaves out a test that is still under way.
+func (d describer) conclusionNames() (names []string) {
+	for _, f := range d.row.Findings {
+		if f.Conclusion != string(gatewayapi.Testing) {
+			names = append(names, f.Conclusion+f.Section)
+		}
+	}
+	for _, g := range d.row.BlockedGroups {
+		names = append(names, "blocks "+g.Namespace+"/"+g.Group)
+	}
+	for _, g := range d.row.BannedGroups {
+		names = append(names, "has banned "+g)
+	}
+	return names
+}
+
+// outdated reports whether f says that the site is down, although another gateway or namespace has since seen the site come back.
+func (d describer) outdated(f client.SiteFinding) bool {
+	return f.Conclusion == string(gatewayapi.Down) && slices.ContainsFunc(d.row.Findings, func(other client.SiteFinding) bool {
+		return other.Conclusion == string(gatewayapi.Recovered) && other.Seconds < f.Seconds
+	})
+}
+
+func (d describer) conclusion(f client.SiteFinding) string {
+	sign := forSection(f.Section) + note(f.Sign)
+	exits := "some exits"
+	if f.PausedExits > 0 {
+		exits = counted(f.PausedExits, "exit", "exits")
+	}
+	switch gatewayapi.Conclusion(f.Conclusion) {
+	case gatewayapi.Down:
+		return "has been down for " + span(f.Seconds) + sign
+	case gatewayapi.Failing:
+		return "has kept failing through " + exits + " for " + span(f.Seconds) + sign + ", which the gateway pauses"
+	case gatewayapi.Testing:
+		return "has refused " + exits + " for " + span(f.Seconds) + sign + ", and the gateway tests whether that lasts"
+	case gatewayapi.Recovered:
+		return "came back " + span(f.Seconds) + " ago, after rejecting every exit" + sign
+	case gatewayapi.Limits:
+		return d.limit(f)
+	case gatewayapi.ClientsLeave:
+		return clientsLeave(f)
+	case gatewayapi.UnknownPage, gatewayapi.RuleMatchesAll: // Site.Warnings has them.
+		return ""
+	case gatewayapi.NeverServed:
+		return "has served no page"
+	case gatewayapi.Bans:
+		return cmp.Or(d.pagesPerBan(), "bans addresses") + sign
+	case gatewayapi.Firewalls:
+		return "firewalls banned addresses" + sign
+	case gatewayapi.Forbids:
+		return "forbids some URLs" + sign + " through exits that work"
+	case gatewayapi.Errs:
+		return "fails for some URLs or at random" + sign
+	case gatewayapi.RejectsClient:
+		if f.Sign == site.OnlyHTTP2.Name {
+			return "speaks only HTTP/2, so inspected requests need " + mirror
+		}
+		return "challenges the crawler itself" + sign + ", so other exits do not help"
+	}
+	return "has the finding " + f.Conclusion + sign
+}
+
+// concluded reports whether a gateway has come to one of those conclusions.
+func (d describer) concluded(wanted ...gatewayapi.Conclusion) bool {
+	return slices.ContainsFunc(d.row.Findings, func(f client.SiteFinding) bool { return slices.Contains(wanted, gatewayapi.Conclusion(f.Conclusion)) })
+}

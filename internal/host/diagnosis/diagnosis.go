@@ -1,0 +1,124 @@
+// Package diagnosis says in words what a site does to a crawl, for epx and the console. It does no I/O. Its texts contain names that
+// others have chosen, so callers must escape them.
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// Site describes the recent traffic of one host.
+type Site struct {
+	Host string
+	// Behaviour says what the site does, without a subject, such as "limits the rate (503)". Effects says what that means for the crawl,
+	// and Evidence what the site has responded with. Each can be empty.
+	Behaviour, Effects, Evidence string
+	// Conclusions name what is known of the site, and do not change with its figures.
+	Conclusions []string
+	// Stalled says that the crawl stands still, or that its requests have waited for long.
+	Stalled bool
+	// ClientsLeave says that clients time out in the site's queue, which only their owner can change.
+	ClientsLeave bool
+	// Warnings are not a part of Behaviour.
+	Warnings []Warning
+}
+
+// NeedsAttention reports whether the site is worth a notification.
+func (s Site) NeedsAttention() bool { return s.Stalled || s.ClientsLeave || len(s.Warnings) > 0 }
+
+// Describe takes a row of the activity by site. shorten drops a namespace that needs no mention from NAMESPACE/NAME.
+func Describe(row *client.ActivityRow, shorten func(string) string) Site {
+	d := describer{row: row, shorten: shorten}
+	if row.Inspected != nil {
+		d.seen = *row.Inspected
+	}
+	s := Site{
+		Host:         row.Key,
+		Behaviour:    join(append(d.conclusions(), d.deadHost(), d.blockedGroups(), d.bannedGroups(), d.banRate())...),
+		Effects:      join(d.bans(), d.blockedRequests(), d.refusals(), d.cooldowns(), d.pace(), d.oneExit(), d.tier(), d.unserved(), d.noWholePage(), d.waits(), d.handshake()),
+		Evidence:     Evidence(row),
+		Conclusions:  d.conclusionNames(),
+		Stalled:      d.standsStill() || d.longestWait() >= longWait,
+		ClientsLeave: d.concluded(gatewayapi.ClientsLeave),
+		Warnings:     Warnings(row.Findings),
+	}
+	if d.concluded(gatewayapi.RuleMatchesAll) { // The other conclusions rest on that rule.
+		s.Behaviour = ""
+		s.Effects = join(d.cooldowns(), d.tier(), d.waits())
+	}
+	return s
+}
+
+// Summary joins the warnings, the behaviour and the effects. It is empty if nothing slows the crawl down or makes it expensive.
+func (s Site) Summary() string {
+	var clauses []string
+	for _, w := range s.Warnings {
+		clauses = append(clauses, w.Behaviour())
+	}
+	return join(append(clauses, s.Behaviour, s.Effects)...)
+}
+
+// Sentence is Summary with the host as its subject, and without a full stop.
+func (s Site) Sentence() string {
+	switch {
+	case s.Behaviour != "", len(s.Warnings) > 0:
+		return s.Host + " " + s.Summary()
+	case s.Effects != "":
+		return s.Host + ": " + s.Effects
+	}
+	return ""
+}
+
+// Evidence counts the rejected tries and the control requests of any row. It is empty if there were none.
+func Evidence(row *client.ActivityRow) string {
+	var signs []string
+	for _, r := range row.Rejections {
+		signs = append(signs, fmt.Sprintf("%d with %s", r.Tries, r.Sign))
+	}
+	var rejected, controls string
+	if len(signs) > 0 {
+		rejected = "rejected tries: " + strings.Join(signs, ", ")
+	}
+	if i := row.Inspected; i != nil && i.Controls > 0 {
+		controls = counted(i.Controls, "control request", "control requests")
+	}
+	return join(rejected, controls)
+}
+
+// InTrouble reports whether a site has a finding, requests that wait for more than their turn, or a group that it has banned.
+// So is one that may refuse the gateway's handshake. A host that a broad crawl has given up is not, because NeverServed covers it.
+func InTrouble(row *client.ActivityRow) bool {
+	if row.NeverServed {
+		return false
+	}
+	return len(row.Findings)+len(row.Waiting)+len(row.BannedGroups) > 0 || mayRefuseHandshake(row)
+}
+
+// InNamespace returns row without the findings and groups of other namespaces. An empty namespace selects all.
+func InNamespace(row client.ActivityRow, namespace string) client.ActivityRow {
+	if namespace == "" {
+		return row
+	}
+	foreign := func(group string) bool { return !strings.HasPrefix(group, namespace+"/") }
+	row.Findings = slices.DeleteFunc(slices.Clone(row.Findings), func(f client.SiteFinding) bool { return f.Namespace != namespace })
+	row.Pacing = slices.DeleteFunc(slices.Clone(row.Pacing), func(p client.PacedTarget) bool { return p.Namespace != namespace })
+	row.BlockedGroups = slices.DeleteFunc(slices.Clone(row.BlockedGroups), func(b client.BlockedGroup) bool { return b.Namespace != namespace })
+	row.BannedGroups = slices.DeleteFunc(slices.Clone(row.BannedGroups), foreign)
+	return row
+}
+
+// describer has one method for each clause, which is empty if it does not apply.
+type describer struct {
+	row *client.ActivityRow
+	// seen is zero if nothing was inspected.
+	seen    client.InspectedActivity
+	shorten func(string) string
+}
+
+func join(clauses ...string) string {
+	return strings.Join(slices.DeleteFunc(clauses, func(text string) bool { return text == "" }), "; ")
+}

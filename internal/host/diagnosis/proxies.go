@@ -1,0 +1,55 @@
+package diagnosis
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// mostNamedProxies bounds the proxies in one line.
+const mostNamedProxies = 3
+
+// traits has the words for each trait, the most serious first.
+var traits = []struct {
+	trait             gatewayapi.ProxyTrait
+	one, many, remark string
+}{
+	{trait: gatewayapi.Forging, one: "proxy forges certificates", many: "proxies forge certificates"},
+	{trait: gatewayapi.Flaky, one: "proxy is flaky", many: "proxies are flaky"},
+	{trait: gatewayapi.Slow, one: "proxy is slow", many: "proxies are slow"},
+	{
+		trait: gatewayapi.Rotating, one: "proxy rotates", many: "proxies rotate",
+		remark: "the gateway treats each connection as an exit, and --rotating states this from the start",
+	},
+}
+
+// Proxies returns a line for each known trait among the findings. shorten is as in Describe.
+func Proxies(findings []client.ProxyFinding, shorten func(string) string) (lines []string) {
+	byTrait := map[string][]string{}
+	for _, f := range findings {
+		byTrait[f.Trait] = append(byTrait[f.Trait], proxyName(f, shorten))
+	}
+	for _, words := range traits {
+		names := byTrait[string(words.trait)]
+		if len(names) == 0 {
+			continue
+		}
+		line := counted(len(names), words.one, words.many) + ": " + strings.Join(names[:min(len(names), mostNamedProxies)], ", ")
+		if more := len(names) - mostNamedProxies; more > 0 {
+			line += fmt.Sprintf(" and %d more", more)
+		}
+		lines = append(lines, join(line, words.remark))
+	}
+	return lines
+}
+
+// proxyName begins with the address, because the name of a listed proxy is a hash that its list does not contain.
+func proxyName(f client.ProxyFinding, shorten func(string) string) string {
+	name := shorten(f.Namespace + "/" + f.Name)
+	if f.Address == "" {
+		return name
+	}
+	return f.Address + " (" + name + ")"
+}

@@ -1,0 +1,271 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// rule names the rule behind the banned responses, unless a conclusion has its own sign.
+func (d describer) rule() string {
+	if len(d.row.Findings) > 0 {
+		return ""
+	}
+	return note(d.seen.Rule)
+}
+
+// deadHost is for a site whose requests all fail, before a gateway has a finding about it.
+func (d describer) deadHost() string {
+	row := d.row
+	if len(row.Findings) > 0 || len(row.Rejections) == 0 || row.Failures == 0 || row.Failures < row.Requests {
+		return ""
+	}
+	if incomplete(row) > 0 { // The site responds, so its rejections do not explain the failures.
+		return ""
+	}
+	return "fails every request" + note(row.Rejections[0].Sign)
+}
+
+func (d describer) blockedGroups() string {
+	blocked := d.row.BlockedGroups
+	if len(blocked) == 0 {
+		return ""
+	}
+	names := d.groupNames(blocked[0].Namespace+"/"+blocked[0].Group, len(blocked))
+	if len(d.openGroups()) == 0 {
+		return "blocks every address of " + names + d.rule() + ", and no other group serves it"
+	}
+	return "blocks " + names + d.rule()
+}
+
+const mirror = "mirror (epx run --mirror, or spec.mirror in a Site)"
+
+// mayRefuseHandshake reports whether a site has served no page, and refuses the tries for which it sees the gateway's handshake.
+func mayRefuseHandshake(row *client.ActivityRow) bool {
+	const enough = 8 // two requests with all their tries
+	seen := row.Inspected
+	if seen == nil || seen.OK > 0 || !row.LastPageAt.IsZero() || seen.UnmirroredRefusals == 0 || incomplete(row) > 0 {
+		return false
+	}
+	forbids := describer{row: row}.concluded(gatewayapi.Forbids)
+	return len(row.BlockedGroups) > 0 || seen.UnmirroredRefusals >= enough && !forbids
+}
+
+func (d describer) handshake() string {
+	if !mayRefuseHandshake(d.row) {
+		return ""
+	}
+	return "it may refuse the gateway's handshake, so try " + mirror
+}
+
+// bannedGroups leaves out those that are blocked too.
+func (d describer) bannedGroups() string {
+	banned := slices.DeleteFunc(slices.Clone(d.row.BannedGroups), d.blocks)
+	if len(banned) == 0 {
+		return ""
+	}
+	return "has banned every exit of " + d.groupNames(banned[0], len(banned))
+}
+
+func (d describer) blocks(group string) bool {
+	return slices.ContainsFunc(d.row.BlockedGroups, func(b client.BlockedGroup) bool { return b.Namespace+"/"+b.Group == group })
+}
+
+// openGroups returns the groups that carry a site's requests and that it does not block.
+func (d describer) openGroups() []client.GroupActivity {
+	return slices.DeleteFunc(slices.Clone(d.row.Groups), func(g client.GroupActivity) bool { return g.Requests == 0 || d.blocks(g.Group) })
+}
+
+// bannablePages leaves out those of vendors, whose exits are replaced without a ban.
+func (d describer) bannablePages() int64 {
+	pages := d.seen.OK
+	for _, g := range d.row.Groups {
+		if g.Rotating {
+			pages -= g.Requests
+		}
+	}
+	return pages
+}
+
+func (d describer) pagesPerBan() string {
+	if d.row.PagesPerBan <= 0 || len(d.row.BlockedGroups) > 0 {
+		return ""
+	}
+	return "bans an exit about every " + counted(d.row.PagesPerBan, "page", "pages")
+}
+
+// banRate is for bans about which no gateway has a finding, such as those of an older one.
+func (d describer) banRate() string {
+	rate := d.pagesPerBan()
+	if rate == "" || d.row.Bans == 0 || d.concluded(gatewayapi.Bans, gatewayapi.Firewalls) {
+		return ""
+	}
+	return rate + d.rule()
+}
+
+func (d describer) bans() string {
+	switch {
+	case d.row.Bans == 0 || len(d.row.BlockedGroups) > 0:
+		return ""
+	case d.banRate() != "":
+		return counted(d.row.Bans, "ban", "bans")
+	}
+	return counted(d.row.Bans, "ban", "bans") + d.rule()
+}
+
+// blockedRequests says how many of the site's rejections reach the crawler. Without a finding or a ban, it also guesses their cause.
+func (d describer) blockedRequests() string {
+	seen := d.seen
+	ended := func(requests int64, how string) string {
+		if requests <= 0 {
+			return ""
+		}
+		return Share(float64(requests)/float64(seen.OK+seen.Banned+seen.RateLimited+seen.ServerErrors+incomplete(d.row))) + " of the requests " + how
+	}
+	switch {
+	case len(d.row.Findings) > 0 || seen.Forbidden+seen.ServerErrors > 0:
+		return join(ended(seen.Forbidden, "are for forbidden URLs"), ended(seen.Banned-seen.Forbidden+seen.RateLimited, "end blocked"),
+			ended(seen.ServerErrors, "end with a server error"))
+	case d.row.Bans > 0 || len(d.row.BlockedGroups) > 0:
+		return ""
+	case seen.Banned > 0 && (d.bannablePages() <= 0 || d.row.ExitsInCooldown > 0):
+		return ended(seen.Banned, "end blocked"+d.rule())
+	case seen.Banned > 0:
+		return ended(seen.Banned, "end blocked"+d.rule()+" but no exit is banned, so those URLs are probably forbidden")
+	case seen.BannedShare > 0:
+		return Share(seen.BannedShare) + " of the tries are blocked" + d.rule() + " and sent again through another exit"
+	}
+	return ""
+}
+
+func (d describer) cooldowns() string {
+	if d.row.ExitsInCooldown == 0 {
+		return ""
+	}
+	return counted(d.row.ExitsInCooldown, "exit is", "exits are") + " in cooldown"
+}
+
+func (d describer) pace() string {
+	var rates []string
+	for _, p := range d.row.Pacing {
+		if delay := CrawlDelay(p); delay != "" {
+			rates = append(rates, "the Crawl-delay of "+delay+" in its robots.txt")
+		}
+		if p.Total != "" {
+			rates = append(rates, "a stated "+p.Total+" in total")
+		}
+		if p.PerExit != "" {
+			rates = append(rates, "a stated "+p.PerExit+" per exit")
+		}
+		if learned := LearnedRate(p); learned != "" {
+			rates = append(rates, "a learned "+learned+" per exit"+forSection(p.Section)+sectionQueue(p))
+		}
+	}
+	switch {
+	case len(rates) > 0:
+		return "paced at " + strings.Join(rates, " and ")
+	case d.seen.RateLimitedShare > 0 && len(d.row.Findings) == 0:
+		return Share(d.seen.RateLimitedShare) + " of the tries are rate limited"
+	}
+	return ""
+}
+
+func sectionQueue(p client.PacedTarget) string {
+	if p.Section == "" || p.Waiting == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (%d queued)", p.Waiting)
+}
+
+// oneExit is for a crawl that a rate per exit holds back while it uses a single exit, which is usually because it has a single session.
+func (d describer) oneExit() string {
+	heldBack := func(p client.PacedTarget) bool { return p.Waiting > 0 && (p.PerExit != "" || LearnedRate(p) != "") }
+	rotating := func(g client.GroupActivity) bool { return g.Rotating }
+	if d.row.OnlyProxy == "" || d.limitsLogin() || !slices.ContainsFunc(d.row.Pacing, heldBack) || slices.ContainsFunc(d.row.Groups, rotating) {
+		return ""
+	}
+	return "all requests use the proxy " + d.shorten(d.row.OnlyProxy) + ", so run several sessions if they share one, or else add exits"
+}
+
+// CrawlDelay returns a time such as 2s, 1m30s or 24h. It is empty if there is none.
+func CrawlDelay(p client.PacedTarget) string {
+	if p.CrawlDelaySeconds <= 0 {
+		return ""
+	}
+	text := time.Duration(p.CrawlDelaySeconds * float64(time.Second)).Round(time.Millisecond).String()
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(text)
+}
+
+func (d describer) refusals() string {
+	if d.row.Refused == 0 {
+		return ""
+	}
+	return counted(d.row.Refused, "request was", "requests were") + " refused by a Site, robots.txt or a token's hosts"
+}
+
+// LearnedRate returns a rate such as 4.6/s or 30/m. It is empty if there is none, or if it has grown beyond a stated one, which then limits
+// the site.
+func LearnedRate(p client.PacedTarget) string {
+	learned, err := site.ParseRate(p.LearnedPerExit)
+	if err != nil {
+		return ""
+	}
+	for _, text := range []string{p.PerExit, p.Total} {
+		if stated, err := site.ParseRate(text); err == nil && stated.PerSecond() <= learned.PerSecond() {
+			return ""
+		}
+	}
+	if learned.PerSecond() < 1 {
+		return p.LearnedPerExit
+	}
+	return strings.TrimSuffix(fmt.Sprintf("%.1f", learned.PerSecond()), ".0") + "/s"
+}
+
+// tier names the busiest group of the highest tier in use, if the site has moved up to it or it is a vendor.
+func (d describer) tier() string {
+	row, open := d.row, d.openGroups()
+	if len(open) == 0 {
+		return ""
+	}
+	top := slices.MaxFunc(open, func(a, b client.GroupActivity) int { return a.Tier - b.Tier })
+	kind, name := GroupName(top.Group, d.shorten)
+	group := "the " + kind + " " + name
+	switch {
+	case top.Rotating && kind == "proxy":
+		group = "the vendor " + name
+	case top.Rotating: // The name is that of a list, and not that of a vendor.
+		group = "rotating proxies (" + kind + " " + name + ")"
+	}
+	lower := slices.ContainsFunc(row.Groups, func(g client.GroupActivity) bool { return g.Tier < top.Tier })
+	share := Share(float64(top.Requests) / float64(max(row.Requests, 1)))
+	switch {
+	case lower || top.Tier > 0 && len(row.BlockedGroups)+row.ExitsInCooldown > 0:
+		return fmt.Sprintf("%s of the requests have moved up to tier %d, %s", share, top.Tier, group)
+	case top.Rotating && top.Requests >= row.Requests:
+		return "all requests use " + group
+	case top.Rotating:
+		return share + " of the requests use " + group
+	}
+	return ""
+}
+
+// SeeFailedRequests is the advice in a Site's Effects that needs a running gateway.
+const SeeFailedRequests = " (epx requests --result failed says why)"
+
+// unserved counts the requests that no group has carried.
+func (d describer) unserved() string {
+	const mostListed = 8
+	unserved := d.row.Requests
+	for _, g := range d.row.Groups {
+		unserved -= g.Requests
+	}
+	if unserved <= 0 || len(d.row.Groups) >= mostListed {
+		return ""
+	}
+	return counted(unserved, "request", "requests") + " failed before a try" + SeeFailedRequests
+}

@@ -1,0 +1,72 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// A wait of longWait seconds needs attention. A crawl without pages stands still after stillWait, which the short pauses for a dead host
+// do not reach.
+const longWait, stillWait = 10, 5
+
+// Waiting counts the requests of a site that wait for their turn or for anything else.
+func Waiting(row *client.ActivityRow) (requests int64) {
+	for _, p := range row.Pacing {
+		requests += p.Waiting
+	}
+	for _, w := range row.Waiting {
+		requests += w.Requests
+	}
+	return requests
+}
+
+func (d describer) longestWait() (seconds float64) {
+	for _, w := range d.row.Waiting {
+		seconds = max(seconds, w.WaitSeconds)
+	}
+	return seconds
+}
+
+// standsStill reports whether the crawl asks this host for pages and gets none, because the gateway has nothing to send them through.
+func (d describer) standsStill() bool {
+	if d.row.PerSecond > 0 {
+		return false
+	}
+	// A request that has waited in vain fails, and the wait of the next one starts at zero.
+	stuck := slices.ContainsFunc(d.row.Waiting, func(w client.WaitingRequests) bool { return w.Cause != string(gatewayapi.ForPause) })
+	return d.longestWait() >= stillWait || d.row.Failures > 0 && (stuck || len(d.row.BannedGroups) > 0)
+}
+
+// waits says what requests wait for, apart from their turn.
+func (d describer) waits() string {
+	var waits []string
+	for _, w := range d.row.Waiting {
+		waits = append(waits, fmt.Sprintf("%s waited up to %s for %s", counted(w.Requests, "request has", "requests have"), span(w.WaitSeconds), awaited(w.Cause)))
+	}
+	text := strings.Join(waits, ", and ")
+	switch {
+	case !d.standsStill(), d.row.OthersServe, d.row.NeverServed:
+		return text
+	case text == "":
+		return "the crawl stands still"
+	}
+	return "the crawl stands still: " + text
+}
+
+func awaited(cause string) string {
+	switch gatewayapi.WaitCause(cause) {
+	case gatewayapi.ForPause:
+		return "a pause to end"
+	case gatewayapi.ForExit:
+		return "a usable exit"
+	case gatewayapi.ForBudget:
+		return "a Budget"
+	case gatewayapi.ForOperator:
+		return "the operator"
+	}
+	return cause
+}

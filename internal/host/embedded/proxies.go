@@ -1,0 +1,90 @@
+package embedded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+)
+
+const (
+	// After settleForOne, any working proxy is enough to begin with. After giveUpAfter, there is no more waiting for one.
+	settleForOne, giveUpAfter = 3 * time.Second, 20 * time.Second
+	// probeAgainAfter repeats the probes while none has passed, because their interval can be longer than the whole wait.
+	probeAgainAfter = 5 * time.Second
+	proxiesPoll     = 10 * time.Millisecond
+)
+
+// ErrNoProxies says that there is no proxy to wait for.
+var ErrNoProxies = errors.New("no proxy matches")
+
+// NoneWorksError says that no proxy has passed a probe in time.
+type NoneWorksError struct {
+	Failures
+}
+
+func (e *NoneWorksError) Error() string {
+	text := fmt.Sprintf("no proxy has passed its health check within %s", giveUpAfter)
+	if e.Failing == 0 {
+		return text
+	}
+	return fmt.Sprintf("%s; %d of %d failed like this: %s", text, e.Alike, e.Proxies, e.Message)
+}
+
+// AwaitProxies blocks until enough of the proxies that match selector work for a crawl to begin. Errors: ErrNoProxies, *NoneWorksError
+// and that of ctx.
+func (in *Instance) AwaitProxies(ctx context.Context, selector map[string]string) error {
+	if !in.o.KeepFailures {
+		defer in.probes.stop()
+	}
+	began := time.Now()
+	probedAt := began
+	for tick := time.Tick(proxiesPoll); ; {
+		proxies := in.uncordoned(selector)
+		switch waited := time.Since(began); {
+		case len(proxies) == 0:
+			return ErrNoProxies
+		case enough(proxies, waited):
+			return nil
+		case waited >= giveUpAfter:
+			return &NoneWorksError{in.probes.failuresOf(proxies)}
+		case time.Since(probedAt) >= probeAgainAfter:
+			probedAt = time.Now()
+			for _, p := range proxies {
+				in.engine.Health.ProbeSoon(p.Key)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-tick:
+		}
+	}
+}
+
+// Failures describes the proxies that match selector and have failed their last probe. It needs Options.KeepFailures.
+func (in *Instance) Failures(selector map[string]string) Failures {
+	return in.probes.failuresOf(in.uncordoned(selector))
+}
+
+func (in *Instance) uncordoned(selector map[string]string) []*fleet.Proxy {
+	return slices.DeleteFunc(in.engine.Fleet.Select("", selector), func(p *fleet.Proxy) bool { return p.Cordoned })
+}
+
+// enough reports whether a crawl may begin. With only the first proxy, it would meet that exit's limit or use a dearer tier at once.
+func enough(proxies []*fleet.Proxy, waited time.Duration) bool {
+	var all, working [policy.TopTier + 1]int
+	lowest := policy.TopTier
+	for _, p := range proxies {
+		all[p.Tier]++
+		if p.Withheld() == fleet.WithheldNot {
+			working[p.Tier]++
+		}
+		lowest = min(lowest, p.Tier)
+	}
+	return 2*working[lowest] >= all[lowest] || waited >= settleForOne && slices.Max(working[:]) > 0
+}

@@ -1,0 +1,63 @@
+package standalone
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/tools/clientcmd"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/console"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// ConsoleLink returns a new link that opens the console once.
+func (r *Running) ConsoleLink() string { return console.Link(r.Console, r.consoleKey) }
+
+// consoleKey signs the console's links. It is not the API's token, because crawlers have that and the console can change Kubernetes objects.
+func (s state) consoleKey() []byte { return []byte(s.KubeToken) }
+
+// kubeClient connects to the API server of epx up.
+func (s *supervisor) kubeClient() (kube.Client, error) {
+	config, err := clientcmd.BuildConfigFromFlags("", s.dir.Kubeconfig())
+	if err != nil {
+		return nil, err
+	}
+	config.QPS = -1
+	config.Timeout = time.Minute
+	scheme := runtime.NewScheme()
+	if err := errors.Join(corev1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
+		return nil, err
+	}
+	return kube.New(config, kube.Options{Scheme: scheme})
+}
+
+// startConsole serves the console at ConsoleListen or on a free loopback port until ctx ends. objects is nil without Kubernetes.
+func (s *supervisor) startConsole(ctx context.Context, objects kube.Client, api *client.Client) error {
+	o := console.Options{Key: s.state.consoleKey(), Kube: objects, API: api, EventLogs: s.dir.EventLogs()}
+	c, err := console.New(o)
+	if err != nil {
+		return err
+	}
+	listen := cmp.Or(s.ConsoleListen, netip.MustParseAddrPort(loopback(0)))
+	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", listen.String())
+	if err != nil {
+		return fmt.Errorf("starting the console: %w; choose another address with --console-listen", err)
+	}
+	s.running.Console = urlOf(boundAt(listen, l))
+	s.running.consoleKey = o.Key
+	go func() {
+		if err := c.Serve(ctx, l); err != nil {
+			fmt.Fprintln(s.Notes, "The console has stopped:", err)
+		}
+	}()
+	return nil
+}

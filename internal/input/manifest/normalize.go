@@ -1,0 +1,68 @@
+package manifest
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
+)
+
+// typedRate matches a rate as people write it, such as "10 / s" or "7/2 Seconds". A lone M is left out, because it may mean a month.
+var typedRate = regexp.MustCompile(`^\s*(\d+)\s*/\s*(\d*)\s*(?:(m)|(?i:(s)(?:ec|econds?)?|(m)(?:in|inutes?)|(h)(?:ours?)?))\s*$`)
+
+// NormalizeRate returns a rate in the form that the API takes, and any other text as it is.
+func NormalizeRate(text string) string {
+	if !typedRate.MatchString(text) {
+		return text
+	}
+	return strings.ToLower(typedRate.ReplaceAllString(text, "$1/$2$3$4$5$6"))
+}
+
+// normalize lets a file spell amounts, sizes, periods and rates as flags can. It leaves other values for the validation to reject.
+func normalize(o Object) {
+	spec := child(o.Object, "spec")
+	switch o.GetKind() {
+	case v1alpha1.KindBudget:
+		quoteNumbers(spec, "maxCost", "maxBytes")
+		rewrite(spec, "maxBytes", pricing.ParseSize)
+		rewrite(spec, "period", pricing.ParsePeriod)
+	case v1alpha1.KindSite:
+		rates := child(spec, "rateLimit")
+		for field, value := range rates {
+			if text, ok := value.(string); ok {
+				rates[field] = NormalizeRate(text)
+			}
+		}
+	case kindProxy:
+		quoteNumbers(child(spec, "price"), "perGB", "perHour")
+	case v1alpha1.KindProxyPool:
+		template := child(child(spec, "template"), "spec")
+		quoteNumbers(child(template, "price"), "perGB", "perHour")
+	}
+}
+
+// exactDigits is the number of decimal digits that always survive a float64.
+const exactDigits = 15
+
+// quoteNumbers turns numbers into strings, except for one that is so long that the parser may have rounded it.
+func quoteNumbers(fields map[string]any, names ...string) {
+	for _, name := range names {
+		switch number := fields[name].(type) {
+		case int64:
+			fields[name] = strconv.FormatInt(number, 10)
+		case float64:
+			if text := strconv.FormatFloat(number, 'f', -1, 64); len(text) <= exactDigits+len(".") {
+				fields[name] = text
+			}
+		}
+	}
+}
+
+func rewrite[T ~string](fields map[string]any, name string, parse func(string) (T, bool)) {
+	text, _ := fields[name].(string)
+	if value, ok := parse(text); ok {
+		fields[name] = string(value)
+	}
+}
