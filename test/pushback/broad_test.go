@@ -150,5 +150,8 @@ func TestSitesThatAreBegunTogetherLoseNoPageToALimitOnConnections(t *testing.T) 
 			return bounds{lost: otherHosts, rejected: 200}
 		}
 	}
-	cases{"429": with(status(429), 4, false), "one exit": with(status(429), 1, false), "sessions": with(status(429), 4, true)}.run(t, unchanged)
+	cases{
+		"429": with(status(429), 4, false), "one exit": with(status(429), 1, false), "sessions": with(status(429), 4, true),
+		"too few workers": with(status(502), 4, false), "a firewall": with(refused, 4, false),
+	}.run(t, unchanged)
 }

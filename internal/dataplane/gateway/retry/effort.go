@@ -73,7 +73,8 @@ func (s *State) tryBriefly(e *Event) (_ Action, goesOn bool) {
 		s.blocked.extra |= policy.Above(e.Tier)
 	}
 	if s.brief.tries < briefLimit(e) && !s.blocked.extra.Has(e.Tier) {
-		return Action{Step: Retry, AwaitFirstPage: blocks.MayBeLimit(e.Sign)}, true
+		// A busy host can turn requests away with any sign except a challenge.
+		return Action{Step: Retry, AwaitFirstPage: !e.Sign.Final}, true
 	}
 	// A host can refuse a whole network.
 	return Action{Step: Retry, MoveUp: true}, e.Rank.Effort == breadth.Brief && e.Rank.HasDearer && blocks.MayBeBan(e.Sign)
