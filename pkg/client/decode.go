@@ -173,6 +173,7 @@ type wireProxy struct {
 	OpenConnections     int               `json:"openConnections"`
 	Rotating            *Rotating         `json:"rotating"`
 	Failure             string            `json:"failure"`
+	FailureReason       string            `json:"failureReason"`
 	Exhausted           string            `json:"exhausted"`
 	Group               string            `json:"group"`
 	Tier                int               `json:"tier"`
@@ -207,7 +208,8 @@ func (w *wireProxy) proxy(at string) (Proxy, error) {
 		Attributes: w.Attributes, Phase: w.Phase, Healthy: w.Healthy, ExitAddress: w.ExitAddress,
 		ActiveLeases: w.ActiveLeases, MaxConcurrentLeases: w.MaxConcurrentLeases, Cordoned: w.Cordoned,
 		Unavailable: w.Unavailable, OpenConnections: w.OpenConnections, Rotating: w.Rotating, Exhausted: w.Exhausted, Failure: w.Failure,
-		Group: w.Group, Tier: w.Tier, Price: w.Price, Certificate: w.Certificate,
+		FailureReason: w.FailureReason,
+		Group:         w.Group, Tier: w.Tier, Price: w.Price, Certificate: w.Certificate,
 	}
 	if w.URL == "" && w.Scheme == "socks5" && w.IP != "" { // lists omit SOCKS5 URLs, which older clients would reject
 		p.URL = "socks5://" + net.JoinHostPort(w.IP, strconv.Itoa(w.Port))

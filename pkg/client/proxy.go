@@ -48,8 +48,11 @@ type Proxy struct {
 	// Exhausted is the health probe's message while the account at the proxy vendor has run out of credit or quota. Otherwise it is
 	// empty.
 	Exhausted string
-	// Failure is the health probe's message while the proxy is Unhealthy. Otherwise it is empty.
+	// Failure says why the proxy is Unhealthy, or else why its last probe has failed. Otherwise it is empty. A proxy stays Healthy until
+	// several probes have failed.
 	Failure string
+	// FailureReason is the kind of Failure, as a reason of the Healthy condition, such as Timeout. An older operator leaves it empty.
+	FailureReason string
 	// Group is the pool or source that the proxy belongs to, as pool/NAME or source/NAME. It is empty for a standalone proxy and in the
 	// Proxy of a lease.
 	Group string

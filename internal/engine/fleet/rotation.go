@@ -26,6 +26,7 @@ func (s *Store) Promote(key types.NamespacedName, revision string, v Verdict) bo
 	}
 	next := *old
 	next.Credentials, next.Next, next.Verdict = old.Next, nil, v
+	next.lastFailure = nil
 	next.recentLatency = 0
 	if next.Subject() != v.Subject {
 		return false

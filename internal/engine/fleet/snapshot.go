@@ -192,6 +192,8 @@ type Proxy struct {
 	Verdict Verdict
 	// recentLatency is what probes have measured since Verdict, or 0. It never reaches the status.
 	recentLatency time.Duration
+	// lastFailure is nil unless the last probe has failed. It never reaches the status, because every VM fails probes while it boots.
+	lastFailure *Failure
 	// AddressLost: another Managed Proxy claims the endpoint and was observed later.
 	AddressLost bool
 	// Gone: the backend told that the instance on record no longer serves at Endpoint. Who answers there now is unknown.

@@ -58,6 +58,7 @@ func (s *Store) Apply(next *Proxy) {
 	next.Verdict = Verdict{Subject: next.Subject()}
 	if old != nil && old.Verdict.Subject == next.Subject() {
 		next.Verdict, next.recentLatency = old.Verdict, old.recentLatency
+		next.lastFailure = old.lastFailure
 	}
 	if old != nil && old.UID == next.UID && !next.ObservedAt.After(old.ObservedAt) {
 		next.ObservedAt = old.ObservedAt

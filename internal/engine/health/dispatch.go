@@ -72,6 +72,7 @@ func (e *Engine) record(st *state, r Result) (told []types.NamespacedName, laten
 	if c, ok := e.opts.Metrics.(TargetRefusalRecorder); ok && r.TargetRefused {
 		c.ObserveTargetRefusal(key.Namespace, key.Name)
 	}
+	e.opts.Store.SetFailure(key, st.judge.verdict.Subject, r.failure())
 	if r.Reason == v1alpha1.ReasonAccountExhausted {
 		if e.recordExhausted(st, r) {
 			told = append(told, key)
@@ -106,6 +107,13 @@ func (e *Engine) record(st *state, r Result) (told []types.NamespacedName, laten
 		return told, true
 	}
 	return append(told, key), false
+}
+
+func (r *Result) failure() fleet.Failure {
+	if r.OK {
+		return fleet.Failure{}
+	}
+	return fleet.Failure{Reason: r.Reason, Message: r.Message}
 }
 
 func (e *Engine) logChange(st *state) {

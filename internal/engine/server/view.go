@@ -44,6 +44,7 @@ type proxyView struct {
 	Unavailable     string `json:"unavailable,omitzero"`
 	Exhausted       string `json:"exhausted,omitzero"`
 	Failure         string `json:"failure,omitzero"`
+	FailureReason   string `json:"failureReason,omitzero"`
 	OpenConnections int    `json:"openConnections,omitzero"`
 	Group           string `json:"group,omitzero"`
 }
@@ -76,9 +77,9 @@ func listedProxy(p *fleet.Proxy, live, open int) proxyView {
 	v := viewProxy(p, live)
 	v.Unavailable, v.OpenConnections = string(p.Withheld()), open
 	v.Exhausted = p.Exhausted()
-	if p.Verdict.Health == fleet.Unhealthy {
-		v.Failure = p.Verdict.Message
-	}
+	failure := p.Failure()
+	v.Failure = failure.Message
+	v.FailureReason = failure.Reason
 	if group := p.Group(); group.Kind != fleet.GroupProxy {
 		v.Group = group.ID()
 	}

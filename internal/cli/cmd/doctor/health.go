@@ -82,8 +82,10 @@ func (d *doctor) diagnose(ctx context.Context, p client.Proxy) string {
 		return name + " is cordoned"
 	case object == nil && p.Exhausted != "":
 		return name + ": " + p.Exhausted
-	case object == nil && p.Failure != "":
+	case object == nil && p.Failure != "" && p.Phase == string(v1alpha1.PhaseUnhealthy):
 		return fmt.Sprintf("%s is Unhealthy: %s", name, p.Failure)
+	case object == nil && p.Failure != "":
+		return fmt.Sprintf("%s has failed its last probe: %s", name, p.Failure)
 	case object == nil && !d.client.HasKube:
 		return name + " has not passed a health check yet"
 	case object == nil:

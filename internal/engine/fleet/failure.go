@@ -1,0 +1,36 @@
+package fleet
+
+import (
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
+)
+
+// Failure is why a probe has failed. Reason and Message are as in a Verdict. The zero value stands for no failure.
+type Failure struct{ Reason, Message string }
+
+// Failure returns the cause of an Unhealthy verdict, and otherwise why the last probe has failed, if it has.
+func (p *Proxy) Failure() Failure {
+	switch {
+	case p.Verdict.Health == Unhealthy:
+		return Failure{Reason: p.Verdict.Reason, Message: p.Verdict.Message}
+	case p.lastFailure != nil && !p.Gone:
+		return *p.lastFailure
+	}
+	return Failure{}
+}
+
+// SetFailure records how the last probe of subject has ended. It changes nothing if the Proxy has another subject by now.
+func (s *Store) SetFailure(key types.NamespacedName, subject Subject, f Failure) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	old := s.proxies[key]
+	if old == nil || old.Subject() != subject || ptr.Deref(old.lastFailure, Failure{}) == f {
+		return
+	}
+	next := *old
+	next.lastFailure = nil
+	if f != (Failure{}) {
+		next.lastFailure = new(f)
+	}
+	s.put(old, &next)
+}
