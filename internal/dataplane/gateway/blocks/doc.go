@@ -46,43 +46,48 @@
 // a broad crawl do not get here at all (package breadth).
 //
 // Is it the URL? If in doubt, the gateway sends a control through the same exit, without cookies and authorization. It fetches the Site's
-// controlPath, or else a recent page of the same principal or /, with a random parameter _ to bypass caches. It prefers a page with the same
-// first path segment. Where traffic has a price, it tries HEAD first.
+// controlPath as it is written. Without one, it fetches a recent page of the same principal or /, with a random parameter _ to bypass caches.
+// It prefers a page with the same first path segment. If the proxy has a price, has a Budget or rotates, it tries HEAD first for a page that
+// may exceed 16 KiB, unless the sign needs a GET.
 //
 //   - If the control works, the request gets maxTries tries, or two if the URL is forbidden, and more while the site rejects many working URLs.
 //     Cached responses and static files do not count, because banned addresses often get those.
 //   - Once three URLs were given back with a sign against which no retry has helped, further URLs get two tries. A URL that was just given
-//     back with a server error or 429 gets one (bad_urls.go).
+//     back with a server error or 429 gets one (bad_urls.go). Neither rule applies to a response that states an end.
 //   - If several URLs with the same cookies or authorization are rejected, only those requests are paused and paced.
-//   - If the control is rejected, the exit is to blame. If no control is possible, that takes ten different rejected URLs. Such tries do not
-//     count against maxTries.
+//   - If the control is rejected, the exit is to blame. If no control is possible, that takes ten different refused URLs in a row. Up to 32
+//     such tries within the request's wait do not count against maxTries.
 //   - If a page lacks a text that its Site expects, only a page that had the text can be the control (expected.go).
 //
-// Is it lasting? The exit is paused until the end that the site states, for at most a day, or else tested after 0.25, 1, 4 and 11 seconds, and
-// at least every five minutes. If it works again, the gateway learns a rate. A stated end bans nothing until it has twice proved false, and one
-// request tests it every five minutes.
+// Is it lasting? The exit is paused until the end that the site states, for at most a day, or else tested after pauses of 0.25, 1, 4 and 11
+// seconds. Later pauses last from 11 seconds to five minutes. If the exit works again, the gateway learns a rate. A stated end bans nothing
+// until it has twice proved false, and one request for the site tests it every five minutes.
 //
-// Is it the address? A lasting rejection bans the exit if others are served meanwhile. After a recent limit, it must last at least a minute.
+// Is it the address? A lasting rejection bans the exit if others are served meanwhile. A refusal or a firewall is lasting after 15 seconds,
+// and 429 or 503 after 90. After a recent limit, a rejection must last at least a minute.
 // An exit that may only have been unlucky under a limit on all exits must also fail three tests while others are served.
 //
 //   - If all exits are rejected together, a pool replaces one as a trial. For 429, 503 and a firewall, it does so at most once in ten minutes,
 //     whatever the site. After a refusal, the next trial for that site follows a minute after the new exit was refused too, and then at
-//     doubling intervals.
-//   - For an hour after a ban, the same refusal or firewall bans without waiting. So do a challenge, a Site's rule, and any refusal of a
-//     rotating vendor.
+//     doubling intervals up to an hour.
+//   - For an hour after the ban of an exit that had worked, the same refusal or firewall bans without waiting, unless that sign has ended by
+//     itself in the last ten minutes. A trial does not count as such a ban.
+//   - A challenge and a Site's rule with the result banned also ban without waiting. A rule with the result rate_limited never bans.
+//   - An ID of a rotating vendor is dropped as soon as it is shown to be refused, unless the refusal states an end.
 //   - A member of a pool is banned only for a site that is still being crawled. Any other exit is never banned because of one section.
 //   - While requests wait, a banned exit is tested every 15 to 120 seconds. Its cooldown ends if it works, unless the Site sets cooldown.
 //
-// If a crawl sends only POSTs, the gateway fetches / every five minutes to have a page for controls. If / does not work, three different
-// POSTs that are refused in a row pause the exit.
+// If a crawl sends only POSTs, the gateway fetches / after the fourth, and about every five minutes while it works, to have a page for controls.
+// If / shows nothing, three different POSTs that are refused in a row pause an exit that has worked. That takes six if the site has recently
+// forbidden single requests with that sign.
 //
 // If a site refuses a whole group, replacing its exits would only cost money:
 //
 //   - A refused exit that has never worked is set aside for a minute, and banned only once another exit of its group works.
 //   - A group is blocked when all its exits, or three in a row, are set aside. That takes ten if it has worked before or is a rotating vendor,
 //     and more if the site refuses many of that vendor's addresses anyway (first_tries.go).
-//   - One request tries a blocked group after a minute, and at doubling intervals up to an hour. If no other group is left, a failed trial bans
-//     its exit, so that the next has a new address.
+//   - One request tries a blocked group after a minute, and at doubling intervals up to an hour. If no other group is left, a refused trial
+//     bans its exit if that is a member of a pool, so that the next trial has a new address.
 //   - If every group is blocked, a request waits for the next trial. If that comes after its wait, the request is sent once without retries.
 //   - Uninspected tunnels and leases skip a blocked group only if another is usable.
 package blocks
