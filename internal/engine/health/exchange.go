@@ -116,6 +116,7 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 			return answer{}, failed
 		}
 	}
+	x.showResponse(resp)
 	switch {
 	case !inTunnel && resp.StatusCode == http.StatusProxyAuthRequired:
 		return answer{}, proxyAuthFailure(x.via)

@@ -43,6 +43,8 @@ type Target struct {
 	// Listed says that the proxy is an entry of an imported list.
 	Listed bool
 	Probe  v1alpha1.Probe
+	// OnResponse, unless it is nil, gets each response of the probe URL, whatever its status. It does not influence the result.
+	OnResponse func(*Response)
 }
 
 // TargetOf returns the probe target that p describes.

@@ -6,11 +6,9 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
@@ -69,13 +67,7 @@ func explainPlain(via *proxyspec.Proxy, resp *http.Response) *failure {
 		return nil
 	}
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxBodyBytes)) // the bytes before an error count
-	_, reason, _ := strings.Cut(resp.Status, " ")
-	head := message.Head{Status: resp.StatusCode, Reason: reason, Length: int64(len(body))}
-	for name, values := range resp.Header {
-		for _, value := range values {
-			head.Fields = append(head.Fields, message.Field{Name: name, Value: value})
-		}
-	}
+	head := headOf(resp, int64(len(body)))
 	if explained, ok := errors.AsType[*proxyspec.VendorError](via.Explain(&head, func() []byte { return body })); ok {
 		return vendorFailure(explained)
 	}
