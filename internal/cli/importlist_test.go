@@ -8,6 +8,7 @@ import (
 
 func TestImport(t *testing.T) {
 	list := writeFile(t, t.TempDir(), "list.txt", "a.test:3128\nb.test:3128\n")
+	mixed := writeFile(t, t.TempDir(), "mixed.txt", "socks4://a.test:1080\nb.test:3128\n")
 	runSteps(t, fakeCluster(t), []step{
 		{"import zzz zzz", exit.Invalid, `^[^z]*give one list, not 2[^z]*$`},
 		{"import --unknown", exit.Invalid, `unknown flag: --unknown`},
@@ -15,6 +16,8 @@ func TestImport(t *testing.T) {
 		{"__complete import --format c", 0, `(?m)^csv$`},
 		{"import " + list, exit.Invalid, `--source is required`},
 		{"import --dry-run -o json " + list, 0, `"host": "b.test"`},
+		{"import --dry-run -o json " + mixed, exit.Invalid, `line 1: the scheme.*\n.*--skip-invalid`},
+		{"import --dry-run -o json --skip-invalid " + mixed, 0, `(?s)skipped 1 .*line 1: the scheme.*"host": "b.test"`},
 		{"import --source acme " + list, 0, `2 `},
 		{"get sources", 0, `\nacme +0/2`},
 		{"delete source acme", 0, `Deleted the source acme`},

@@ -33,6 +33,7 @@ const (
 	importsDir     = "imports"
 	problemsFile   = "problems.json"
 	flagsFile      = "flags.json"
+	lastListFile   = "last-list.json"
 
 	installationsFile = "installations.jsonl"
 )
@@ -185,7 +186,7 @@ func (d Dir) wipe() (kept []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	own := []string{etcdDir, leasesFile, usageFile, socketDir, keysDir, logsDir, proxiesDir, kubeconfigFile, runningFile, installationsFile, importsDir, problemsFile, flagsFile}
+	own := []string{etcdDir, leasesFile, usageFile, socketDir, keysDir, logsDir, proxiesDir, kubeconfigFile, runningFile, installationsFile, importsDir, problemsFile, flagsFile, lastListFile}
 	if data, err := os.ReadFile(d.Providers()); err == nil && digest(data) == s.ProvidersDigest {
 		own = append(own, providersFile)
 	}

@@ -44,6 +44,9 @@ type downloader struct {
 	authorization string
 	// mustBeWhole rejects a response that may have been cut off.
 	mustBeWhole bool
+	stderr      io.Writer
+	// keep gets the body of each page.
+	keep func([]byte)
 }
 
 // page is one response.
@@ -54,7 +57,7 @@ type page struct {
 	next string
 }
 
-func (o *options) download(ctx context.Context, stderr io.Writer) ([]proxylist.Entry, error) {
+func (o *options) download(ctx context.Context, parser *proxylist.Parser, stderr io.Writer, keep func([]byte)) ([]proxylist.Entry, error) {
 	origin, err := url.Parse(o.url)
 	if err == nil && !isHTTP(origin) && mayBeProxy(origin) {
 		return nil, invalidf("the list's URL must start with https:// or http://; %s", proxyAdvice)
@@ -62,11 +65,11 @@ func (o *options) download(ctx context.Context, stderr io.Writer) ([]proxylist.E
 	if err != nil || !isHTTP(origin) {
 		return nil, invalidf("the list's URL is not a valid https:// or http:// URL; special characters in its user name and password must be percent-encoded")
 	}
-	d := downloader{origin, o.authorization, o.prune && !o.force}
+	d := downloader{origin, o.authorization, o.prune && !o.force, stderr, keep}
 	if strings.ContainsFunc(d.authorization, func(r rune) bool { return r < ' ' }) {
 		return nil, invalidf("%s must be one line", EnvAuthorization)
 	}
-	entries, err := d.all(ctx, proxylist.NewParser(o.list), newProgress(stderr, "Downloading pages", 0))
+	entries, err := d.all(ctx, parser, newProgress(stderr, "Downloading pages", 0))
 	if err != nil && mayBeProxy(origin) {
 		err = fmt.Errorf("%w; %s", err, proxyAdvice)
 	}
@@ -80,7 +83,7 @@ func (d *downloader) all(ctx context.Context, parser *proxylist.Parser, progress
 	visited := map[string]bool{}
 	for address := d.origin; ; progress.step() {
 		visited[address.RequestURI()] = true
-		p, err := d.get(ctx, address)
+		p, err := d.getPatiently(ctx, address, len(visited))
 		var next string
 		if err == nil {
 			if next, err = parser.Page(p.body); err != nil {
@@ -93,6 +96,7 @@ func (d *downloader) all(ctx context.Context, parser *proxylist.Parser, progress
 		if err != nil {
 			return nil, err
 		}
+		d.keep(p.body)
 		if next = cmp.Or(next, p.next); next == "" {
 			break
 		}
@@ -151,10 +155,14 @@ type statusError struct {
 
 func (e *statusError) Error() string {
 	text := fmt.Sprintf("the server responded with %d %s", e.code, http.StatusText(e.code))
-	if e.code == http.StatusUnauthorized || e.code == http.StatusForbidden {
+	if e.deniesAccess() {
 		text += "; check the token in the URL or in " + EnvAuthorization
 	}
 	return text
+}
+
+func (e *statusError) deniesAccess() bool {
+	return e.code == http.StatusUnauthorized || e.code == http.StatusForbidden
 }
 
 // retryAfter returns 0 for a missing or invalid field.

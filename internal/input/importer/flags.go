@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxylist"
 )
 
 const (
@@ -52,6 +50,9 @@ func (f *Flags) Register(set *pflag.FlagSet, staysUp bool) {
 	set.AddFlagSet(f.reading)
 }
 
+// KeepLastList makes Open and each refresh save a good download in store, and Open use that copy if its download fails.
+func (f *Flags) KeepLastList(store LastList) { f.o.lastList = store }
+
 // Given reports whether there is a list or a single proxy.
 func (f *Flags) Given() bool { return len(f.locations)+len(f.proxies) > 0 }
 
@@ -63,7 +64,7 @@ func (f *Flags) CheckUnused() (err error) {
 	f.reading.VisitAll(func(flag *pflag.Flag) {
 		switch {
 		case !flag.Changed || len(f.locations) > 0:
-		case slices.Contains([]string{"format", "columns", "refresh"}, flag.Name):
+		case slices.Contains([]string{"format", "columns", "skip-invalid", "refresh"}, flag.Name):
 			err = invalidf("--%s applies only together with --%s", flag.Name, ProxiesFlag)
 		case len(f.proxies) == 0:
 			err = invalidf("--%s applies only together with --%s or --%s", flag.Name, ProxiesFlag, ProxyFlag)
@@ -116,40 +117,52 @@ func (f *Flags) Open(ctx context.Context, stdin io.Reader, stderr io.Writer, nam
 			return nil, invalidf("--%s %s needs the list's URL in %s", ProxiesFlag, fromEnvironment, EnvURL)
 		}
 	}
-	entries, err := o.readFirst(ctx, stdin, stderr, args, false)
+	c, err := o.readFirst(ctx, stdin, stderr, args, false)
 	if err != nil {
 		return nil, err
 	}
 	l := &List{o: o, namespace: namespace, destination: newMemory(), schedule: schedule{every: o.refresh, watchesFiles: f.staysUp && o.isRepeatable(), last: time.Now()}}
-	_, err = l.apply(ctx, entries, nil)
-	return l, err
+	if _, err := l.apply(ctx, c.entries, nil); err != nil {
+		return nil, err
+	}
+	l.skipped = skippedNotice(c.skipped)
+	l.outage = c.outage
+	if c.outage != nil {
+		l.schedule.startFromCopy(time.Now(), c.outage.cause)
+	}
+	notify(stderr, o.saveLastList(c))
+	return l, nil
 }
 
-// readFirst checks the flags, and returns the entries of the list that args name. Later reads repeat no notices.
-func (o *options) readFirst(ctx context.Context, stdin io.Reader, stderr io.Writer, args []string, parseOnly bool) ([]proxylist.Entry, error) {
+// readFirst checks the flags, and returns the list that args name. Later reads repeat no notices.
+func (o *options) readFirst(ctx context.Context, stdin io.Reader, stderr io.Writer, args []string, parseOnly bool) (content, error) {
 	if err := o.complete(parseOnly); err != nil {
-		return nil, err
+		return content{}, err
 	}
 	if err := o.locate(args); err != nil {
-		return nil, err
+		return content{}, err
 	}
 	if o.refresh > 0 && !o.isRepeatable() {
-		return nil, invalidf("--refresh needs a URL or an existing file, because the list is read again")
+		return content{}, invalidf("--refresh needs a URL or an existing file, because the list is read again")
 	}
 	o.list.Notify = func(text string) { notify(stderr, text) }
-	entries, err := o.read(ctx, stdin, stderr)
+	c, err := o.read(ctx, stdin, stderr)
+	if err != nil && ctx.Err() == nil {
+		c, err = o.fallBack(err)
+	}
 	o.list.Notify = func(string) {}
 	if err != nil {
-		return nil, err
+		return content{}, err
 	}
-	if err := o.addAttributes(entries); err != nil {
-		return nil, err
+	if err := o.addAttributes(c.entries); err != nil {
+		return content{}, err
 	}
-	notify(stderr, countryNotice(entries))
+	notify(stderr, skippedNotice(c.skipped))
+	notify(stderr, countryNotice(c.entries))
 	if !o.settings.Rotating {
-		notify(stderr, rotatingNotice(entries))
+		notify(stderr, rotatingNotice(c.entries))
 	}
-	return entries, nil
+	return c, nil
 }
 
 // HideVariables removes the variables of a list from the environment, so that a command does not inherit its secrets.

@@ -53,10 +53,11 @@ func (i *Import) Run(ctx context.Context, env Env, args []string) error {
 		return whyNot
 	}
 	stderr := env.Stderr
-	entries, err := o.readFirst(ctx, env.Stdin, stderr, args, parseOnly)
+	list, err := o.readFirst(ctx, env.Stdin, stderr, args, parseOnly)
 	if err != nil {
 		return err
 	}
+	entries := list.entries
 	if parseOnly {
 		notify(stderr, sizeNotice(len(entries)))
 		return out.entries(entries, o.showSecrets)

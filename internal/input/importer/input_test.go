@@ -252,6 +252,7 @@ func TestDownload_FailsBeforeTheClusterAndHidesTheURL(t *testing.T) {
 		{raw(ok + "\r\n" + `{"next":"/zzz","results":["a.example:1"]}`), 2, "repeat"},
 		{func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/zzz2" {
+				w.Header().Set("Retry-After", "3600")
 				w.WriteHeader(http.StatusTooManyRequests)
 			}
 			fmt.Fprint(w, `{"next":"/zzz2","results":["a.example:1"]}`)

@@ -42,6 +42,10 @@ type List struct {
 	schedule    schedule
 	// misses counts the refreshes in a row from which a Proxy was missing, by its name.
 	misses map[string]int
+	// skipped is the last warning about invalid entries, which a refresh does not repeat.
+	skipped string
+	// outage is nil unless the List has started from the last good list.
+	outage *outage
 }
 
 // Deliver passes the objects of a List from Flags.Open to set, now and after each change.
@@ -58,17 +62,29 @@ func (l *List) Deliver(set func([]*v1alpha1.Proxy, []*corev1.Secret)) {
 }
 
 // refresh reads the list, and applies it. failing names the Proxies that are Unhealthy. If the list is invalid, nothing changes.
-func (l *List) refresh(ctx context.Context, failing sets.Set[string]) (*plan, error) {
+func (l *List) refresh(ctx context.Context, failing sets.Set[string], warn func(string)) (*plan, error) {
 	if isRegular(l.o.credentialsFile) {
 		if err := l.o.loadCredentials(); err != nil {
 			return nil, err
 		}
 	}
-	entries, err := l.o.read(ctx, nil, io.Discard)
+	c, err := l.o.read(ctx, nil, io.Discard)
 	if err != nil {
 		return nil, err
 	}
-	return l.apply(ctx, entries, failing)
+	p, err := l.apply(ctx, c.entries, failing)
+	if err != nil {
+		return nil, err
+	}
+	skipped := skippedNotice(c.skipped)
+	if skipped != "" && skipped != l.skipped {
+		warn(skipped)
+	}
+	l.skipped = skipped
+	if warning := l.o.saveLastList(c); warning != "" {
+		warn(warning)
+	}
+	return p, nil
 }
 
 func (l *List) apply(ctx context.Context, entries []proxylist.Entry, failing sets.Set[string]) (*plan, error) {
@@ -81,8 +97,10 @@ func (l *List) apply(ctx context.Context, entries []proxylist.Entry, failing set
 	}
 	misses, pruning := map[string]int{}, *l.o
 	pruning.prune = true
+	// Without --refresh, no download follows the one that replaces the last good list, so a spared Proxy would stay for good.
+	isLast := l.schedule.usesCopy && l.schedule.every == 0
 	pruning.spares = func(name string) bool {
-		spared := !failing.Has(name) && l.misses[name]+1 < missesToDrop
+		spared := !isLast && !failing.Has(name) && l.misses[name]+1 < missesToDrop
 		if spared {
 			misses[name] = l.misses[name] + 1
 		}
@@ -112,7 +130,12 @@ func (l *List) Follow(ctx context.Context, api *client.Client, notify, report fu
 			watchers.Go(func() { watch(ctx, path, saved) })
 		}
 	}
-	for tick, succeeded := time.Tick(checkInterval), l.schedule.last; ; {
+	succeeded := l.schedule.last
+	if l.outage != nil {
+		succeeded = l.outage.downloaded
+		report(fmt.Sprintf("the download has failed, so the last good list, from %s, is in use: %v", succeeded.Format(time.DateTime), l.outage.cause))
+	}
+	for tick := time.Tick(checkInterval); ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -123,7 +146,7 @@ func (l *List) Follow(ctx context.Context, api *client.Client, notify, report fu
 		if !l.schedule.isDue(time.Now(), func() bool { return l.noneWorks(ctx, api) }) {
 			continue
 		}
-		p, err := l.refresh(ctx, l.failing(ctx, api))
+		p, err := l.refresh(ctx, l.failing(ctx, api), notify)
 		l.schedule.refreshed(time.Now(), err, len(l.misses) > 0 && l.o.file != "")
 		switch {
 		case ctx.Err() != nil:

@@ -63,7 +63,7 @@ func TestList_KeepsAMissingProxyUntilItFailsOrIsMissingThreeTimes(t *testing.T) 
 		{list: "a:two", want: "a:two"},
 	} {
 		write(step.list)
-		_, err := l.refresh(t.Context(), sets.New(first[step.failing]))
+		_, err := l.refresh(t.Context(), sets.New(first[step.failing]), nil)
 		got := strings.ReplaceAll(strings.Join(sets.List(sets.KeySet(current())), " "), ".test", "")
 		if got != step.want || (err != nil) != (step.list == "") {
 			t.Fatalf("after the list %q: %s and the error %v, want %s", step.list, got, err, step.want)

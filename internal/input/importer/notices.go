@@ -45,3 +45,11 @@ func countryNotice(entries []proxylist.Entry) string {
 	}
 	return notice
 }
+
+// skippedNotice returns a warning that names the skipped entries, or "" if there are none.
+func skippedNotice(skipped proxylist.Problems) string {
+	if len(skipped) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Warning: skipped %d of the list's entries:\n%s", len(skipped), skipped)
+}

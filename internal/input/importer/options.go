@@ -44,6 +44,8 @@ type options struct {
 	file, url, authorization string
 	// proxy, unless it is nil, takes the place of the list.
 	proxy *proxylist.Entry
+	// lastList is nil unless the last good download is kept.
+	lastList LastList
 	// spares, unless it is nil, reports whether a Proxy that is not in the list stays despite prune.
 	spares func(name string) bool
 	list   proxylist.Options
@@ -64,13 +66,19 @@ func (o *options) register(f *pflag.FlagSet) {
 	o.registerReading(f)
 }
 
-// registerReading adds the flags that every command with a list has.
-func (o *options) registerReading(f *pflag.FlagSet) {
+// registerParsing adds the flags that every command with a list has.
+func (o *options) registerParsing(f *pflag.FlagSet) {
 	o.given = f.Changed
 	f.StringVar((*string)(&o.list.Format), "format", string(proxylist.Auto), "`FORMAT` of the list: "+strings.Join(proxylist.Formats(), ", "))
 	f.StringSliceVar(&o.list.Columns, "columns", nil, "`NAMES` of the fields of each line, in place of a header, such as host,port,user,pass,country; - skips a field")
 	f.StringVar(&o.list.Scheme, "scheme", "", "`SCHEME` of entries that name none or several: http (default), https or socks5")
 	f.StringVar(&o.credentialsFile, "credentials-file", "", "`FILE` with user:pass for entries without credentials; overrides "+EnvCredentials)
+}
+
+// registerReading adds the flags of the commands that make Proxies of a list.
+func (o *options) registerReading(f *pflag.FlagSet) {
+	o.registerParsing(f)
+	f.BoolVar(&o.list.SkipInvalid, "skip-invalid", false, "leave out the invalid entries of the list with a warning; an ambiguous list or an error page is still rejected")
 	f.Int32Var(&o.settings.MaxLeases, "max-concurrent-leases", 0, "maximum `NUMBER` of concurrent leases on each Proxy (default: no limit)")
 	f.BoolVar(&o.settings.Rotating, "rotating", false, "state that each new connection through a proxy gets a new address; it then serves no sessions, and is probed every 5m by default")
 	o.settings.Pricing.Register(f)
@@ -102,7 +110,7 @@ func (o *options) complete(parseOnly bool) error {
 		return invalidf("--max-concurrent-leases must be from 1 to %d, or 0 for no limit", maxLeases)
 	case o.given("probe-interval") && (s.ProbeInterval < time.Second || s.ProbeInterval > 24*time.Hour):
 		return invalidf("--probe-interval must be from 1s to 24h")
-	case s.ProbeURL != "" && !isProbeURL(s.ProbeURL):
+	case s.ProbeURL != "" && !IsProbeURL(s.ProbeURL):
 		return invalidf("--probe-url must be an http or https URL without credentials or a fragment")
 	case s.ObserveExit && s.Rotating:
 		return invalidf("--observe-exit cannot be combined with --rotating, because a rotating proxy has many exits")
@@ -118,7 +126,8 @@ func (o *options) complete(parseOnly bool) error {
 	return o.loadCredentials()
 }
 
-func isProbeURL(text string) bool {
+// IsProbeURL reports whether text is an http or https URL without credentials or a fragment.
+func IsProbeURL(text string) bool {
 	u, err := url.Parse(text)
 	return err == nil && isHTTP(u) && u.User == nil && !strings.Contains(text, "#")
 }

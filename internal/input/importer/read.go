@@ -43,14 +43,33 @@ func (o *options) isRepeatable() bool {
 	return o.file != "-" && isRegular(o.file)
 }
 
-// read returns the entries of the list.
-func (o *options) read(ctx context.Context, stdin io.Reader, stderr io.Writer) ([]proxylist.Entry, error) {
-	if o.proxy != nil {
-		return o.singleEntry()
+// content is the result of reading a list once.
+type content struct {
+	entries []proxylist.Entry
+	skipped proxylist.Problems
+	// pages are the bodies of a download.
+	pages [][]byte
+	// outage is nil unless the content is the last good list, in place of a failed download.
+	outage *outage
+}
+
+// read reads the list from where it is.
+func (o *options) read(ctx context.Context, stdin io.Reader, stderr io.Writer) (c content, err error) {
+	parser := proxylist.NewParser(o.list)
+	switch {
+	case o.proxy != nil:
+		c.entries, err = o.singleEntry()
+	case o.url != "":
+		c.entries, err = o.download(ctx, parser, stderr, func(page []byte) { c.pages = append(c.pages, page) })
+	default:
+		c.entries, err = o.readLocal(ctx, parser, stdin)
 	}
-	if o.url != "" {
-		return o.download(ctx, stderr)
-	}
+	c.skipped = parser.Skipped()
+	return c, err
+}
+
+// readLocal reads a file or standard input.
+func (o *options) readLocal(ctx context.Context, parser *proxylist.Parser, stdin io.Reader) ([]proxylist.Entry, error) {
 	name := o.file
 	load := func() ([]byte, error) { return readFile(name) }
 	label := name
@@ -66,7 +85,7 @@ func (o *options) read(ctx context.Context, stdin io.Reader, stderr io.Writer) (
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", label, withoutPath(err))
 	}
-	entries, err := proxylist.Parse(data, o.list)
+	entries, err := parser.OnlyPage(data)
 	if err != nil {
 		return nil, invalidf("%s: %w", label, err)
 	}

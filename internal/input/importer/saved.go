@@ -38,6 +38,7 @@ type saved struct {
 	Format          proxylist.Format `json:"format"`
 	Columns         []string         `json:"columns,omitempty"`
 	Scheme          string           `json:"scheme,omitempty"`
+	SkipInvalid     bool             `json:"skipInvalid,omitempty"`
 	Settings        settings         `json:"settings"`
 }
 
@@ -45,6 +46,7 @@ func (o *options) encode(namespace string) ([]byte, error) {
 	s := saved{
 		Version: savedVersion, Namespace: namespace, Source: o.source, RefreshSeconds: o.refresh.Seconds(), URL: o.url, Authorization: o.authorization,
 		Username: o.list.Username, Password: o.list.Password, Format: o.list.Format, Columns: o.list.Columns, Scheme: o.list.Scheme, Settings: o.settings,
+		SkipInvalid: o.list.SkipInvalid,
 	}
 	for path, absolute := range map[*string]*string{&o.file: &s.File, &o.credentialsFile: &s.CredentialsFile} {
 		if !isRegular(*path) {
@@ -69,7 +71,7 @@ func Restore(data []byte, kube client.Client, last time.Time) (*List, error) {
 	}
 	o := &options{
 		source: s.Source, file: s.File, url: s.URL, authorization: s.Authorization, credentialsFile: s.CredentialsFile, settings: s.Settings,
-		list: proxylist.Options{Format: s.Format, Columns: s.Columns, Scheme: s.Scheme, Username: s.Username, Password: s.Password, Notify: func(string) {}},
+		list: proxylist.Options{Format: s.Format, Columns: s.Columns, Scheme: s.Scheme, Username: s.Username, Password: s.Password, SkipInvalid: s.SkipInvalid},
 	}
 	every := time.Duration(min(s.RefreshSeconds, maxRefresh.Seconds()) * float64(time.Second))
 	return &List{o: o, namespace: s.Namespace, destination: &cluster{kube, s.Namespace, io.Discard}, schedule: schedule{every: every, last: last}}, nil

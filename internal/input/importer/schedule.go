@@ -10,6 +10,8 @@ const (
 	firstRetry = 15 * time.Second
 	// missingInterval is how soon a file is read again that lacks some of its earlier entries, so that they are dropped.
 	missingInterval = 5 * time.Second
+	// longestCopyRetry bounds the time between two downloads while the last good list of an earlier run is in use.
+	longestCopyRetry = 15 * time.Minute
 	// longestRetryAfter bounds what a vendor may ask for.
 	longestRetryAfter = 24 * time.Hour
 )
@@ -23,6 +25,8 @@ type schedule struct {
 	last, notBefore time.Time
 	// failed says that the last refresh has, and lacksEntries that it has read a file from which some proxies were missing.
 	failed, lacksEntries bool
+	// usesCopy says that no download has succeeded since the start, so that one is owed even without --refresh.
+	usesCopy bool
 	// retries counts the refreshes since the list was last seen to be current and to work.
 	retries int
 	// checked is when noneWorks was last asked.
@@ -37,6 +41,8 @@ func (s *schedule) isDue(now time.Time, noneWorks func() bool) bool {
 		return false
 	case s.fileSaved, s.lacksEntries && waited >= missingInterval, s.every > 0 && waited >= s.every:
 		return true
+	case s.usesCopy:
+		return waited >= min(s.retryDelay(), longestCopyRetry)
 	case s.every == 0:
 		return false
 	case s.failed:
@@ -54,11 +60,18 @@ func (s *schedule) isDue(now time.Time, noneWorks func() bool) bool {
 
 func (s *schedule) retryDelay() time.Duration { return firstRetry << min(max(s.retries-1, 0), 16) }
 
+// startFromCopy takes the error of the first download, in whose place the last good list is used.
+func (s *schedule) startFromCopy(now time.Time, err error) {
+	s.usesCopy = true
+	s.refreshed(now, err, false)
+}
+
 // refreshed takes the result of a refresh.
 func (s *schedule) refreshed(now time.Time, err error, lacksEntries bool) {
 	s.last = now
 	s.fileSaved = false
 	s.failed = err != nil
+	s.usesCopy = s.usesCopy && s.failed
 	s.lacksEntries = lacksEntries && err == nil
 	s.retries++
 	if status, ok := errors.AsType[*statusError](err); ok {

@@ -22,6 +22,8 @@ type Entry struct {
 	Password string `json:"password"`
 	// Attributes has lower-case keys and values in the syntax of labels. It is nil if there are none.
 	Attributes map[string]string `json:"attributes"`
+	// Number is that of the entry's line in its page. JSON is often a single line, so there it counts the entries.
+	Number int `json:"-"`
 }
 
 // identity includes the password because some vendors select the exit with it.

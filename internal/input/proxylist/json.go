@@ -46,6 +46,10 @@ type jsonPage struct {
 	paging paging
 	// hint says why the first value that resembled a proxy was not one.
 	hint error
+	// undecided counts the strays of all open arrays, so that later entries get the right numbers.
+	undecided int
+	// breaks is the number of line breaks before the offset counted.
+	counted, breaks int
 }
 
 // readJSON reads one JSON value, or one after another as in JSON Lines.
@@ -100,37 +104,54 @@ func (j *jsonPage) syntaxError(err error) error {
 	return atLine(j.line(int(syntax.ByteOffset)), errors.New("not valid JSON; look for a trailing comma, a missing quote or a value such as NaN"))
 }
 
+// line counts from the last offset that it was given, so that a long list is scanned only about once.
 func (j *jsonPage) line(offset int) int {
-	return 1 + bytes.Count(j.text[:min(offset, len(j.text))], []byte("\n"))
+	offset = min(offset, len(j.text))
+	between := j.text[min(offset, j.counted):max(offset, j.counted)]
+	j.breaks += cmp.Compare(offset, j.counted) * bytes.Count(between, []byte("\n"))
+	j.counted = offset
+	return j.breaks + 1
 }
 
-// at adds the position of v, and its number because JSON is often a single line.
-func (j *jsonPage) at(v value, number int, err error) error {
-	return fmt.Errorf("line %d, entry %d: %w", j.line(v.offset), number, err)
+// position returns that of v as the next entry.
+func (j *jsonPage) position(v value) Position {
+	return Position{Number: j.parser.count + j.undecided + 1, jsonLine: j.line(v.offset)}
+}
+
+// stray is an element of an array that is not a proxy.
+type stray struct {
+	at    Position
+	raw   []byte
+	cause error
 }
 
 // list reads the elements of an array. An array without any proxy is something else, such as error messages. If it has one, every
 // element must be a proxy, so that none is lost silently.
 func (j *jsonPage) list(depth int, elements iter.Seq2[string, value]) error {
 	before := j.parser.count
-	var stray value
-	var strayNumber int
-	var reason error
+	var strays []stray
 	for _, v := range elements {
 		count := j.parser.count
 		why, err := j.visit(v, depth)
 		if err != nil {
 			return err
 		}
-		if j.parser.count == count && why != nil && reason == nil {
-			stray, strayNumber, reason = v, count+1, why
-		}
-		if reason != nil && j.parser.count > before {
-			return j.at(stray, strayNumber, reason)
+		if j.parser.count == count && why != nil {
+			strays = append(strays, stray{j.position(v), v.raw, why})
+			j.undecided++
 		}
 	}
-	if reason != nil && reason != errNoAddress && j.hint == nil {
-		j.hint = j.at(stray, strayNumber, reason)
+	j.undecided -= len(strays)
+	if j.parser.count == before {
+		if len(strays) > 0 && strays[0].cause != errNoAddress && j.hint == nil {
+			j.hint = fmt.Errorf("%s: %w", strays[0].at, strays[0].cause)
+		}
+		return nil
+	}
+	for _, s := range strays {
+		if err := j.parser.take(s.at, string(s.raw), Entry{}, s.cause); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -169,14 +190,7 @@ func (j *jsonPage) visit(v value, depth int) (why, err error) {
 			return why, nil
 		}
 	}
-	number := j.parser.count + 1
-	if err = why; err == nil {
-		err = j.parser.add(e)
-	}
-	if err != nil {
-		return nil, j.at(v, number, err)
-	}
-	return nil, nil
+	return nil, j.parser.take(j.position(v), string(v.raw), e, why)
 }
 
 // envelope searches an object that is not a proxy.

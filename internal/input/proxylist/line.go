@@ -19,7 +19,7 @@ var (
 	errSeveral = errors.New("there seem to be several proxies on this line; put each on its own line, or pass --format if this is one password")
 
 	errTrailer = errors.New("the line seems to end with a comment or a comma; remove it, or pass --format if it belongs to the password")
-	errField   = errors.New("a blank follows the password, and then more text; name the fields with --columns, " +
+	errField   = ambiguousf("a blank follows the password, and then more text; name the fields with --columns, " +
 		"or pass --format if the text belongs to the password")
 
 	// trailer matches a password that has swallowed the rest of its line.
@@ -45,11 +45,9 @@ func (p *Parser) readLines(text string) error {
 				continue
 			}
 		}
-		if first = false; err == nil {
-			err = p.add(e)
-		}
-		if err != nil {
-			return atLine(number, err)
+		first = false
+		if err := p.take(Position{Number: number}, line, e, err); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -183,9 +181,9 @@ func (r *readings) check(line string) error {
 	case r.count == 0:
 		return errShape
 	case r.count > 1 && r.shape == r.rival:
-		return errors.New("ambiguous: it can be split in several ways; name the fields with --columns")
+		return ambiguousf("ambiguous: it can be split in several ways; name the fields with --columns")
 	case r.count > 1:
-		return fmt.Errorf("ambiguous: it can be read in two ways; pass --format %s or --format %s", r.shape, r.rival)
+		return ambiguousf("ambiguous: it can be read in two ways; pass --format %s or --format %s", r.shape, r.rival)
 	case r.format.isShape():
 		return nil
 	case strings.Contains(e.Password, ":") && anotherProxy.MatchString(e.Password):

@@ -2,14 +2,13 @@ package proxylist
 
 import (
 	"encoding/base64"
-	"errors"
 	"net/url"
 	"regexp"
 	"strings"
 )
 
 var (
-	errEncodedLogin = errors.New("the user name looks like user:pass in base64; decode it, or pass --format user:pass@host:port if it is an API key")
+	errEncodedLogin = ambiguousf("the user name looks like user:pass in base64; decode it, or pass --format user:pass@host:port if it is an API key")
 
 	// changeIPLink matches the link with which a mobile proxy is told to change its address, which vendors append in brackets.
 	changeIPLink = regexp.MustCompile(`\pZ*\[https?://[^\[\]]+\]$`)

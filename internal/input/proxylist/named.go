@@ -55,7 +55,9 @@ func (p *Parser) readNamedTable(text string) error {
 			}
 			// A line without any address is a title, or a header in unknown words.
 			if strings.Contains(line, ".") || strings.Contains(line, "::") || slices.ContainsFunc(strings.FieldsFunc(line, isSeparator), isDigits) {
-				return atLine(t.line, err)
+				if err := p.take(Position{Number: t.line}, line, Entry{}, err); err != nil {
+					return err
+				}
 			}
 		}
 		t.body = rest

@@ -1,7 +1,7 @@
 // Package proxylist parses the proxy lists that vendors export and people save: lines, tables and JSON.
 //
-// A list is accepted whole or not at all, and a line is accepted only if it has exactly one reading. Any part of a list can be a
-// password, so errors give line numbers and never quote the input.
+// A list is accepted whole or not at all, unless the user asks to skip invalid entries (invalid.go). A line is accepted only if it has
+// exactly one reading. Any part of a list can be a password, so errors give line numbers and never quote the input.
 package proxylist
 
 import (
@@ -60,6 +60,8 @@ type Options struct {
 	Username, Password string
 	// Columns names the fields of each line in their order, in place of a header. It must pass CheckColumns.
 	Columns []string
+	// SkipInvalid leaves out invalid entries. An ambiguous list and an error page are still rejected.
+	SkipInvalid bool
 	// Notify, if set, is given a sentence about a part of the list that was not read and may matter.
 	Notify func(string)
 }
@@ -68,8 +70,11 @@ type Options struct {
 type Parser struct {
 	options Options
 	entries []Entry
-	// bytes and count are the totals so far, including duplicates.
+	// bytes and count are the totals so far, including duplicates and invalid entries.
 	bytes, count int
+	// page is the number of the current page.
+	page     int
+	problems Problems
 	// announced is the number of entries that the list says it has.
 	announced int
 	// legacy says that the current page was in an unknown 8-bit encoding.
@@ -88,7 +93,11 @@ func NewParser(options Options) *Parser {
 
 // Parse returns the distinct entries of a list that has a single page, in their order.
 func Parse(data []byte, options Options) ([]Entry, error) {
-	p := NewParser(options)
+	return NewParser(options).OnlyPage(data)
+}
+
+// OnlyPage is Page followed by Entries, for a list that has a single page.
+func (p *Parser) OnlyPage(data []byte) ([]Entry, error) {
 	next, err := p.Page(data)
 	if err != nil {
 		return nil, err
@@ -101,6 +110,23 @@ func Parse(data []byte, options Options) ([]Entry, error) {
 
 // Page adds the entries of one page. If the page links to another, it returns that URL, which may be relative and may hold a token.
 func (p *Parser) Page(data []byte) (next string, err error) {
+	p.page++
+	entriesBefore, problemsBefore := len(p.entries), len(p.problems)
+	if next, err = p.readPage(data); err != nil {
+		return "", err
+	}
+	problems := p.problems[problemsBefore:]
+	slices.SortStableFunc(problems, func(a, b Problem) int { return a.Number - b.Number })
+	if err := problems.checkPage(len(p.entries) - entriesBefore); err != nil {
+		return "", err
+	}
+	for i := range problems {
+		problems[i].Page = p.page
+	}
+	return next, nil
+}
+
+func (p *Parser) readPage(data []byte) (next string, err error) {
 	if p.bytes += len(data); p.bytes > MaxBytes {
 		return "", ErrTooLarge
 	}
@@ -134,10 +160,17 @@ func (p *Parser) Page(data []byte) (next string, err error) {
 	return "", err
 }
 
-// Entries returns the distinct entries of all pages, in their order. It fails if there are none, or fewer than the list announced.
+// Entries returns the distinct entries of all pages, in their order. It fails if there are none, if there are fewer than the list
+// announced, or if some are invalid and may not be skipped.
 func (p *Parser) Entries() ([]Entry, error) {
 	if p.count == 0 {
 		return nil, errEmpty
+	}
+	if len(p.entries) == 0 {
+		return nil, errors.New(p.problems.String())
+	}
+	if len(p.problems) > 0 && !p.options.SkipInvalid {
+		return nil, fmt.Errorf("%s\nCorrect the list, or pass --skip-invalid to use the %d of %d entries that are valid", p.problems, len(p.entries), p.count)
 	}
 	if p.count < p.announced {
 		return nil, fmt.Errorf("the list is partial: it announces more entries than the %d that it has; ask the vendor for a larger page or a plain list", p.count)
@@ -149,11 +182,27 @@ func (p *Parser) Entries() ([]Entry, error) {
 	return slices.Clip(p.entries), nil
 }
 
-// add completes, checks and keeps e.
-func (p *Parser) add(e Entry) error {
-	if p.count++; p.count > MaxEntries {
+// Skipped returns the invalid entries that Entries has left out.
+func (p *Parser) Skipped() Problems { return p.problems }
+
+// take records the result of reading text, which is either e or the cause of its being invalid. An error ends the list.
+func (p *Parser) take(at Position, text string, e Entry, cause error) error {
+	p.count++
+	if p.count > MaxEntries {
 		return errTooMany
 	}
+	if cause == nil {
+		e.Number = at.Number
+		cause = p.add(e)
+	}
+	if cause != nil {
+		p.problems = append(p.problems, Problem{Position: at, Cause: cause.Error(), kind: kindOf(text, cause)})
+	}
+	return nil
+}
+
+// add completes, checks and keeps e.
+func (p *Parser) add(e Entry) error {
 	if p.legacy && !isASCII(e.Username+e.Password) {
 		return errors.New("the credentials are not ASCII and the file's encoding is unknown; save it as UTF-8")
 	}

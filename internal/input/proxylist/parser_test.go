@@ -58,12 +58,12 @@ func TestParse_Samples(t *testing.T) {
 			if err := json.Unmarshal(readFile(t, path), &want); err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(want, got, cmpopts.EquateEmpty()); err != nil || diff != "" {
+			if diff := cmp.Diff(want, got, ignoreNumbers, cmpopts.EquateEmpty()); err != nil || diff != "" {
 				t.Fatalf("error %v, difference (-want +got):\n%s", err, diff)
 			}
 			// The output of a dry run is itself a list.
 			again, err := proxylist.Parse(readFile(t, path), proxylist.Options{})
-			if diff := cmp.Diff(want, again, cmpopts.EquateEmpty()); err != nil || diff != "" {
+			if diff := cmp.Diff(want, again, ignoreNumbers, cmpopts.EquateEmpty()); err != nil || diff != "" {
 				t.Fatalf("parsing the result: error %v, difference (-want +got):\n%s", err, diff)
 			}
 		})

@@ -84,12 +84,12 @@ func TestParse_ReadsBackWhatWasWritten(t *testing.T) {
 		}).Draw(t, "format")
 		data := save(t, write(t, want, format))
 		got, err := proxylist.Parse(data, proxylist.Options{Format: format})
-		if diff := cmp.Diff(want, got); err != nil || diff != "" {
+		if diff := cmp.Diff(want, got, ignoreNumbers); err != nil || diff != "" {
 			t.Fatalf("with the format: error %v, difference (-want +got):\n%s", err, diff)
 		}
 		// Detection may give up and ask for the format, but must never read something else.
 		got, err = proxylist.Parse(data, proxylist.Options{})
-		if diff := cmp.Diff(want, got); diff != "" && (err == nil || !strings.Contains(err.Error(), "--format")) {
+		if diff := cmp.Diff(want, got, ignoreNumbers); diff != "" && (err == nil || !strings.Contains(err.Error(), "--format")) {
 			t.Fatalf("without the format: error %v, difference (-want +got):\n%s", err, diff)
 		}
 	})

@@ -14,7 +14,7 @@ var (
 	errNoPort    = errors.New("there is no port")
 	errPort      = errors.New("the port is not a number from 1 to 65535")
 	// errUnreadLogin is completed by the caller, which knows the remedy.
-	errUnreadLogin = errors.New("a field with an unknown name seems to hold credentials")
+	errUnreadLogin = ambiguousf("a field with an unknown name seems to hold credentials")
 
 	// Spreadsheets write the port 8080 as 8080.0 or 8,080.
 	decimalPort = regexp.MustCompile(`^(\d+)[.,]00?$`)
@@ -87,7 +87,7 @@ func (r *record) entry(options Options) (Entry, error) {
 		return Entry{}, err
 	}
 	if r.conflict {
-		return Entry{}, errors.New("two fields of the same name have different values; remove one")
+		return Entry{}, ambiguousf("two fields of the same name have different values; remove one")
 	}
 	if e.Scheme == "" {
 		if e.Scheme, err = r.scheme(options.Scheme); err != nil {

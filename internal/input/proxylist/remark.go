@@ -1,7 +1,6 @@
 package proxylist
 
 import (
-	"fmt"
 	"regexp"
 	"strings"
 	"unicode"
@@ -79,14 +78,14 @@ func (r *readings) checkRemarks() error {
 	case r.shape == UserAtHost || e.Username == "":
 		return nil
 	case describesProxy(e.Username, e.Password, r.cells):
-		return fmt.Errorf("the fields beside the address look like a country or a remark, not like a login; "+
+		return ambiguousf("the fields beside the address look like a country or a remark, not like a login; "+
 			"name the fields with --columns, or pass --format %s if they are the user name and the password", r.shape)
 	case r.cells:
 		return nil
 	case bracedRemark.MatchString(e.Password):
-		return fmt.Errorf("a remark in braces seems to follow the password; remove it, or pass --format %s if it belongs to the password", r.shape)
+		return ambiguousf("a remark in braces seems to follow the password; remove it, or pass --format %s if it belongs to the password", r.shape)
 	case hasFurtherField(e.Password):
-		return fmt.Errorf("another field, such as a country or a link, seems to follow the password; "+
+		return ambiguousf("another field, such as a country or a link, seems to follow the password; "+
 			"name the fields with --columns, or pass --format %s if it belongs to the password", r.shape)
 	}
 	return nil

@@ -125,20 +125,22 @@ func (p *Parser) readTable(t table) error {
 	p.hasLinks = p.hasLinks || slices.ContainsFunc(t.header, namesChangeIPLink)
 	before := len(p.entries)
 	for text, line := t.body, t.line; text != ""; {
-		if first, rest, _ := strings.Cut(text, "\n"); isSkipped(trim(first)) {
-			text, line = rest, line+1
+		first, below, _ := strings.Cut(text, "\n")
+		if isSkipped(trim(first)) {
+			text, line = below, line+1
 			continue
 		}
 		cells, rest, err := splitRow(text, t.delimiter)
-		// Joined exports repeat the header.
-		if err == nil && !slices.Equal(cells, t.header) {
-			var e Entry
-			if e, err = t.entry(cells, p.options); err == nil {
-				err = p.add(e)
-			}
+		switch {
+		case err != nil:
+			rest = below
+			err = p.take(Position{Number: line}, first, Entry{}, err)
+		case !slices.Equal(cells, t.header): // Joined exports repeat the header.
+			e, cause := t.entry(cells, p.options)
+			err = p.take(Position{Number: line}, first, e, cause)
 		}
 		if err != nil {
-			return atLine(line, err)
+			return err
 		}
 		text, line = rest, line+strings.Count(text[:len(text)-len(rest)], "\n")
 	}

@@ -42,7 +42,8 @@ Budgets. epx create with --dry-run prints such objects. Pools need epx up.
 A file is reloaded when it is saved, and a URL at each --refresh. A proxy that
 has left the list is dropped when it fails, or else after about ten seconds for
 a file and three downloads for a URL. An invalid file or list changes nothing,
-and epx status reports it.
+and epx status reports it. If the download fails at the start, except with 401
+or 403, the last good list of the same URL is used until a download succeeds.
 
 The data directory keeps the CA, tokens, sessions, cooldowns, usage, spending
 and the default ports. It cannot be that of epx up.`,
@@ -103,6 +104,7 @@ func runServe(ctx context.Context, o *ServeOptions) error {
 }
 
 func (o *ServeOptions) serve(ctx context.Context, dir standalone.Dir, settings standalone.Options) error {
+	o.inputs.List.KeepLastList(dir)
 	return standalone.Serve(ctx, dir, settings, func(running *standalone.Running) (embedded.Inputs, error) {
 		if running.Site != "" {
 			return o.readDemoInputs(ctx, dir, running)

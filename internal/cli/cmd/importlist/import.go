@@ -30,7 +30,7 @@ func New(f *factory.Factory) *cobra.Command {
 		Long: `Import a proxy list from a file, a URL or standard input. Each entry becomes an
 External Proxy with the attribute source=NAME, and each distinct credential
 becomes a Secret. The list can be lines, CSV or JSON. If any entry is invalid or
-ambiguous, nothing is applied.
+ambiguous, nothing is applied. --skip-invalid leaves out the invalid entries.
 
 Importing the same list again changes nothing, and your own edits to a Proxy are
 kept. Proxies that have left the list stay until you pass --prune. The tier and
