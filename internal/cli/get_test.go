@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"net/http"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
@@ -28,5 +29,19 @@ func TestGet_FromACluster(t *testing.T) {
 		{"get vendors", 0, `There are no vendors`},
 		{"create vendor acme --endpoint 127.0.0.1:7777 --no-auth --no-wait --price-per-gb 4 --budget 5/day", 0, `Created`},
 		{"get vendors acme", 0, `\nacme +Pending +127.0.0.1:7777 +1 +4 +acme +source=acme`},
+	})
+}
+
+func TestGetProxies_ShowsTheCauseFromTheFirstFailedProbeOn(t *testing.T) {
+	serveJSON(t, func(r *http.Request) string {
+		if r.URL.Path != "/v1/proxies" {
+			return `{"count": 0, "cooldowns": []}`
+		}
+		const rest = `"namespace": "default", "url": "http://a.test:3128", "ip": "a.test", "port": 3128, "phase": "Provisioning", "failure": "connection refused"}`
+		return `{"count": 2, "proxies": [{"name": "dead", "mode": "External", ` + rest + `, {"name": "vm", "mode": "Managed", ` + rest + `]}`
+	})
+	runSteps(t, nil, []step{
+		{"get proxies", 0, `CAUSE\ndead +Failing .* a.test:3128 .* connection refused\nvm +Provisioning `},
+		{"get proxies dead -o json", 0, `(?s)"phase": "Provisioning".*"failure": "connection refused"`},
 	})
 }

@@ -110,10 +110,13 @@ func proxyFindings(v *view, proxies []client.Proxy) (found []finding) {
 		state, key := stateOf(p), p.Namespace+"/"+p.Name
 		if unnamed[state]--; state != stateStarting || causes[key] != "" {
 			what := map[badge]string{stateFailed: " has failed", stateUnhealthy: " is unhealthy", stateStarting: " cannot start"}[state]
-			found = append(found, finding{"warn", "Proxy " + p.Name + what, cmp.Or(p.Exhausted, causes[key], "Unavailable: "+p.Unavailable), v.To("/proxies/" + key)})
+			if state == stateFailing {
+				what = " at " + addressOf(p) + " is failing"
+			}
+			found = append(found, finding{"warn", "Proxy " + p.Name + what, cmp.Or(p.Exhausted, causes[key], p.Failure, "Unavailable: "+p.Unavailable), v.To("/proxies/" + key)})
 		}
 	}
-	for _, state := range []badge{stateFailed, stateUnhealthy} {
+	for _, state := range []badge{stateFailed, stateFailing, stateUnhealthy} {
 		if name := strings.ToLower(state.Label); unnamed[state] > 0 {
 			what := plural(unnamed[state], "more "+name+" proxy", "more "+name+" proxies")
 			found = append(found, finding{"warn", what, "The page of each one shows the cause.", v.To("/proxies", "state", name)})
@@ -124,7 +127,7 @@ func proxyFindings(v *view, proxies []client.Proxy) (found []finding) {
 
 // troubled returns the maxCauses proxies that are most likely to have a problem.
 func troubled(proxies []client.Proxy) (worst []*client.Proxy) {
-	for _, state := range []badge{stateFailed, stateUnhealthy, stateStarting} {
+	for _, state := range []badge{stateFailed, stateFailing, stateUnhealthy, stateStarting} {
 		for i := range proxies {
 			if len(worst) < maxCauses && stateOf(&proxies[i]) == state {
 				worst = append(worst, &proxies[i])

@@ -88,9 +88,6 @@ func (c *Console) findCauses(ctx context.Context) (map[string]string, error) {
 	causes := map[string]string{}
 	for _, p := range troubled(c.feeds.proxies.get(ctx).value) {
 		object, err := c.getProxy(ctx, kube.ObjectKey{Namespace: p.Namespace, Name: p.Name})
-		if err != nil && p.Failure != "" {
-			causes[p.Namespace+"/"+p.Name] = p.Failure
-		}
 		if err != nil {
 			continue // the overview then shows what the API says
 		}

@@ -272,6 +272,12 @@ func TestWithoutKubeconfig_ShowsWhatTheAPIHas(t *testing.T) {
 	x.populate("text")
 	x.open(func(o *Options) { o.Kube = nil })
 	x.shows("/", "1 of 2 desired", "Proxy b has failed Unavailable: not provisioned")
+	for _, path := range []string{"/", "/proxies", "/proxies/crawl/a"} {
+		page := x.shows(path, "Overview Proxies Sites Costs Principals Connect")
+		if strings.Contains(page, "Kubernetes") || strings.Contains(page, "Events") {
+			t.Errorf("%s speaks of Kubernetes or its Events", path)
+		}
+	}
 	x.shows("/costs", "Total unknown 11 requests")
 	x.shows("/pools", "are left out, because this console has no access to Kubernetes", "Live")
 	if page := x.shows("/proxies/crawl/a", "192.0.2.1", "Clear"); strings.Contains(page, "/cordon") {
@@ -323,4 +329,19 @@ func TestRotatingProxy_ShowsItsChoicesAndAnExhaustedAccount(t *testing.T) {
 		t.Error("the form must offer the listed values, and not the wildcard")
 	}
 	x.shows("/connect?attr.country=us&attr.city=ulm", "default,city=ulm,country=us:", "1 available proxy matches")
+}
+
+func TestFailingEntry_ShowsItsAddressAndCause(t *testing.T) {
+	t.Parallel()
+	x := newRig(t)
+	dead := x.put("dead", "", func(p *fleet.Proxy) {
+		p.Mode = v1alpha1.ModeExternal
+		p.Endpoint.Scheme = "socks5"
+	})
+	x.fleet.SetVerdict(dead.Key, fleet.Verdict{Subject: dead.Subject(), Health: fleet.Unhealthy, Message: "connection refused"})
+	x.open(func(o *Options) { o.Kube = nil })
+	x.shows("/", "Proxy dead at dead.proxies.test:3128 is failing", "connection refused")
+	for _, path := range []string{"/proxies?state=failing&q=test:3128", "/proxies/crawl/dead"} {
+		x.shows(path, "Failing", "dead.proxies.test:3128", "connection refused")
+	}
 }

@@ -3,7 +3,9 @@ package console
 import (
 	"cmp"
 	"maps"
+	"net"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -22,6 +24,7 @@ var (
 	stateCordoned  = badge{"Cordoned", "idle"}
 	stateDraining  = badge{"Draining", "idle"}
 	stateUnhealthy = badge{"Unhealthy", "bad"}
+	stateFailing   = badge{"Failing", "bad"}
 	stateFailed    = badge{"Failed", "bad"}
 )
 
@@ -36,6 +39,8 @@ func stateOf(p *client.Proxy) badge {
 		return stateCordoned
 	case p.Phase == string(v1alpha1.PhaseFailed):
 		return stateFailed
+	case p.Mode == string(v1alpha1.ModeExternal) && p.Failure != "":
+		return stateFailing
 	case why == fleet.WithheldUnavailable, why == fleet.WithheldUnprobed:
 		return stateStarting
 	}
@@ -69,6 +74,16 @@ func proxyRows(v *view) []*proxyRow {
 		}
 	}
 	return rows
+}
+
+// Address returns host:port, which is how a list names the proxy, or "" while the proxy has none.
+func (r *proxyRow) Address() string { return addressOf(r.Proxy) }
+
+func addressOf(p *client.Proxy) string {
+	if p.IP == "" {
+		return ""
+	}
+	return net.JoinHostPort(p.IP, strconv.Itoa(p.Port))
 }
 
 // Bytes counts both directions.
@@ -118,7 +133,7 @@ func (r *proxyRow) matches(terms []string) bool {
 				return false
 			}
 		}
-		return !slices.ContainsFunc([]string{r.Key, r.ExitAddress, r.IP, r.Provider}, contains)
+		return !slices.ContainsFunc([]string{r.Key, r.ExitAddress, r.Address(), r.Provider}, contains)
 	})
 }
 
@@ -142,7 +157,7 @@ func proxiesPage(v *view) any {
 	}
 	counts[stateAvailable] += counts[stateCooldown]
 	var filters []stateFilter
-	for _, state := range []badge{stateAvailable, stateCooldown, stateUnhealthy, stateFailed, stateStarting, stateCordoned, stateDraining} {
+	for _, state := range []badge{stateAvailable, stateCooldown, stateFailing, stateUnhealthy, stateFailed, stateStarting, stateCordoned, stateDraining} {
 		if counts[state] > 0 || strings.EqualFold(state.Label, wanted) {
 			filters = append(filters, stateFilter{state, counts[state]})
 		}

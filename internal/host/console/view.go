@@ -51,16 +51,16 @@ type view struct {
 	// Notices name the feeds that failed. Loading says that one has no value yet.
 	Notices []string
 	Loading bool
-	// LacksCluster says that the page leaves out something that only Kubernetes has.
-	LacksCluster bool
-	Data         any
+	// HasCluster says that the console can read what only Kubernetes has: pools, providers, conditions and Events.
+	HasCluster bool
+	Data       any
 }
 
 func (c *Console) page(name, section string, data func(*view) any) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v := &view{
 			c: c, r: r, deadline: time.Now().Add(patience), Section: section, Title: section, Query: r.URL.Query(), Window: windows()[0],
-			Namespace: c.o.Namespace, CSRF: c.csrf, CanAct: !c.o.ReadOnly, CanEdit: !c.o.ReadOnly && c.o.Kube != nil,
+			Namespace: c.o.Namespace, CSRF: c.csrf, CanAct: !c.o.ReadOnly, CanEdit: !c.o.ReadOnly && c.o.Kube != nil, HasCluster: c.o.Kube != nil,
 		}
 		for _, w := range windows() {
 			if w.Name == v.Query.Get("window") {
@@ -97,7 +97,6 @@ func fromAPI[T any](v *view, f *feed[T]) T { return readAPI(v, f).value }
 func fromCluster[T any](v *view, f *feed[T]) (value T) {
 	got := peek(v, f)
 	if errors.Is(got.err, errNoCluster) {
-		v.LacksCluster = true
 		return value
 	}
 	v.note(f.what, got.at, got.err)
@@ -113,6 +112,12 @@ func (v *view) note(what string, fetched time.Time, err error) {
 }
 
 func (v *view) usage() usageFeeds { return v.c.feeds.usage[v.Window.Name] }
+
+// Shows reports whether the console has that section.
+func (v *view) Shows(section string) bool {
+	needsCluster := section == "Pools" || section == "Providers"
+	return v.HasCluster || !needsCluster
+}
 
 // To returns a link to path that keeps the window. pairs are names and values of parameters.
 func (v *view) To(path string, pairs ...string) string {

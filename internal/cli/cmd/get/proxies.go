@@ -33,7 +33,10 @@ func NewProxies(f *factory.Factory) *cobra.Command {
 		Use: "proxies [NAME...]", Aliases: []string{"proxy"}, Short: "List proxies with their exits, load and cooldowns",
 		Long: `List proxies with their exits, load and cooldowns. The attributes of a rotating
 proxy include the values that clients can choose, as in country=de|us. Tiers and
-prices are shown if a proxy has any.`,
+prices are shown if a proxy has any.
+
+CAUSE says why the last probe has failed. An External proxy that is out of use
+for that reason is Failing, while -o json has its phase.`,
 		ValidArgsFunction: f.CompleteNames(&v1alpha1.ProxyList{}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.names = args
@@ -73,11 +76,14 @@ func runProxies(ctx context.Context, o *ProxiesOptions) error {
 		items = append(items, proxyItem{
 			p.Namespace, p.Name, p.Mode, p.Provider, p.Phase, p.Healthy, p.Cordoned, p.IP, p.Port, p.ExitAddress, p.Latency.Milliseconds(),
 			p.ActiveLeases, p.MaxConcurrentLeases, cooling[[2]string{p.Namespace, p.Name}], p.Attributes, p.Rotating, p.Exhausted, p.Tier, p.Price,
+			p.Failure, p.FailureReason,
 		})
 	}
 	header, row := output.WithColumns(items, "NAME STATE PROVIDER ADDRESS EXIT LATENCY LEASES COOLDOWNS ATTRIBUTES", o.proxyRow, priceHeader, func(p proxyItem) ([]any, bool) {
 		return []any{p.Tier, p.Price.PerGB, p.Price.PerHour}, p.Tier != 0 || p.Price != client.Price{}
 	})
+	// The cause has blanks, so it comes last.
+	header, row = output.WithColumns(items, header, row, "CAUSE", func(p proxyItem) ([]any, bool) { return []any{p.Failure}, p.Failure != "" })
 	return output.List(o.Streams, items, "No proxy matches. Add proxies with epx create pool, epx create vendor or epx import.", header, row)
 }
 
@@ -102,10 +108,12 @@ type proxyItem struct {
 	Exhausted           string            `json:"exhausted,omitempty"`
 	Tier                int               `json:"tier"`
 	Price               client.Price      `json:"price,omitzero"`
+	Failure             string            `json:"failure,omitempty"`
+	FailureReason       string            `json:"failureReason,omitempty"`
 }
 
 func (o *ProxiesOptions) proxyRow(p proxyItem) []any {
-	state, latency, leases := cmp.Or(p.Phase, "Pending"), "", fmt.Sprint(p.ActiveLeases)
+	state, latency, leases := p.state(), "", fmt.Sprint(p.ActiveLeases)
 	address := ""
 	if p.IP != "" {
 		address = net.JoinHostPort(p.IP, fmt.Sprint(p.Port))
@@ -127,6 +135,15 @@ func (o *ProxiesOptions) proxyRow(p proxyItem) []any {
 		leases += fmt.Sprint("/", p.MaxConcurrentLeases)
 	}
 	return []any{o.Installation.DisplayName(p.Namespace, p.Name), state, p.Provider, address, exit, latency, leases, p.Cooldowns, output.Pairs(p.selectors())}
+}
+
+// state returns the phase, except for an External proxy whose probes fail. A Managed proxy also fails its probes while it boots.
+func (p *proxyItem) state() string {
+	isFailing := p.Mode == string(v1alpha1.ModeExternal) && !p.Healthy && p.Failure != ""
+	if isFailing && p.Phase != string(v1alpha1.PhaseDeleting) {
+		return "Failing"
+	}
+	return cmp.Or(p.Phase, "Pending")
 }
 
 // shownChoices bounds the values of one choice in a table.
