@@ -1,5 +1,5 @@
 // Command bench runs the benchmarks and prints `bench <name> <value>` for each figure. It exits with 1 when a benchmark fails or
-// misses its bound. It runs the programs leases, probes, usage and firstpage beside this file, and then the tests that call timing.AtMost.
+// misses its bound. It runs the programs leases, probes, usage, firstpage and check beside this file, and then the tests that call timing.AtMost.
 // Given packages as arguments, it runs their Go benchmarks instead and prints the median of five runs.
 package main
 
@@ -31,7 +31,7 @@ func run(context.Context) error {
 	}
 	// A missed bound does not hide the figures that come after it.
 	var errs []error
-	for _, whole := range []string{"leases", "probes", "usage", "firstpage"} {
+	for _, whole := range []string{"leases", "probes", "usage", "firstpage", "check"} {
 		cmd := exec.Command("go", "run", "./hack/bench/"+whole)
 		cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 		if err := cmd.Run(); err != nil {

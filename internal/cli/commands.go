@@ -6,6 +6,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/apply"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/ban"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/check"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/console"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/deletion"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/doctor"
@@ -45,6 +46,7 @@ func addCommands(root *cobra.Command, f *factory.Factory) {
 		importlist.New(f),
 	)
 	addGroup(root, "Crawl",
+		check.New(f),
 		run.NewURL(f),
 		run.New(f),
 		run.NewForward(f),

@@ -53,6 +53,12 @@ func (in *Flags) Register(cmd *cobra.Command, staysUp bool) {
 	f.StringVar(&in.siteCAFile, "site-ca-file", "", "PEM `FILE` with certificate authorities that verify inspected sites and the probe URL, besides the system's")
 }
 
+// RegisterSites adds only the flags about sites, for a command that has no gateway and calls ReadWithoutList.
+func (in *Flags) RegisterSites(f *pflag.FlagSet) {
+	f.StringArrayVarP(&in.Files, "filename", "f", nil, "`FILE` with Sites, whose rules, expected texts and total rate apply to the URL; can be repeated")
+	f.StringVar(&in.siteCAFile, "site-ca-file", "", "PEM `FILE` with certificate authorities that verify the site and the probe URL, besides the system's")
+}
+
 // Given reports whether there is a list, a single proxy or a file.
 func (in *Flags) Given() bool {
 	return in.List.Given() || len(in.Files) > 0
@@ -77,6 +83,15 @@ func (in *Flags) Read(ctx context.Context, streams output.Streams, namespace str
 	if err := in.CheckUnused(); err != nil {
 		return read, err
 	}
+	read, err = in.ReadWithoutList(ctx, streams, namespace)
+	if err == nil && in.List.Given() {
+		read.List, err = in.List.Open(ctx, streams.In, streams.Notes, read.Namespace)
+	}
+	return read, err
+}
+
+// ReadWithoutList reads the files and the gateway's settings.
+func (in *Flags) ReadWithoutList(ctx context.Context, streams output.Streams, namespace string) (read embedded.Inputs, err error) {
 	read.Namespace = cmp.Or(namespace, "default")
 	if read.Gateway, err = egressgateway.ParseTuning(in.gatewayArgs); err != nil {
 		return read, exit.Usagef("--gateway-arg: %w", err)
@@ -106,10 +121,7 @@ func (in *Flags) Read(ctx context.Context, streams output.Streams, namespace str
 	for _, b := range read.Objects.Budgets {
 		output.Warn(streams.Notes, advice.SmallVolumeWarnings(b)...)
 	}
-	if in.List.Given() {
-		read.List, err = in.List.Open(ctx, streams.In, streams.Notes, read.Namespace)
-	}
-	return read, err
+	return read, nil
 }
 
 func (in *Flags) readSiteCA(stdin io.Reader) ([]byte, error) {

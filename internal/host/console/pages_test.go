@@ -321,7 +321,7 @@ func TestRotatingProxy_ShowsItsChoicesAndAnExhaustedAccount(t *testing.T) {
 	x.shows("/proxies/crawl/acme", "Exit rotating, one for each session or lease", "city=* country=de|us")
 	x.shows("/proxies/crawl/spent", "<b>no traffic</b> is left")
 	x.shows("/providers", "spent crawl Exhausted rotating", "<b>no traffic</b> is left")
-	x.shows("/", "Proxy spent is unhealthy", "<b>no traffic</b> is left")
+	x.shows("/", "Proxy spent at spent.proxies.test:3128 is failing", "<b>no traffic</b> is left")
 	for query, want := range map[string]string{"country%3Dde": "All 3", "country%3Dus": "All 2", "city%3Dulm": "All 2", "US": "All 2", "country%3Dfr": "All 0"} {
 		x.shows("/proxies?q="+query, want)
 	}

@@ -1,0 +1,130 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxylist"
+)
+
+// state is the result of an entry's probe.
+type state string
+
+const (
+	working   state = "Working"
+	failing   state = "Failing"
+	invalid   state = "Invalid"
+	unchecked state = "Unchecked"
+)
+
+// item is the form of epx check -o json. It has no user name, because that can be an API key.
+type item struct {
+	Line    int    `json:"line"`
+	Address string `json:"address,omitempty"`
+	Scheme  string `json:"scheme,omitempty"`
+	Result  state  `json:"result"`
+	// Reason is that of a Proxy's Healthy condition.
+	Reason        string `json:"reason,omitempty"`
+	Cause         string `json:"cause,omitempty"`
+	LatencyMillis int64  `json:"latencyMillis,omitempty"`
+	ExitAddress   string `json:"exitAddress,omitempty"`
+	Country       string `json:"country,omitempty"`
+	Rotates       bool   `json:"rotates,omitempty"`
+	// SharedBy counts the entries with this fixed exit if there are several.
+	SharedBy int   `json:"sharedBy,omitempty"`
+	Site     visit `json:"site,omitzero"`
+}
+
+// report is the result of a check.
+type report struct {
+	items []item
+	// working have passed their probe, and are served by the site if there is one.
+	working []*proxylist.Entry
+	// fixedExits counts the entries of each exit that does not rotate.
+	fixedExits        map[string]int
+	hasExits, hasSite bool
+}
+
+func newReport(entries []*entry, problems proxylist.Problems, hasExits, hasSite bool) *report {
+	r := &report{fixedExits: map[string]int{}, hasExits: hasExits, hasSite: hasSite}
+	for _, e := range passing(entries) {
+		if e.probe.Exit != "" && !e.rotates {
+			r.fixedExits[e.probe.Exit]++
+		}
+		if !hasSite || e.visit.Result == served {
+			r.working = append(r.working, e.Entry)
+		}
+	}
+	for _, e := range entries {
+		r.items = append(r.items, r.itemOf(e))
+	}
+	for _, p := range problems {
+		r.items = append(r.items, item{Line: p.Number, Result: invalid, Cause: p.Cause})
+	}
+	return r
+}
+
+func (r *report) itemOf(e *entry) item {
+	it := item{Line: e.Number, Address: e.Address(), Scheme: e.Scheme, ExitAddress: e.probe.Exit, Country: e.country, Rotates: e.rotates, Site: e.visit}
+	switch {
+	case e.probe.OK:
+		it.Result = working
+		it.LatencyMillis = millis(e.probe.Latency)
+	case e.probe.Inconclusive:
+		it.Result = unchecked
+		it.Cause = causeOf(e.probe)
+	default:
+		it.Result = failing
+		it.Reason = e.probe.Reason
+		it.Cause = causeOf(e.probe)
+	}
+	if n := r.fixedExits[e.probe.Exit]; n > 1 && !e.rotates {
+		it.SharedBy = n
+	}
+	return it
+}
+
+// withoutObjects removes the advice of the prober that applies only to a Proxy object.
+var withoutObjects = strings.NewReplacer(", or the spec.auth Secret", "", ", or set spec.auth", "", "; check spec.endpoint.tls", "", "the operator has", "epx has")
+
+func causeOf(r health.Result) string { return withoutObjects.Replace(r.Message) }
+
+// millis is at least 1, because 0 stands for an unknown latency.
+func millis(d time.Duration) int64 { return max(1, d.Milliseconds()) }
+
+func (r *report) print(s output.Streams) error {
+	header, row := "LINE ADDRESS RESULT LATENCY", func(it item) []any { return []any{it.Line, it.Address, it.Result, it.latency()} }
+	header, row = output.WithColumns(r.items, header, row, "EXIT COUNTRY KIND", func(it item) ([]any, bool) {
+		return []any{it.ExitAddress, it.Country, it.exitKind()}, r.hasExits
+	})
+	header, row = output.WithColumns(r.items, header, row, "SITE", func(it item) ([]any, bool) { return []any{it.Site.Result}, r.hasSite })
+	header, row = output.WithColumns(r.items, header, row, "CAUSE", func(it item) ([]any, bool) { return []any{cmp.Or(it.Cause, it.Site.Cause)}, true })
+	if err := output.List(s, r.items, "", header, row); err != nil {
+		return err
+	}
+	r.summarize(s.Notes)
+	return nil
+}
+
+func (it item) latency() string {
+	if it.LatencyMillis == 0 {
+		return ""
+	}
+	return fmt.Sprint(it.LatencyMillis, "ms")
+}
+
+func (it item) exitKind() string {
+	switch {
+	case it.ExitAddress == "":
+		return ""
+	case it.Rotates:
+		return "rotating"
+	case it.SharedBy > 0:
+		return "shared"
+	}
+	return "unique"
+}
