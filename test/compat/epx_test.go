@@ -21,6 +21,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/check"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/doctor/cloudcheck"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/doctor/compare"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
@@ -141,6 +142,7 @@ func epxOutput(t *testing.T) (out []string) {
 func epxReports() (out []string) {
 	for command, report := range map[string]any{
 		"top": api.Activity{}, "requests": []api.RecentRequest{}, "doctor --compare": compare.Report{}, "doctor --provider": cloudcheck.Report{},
+		"check": []check.Item{},
 	} {
 		out = append(out, encoded("epx "+command+" prints ", reflect.TypeOf(report))...)
 	}

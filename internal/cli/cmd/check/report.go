@@ -21,8 +21,8 @@ const (
 	unchecked state = "Unchecked"
 )
 
-// item is the form of epx check -o json. It has no user name, because that can be an API key.
-type item struct {
+// Item is the form of epx check -o json. It has no user name, because that can be an API key.
+type Item struct {
 	Line    int    `json:"line"`
 	Address string `json:"address,omitempty"`
 	Scheme  string `json:"scheme,omitempty"`
@@ -41,7 +41,7 @@ type item struct {
 
 // report is the result of a check.
 type report struct {
-	items []item
+	items []Item
 	// working have passed their probe, and are served by the site if there is one.
 	working []*proxylist.Entry
 	// fixedExits counts the entries of each exit that does not rotate.
@@ -63,13 +63,13 @@ func newReport(entries []*entry, problems proxylist.Problems, hasExits, hasSite 
 		r.items = append(r.items, r.itemOf(e))
 	}
 	for _, p := range problems {
-		r.items = append(r.items, item{Line: p.Number, Result: invalid, Cause: p.Cause})
+		r.items = append(r.items, Item{Line: p.Number, Result: invalid, Cause: p.Cause})
 	}
 	return r
 }
 
-func (r *report) itemOf(e *entry) item {
-	it := item{Line: e.Number, Address: e.Address(), Scheme: e.Scheme, ExitAddress: e.probe.Exit, Country: e.country, Rotates: e.rotates, Site: e.visit}
+func (r *report) itemOf(e *entry) Item {
+	it := Item{Line: e.Number, Address: e.Address(), Scheme: e.Scheme, ExitAddress: e.probe.Exit, Country: e.country, Rotates: e.rotates, Site: e.visit}
 	switch {
 	case e.probe.OK:
 		it.Result = working
@@ -97,12 +97,12 @@ func causeOf(r health.Result) string { return withoutObjects.Replace(r.Message) 
 func millis(d time.Duration) int64 { return max(1, d.Milliseconds()) }
 
 func (r *report) print(s output.Streams) error {
-	header, row := "LINE ADDRESS RESULT LATENCY", func(it item) []any { return []any{it.Line, it.Address, it.Result, it.latency()} }
-	header, row = output.WithColumns(r.items, header, row, "EXIT COUNTRY KIND", func(it item) ([]any, bool) {
+	header, row := "LINE ADDRESS RESULT LATENCY", func(it Item) []any { return []any{it.Line, it.Address, it.Result, it.latency()} }
+	header, row = output.WithColumns(r.items, header, row, "EXIT COUNTRY KIND", func(it Item) ([]any, bool) {
 		return []any{it.ExitAddress, it.Country, it.exitKind()}, r.hasExits
 	})
-	header, row = output.WithColumns(r.items, header, row, "SITE", func(it item) ([]any, bool) { return []any{it.Site.Result}, r.hasSite })
-	header, row = output.WithColumns(r.items, header, row, "CAUSE", func(it item) ([]any, bool) { return []any{cmp.Or(it.Cause, it.Site.Cause)}, true })
+	header, row = output.WithColumns(r.items, header, row, "SITE", func(it Item) ([]any, bool) { return []any{it.Site.Result}, r.hasSite })
+	header, row = output.WithColumns(r.items, header, row, "CAUSE", func(it Item) ([]any, bool) { return []any{cmp.Or(it.Cause, it.Site.Cause)}, true })
 	if err := output.List(s, r.items, "", header, row); err != nil {
 		return err
 	}
@@ -110,14 +110,14 @@ func (r *report) print(s output.Streams) error {
 	return nil
 }
 
-func (it item) latency() string {
+func (it Item) latency() string {
 	if it.LatencyMillis == 0 {
 		return ""
 	}
 	return fmt.Sprint(it.LatencyMillis, "ms")
 }
 
-func (it item) exitKind() string {
+func (it Item) exitKind() string {
 	switch {
 	case it.ExitAddress == "":
 		return ""

@@ -15,26 +15,26 @@ import (
 
 // summarize prints the totals, because the table of a long list scrolls away.
 func (r *report) summarize(w io.Writer) {
-	fmt.Fprintf(w, "%s: %s.\n", output.Counted(len(r.items), "entry", "entries"), r.tally(func(it item) string { return strings.ToLower(string(it.Result)) }))
-	if reasons := r.tally(func(it item) string { return it.Reason }); reasons != "" {
+	fmt.Fprintf(w, "%s: %s.\n", output.Counted(len(r.items), "entry", "entries"), r.tally(func(it Item) string { return strings.ToLower(string(it.Result)) }))
+	if reasons := r.tally(func(it Item) string { return it.Reason }); reasons != "" {
 		fmt.Fprintf(w, "Failures: %s.\n", reasons)
 	}
-	switch kinds := r.tally(item.exitKind); {
+	switch kinds := r.tally(Item.exitKind); {
 	case kinds != "":
 		fmt.Fprintf(w, "Entries by exit: %s. Distinct fixed exits: %d.\n", kinds, len(r.fixedExits))
 	case r.hasExits && len(r.working) > 0:
 		output.Warn(w, "no exit is known, because the page at --probe-url names no IP address")
 	}
-	if treatments := r.tally(func(it item) string { return strings.ToLower(string(it.Site.Result)) }); treatments != "" {
+	if treatments := r.tally(func(it Item) string { return strings.ToLower(string(it.Site.Result)) }); treatments != "" {
 		fmt.Fprintf(w, "At the site: %s.\n", treatments)
 	}
-	if slices.ContainsFunc(r.items, func(it item) bool { return it.Site.Result == limited }) {
+	if slices.ContainsFunc(r.items, func(it Item) bool { return it.Site.Result == limited }) {
 		fmt.Fprintln(w, "The site may limit all addresses together. A lower --rate shows that.")
 	}
 }
 
 // tally counts the items by their label unless that is empty, in the form "7 working, 2 failing". The commonest label comes first.
-func (r *report) tally(label func(item) string) string {
+func (r *report) tally(label func(Item) string) string {
 	counts := map[string]int{}
 	for _, it := range r.items {
 		counts[label(it)]++
