@@ -418,8 +418,9 @@ spec:
                             minimum: 1
                             type: integer
                           interval:
-                            description: interval is the time between probes. Defaults
-                              to 30s, or to 5m for a rotating Proxy.
+                            description: |-
+                              interval is the time between probes. Defaults to 30s, or to 5m for a rotating Proxy. Without this field, an imported
+                              list is probed every 30m while it is not used.
                             maxLength: 32
                             type: string
                             x-kubernetes-validations:

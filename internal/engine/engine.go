@@ -80,14 +80,14 @@ func New(o Options) (e *Engine, err error) {
 		Store: o.UsageStore, Leading: o.Leading, Clock: o.Clock, Log: o.Log.WithName("usage"),
 		Parts: []keeper.Part{{Content: &e.Budgets, Every: 2 * time.Second}, {Content: e.Archive, Every: 10 * time.Second}},
 	})
-	if e.Ledger, err = lease.New(e.completeLease(o.Lease, o.Log.WithName("lease"))); err != nil {
-		return nil, err
-	}
 	o.Health.Store = o.Fleet
 	o.Health.Clock = o.Clock
 	o.Health.Logger = o.Log.WithName("health")
 	o.Health.Meter = probeMeter{e}
 	if e.Health, err = health.New(o.Health); err != nil {
+		return nil, err
+	}
+	if e.Ledger, err = lease.New(e.completeLease(o.Lease, o.Log.WithName("lease"))); err != nil {
 		return nil, err
 	}
 	return e, nil
@@ -103,6 +103,8 @@ func (e *Engine) completeLease(o lease.Options, log logr.Logger) lease.Options {
 	o.Log = log
 	o.Sites = e.Sites.Index
 	o.OnCooldown = bans.observe
+	o.OnUse = e.Health.Used
+	o.OnShortage = e.Health.Wanted
 	o.MayGrant = e.leading
 	if o.Store != nil { // it must be loaded after the fleet, and the health checks start after the fleet too
 		o.MayGrant = func() bool { return e.leading() && e.Health.Synced() }

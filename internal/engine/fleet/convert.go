@@ -35,6 +35,7 @@ func FromObject(p *v1alpha1.Proxy, creds *provider.Credentials) *Proxy {
 		Phase:      p.Status.Phase,
 		Probe:      p.Spec.Probe(),
 	}
+	out.DefaultInterval = p.Spec.HealthCheck == nil || p.Spec.HealthCheck.Interval == nil
 	if p.Spec.Auth != nil {
 		out.Credentials, out.CredentialsMissing = creds, creds == nil
 	}

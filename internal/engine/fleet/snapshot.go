@@ -171,6 +171,8 @@ type Proxy struct {
 	// HasNoStatus says that the Proxy is not in a cluster, so that no reconciler sets Phase. See CurrentPhase.
 	HasNoStatus bool
 	Probe       v1alpha1.Probe
+	// DefaultInterval says that the spec states no interval for Probe.
+	DefaultInterval bool
 	// Credentials are what the proxy asks of clients; nil when the spec names none or they cannot be read.
 	Credentials *provider.Credentials
 	// Next are the credentials that the spec names by now, while the proxy is still offered with those from before; nil

@@ -46,7 +46,7 @@ func (e *Engine) finishProbe(ctx context.Context, j *job, r Result, rotated bool
 				st.targetChanged = false
 				told = append(told, j.proxy.Key)
 			}
-			e.schedule(st, max(e.now(), st.began+e.delay(st)))
+			e.scheduleNext(st)
 		} else {
 			e.schedule(st, e.now()+e.opts.Tick)
 		}
@@ -73,6 +73,10 @@ func (e *Engine) record(st *state, r Result) (told []types.NamespacedName, laten
 		c.ObserveTargetRefusal(key.Namespace, key.Name)
 	}
 	e.opts.Store.SetFailure(key, st.judge.verdict.Subject, r.failure())
+	if st.list != nil {
+		st.list.noteResult(st, r.OK)
+		e.recheckOthers(st, r)
+	}
 	if r.Reason == v1alpha1.ReasonAccountExhausted {
 		if e.recordExhausted(st, r) {
 			told = append(told, key)

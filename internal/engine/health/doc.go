@@ -12,6 +12,8 @@
 // A probe result can arrive after an address has been reassigned, so the subject has the UID, attempt, endpoint and credential revision. A
 // timeout occupies a worker for seconds, so slow proxies have their own pool of probe workers.
 //
+// Vendors bill the traffic of probes, so the entries of a list that nobody uses are probed rarely (idle.go).
+//
 // # Guarantees
 //
 // These rules belong to docs/reference/guarantees.md, and make test-mutation breaks each in turn.

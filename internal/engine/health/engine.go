@@ -35,6 +35,7 @@ type Engine struct {
 	control *controlCheck
 	// suspensions are the Proxies that are not probed because their credentials are missing.
 	suspensions suspensions
+	lists       lists
 	// blocked: the last look left due probes waiting for a slot in the worker pool.
 	blocked [poolCount]bool
 	// nextLook is when the loop will look again by itself.
@@ -55,6 +56,7 @@ func New(o Options) (*Engine, error) {
 		workers: newWorkerPools(o.Workers, o.SlowWorkers),
 
 		suspensions: suspensions{},
+		lists:       lists{},
 	}
 	for pool := range e.due {
 		e.due[pool] = &queue{current: func(q entry) bool { return q.at == q.st.next }}

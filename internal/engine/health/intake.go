@@ -46,6 +46,9 @@ type state struct {
 	paused bool
 	// targetChanged says that no probe has succeeded since the health check was changed.
 	targetChanged bool
+	// list is nil unless the proxy's probes can be postponed. idleOffset places them within idleInterval, and is 0 until it is needed.
+	list       *listState
+	idleOffset time.Duration
 }
 
 // takeIn brings the states of keys up to date with the store. atStart allows verdicts to be seeded from the status:
@@ -92,6 +95,7 @@ func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 	}
 	st = &state{proxy: p, judge: newJudge(p.Subject()), traffic: newTraffic(), began: never, fellAt: never, rotatedAt: e.now()}
 	e.states[key] = st
+	e.lists.join(st, e.now())
 	if atStart && p.Reported.Health != fleet.HealthUnknown && p.Reported.Subject == p.Subject() {
 		e.seed(st, p.Reported)
 		e.scheduleFirstProbe(st)
@@ -153,7 +157,7 @@ func (e *Engine) refresh(st *state, p *fleet.Proxy) {
 	if causeOf(old) != causeOf(p) {
 		e.uncount(st)
 	}
-	st.proxy = p
+	e.setProxy(st, p)
 	now := e.now()
 	switch {
 	case !sameProbeTarget(old.Probe, p.Probe), !reflect.DeepEqual(old.TLS, p.TLS), !reflect.DeepEqual(old.Rotating, p.Rotating):
@@ -175,6 +179,18 @@ func (e *Engine) refresh(st *state, p *fleet.Proxy) {
 	}
 }
 
+// setProxy replaces the snapshot of st, and moves st to the list of p.
+func (e *Engine) setProxy(st *state, p *fleet.Proxy) {
+	if sameList(st.proxy, p) {
+		st.proxy = p
+		return
+	}
+	e.lists.leave(st)
+	st.proxy = p
+	e.lists.join(st, e.now())
+	e.restoreInterval(st, interval(p))
+}
+
 // drop forgets the state of a Proxy that is gone or has nothing to probe.
 func (e *Engine) drop(key types.NamespacedName, st *state) {
 	if st == nil {
@@ -188,6 +204,7 @@ func (e *Engine) drop(key types.NamespacedName, st *state) {
 // retire makes every queue entry and every probe under way of st void.
 func (e *Engine) retire(st *state) {
 	e.uncount(st)
+	e.lists.leave(st)
 	st.next, st.running, st.judge.seeded = never, nil, false
 }
 

@@ -84,6 +84,7 @@ func (e *Engine) Working(key types.NamespacedName) {
 	if st == nil {
 		return
 	}
+	e.useList(st.list)
 	now, t := e.now(), &st.traffic
 	t.workedAt, t.failed = now, false
 	if v := &st.judge.verdict; v.Health == fleet.Healthy && !v.Held {

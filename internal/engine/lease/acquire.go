@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 )
 
 // Acquire leases the best proxy that matches the request. Pick, check and record are one critical section: no other
@@ -24,11 +26,17 @@ func (l *Ledger) Acquire(ctx context.Context, req Request) (Lease, error) {
 	}
 	a := acquisition{ledger: l}
 	result := a.start(req)
+	if _, refused := errors.AsType[*NoMatchError](result.err); refused {
+		l.o.OnShortage(policy.Filter{Namespaces: req.Namespaces, Selector: req.Selector})
+	}
 	if a.waiter != nil {
 		result = a.await(ctx)
 	}
 	if l.writer != nil {
 		result = a.acknowledge(ctx, result)
+	}
+	if result.err == nil {
+		l.o.OnUse(result.lease.Proxy)
 	}
 	return result.lease, result.err
 }

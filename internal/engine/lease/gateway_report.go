@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
 // GatewayReport is what a gateway tells the ledger regularly.
@@ -51,6 +52,7 @@ type GatewayReport struct {
 func (l *Ledger) ReportGateway(ctx context.Context, r GatewayReport) (map[string]time.Duration, error) {
 	var granted extensions
 	var started []Cooldown
+	var used []*fleet.Proxy
 	version, err := l.update(func(now time.Time) error {
 		if r.Version > l.feeds.version {
 			r.Version = 0 // it is from the last leader
@@ -64,6 +66,7 @@ func (l *Ledger) ReportGateway(ctx context.Context, r GatewayReport) (map[string
 		for _, name := range r.Used {
 			if s := l.roster.seats[name]; s != nil {
 				s.lastUsed = now
+				used = append(used, s.proxy)
 			}
 		}
 		for _, id := range r.Release {
@@ -78,6 +81,9 @@ func (l *Ledger) ReportGateway(ctx context.Context, r GatewayReport) (map[string
 		granted = l.leases.extend(r.Gateway, r.Extend, now)
 		return nil
 	})
+	for _, p := range used {
+		l.o.OnUse(p)
+	}
 	for _, c := range started {
 		l.o.OnCooldown(c)
 	}

@@ -48,6 +48,7 @@ func (l *Ledger) Renew(ctx context.Context, id, principal string, ttl time.Durat
 	if err != nil {
 		return Lease{}, err
 	}
+	l.o.OnUse(renewed.Proxy)
 	return renewed, nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
@@ -74,6 +75,10 @@ type Options struct {
 	// OnDemand is told of a pool that requests want to grow. It is called with the ledger's lock held, and must neither block nor call
 	// the ledger. It can be nil.
 	OnDemand func(pool types.NamespacedName)
+	// OnUse is told of each proxy that is leased, has a lease renewed, or has carried a gateway's traffic. OnShortage is told of each
+	// request that finds no free proxy, before the request waits. Both are called without the lock, must not block, and can be nil.
+	OnUse      func(*fleet.Proxy)
+	OnShortage func(policy.Filter)
 }
 
 // Cooldown is a rest that a report was the cause of.
@@ -112,6 +117,12 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	if o.OnCooldown == nil {
 		o.OnCooldown = func(Cooldown) {}
+	}
+	if o.OnUse == nil {
+		o.OnUse = func(*fleet.Proxy) {}
+	}
+	if o.OnShortage == nil {
+		o.OnShortage = func(policy.Filter) {}
 	}
 	return o, nil
 }
