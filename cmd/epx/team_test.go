@@ -23,6 +23,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/publictls"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store/file"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
@@ -37,9 +38,11 @@ func TestASharedHost(t *testing.T) {
 		t.Run(command, func(t *testing.T) {
 			t.Parallel()
 			host, metrics := newUser(t), ports.Address(t)
+			chat := httptest.NewServer(&receiver{})
+			defer chat.Close()
 			flags := append([]string{
 				command, "--demo", "--detach", "--save", "--public-host=localhost", "--tls-listen", ports.Address(t), "--api-tls-listen", ports.Address(t),
-				"--metrics-listen", metrics, "--notify-url=http://127.0.0.1:1/hook-secret",
+				"--metrics-listen", metrics, "--notify-url=" + chat.URL + "/hook-secret",
 			}, host.listen...)
 			host.write("budget.yaml", budgetOf("1G"))
 			if command == "serve" {
@@ -63,7 +66,7 @@ func TestASharedHost(t *testing.T) {
 			host.killAll()
 			host.home = t.TempDir() // It is also the working directory, against which no saved path may be resolved.
 			r := host.run("", command, "--detach")
-			r.reads(t, 0, "Taken from ", "--notify-url=http://127.0.0.1:1/...", "--public-host=localhost")
+			r.reads(t, 0, "Taken from ", "--notify-url="+chat.URL+"/...", "--public-host=localhost")
 			if strings.Contains(r.stdout+r.stderr, "hook-secret") {
 				t.Errorf("the start shows the URL of --notify-url: %+v", r)
 			}
@@ -249,7 +252,7 @@ func TestAReceiverIsToldWhenABudgetIsSpentAndACrawlStandsStillAndWhenEachEnds(t 
 		t.Fatal(err)
 	}
 	defer crawler.Wait()
-	begun := []string{"Needs attention: " + spent, "Needs attention: " + stalled}
+	begun := []string{greeting, "Needs attention: " + spent, "Needs attention: " + stalled}
 	chat.await(t, begun...)
 	in.expect(1, spent, "status", "--check")
 
@@ -259,4 +262,39 @@ func TestAReceiverIsToldWhenABudgetIsSpentAndACrawlStandsStillAndWhenEachEnds(t 
 	in.epx("status", "--check")
 	in.expect(0, "s: budget traffic\n", "logs")
 	in.expect(0, "\t127.0.0.2\tNo longer needs attention", "logs", "events")
+}
+
+const greeting = "Notifications work"
+
+func TestAReceiverIsTestedOnceAndIsToldWhenAllProxiesDieAfterOne(t *testing.T) {
+	t.Parallel()
+	tier.Full(t, "an item begins after ten seconds")
+	chat := &receiver{}
+	hooks := http.NewServeMux()
+	hooks.Handle("/right", chat)
+	server := httptest.NewServer(hooks)
+	defer server.Close()
+	in := &installation{user: newUser(t), vendor: newListVendor(t, "127.0.79.11", "127.0.79.12")}
+	in.origin = startSite(t)
+	restart := func(list, hook string) {
+		in.run("", "down")
+		in.serve("--proxies", in.write("list.txt", list), "--probe-url", in.origin, "--probe-interval=3s", "--notify-url", server.URL+hook)
+	}
+
+	restart(in.vendor.list(), "/wrong")
+	const failing = "messages do not reach --notify-url: the receiver responded with 404\n"
+	in.awaitText(true, failing, "status")
+	in.expect(1, failing, "status", "--check")
+
+	restart(in.vendor.list(), "/right")
+	chat.await(t, greeting)
+	eventually.True(t, "the URL is remembered", func() bool { return standalone.Dir(in.dir).Receiver().Accepted != "" })
+	in.epx("status", "--check")
+	in.awaitText(true, " kB in the last day\n", "status")
+
+	restart(strings.Replace(in.vendor.list(), "first-password", "wrong", 1), "/right")
+	const one = "Needs attention: 1 proxy is Unhealthy"
+	chat.await(t, greeting, one)
+	in.vendor.renew()
+	chat.await(t, greeting, one, "Needs attention: 2 proxies are Unhealthy", "Needs attention: no proxy is available; one has failed like this: ")
 }

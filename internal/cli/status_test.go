@@ -8,10 +8,13 @@ import (
 	"testing"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	clocktesting "k8s.io/utils/clock/testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
@@ -183,4 +186,49 @@ func TestStatus_WarnsOfMisjudgedPages(t *testing.T) {
 		`epx create site intranet --host intranet --banned-header 'Location:/verify'`,
 		`d.example has served no page, and the likely cause is rules\[0\] of its Site, which has rejected all 12 responses in the last 1 s\n`,
 	}})
+}
+
+func TestStatus_ShowsTheTrafficOfProbes(t *testing.T) {
+	isolate(t)
+	price, _ := money.Parse("4")
+	serveAPI(t, clocktesting.NewFakeClock(time.Now())).AddProbe(&fleet.Proxy{Price: money.Price{PerGB: price}}, 25e6)
+	wantOutputs(t, map[string][]string{
+		"status":         {`Probes      25.0 MB in the last day, at a cost of 0.1\n`},
+		"status -o json": {`"probes": {\s+"since": .*\s+"bytes": 25000000,\s+"cost": "0.1"`},
+	})
+}
+
+func TestStatus_NamesTheOutageOfAListAndOfAllProxies(t *testing.T) {
+	isolate(t)
+	var proxies *fleet.Store
+	serveAPI(t, clocktesting.NewFakeClock(time.Now()), func(o *server.Options) { proxies = o.Fleet })
+	set := func(name string, health fleet.Health) {
+		key := types.NamespacedName{Namespace: "default", Name: name}
+		proxies.Apply(&fleet.Proxy{
+			Key: key, UID: name, Source: name[:1], HasNoStatus: true, Provisioned: true,
+			Endpoint: fleet.Endpoint{Scheme: "http", Host: name + ".example", Port: 80},
+		})
+		proxies.SetVerdict(key, fleet.Verdict{Subject: proxies.Get(key).Subject(), Health: health, Message: "refused"})
+	}
+	set("a2", fleet.Healthy)
+	set("b1", fleet.Healthy)
+	for _, step := range []struct{ dies, want string }{
+		{"a1", `1 proxy is Unhealthy`},
+		{"a2", `no proxy of the list a is available; one has failed like this: refused\n  2 proxies are Unhealthy`},
+		{"b1", `no proxy is available; .*\n  no proxy of the list a `},
+	} {
+		set(step.dies, fleet.Unhealthy)
+		wantOutputs(t, map[string][]string{"status": {`Needs attention:\n  ` + step.want}})
+	}
+}
+
+func TestStatus_ListsTheUnownedProxiesOfAPool(t *testing.T) {
+	c := fakeCluster(t)
+	serveAPI(t, clocktesting.NewFakeClock(time.Now()))
+	pool := &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "eu"}}
+	pool.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionUnownedProxies, Status: metav1.ConditionTrue, Message: "eu-1 has no owner"}}
+	if err := c.Create(t.Context(), pool); err != nil {
+		t.Fatal(err)
+	}
+	runSteps(t, c, []step{{"status --check --context=fake", 1, `Needs attention:\n  pool eu: eu-1 has no owner\n`}})
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/attention"
 )
 
 // crawlWithServe crawls through epx serve, and counts its notifications.
@@ -25,8 +26,11 @@ func (r row) crawlWithServe(ctx context.Context) (got result, err error) {
 	}
 	var posted atomic.Int64
 	chat := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+		text, _ := io.ReadAll(io.LimitReader(req.Body, 300)) // A message that is cut short still counts.
+		if strings.Contains(string(text), attention.Greeting) {
+			return
+		}
 		posted.Add(1)
-		text, _ := io.ReadAll(io.LimitReader(req.Body, 300)) // It only explains the figure.
 		harness.Note("%s has sent the notification %s", r.name, text)
 	}))
 	defer chat.Close()

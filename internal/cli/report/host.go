@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/attention"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -60,6 +61,20 @@ func WithDiskProblem(in *factory.Installation, err error) error {
 func InputProblems(in *factory.Installation) []string {
 	if dir, up, _ := in.Local(); up != nil {
 		return dir.Problems()
+	}
+	return nil
+}
+
+// ReceiverSubject is the subject of the item about a failing --notify-url.
+const ReceiverSubject = "the receiver of --notify-url"
+
+func receiverProblems(in *factory.Installation) []attention.Item {
+	dir, up, _ := in.Local()
+	if up == nil {
+		return nil
+	}
+	if failure := dir.Receiver().Failure; failure != "" {
+		return about(ReceiverSubject, "messages do not reach --notify-url: "+failure)
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/attention"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
@@ -89,6 +90,17 @@ func poolProblems(pools []v1alpha1.ProxyPool, displayName func(namespace, name s
 		}
 	}
 	return problems
+}
+
+// unownedProxies has an item for each pool whose label is on Proxies without an owner. They hold no pool back, but may cost money.
+func unownedProxies(pools []v1alpha1.ProxyPool, displayName func(namespace, name string) string) (items []attention.Item) {
+	for _, p := range pools {
+		if c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionUnownedProxies); c != nil && c.Status == metav1.ConditionTrue {
+			name := "pool " + displayName(p.Namespace, p.Name)
+			items = append(items, about("the unowned Proxies of the "+name, name+": "+c.Message)...)
+		}
+	}
+	return items
 }
 
 // providerWarnings returns the first warning of each provider.

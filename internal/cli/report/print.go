@@ -22,6 +22,7 @@ func PrintStatus(in *factory.Installation, w io.Writer, s *Status) {
 	}
 	fmt.Fprintf(w, "Last hour   %s, %.1f MB, %s\n", requests, float64(h.Bytes)/1e6, output.Counted(int(h.Bans), "ban", "bans"))
 	printResults(w, h.Results)
+	printProbeTraffic(w, s.Probes)
 	if len(s.pools) > 0 {
 		fmt.Fprintln(w)
 		output.Table(w, "POOL"+PoolHeader[len("NAME"):], s.pools, PoolRow(in))

@@ -31,6 +31,8 @@ type Status struct {
 		Bans        int64               `json:"bans"`
 		Results     client.UsageResults `json:"results"`
 	} `json:"lastHour"`
+	// Probes is left for the caller to set with ReadProbeTraffic.
+	Probes *ProbeTraffic `json:"probes,omitempty"`
 	blocking
 	client.SiteStatus
 	// PacedSites has the longest queue first, and then the busiest site.
@@ -81,7 +83,9 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 	if err := checkPublicCertificate(in); err != nil {
 		s.add(about("the certificate of --public-host", err.Error()))
 	}
-	unhealthy, withoutSecret := 0, 0
+	s.add(receiverProblems(in))
+	health := fleetHealth{displayName: in.DisplayName, lists: map[string]healthCount{}}
+	withoutSecret := 0
 	used := map[string]int{}
 	for p, err := range c.Proxies(ctx, client.ListOptions{Namespace: in.Namespace(), PageSize: 1000}) {
 		if err != nil {
@@ -89,21 +93,17 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 		}
 		s.Proxies, s.Leases = s.Proxies+1, s.Leases+p.ActiveLeases
 		used[p.Provider]++
-		if Available(p) {
-			s.Available++
-		} else if p.Exhausted != "" {
+		health.add(p)
+		if p.Exhausted != "" {
 			s.ExhaustedAccounts = append(s.ExhaustedAccounts, ExhaustedAccount{p.Namespace, p.Name, p.Exhausted})
 			name := "proxy " + in.DisplayName(p.Namespace, p.Name)
 			s.add(about(name, name+": "+p.Exhausted))
-		} else if p.Phase == string(v1alpha1.PhaseUnhealthy) || p.Phase == string(v1alpha1.PhaseFailed) {
-			unhealthy++
 		} else if p.Unavailable == string(fleet.WithheldCredentials) {
 			withoutSecret++
 		}
 	}
-	if unhealthy > 0 {
-		s.add(about("the unhealthy proxies", output.Counted(unhealthy, "proxy is", "proxies are")+" Unhealthy or Failed; epx doctor names the cause"))
-	}
+	s.Available = health.all.available
+	s.add(health.problems())
 	if withoutSecret > 0 {
 		s.add(about("the missing Secrets", output.Counted(withoutSecret, "proxy has", "proxies have")+" a missing or invalid Secret; epx doctor names it"))
 	}
@@ -150,6 +150,7 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 		var problems []string
 		s.pools, problems = ObjectProblems(ctx, in, used, "")
 		s.add(itemsOf(problems))
+		s.add(unownedProxies(s.pools, in.DisplayName))
 	}
 	s.Budgets = visibleBudgets(ctx, c)
 	s.add(budgetProblems(in, s.Budgets...))

@@ -112,7 +112,7 @@ func startWebhook(t *testing.T, target string) (*Webhook, <-chan error) {
 	}
 	w.retries.Duration = 0
 	failures := make(chan error, 2)
-	go w.Run(t.Context(), func(err error) { failures <- err })
+	go w.Run(t.Context(), "host", func(err error) { failures <- err })
 	return w, failures
 }
 
@@ -130,7 +130,7 @@ func TestWebhook_RetriesAndKeepsMarkupFromTakingEffect(t *testing.T) {
 	defer receiver.Close()
 	w, _ := startWebhook(t, receiver.URL)
 	w.Post(`<!channel> @all [a](b) "c"`)
-	if got, want := <-bodies, `application/json {"text":"‹!channel› (at)all [a] (b) \"c\""}`; got != want {
+	if got, want := <-bodies, `application/json {"text":"‹!channel› (at)all [a] (b) \"c\" (epx on host)"}`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

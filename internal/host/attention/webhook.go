@@ -3,13 +3,13 @@ package attention
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -19,14 +19,19 @@ const (
 	// queueLength bounds the messages that wait for a receiver.
 	queueLength = 100
 	postTimeout = 15 * time.Second
+	// noticePause is the time from a lost message until lostNotice is posted.
+	noticePause = 5 * time.Minute
 )
 
-// plainText defuses the markup with which chat services mention people and hide links.
-var plainText = strings.NewReplacer("<", "‹", ">", "›", "@", "(at)", "](", "] (")
+// Greeting is the message that tests a new URL.
+const Greeting = "Notifications work: what needs attention will be posted here"
 
-// Webhook posts messages in their order, as {"text": "..."}. Some chat services reject any other field. No error shows its URL.
+// lostNotice tests a receiver that has failed, and tells its readers what they have missed.
+const lostNotice = "Earlier notifications were not delivered; epx status shows what needs attention now"
+
+// Webhook posts messages in their order. No error shows its URL.
 type Webhook struct {
-	url    string
+	url    *url.URL
 	client *http.Client
 	queue  chan string
 	// retries spreads the tries of one message over about five minutes.
@@ -35,16 +40,20 @@ type Webhook struct {
 
 // NewWebhook returns a Webhook that posts nothing until Run is called. Its error continues a sentence about the URL.
 func NewWebhook(target string) (*Webhook, error) {
-	if u, err := url.Parse(target); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+	u, err := url.Parse(target)
+	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, errors.New("must be a URL that begins with https:// or http://")
 	}
 	// A redirect would turn the POST into a GET, and lose the message without an error.
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &Webhook{
-		url: target, client: &http.Client{Timeout: postTimeout, CheckRedirect: stay}, queue: make(chan string, queueLength),
+		url: u, client: &http.Client{Timeout: postTimeout, CheckRedirect: stay}, queue: make(chan string, queueLength),
 		retries: wait.Backoff{Duration: time.Second, Factor: 4, Steps: 6},
 	}, nil
 }
+
+// Digest identifies the URL without revealing it.
+func (w *Webhook) Digest() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(w.url.String()))) }
 
 // Post queues a message, and never blocks.
 func (w *Webhook) Post(text string) error {
@@ -56,16 +65,26 @@ func (w *Webhook) Post(text string) error {
 	}
 }
 
-// Run posts until ctx ends. It calls failed when the first try of a message fails, and when it gives that up.
-func (w *Webhook) Run(ctx context.Context, failed func(error)) {
+// Run posts until ctx ends, and names the host sender in each message. It calls report with an error when the first try of a message
+// fails and when it gives the message up, and with nil when the receiver has accepted it.
+func (w *Webhook) Run(ctx context.Context, sender string, report func(error)) {
+	var noticeDue <-chan time.Time
 	for {
+		var text string
 		select {
 		case <-ctx.Done():
 			return
-		case text := <-w.queue:
-			if err := w.deliver(ctx, text, failed); err != nil && ctx.Err() == nil {
-				failed(err)
-			}
+		case text = <-w.queue:
+		case <-noticeDue:
+			text = lostNotice
+		}
+		err := w.deliver(ctx, fmt.Sprintf("%s (epx on %s)", text, sender), report)
+		if ctx.Err() != nil {
+			return
+		}
+		report(err)
+		if err != nil {
+			noticeDue = time.After(noticePause)
 		}
 	}
 }
@@ -90,11 +109,11 @@ func (w *Webhook) deliver(ctx context.Context, text string, failed func(error)) 
 }
 
 func (w *Webhook) send(ctx context.Context, text string) error {
-	body, err := json.Marshal(map[string]string{"text": plainText.Replace(text)})
+	body, err := json.Marshal(bodyFor(w.url, text))
 	if err != nil {
 		return err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.url, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.url.String(), bytes.NewReader(body))
 	if err != nil {
 		return errors.New("the URL is invalid")
 	}

@@ -190,7 +190,7 @@ func (d Dir) wipe() (kept []string, err error) {
 	if data, err := os.ReadFile(d.Providers()); err == nil && digest(data) == s.ProvidersDigest {
 		own = append(own, providersFile)
 	}
-	for _, name := range append(own, stateFile) {
+	for _, name := range append(own, receiverFile, stateFile) {
 		if err := os.RemoveAll(d.path(name)); err != nil {
 			return nil, err
 		}

@@ -29,8 +29,6 @@ type watcher struct {
 	events, notes io.Writer
 	// webhook is nil without --notify-url.
 	webhook *attention.Webhook
-	// sender names this host in a message.
-	sender string
 
 	tracker     attention.Tracker
 	conclusions attention.Conclusions
@@ -45,16 +43,41 @@ func (w *watcher) start(ctx context.Context, dir standalone.Dir, up *standalone.
 		return err
 	}
 	w.events = events
-	w.sender, _ = os.Hostname() // A message is still of use without it.
-	if up.Public != nil {
-		w.sender = up.Public.Host
-	}
 	w.log(attention.Event{At: time.Now(), Text: dir.Command() + " has started"})
+	if dir.Receiver().Failure != "" { // It is from an earlier run, which may have had another URL.
+		w.saveReceiver(dir, standalone.Receiver{})
+	}
 	if w.webhook != nil {
-		go w.webhook.Run(ctx, w.notPosted)
+		w.startWebhook(ctx, dir, up)
 	}
 	go w.run(ctx)
 	return nil
+}
+
+// startWebhook tests a URL that has not accepted the last message, so that a mistake shows before the first real alert.
+func (w *watcher) startWebhook(ctx context.Context, dir standalone.Dir, up *standalone.Running) {
+	sender, _ := os.Hostname() // A message is still of use without it.
+	if up.Public != nil {
+		sender = up.Public.Host
+	}
+	working := standalone.Receiver{Accepted: w.webhook.Digest()}
+	if dir.Receiver() != working {
+		w.post(attention.Greeting)
+	}
+	go w.webhook.Run(ctx, sender, func(err error) {
+		if err == nil {
+			w.saveReceiver(dir, working)
+			return
+		}
+		w.notPosted(err)
+		w.saveReceiver(dir, standalone.Receiver{Failure: err.Error()})
+	})
+}
+
+func (w *watcher) saveReceiver(dir standalone.Dir, r standalone.Receiver) {
+	if err := dir.SaveReceiver(r); err != nil {
+		w.tell(attention.Event{At: time.Now(), Text: "epx status may be out of date about --notify-url: " + err.Error()})
+	}
 }
 
 func (w *watcher) run(ctx context.Context) {
@@ -91,7 +114,9 @@ func (w *watcher) sample(ctx context.Context) {
 	}
 	for _, change := range w.tracker.Update(now, append(failure, w.items...)) {
 		w.tell(attention.Event{At: now, Host: change.Host, Text: change.String()})
-		w.post(change.String())
+		if change.Subject != report.ReceiverSubject { // It could only arrive when it is no longer true.
+			w.post(change.String())
+		}
 	}
 }
 
@@ -111,7 +136,7 @@ func (w *watcher) post(text string) {
 	if w.webhook == nil {
 		return
 	}
-	if err := w.webhook.Post(fmt.Sprintf("%s (epx on %s)", output.Printable(text, ""), w.sender)); err != nil {
+	if err := w.webhook.Post(output.Printable(text, "")); err != nil {
 		w.notPosted(err)
 	}
 }

@@ -30,7 +30,8 @@ list, or if a request has waited ten seconds for anything but pacing. It also
 needs attention if a fifth of its inspected requests in the last five to ten
 minutes, and at least ten, ended blocked. Exhausted vendor accounts are listed
 too, and so are budgets that are at least 80% spent or cannot count all of their
-traffic, files that could not be reloaded, and lists that were not refreshed.
+traffic, files that could not be reloaded, lists that were not refreshed, proxies
+that a pool does not own despite its label, and a failing --notify-url.
 
 A site also needs attention if clients time out in its queue, if it seems to send
 an unknown block page, or if a rule rejects all its responses. The hosts of a
@@ -51,6 +52,7 @@ func run(ctx context.Context, o *Options) error {
 	if err != nil {
 		return report.WithDiskProblem(o.Installation, err)
 	}
+	s.Probes = report.ReadProbeTraffic(ctx, o.Installation)
 	err = o.Print(s, func() { report.PrintStatus(o.Installation, o.Out, s) })
 	if err == nil && o.check && len(s.Problems) > 0 {
 		return exit.Silent(exit.Failed)
