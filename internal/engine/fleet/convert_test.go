@@ -51,6 +51,7 @@ func TestFromObjectTakesOverEverything(t *testing.T) {
 			Message: "about Healthy", Latency: 12 * time.Millisecond, At: epoch.Add(time.Minute),
 		},
 	}
+	want.DefaultInterval = true
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
