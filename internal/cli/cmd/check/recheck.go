@@ -46,7 +46,7 @@ func (c *checker) recheck(ctx context.Context, entries []*entry) {
 	defer bar.erase()
 	for outcome, group := range groups {
 		// Dead entries often stand together in a list, and must not fill the first batch.
-		rand.Shuffle(len(group), func(i, j int) { group[i], group[j] = group[j], group[i] })
+		rand.Shuffle(len(group), func(i, j int) { group[i], group[j] = group[j], group[i] }) //nolint:gosec // the order is no secret
 		c.recheckGroup(ctx, outcome, group, bar)
 	}
 }
