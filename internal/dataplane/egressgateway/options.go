@@ -57,7 +57,7 @@ func (o *options) flags() *flag.FlagSet {
 // addTuningFlags adds the flags that name no address and no file.
 func (o *options) addTuningFlags(f *flag.FlagSet) {
 	f.DurationVar(&o.gateway.MaxStale, "max-stale", 5*time.Minute, "How long to keep serving after the operator was last heard from (0s to 24h).")
-	f.DurationVar(&o.gateway.DialTimeout, "dial-timeout", 15*time.Second, "Time limit for opening a tunnel through one proxy, of which connecting to it may take a third (150ms to 5m). All tries of a request may take twice as long.")
+	f.DurationVar(&o.gateway.DialTimeout, "dial-timeout", 15*time.Second, "Time limit for opening a tunnel through one proxy, of which connecting to it may take a third (150ms to 5m). All tries of an uninspected request may take twice as long.")
 	f.DurationVar(&o.server.IdleTimeout, "idle-timeout", 5*time.Minute, "How long a connection may carry no data (1s to 24h).")
 	f.DurationVar(&o.drain, "drain-timeout", time.Minute, "How long open connections may continue after SIGTERM (0s to 24h).")
 	f.IntVar(&o.server.MaxConnections, "max-connections", 20_000, "Maximum number of client connections (1 to 65536).")
