@@ -8,6 +8,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 )
 
 // Embedded is a gateway inside another program.
@@ -20,7 +22,16 @@ type Embedded struct {
 	// SiteRoots take the place of --site-ca-file for a program that stores no files. They can be nil.
 	SiteRoots *x509.CertPool
 	// Log gets lines of JSON. It can be nil.
-	Log io.Writer
+	Log   io.Writer
+	Hooks Hooks
+}
+
+// Hooks tie a gateway to its only client. Each can be nil.
+type Hooks struct {
+	// OnEvent is as in forwardproxy.Config.
+	OnEvent func(forwardproxy.Event)
+	// ClientStopping is as in gateway.Options.
+	ClientStopping func() bool
 }
 
 // Run serves until ctx ends, and returns after the gateway has sent its last report.
@@ -30,6 +41,8 @@ func (e Embedded) Run(ctx context.Context) error {
 		return err
 	}
 	o.gateway.SiteRoots = e.SiteRoots
+	o.gateway.ClientStopping = e.Hooks.ClientStopping
+	o.server.OnEvent = e.Hooks.OnEvent
 	if err := o.complete(e.Token); err != nil {
 		return err
 	}

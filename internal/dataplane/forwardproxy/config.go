@@ -97,6 +97,8 @@ type Config struct {
 	Log logr.Logger
 	// Observe is called for each response, with nil unless the proxy itself failed the request. It must not block.
 	Observe func(*message.Failure)
+	// OnEvent is called concurrently for each Event, unless it is nil. It must not block.
+	OnEvent func(Event)
 }
 
 // withDefaults fills in what is unset and checks the rest.
@@ -109,6 +111,9 @@ func (c Config) withDefaults() (Config, error) {
 	c.Name, c.Overloaded = cmp.Or(c.Name, "egress-proxy"), cmp.Or(c.Overloaded, tooManyClients)
 	if c.Observe == nil {
 		c.Observe = func(*message.Failure) {}
+	}
+	if c.OnEvent == nil {
+		c.OnEvent = func(Event) {}
 	}
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}

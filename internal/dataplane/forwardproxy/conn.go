@@ -145,10 +145,14 @@ func (c *conn) request(timed bool) next {
 
 // authenticate gives the connection a route for its current request, or returns why the backend rejects it.
 func (c *conn) authenticate(username, password string, ok bool) *message.Failure {
+	if !ok {
+		c.server.cfg.OnEvent(SentNoCredentials)
+	}
 	route, f := c.server.cfg.Backend.Admit(username, password, ok)
 	if f != nil {
 		return f
 	}
+	c.server.cfg.OnEvent(Authenticated)
 	c.route = route
 	c.server.identified(c)
 	return nil
@@ -181,7 +185,9 @@ func (c *conn) roundTrip(req *message.Request) (*message.Response, *message.Fail
 	req.Client = c
 	c.awaitsInTLS.Store(c.Conn != c.socket && req.Length == 0)
 	c.Suspend()
+	c.server.cfg.OnEvent(BeganRequest)
 	resp, f := c.route.RoundTrip(c.ctx, req)
+	c.server.cfg.OnEvent(endOf(resp, f))
 	c.Touch()
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -63,6 +63,9 @@ func (c *conn) open(d message.Destination) ([]message.Field, next, *message.Fail
 	if f != nil {
 		return nil, closeNow, f
 	}
+	if !strings.HasSuffix(d.Address, ":80") {
+		c.server.cfg.OnEvent(OpenedOpaqueTunnel)
+	}
 	return resp.Fields, startTunnel, nil
 }
 
@@ -93,6 +96,7 @@ func (c *conn) startInspection() next {
 		return c.relayUninspected()
 	}
 	if err != nil {
+		c.server.cfg.OnEvent(LeftAfterCertificate)
 		c.answered(handshakeFailed.Status, handshakeFailed)
 		return closeNow
 	}
@@ -216,7 +220,11 @@ func (c *conn) relayUninspected() next {
 // serveInspected handles the requests inside the tunnel.
 func (c *conn) serveInspected() next {
 	if c.Protocol() == http2.Protocol {
+		c.server.cfg.OnEvent(AcceptedCertificate)
 		return c.serveStreams()
+	}
+	if c.inspected.to.Inside == message.TLSTunnel && !c.awaitFirstRequest() {
+		return closeNow
 	}
 	then := keepAlive
 	for then == keepAlive {
@@ -226,6 +234,18 @@ func (c *conn) serveInspected() next {
 		then = c.inspectedRequest(!http1.Complete(c.Buffered()))
 	}
 	return then
+}
+
+// awaitFirstRequest is awaitRequest after a handshake, where it shows whether the client trusts the certificate.
+func (c *conn) awaitFirstRequest() bool {
+	if c.awaitRequest() {
+		c.server.cfg.OnEvent(AcceptedCertificate)
+		return true
+	}
+	if c.Aborted() == nil {
+		c.server.cfg.OnEvent(LeftAfterCertificate)
+	}
+	return false
 }
 
 // inspectedRequest is conn.request for a request inside the tunnel, which has no credentials of its own.

@@ -90,7 +90,9 @@ func (s *stream) forward(route Route, to message.Destination) {
 		Client: s, Inform: x.Inform, Window: x,
 	}
 	s.Suspend()
+	s.cfg.OnEvent(BeganRequest)
 	resp, f := route.RoundTrip(x.Context, &s.request)
+	s.cfg.OnEvent(endOf(resp, f))
 	s.Touch()
 	if f != nil {
 		s.refuse(f)

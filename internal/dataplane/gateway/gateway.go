@@ -95,7 +95,7 @@ const (
 	maxUploadMemory = 128 << 20
 )
 
-// Options configure a Gateway. All but TLS, SiteRoots, Destinations, Place, Clock, Log, IdleTime and Network are required.
+// Options configure a Gateway. All but TLS, SiteRoots, Destinations, Place, Clock, Log, IdleTime, ClientStopping and Network are required.
 type Options struct {
 	// API is the operator's URL, Token is GATEWAY_TOKEN, and TLS applies to an https URL.
 	API, Token string
@@ -119,6 +119,8 @@ type Options struct {
 	Log   logr.Logger
 	// IdleTime is as in transport.Options.
 	IdleTime time.Duration
+	// ClientStopping is as in exits.Options.
+	ClientStopping func() bool
 	// Network is zero outside a simulation.
 	Network Network
 }
@@ -176,6 +178,7 @@ func New(o Options) *Gateway {
 	g.exits = exits.New(exits.Options{
 		Lease: g.operator.Lease, Transport: g.transport, Pacing: g.pacing, Usage: g.usage, Budgets: g.budgets, Sites: &g.sites, CrawlDelay: robotsFiles.CrawlDelay,
 		ReportDue: reportDue, Patience: o.DialTimeout * 2 / 3, MaxStale: o.MaxStale, MaxSessions: o.MaxSessions, Clock: o.Clock,
+		ClientStopping: o.ClientStopping,
 	})
 	sender := cmp.Or[transport.Sender](o.Network.Sites, g.transport)
 	g.controls = control.NewSender(control.Options{

@@ -82,6 +82,8 @@ type Options struct {
 	NewStores  bool
 	Log        logr.Logger
 	GatewayLog io.Writer
+	// Hooks are for a single run.
+	Hooks egressgateway.Hooks
 	// KeepFailures keeps the failures of probes for Failures. It is for a single run, because nothing drops those of removed proxies.
 	KeepFailures bool
 	// Notify tells the user something, in a sentence. Several goroutines may call it.
@@ -257,7 +259,7 @@ func (in *Instance) startGateway(ctx context.Context, clients net.Listener) (err
 		wiring.TLSKeyFile = p.KeyFile
 	}
 	gateway := egressgateway.Embedded{
-		Args: append(wiring.Args(), o.Gateway.Args...), Token: o.GatewayToken, Listener: clients, SiteRoots: roots, Log: o.GatewayLog,
+		Args: append(wiring.Args(), o.Gateway.Args...), Token: o.GatewayToken, Listener: clients, SiteRoots: roots, Log: o.GatewayLog, Hooks: o.Hooks,
 	}
 	in.stopGateway = in.run(ctx, gateway.Run)
 	access, err := in.Client.Access(ctx)

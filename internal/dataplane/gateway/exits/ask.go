@@ -111,9 +111,13 @@ func (s *Search) send(ctx context.Context, call *leaseCall) (*gatewayapi.LeaseRe
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	clock, peer := s.m.o.Clock, s.query.Peer
+	m, received, queued := s.m, s.query.Received, call.request.Wait > 0
 	go func() {
 		defer cancel()
 		for timing.Wait(ctx, clock, nil, call.sent.Add(longestCall)) && !peer.Left() {
+			if queued && m.delaysStop(received) {
+				return
+			}
 		}
 	}()
 	return s.m.o.Lease(ctx, &call.request)

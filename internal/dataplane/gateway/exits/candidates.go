@@ -60,6 +60,8 @@ type request struct {
 	loginTurn  blocks.Turn
 	// leaving is the last failed try of the session, and successor the one through which another proxy has reached the site since.
 	leaving, successor *Try
+	// dismissed says that a wait was cut short because the client is stopping.
+	dismissed bool
 }
 
 func (r *request) aim(need Need) {

@@ -24,7 +24,7 @@ import (
 // callTimeout is how long a request waits beyond its own limit for something that is already on its way from the operator.
 const callTimeout = operatorclient.CallTimeout
 
-// Options configure a Manager. All are required.
+// Options configure a Manager. All but ClientStopping are required.
 type Options struct {
 	// Lease asks the operator for one.
 	Lease     func(context.Context, *gatewayapi.LeaseRequest) (*gatewayapi.LeaseResponse, error)
@@ -41,6 +41,8 @@ type Options struct {
 	MaxStale time.Duration
 	// Patience is for how long a site may be silent before a control request is sent, unless it is known to be slow.
 	Patience time.Duration
+	// ClientStopping reports whether the gateway's only client has been told to stop. It must not block.
+	ClientStopping func() bool
 	// MaxSessions bounds the sessions of one principal.
 	MaxSessions int
 	Clock       clock.WithTickerAndDelayedExecution

@@ -186,7 +186,7 @@ func (t *Try) GiveBack() {
 func (t *Try) AwaitVerdict(ctx context.Context, deadline time.Time) blocks.Judgement {
 	for {
 		judgement, changed := t.takeJudgement()
-		if judgement.Verdict != blocks.Undecided || !timing.Wait(ctx, t.m.o.Clock, changed, deadline) || t.request.query.Peer.Left() {
+		if judgement.Verdict != blocks.Undecided || !timing.Wait(ctx, t.m.o.Clock, changed, deadline) || !t.request.keepsWaiting() {
 			return judgement
 		}
 	}

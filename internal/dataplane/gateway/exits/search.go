@@ -32,7 +32,7 @@ func (s *Search) Begin(m *Manager, q Query) {
 // ended or the client has left.
 func (s *Search) Acquire(ctx context.Context, need Need) (*Try, *Refusal) {
 	s.aim(need)
-	for {
+	for !s.dismissed {
 		t, refusal := s.choose(ctx)
 		if t != nil && t.loginLimited {
 			t, refusal = s.awaitLogin(ctx, t)
@@ -50,6 +50,7 @@ func (s *Search) Acquire(ctx context.Context, need Need) (*Try, *Refusal) {
 			return nil, because(NothingFree)
 		}
 	}
+	return nil, because(NothingFree)
 }
 
 // reconsider lets the request wait for an exit after all, if one that has refused it for an unknown reason has since turned out to be the
@@ -76,7 +77,7 @@ func (s *Search) choose(ctx context.Context) (*Try, *Refusal) {
 		if next.action == ask {
 			next = s.ask(ctx, &c, next.call)
 		}
-		if next.action == wait && timing.Wait(ctx, s.m.o.Clock, next.changed, c.deadline.Add(next.overtime)) && !s.query.Peer.Left() {
+		if next.action == wait && timing.Wait(ctx, s.m.o.Clock, next.changed, c.deadline.Add(next.overtime)) && s.keepsWaiting() {
 			continue
 		}
 		if next.refusal != nil && next.refusal.Reason == NothingFree {
@@ -122,7 +123,7 @@ func (s *Search) Pause(ctx context.Context, until time.Time) {
 	until = until.Add(rand.N(maxJitter)) //nolint:gosec // it only keeps requests apart
 	s.beginPause()
 	defer s.stopWaiting()
-	for !s.query.Peer.Left() && timing.Wait(ctx, s.m.o.Clock, nil, until) {
+	for s.keepsWaiting() && timing.Wait(ctx, s.m.o.Clock, nil, until) {
 	}
 }
 

@@ -50,9 +50,9 @@ func (s *Search) awaitLogin(ctx context.Context, t *Try) (*Try, *Refusal) {
 	}
 	defer s.stopWaiting()
 	until := timing.Earliest(s.loginTurn.At, s.query.Page.Deadline)
-	for timing.Wait(ctx, s.m.o.Clock, changed, until) && s.loginTurn.Booked && !s.query.Peer.Left() {
+	for timing.Wait(ctx, s.m.o.Clock, changed, until) && s.loginTurn.Booked && s.keepsWaiting() {
 	}
-	if ctx.Err() != nil || s.query.Peer.Left() {
+	if ctx.Err() != nil || !s.keepsWaiting() {
 		return nil, because(NothingFree)
 	}
 	return nil, nil

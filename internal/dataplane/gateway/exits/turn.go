@@ -84,6 +84,7 @@ func (s *Search) pace(ctx context.Context, t *Try) (*Try, *Refusal) {
 }
 
 func (s *Search) redeem(ctx context.Context, k *ticket) (*Try, *Refusal) {
+	k.GivesUp = func() bool { return s.m.delaysStop(s.query.Received) }
 	turn := s.m.o.Pacing.Await(ctx, &k.Request, s.query.Peer.Left)
 	granted := s.takeTurn(k, turn)
 	s.turn = turn.Receipt

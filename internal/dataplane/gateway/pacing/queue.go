@@ -108,6 +108,8 @@ type Request struct {
 	MayMoveUp bool
 	// Offer returns up to most exits that suit the request now, and whether there may be more. It must not call the Queue.
 	Offer func(most int) (exits []Exit, more bool)
+	// GivesUp reports whether the request leaves the queue before its deadline, although its client is still there. It can be nil.
+	GivesUp func() bool
 }
 
 // Turn is the end of a request's wait.
@@ -158,6 +160,9 @@ func (q *Queue) Await(ctx context.Context, r *Request, left func() bool) Turn {
 	giveUp := policy.Later(r.Deadline, start).Add(operatorclient.CallTimeout)
 	for waiting := true; waiting; {
 		patient := timing.Wait(ctx, q.o.Clock, k.done, giveUp)
+		if r.GivesUp != nil && r.GivesUp() {
+			patient = false
+		}
 		waiting = q.stillQueued(k, patient, left())
 	}
 	for k.turn.Result == Granted && timing.Wait(ctx, q.o.Clock, nil, k.turn.Receipt.at) {

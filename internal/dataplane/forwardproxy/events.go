@@ -1,0 +1,40 @@
+package forwardproxy
+
+import (
+	"net/http"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+)
+
+// Event is a step of a client. It says nothing about who the client is, so it suits a server that has a single user.
+type Event uint8
+
+// The events.
+const (
+	// SentNoCredentials is normal for a client that sends them only after a 407.
+	SentNoCredentials Event = iota
+	Authenticated
+	// OpenedOpaqueTunnel is for a tunnel to a port other than 80 that its route does not inspect.
+	OpenedOpaqueTunnel
+	// LeftAfterCertificate says that a client has ended an inspected TLS connection before its first request. Some clients verify the
+	// certificate only after the handshake, but browsers also open connections that they never use.
+	LeftAfterCertificate
+	AcceptedCertificate
+	// BeganRequest is for a request or an uninspected tunnel. GotPage or GotError follows once the head of its response is known.
+	BeganRequest
+	GotPage
+	GotError
+	// NumEvents is the number of events.
+	NumEvents
+)
+
+// endOf returns the event that ends a request. A missing page is a normal part of a crawl.
+func endOf(resp *message.Response, f *message.Failure) Event {
+	if f != nil {
+		return GotError
+	}
+	if resp.Status < http.StatusBadRequest || resp.Status == http.StatusNotFound {
+		return GotPage
+	}
+	return GotError
+}
