@@ -9,16 +9,14 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
-	"os/signal"
 	"runtime"
-	"syscall"
 
 	"github.com/go-logr/logr"
 	"github.com/spf13/cobra"
 	"k8s.io/klog/v2"
 	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/child"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
@@ -27,19 +25,23 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 )
 
-// Run runs epx with the arguments of a process, including its name, and returns the exit code.
+// Run runs epx with the arguments of a process, including its name, and returns the exit code. If Ctrl-C has interrupted the
+// command, Run ends the process.
 func Run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	// What these libraries log reaches the user as a returned error.
 	klog.SetLogger(logr.Discard())
 	ctrllog.SetLogger(logr.Discard())
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := untilSignal()
 	defer stop()
-	// A second signal ends the process at once.
-	defer context.AfterFunc(ctx, stop)()
-	return execute(ctx, &factory.Factory{
+	code := execute(ctx, &factory.Factory{
 		Program: factory.NewProgram(runtime.GOOS, args),
 		Streams: output.Streams{In: stdin, Out: stdout, Notes: stderr},
 	})
+	// A shell leaves its loop or script only if the command has died of the signal. It still shows the code 130.
+	if code == exit.Interrupted && pressedCtrlC(ctx) {
+		child.DieOfInterrupt()
+	}
+	return code
 }
 
 // execute runs the command line of f, prints its error and returns the exit code.
@@ -99,6 +101,7 @@ port-forward. "epx run --proxies" needs none of them.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
+	root.SetFlagErrorFunc(cmdline.SuggestFlag)
 	root.SetOut(f.Out)
 	root.SetErr(f.Notes)
 	root.SetVersionTemplate("{{.Version}}\n")

@@ -85,3 +85,17 @@ func TestProgramName(t *testing.T) {
 		}
 	}
 }
+
+func TestRoot_SuggestsTheFlagThatWasMeant(t *testing.T) {
+	isolate(t)
+	runSteps(t, nil, []step{
+		{"run --inpsect true", exit.Invalid, `unknown flag: --inpsect; did you mean --inspect\?\n`},
+		{"run --inspection true", exit.Invalid, `did you mean --inspect\?`},
+		{"run --wiat=1 true", exit.Invalid, `did you mean --wait\?`},
+		{"run --price=4 true", exit.Invalid, `did you mean --price-per-gb or --price-per-hour\?`},
+		{"run -proxy=joe:secret@host:1 true", exit.Invalid, `^epx: unknown flag: -proxy; did you mean --proxy\?\n`},
+		{"get proxies --namespcae=a", exit.Invalid, `did you mean --namespace\?`},
+		{"run --banana true", exit.Invalid, `unknown flag: --banana\n`},
+		{"run -x true", exit.Invalid, `in -x\n`},
+	})
+}

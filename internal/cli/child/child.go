@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/signal"
 	"runtime"
 	"syscall"
 
@@ -34,25 +33,14 @@ func Run(streams output.Streams, args []string, stay bool) error {
 	}
 	child := exec.Command(path, args[1:]...) //nolint:gosec,noctx // the user's own command, which decides how to end
 	child.Stdin, child.Stdout, child.Stderr = streams.In, streams.Out, streams.Notes
-	signals := make(chan os.Signal, 8)
-	for _, s := range commandSignals() {
-		// A signal that is ignored, as under nohup, stays ignored for the command only if this process does not handle it.
-		if !signal.Ignored(s) {
-			signal.Notify(signals, s)
-		}
-	}
+	signals := newRelay(args)
+	defer signals.close()
 	finished, err := startChild(child)
 	if err != nil {
 		return exit.WithCode(126, fmt.Errorf("%s: %w", args[0], err))
 	}
 	defer finished()
-	go func() {
-		for s := range signals {
-			if !sentByTerminal(s) {
-				_ = child.Process.Signal(s)
-			}
-		}
-	}()
+	go signals.passTo(child.Process)
 	var ended *exec.ExitError
 	if err = child.Wait(); !errors.As(err, &ended) {
 		return err

@@ -1,7 +1,6 @@
 package child
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
@@ -54,9 +53,3 @@ func tieChildren() (untie func()) {
 	_ = windows.AssignProcessToJobObject(job, windows.CurrentProcess())
 	return func() { limit(0) }
 }
-
-// commandSignals are meant for the command, and must not end this process before it.
-func commandSignals() []os.Signal { return []os.Signal{os.Interrupt, syscall.SIGTERM} }
-
-// sentByTerminal is always true, because Windows tells every process of a console about Ctrl-C and about its closing.
-func sentByTerminal(os.Signal) bool { return true }

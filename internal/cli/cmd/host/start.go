@@ -36,9 +36,12 @@ func (o *startOptions) start(ctx context.Context, dir standalone.Dir, s service)
 	if o.detach && !o.detached {
 		return o.startInBackground(ctx, dir, s)
 	}
-	// A closed terminal stops it in order, and a closed pipe does not stop it.
-	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
-	defer stop()
+	// A closed terminal stops it in order, except under nohup. A closed pipe does not stop it.
+	if !signal.Ignored(syscall.SIGHUP) {
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
+	}
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 
 	settings := o.settings
