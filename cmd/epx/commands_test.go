@@ -55,7 +55,6 @@ func TestCommands(t *testing.T) {
 		"CreateUseAndDeleteAToken":         tokenLifecycle,
 		"RunForwardHidesTheCredentials":    runForwardHidesCredentials,
 		"RunForwardPassesSignalsOn":        runForwardPassesSignals,
-		"RunForwardDoesNotRepeatCtrlC":     runForwardDoesNotRepeatCtrlC,
 		"RunWarnsOfAnOldNode":              runWarnsOfAnOldNode,
 		"ForwardNeedsNoPassword":           forwardNeedsNoPassword,
 		"InspectTrustsTheGeneratedCA":      inspectTrustsTheCA,

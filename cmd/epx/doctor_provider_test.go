@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -94,6 +95,7 @@ func (c *emulatedCloud) trial(provider string, flags ...string) []string {
 // startTrial returns once the VM is running, which never serves.
 func (c *emulatedCloud) startTrial(name string) (cmd *exec.Cmd, stdout, stderr *bytes.Buffer) {
 	cmd = c.u.command(c.trial(name, "--yes", "-o", "json", "-n", "default")...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // In a developer's terminal, epx would die of an interrupt.
 	stdout, stderr = new(bytes.Buffer), new(bytes.Buffer)
 	cmd.Stdout, cmd.Stderr = stdout, stderr
 	c.check(cmd.Start())

@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
@@ -28,6 +29,7 @@ const publicRange = "198.18.0.0/24"
 func (u *user) interruptAt(text string, args ...string) result {
 	u.t.Helper()
 	cmd := u.command(args...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // In a developer's terminal, epx would die of the signal.
 	pipe, err := cmd.StderrPipe()
 	if err == nil {
 		err = cmd.Start()

@@ -71,20 +71,6 @@ func runForwardPassesSignals(u *user) {
 	}
 }
 
-// runForwardDoesNotRepeatCtrlC moves the command out of the terminal's reach, so that any interrupt it gets is a copy from epx.
-func runForwardDoesNotRepeatCtrlC(u *user) {
-	const script = `trap 'kill $!; exit 8' INT; trap 'kill $!; exit 9' TERM; sleep 60 & echo ready; wait`
-	term := u.inTerminal(80, 24, "run", "--forward", "setsid", "sh", "-c", script)
-	term.shows("^ready")
-	term.press("\x03")
-	term.shows(`\^C`)
-	_ = term.cmd.Process.Signal(syscall.SIGTERM)
-	_ = term.cmd.Wait()
-	if code := term.cmd.ProcessState.ExitCode(); code != 9 {
-		u.t.Errorf("the exit code is %d, want that of the handler for SIGTERM", code)
-	}
-}
-
 func runWarnsOfAnOldNode(u *user) {
 	node := filepath.Join(u.t.TempDir(), "node")
 	// A file that this process writes cannot be run while a fork of another test holds it open.

@@ -28,13 +28,16 @@ type terminal struct {
 }
 
 func (u *user) inTerminal(width, height uint16, args ...string) *terminal {
-	t := u.t
+	return startInTerminal(u.t, width, height, u.command(args...))
+}
+
+func startInTerminal(t *testing.T, width, height uint16, cmd *exec.Cmd) *terminal {
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { master.Close() })
-	term := &terminal{t: t, master: master, cmd: u.command(args...)}
+	term := &terminal{t: t, master: master, cmd: cmd}
 	var number int
 	term.control(func(fd int) error { return unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0) })
 	term.control(func(fd int) (err error) {

@@ -5,12 +5,14 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
@@ -144,4 +146,15 @@ func TestProxyFlag_BadInputNamesTheFlagAndNoSecret(t *testing.T) {
 			t.Errorf("%q: exit code %d and %q, want 2 and %q", c.flags, code, stdout+stderr, c.want)
 		}
 	}
+}
+
+func TestRunHelp_HasEachFlagInOneGroup(t *testing.T) {
+	wantOutputs(t, map[string][]string{"run --help": {`\nProxies for this run:\n +--proxies (.+\n)+ +--scheme `, `\nHealth checks:\n +--probe-url `}})
+	help, _, _ := epx("run --help")
+	run, _, _ := newRoot(&factory.Factory{}).Find([]string{"run"})
+	run.Flags().VisitAll(func(f *pflag.Flag) {
+		if rows := regexp.MustCompile(`(?m)^ +(-., )?--`+f.Name+` `).FindAllString(help, -1); len(rows) != 1 && !f.Hidden {
+			t.Errorf("the help has --%s %d times", f.Name, len(rows))
+		}
+	})
 }

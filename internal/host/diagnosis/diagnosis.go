@@ -25,6 +25,16 @@ type Site struct {
 	ClientsLeave bool
 	// Warnings are not a part of Behaviour.
 	Warnings []Warning
+
+	// waits is the clause of Effects about waiting requests.
+	waits string
+}
+
+// AfterCrawl leaves out what holds only while the crawl and its gateway run. The gateway's last report can be older than the last page.
+func (s Site) AfterCrawl() Site {
+	clauses := strings.Split(strings.ReplaceAll(s.Effects, seeFailedRequests, ""), "; ")
+	s.Effects = join(slices.DeleteFunc(clauses, func(clause string) bool { return clause == s.waits })...)
+	return s
 }
 
 // NeedsAttention reports whether the site is worth a notification.
@@ -45,6 +55,7 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 		Stalled:      d.standsStill() || d.longestWait() >= longWait,
 		ClientsLeave: d.concluded(gatewayapi.ClientsLeave),
 		Warnings:     Warnings(row.Findings),
+		waits:        d.waits(),
 	}
 	if d.concluded(gatewayapi.RuleMatchesAll) { // The other conclusions rest on that rule.
 		s.Behaviour = ""

@@ -33,5 +33,5 @@ func (d describer) noWholePage() string {
 	if d.seen.OK > 0 || incomplete(d.row) == 0 {
 		return ""
 	}
-	return "responses begin, but no page reaches its client whole" + SeeFailedRequests
+	return "responses begin, but no page reaches its client whole" + seeFailedRequests
 }

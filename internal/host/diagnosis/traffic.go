@@ -254,8 +254,8 @@ func (d describer) tier() string {
 	return ""
 }
 
-// SeeFailedRequests is the advice in a Site's Effects that needs a running gateway.
-const SeeFailedRequests = " (epx requests --result failed says why)"
+// seeFailedRequests is the advice in a Site's Effects that needs a running gateway.
+const seeFailedRequests = " (epx requests --result failed says why)"
 
 // unserved counts the requests that no group has carried.
 func (d describer) unserved() string {
@@ -267,5 +267,5 @@ func (d describer) unserved() string {
 	if unserved <= 0 || len(d.row.Groups) >= mostListed {
 		return ""
 	}
-	return counted(unserved, "request", "requests") + " failed before a try" + SeeFailedRequests
+	return counted(unserved, "request", "requests") + " failed before a try" + seeFailedRequests
 }

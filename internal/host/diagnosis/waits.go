@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,6 +23,35 @@ func Waiting(row *client.ActivityRow) (requests int64) {
 		requests += w.Requests
 	}
 	return requests
+}
+
+// WhyWaiting describes the site for which most requests are queued. It is empty if the gateways hold no request back. shorten is as in Describe.
+func WhyWaiting(sites []client.ActivityRow, shorten func(string) string) string {
+	queued := slices.DeleteFunc(slices.Clone(sites), func(row client.ActivityRow) bool { return Waiting(&row) == 0 })
+	if len(queued) == 0 {
+		return ""
+	}
+	row := slices.MaxFunc(queued, func(a, b client.ActivityRow) int { return cmp.Compare(Waiting(&a), Waiting(&b)) })
+	d := describer{row: &row, shorten: shorten}
+	site := Site{Host: row.Key, Behaviour: Describe(&row, shorten).Behaviour, Effects: join(d.cooldowns(), d.pace(), d.queues())}
+	if len(queued) == 1 {
+		return site.Sentence()
+	}
+	return join(site.Sentence(), "requests also wait for "+counted(len(queued)-1, "other site", "other sites"))
+}
+
+// queues counts the waiting requests by what they wait for.
+func (d describer) queues() string {
+	var queues []string
+	paced := Waiting(d.row)
+	for _, w := range d.row.Waiting {
+		paced -= w.Requests
+		queues = append(queues, counted(w.Requests, "request waits", "requests wait")+" for "+awaited(w.Cause))
+	}
+	if paced > 0 {
+		queues = append(queues, counted(paced, "request is", "requests are")+" queued")
+	}
+	return strings.Join(queues, ", and ")
 }
 
 func (d describer) longestWait() (seconds float64) {

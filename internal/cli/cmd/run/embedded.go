@@ -16,6 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
@@ -41,7 +42,8 @@ func runEmbedded(ctx context.Context, o *Options) error {
 		return err
 	}
 	began := time.Now()
-	instance, in, err := o.startEmbedded(ctx)
+	var w watch
+	instance, in, err := o.startEmbedded(ctx, w.hooks())
 	if err != nil {
 		return err
 	}
@@ -54,12 +56,12 @@ func runEmbedded(ctx context.Context, o *Options) error {
 		return fmt.Errorf("storing the CA bundle: %w", err)
 	}
 	defer os.RemoveAll(l.trustDir) //nolint:errcheck // it holds no secret
-	stopReporting := instance.ReportOutages(ctx, o.route.Attributes)
+	stopWatching := w.start(ctx, o, in, instance)
 	err = l.start(ctx, in)
-	stopReporting()
+	stopWatching()
 	// A silent error is only the command's exit code.
 	if err == nil || exit.IsSilent(err) {
-		if failure := o.summarize(context.WithoutCancel(ctx), in, instance, began); failure != nil {
+		if failure := o.summarize(context.WithoutCancel(ctx), in, instance, &w.monitor, began); failure != nil {
 			fmt.Fprintln(o.Notes, "epx: the summary is incomplete:", output.Printable(failure.Error(), ""))
 		}
 	}
@@ -67,7 +69,7 @@ func runEmbedded(ctx context.Context, o *Options) error {
 }
 
 // startEmbedded starts a gateway that keeps nothing, and directs the command's variables to it.
-func (o *Options) startEmbedded(ctx context.Context) (*embedded.Instance, *factory.Installation, error) {
+func (o *Options) startEmbedded(ctx context.Context, hooks egressgateway.Hooks) (*embedded.Instance, *factory.Installation, error) {
 	read, err := o.inputs.Read(ctx, o.Streams, o.Namespace())
 	if err != nil {
 		return nil, nil, err
@@ -88,6 +90,7 @@ func (o *Options) startEmbedded(ctx context.Context) (*embedded.Instance, *facto
 	instance, err := embedded.Start(ctx, embedded.Options{
 		Inputs: read, Listen: anyPort, APIListen: anyPort, Token: token, GatewayToken: rand.Text(), KeepFailures: true,
 		GatewayLog: gatewayLog,
+		Hooks:      hooks,
 		Authority:  func() *authority.Authority { return ca },
 		Notify:     func(text string) { fmt.Fprintln(o.Notes, output.Printable(text, "")) },
 	})

@@ -31,7 +31,8 @@ func NewForward(f *factory.Factory) *cobra.Command {
 		Short: "Open a local proxy port that needs no password",
 		Long: `Open an HTTP proxy port on loopback that adds the gateway's credentials, for
 clients such as Selenium that cannot send them. It prints its URL and runs until
-you stop it. Every user of this host can use the port.`,
+you stop it. Every user of this host can use the port. While the gateway
+restarts, a new connection waits for up to eight seconds.`,
 		Example: `  epx forward --listen 127.0.0.1:8118 --session cart &
   chromium --proxy-server=http://127.0.0.1:8118`,
 		Args: cobra.NoArgs,
@@ -59,5 +60,5 @@ func runForward(ctx context.Context, o *ForwardOptions) error {
 		return fmt.Errorf("--listen: %w", err)
 	}
 	fmt.Fprintf(o.Out, "http://%s\n", l.Addr())
-	return through.Forward(ctx, l, dial, g.URL.User, noteUnreachable(o.Notes))
+	return through.Forward(ctx, l, through.AwaitRestart(dial, g.Access.Credentials), g.URL.User, noteUnreachable(o.Notes))
 }

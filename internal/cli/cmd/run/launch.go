@@ -95,7 +95,7 @@ func (l launch) openPort(ctx context.Context) (*through.Port, error) {
 	if l.forward {
 		added, local.User = local.User, nil
 	}
-	port, err := through.OpenPort(ctx, dial, added, noteUnreachable(l.Notes))
+	port, err := through.OpenPort(ctx, through.AwaitRestart(dial, l.gateway.Access.Credentials), added, noteUnreachable(l.Notes))
 	if err != nil {
 		return nil, err
 	}

@@ -23,6 +23,18 @@ type Options struct {
 	source  route.CASource
 	inputs  listflags.Flags
 	forward bool
+	quiet   bool
+}
+
+// flagGroups are the sections of the help. The list's section takes the rest, because other packages register those flags.
+var flagGroups = []cmdline.FlagGroup{
+	{Title: "Proxies for this run", Flags: []string{"proxies", "proxy", "filename", "format", "columns", "skip-invalid"}, TakesRest: true},
+	{Title: "Retries and browsers", Flags: []string{"inspect", "mirror", "forward", "wait"}},
+	{Title: "Choice of exits", Flags: []string{"attr", "pool", "session", "ttl", "strict", "target"}},
+	{Title: "Health checks", Flags: []string{"probe-url", "probe-interval", "observe-exit"}},
+	{Title: "Prices and limits", Flags: []string{"price-per-gb", "price-per-hour", "tier", "max-concurrent-leases"}},
+	{Title: "Gateway and access", Flags: []string{"allow-destinations", "site-ca-file", "gateway-arg", "as", "inspect-allow-http"}},
+	{Title: "Output", Flags: []string{"quiet", "help"}},
 }
 
 // New returns the command epx run.
@@ -40,7 +52,8 @@ With --proxies, --proxy or -f, epx runs the gateway itself until the command end
 and then prints a summary. It keeps nothing. The command starts when half of the
 cheapest proxies work. After three seconds, one is enough, and with none after 20,
 epx exits with 3. The command gets EGRESS_API and DISCOVERY_TOKEN, and no variable
-that begins with EGRESS_LIST_.
+that begins with EGRESS_LIST_. After ten seconds without a page, epx says what
+the crawl waits for.
 
 With --as, it removes DISCOVERY_TOKEN, GATEWAY_TOKEN, KUBECONFIG and EPX_DATA_DIR.
 That is no sandbox: the command can still read your files and connect directly.
@@ -84,6 +97,8 @@ ends without using the gateway.`,
 	o.source.Register(cmd)
 	o.inputs.Register(cmd, false)
 	cmd.Flags().BoolVar(&o.forward, "forward", false, "run the command behind a local port that needs no password, for browsers and Java")
+	cmd.Flags().BoolVarP(&o.quiet, "quiet", "q", false, "do not say how many proxies work or what the crawl waits for; warnings and the summary stay")
+	cmdline.GroupFlags(cmd, flagGroups)
 	return cmd
 }
 

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/monitor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
@@ -40,7 +40,7 @@ func failingProxies(f embedded.Failures) []string {
 
 // summarize stops the gateway, and prints the pages, the failures, the cost, the failing or unusual proxies and what troubled sites have done.
 // A local port has said already if it was not used.
-func (o *Options) summarize(ctx context.Context, in *factory.Installation, instance *embedded.Instance, since time.Time) error {
+func (o *Options) summarize(ctx context.Context, in *factory.Installation, instance *embedded.Instance, m *monitor.Monitor, since time.Time) error {
 	c := instance.Client
 	// A gateway takes its requests and its findings about sites with it. Its usage and its findings about proxies, pages and given-up hosts
 	// are complete only once it has stopped.
@@ -50,6 +50,7 @@ func (o *Options) summarize(ctx context.Context, in *factory.Installation, insta
 		return err
 	}
 	instance.StopGateway()
+	mistaken := m.Finish()
 	used, err := c.UsageReport(ctx, client.UsageByPrincipal, since, time.Time{})
 	if err != nil {
 		return err
@@ -67,13 +68,13 @@ func (o *Options) summarize(ctx context.Context, in *factory.Installation, insta
 		total.Add(u)
 	}
 	if total.Connections+total.Refused == 0 && len(trouble) == 0 {
-		if !o.forward {
+		if !o.forward && !mistaken {
 			fmt.Fprintln(o.Notes, unusedGateway)
 		}
 		return nil
 	}
 	fmt.Fprintln(o.Notes, "epx:", total.String())
-	if total.Connections > 0 && total.Results.Tries == 0 && !o.route.Inspected() {
+	if total.Connections > 0 && total.Results.Tries == 0 && !o.route.Inspected() && !mistaken {
 		fmt.Fprintln(o.Notes, "epx: without --inspect, blocked pages are neither counted nor retried")
 	}
 	failing := failingProxies(instance.Failures(o.route.Attributes))
@@ -83,8 +84,7 @@ func (o *Options) summarize(ctx context.Context, in *factory.Installation, insta
 	summarizeWarnings(o.Notes, diagnosis.Warnings(found.Findings))
 	for _, site := range sites[:min(len(sites), mostSummarizedSites)] {
 		site.Warnings = nil
-		sentence := strings.ReplaceAll(site.Sentence(), diagnosis.SeeFailedRequests, "") // the requests are gone with the gateway
-		if sentence != "" {
+		if sentence := site.AfterCrawl().Sentence(); sentence != "" {
 			fmt.Fprintln(o.Notes, "epx:", output.Printable(sentence, ""))
 		}
 	}

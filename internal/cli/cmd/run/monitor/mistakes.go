@@ -1,0 +1,65 @@
+package monitor
+
+import (
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+)
+
+// pollsToConfirm gives a client one to two seconds to send its credentials after a 407, or to use another connection.
+const pollsToConfirm = 2
+
+// mistake is something in the client's setup that the user can fix.
+type mistake struct {
+	shows  func(*counts) bool
+	advice string
+	// polls counts the polls at which it has shown.
+	polls int
+	named bool
+}
+
+type mistakes []*mistake
+
+// mistakesOf returns the mistakes that are possible with the flags of a run.
+func mistakesOf(o Options) mistakes {
+	trust := "make it trust the file that EGRESS_CA_FILE names; browsers and Java need --forward"
+	if o.Forwarded {
+		trust = "pass EGRESS_CHROMIUM_ARGS to Chromium, or make another client trust the file that EGRESS_CA_FILE names"
+	}
+	possible := mistakes{
+		{shows: rejectsCA, advice: "the client seems to reject the gateway's certificate; " + trust},
+		{shows: lacksPassword, advice: "the client sends no proxy password, so the gateway rejects its requests; browsers and Java need --forward"},
+	}
+	if !o.Inspected {
+		possible = append(possible, &mistake{shows: usesHTTPS, advice: "the command uses HTTPS without --inspect, so blocked pages are neither counted nor retried"})
+	}
+	return possible
+}
+
+func rejectsCA(c *counts) bool {
+	return c[forwardproxy.LeftAfterCertificate] > 0 && c[forwardproxy.AcceptedCertificate] == 0
+}
+
+func lacksPassword(c *counts) bool {
+	return c[forwardproxy.SentNoCredentials] > 0 && c[forwardproxy.Authenticated] == 0
+}
+
+func usesHTTPS(c *counts) bool { return c[forwardproxy.OpenedOpaqueTunnel] > 0 }
+
+// name gives the advice for each mistake once, when that has shown at so many polls.
+func (all mistakes) name(c *counts, polls int, say func(string)) {
+	for _, m := range all {
+		if m.named || !m.shows(c) {
+			continue
+		}
+		m.polls++
+		if m.polls >= polls {
+			m.named = true
+			say(m.advice)
+		}
+	}
+}
+
+func (all mistakes) anyNamed() bool {
+	return slices.ContainsFunc(all, func(m *mistake) bool { return m.named })
+}

@@ -1,0 +1,136 @@
+// Package monitor tells the user during a run how many proxies work, what the crawl waits for, and what is wrong with the client's setup.
+package monitor
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+)
+
+const pollInterval = time.Second
+
+// Options describe a run.
+type Options struct {
+	// Inspected, Forwarded and Quiet say which flags it has. Quiet leaves only the lines about mistakes.
+	Inspected, Forwarded, Quiet bool
+	CountProxies                func() (all, working, unchecked int)
+	// WhyWaiting returns "" if the gateway holds no request back.
+	WhyWaiting func(context.Context) string
+	// Say prints a line.
+	Say func(string)
+}
+
+// Monitor follows the only client of a gateway. Its zero value is ready for Observe.
+type Monitor struct {
+	events [forwardproxy.NumEvents]atomic.Int64
+
+	o        Options
+	mistakes mistakes
+	stall    stall
+	// checking says that the user has not been told the final number of working proxies.
+	checking bool
+}
+
+// counts says how often each event has happened.
+type counts [forwardproxy.NumEvents]int64
+
+func (c *counts) pending() int64 {
+	return c[forwardproxy.BeganRequest] - c[forwardproxy.GotPage] - c[forwardproxy.GotError]
+}
+
+// Observe counts an event. It is safe for concurrent use, and does not block.
+func (m *Monitor) Observe(e forwardproxy.Event) { m.events[e].Add(1) }
+
+func (m *Monitor) counts() *counts {
+	var c counts
+	for e := range c {
+		c[e] = m.events[e].Load()
+	}
+	return &c
+}
+
+// Start prints lines until ctx ends or stop returns. It forgets earlier events, which come from epx's own check of the gateway.
+func (m *Monitor) Start(ctx context.Context, o Options) (stop func()) {
+	for e := range m.events {
+		m.events[e].Store(0)
+	}
+	m.o = o
+	m.mistakes = mistakesOf(o)
+	if !o.Quiet {
+		m.reportProxies()
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		for tick := time.Tick(pollInterval); ; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-tick:
+				m.poll(ctx)
+			}
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// Finish names the mistakes of the last moments, and reports whether the run has had any. The monitor and the gateway must have stopped.
+func (m *Monitor) Finish() (mistaken bool) {
+	m.mistakes.name(m.counts(), 0, m.o.Say)
+	return m.mistakes.anyNamed()
+}
+
+func (m *Monitor) poll(ctx context.Context) {
+	c := m.counts()
+	m.mistakes.name(c, pollsToConfirm, m.o.Say)
+	if m.checking {
+		m.reportProxies()
+	}
+	if !m.o.Quiet {
+		m.reportStall(ctx, c)
+	}
+}
+
+// reportProxies prints the first count and the final one.
+func (m *Monitor) reportProxies() {
+	all, working, unchecked := m.o.CountProxies()
+	line := fmt.Sprintf("%d of %s passed the health check", working, output.Counted(all, "proxy", "proxies"))
+	switch {
+	case unchecked == 0:
+		m.o.Say(line)
+	case !m.checking:
+		m.o.Say(line + " so far; " + output.Counted(unchecked, "is", "are") + " still being checked")
+	}
+	m.checking = unchecked > 0
+}
+
+func (m *Monitor) reportStall(ctx context.Context, c *counts) {
+	switch news, waited := m.stall.advance(c); news {
+	case noNews:
+	case resumed:
+		m.o.Say(fmt.Sprintf("the crawl goes on after %s", waited))
+	case waiting:
+		missing := "page"
+		if !m.o.Inspected { // Pages may be arriving in the open tunnels.
+			missing = "new connection"
+		}
+		why := m.o.WhyWaiting(ctx)
+		if why == "" {
+			why = output.Counted(int(c.pending()), "request waits", "requests wait") + " for a proxy or the site to respond"
+		}
+		if failed := c[forwardproxy.GotError] - m.stall.errors; failed > 0 {
+			why += "; meanwhile " + output.Counted(int(failed), "request has", "requests have") + " ended with an error"
+		}
+		if ctx.Err() == nil {
+			m.o.Say(fmt.Sprintf("no %s for %s: %s", missing, waited, why))
+		}
+	}
+}

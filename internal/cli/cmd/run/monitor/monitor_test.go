@@ -1,0 +1,83 @@
+package monitor
+
+import (
+	"context"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+)
+
+// step is an event, and the simulated seconds that follow it.
+type step struct {
+	event   forwardproxy.Event
+	seconds int
+}
+
+// linesOf returns what a run prints, with the line "end" where its command ends. Two of its four proxies take three seconds to check.
+func linesOf(t *testing.T, o Options, steps []step) string {
+	var lines []string
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		o.Say = func(line string) { lines = append(lines, line) }
+		o.WhyWaiting = func(context.Context) string { return "" }
+		o.CountProxies = func() (all, working, unchecked int) {
+			if time.Since(began) < 3*time.Second {
+				return 4, 2, 2
+			}
+			return 4, 3, 0
+		}
+		var m Monitor
+		m.Observe(forwardproxy.Authenticated)
+		stop := m.Start(t.Context(), o)
+		<-time.After(pollInterval / 2)
+		for _, s := range steps {
+			m.Observe(s.event)
+			<-time.After(time.Duration(s.seconds) * time.Second)
+		}
+		stop()
+		o.Say("end")
+		m.Finish()
+	})
+	return strings.Join(lines, "\n")
+}
+
+func TestMonitor(t *testing.T) {
+	const (
+		request, page, failure = forwardproxy.BeganRequest, forwardproxy.GotPage, forwardproxy.GotError
+		start                  = `2 of 4 proxies .* so far; 2 are still being checked\n3 of 4 proxies passed the health check\n`
+	)
+	inspected, quiet := Options{Inspected: true}, Options{Inspected: true, Quiet: true}
+	var slowHour []step
+	for range 240 {
+		slowHour = append(slowHour, step{request, 15}, step{page, 0})
+	}
+	for name, c := range map[string]struct {
+		o     Options
+		steps []step
+		want  string
+	}{
+		"a short wait and an idle client": {inspected, []step{{request, 9}, {page, 600}}, start + `end`},
+		"a long wait": {
+			inspected, []step{{request, 170}, {page, 1}},
+			start + `no page for 10s: 1 request waits .*\nno page for 30s.*\nno page for 1m30s.*\nthe crawl goes on after 2m50s\nend`,
+		},
+		"errors are no pages":     {inspected, []step{{request, 6}, {failure, 1}, {request, 6}, {failure, 5}}, start + `no page for 10s.*1 request has ended with an error\nend`},
+		"an hour of slow pages":   {inspected, slowHour, start + `(no page for 10s.*\nthe crawl goes on.*\n){6}end`},
+		"a waiting tunnel":        {Options{}, []step{{request, 10}}, start + `no new connection for 10s.*\nend`},
+		"quiet":                   {quiet, []step{{request, 170}, {page, 1}}, `end`},
+		"HTTPS":                   {Options{Quiet: true}, []step{{forwardproxy.OpenedOpaqueTunnel, 60}}, `.*without --inspect.*\nend`},
+		"a Site with passthrough": {quiet, []step{{forwardproxy.OpenedOpaqueTunnel, 60}}, `end`},
+		"no password":             {quiet, []step{{forwardproxy.SentNoCredentials, 2}}, `.*no proxy password.*\nend`},
+		"a password after a 407":  {quiet, []step{{forwardproxy.SentNoCredentials, 1}, {forwardproxy.Authenticated, 60}}, `end`},
+		"a rejected CA":           {quiet, []step{{forwardproxy.LeftAfterCertificate, 0}}, `end\n.*EGRESS_CA_FILE.*`},
+		"an unused connection":    {quiet, []step{{forwardproxy.LeftAfterCertificate, 1}, {forwardproxy.AcceptedCertificate, 60}}, `end`},
+	} {
+		if got := linesOf(t, c.o, c.steps); !regexp.MustCompile("^" + c.want + "$").MatchString(got) {
+			t.Errorf("%s: the lines are\n%s\nwant %s", name, got, c.want)
+		}
+	}
+}
