@@ -70,7 +70,7 @@ func TestRun_CtrlCEndsTheWaitOfQueuedRequests(t *testing.T) {
 			term := u.crawl("--inspect", "--wait=5m", c.flag, "sh", "-c", script, site, store)
 			term.prints("epx: no page for 10s")
 			term.press("\x03")
-			term.prints(" saved")
+			term.prints(" saved", "stayed queued after the signal")
 			term.endsWith("exit status 0")
 		})
 	}

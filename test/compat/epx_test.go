@@ -51,7 +51,7 @@ func epxCommands(*testing.T) (out []string) {
 				for alias := range strings.SplitSeq(strings.TrimSpace(body), ", ") {
 					out = append(out, command+" is also "+alias)
 				}
-			case "Flags":
+			default: // A group of flags or of commands.
 				for _, m := range regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[a-z0-9-]+).*?(?:\(default "?([^ ")]+)"?\))?$`).FindAllStringSubmatch(body, -1) {
 					if m[2] == "--help" {
 						continue
@@ -64,7 +64,6 @@ func epxCommands(*testing.T) (out []string) {
 						out = append(out, command+" "+m[2]+" default="+m[3])
 					}
 				}
-			default:
 				for _, m := range regexp.MustCompile(`(?m)^  ([a-z]+) `).FindAllStringSubmatch(body, -1) {
 					walk(command + " " + m[1])
 				}

@@ -61,7 +61,7 @@ func runEmbedded(ctx context.Context, o *Options) error {
 	stopWatching()
 	// A silent error is only the command's exit code.
 	if err == nil || exit.IsSilent(err) {
-		if failure := o.summarize(context.WithoutCancel(ctx), in, instance, &w.monitor, began); failure != nil {
+		if failure := o.summarize(context.WithoutCancel(ctx), in, instance, &w, began); failure != nil {
 			fmt.Fprintln(o.Notes, "epx: the summary is incomplete:", output.Printable(failure.Error(), ""))
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/monitor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
@@ -40,7 +39,7 @@ func failingProxies(f embedded.Failures) []string {
 
 // summarize stops the gateway, and prints the pages, the failures, the cost, the failing or unusual proxies and what troubled sites have done.
 // A local port has said already if it was not used.
-func (o *Options) summarize(ctx context.Context, in *factory.Installation, instance *embedded.Instance, m *monitor.Monitor, since time.Time) error {
+func (o *Options) summarize(ctx context.Context, in *factory.Installation, instance *embedded.Instance, w *watch, since time.Time) error {
 	c := instance.Client
 	// A gateway takes its requests and its findings about sites with it. Its usage and its findings about proxies, pages and given-up hosts
 	// are complete only once it has stopped.
@@ -50,7 +49,7 @@ func (o *Options) summarize(ctx context.Context, in *factory.Installation, insta
 		return err
 	}
 	instance.StopGateway()
-	mistaken := m.Finish()
+	mistaken := w.monitor.Finish()
 	used, err := c.UsageReport(ctx, client.UsageByPrincipal, since, time.Time{})
 	if err != nil {
 		return err
@@ -76,6 +75,9 @@ func (o *Options) summarize(ctx context.Context, in *factory.Installation, insta
 	fmt.Fprintln(o.Notes, "epx:", total.String())
 	if total.Connections > 0 && total.Results.Tries == 0 && !o.route.Inspected() && !mistaken {
 		fmt.Fprintln(o.Notes, "epx: without --inspect, blocked pages are neither counted nor retried")
+	}
+	if total.Failures > 0 && w.stopping() {
+		fmt.Fprintln(o.Notes, "epx: any request that stayed queued after the signal has failed, so that the command could stop")
 	}
 	failing := failingProxies(instance.Failures(o.route.Attributes))
 	for _, line := range slices.Concat(failing, diagnosis.Proxies(found.ProxyFindings, in.Shorten), trouble) {
