@@ -67,6 +67,7 @@ const signalCounter = `trap 'echo signaled' INT TERM; trap 'ending=1' USR1; echo
 while [ -z "$ending" ] && kill -0 $PPID; do sleep 0.05; done; echo ended; exit 7`
 
 func TestRun_ASignalArrivesOnce(t *testing.T) {
+	t.Parallel()
 	ctrlC := func(term *terminal) { term.press("\x03") }
 	toGroup := func(term *terminal) { syscall.Kill(-term.cmd.Process.Pid, syscall.SIGTERM) }
 	send := func(s syscall.Signal) func(*terminal) {

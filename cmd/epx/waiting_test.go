@@ -43,6 +43,7 @@ func TestRun_SaysWhatTheCrawlWaitsFor(t *testing.T) {
 }
 
 func TestRun_CtrlCEndsTheWaitOfQueuedRequests(t *testing.T) {
+	t.Parallel()
 	const pacedSite = "{apiVersion: crawl.example.com/v1alpha1, kind: Site, metadata: {name: shop}, spec: {hosts: [127.0.0.2], rateLimit: {total: 15/h}}}"
 	for name, c := range map[string]struct {
 		status     int
@@ -88,6 +89,7 @@ func httpServer(t *testing.T, host string) string {
 }
 
 func TestRun_NamesAMistakeWhileTheCommandRuns(t *testing.T) {
+	t.Parallel()
 	for want, c := range map[string]struct{ flag, options string }{
 		"HTTPS without --inspect":          {"--quiet", "--cacert site.crt"},
 		"sends no proxy password":          {"--inspect", `-x "${https_proxy##*@}"`},

@@ -89,7 +89,7 @@ func TestProgramName(t *testing.T) {
 func TestRoot_SuggestsTheFlagThatWasMeant(t *testing.T) {
 	isolate(t)
 	runSteps(t, nil, []step{
-		{"run --inpsect true", exit.Invalid, `unknown flag: --inpsect; did you mean --inspect\?\n`},
+		{"run --isnpect true", exit.Invalid, `unknown flag: --isnpect; did you mean --inspect\?\n`},
 		{"run --inspection true", exit.Invalid, `did you mean --inspect\?`},
 		{"run --wiat=1 true", exit.Invalid, `did you mean --wait\?`},
 		{"run --price=4 true", exit.Invalid, `did you mean --price-per-gb or --price-per-hour\?`},
