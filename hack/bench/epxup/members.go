@@ -10,6 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/tools/cache"
+	watchtools "k8s.io/client-go/tools/watch"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
@@ -31,11 +33,20 @@ type members struct {
 }
 
 func watchMembers(ctx context.Context, c dynamic.Interface) (*members, error) {
-	w, err := c.Resource(v1alpha1.GroupVersion().WithResource("proxies")).Watch(ctx, metav1.ListOptions{})
+	proxies := c.Resource(v1alpha1.GroupVersion().WithResource("proxies"))
+	existing, err := proxies.List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	// The API server ends a watch that falls behind, as it can on a busy machine.
+	w, err := watchtools.NewRetryWatcherWithContext(ctx, existing.GetResourceVersion(), &cache.ListWatch{WatchFuncWithContext: proxies.Watch})
 	if err != nil {
 		return nil, err
 	}
 	m := &members{all: map[types.UID]Member{}}
+	for i := range existing.Items {
+		m.record(&existing.Items[i], false)
+	}
 	go func() {
 		defer m.end()
 		for event := range w.ResultChan() {
