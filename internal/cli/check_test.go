@@ -55,6 +55,7 @@ func TestCheck_PrintsCausesAndWritesTheWorkingEntries(t *testing.T) {
 		{check + " --write-working " + t.TempDir(), exit.Invalid, `regular file`},
 		{check + " http://u:zzz@shop.test/", exit.Invalid, `^[^z]*no credentials[^z]*$`},
 		{check + " http://shop.test/ --rate=fast", exit.Invalid, `--rate must`},
+		{"check --probe-url=http://probe.test/ " + good + " --write-working " + good, exit.Invalid, `another file`},
 		{check + " --rate=1/s", exit.Invalid, `needs the URL`},
 		{check + " --concurrency=0", exit.Invalid, `--concurrency must`},
 		{check + " --timeout=0", exit.Invalid, `--timeout must`},

@@ -37,6 +37,7 @@ func (s *Server) admit(socket net.Conn) {
 	case s.killed.Err() != nil:
 		c.Cut()
 	case len(s.conns) >= s.cfg.MaxConnections && !s.displaceIdle():
+		s.cfg.OnEvent(MetConnectionLimit)
 		s.turnAway(c.Conn, s.cfg.Overloaded)
 	default:
 		s.conns[c] = struct{}{}

@@ -24,6 +24,8 @@ const (
 	BeganRequest
 	GotPage
 	GotError
+	// MetConnectionLimit is for a connection that was turned away before its request was read.
+	MetConnectionLimit
 	// NumEvents is the number of events.
 	NumEvents
 )

@@ -49,8 +49,9 @@ the cause of a failure. This needs nothing running, and prints no credentials.
 LIST is a file, a URL, - for standard input, or env for the URL in
 ` + importer.EnvURL + `. Invalid entries are named and skipped.
 
-With URL, each entry that passes its probe also requests that page, and counts
-as working only if the site serves it. The exit code is 1 if no entry works.`,
+With URL, each entry that passes its probe also requests that page, and
+--write-working keeps it only if the site serves it. The exit code is 1 if no
+entry works, or if the site serves none.`,
 		Example: `  epx check list.txt
   epx check list.txt https://shop.example/ --write-working good.txt
   epx check list.txt --observe-exit --probe-url https://www.cloudflare.com/cdn-cgi/trace`,
@@ -95,6 +96,8 @@ func (o *Options) validate() error {
 		return exit.Usagef("--rate needs the URL of a site after the list")
 	case o.siteURL == "" && len(o.sites.Files) > 0:
 		return exit.Usagef("-f needs the URL of a site after the list")
+	case isSameFile(o.location, o.workingFile):
+		return exit.Usagef("--write-working must name another file than the list, because entries that fail only now would be lost")
 	}
 	return checkWritable(o.workingFile)
 }

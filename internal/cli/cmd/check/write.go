@@ -61,3 +61,12 @@ func encodeList(path string, entries []*proxylist.Entry) (data []byte, err error
 	}
 	return data, nil
 }
+
+func isSameFile(a, b string) bool {
+	first, err := os.Stat(a)
+	if err != nil {
+		return false
+	}
+	second, err := os.Stat(b)
+	return err == nil && os.SameFile(first, second)
+}

@@ -19,6 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -67,7 +68,7 @@ func (o *Options) summarize(ctx context.Context, in *factory.Installation, insta
 		total.Add(u)
 	}
 	if total.Connections+total.Refused == 0 && len(trouble) == 0 {
-		if !o.forward && !mistaken {
+		if !o.forward && !mistaken && !w.stopping() {
 			fmt.Fprintln(o.Notes, unusedGateway)
 		}
 		return nil

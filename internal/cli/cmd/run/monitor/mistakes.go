@@ -29,6 +29,7 @@ func mistakesOf(o Options) mistakes {
 	possible := mistakes{
 		{shows: rejectsCA, advice: "the client seems to reject the gateway's certificate; " + trust},
 		{shows: lacksPassword, advice: "the client sends no proxy password, so the gateway rejects its requests; browsers and Java need --forward"},
+		{shows: exceedsLimit, advice: "the gateway has turned connections away, which the summary does not count; use fewer, or raise --gateway-arg=--max-connections"},
 	}
 	if !o.Inspected {
 		possible = append(possible, &mistake{shows: usesHTTPS, advice: "the command uses HTTPS without --inspect, so blocked pages are neither counted nor retried"})
@@ -43,6 +44,8 @@ func rejectsCA(c *counts) bool {
 func lacksPassword(c *counts) bool {
 	return c[forwardproxy.SentNoCredentials] > 0 && c[forwardproxy.Authenticated] == 0
 }
+
+func exceedsLimit(c *counts) bool { return c[forwardproxy.MetConnectionLimit] > 0 }
 
 func usesHTTPS(c *counts) bool { return c[forwardproxy.OpenedOpaqueTunnel] > 0 }
 

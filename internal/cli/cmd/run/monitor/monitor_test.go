@@ -73,6 +73,7 @@ func TestMonitor(t *testing.T) {
 		"a Site with passthrough": {quiet, []step{{forwardproxy.OpenedOpaqueTunnel, 60}}, `end`},
 		"no password":             {quiet, []step{{forwardproxy.SentNoCredentials, 2}}, `.*no proxy password.*\nend`},
 		"a password after a 407":  {quiet, []step{{forwardproxy.SentNoCredentials, 1}, {forwardproxy.Authenticated, 60}}, `end`},
+		"too many connections":    {quiet, []step{{forwardproxy.MetConnectionLimit, 2}}, `.*--max-connections\nend`},
 		"a rejected CA":           {quiet, []step{{forwardproxy.LeftAfterCertificate, 0}}, `end\n.*EGRESS_CA_FILE.*`},
 		"an unused connection":    {quiet, []step{{forwardproxy.LeftAfterCertificate, 1}, {forwardproxy.AcceptedCertificate, 60}}, `end`},
 	} {
