@@ -19,7 +19,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
