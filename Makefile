@@ -36,6 +36,14 @@ help: ## List the targets.
 build: ## Build epx, operator, egress-gateway and egress-proxy into bin/.
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./cmd/...
 
+.PHONY: epx
+epx: ## Build only epx into bin/.
+	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./cmd/epx
+
+.PHONY: try
+try: epx ## Check a list of mock proxies, lease one, and crawl without and with the gateway. This needs only Go.
+	@$(GO) run ./hack/try -epx bin/epx
+
 .PHONY: run
 run: build controlplane ## Build, then run everything on this host with epx up; ARGS=--demo adds exits and a site to try.
 	@# The GOGC above is meant for builds and tests, and would multiply the memory of epx up.
