@@ -57,7 +57,7 @@ func TestBeyondTheBoundTheOldestEndedLeasesAreForgotten(t *testing.T) {
 	}
 }
 
-// TestEndedLeasesAreSmall: docs/operations/capacity.md counts on it.
+// TestEndedLeasesAreSmall: docs/operations/sizing.md counts on it.
 func TestEndedLeasesAreSmall(t *testing.T) {
 	const n, bytesEach = 10 * generationSize, 64
 	f := newFixture(t)
