@@ -66,7 +66,9 @@ func (in *Installation) HostDir(inCluster error) (standalone.Dir, error) {
 	}
 	up, _ := dir.Running()
 	// EGRESS_API outlives the epx up whose epx env has set it.
-	otherAPI := in.flags.apiURL != "" && (up == nil && !dir.Used() || up != nil && up.API != in.flags.apiURL)
+	neverUsed := up == nil && !dir.Used()
+	servesElsewhere := up != nil && up.API != in.flags.apiURL
+	otherAPI := in.flags.apiURL != "" && (neverUsed || servesElsewhere)
 	if in.flags.dataDir == "" && otherAPI {
 		return "", inCluster
 	}

@@ -85,7 +85,9 @@ func (o *startOptions) complete(dir standalone.Dir, command string) (err error) 
 
 func (o *startOptions) loadSaved(dir standalone.Dir, command string) error {
 	// The other command's directory is refused later, with a better reason than an unknown flag.
-	if o.unsaved || !dir.Used() && !o.save || dir.Used() && dir.Command() != command {
+	belongsToOther := dir.Used() && dir.Command() != command
+	nothingSaved := !dir.Used() && !o.save
+	if o.unsaved || nothingSaved || belongsToOther {
 		return nil
 	}
 	saved, err := dir.SavedFlags()
@@ -112,10 +114,12 @@ func (o *startOptions) public() (standalone.PublicOptions, error) {
 	host := strings.ToLower(strings.Trim(o.publicHost, "[]"))
 	p := standalone.PublicOptions{Host: host, CertFile: o.certFile, KeyFile: o.keyFile, Listen: o.tlsListen.AddrPort, APIListen: o.apiTLSListen.AddrPort}
 	ip, err := netip.ParseAddr(host)
+	malformed := err != nil && len(validation.IsDNS1123Subdomain(host)) > 0
+	unusable := malformed || ip.IsUnspecified() || ip.Zone() != ""
 	switch {
 	case host == "" && p != standalone.PublicOptions{}:
 		return p, exit.Usagef("--tls-cert-file, --tls-key-file, --tls-listen and --api-tls-listen need --public-host")
-	case host != "" && (err != nil && len(validation.IsDNS1123Subdomain(host)) > 0 || ip.IsUnspecified() || ip.Zone() != ""):
+	case host != "" && unusable:
 		return p, exit.Usagef("--public-host must be the name or address by which other machines reach this host, without a scheme or a port")
 	case (p.CertFile == "") != (p.KeyFile == ""):
 		return p, exit.Usagef("--tls-cert-file and --tls-key-file must be given together")
