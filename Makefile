@@ -109,8 +109,13 @@ test-release: ## Build a snapshot release, push its image to a registry on loopb
 	SNAPSHOT=1 $(GO) test -count=1 -timeout 30m -run '^(TestASnapshot.*|TestInstall_.*)$$' ./test/forge
 
 .PHONY: controlplane
-controlplane: ## Prepare etcd and kube-apiserver for tests and demo (once; five to fifteen minutes when built).
+controlplane: ## Download or build etcd and kube-apiserver for epx up and the benchmarks (once; five to fifteen minutes when built).
 	@$(GO) run ./hack/controlplane >/dev/null
+
+# The tests and the demo throw their data away, so they can use conda-forge's older programs instead of compiling them.
+.PHONY: controlplane-for-tests
+controlplane-for-tests:
+	@$(GO) run ./hack/controlplane -tests >/dev/null
 
 # Most tests wait more than they compute, so more of them run at once than there are cores. make verify runs go vet.
 GOTEST = $(GO) test -json -vet=off -timeout 30m -p 4 -parallel 6
@@ -138,7 +143,7 @@ test-quick: ## Run the tests that need no control plane and no child process. Un
 
 # Go's test cache is off, because it does not notice changes to the programs that these tests build.
 .PHONY: test
-test: controlplane ## Also test against a real API server and the built programs, with the race detector where it matters.
+test: controlplane-for-tests ## Also test against a real API server and the built programs, with the race detector where it matters.
 	@$(COUNT) $(call over,$(GOTEST),$(filter-out $(CONCURRENT),$(LONGEST_FIRST))) $(call over,$(GOTEST_RACE),$(filter $(CONCURRENT),$(LONGEST_FIRST)))
 
 # These packages test separately built programs, which the race detector does not instrument.
@@ -147,13 +152,13 @@ PROGRAM_TESTS := $(addprefix $(MODULE)/,cmd/epx test/manifests test/operator tes
 slowest = moto=$(if $(filter %/test/clouds,$(2)),$$(hack/python-env moto)); PATH=$$PATH$${moto:+:$$moto/bin} TEST_ALL=1 $(COUNT) $(call over,$(1) -timeout 75m,$(2))
 
 .PHONY: test-full
-test-full: controlplane ## Also run the slowest tier, with the upgrades from every release, and without the race detector.
+test-full: controlplane-for-tests ## Also run the slowest tier, with the upgrades from every release, and without the race detector.
 	@# Compile the tools first, so that their build time does not count towards a test's timeout.
 	@$(if $(filter %/test/manifests %/test/upgrade,$(TESTED)),{ hack/tool -n helm; hack/tool -n kustomize; $(GO) run ./hack/controlplane -kubectl; } >/dev/null)
 	@$(call slowest,$(GOTEST),$(LONGEST_FIRST))
 
 .PHONY: test-race
-test-race: controlplane ## Run all tiers under the race detector, except the packages that only test built programs.
+test-race: controlplane-for-tests ## Run all tiers under the race detector, except the packages that only test built programs.
 	@$(call slowest,$(GOTEST_RACE),$(filter-out $(PROGRAM_TESTS),$(LONGEST_FIRST)))
 
 ALL_PARTS := test-full test-race test-mutation test-python test-docs test-console test-mirror demo-gcp monitoring supply test-image e2e-kubernetes e2e-kvm
@@ -163,11 +168,11 @@ test-all: ## Run every test. Each part is a target of its own; the end-to-end te
 	@DEMO=once hack/steps $(ALL_PARTS)
 
 .PHONY: test-mutation
-test-mutation: controlplane ## Break each numbered rule of docs/reference/guarantees.md in turn and check that its test fails.
+test-mutation: controlplane-for-tests ## Break each numbered rule of docs/reference/guarantees.md in turn and check that its test fails.
 	$(GO) run ./hack/mutation
 
 .PHONY: test-python
-test-python: controlplane ## Test the wheel of clients/python with Debian's and conda-forge's Scrapy against the operator (needs hack/install python).
+test-python: controlplane-for-tests ## Test the wheel of clients/python with Debian's and conda-forge's Scrapy against the operator (needs hack/install python).
 	@tools=$$(hack/python-env); TEST_PYTHON="/usr/bin/python3 $${tools:+$$tools/bin/python}" $(COUNT) $(call over,$(GOTEST) -run ^TestPython_,./test/operator)
 
 E2E := dist/e2e-kubernetes
@@ -236,15 +241,15 @@ inspection-secrets: ## Generate the two Secrets of the component inspection in N
 	  generate egress-proxies-gateway-api-tls "subjectAltName=DNS:egress-proxies-discovery.$$namespace.svc" extendedKeyUsage=serverAuth ca.crt
 
 .PHONY: demo
-demo: build controlplane ## Show the whole system on this machine; DEMO=once exits after the last step.
-	@DEMO=$(DEMO) exec hack/demo
+demo: build controlplane-for-tests ## Show the whole system on this machine; DEMO=once exits after the last step.
+	@KUBEBUILDER_ASSETS=$$($(GO) run ./hack/controlplane -tests) DEMO=$(DEMO) exec hack/demo
 
 .PHONY: demo-gcp
-demo-gcp: build controlplane ## Show a pool of VMs on an emulated Compute Engine.
-	@exec hack/demo gcp
+demo-gcp: build controlplane-for-tests ## Show a pool of VMs on an emulated Compute Engine.
+	@KUBEBUILDER_ASSETS=$$($(GO) run ./hack/controlplane -tests) exec hack/demo gcp
 
 .PHONY: monitoring
-monitoring: controlplane ## Test the dashboards, alerts and runbooks against a running operator and Prometheus (needs hack/install monitoring).
+monitoring: controlplane-for-tests ## Test the dashboards, alerts and runbooks against a running operator and Prometheus (needs hack/install monitoring).
 	$(GO) test -count=1 -v -timeout 15m ./test/operator -run '^TestMonitoring$$' -monitoring
 	$(GO) -C hack/monitoring/schema test ./...
 
@@ -253,7 +258,7 @@ test-docs: build controlplane ## Run the commands of the quickstart and the Kube
 	WALK=1 $(GO) test -count=1 -v -timeout 40m ./test/docs/walk
 
 .PHONY: test-console
-test-console: controlplane ## Use every page and action of the web console in Chromium, against epx up (needs hack/install docs).
+test-console: controlplane-for-tests ## Use every page and action of the web console in Chromium, against epx up (needs hack/install docs).
 	@command -v chromium >/dev/null || { echo 'test-console needs chromium; run hack/install docs'; exit 1; }
 	BENCH=1 $(GO) test -count=1 -v -timeout 20m ./test/console -run TestConsole
 
@@ -263,7 +268,7 @@ test-mirror: ## Check that a site sees Chromium, Firefox, curl, httpx, curl_cffi
 	  $(COUNT) '$(GOTEST) -parallel 3 -count=1 -run ^TestFingerprint_ ./internal/dataplane/gateway $$GO_TEST_FLAGS'
 
 .PHONY: console-screenshot
-console-screenshot: controlplane ## Crawl for five minutes, write pictures of the console to dist/console, and update docs/images/console.png.
+console-screenshot: controlplane-for-tests ## Crawl for five minutes, write pictures of the console to dist/console, and update docs/images/console.png.
 	$(GO) test -count=1 -timeout 20m ./test/console -run TestScreenshots -screenshots $(CURDIR)/dist/console
 	cp dist/console/overview-light.png docs/images/console.png
 

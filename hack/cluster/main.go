@@ -33,7 +33,8 @@ func main() {
 
 func plan(ctx context.Context, o isolation.Options, c node.Config) (_ node.Config, err error) {
 	c.Dir, c.Logs, c.Command = o.Dir, o.Logs, o.Command
-	if c.ControlPlane, err = assets.Ensure(ctx, os.Stderr); err != nil {
+	// A kubelet must not be newer than its API server.
+	if c.ControlPlane, err = assets.EnsurePinned(ctx, os.Stderr); err != nil {
 		return c, err
 	}
 	if c.Node, err = assets.EnsureNode(ctx, os.Stderr); err != nil || c.Pause != "" {

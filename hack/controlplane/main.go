@@ -1,6 +1,7 @@
 // Command controlplane prepares the Kubernetes binaries that the tests and the demo need.
 //
 //	go run ./hack/controlplane           prints the directory of etcd and kube-apiserver
+//	go run ./hack/controlplane -tests    does the same, but accepts conda-forge's older programs, which must open no data that is kept
 //	go run ./hack/controlplane -node     prints the directory of kubelet, kube-controller-manager, kube-scheduler and kube-proxy
 //	go run ./hack/controlplane -kubectl  prints the directory of kubectl
 //	go run ./hack/controlplane -arch ARCH -o DIRECTORY  builds etcd and kube-apiserver for a release
@@ -19,6 +20,7 @@ import (
 )
 
 func main() {
+	tests := flag.Bool("tests", false, "install older programs from conda-forge instead of compiling, for data that is thrown away")
 	node := flag.Bool("node", false, "prepare the binaries of a node and its controllers")
 	kubectl := flag.Bool("kubectl", false, "prepare kubectl")
 	arch := flag.String("arch", runtime.GOARCH, "architecture for -o")
@@ -26,7 +28,7 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	ensure := assets.Ensure
+	ensure := assets.EnsurePinned
 	switch {
 	case *node && *kubectl:
 		fmt.Fprintln(os.Stderr, "controlplane: -node and -kubectl are two folders: ask for one of them")
@@ -39,6 +41,8 @@ func main() {
 		ensure = assets.EnsureNode
 	case *kubectl:
 		ensure = assets.EnsureKubectl
+	case *tests:
+		ensure = assets.Ensure
 	}
 	dir, err := ensure(ctx, os.Stderr)
 	if err != nil {

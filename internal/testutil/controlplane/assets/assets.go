@@ -14,11 +14,24 @@ import (
 // then.
 const EnvDir = "KUBEBUILDER_ASSETS"
 
-// Ensure returns a folder that holds etcd and kube-apiserver. In order: the folder named by KUBEBUILDER_ASSETS; this
-// user's cache; a ready-made download; a build from the Go modules pinned in hack/controlplane/build, which takes five to
-// fifteen minutes on two cores, once. Progress in words goes to progress. It blocks until the binaries are there; several
-// processes may call it at the same time and one does the work.
+// Ensure returns a directory that holds etcd and kube-apiserver for data that is thrown away. It is EnsurePinned, except that it installs
+// conda-forge's programs before it compiles any. Those are older, so they must never open a data directory that a user keeps.
 func Ensure(ctx context.Context, progress io.Writer) (string, error) {
+	return ensure(ctx, progress, func(m buildModule) []source {
+		return []source{m.downloaded(), condaForge(), m.compiled()}
+	})
+}
+
+// EnsurePinned returns a directory that holds etcd and kube-apiserver in the versions of hack/controlplane/build, where epx up finds them.
+// It takes the first of these: the directory that KUBEBUILDER_ASSETS names, this user's cache, a download, and a build, which takes five to
+// fifteen minutes on two cores. If several processes call it at once, one does the work and the others wait.
+func EnsurePinned(ctx context.Context, progress io.Writer) (string, error) {
+	return ensure(ctx, progress, func(m buildModule) []source {
+		return []source{m.downloaded(), m.compiled()}
+	})
+}
+
+func ensure(ctx context.Context, progress io.Writer, sources func(buildModule) []source) (string, error) {
 	if dir := os.Getenv(EnvDir); dir != "" {
 		if missing := missingIn(dir, controlPlane); missing != "" {
 			return "", fmt.Errorf("%s=%q: no executable %s there", EnvDir, dir, missing)
@@ -29,20 +42,12 @@ func Ensure(ctx context.Context, progress io.Writer) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	folder := fmt.Sprintf("%s-etcd%s-%s-%s", m.kubernetes, m.etcd, runtime.GOOS, runtime.GOARCH)
-	return prepare(ctx, folder, controlPlane, progress, func(dir string) error {
-		err := download(ctx, m, dir, progress)
-		if err == nil {
-			return nil
-		}
-		fmt.Fprintf(progress, "controlplane: no ready-made download (%v); building from Go modules, once\n", err)
-		return m.run(ctx, controlPlane, dir, progress)
-	})
+	return firstAvailable(ctx, sources(m), progress)
 }
 
 // EnsureNode returns a folder that holds kubelet, kube-controller-manager, kube-scheduler and kube-proxy, of the version of
-// Ensure's kube-apiserver. They come from this user's cache or from Go modules alone: setup-envtest has none of them. On two
-// cores and after Ensure has built, they take five to ten minutes, once. Otherwise as Ensure.
+// EnsurePinned's kube-apiserver. They come from this user's cache or from Go modules alone: setup-envtest has none of them. On two
+// cores and after EnsurePinned has built, they take five to ten minutes, once. Otherwise as Ensure.
 func EnsureNode(ctx context.Context, progress io.Writer) (string, error) {
 	m, err := findBuildModule(ctx)
 	if err != nil {
@@ -54,10 +59,14 @@ func EnsureNode(ctx context.Context, progress io.Writer) (string, error) {
 	})
 }
 
-// EnsureControllerManager returns a directory that holds kube-controller-manager: the one named by KUBEBUILDER_ASSETS if it has
+// EnsureControllerManager returns a directory that holds kube-controller-manager: that of Ensure if it has
 // that program, or else one in this user's cache. The first build takes a few minutes. Otherwise as Ensure.
 func EnsureControllerManager(ctx context.Context, progress io.Writer) (string, error) {
-	if dir := os.Getenv(EnvDir); dir != "" && missingIn(dir, controllerManager) == "" {
+	dir, err := Ensure(ctx, progress)
+	if err != nil {
+		return "", err
+	}
+	if missingIn(dir, controllerManager) == "" {
 		return dir, nil
 	}
 	m, err := findBuildModule(ctx)
@@ -70,7 +79,7 @@ func EnsureControllerManager(ctx context.Context, progress io.Writer) (string, e
 	})
 }
 
-// EnsureKubectl returns a folder that holds kubectl, of the version of Ensure's kube-apiserver: what distributions package can be
+// EnsureKubectl returns a folder that holds kubectl, of the version of EnsurePinned's kube-apiserver: what distributions package can be
 // too old to talk to it. It comes from this user's cache or from Go modules alone, which takes about a minute, once. Otherwise
 // as Ensure.
 func EnsureKubectl(ctx context.Context, progress io.Writer) (string, error) {

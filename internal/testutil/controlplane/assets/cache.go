@@ -14,11 +14,10 @@ import (
 // prepare returns a folder of this user's cache that holds all of wanted. When it lacks one, get puts them into a folder
 // beside it, which then takes its place: whoever looks sees all or nothing.
 func prepare(ctx context.Context, folder string, wanted []binary, progress io.Writer, get func(dir string) error) (string, error) {
-	root, err := os.UserCacheDir()
+	dir, err := cacheDir(folder)
 	if err != nil {
-		return "", fmt.Errorf("finding the user's cache folder: %w", err)
+		return "", err
 	}
-	dir := filepath.Join(root, "egress-proxies-operator", "controlplane", folder)
 	if missingIn(dir, wanted) == "" {
 		return dir, nil
 	}
@@ -63,4 +62,12 @@ func lock(path string) (unlock func(), err error) {
 		return nil, errors.Join(fmt.Errorf("locking %s: %w", path, err), f.Close())
 	}
 	return func() { _ = f.Close() }, nil
+}
+
+func cacheDir(folder string) (string, error) {
+	root, err := os.UserCacheDir()
+	if err != nil {
+		return "", fmt.Errorf("finding the user's cache folder: %w", err)
+	}
+	return filepath.Join(root, "egress-proxies-operator", "controlplane", folder), nil
 }
