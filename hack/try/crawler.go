@@ -1,0 +1,125 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	pages, workers = 250, 8
+	// pageTimeout is Scrapy's default, which the guides recommend.
+	pageTimeout = 180 * time.Second
+
+	crawlerName = "crawler"
+	// resultFile is where the command of epx run leaves its result.
+	resultFile = "result.json"
+)
+
+type result struct {
+	WholePages int
+	Took       time.Duration
+}
+
+// fetchFunc reports whether it has got the whole page with that number.
+type fetchFunc func(ctx context.Context, page int) bool
+
+func crawl(ctx context.Context, fetch fetchFunc) (result, error) {
+	began := time.Now()
+	var asked, whole atomic.Int64
+	var running sync.WaitGroup
+	for range workers {
+		running.Go(func() {
+			for page := asked.Add(1); page <= pages && ctx.Err() == nil; page = asked.Add(1) {
+				if fetch(ctx, int(page)) {
+					whole.Add(1)
+				}
+			}
+		})
+	}
+	running.Wait()
+	return result{WholePages: int(whole.Load()), Took: time.Since(began)}, ctx.Err()
+}
+
+// withoutRetries uses the clients in turn, and asks for each page once.
+func withoutRetries(clients ...*http.Client) fetchFunc {
+	return func(ctx context.Context, page int) bool { return get(ctx, clients[page%len(clients)], page) }
+}
+
+// withRetries repeats a failed request through the next client, after a pause. Shorter pauses would be unfair to the loop, because they
+// cause more rejections and hardly save time.
+func withRetries(clients ...*http.Client) fetchFunc {
+	const (
+		mostTries    = 20
+		firstPause   = time.Second
+		longestPause = 2 * time.Second
+	)
+	return func(ctx context.Context, page int) bool {
+		for try := range mostTries {
+			if get(ctx, clients[(page+try)%len(clients)], page) {
+				return true
+			}
+			select {
+			case <-time.After(min(firstPause<<try, longestPause)):
+			case <-ctx.Done():
+				return false
+			}
+		}
+		return false
+	}
+}
+
+// get requests a page, and reports whether the body equals the original.
+func get(ctx context.Context, client *http.Client, page int) bool {
+	path := fmt.Sprint("/product/", page)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, siteURL+path, nil)
+	if err != nil {
+		return false
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		return false
+	}
+	defer resp.Body.Close() //nolint:errcheck // reading has reported any error
+	body, err := io.ReadAll(resp.Body)
+	return err == nil && resp.StatusCode == http.StatusOK && bytes.Equal(body, content(path))
+}
+
+// newClient trusts the authorities, which are in PEM form.
+func newClient(proxy *url.URL, authorities []byte) *http.Client {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(authorities)
+	transport := &http.Transport{Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: roots}, MaxIdleConnsPerHost: workers}
+	return &http.Client{Transport: transport, Timeout: pageTimeout}
+}
+
+// runCrawler is the command of epx run. It knows only the usual variables, and never retries.
+func runCrawler(ctx context.Context) error {
+	proxy, err := url.Parse(os.Getenv("HTTPS_PROXY"))
+	if err != nil {
+		return err
+	}
+	authorities, err := os.ReadFile(os.Getenv("SSL_CERT_FILE"))
+	if err != nil {
+		return err
+	}
+	r, err := crawl(ctx, withoutRetries(newClient(proxy, authorities)))
+	if err != nil {
+		return err
+	}
+	encoded, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(resultFile, encoded, 0o600)
+}
