@@ -45,6 +45,7 @@ type cluster struct {
 func newCluster(t *testing.T, config string) *cluster {
 	t.Helper()
 	x := &cluster{rig: newRig(t, providertest.KindGCP, providertest.BackendOptions{})}
+	x.reads.disable()
 	x.clock.SetTime(time.Now()) // The API server sets deletionTimestamp from the real clock.
 	x.a = x.tenant()
 	x.b = x.tenant()

@@ -48,6 +48,7 @@ type rig struct {
 	ns           string
 	providerName string // unique to each rig, because the tests share one API server
 	client       client.Client
+	reads        *readCache
 	clock        *clocktesting.FakeClock
 	backend      *providertest.Backend
 	r            *proxy.Reconciler
@@ -67,7 +68,10 @@ func newRig(t *testing.T, kind providertest.Kind, opts providertest.BackendOptio
 	scheme := runtime.NewScheme()
 	must(t, clientgoscheme.AddToScheme(scheme))
 	must(t, v1alpha1.AddToScheme(scheme))
-	c, err := client.New(controlplane.Config(t), client.Options{Scheme: scheme})
+	reads := &readCache{}
+	config := controlplane.Config(t)
+	config.Wrap(reads.wrap)
+	c, err := client.New(config, client.Options{Scheme: scheme})
 	must(t, err)
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "rig-"}}
 	must(t, c.Create(t.Context(), ns))
@@ -77,7 +81,7 @@ func newRig(t *testing.T, kind providertest.Kind, opts providertest.BackendOptio
 	x := &rig{
 		t: t, ns: ns.Name, providerName: "cloud-" + ns.Name, client: c, clock: clk, backend: providertest.NewBackend(kind, clk, opts),
 		health: &verdicts{}, events: &recorder{}, seen: map[string]provider.Instance{}, leases: &leases{}, share: "10%",
-		random: jitter.For(t),
+		random: jitter.For(t), reads: reads,
 	}
 	x.configure(registry.Handle{Revision: "1"})
 	x.restart()

@@ -31,6 +31,7 @@ import (
 // manage runs the test's reconciler under a real controller-runtime manager, with informer caches, a work queue and the real clock.
 func manage(t *testing.T, x *rig) *proxy.Triggers {
 	t.Helper()
+	x.reads.disable()
 	mgr, err := ctrl.NewManager(controlplane.Config(t), ctrl.Options{
 		Scheme: x.client.Scheme(), Metrics: metricsserver.Options{BindAddress: "0"},
 		Cache:      cache.Options{DefaultNamespaces: map[string]cache.Config{x.ns: {}}},
