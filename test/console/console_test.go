@@ -191,7 +191,7 @@ func (b *browser) scaleCordonAndRotate() {
 	// A number field also accepts other spellings of a whole number.
 	b.yields(`(field => (field.value = "1e1", field.form.requestSubmit(), "sent"))(document.querySelector("[name=replicas]"))`, "sent")
 	b.sees("dialog[open]", "Scale shop to 10?")
-	b.click("dialog [autofocus]")
+	b.click("dialog button:focus")
 
 	var proxy v1alpha1.Proxy
 	name := b.members()[0].Name
