@@ -42,6 +42,8 @@ func (b Blame) Certain() bool { return b >= BlameProxy }
 type failedTries struct {
 	// proxies names those that have failed the request.
 	proxies []string
+	// left has the tries whose proxies are among those only because a new session has left them.
+	left []*Try
 	// suspects count against their proxies if another proxy reaches the site.
 	suspects []*Try
 	// untrusted have shown a bad certificate.
