@@ -2,6 +2,7 @@ package pushback_test
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -41,6 +42,41 @@ func TestAForbiddenRobotsFileOfABroadCrawlCostsNoPaidPage(t *testing.T) {
 		}, nil)
 		if crawlWithGateway(t, *s); paid > 0 {
 			t.Errorf("with pages of %v, the vendor has carried %d other requests", s.pageTime, paid)
+		}
+	}
+}
+
+// The control requests often meet the limit, so that some of the URLs move up without having been proven forbidden.
+func TestAForbiddenURLUnderALimitCostsOnePaidRequest(t *testing.T) {
+	const limitWithForbiddenURLs = 88027
+	for run := range 6 {
+		s := generateFleet(limitWithForbiddenURLs).setup
+		s.pages = 200
+		s.clients += run
+		site := s.model
+		paid := map[string]int{}
+		s.model = func(v *visit) *rejection {
+			if strings.HasPrefix(v.address, vendorName) {
+				paid[v.url]++
+			}
+			return site(v)
+		}
+		r := crawlWithGateway(t, s)
+		maps.DeleteFunc(paid, func(_ string, requests int) bool { return requests == 1 })
+		if len(paid) > 0 || r.vendorPages > 0 {
+			t.Errorf("with %d clients, the vendor has carried %d pages, and these URLs more than once: %v", s.clients, r.vendorPages, paid)
+		}
+	}
+}
+
+// All first requests but one are rejected at once, so the sessions leave even the exit whose page is on its way.
+func TestNewSessionsUnderALimitOnEverybodyStayInThePool(t *testing.T) {
+	const sessionsUnderOneLimit = 120774
+	for range 8 {
+		s := generateFleet(sessionsUnderOneLimit).setup
+		s.pages = 2 * s.clients
+		if r := crawlWithGateway(t, s); r.vendorPages > 0 {
+			t.Errorf("got %v, want no page through the vendor", r)
 		}
 	}
 }

@@ -30,6 +30,8 @@ type Check struct {
 	waiting []*Rejection
 	// posted says that a request with a body was rejected through an exit that has worked, and that no page of the site is known.
 	posted bool
+	// erred says that a control which usually works has got an error of the site.
+	erred bool
 	// silentSince is when the request was sent that has got no response.
 	silentSince time.Time
 	// retests counts the tests since the exit was banned.

@@ -96,6 +96,7 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 		x.incident.rejections++
 		o.withoutControl(x, q)
 	case noAnswer:
+		q.erred = c.Outcome == site.Failed && q.Control.Source > FrontPage
 		o.withoutControl(x, q)
 	}
 }
@@ -170,6 +171,9 @@ func (o *observation) withoutControl(x *exit, q *Check) {
 		o.confirm(x, q, exitEvent{sign: sign, retryAfter: r.RetryAfter, sent: r.Sent})
 	case q.posted && s.LimitsWith(sign, o.now), q.posted && refusedByChance:
 		// Such refusals have passed before.
+		o.unexplained(x, q, Judgement{Verdict: Occasional})
+	case q.erred && x.served:
+		// If the site refused the exit, it would probably have refused the control too. The error may be a limit that the request got past.
 		o.unexplained(x, q, Judgement{Verdict: Occasional})
 	case !doubted || urls > 0:
 		// The exit may still be the cause.

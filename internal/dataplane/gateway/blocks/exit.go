@@ -122,7 +122,7 @@ type exitFacts struct {
 	// reopened is as in history.
 	reopened time.Time
 	// These are the site's facts about the sign.
-	endsByItself, statesTrueEnds, addressIsKey, addressIsNotKey bool
+	endsByItself, statesTrueEnds, addressIsKey, addressIsNotKey, meansBadURL bool
 	// mayTry says that the exit's pool may have a trial now.
 	mayTry bool
 	// buysInVain says that a ban would buy an exit although the site needs none.
@@ -286,8 +286,10 @@ func (k *streak) add(e exitEvent, f exitFacts) {
 	}
 	// A test that cannot connect does not extend a block, so it need not follow a quiet time.
 	rested := e.sent.Sub(k.last) >= quietPause || cannotConnect(e.sign)
-	// Under a limit, the last request may have used up what its control needed, although only its URL was rejected. Many tests rule that out.
-	crowded := e.kind == confirmed && !rested && f.endsByItself && k.pauses <= len(pauses)
+	// Under a limit, the last request may have used up what its control needed, although only its URL was rejected. Many tests rule that out,
+	// unless the site has URLs that always get this sign, because every client may be holding one.
+	mayBeURL := k.pauses <= len(pauses) || f.meansBadURL
+	crowded := e.kind == confirmed && !rested && f.endsByItself && mayBeURL
 	stillLasting := k.lasting && !crowded
 	hasLasted := f.lastingAfter > 0 && e.now.Sub(k.since) >= f.lastingAfter && rested
 	k.lasting = stillLasting || hasLasted

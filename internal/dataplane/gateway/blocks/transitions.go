@@ -31,6 +31,7 @@ func (m moment) factsAbout(x *exit, g *group, e exitEvent) exitFacts {
 		mayTry:       x.Replaceable && poolMayTry && g.phase != blocked && !g.nextPurchase.After(m.now),
 		buysInVain:   x.Replaceable && s.NeedsNoExit,
 		banOnlyHarms: !x.Replaceable && s.Section != "",
+		meansBadURL:  m.knows(meansBadURL, k.sign),
 		flaky:        x.Flaky,
 		reopened:     s.history.reopened,
 	}

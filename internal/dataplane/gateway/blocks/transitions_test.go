@@ -36,6 +36,10 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 	}
 	limited := worked(ask)
 	limited.endsByItself = true
+	withBadURLs := limited
+	withBadURLs.meansBadURL = true
+	oftenTested := justRejected(tooMany)
+	oftenTested.streak.pauses = 5
 	var none site.Sign
 	for _, c := range []struct {
 		name   string
@@ -74,7 +78,9 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 		{"a best-effort request sends none", in(paused, forbidden), event(requestRejected, forbidden, 16), worked(neverAsk), paused, beginPause},
 		{"a lasting rejection is confirmed", in(confirming, forbidden), event(confirmed, forbidden, 16), worked(ask), banned, banExit},
 		{"a control right after a request, under a limit", justRejected(tooMany), event(confirmed, tooMany, 101), limited, paused, beginPause},
-		{"the same after many tests", exitState{phase: confirming, streak: streak{since: epoch, last: at(100), sign: tooMany, lasting: true, pauses: 5}}, event(confirmed, tooMany, 101), limited, banned, banExit},
+		{"the same after many tests", oftenTested, event(confirmed, tooMany, 101), limited, banned, banExit},
+		{"the same if some URLs are always rejected", oftenTested, event(confirmed, tooMany, 101), withBadURLs, paused, beginPause},
+		{"a control well after such a URL", oftenTested, event(confirmed, tooMany, 112), withBadURLs, banned, banExit},
 		{"a control well after a request", justRejected(tooMany), event(confirmed, tooMany, 112), limited, banned, banExit},
 		{"a control right after a request, without a limit", justRejected(forbidden), event(confirmed, forbidden, 101), worked(ask), banned, banExit},
 		{"an exit that was set aside is served", in(setAside, forbidden), event(requestServed, none, 0.5), exitFacts{}, working, noEffect},

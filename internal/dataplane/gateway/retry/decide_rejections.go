@@ -106,14 +106,16 @@ func (s *State) afterChance(e *Event) Action {
 	if left == 1 && b.sign.Outcome == site.Limited && e.Now.Add(lastPause).Before(s.Deadline) {
 		pause = max(pause, e.restOf(lastPause))
 	}
-	switch resume := e.Now.Add(pause); {
-
-	case left <= 0, resume.After(s.Deadline):
+	resume := e.Now.Add(pause)
+	if left <= 0 || resume.After(s.Deadline) {
 		return s.abandon(e)
-	default:
-		mayBeNetwork := b.sign.Outcome == site.Refused && !b.sign.NamesEnd && e.Excused == 0
-		return Action{Step: Retry, NotBefore: resume, MoveUp: mayBeNetwork && e.Rank.HasDearer && left == 1}
 	}
+	mayBeNetwork := b.sign.Outcome == site.Refused && !b.sign.NamesEnd && e.Excused == 0
+	movesUp := mayBeNetwork && e.Rank.HasDearer && left == 1
+	if movesUp && !e.Unproven { // the exit was not the cause, so this is the one paid try of a forbidden URL
+		b.extra |= policy.Above(e.Tier)
+	}
+	return Action{Step: Retry, NotBefore: resume, MoveUp: movesUp}
 }
 
 // afterForbidden follows a refusal for which the URL may be to blame.
@@ -152,6 +154,7 @@ func (s *State) afterForbidden(e *Event) Action {
 	case tierHasFailed && !staysInTier, e.Rank.HasDearer && b.spent+1 == e.MaxTries+excused:
 		// A site can forbid a URL to a whole network, so a higher tier gets at least the last try.
 		b.inTier = 0
+		b.leftWorkingGroup = e.Rank.Watched && !e.Rank.Unpromising
 		return Action{Step: Retry, MoveUp: true}
 	case e.Verdict == blocks.Unknown && b.forbidden < maxForbidden && staysInTier:
 		// It may be a limit that the controls have met too.

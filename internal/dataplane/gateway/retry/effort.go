@@ -129,6 +129,9 @@ func (s *State) mayExplore(e *Event) bool {
 	if s.blocked.explored >= maxExplored || !e.Now.Before(s.Deadline) {
 		return false
 	}
+	if s.blocked.extra.Has(e.Tier) || s.blocked.leftWorkingGroup { // the URL is the likely cause, and each try here costs more
+		return false
+	}
 	if s.inSession() {
 		return e.Rank.MovesSession && e.Verdict != blocks.Forbidden
 	}

@@ -134,6 +134,8 @@ type blockedTries struct {
 	inTier int
 	// extra has the tiers above the one in which the URL was found to be forbidden. It gets one try there, because it costs more.
 	extra policy.Tiers
+	// leftWorkingGroup says that the request has moved up from exits that the site does not refuse in general.
+	leftWorkingGroup bool
 	// wait says whether the next try waits for an exit.
 	wait exits.Wait
 }
