@@ -14,7 +14,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"runtime"
 	"syscall"
 )
 
@@ -50,9 +49,6 @@ func main() {
 }
 
 func run(ctx context.Context, epx string) (err error) {
-	if runtime.GOOS != "linux" {
-		return errors.New("the mock proxies need Linux's loopback addresses; docs/getting-started/list.md shows how to use bin/epx with your own list")
-	}
 	m, err := startMocks(ctx)
 	if err != nil {
 		return err

@@ -63,6 +63,7 @@ func startMocks(ctx context.Context) (*mocks, error) {
 			Faults:          flakyproxy.Faults{Refused: refusedShare, CutPerMB: cutShare * 1e6 / pageBytes},
 		},
 		Site: listener.Addr().String(),
+		Dial: m.site.dial,
 		// Every name leads to the site, so nothing is looked up.
 		OtherHosts: func(string) flakyproxy.ConnectFault { return flakyproxy.ConnectFault{} },
 	})

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -24,9 +25,25 @@ type site struct {
 	mu       sync.Mutex
 	limiters map[string]*rate.Limiter
 	rejected int
+	// exits maps the source host:port of each connection to the address of its exit.
+	exits map[string]string
 }
 
-func newSite() *site { return &site{limiters: map[string]*rate.Limiter{}} }
+func newSite() *site {
+	return &site{limiters: map[string]*rate.Limiter{}, exits: map[string]string{}}
+}
+
+// dial records the exit of a connection instead of binding to its address, because macOS has only one loopback address.
+func (s *site) dial(ctx context.Context, exit net.IP, address string) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.exits[conn.LocalAddr().String()] = exit.String()
+	return conn, nil
+}
 
 // content numbers its lines, so that a body with a missing or repeated part differs from it.
 func content(path string) []byte {
@@ -38,11 +55,10 @@ func content(path string) []byte {
 }
 
 func (s *site) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	address, _, _ := net.SplitHostPort(req.RemoteAddr)
 	switch {
 	case req.URL.Path == probePath:
 		w.WriteHeader(http.StatusNoContent)
-	case s.admit(address):
+	case s.admit(req.RemoteAddr):
 		w.Header().Set("Content-Type", "text/html")
 		_, _ = w.Write(content(req.URL.Path)) // The crawler notices an incomplete page.
 	default:
@@ -50,9 +66,10 @@ func (s *site) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-func (s *site) admit(address string) bool {
+func (s *site) admit(source string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	address := s.exits[source]
 	if s.limiters[address] == nil {
 		s.limiters[address] = rate.NewLimiter(requestsPerSecond, requestsPerSecond)
 	}

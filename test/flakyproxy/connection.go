@@ -95,9 +95,8 @@ func (c *connection) connect(ctx context.Context, e entry) int {
 	if e.forges && !spared {
 		address = o.Impostor
 	}
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: c.exit.address}}
 	var err error
-	if c.site, err = dialer.DialContext(ctx, "tcp", address); err != nil {
+	if c.site, err = o.Dial(ctx, c.exit.address, address); err != nil {
 		return http.StatusBadGateway
 	}
 	return http.StatusOK

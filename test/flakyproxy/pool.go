@@ -26,10 +26,12 @@ type Options struct {
 	Impostor string
 	// AccountLimit bounds the open sockets of all entries together, unless it is 0. Further connections get the status 429.
 	AccountLimit int64
+	// Dial connects an exit to a host:port. By default, the connection comes from the address of the exit, which needs Linux.
+	Dial func(ctx context.Context, exit net.IP, address string) (net.Conn, error)
 }
 
 // Pool is the proxies of one list. Each speaks HTTP and SOCKS5 on a loopback port, and accepts any credentials. Its exits have addresses
-// in 127.96.0.0/16, which needs Linux.
+// in 127.96.0.0/16.
 type Pool struct {
 	// All has the host:port of each entry, and Living leaves out the entries that are dead from the start.
 	All, Living []string
@@ -58,6 +60,9 @@ type entry struct {
 
 // Start serves the proxies until ctx ends.
 func Start(ctx context.Context, o Options) (*Pool, error) {
+	if o.Dial == nil {
+		o.Dial = dialFrom
+	}
 	p := &Pool{o: o, byID: map[string]*boundExit{}}
 	for _, rank := range rand.New(rand.NewPCG(o.Seed, 0)).Perm(o.Entries) {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -73,6 +78,11 @@ func Start(ctx context.Context, o Options) (*Pool, error) {
 		go p.accept(ctx, listener, e)
 	}
 	return p, nil
+}
+
+func dialFrom(ctx context.Context, exit net.IP, address string) (net.Conn, error) {
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: exit}}
+	return dialer.DialContext(ctx, "tcp", address)
 }
 
 // SiteBytes returns how many bytes the proxies have passed from the site to their clients.
