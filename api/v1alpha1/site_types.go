@@ -83,7 +83,8 @@ type SiteSpec struct {
 	// +kubebuilder:validation:XValidation:rule="!self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('720h'))",message="cooldown must be between 1s and 720h"
 	// +optional
 	Cooldown *Duration `json:"cooldown,omitempty"`
-	// maxTries limits how often an inspected request is sent. Defaults to 4. The value 1 turns retries and control requests off.
+	// maxTries limits the tries of an inspected request for which its URL may be to blame. Tries that fail because of the exit or a rate limit
+	// can exceed it. Defaults to 4. The value 1 turns retries and control requests off.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=20
 	// +optional

@@ -151,8 +151,9 @@ spec:
                 minimum: 0
                 type: integer
               maxTries:
-                description: maxTries limits how often an inspected request is sent.
-                  Defaults to 4. The value 1 turns retries and control requests off.
+                description: |-
+                  maxTries limits the tries of an inspected request for which its URL may be to blame. Tries that fail because of the exit or a rate limit
+                  can exceed it. Defaults to 4. The value 1 turns retries and control requests off.
                 format: int32
                 maximum: 20
                 minimum: 1
