@@ -127,9 +127,17 @@ COUNT := $(GO) run ./hack/testcount
 # The packages in which goroutines share state. make test runs them under the race detector.
 CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,controller/gc controller/observe controller/providerhealth crawl/budget crawl/pace \
   dataplane/% engine% host/attention host/console host/embedded input/importer operator% platform/% provider/instrument provider/registry providers/kvm/% telemetry/%))
-TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG))
-# These packages mostly wait. Started last, they would leave the cores idle at the end of a run.
-LONGEST := $(addprefix $(MODULE)/,test/operator test/crash test/upgrade internal/controller/proxy internal/providers/kubernetes internal/engine/server)
+# These packages of CONCURRENT run long simulations on one goroutine, where the race detector costs much and can find nothing. Each
+# returns to the race detector as soon as its code or its tests start a goroutine.
+SIMULATIONS := $(addprefix internal/,crawl/budget crawl/pace dataplane/gateway/blocks)
+STARTS_GOROUTINE := ^[[:space:]]*go |\.(Go|AfterFunc|Parallel|RunParallel)\b|"net/http/httptest"
+SEQUENTIAL = $(shell for dir in $(SIMULATIONS); do grep -qE '$(STARTS_GOROUTINE)' $$dir/*.go || echo $(MODULE)/$$dir; done)
+RACED = $(filter-out $(SEQUENTIAL),$(filter $(CONCURRENT),$(LONGEST_FIRST)))
+# The first use stores the result, so that go list runs at most once.
+TESTED = $(eval TESTED := $(shell $(GO) list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG)))$(TESTED)
+# These packages run long or mostly wait. Started last, they would leave the cores idle at the end of a run.
+LONGEST := $(addprefix $(MODULE)/,test/client test/crash test/operator test/pushback test/upgrade $(addprefix internal/,controller/proxy \
+  engine/server engine/server/tokenfile providers/kubernetes providers/kvm/dial telemetry/eventlimit telemetry/tracing/export))
 LONGEST_FIRST = $(filter $(LONGEST),$(TESTED)) $(filter-out $(LONGEST),$(TESTED))
 # $(call over,COMMAND,PACKAGES) expands to a quoted command for COUNT, or to nothing if PACKAGES is empty.
 over = $(if $(2),'$(1) -count=1 $$GO_TEST_FLAGS $(2)')
@@ -144,7 +152,7 @@ test-quick: ## Run the tests that need no control plane and no child process. Un
 # Go's test cache is off, because it does not notice changes to the programs that these tests build.
 .PHONY: test
 test: controlplane-for-tests ## Also test against a real API server and the built programs, with the race detector where it matters.
-	@$(COUNT) $(call over,$(GOTEST),$(filter-out $(CONCURRENT),$(LONGEST_FIRST))) $(call over,$(GOTEST_RACE),$(filter $(CONCURRENT),$(LONGEST_FIRST)))
+	@$(COUNT) $(call over,$(GOTEST),$(filter-out $(RACED),$(LONGEST_FIRST))) $(call over,$(GOTEST_RACE),$(RACED))
 
 # These packages test separately built programs, which the race detector does not instrument.
 PROGRAM_TESTS := $(addprefix $(MODULE)/,cmd/epx test/manifests test/operator test/upgrade)
