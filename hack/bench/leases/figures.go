@@ -14,7 +14,8 @@ func figures() []harness.Figure {
 		harness.AtMost("list_cpu_ratio", 1.5, "server CPU per listed proxy ÷ encoding/json of the same structs"),
 		harness.AtMost("list_heap_kib", 1024, "KiB allocated per list of 500"),
 		harness.AtMost("refusal_cpu_ratio", 1, "server CPU per refused acquire ÷ per granted one, 2,000 clients"),
-		harness.AtMost("bad_clients_p99_ratio", 2, "open-loop p99 of an acquire beside 500 bad clients ÷ without them"),
+		harness.AtMost("bad_clients_p99_ratio", 2, "open-loop p99 of an acquire beside 500 bad clients ÷ on an equal API without them in the same process"),
+		harness.AtMost("bad_clients_cpu_ratio", 2, "CPU time of that process with the bad clients ÷ before they came"),
 		harness.AtLeast("valkey_throughput_ratio", 0.6, "acquires and releases a second with Valkey ÷ without a store, 64 clients"),
 		harness.AtLeast("file_throughput_ratio", 0.5, "the same with the file store"),
 		harness.AtMost("valkey_load_seconds", 2, "time until a ledger serves from a Valkey with 100,000 live leases"),
@@ -32,7 +33,7 @@ func figures() []harness.Figure {
 		harness.Unbounded("list_proxy_micros", "server CPU per listed proxy"),
 		harness.Unbounded("refused_cpu_micros", "server CPU per refused acquire"),
 		harness.Unbounded("granted_cpu_micros", "server CPU per granted acquire"),
-		harness.Unbounded("bad_clients_p99_micros", "open-loop p99 of an acquire beside 500 bad clients, at a quarter of lease_rate"),
-		harness.Unbounded("no_bad_clients_p99_micros", "open-loop p99 of an acquire on the same server without them"),
+		harness.Unbounded("bad_clients_p99_micros", "open-loop p99 of an acquire beside 500 bad clients, at 200 acquires a second"),
+		harness.Unbounded("no_bad_clients_p99_micros", "open-loop p99 of an acquire on the API without them"),
 	}
 }

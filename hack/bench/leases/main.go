@@ -7,10 +7,10 @@
 //   - A server with the real API, including its metrics and leadership check.
 //   - A server with the frozen reference (reference.go), which gets the same fleet and the same health changes.
 //   - A load generator.
-//   - A server with short timeouts, and a process of misbehaving clients for it.
+//   - A server with two APIs that have short timeouts, and a process of misbehaving clients for one of them.
 //   - Two processes that acquire leases without HTTP.
 //
-// The two sides of a ratio are measured alternately and within one run, so that other load on the machine affects both.
+// The two sides of a ratio are measured alternately or at the same time, so that other load on the machine affects both.
 //
 // It also compares a server that has no lease store with a server for each store (stores.go). That needs valkey-server or redis-server.
 //
@@ -32,7 +32,9 @@ func main() { harness.Main(play) }
 func play(ctx context.Context) error {
 	args := append(os.Args[1:], "", "")
 	switch args[0] {
-	case "api", "reference", "besieged":
+	case "besieged":
+		return servePair(ctx)
+	case "api", "reference":
 		return serve(ctx, args[0], args[1])
 	case "load":
 		return generate(ctx)

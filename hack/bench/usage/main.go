@@ -31,7 +31,7 @@ import (
 const (
 	mebibyte = 1 << 20
 	token    = "token-of-the-benchmark"
-	runs     = 5
+	runs     = 7
 )
 
 func main() {
@@ -74,7 +74,11 @@ func run(ctx context.Context, box *harness.Sandbox) error {
 			return err
 		}
 	}
-	if err := timeCommand(ctx, box, archive, figures); err != nil {
+	ref, err := newReference(c.sites)
+	if err != nil {
+		return err
+	}
+	if err := timeCommand(ctx, box, archive, ref, figures); err != nil {
 		return err
 	}
 	return figures.Report(
@@ -82,7 +86,9 @@ func run(ctx context.Context, box *harness.Sandbox) error {
 		harness.AtMost("usage_valkey_mib", 200, "MiB of Valkey's memory"),
 		harness.AtMost("usage_heap_mib", 30, "MiB of live heap, with the current hour"),
 		harness.Unbounded("usage_load_seconds", "seconds to load a store"),
-		harness.AtMost("usage_epx_seconds", 2, "seconds of epx usage --since 35d"),
+		harness.AtMost("usage_epx_ratio", 1.5, "time of epx usage --since 35d ÷ that of the reference"),
+		harness.Unbounded("usage_reference_seconds", "seconds to decompress 35 days of counters and encode them as JSON with the standard library"),
+		harness.Unbounded("usage_epx_seconds", "seconds of epx usage --since 35d"),
 		harness.Unbounded("usage_epx_cpu_seconds", "CPU seconds of that in epx and the API together"),
 	)
 }
@@ -113,8 +119,9 @@ func liveHeap() float64 {
 	return float64(m.HeapAlloc)
 }
 
-// timeCommand runs the built epx against an API that serves archive.
-func timeCommand(ctx context.Context, box *harness.Sandbox, archive *usage.Archive, figures harness.Figures) error {
+// timeCommand runs the built epx against an API that serves archive. The reference runs before each command, because the speed of a
+// shared machine changes within seconds.
+func timeCommand(ctx context.Context, box *harness.Sandbox, archive *usage.Archive, ref *reference, figures harness.Figures) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	address, err := serve(ctx, archive)
@@ -122,16 +129,23 @@ func timeCommand(ctx context.Context, box *harness.Sandbox, archive *usage.Archi
 		return err
 	}
 	for range runs {
+		referenceTook, err := ref.measure()
+		if err != nil {
+			return err
+		}
 		cmd := exec.CommandContext(ctx, box.File("epx"), "usage", "--since", "35d", "--limit", "0")
 		cmd.Env = []string{"EGRESS_API=http://" + address, "DISCOVERY_TOKEN=" + token, "HOME=" + box.Dir}
 		began := time.Now()
 		before := ownCPU()
 		out, err := cmd.CombinedOutput()
+		took := time.Since(began)
 		if err != nil {
 			return fmt.Errorf("%w\n%s", err, out)
 		}
 		figures.Add("usage_epx_cpu_seconds", (ownCPU() - before + cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds())
-		figures.Add("usage_epx_seconds", time.Since(began).Seconds())
+		figures.Add("usage_epx_seconds", took.Seconds())
+		figures.Add("usage_reference_seconds", referenceTook.Seconds())
+		figures.Add("usage_epx_ratio", took.Seconds()/referenceTook.Seconds())
 		if n := bytes.Count(out, []byte(".example")); n != sites {
 			return fmt.Errorf("epx usage has printed %d of %d sites", n, sites)
 		}
