@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -22,6 +23,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/instancelock"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/programs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -55,12 +57,7 @@ var binaryDir string
 
 // binary is built once for all tests of the real process.
 var binary = sync.OnceValues(func() (string, error) {
-	path := filepath.Join(binaryDir, "egress-proxy")
-	out, err := exec.Command("go", "build", "-o", path, ".").CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("%w: %s", err, out)
-	}
-	return path, nil
+	return filepath.Join(binaryDir, "egress-proxy"), programs.Install(context.Background(), binaryDir, "egress-proxy")
 })
 
 // running is one process of the real binary.

@@ -26,6 +26,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/programs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -49,8 +50,8 @@ func withBinaries(m *testing.M) (code int, err error) {
 		return 1, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(binaries)) }()
-	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", binaries+"/", "../...").CombinedOutput(); err != nil {
-		return 1, fmt.Errorf("go build: %w\n%s", err, out)
+	if err := programs.Install(context.Background(), binaries, "epx", "operator", "egress-proxy", "egress-gateway"); err != nil {
+		return 1, err
 	}
 	if controlPlane, err = assets.Ensure(context.Background(), os.Stderr); err != nil {
 		return 1, err

@@ -7,13 +7,17 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/programs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func TestTry_GetsEveryPageAndLeavesNothingBehind(t *testing.T) {
 	tier.Full(t, "it crawls a limited site for half a minute")
 	bin := t.TempDir()
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, ".", "../../cmd/epx").CombinedOutput(); err != nil {
+	if err := programs.Install(t.Context(), bin, "epx"); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, ".").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
 	home := t.TempDir()

@@ -1,6 +1,7 @@
 // Package testutil has no code. The packages below it help to write tests, and this list says what to use for each need:
 //
 //   - An API server: controlplane.Config(t), with controlplane.Main(m) in TestMain.
+//   - A program of cmd/: programs.Install, which links it once for all packages.
 //   - A child process or a real timeout: tier.Standard(t), which leaves the test to make test.
 //   - Many seconds, or Helm, kustomize or kubectl: tier.Full(t, reason), which leaves it to make test-full.
 //   - An address that the test does not own: isolated.Rerun(t), which runs it as root in a network namespace with only loopback.

@@ -3,11 +3,11 @@
 package identity
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -20,6 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/programs"
 )
 
 // built is where binary builds; empty until it does.
@@ -31,12 +32,7 @@ var binary = sync.OnceValues(func() (path string, err error) {
 	if err != nil {
 		return "", err
 	}
-	path = filepath.Join(built, "egress-proxy")
-	out, err := exec.Command("go", "build", "-o", path, "github.com/egress-proxies/egress-proxies-operator/cmd/egress-proxy").CombinedOutput()
-	if err != nil {
-		err = fmt.Errorf("%w: %s", err, out)
-	}
-	return path, err
+	return filepath.Join(built, "egress-proxy"), programs.Install(context.Background(), built, "egress-proxy")
 })
 
 // removeBinary removes what binary built, if it did.

@@ -22,6 +22,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/programs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -52,9 +53,8 @@ func withBinaries(m *testing.M) (code int, err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	binaries, kubeconfig = dir, filepath.Join(dir, "kubeconfig")
-	build := exec.Command("go", "build", "-o", dir+"/", "../../cmd/operator", "../../cmd/egress-proxy", "../../cmd/egress-gateway")
-	if out, err := build.CombinedOutput(); err != nil {
-		return 1, fmt.Errorf("go build: %w\n%s", err, out)
+	if err := programs.Install(context.Background(), dir, "operator", "egress-proxy", "egress-gateway"); err != nil {
+		return 1, err
 	}
 	env, err := controlplane.New(context.Background())
 	if err != nil {

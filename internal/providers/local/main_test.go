@@ -3,14 +3,15 @@
 package local_test
 
 import (
+	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"go.uber.org/goleak"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/programs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -30,12 +31,9 @@ func TestMain(m *testing.M) {
 	binary = filepath.Join(dir, "egress-proxy")
 	if tier.Quick() {
 		binary = os.Args[0] // the tests of the configuration only need an executable file
-	} else {
-		build := exec.Command("go", "build", "-o", binary, "github.com/egress-proxies/egress-proxies-operator/cmd/egress-proxy")
-		if out, err := build.CombinedOutput(); err != nil {
-			fmt.Fprintf(os.Stderr, "%v: %s\n", err, out)
-			os.Exit(1)
-		}
+	} else if err := programs.Install(context.Background(), dir, "egress-proxy"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
 	}
 	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
 		_ = os.RemoveAll(dir)
