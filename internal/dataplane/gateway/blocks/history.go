@@ -31,7 +31,8 @@ type history struct {
 	// outage is the last one, and outages counts those that have followed each other within outageMemory.
 	outage  period
 	outages int
-	// reopened is when an outage last ended by itself, and not because a new address was tried.
+	// reopened is when an outage last ended by itself, and not because a new address was tried. It is also when an exit got its first
+	// page after it had been singled out.
 	reopened time.Time
 	// uptime is the time since that outage, lastUptime the one before it, and bestUptime the one between those outages with the most responses.
 	uptime, lastUptime, bestUptime uptime

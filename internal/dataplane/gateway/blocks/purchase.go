@@ -46,10 +46,12 @@ func purchase(k streak, f exitFacts, now time.Time) exitEffect {
 	if f.hasWorked {
 		addressHelps = standsOut || knownBan
 	}
-	rejectedTogether := t.mostlyBans || !f.groupServed || f.groupStopped
+	groupGoesOn := f.groupServed && !f.groupStopped
+	rejectedTogether := t.mostlyBans || !groupGoesOn
+	rejectedAlone := addressHelps || groupGoesOn
 
 	switch {
-	case addressHelps && !certain && !knownBan && mayBeUnlucky(k, f):
+	case rejectedAlone && !certain && !knownBan && mayBeUnlucky(k, f):
 		// A few more tests cost less than an exit.
 		return noEffect
 	case f.addressIsNotKey && f.endsByItself && !k.sign.Final:

@@ -52,6 +52,16 @@ func TestPurchase_ARefusalWhoseStatedEndsVaryMustLastLonger(t *testing.T) {
 	}
 }
 
+func TestPurchase_AnExitThatNeverHadATurnBuysNoTrialWhileItsGroupIsServed(t *testing.T) {
+	k := streak{since: epoch, sign: site.Reset, lasting: true, singledOut: 1}
+	for groupServed, want := range map[bool]exitEffect{true: noEffect, false: banAsTrial} {
+		f := exitFacts{endsByItself: true, mayTry: true, groupServed: groupServed}
+		if got := purchase(k, f, at(600)); got != want {
+			t.Errorf("with groupServed %t, the effect is %d, want %d", groupServed, got, want)
+		}
+	}
+}
+
 func TestPurchase_OneUnluckyTestBuysNoExitWhereTheSiteClosesForAll(t *testing.T) {
 	sign := site.Sign{Outcome: site.Failed, Name: "503"}
 	for name, f := range map[string]exitFacts{"a limit": {endsByItself: true}, "an outage": {hasWorked: true, reopened: at(30)}} {
@@ -69,6 +79,24 @@ func TestPurchase_OneUnluckyTestBuysNoExitWhereTheSiteClosesForAll(t *testing.T)
 			if got := purchase(k, f, now); got != step.want {
 				t.Errorf("%s: the effect of test %d is %d, want %d", name, i, got, step.want)
 			}
+		}
+	}
+}
+
+func TestPurchase_TheFirstPageOfAnUnluckyExitExcusesTheTestsOfOthers(t *testing.T) {
+	sign := site.Sign{Outcome: site.Failed, Name: "503"}
+	for singledOut, want := range map[int]exitEffect{0: banExit, 1: noEffect} {
+		s := NewTable().Open(Key{}, "shop.test", "team", epoch)
+		lucky := Exit{ID: "lucky"}
+		s.Observe(&Rejection{Request: Request{Exit: lucky, Sent: at(119)}, Sign: sign}, at(119))
+		s.exits[lucky.ID].streak.singledOut = singledOut
+		s.Observe(&Served{Request: Request{Exit: lucky, Sent: at(120)}}, at(120))
+
+		other := streak{since: epoch, last: at(100), sign: sign, singledOut: testsToRuleOutLuck - 1}
+		f := exitFacts{endsByItself: true, groupServed: true, othersServed: true, lastingAfter: slowBanAfter, reopened: s.history.reopened}
+		other.add(exitEvent{kind: confirmed, sign: sign, sent: at(121), now: at(121)}, f)
+		if got := purchase(other, f, at(121)); got != want {
+			t.Errorf("after the page of an exit that was singled out %d times, the effect is %d, want %d", singledOut, got, want)
 		}
 	}
 }

@@ -84,6 +84,9 @@ func (o *observation) reopen(x *exit, before exitState, sent time.Time) {
 	if before.streak.confirmed && before.streak.pauses > 1 && before.phase != banned && x.meter.life.count > 0 {
 		o.learn(endsByItself, before.streak.sign)
 	}
+	if before.streak.singledOut > 0 && before.phase != banned && x.meter.life.count == 0 { // its tests were unlucky, and so may be those of the others
+		o.site.history.reopened = sent
+	}
 	if before.streak.end.After(sent) { // the end was false, so the next exit may test its own
 		o.site.history.nextEndTest = time.Time{}
 	}
