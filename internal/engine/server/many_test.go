@@ -28,9 +28,17 @@ func manyFiles(t *testing.T, n uint64) {
 func TestASuddenCrowdIsServed(t *testing.T) {
 	const size = 2000
 	manyFiles(t, size+200)
-	f := newFixture(t)
+	f := newFixture(t, func(o *Options) {
+		// Whether the default times are enough depends on the machine's load, so only make bench checks that.
+		if !timing.Benchmarking() {
+			o.ProvingTime = time.Minute
+			o.ReadHeaderTimeout = time.Minute
+		}
+	})
 	f.put("a")
+	start := time.Now()
 	disperse := gather(t, f, "sudden", size, request("GET", "/v1/proxies/ns/a"))
+	timing.AtMost(t, "api_sudden_crowd", time.Since(start), 10*time.Second)
 	if served := disperse(); served != size {
 		t.Errorf("%d of %d were served", served, size)
 	}

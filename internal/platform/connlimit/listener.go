@@ -1,6 +1,7 @@
 package connlimit
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"crypto/tls"
@@ -50,6 +51,8 @@ type Listener struct {
 type Options struct {
 	// Most is the maximum number of open connections, at least 1. Half of them, up to MaxUnproven, may be unauthenticated.
 	Most int
+	// ProvingTime, if not 0, replaces the grace period of an unauthenticated connection.
+	ProvingTime time.Duration
 	// TLS, if not nil, enables TLS 1.2 or later on every connection. Only HTTP/1.1 is offered.
 	TLS *tls.Config
 	// HandshakeFailed, if not nil, is called for each failed TLS handshake, with one of HandshakeReasons and an error that contains no
@@ -123,7 +126,8 @@ func (c *Listener) place(p *Conn) (ok bool, goes *Conn, wait time.Duration) {
 // overFor returns when the grace period of the unauthenticated connection p ends, after which p may be evicted. The caller must hold
 // c.mu.
 func (c *Listener) overFor(p *Conn) time.Time {
-	over, latest := p.since.Add(provingTime), p.since.Add(2*provingTime)
+	grace := cmp.Or(c.o.ProvingTime, provingTime)
+	over, latest := p.since.Add(grace), p.since.Add(2*grace)
 	if paused := c.lastProven.Add(provingPause); paused.After(over) {
 		over = paused
 	}

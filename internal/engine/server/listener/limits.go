@@ -24,6 +24,8 @@ type Limits struct {
 	MaxConnections int
 	// ReadHeaderTimeout, ReadTimeout (header and body) and WriteTimeout bound one request.
 	ReadHeaderTimeout, ReadTimeout, WriteTimeout time.Duration
+	// ProvingTime is as in connlimit.Options.
+	ProvingTime time.Duration
 	// IdleTimeout bounds the time between two requests on one connection.
 	IdleTimeout time.Duration
 	// ShutdownTimeout is how long requests in flight may take to finish when the Listener stops.

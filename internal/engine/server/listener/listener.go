@@ -91,7 +91,7 @@ func (l *Listener) Start(ctx context.Context) error {
 	l.addr = socket.Addr()
 	close(l.bound)
 	l.o.OnListen(l.addr)
-	limited := connlimit.New(socket, connlimit.Options{Most: l.o.MaxConnections, TLS: l.o.TLS, HandshakeFailed: l.handshakeFailed})
+	limited := connlimit.New(socket, connlimit.Options{Most: l.o.MaxConnections, ProvingTime: l.o.ProvingTime, TLS: l.o.TLS, HandshakeFailed: l.handshakeFailed})
 	l.limited.Store(limited)
 	server := &http.Server{
 		Handler:           l.handler,
