@@ -5,10 +5,15 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"k8s.io/utils/clock"
+	clocktesting "k8s.io/utils/clock/testing"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
@@ -79,17 +84,32 @@ func TestReportSession_ChecksTheProxyThatItNames(t *testing.T) {
 	r.want("the cooldowns", r.cooldowns(), "b x.test;")
 }
 
+// quietClock notices the timer with which the gateway waits for tunnels to become quiet. Counting all timers would not do, because
+// that of a finished lease request is stopped in the background.
+type quietClock struct {
+	*clocktesting.FakeClock
+	awaitsQuiet atomic.Bool
+}
+
+func (c *quietClock) AfterFunc(d time.Duration, f func()) clock.Timer {
+	timer := c.FakeClock.AfterFunc(d, f)
+	if d < time.Second { // all other callbacks come later
+		c.awaitsQuiet.Store(true)
+	}
+	return timer
+}
+
 func TestRateLimit_ClosesQuietTunnelsBeforeTheReportReturns(t *testing.T) {
 	r := newRig(t)
 	r.addProxy("a")
-	g, clock := r.startStoppedGateway()
+	clock := &quietClock{FakeClock: clocktesting.NewFakeClock(time.Now())}
+	g := r.startGateway(func(o *gateway.Options) { o.Clock = clock })
 	session, rotating, otherSite, waiting := g.connect("shop.test", ",session=s"), g.connect("www.shop.test", ""), g.connect("news.test", ""), g.connect("shop.test", "")
 	session.works()
 	io.WriteString(waiting.Conn, "GET /slow HTTP/1.1\r\nHost: site\r\n\r\n")
 	eventually.True(t, "the slow request has reached the site", func() bool { return r.hits.Load() == 2 })
-	timers := clock.Waiters()
 	r.must(r.ledger.ReportSession(t.Context(), "s", key("a"), nil, lease.Report{Principal: "default", Result: lease.ResultRateLimited}))
-	eventually.True(t, "the gateway waits for the tunnels to become quiet", func() bool { return clock.Waiters() > timers })
+	eventually.True(t, "the gateway waits for the tunnels to become quiet", clock.awaitsQuiet.Load)
 	acknowledged := make(chan struct{})
 	go func() { r.ledger.AwaitGateways(t.Context()); close(acknowledged) }()
 	if !session.works() {
@@ -133,11 +153,11 @@ func TestRateLimit_AClientThatKeepsItsTunnelGetsAnotherExit(t *testing.T) {
 func TestRateLimit_ATunnelThatNeverPausesIsClosedToo(t *testing.T) {
 	r := newRig(t)
 	r.addProxy("a")
-	g, clock := r.startStoppedGateway()
+	clock := &quietClock{FakeClock: clocktesting.NewFakeClock(time.Now())}
+	g := r.startGateway(func(o *gateway.Options) { o.Clock = clock })
 	busy := g.connect("shop.test", ",session=s")
-	timers := clock.Waiters()
 	r.must(r.ledger.ReportSession(t.Context(), "s", key("a"), nil, lease.Report{Principal: "default", Result: lease.ResultRateLimited}))
-	eventually.True(t, "the gateway knows of the rate limit", func() bool { return clock.Waiters() > timers })
+	eventually.True(t, "the gateway knows of the rate limit", clock.awaitsQuiet.Load)
 	eventually.True(t, "the tunnel is closed", func() bool {
 		clock.Step(100 * time.Millisecond)
 		return !busy.works()
