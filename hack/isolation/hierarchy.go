@@ -95,7 +95,7 @@ func inheritCPUs(dir string) error {
 		if len(bytes.TrimSpace(inherited)) == 0 {
 			continue // version 2: empty means that it inherits by itself
 		}
-		if err := os.WriteFile(filepath.Join(dir, file), inherited, 0); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, file), inherited, 0o600); err != nil {
 			return err
 		}
 	}

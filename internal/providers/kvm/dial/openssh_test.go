@@ -78,6 +78,9 @@ func TestOpenSSH(t *testing.T) {
 	if err != nil {
 		t.Skipf("there is no user to log in as: %v", err)
 	}
+	if entry, _ := exec.CommandContext(t.Context(), "getent", "shadow", me.Username).Output(); os.Geteuid() != 0 && bytes.HasPrefix(entry, []byte(me.Username+":!")) {
+		t.Skipf("sshd refuses %s, because that account is locked", me.Username)
+	}
 	for _, kind := range sshtest.Kinds() {
 		t.Run(string(kind), func(t *testing.T) {
 			data, host := sshtest.NewKeyFile(t, kind, "")
