@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -213,6 +214,8 @@ func runRows(t *testing.T, rows []row) {
 	}
 }
 
+var quotedValue = regexp.MustCompile(`^(Invalid value: )?"(\\.|[^"\\])*": `)
+
 // wantRejected checks that err is one message about field that contains want.
 func wantRejected(t *testing.T, err error, field, want, reason string) {
 	t.Helper()
@@ -228,6 +231,9 @@ func wantRejected(t *testing.T, err error, field, want, reason string) {
 	}
 	if causes[0].Field != field {
 		t.Errorf("%s: the message is about %q, want %q: %v", reason, causes[0].Field, field, err)
+	}
+	if strings.HasPrefix(causes[0].Message, `Invalid value: "string": `) { // older API servers show the type instead of the value
+		want = quotedValue.ReplaceAllString(want, "")
 	}
 	if !strings.Contains(causes[0].Message, want) {
 		t.Errorf("%s: the message %q does not contain %q", reason, causes[0].Message, want)

@@ -3,11 +3,15 @@ package v1alpha1_test
 import (
 	"encoding/base64"
 	"fmt"
+	"go/version"
 	"reflect"
 	"strings"
 	"testing"
 
+	"k8s.io/client-go/discovery"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
 func TestHealthCheckAbsentNullAndEmptyMeanTheSame(t *testing.T) {
@@ -117,10 +121,17 @@ func TestHealthCheckURL(t *testing.T) {
 		bad("backslash in the host", `http://example.com\@evil.example/`), bad("bad escape", "http://example.com/%zz"),
 		bad("escape in the host", "http://%65xample.com/"), bad("unicode host", "http://bücher.example/"), bad("unicode path", "http://example.com/ü"),
 		bad("port 0", "http://example.com:0/"), bad("port 65536", "http://example.com:65536/"), bad("port of many digits", "http://example.com:99999999999999999999/"),
-		bad("port a name", "http://example.com:http/"), bad("IPv6 without brackets", "http://2001:db8::1/"), bad("open bracket", "http://[2001:db8::1/"),
+		bad("port a name", "http://example.com:http/"), bad("open bracket", "http://[2001:db8::1/"),
 		bad("IPv6 zone", "http://[fe80::1%25eth0]/"), bad("javascript", "javascript:alert(1)"),
 		{name: "2049", reason: "bounded", obj: managed(set("healthCheck.url", long+"a")), field: "spec.healthCheck.url", want: "may not be more than 2048"},
 	})
+	server, err := discovery.NewDiscoveryClientForConfigOrDie(controlplane.Config(t)).ServerVersion()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if version.Compare(server.GoVersion, "go1.26") >= 0 { // the URL parser of an older Go accepts colons in a host
+		runRows(t, []row{bad("IPv6 without brackets", "http://2001:db8::1/")})
+	}
 }
 
 func TestHealthCheckNumbers(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
 // witness keeps what the operator has ever shown in objects: the status of Proxies and ProviderHealths, and Events.
@@ -26,7 +27,7 @@ func (x *planted) watchAll() *witness {
 	x.Helper()
 	w := &witness{said: map[string]bool{}, reasons: map[string]bool{}}
 	for _, list := range []client.ObjectList{&v1alpha1.ProxyList{}, &v1alpha1.ProviderHealthList{}, &eventsv1.EventList{}} {
-		events, err := x.c.Watch(x.Context(), list)
+		events, err := x.c.Watch(x.Context(), list, controlplane.FromCache())
 		fatal(x.T, err)
 		go func() {
 			for e := range events.ResultChan() {

@@ -202,7 +202,7 @@ func TestTheConditionArrivesOnAWatch(t *testing.T) {
 	x.shows("cloud", "False Timeout 0/1")
 	c, err := client.NewWithWatch(controlplane.Config(t), client.Options{Scheme: x.client.Scheme()})
 	must(t, err)
-	w, err := c.Watch(t.Context(), &v1alpha1.ProviderHealthList{}, client.MatchingFields{"metadata.name": x.name("cloud")})
+	w, err := c.Watch(t.Context(), &v1alpha1.ProviderHealthList{}, controlplane.FromCache(), client.MatchingFields{"metadata.name": x.name("cloud")})
 	must(t, err)
 	defer w.Stop()
 	b.answers(up("a"))
