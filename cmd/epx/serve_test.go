@@ -177,6 +177,8 @@ func TestRunWithAList_GetsEveryPageFromNginxWithNothingButEpx(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	r.reads(t, 0, "epx: 127.0.0.2 ", "(503)")
+	u.expect(0, "rejects the client's proxy user name or password", "run", "--proxies", list, "--probe-url", startSite(t), "--",
+		"sh", "-c", `curl -s -x "http://any:wrong@${https_proxy##*@}" "$0" || true`, site)
 	u.expect(0, "a certificate from a private authority needs --site-ca-file", "run", "--proxies", list, "--inspect", "--probe-url", startSite(t), allowLoopback, "--", "curl", "-s", site)
 	seen, _ := os.ReadFile(log)
 	if strings.Count(string(seen), "127.0.76.") != strings.Count(string(seen), "\n") || !strings.Contains(string(seen), " 503\n") {
@@ -312,4 +314,14 @@ while [ -e "$0" ] && { [ -z "$ending" ] || kill -0 $PPID; }; do :; done`
 	if rest, _ := io.ReadAll(output); string(rest) != "terminated\n" {
 		t.Errorf("the command has printed %q, want one line from its handler for SIGTERM", rest)
 	}
+}
+
+func TestServe_DoctorTrustsTheSiteCAOfTheInstallation(t *testing.T) {
+	t.Parallel()
+	u, vendor := newUser(t), newListVendor(t, "127.0.76.5")
+	site, certificate, _ := startLimitingNginx(u)
+	u.serve("--proxies", u.write("list.txt", vendor.list()), "--probe-url", startSite(t), allowLoopback, "--site-ca-file", certificate)
+	eventually.True(t, "doctor gets a response from the site", func() bool {
+		return strings.Contains(u.run("", "doctor", site).stdout, " responded with ")
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"context"
 	"fmt"
+	"net/http"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -150,6 +151,9 @@ func (c *conn) authenticate(username, password string, ok bool) *message.Failure
 	}
 	route, f := c.server.cfg.Backend.Admit(username, password, ok)
 	if f != nil {
+		if ok && f.Status < http.StatusInternalServerError {
+			c.server.cfg.OnEvent(SentWrongCredentials)
+		}
 		return f
 	}
 	c.server.cfg.OnEvent(Authenticated)

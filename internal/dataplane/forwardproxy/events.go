@@ -13,6 +13,8 @@ type Event uint8
 const (
 	// SentNoCredentials is normal for a client that sends them only after a 407.
 	SentNoCredentials Event = iota
+	// SentWrongCredentials is for a wrong password or a malformed user name.
+	SentWrongCredentials
 	Authenticated
 	// OpenedOpaqueTunnel is for a tunnel to a port other than 80 that its route does not inspect.
 	OpenedOpaqueTunnel

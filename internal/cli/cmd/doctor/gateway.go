@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
@@ -52,7 +53,9 @@ func (d *doctor) checkSite(ctx context.Context) (string, error) {
 		return "not checked; pass a URL", nil
 	}
 	var answer route.Response
-	res, err := fetch(ctx, d.site, answer.Transport(d.gateway.URL.User, d.dial)) //nolint:bodyclose // fetch closes it
+	transport := answer.Transport(d.gateway.URL.User, d.dial)
+	transport.TLSClientConfig = &tls.Config{RootCAs: d.siteRoots()}
+	res, err := fetch(ctx, d.site, transport) //nolint:bodyclose // fetch closes it
 	if err == nil {
 		err = answer.Read(res)
 	}

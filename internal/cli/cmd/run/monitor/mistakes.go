@@ -29,6 +29,7 @@ func mistakesOf(o Options) mistakes {
 	possible := mistakes{
 		{shows: rejectsCA, advice: "the client seems to reject the gateway's certificate; " + trust},
 		{shows: lacksPassword, advice: "the client sends no proxy password, so the gateway rejects its requests; browsers and Java need --forward"},
+		{shows: hasWrongPassword, advice: "the gateway rejects the client's proxy user name or password; use the URL in EGRESS_GATEWAY"},
 		{shows: exceedsLimit, advice: "the gateway has turned connections away, which the summary does not count; use fewer, or raise --gateway-arg=--max-connections"},
 	}
 	if !o.Inspected {
@@ -42,7 +43,11 @@ func rejectsCA(c *counts) bool {
 }
 
 func lacksPassword(c *counts) bool {
-	return c[forwardproxy.SentNoCredentials] > 0 && c[forwardproxy.Authenticated] == 0
+	return c[forwardproxy.SentNoCredentials] > 0 && c[forwardproxy.SentWrongCredentials]+c[forwardproxy.Authenticated] == 0
+}
+
+func hasWrongPassword(c *counts) bool {
+	return c[forwardproxy.SentWrongCredentials] > 0 && c[forwardproxy.Authenticated] == 0
 }
 
 func exceedsLimit(c *counts) bool { return c[forwardproxy.MetConnectionLimit] > 0 }

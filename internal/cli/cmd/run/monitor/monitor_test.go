@@ -72,6 +72,7 @@ func TestMonitor(t *testing.T) {
 		"HTTPS":                   {Options{Quiet: true}, []step{{forwardproxy.OpenedOpaqueTunnel, 60}}, `.*without --inspect.*\nend`},
 		"a Site with passthrough": {quiet, []step{{forwardproxy.OpenedOpaqueTunnel, 60}}, `end`},
 		"no password":             {quiet, []step{{forwardproxy.SentNoCredentials, 2}}, `.*no proxy password.*\nend`},
+		"a wrong password":        {quiet, []step{{forwardproxy.SentNoCredentials, 1}, {forwardproxy.SentWrongCredentials, 2}}, `.*user name or password.*\nend`},
 		"a password after a 407":  {quiet, []step{{forwardproxy.SentNoCredentials, 1}, {forwardproxy.Authenticated, 60}}, `end`},
 		"too many connections":    {quiet, []step{{forwardproxy.MetConnectionLimit, 2}}, `.*--max-connections\nend`},
 		"a rejected CA":           {quiet, []step{{forwardproxy.LeftAfterCertificate, 0}}, `end\n.*EGRESS_CA_FILE.*`},
