@@ -36,6 +36,7 @@ func compareCrawls(ctx context.Context, w workspace, m *mocks) error {
 	addRow("No retries, behind the gateway", gateway)
 
 	fmt.Printf("\n%s\nThese figures are from this run. Every body was compared with the site's original.\n", table)
+	fmt.Println("The learned rate is an estimate, which is still settling after so short a crawl.")
 	if lost := pages - gateway.WholePages; lost > 0 {
 		return fmt.Errorf("the gateway has lost %d of %d pages", lost, pages)
 	}
