@@ -17,7 +17,8 @@ type ClientOptions struct {
 	// Memory counts the content that has arrived faster than it is read.
 	Memory  fair.Account
 	Workers *Workers
-	// Unclaimed is called when data has arrived for a request that has ended, and after the connection was closed. It must not block.
+	// Unclaimed is called when data has arrived for a request that has ended, when frames have passed while there is no request, and
+	// after the connection was closed. It must not block.
 	Unclaimed func()
 }
 
@@ -110,6 +111,13 @@ func (c *Client) observe(f framing.Frame) error {
 }
 
 func (c *Client) takeReset(*Stream) error { return c.spend(1) }
+
+// noteTraffic reports the frames that no request will count, such as a PING or a late acknowledgement.
+func (c *Client) noteTraffic() {
+	if len(c.streams) == 0 {
+		c.unclaimed()
+	}
+}
 
 func (c *Client) takeStray(f *framing.DataFrame) error {
 	c.unclaimed()

@@ -57,6 +57,8 @@ type role interface {
 	takeReset(s *Stream) error
 	// takeStray takes DATA for a stream that is closed.
 	takeStray(*framing.DataFrame) error
+	// noteTraffic follows each frame that was read, and the last write of a series.
+	noteTraffic()
 }
 
 // Conn is a connection to a client or a site. It is safe for concurrent use. The mutex of a Server is taken before that of a Client.

@@ -174,6 +174,8 @@ type site struct {
 	t      *testing.T
 	client *http2.Client
 	socket *breakable
+	// unclaimed counts the bytes that the Client has reported as those of no request.
+	unclaimed atomic.Int64
 }
 
 // breakable is a socket that can fail to write while there is still data to read, as after the peer has closed it.
@@ -197,9 +199,15 @@ func newSite(t *testing.T, window uint32) *site {
 	frames.WriteWindowUpdate(0, 1<<30)
 	ours, theirs := net.Pipe()
 	socket := &breakable{Conn: ours}
-	s := &site{t: t, socket: socket, peer: newPeer(t, theirs, len(framing.ClientPreface)), client: http2.NewClient(wire.New(socket), http2.ClientOptions{
-		Mirror: &message.Mirror{Opening: opening.Bytes(), FirstStream: 1}, Memory: newMemory(), Workers: newWorkers(t), Unclaimed: func() {},
-	})}
+	conn := wire.New(socket)
+	s := &site{t: t, socket: socket, peer: newPeer(t, theirs, len(framing.ClientPreface))}
+	s.client = http2.NewClient(conn, http2.ClientOptions{
+		Mirror: &message.Mirror{Opening: opening.Bytes(), FirstStream: 1}, Memory: newMemory(), Workers: newWorkers(t),
+		Unclaimed: func() {
+			sent, received := conn.TakeTraffic()
+			s.unclaimed.Add(sent + received)
+		},
+	})
 	s.WriteSettings()
 	synctest.Wait()
 	return s

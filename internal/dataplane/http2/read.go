@@ -43,6 +43,7 @@ func (c *Conn) take(f framing.Frame, err error) error {
 		return c.err
 	}
 	c.received++
+	c.role.noteTraffic()
 	if err == nil {
 		err = c.dispatch(f)
 	}

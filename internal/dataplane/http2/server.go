@@ -94,6 +94,8 @@ func (s *Server) observe(f framing.Frame) error {
 	return nil
 }
 
+func (s *Server) noteTraffic() {}
+
 func (s *Server) takeStray(f *framing.DataFrame) error {
 	switch {
 	case !slices.Contains(s.recentResets, f.StreamID):

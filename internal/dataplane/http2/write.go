@@ -191,6 +191,7 @@ func (c *Conn) nextBatch(err error) *[]byte {
 	c.draining = c.draining || err != nil
 	c.out.writing = false
 	c.out.idle.Broadcast()
+	c.role.noteTraffic()
 	if c.err != nil {
 		c.interruptReader()
 	} else if c.draining {
