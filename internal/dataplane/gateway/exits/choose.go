@@ -178,7 +178,7 @@ func (c *chooser) pick(matching *class) choice {
 
 // session resumes the session, or waits for another of its connections that is asking already. That is worth it even with wait=0.
 func (c *chooser) session() choice {
-	c.r.readmitServedExits()
+	c.r.failed.readmitServedExits()
 	resumed := c.resume(c.v.connected)
 	if binding := c.r.m.leases.binding[c.r.client.sessionKey()]; resumed.action == ask && binding != nil {
 		return waitFor(binding, callTimeout, because(NothingFree))

@@ -2,7 +2,6 @@ package exits
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
@@ -74,26 +73,6 @@ func (t *Try) mayMoveSession() bool {
 // movesSession reports whether the session leaves the exit of t although that is not known to be the cause, because another may do better.
 func (r *request) movesSession(t *Try, now time.Time) bool {
 	return t.mayMoveSession() && r.hasBetterExit(t, now)
-}
-
-// leave makes a new session move on from the exit of t.
-func (r *request) leave(t *Try) {
-	r.failed.proxies = append(r.failed.proxies, t.spec.Name)
-	r.failed.left = append(r.failed.left, t)
-}
-
-// readmitServedExits lets a new session return to the exits that the site has served since it left them. They may be the only ones of
-// their tier that work, and a session that moves up pays for all of its pages.
-func (r *request) readmitServedExits() {
-	var stillLeft []*Try
-	for _, t := range r.failed.left {
-		if !t.known().HasServed(t.exit.id()) {
-			stillLeft = append(stillLeft, t)
-			continue
-		}
-		r.failed.proxies = slices.DeleteFunc(slices.Clone(r.failed.proxies), func(name string) bool { return name == t.spec.Name })
-	}
-	r.failed.left = stillLeft
 }
 
 // Pass keeps further tries from the exit of t, which has ended with a rejection that nothing is concluded from.

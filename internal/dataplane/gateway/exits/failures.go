@@ -50,6 +50,26 @@ type failedTries struct {
 	untrusted []*Try
 }
 
+// leave makes a new session move on from the exit of t.
+func (f *failedTries) leave(t *Try) {
+	f.proxies = append(f.proxies, t.spec.Name)
+	f.left = append(f.left, t)
+}
+
+// readmitServedExits lets a new session return to the exits that the site has served since it left them. They may be the only ones of
+// their tier that work, and a session that moves up pays for all of its pages.
+func (f *failedTries) readmitServedExits() {
+	var stillLeft []*Try
+	for _, t := range f.left {
+		if !t.known().HasServed(t.exit.id()) {
+			stillLeft = append(stillLeft, t)
+			continue
+		}
+		f.proxies = slices.DeleteFunc(slices.Clone(f.proxies), func(name string) bool { return name == t.spec.Name })
+	}
+	f.left = stillLeft
+}
+
 // forgetEarlyFailures lets r use the proxies again that could not reach its site before that had ever worked, once it has.
 func (r *request) forgetEarlyFailures() {
 	for _, t := range r.failed.suspects {

@@ -210,14 +210,14 @@ func (t *Try) takeJudgement() (blocks.Judgement, <-chan struct{}) {
 	case v == blocks.Paused, v == blocks.Presumed: // the request waits from now on, and the exits that it has passed may be the only ones that work
 		r.passed.proxies = nil
 		if t.known().Group(t.spec.Group).HasWorked && r.movesSession(t, m.o.Clock.Now()) {
-			r.leave(t)
+			r.failed.leave(t)
 		}
 	case v == blocks.Unknown && hasBody && r.passedExitAtFault(m.o.Clock.Now()):
 		// Without a control, a request can use up its tries before the other requests have shown that the exit is the cause.
 		r.passed = passedExits{}
 		return blocks.Judgement{Verdict: blocks.Paused}, nil
 	case v != blocks.Forbidden && r.movesSession(t, m.o.Clock.Now()):
-		r.leave(t)
+		r.failed.leave(t)
 	case r.client.Session != "" && v == blocks.Unknown:
 	case t.vendor != nil:
 		r.passed.vendorExits = append(r.passed.vendorExits, t.vendor)

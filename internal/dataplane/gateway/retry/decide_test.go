@@ -208,6 +208,7 @@ func TestDecide(t *testing.T) {
 		"a strict session waits for a limit":        {bound(page, StrictSession), 4, []played{short, held}, "verdict, retry"},
 		"untried exits get a try beyond maxTries":   {page, 2, slices.Repeat([]played{blocked, untried}, 22), strings.Repeat("verdict, retry if free, ", 20) + "verdict, retry in 250ms, verdict, replay"},
 		"but not for an error that is never a ban":  {page, 2, []played{serverError, untried, serverError, untried}, "verdict, retry in 250ms, verdict, replay"},
+		"nor after a move up from exits that work":  {page, 2, []played{blocked, reached(unknown).dearer(), blocked, untried.with(func(e *played) { e.Tier = 1 })}, "verdict, retry higher if free, verdict, replay"},
 		"a brief effort relays the last refusal":    {page, 4, slices.Repeat([]played{brief(blocked)}, 4), "retry if free, retry if free, retry if free, relay"},
 		"sooner if other URLs have failed too":      {page, 4, slices.Repeat([]played{brief(blocked).with(func(e *played) { e.Rank.HostRejections = 3 })}, 2), "retry if free, relay"},
 		"or takes it to a higher tier":              {page, 4, slices.Repeat([]played{brief(blocked).dearer()}, 4), "retry if free, retry if free, retry if free, retry higher if free"},
