@@ -131,6 +131,7 @@ func TestProxyFlag_BadInputNamesTheFlagAndNoSecret(t *testing.T) {
 		{flags: []string{"--proxy", url + "," + url}, want: "--proxy: it must be HOST:PORT"},
 		{flags: []string{"--proxy", "--rotating", url}, want: "--proxy: it must be HOST:PORT"},
 		{flags: []string{"--proxy=socks4://joe:zzz@127.0.0.1:1"}, want: "--proxy: the scheme is not supported"},
+		{flags: []string{"--proxy=run_test.go"}, want: "pass a list with --proxies"},
 		{flags: []string{"--proxy=env"}, want: "--proxy env needs the proxy's URL in EGRESS_LIST_PROXY"},
 		{flags: []string{"--proxy=env"}, variable: url + "\n" + url, want: "--proxy env: EGRESS_LIST_PROXY: it must be one proxy"},
 		{flags: []string{"--proxy", url, "--proxy", url}, want: "--proxy can be given only once"},

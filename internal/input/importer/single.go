@@ -38,10 +38,18 @@ func readProxy(flag, value string) (proxylist.Entry, error) {
 		origin += " env: " + EnvProxy
 	}
 	e, err := proxylist.ParseProxy(value)
+	if err != nil && flag == ProxyFlag && isFile(value) {
+		return proxylist.Entry{}, invalidf("%s takes one proxy, but this is the name of a file; pass a list with --proxies", origin)
+	}
 	if err != nil {
 		return proxylist.Entry{}, invalidf("%s: %w", origin, err)
 	}
 	return e, nil
+}
+
+func isFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.IsDir()
 }
 
 // singleEntry returns the list that consists of o.proxy, with the scheme and the credentials that other flags supply.

@@ -17,7 +17,7 @@ var ignoreNumbers = cmpopts.IgnoreFields(proxylist.Entry{}, "Number")
 func TestInvalidEntries_AreAllNamedAndCanBeSkipped(t *testing.T) {
 	const socks4 = "socks4://zzz.example:1\n"
 	for _, c := range []struct{ list, columns, named, kept string }{
-		{socks4 + "a.example:1\nzzz.example:99999\n" + socks4 + socks4 + "\n" + socks4 + "b.example:1", "", `^line 1: the scheme.*\(also lines 4-5, 7\)\nline 3: not a proxy`, "[2 8]"},
+		{socks4 + "a.example:1\nzzz.example:99999\n" + socks4 + socks4 + "\n" + socks4 + "b.example:1", "", `^line 1: the scheme.*\(also lines 4-5, 7\)\nline 3: the port is not`, "[2 8]"},
 		{"host,port\nzzz.example,0\n\"zzz.example,1\na.example,1", "", `^line 2: the port.*\nline 3: a quote`, "[4]"},
 		{"zzz.example:x\na.example:1\nzzz.example:y", "host,port", `^line 1: the port.*\(also line 3\)`, "[2]"},
 		{`{"count":4,"results":["socks4://zzz.example:1",` + "\n" + `{"host":"zzz.example","port":0},"a.example:1","socks4://zzz.example:2"]}`, "", `^line 1, entry 1: the scheme.*\(also entry 4\)\nline 2, entry 2: the port`, "[3]"},

@@ -22,6 +22,8 @@ var (
 	errField   = ambiguousf("a blank follows the password, and then more text; name the fields with --columns, " +
 		"or pass --format if the text belongs to the password")
 
+	// hostAndNumber matches a host with a dot and the number after it, at the start of a line or after its credentials.
+	hostAndNumber = regexp.MustCompile(`^(?:.*@)?[\w-]+(?:\.[\w-]+)+:(\d+)(?:[:/]|$)`)
 	// trailer matches a password that has swallowed the rest of its line.
 	trailer = regexp.MustCompile(`[\pZ\t](?:#|//)|,$`)
 	// anotherProxy matches a password that has swallowed a neighbour on the same line.
@@ -178,6 +180,8 @@ func (r *readings) check(line string) error {
 	switch {
 	case r.count == 0 && r.format.isShape():
 		return fmt.Errorf("does not have the shape %s, with a valid host and a port from 1 to 65535", r.format)
+	case r.count == 0 && hasPortOutOfRange(line):
+		return errPort
 	case r.count == 0:
 		return errShape
 	case r.count > 1 && r.shape == r.rival:
@@ -194,6 +198,15 @@ func (r *readings) check(line string) error {
 		return errField
 	}
 	return r.checkRemarks()
+}
+
+func hasPortOutOfRange(line string) bool {
+	match := hostAndNumber.FindStringSubmatch(line)
+	if match == nil {
+		return false
+	}
+	_, valid := parsePort(match[1])
+	return !valid
 }
 
 // isBlank excludes the tab, which no password may contain.
