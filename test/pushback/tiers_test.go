@@ -17,6 +17,30 @@ func TestASiteThatBlocksThePoolGetsFewRequestsFromIt(t *testing.T) {
 	}}.run(t, unchanged)
 }
 
+func TestSessionsLoseNoPageToASiteThatBlocksThePool(t *testing.T) {
+	with := func(r *rejection, members, clients, otherHosts int) func(*setup) bounds {
+		return func(s *setup) bounds {
+			s.members = members
+			s.clients = clients
+			s.vendor = true
+			s.sessions = true
+			s.pages = 60
+			s.url = func(page int) (string, string) {
+				if page < otherHosts {
+					return fmt.Sprintf("host-%d.test", page), "/"
+				}
+				return mainHost, fmt.Sprint("/page/", page)
+			}
+			s.model = when(func(v *visit) bool { return v.host == mainHost && !strings.HasPrefix(v.address, vendorName) }, r)
+			return bounds{rejected: 15 * clients, bought: 1}
+		}
+	}
+	cases{
+		"one session": with(status(403), 5, 1, 0), "eight sessions": with(status(403), 5, 8, 0), "one member": with(status(403), 1, 8, 0),
+		"a challenge": with(challenge, 5, 8, 0), "a broad crawl": with(status(403), 5, 60, 10),
+	}.run(t, unchanged)
+}
+
 // The hosts begin to serve while the tries for their robots.txt move up, which ends the brief effort.
 func TestAForbiddenRobotsFileOfABroadCrawlCostsNoPaidPage(t *testing.T) {
 	for roundTrips := range 8 {

@@ -2,8 +2,65 @@ package gateway_test
 
 import (
 	"fmt"
+	"net/http"
+	"sync"
+	"sync/atomic"
 	"testing"
 )
+
+func TestBroadCrawl_ARequestThatCannotChangeItsExitCostsOthersNoPage(t *testing.T) {
+	for name, send := range map[string]func(g inspector) got{
+		"a strict session": func(g inspector) got { return g.crawler(",session=s,strict=true").get("/first") },
+		"a session that has had a page": func(g inspector) got {
+			c := g.crawler(",session=s")
+			c.get("https://easy.test/")
+			return c.get("/first")
+		},
+		"a POST": func(g inspector) got { return g.crawler("").do(http.MethodPost, "/first", nil) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, _ := newTiers(t, func(v visit) int { return forbidIf(v.Host == "shop.test" && !v.paid()) })
+			g := w.startInspector()
+			g.crawlHosts("http", 8)
+			w.want("its own status", fmt.Sprint(send(g).StatusCode), "403")
+			w.want("the status of another request", fmt.Sprint(g.crawler("").get("/second").StatusCode), "200")
+		})
+	}
+}
+
+func TestBroadCrawl_ANewSessionMovesUpOnlyIfTheHostBlocksThePool(t *testing.T) {
+	w, _ := newTiers(t, func(v visit) int { return forbidIf(v.Host == "shop.test" && !v.paid() || v.URL.Path == "/forbidden") })
+	g := w.startInspector()
+	g.crawlHosts("http", 8)
+	c := g.crawler(",session=stays")
+	w.want("a forbidden URL", fmt.Sprint(c.get("https://easy.test/forbidden").StatusCode), "403")
+	c.get("https://easy.test/page")
+	_, paid := w.split()
+	w.want("requests through the vendor", fmt.Sprint(paid), "0")
+	w.want("a host that blocks the pool", fmt.Sprint(g.crawler(",session=moves").get("/page").StatusCode), "200")
+}
+
+func TestBroadCrawl_ANewSessionFindsTheExitThatWorks(t *testing.T) {
+	var refused sync.Map
+	var count atomic.Int32
+	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
+		if v.Host != "shop.test" {
+			return
+		}
+		if count.Add(1) <= 2 {
+			refused.Store(v.exit, true)
+		}
+		if _, isRefused := refused.Load(v.exit); isRefused {
+			rw.WriteHeader(http.StatusForbidden)
+		}
+	})
+	w.addExits("a", "b", "c")
+	g := w.startInspector()
+	g.crawlHosts("http", 8)
+	c := g.crawler(",session=s")
+	w.want("the first page", c.get("/1").String(), "200 3")
+	w.want("the next page", c.get("/2").String(), "200 1")
+}
 
 func TestBroadCrawl_OnlyTheFirstURLsOfASmallHostShareAnExit(t *testing.T) {
 	w := newWeb(t, echoExit)

@@ -75,6 +75,26 @@ func TestTiers_OnlyASiteThatBlocksThePoolGoesToTheVendor(t *testing.T) {
 	w.wantNoBan(300)
 }
 
+func TestTiers_ALoneSessionMovesUpFromAPoolThatTheSiteBlocks(t *testing.T) {
+	w, _ := newTiers(t, func(v visit) int { return forbidIf(!v.paid()) })
+	session := w.startInspector().crawler(",session=s")
+	w.want("the first page", fmt.Sprint(session.get("/1").StatusCode), "200")
+	w.want("the next page", session.get("/2").String(), "200 1")
+}
+
+func TestTiers_ANewSessionReturnsIfTheVendorIsRefusedToo(t *testing.T) {
+	w, _ := newTiers(t, func(v visit) int { return forbidIf(v.URL.Path != "/allowed") })
+	session := w.startInspector().crawler(",session=s")
+	w.want("a forbidden URL", fmt.Sprint(session.get("/forbidden").StatusCode), "403")
+	_, before := w.split()
+	if before == 0 || before > 2 {
+		t.Errorf("the vendor got %d requests, want one try and at most one control request", before)
+	}
+	w.want("the next page", session.get("/allowed").String(), "200 1")
+	_, after := w.split()
+	w.want("its requests through the vendor", fmt.Sprint(after-before), "0")
+}
+
 func TestTiers_ASiteReturnsToThePoolButASessionStays(t *testing.T) {
 	var blocking atomic.Bool
 	blocking.Store(true)

@@ -52,7 +52,8 @@ type Host struct {
 	urls  int
 	// tried and served are when the last try began, and when the last page arrived.
 	tried, served time.Time
-	givenUp       bool
+	// givenUp says that a brief effort has failed, and exhausted that its request was free to try other exits.
+	givenUp, exhausted bool
 	// connected names a proxy that probably has an idle connection to the host, or is empty.
 	connected string
 	// Pending counts the tries of brief efforts that are under way, and Rejected those that were. The caller keeps both.
@@ -118,7 +119,7 @@ const (
 	Full Effort = iota
 	// Brief tries a few exits without a pause, and concludes nothing.
 	Brief
-	// Single sends one try, because a brief effort has already failed at that host.
+	// Single sends one try, because a brief effort has already failed at that host although it could change its exit.
 	Single
 )
 
@@ -127,7 +128,7 @@ func (h *Host) Effort(now time.Time) Effort {
 	switch {
 	case !h.IsSmall(now), !h.served.IsZero():
 		return Full
-	case h.givenUp:
+	case h.exhausted:
 		return Single
 	}
 	return Brief
@@ -189,8 +190,19 @@ func (h *Host) Served(now time.Time) {
 	}
 }
 
+// Reach says which exits a request could use.
+type Reach uint8
+
+// The kinds of reach.
+const (
+	// OwnExit is that of a session, or of a request that cannot be repeated. Its failure says little about the other exits.
+	OwnExit Reach = iota
+	AnyExit
+)
+
 // GiveUp notes that a brief effort through the exits of a namespace has failed.
-func (h *Host) GiveUp(namespace string) {
+func (h *Host) GiveUp(namespace string, reach Reach) {
+	h.exhausted = h.exhausted || reach == AnyExit
 	if h.givenUp || !h.served.IsZero() {
 		return
 	}

@@ -22,7 +22,7 @@ func TestTheEffortFollowsTheCrawl(t *testing.T) {
 	}
 	want("among many hosts", h, now, Brief, 0)
 	want("for another principal", table.Request("other", "shop.test", now), now, Full, 0)
-	h.GiveUp("ns")
+	h.GiveUp("ns", AnyExit)
 	want("once it is given up", h, now, Single, 1)
 	want("after the broad crawl", h, now.Add(memory), Full, 0)
 	h.Served(now)

@@ -27,7 +27,7 @@ type request struct {
 	class sections.Class
 	// floor is the lowest tier that further tries may use.
 	floor policy.Tier
-	// dearer has the tiers that a control request or a second try must not use.
+	// dearer has the tiers that a control request, a second try or a returning session must not use.
 	dearer     policy.Tiers
 	lastResort bool
 	// hindered says that the request has met an exit that is held back for the site.
@@ -189,9 +189,14 @@ func (r *request) hasUntried() bool {
 
 // hasDearer reports whether r could use a proxy in a higher tier than that. A session stays where it is.
 func (r *request) hasDearer(tier policy.Tier, now time.Time) bool {
+	return r.client.Session == "" && r.hasExitAbove(tier, now)
+}
+
+// hasExitAbove is hasDearer without regard to a session.
+func (r *request) hasExitAbove(tier policy.Tier, now time.Time) bool {
 	v, ev := r.m.view, r.m.evidence
 	matching := v.classOf(r.client)
-	if r.client.Session != "" || r.client.Pin != "" || r.query.Page.staysInTier() {
+	if r.client.Pin != "" || r.query.Page.staysInTier() {
 		return false
 	}
 	var affordable policy.Tiers

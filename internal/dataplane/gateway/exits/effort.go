@@ -29,7 +29,9 @@ func (r *request) effort(namespace string, now time.Time) breadth.Effort {
 	governing := r.m.view.siteOf(namespace, r.query.Host)
 	// The hosts of a Site share their limits and bans, so a page from one of them counts for all.
 	siteHasServed := governing.Key != r.query.Host && r.m.evidence.about(namespace, r.query.Host).Overview().Reached
-	if governing.StatesMaxTries() || siteHasServed {
+	// A session that has asked for a verdict must be able to act on it.
+	sessionIsJudged := r.client.Session != "" && len(r.rejections) > 0
+	if governing.StatesMaxTries() || siteHasServed || sessionIsJudged {
 		return breadth.Full
 	}
 	return effort
@@ -82,11 +84,14 @@ func (s *Search) Pass(t *Try) {
 	if !blocks.IsRobots(s.query.Page.Path) {
 		s.crawled.Rejected++
 	}
-	if t.vendor != nil {
+	switch {
+	case t.vendor != nil:
 		s.passed.vendorExits = append(s.passed.vendorExits, t.vendor)
-		return
+	case s.client.Session != "":
+		s.failed.leave(t)
+	default:
+		s.passed.proxies = append(s.passed.proxies, t.spec.Name)
 	}
-	s.passed.proxies = append(s.passed.proxies, t.spec.Name)
 }
 
 // firstPageWait bounds how long a brief effort waits for the other tries at its host.
@@ -135,11 +140,11 @@ func (m *Manager) endBriefTry(t *Try) {
 }
 
 // GiveUpHost says that a brief effort has ended without a page, with t. Many hosts refuse only their robots.txt.
-func (s *Search) GiveUpHost(t *Try) {
+func (s *Search) GiveUpHost(t *Try, reach breadth.Reach) {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	if !blocks.IsRobots(s.query.Page.Path) {
-		s.crawled.GiveUp(t.spec.Namespace)
+		s.crawled.GiveUp(t.spec.Namespace, reach)
 	}
 }
 

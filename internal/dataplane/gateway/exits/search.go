@@ -155,6 +155,8 @@ type Rank struct {
 	Effort       breadth.Effort
 	// HostRejections counts the earlier rejections of all brief efforts at the host.
 	HostRejections int
+	// SessionMayMoveUp says that the request's session has got nothing yet, and that a higher tier has an exit for it.
+	SessionMayMoveUp bool
 }
 
 // Rank returns that of t.
@@ -171,6 +173,7 @@ func (s *Search) Rank(t *Try) Rank {
 	if rank.Effort == breadth.Brief {
 		rank.HostRejections = s.crawled.Rejected
 	}
+	rank.SessionMayMoveUp = rank.Effort != breadth.Single && t.mayMoveSession() && s.hasExitAbove(t.spec.Tier, now)
 	return rank
 }
 
@@ -192,6 +195,12 @@ func (s *Search) countPeers(t *Try, matches func(kind) bool) int {
 
 // MoveUp keeps further tries above the tier of t.
 func (s *Search) MoveUp(t *Try) { s.floor = t.spec.Tier + 1 }
+
+// MoveDown undoes MoveUp, and keeps further tries below the tier of t.
+func (s *Search) MoveDown(t *Try) {
+	s.floor = 0
+	s.dearer = policy.Above(t.spec.Tier - 1)
+}
 
 // UseLastResort forgets the earlier tries, and lets the next use an exit of any standing. Nothing is concluded from its being blocked.
 func (s *Search) UseLastResort() {

@@ -49,6 +49,8 @@ func (s *State) suspicion(e *Event, awaited bool) *blocks.Rejection {
 
 func (s *State) afterVerdict(e *Event) Action {
 	switch v := e.Verdict; {
+	case s.sessionTier == sessionMovedUp && e.Tier > 0 && v != blocks.ExitRefused:
+		return s.returnSession()
 	case v == blocks.Undecided, e.Final, v == blocks.ExitRefused && s.Binding == StrictSession && s.blocked.sign.Outcome == site.Refused:
 		return s.abandon(e)
 	case v == blocks.ExitRefused, v == blocks.Paused, v == blocks.Presumed, v == blocks.Guessed:
@@ -139,7 +141,7 @@ func (s *State) afterForbidden(e *Event) Action {
 	b.inTier++
 	b.wait = exits.NoWait
 	if !b.spend(e.MaxTries+excused) || extra {
-		return s.abandon(e)
+		return s.afterLastTry(e)
 	}
 	later := Action{Step: Retry, NotBefore: s.resumeAfter(forRecovery.after(b.spent-1), e.Now)}
 	tierHasFailed := e.Rank.Unpromising || b.inTier >= triesPerTier

@@ -92,6 +92,7 @@ func play(r Request, maxTries int, events []played) string {
 		}
 		add(a.NotBefore.After(e.Now), "in ", a.NotBefore.Sub(e.Now))
 		add(a.MoveUp, "higher")
+		add(a.MoveDown, "lower")
 		add(a.Step == Retry && s.Need().TunnelTest, "testing")
 		add(a.Step == Retry && s.Need().Wait == exits.NoWait, "if free")
 		add(a.Cause != nil, "(", blameNames[a.Blame], ")")
@@ -127,12 +128,15 @@ func TestDecide(t *testing.T) {
 		brief                   = func(e played) played { return e.with(func(e *played) { e.Rank.Effort = breadth.Brief }) }
 		single                  = func(e played) played { return e.with(func(e *played) { e.Rank.Effort = breadth.Single }) }
 		reached                 = func(e played) played { return e.with(func(e *played) { e.Rank.Watched = true }) }
-		serverError             = blocked.with(func(e *played) { e.Sign.Outcome = site.Failed })
-		deadHost                = unreachable.with(func(e *played) { e.Sign = site.NoConnection })
-		downSite                = deadHost.with(func(e *played) { e.Rank.Watched = true })
-		untrusted               = fault(transport.Untrusted, transport.Connected)
-		ordinary                = downSite.with(func(e *played) { e.Ordinary = true })
-		unknown, short          = judged(blocks.Unknown), limited(time.Second)
+		newSession              = func(e played) played {
+			return e.with(func(e *played) { e.Rank = exits.Rank{SessionMayMoveUp: true, Unpromising: true} })
+		}
+		serverError    = blocked.with(func(e *played) { e.Sign.Outcome = site.Failed })
+		deadHost       = unreachable.with(func(e *played) { e.Sign = site.NoConnection })
+		downSite       = deadHost.with(func(e *played) { e.Rank.Watched = true })
+		untrusted      = fault(transport.Untrusted, transport.Connected)
+		ordinary       = downSite.with(func(e *played) { e.Ordinary = true })
+		unknown, short = judged(blocks.Unknown), limited(time.Second)
 	)
 	for name, c := range map[string]struct {
 		request  Request
@@ -209,6 +213,8 @@ func TestDecide(t *testing.T) {
 		"untried exits get a try beyond maxTries":   {page, 2, slices.Repeat([]played{blocked, untried}, 22), strings.Repeat("verdict, retry if free, ", 20) + "verdict, retry in 250ms, verdict, replay"},
 		"but not for an error that is never a ban":  {page, 2, []played{serverError, untried, serverError, untried}, "verdict, retry in 250ms, verdict, replay"},
 		"nor after a move up from exits that work":  {page, 2, []played{blocked, reached(unknown).dearer(), blocked, untried.with(func(e *played) { e.Tier = 1 })}, "verdict, retry higher if free, verdict, replay"},
+		"a new session tries a higher tier once":    {bound(page, Session), 2, slices.Repeat([]played{blocked, newSession(unknown).with(func(e *played) { e.Tier = 1 })}, 4), "verdict, retry in 250ms, verdict, retry higher if free, verdict, retry lower if free, verdict, replay"},
+		"but not for a URL that is forbidden":       {bound(page, Session), 2, []played{blocked, newSession(unknown), blocked, newSession(forbidden)}, "verdict, retry in 250ms, verdict, replay"},
 		"a brief effort relays the last refusal":    {page, 4, slices.Repeat([]played{brief(blocked)}, 4), "retry if free, retry if free, retry if free, relay"},
 		"sooner if other URLs have failed too":      {page, 4, slices.Repeat([]played{brief(blocked).with(func(e *played) { e.Rank.HostRejections = 3 })}, 2), "retry if free, relay"},
 		"or takes it to a higher tier":              {page, 4, slices.Repeat([]played{brief(blocked).dearer()}, 4), "retry if free, retry if free, retry if free, retry higher if free"},

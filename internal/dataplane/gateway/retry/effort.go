@@ -32,6 +32,10 @@ func (s *State) isBrief(e *Event) bool {
 	if e.Rank.Effort == breadth.Full || !s.inspected() {
 		return false
 	}
+	// A session that moves up pays for all of its pages, so the cause of its refusal is worth the full effort.
+	if s.mayMoveSessionUp(e, e.Sign) {
+		return false
+	}
 	if e.Kind != Failed || s.inSession() {
 		return e.Kind == Rejected
 	}
@@ -83,13 +87,15 @@ func (s *State) tryBriefly(e *Event) (_ Action, goesOn bool) {
 // afterBriefRejection ends with the host's own response.
 func (s *State) afterBriefRejection(e *Event) Action {
 	a, goesOn := s.tryBriefly(e)
-	sessionHasRetried := s.inSession() && s.brief.tries >= briefRetries
+	movesSession := e.Rank.MovesSession && blocks.MayBeBan(e.Sign)
+	keepsExit := s.inSession() && !movesSession
+	sessionHasRetried := keepsExit && s.brief.tries >= briefRetries
 	if !goesOn || !s.mayRepeat(e.MaxTries) || sessionHasRetried {
 		return Action{Step: Relay}
 	}
 	s.blocked.responses++
 	s.failures = failures{}
-	a.PassExit = !a.SameExits && !s.inSession()
+	a.PassExit = !a.SameExits && !keepsExit
 	return a
 }
 
@@ -121,6 +127,14 @@ func (s *State) persistence(effort breadth.Effort) transport.Persistence {
 func (s *State) endsBriefEffort(e *Event, step Step) bool {
 	isLast := step == Relay || step == Replay || step == Fail
 	return s.brief.tries > 0 && isLast && e.Kind != Normal
+}
+
+// reach returns which exits a brief effort of the request can try.
+func (s *State) reach() breadth.Reach {
+	if s.inSession() || s.Repeat != Always {
+		return breadth.OwnExit
+	}
+	return breadth.AnyExit
 }
 
 // mayExplore reports whether the request goes on to an exit that the site has not rejected, beyond its maxTries. The site may accept only a

@@ -49,7 +49,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 			r.last.Attempt.KeepIn = r.current.Suspect(next.Suspect)
 		}
 		if r.state.endsBriefEffort(&event, next.Step) {
-			r.search.GiveUpHost(r.current)
+			r.search.GiveUpHost(r.current, r.state.reach())
 		}
 		if next.Step == Relay {
 			return r.relay(), nil
@@ -100,6 +100,9 @@ func (r *run) endTry(event Event, next Action) {
 	}
 	if next.MoveUp {
 		r.search.MoveUp(t)
+	}
+	if next.MoveDown {
+		r.search.MoveDown(t)
 	}
 }
 

@@ -66,10 +66,11 @@ const (
 // State is what the earlier tries of a request have left.
 type State struct {
 	Request
-	phase    phase
-	failures failures
-	blocked  blockedTries
-	brief    briefEffort
+	phase       phase
+	failures    failures
+	blocked     blockedTries
+	brief       briefEffort
+	sessionTier sessionTier
 	// kept says that a withheld response is in memory.
 	kept bool
 	// slow says that a try has got no response in time. Later ones may take longer, because the page may just be slow.
@@ -274,6 +275,8 @@ type Action struct {
 	Response  *message.Failure
 	// MoveUp keeps further tries above the tier of this one.
 	MoveUp bool
+	// MoveDown keeps further tries below the tier of this one.
+	MoveDown bool
 	// SameExits lets the exits that have failed be tried again.
 	SameExits bool
 	// PassExit keeps further tries from the exit of this one, although no verdict is asked for.
