@@ -48,7 +48,7 @@ func readProxy(flag, value string) (proxylist.Entry, error) {
 }
 
 func isFile(path string) bool {
-	info, err := os.Stat(path)
+	info, err := os.Stat(path) //nolint:gosec // the user names a file of their own, and it is not opened
 	return err == nil && !info.IsDir()
 }
 
