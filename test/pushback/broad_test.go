@@ -37,6 +37,36 @@ func TestAHopelessHostOfABroadCrawlCostsFewRequestsAndNoTime(t *testing.T) {
 	}
 }
 
+func TestAHopelessHostCostsItsSessionFewRequestsInEachTier(t *testing.T) {
+	const hopelessURLs, requestsInPool = 15, 8
+	for name, c := range map[string]struct {
+		rejection        *rejection
+		clients, members int
+	}{
+		"403": {status(403), 32, 20}, "a challenge": {challenge, 32, 20}, "one client": {status(403), 1, 20}, "one member": {status(403), 32, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(s *setup) check {
+				broadCrawl(s)
+				s.pages = 150
+				s.clients = c.clients
+				s.members = c.members
+				s.vendor = true
+				s.sessionPerHost = true
+				s.model = when(func(v *visit) bool { return strings.HasSuffix(v.host, "9.test") }, c.rejection)
+				return func(r *result) error {
+					paid := r.vendorBytes / headBytes
+					pauses := r.slowest - (requestsInPool+1)*r.roundTrip
+					if pauses > 3*time.Second || paid > hopelessURLs || !slices.Equal(r.findings, []string{"never_served"}) {
+						return fmt.Errorf("the slowest URL took %v, the vendor got %d requests, and the findings are %v", r.slowest, paid, r.findings)
+					}
+					return bounds{lost: hopelessURLs, rejected: hopelessURLs*requestsInPool + paid}.check(r)
+				}
+			})
+		})
+	}
+}
+
 func TestSmallHostsThatRefuseSomeAddressesBuyNothing(t *testing.T) {
 	with := func(r *rejection) func(*setup) bounds {
 		return func(s *setup) bounds {

@@ -135,8 +135,13 @@ func (w *world) fetch(client, page int) fetchResult {
 
 // send blocks until the gateway has finished with the request, which can be after its client has left.
 func (w *world) send(ctx context.Context, client, page int, peer message.Client) fetchResult {
+	req := w.request(page)
+	req.Client = peer
 	user := w.access.Username + ",inspect" + w.parameters
-	if w.sessions {
+	switch {
+	case w.sessionPerHost:
+		user += ",session=" + req.Authority
+	case w.sessions:
 		user += fmt.Sprint(",session=s", client)
 	}
 	route, rejected := w.replica[client%w.gateways].Admit(user, w.access.Password.Reveal(), true)
@@ -145,8 +150,6 @@ func (w *world) send(ctx context.Context, client, page int, peer message.Client)
 		return gotFinalError
 	}
 	defer route.Close()
-	req := w.request(page)
-	req.Client = peer
 	resp, failed := route.RoundTrip(ctx, req)
 	if failed == nil {
 		defer resp.Body.Close()

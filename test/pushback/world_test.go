@@ -68,7 +68,9 @@ type setup struct {
 	// parameters are added to the user name. With sessions, each client has its own.
 	parameters string
 	sessions   bool
-	cookies    bool
+	// sessionPerHost gives each host its own session instead.
+	sessionPerHost bool
+	cookies        bool
 	// cookieEvery and otherHostEvery, unless they are 0, give each page whose number they divide a cookie, or a second host.
 	cookieEvery, otherHostEvery int
 	// afterwards is the time between the crawl and the look at the findings.

@@ -83,12 +83,37 @@ func TestTiers_ALoneSessionMovesUpFromAPoolThatTheSiteBlocks(t *testing.T) {
 }
 
 func TestTiers_ANewSessionReturnsIfTheVendorIsRefusedToo(t *testing.T) {
-	w, _ := newTiers(t, func(v visit) int { return forbidIf(v.URL.Path != "/allowed") })
+	for name, otherHosts := range map[string]int{"one site": 0, "a broad crawl": 8} {
+		t.Run(name, func(t *testing.T) {
+			w, _ := newTiers(t, func(v visit) int { return forbidIf(v.Host == "shop.test" && v.URL.Path != "/allowed") })
+			g := w.startInspector()
+			g.crawlHosts("http", otherHosts)
+			session := g.crawler(",session=s")
+			w.want("a forbidden URL", fmt.Sprint(session.get("/forbidden").StatusCode), "403")
+			_, before := w.split()
+			if before == 0 || before > 2 {
+				t.Errorf("the vendor got %d requests, want one try and at most one control request", before)
+			}
+			w.want("the next page", session.get("/allowed").String(), "200 1")
+			_, after := w.split()
+			w.want("its requests through the vendor", fmt.Sprint(after-before), "0")
+		})
+	}
+}
+
+func TestTiers_ANewSessionReturnsIfItGetsNoResponseThroughTheVendor(t *testing.T) {
+	w, _ := newTiers(t, func(v visit) int {
+		isForbidden := v.URL.Path != "/allowed"
+		if isForbidden && v.paid() {
+			panic(http.ErrAbortHandler)
+		}
+		return forbidIf(isForbidden)
+	})
 	session := w.startInspector().crawler(",session=s")
 	w.want("a forbidden URL", fmt.Sprint(session.get("/forbidden").StatusCode), "403")
 	_, before := w.split()
-	if before == 0 || before > 2 {
-		t.Errorf("the vendor got %d requests, want one try and at most one control request", before)
+	if before == 0 {
+		t.Error("the session has not tried the vendor")
 	}
 	w.want("the next page", session.get("/allowed").String(), "200 1")
 	_, after := w.split()

@@ -25,8 +25,8 @@ type request struct {
 	isFirstURL, awaitedFirstPage bool
 	// class is zero unless the request is inspected.
 	class sections.Class
-	// floor is the lowest tier that further tries may use.
-	floor policy.Tier
+	// floor is the lowest tier that further tries may use, and movedUpFrom the one that the request has last left.
+	floor, movedUpFrom policy.Tier
 	// dearer has the tiers that a control request, a second try or a returning session must not use.
 	dearer     policy.Tiers
 	lastResort bool

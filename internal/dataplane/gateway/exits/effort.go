@@ -29,9 +29,7 @@ func (r *request) effort(namespace string, now time.Time) breadth.Effort {
 	governing := r.m.view.siteOf(namespace, r.query.Host)
 	// The hosts of a Site share their limits and bans, so a page from one of them counts for all.
 	siteHasServed := governing.Key != r.query.Host && r.m.evidence.about(namespace, r.query.Host).Overview().Reached
-	// A session that has asked for a verdict must be able to act on it.
-	sessionIsJudged := r.client.Session != "" && len(r.rejections) > 0
-	if governing.StatesMaxTries() || siteHasServed || sessionIsJudged {
+	if governing.StatesMaxTries() || siteHasServed {
 		return breadth.Full
 	}
 	return effort

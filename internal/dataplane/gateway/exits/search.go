@@ -194,12 +194,15 @@ func (s *Search) countPeers(t *Try, matches func(kind) bool) int {
 }
 
 // MoveUp keeps further tries above the tier of t.
-func (s *Search) MoveUp(t *Try) { s.floor = t.spec.Tier + 1 }
+func (s *Search) MoveUp(t *Try) {
+	s.movedUpFrom = t.spec.Tier
+	s.floor = t.spec.Tier + 1
+}
 
-// MoveDown undoes MoveUp, and keeps further tries below the tier of t.
-func (s *Search) MoveDown(t *Try) {
+// MoveDown undoes MoveUp, and keeps further tries out of the higher tiers.
+func (s *Search) MoveDown() {
 	s.floor = 0
-	s.dearer = policy.Above(t.spec.Tier - 1)
+	s.dearer = policy.Above(s.movedUpFrom)
 }
 
 // UseLastResort forgets the earlier tries, and lets the next use an exit of any standing. Nothing is concluded from its being blocked.

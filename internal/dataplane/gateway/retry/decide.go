@@ -62,11 +62,15 @@ func Decide(s State, e Event) (State, Action) {
 	return s, a
 }
 
-// giveUp ends the tries, with response unless the site has given a better one.
+// giveUp ends the tries, with response unless the site has given a better one. A session that has moved up in vain returns first.
 func (s *State) giveUp(e *Event, response *message.Failure) Action {
 	response = cmp.Or(s.failures.tunnelTestFor, response)
 	s.failures.tunnelTestFor = nil
 	switch {
+	case s.sessionTier.isInHigherTier(e) && !e.ClientLeft && e.Fault.Progress != transport.Answered:
+		s.failures = failures{}
+		s.blocked.wait = exits.NoWait
+		return s.sessionTier.moveDown()
 	case s.phase == owingResponse && !e.ClientLeft:
 		s.phase = lastResort
 		s.failures = failures{}

@@ -15,6 +15,9 @@ func (s *State) afterRejection(e *Event) Action {
 	if s.isBrief(e) {
 		return s.afterBriefRejection(e)
 	}
+	if s.inSession() {
+		s.sessionTier.askForVerdict()
+	}
 	a := Action{Step: AwaitVerdict}
 	saysLimit := e.Sign.Outcome == site.Limited || e.Sign.NamesEnd
 	onlyExitRefused := s.Binding == StrictSession && e.Sign.Outcome == site.Refused && !saysLimit
@@ -49,8 +52,8 @@ func (s *State) suspicion(e *Event, awaited bool) *blocks.Rejection {
 
 func (s *State) afterVerdict(e *Event) Action {
 	switch v := e.Verdict; {
-	case s.sessionTier == sessionMovedUp && e.Tier > 0 && v != blocks.ExitRefused:
-		return s.returnSession()
+	case s.sessionTier.isInHigherTier(e) && v != blocks.ExitRefused:
+		return s.abandon(e)
 	case v == blocks.Undecided, e.Final, v == blocks.ExitRefused && s.Binding == StrictSession && s.blocked.sign.Outcome == site.Refused:
 		return s.abandon(e)
 	case v == blocks.ExitRefused, v == blocks.Paused, v == blocks.Presumed, v == blocks.Guessed:
@@ -141,7 +144,11 @@ func (s *State) afterForbidden(e *Event) Action {
 	b.inTier++
 	b.wait = exits.NoWait
 	if !b.spend(e.MaxTries+excused) || extra {
-		return s.afterLastTry(e)
+		groupMayBeBlocked := e.Verdict == blocks.Unknown && e.Rank.Unpromising
+		if groupMayBeBlocked && s.sessionTier.mayMoveUp(e, b.sign, s.Path) {
+			return s.sessionTier.moveUp()
+		}
+		return s.abandon(e)
 	}
 	later := Action{Step: Retry, NotBefore: s.resumeAfter(forRecovery.after(b.spent-1), e.Now)}
 	tierHasFailed := e.Rank.Unpromising || b.inTier >= triesPerTier

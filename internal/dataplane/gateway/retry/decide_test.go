@@ -214,6 +214,7 @@ func TestDecide(t *testing.T) {
 		"but not for an error that is never a ban":  {page, 2, []played{serverError, untried, serverError, untried}, "verdict, retry in 250ms, verdict, replay"},
 		"nor after a move up from exits that work":  {page, 2, []played{blocked, reached(unknown).dearer(), blocked, untried.with(func(e *played) { e.Tier = 1 })}, "verdict, retry higher if free, verdict, replay"},
 		"a new session tries a higher tier once":    {bound(page, Session), 2, slices.Repeat([]played{blocked, newSession(unknown).with(func(e *played) { e.Tier = 1 })}, 4), "verdict, retry in 250ms, verdict, retry higher if free, verdict, retry lower if free, verdict, replay"},
+		"and returns after a failure there":         {bound(page, Session), 2, []played{blocked, newSession(unknown), blocked, newSession(unknown), deadHost.with(func(e *played) { e.Tier = 1 }), noExit}, "verdict, retry in 250ms, verdict, retry higher if free, retry testing if free (unclear), retry lower if free"},
 		"but not for a URL that is forbidden":       {bound(page, Session), 2, []played{blocked, newSession(unknown), blocked, newSession(forbidden)}, "verdict, retry in 250ms, verdict, replay"},
 		"a brief effort relays the last refusal":    {page, 4, slices.Repeat([]played{brief(blocked)}, 4), "retry if free, retry if free, retry if free, relay"},
 		"sooner if other URLs have failed too":      {page, 4, slices.Repeat([]played{brief(blocked).with(func(e *played) { e.Rank.HostRejections = 3 })}, 2), "retry if free, relay"},

@@ -32,8 +32,8 @@ func (s *State) isBrief(e *Event) bool {
 	if e.Rank.Effort == breadth.Full || !s.inspected() {
 		return false
 	}
-	// A session that moves up pays for all of its pages, so the cause of its refusal is worth the full effort.
-	if s.mayMoveSessionUp(e, e.Sign) {
+	// A session that moves up pays for all of its pages, so the cause of its refusal is worth a verdict.
+	if s.sessionTier.hasAskedForVerdict() || s.sessionTier.mayMoveUp(e, e.Sign, s.Path) {
 		return false
 	}
 	if e.Kind != Failed || s.inSession() {
@@ -126,7 +126,9 @@ func (s *State) persistence(effort breadth.Effort) transport.Persistence {
 // endsBriefEffort reports whether the step after e ends a brief effort without a page.
 func (s *State) endsBriefEffort(e *Event, step Step) bool {
 	isLast := step == Relay || step == Replay || step == Fail
-	return s.brief.tries > 0 && isLast && e.Kind != Normal
+	isJudgedBriefly := s.sessionTier.hasAskedForVerdict() && e.Rank.Effort == breadth.Brief
+	wasBrief := s.brief.tries > 0 || isJudgedBriefly
+	return wasBrief && isLast && e.Kind != Normal
 }
 
 // reach returns which exits a brief effort of the request can try.
@@ -147,7 +149,8 @@ func (s *State) mayExplore(e *Event) bool {
 		return false
 	}
 	if s.inSession() {
-		return e.Rank.MovesSession && e.Verdict != blocks.Forbidden
+		hasTriesLeft := e.Rank.Effort == breadth.Full || s.blocked.explored < briefTries
+		return e.Rank.MovesSession && e.Verdict != blocks.Forbidden && hasTriesLeft
 	}
 	return e.Rank.CanExplore && !e.Rank.HasDearer && s.Binding == Unbound
 }

@@ -102,7 +102,7 @@ func (r *run) endTry(event Event, next Action) {
 		r.search.MoveUp(t)
 	}
 	if next.MoveDown {
-		r.search.MoveDown(t)
+		r.search.MoveDown()
 	}
 }
 

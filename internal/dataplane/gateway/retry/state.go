@@ -275,7 +275,7 @@ type Action struct {
 	Response  *message.Failure
 	// MoveUp keeps further tries above the tier of this one.
 	MoveUp bool
-	// MoveDown keeps further tries below the tier of this one.
+	// MoveDown undoes MoveUp, and keeps further tries out of the higher tiers.
 	MoveDown bool
 	// SameExits lets the exits that have failed be tried again.
 	SameExits bool
