@@ -27,7 +27,7 @@ import (
 
 // gcPercent is the default of GOGC. The fleet makes the heap large and long-lived, so with Go's 100 the room for garbage would be the
 // largest part of the process.
-const gcPercent = 60
+const gcPercent = 45
 
 // Run is the operator command. It blocks until ctx ends and returns the exit code. It sets the loggers of the whole process.
 func Run(ctx context.Context, args []string, env func(string) (string, bool), stdout, stderr io.Writer) int {
