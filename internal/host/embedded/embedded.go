@@ -40,7 +40,7 @@ import (
 const (
 	// startTimeout bounds the loading of the stores and the first contact of the gateway, which are polled at startPoll.
 	startTimeout, startPoll = time.Minute, 2 * time.Millisecond
-	// gcPercent is the default of GOGC, as in the operator. With a long list, Go's 100 would leave as much room for garbage as the fleet takes.
+	// gcPercent is the default of GOGC. With a long list, Go's 100 would leave as much room for garbage as the fleet takes.
 	gcPercent = 60
 	// The origins of Proxies.
 	fromList, fromFiles = "list", "files"
