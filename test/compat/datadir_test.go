@@ -61,3 +61,26 @@ func TestLogOfEvents_IsReadWhole(t *testing.T) {
 		}
 	})
 }
+
+// acceptedByReceiver is what epx saves when the --notify-url of the samples has accepted a message.
+func acceptedByReceiver(t *testing.T) standalone.Receiver {
+	webhook, err := attention.NewWebhook("https://chat.test/hooks/sample")
+	must(t, err)
+	return standalone.Receiver{Accepted: webhook.Digest()}
+}
+
+func TestReceiver_WriteSample(t *testing.T) {
+	if *samples == "" {
+		t.Skip("runs at a release, with -samples")
+	}
+	must(t, standalone.Dir(*samples).SaveReceiver(acceptedByReceiver(t)))
+}
+
+// A URL that is not recognized would get another test message after the upgrade.
+func TestReceiver_IsRecognized(t *testing.T) {
+	eachRelease(t, "notifications.json", func(t *testing.T, r release) {
+		if got, want := standalone.Dir(r).Receiver(), acceptedByReceiver(t); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	})
+}

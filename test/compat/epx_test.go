@@ -24,6 +24,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/check"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/doctor/cloudcheck"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/doctor/compare"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
@@ -74,10 +76,12 @@ func epxCommands(*testing.T) (out []string) {
 	return out
 }
 
-// serveAPI points epx at a real API, which has the leases of the samples, some usage and a CA.
+// serveAPI points epx at a real API, which has the leases of the samples, a failed probe, some usage and a CA.
 func serveAPI(t *testing.T) {
 	l := startLedger(t, nil, 0)
 	l.fill()
+	slow := l.fleet.Get(named("slow"))
+	l.fleet.SetFailure(slow.Key, slow.Subject(), fleet.Failure{Reason: "Timeout", Message: "the probe has timed out"})
 	archive := usage.NewArchive(l.clock, logr.Discard())
 	archive.Loaded()
 	archive.Add(principal, site, "crawl/pool/own", figures(1))
@@ -115,6 +119,7 @@ func epxOutput(t *testing.T) (out []string) {
 		"create site news.example --dry-run --mirror --insecure-skip-verify --refuse image --robots examplebot --repeat-posts /graphql",
 		"status --check", "usage --since 2020-01-01 --by hour --site " + site,
 		"create vendor acme --dry-run --show-secrets --endpoint gate.test:7777 --credentials-file -",
+		"create site blog.example --dry-run --expect Price --expect-path /item/ --streaming", "check",
 	} {
 		text, code := epx(strings.Fields(command + " -o json")...)
 		out = append(out, fmt.Sprintf("epx %s: exits with %d", command, code))
@@ -134,22 +139,28 @@ func epxOutput(t *testing.T) (out []string) {
 	for _, preset := range all {
 		out = append(out, "epx create vendor --preset "+preset.Name)
 	}
-	return append(out, epxReports()...)
+	return append(out, epxReports(t)...)
 }
 
 // epxReports lists the JSON fields that only traffic through a gateway or a cloud would fill, from the types that the commands print.
-func epxReports() (out []string) {
-	for command, report := range map[string]any{
+func epxReports(t *testing.T) (out []string) {
+	for command, printed := range map[string]any{
 		"top": api.Activity{}, "requests": []api.RecentRequest{}, "doctor --compare": compare.Report{}, "doctor --provider": cloudcheck.Report{},
-		"check": []check.Item{},
+		"check": []check.Item{}, "status": struct {
+			Probes report.ProbeTraffic `json:"probes"`
+		}{},
 	} {
-		out = append(out, encoded("epx "+command+" prints ", reflect.TypeOf(report))...)
+		out = append(out, encoded("epx "+command+" prints ", reflect.TypeOf(printed))...)
 	}
 	for _, value := range []any{
 		compare.Works, compare.BlocksSomeExits, compare.BlocksGroup, compare.BlocksEveryone, compare.ForbidsURL, compare.RateLimited,
 		compare.BlocksHandshake, compare.NoResponse, compare.Failed, compare.Unknown, compare.PerAddress, compare.InTotal,
 	} {
 		out = append(out, fmt.Sprint("epx doctor --compare prints the value ", value))
+	}
+	// The results of an entry and of its site are not exported.
+	for _, m := range matches(t, "internal/cli/cmd/check/*.go", `(?m)^\t\w+ +(?:state|treatment) += "(\w+)"`) {
+		out = append(out, "epx check prints the value "+m[1])
 	}
 	return out
 }

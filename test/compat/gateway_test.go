@@ -74,6 +74,9 @@ func gatewayProtocol(*testing.T) (out []string) {
 		gatewayapi.HostsParameter, gatewayapi.SiteFieldParameter, gatewayapi.ForPause, gatewayapi.ForExit, gatewayapi.ForBudget, gatewayapi.ForOperator,
 		gatewayapi.Down, gatewayapi.Failing, gatewayapi.Testing, gatewayapi.Recovered, gatewayapi.Limits, gatewayapi.Bans, gatewayapi.Firewalls,
 		gatewayapi.Forbids, gatewayapi.Errs, gatewayapi.RejectsClient,
+		gatewayapi.NeverServed, gatewayapi.ClientsLeave, gatewayapi.UnknownPage, gatewayapi.RuleMatchesAll,
+		gatewayapi.Slow, gatewayapi.Flaky, gatewayapi.Forging, gatewayapi.Rotating, gatewayapi.SecondTry, gatewayapi.ResumedTry,
+		gatewayapi.CodeClientLeft, gatewayapi.CodeIncomplete, gatewayapi.CodeOvertaken,
 	} {
 		out = append(out, fmt.Sprint("constant ", value))
 	}
