@@ -21,7 +21,7 @@
 //     and to the evidence about the site in blocks.
 //  8. retry.Decide says whether the client gets the response, or another try follows.
 //  9. After a blocked response, control sends the control requests that exits asks for, and the loop waits for the verdict.
-//  10. resume continues a file that breaks off, and pagewatch looks for block pages that no rule knows.
+//  10. resume continues or repeats a file that breaks off, and pagewatch looks for block pages that no rule knows.
 //     Once the client has the body, the try ends, and accounting and requestlog record the request.
 //
 // A tunnel takes the same path as a request with the method CONNECT, without steps 7 and 9.
@@ -192,7 +192,7 @@ func New(o Options) *Gateway {
 		Exits: g.exits, Tries: runner, Controls: g.controls, Usage: g.usage, Bodies: requestbody.NewStore(g.Shared, o.DialTimeout),
 		DialTimeout: o.DialTimeout, Clock: o.Clock,
 	})
-	resuming := resume.New(o.Clock, o.Log, retries)
+	resuming := resume.New(runner.Bodies, o.Clock, o.Log, retries)
 	polite := robots.New(robots.Options{Cache: robotsFiles, NamespacesOf: g.exits.NamespacesOf, Clock: o.Clock}, affinity.New(o.Clock, resuming))
 	g.pages = pagewatch.New(pagewatch.Options{Sites: &g.sites, Usage: g.usage, Shared: g.Shared, Clock: o.Clock, Log: o.Log}, polite)
 	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal, HostsOf: g.exits.HostsOf, Sites: &g.sites, NamespacesOf: g.exits.NamespacesOf}, g.pages)

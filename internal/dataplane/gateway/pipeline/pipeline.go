@@ -33,8 +33,10 @@ type Request struct {
 	BarredBy *message.Failure
 	// Undelayed says that no Crawl-delay applies.
 	Undelayed bool
-	// Continues is nil unless the request asks for the rest of the body which that try has begun.
+	// Continues is nil unless the request is sent to complete or replace the body which that try has begun.
 	Continues *exits.Try
+	// MaxTries, unless it is 0, is what earlier requests for the same body have left of the Site's maxTries.
+	MaxTries int
 	// Filters are those that have let the request pass.
 	Filters Filters
 	// The stages add what happens to the request.
@@ -71,6 +73,8 @@ type Progress struct {
 	LastTry *exits.Try
 	// FailedTries counts those since the last response.
 	FailedTries int
+	// Spent counts the tries before the relayed response that have counted against the Site's maxTries.
+	Spent int
 	// Responses counts those to an inspected request, and Classification is that of the last, or of the one that the client has got.
 	Responses      int
 	Classification site.Classification

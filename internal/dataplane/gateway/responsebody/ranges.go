@@ -33,20 +33,48 @@ func PartOf(req *message.Request, resp *message.Head) (_ Part, resumable bool) {
 	if req.Method != http.MethodGet || req.Length != 0 || resp.Length <= 0 {
 		return Part{}, false
 	}
-	part := Part{Version: Version{size: resp.Length}, End: resp.Length}
-	switch resp.Status {
-	case http.StatusOK:
-		ranges := resp.Find("Accept-Ranges")
-		resumable = ranges != nil && ranges.Lists("bytes")
-	case http.StatusPartialContent:
-		part, resumable = parseContentRange(value(resp, "Content-Range"))
+	ranges := resp.Find("Accept-Ranges")
+	if resp.Status == http.StatusOK && (ranges == nil || !ranges.Lists("bytes")) {
+		return Part{}, false
 	}
-	if !resumable || part.End-part.Start != resp.Length {
+	part, valid := rangeOf(resp)
+	if !valid {
 		return Part{}, false
 	}
 	part.Validator = strongValidator(resp)
-	part.encoding = value(resp, "Content-Encoding")
 	return part, part.Validator != ""
+}
+
+// PartIn returns what resp has of v, if it is the response to a request with the validator of v in If-Range. It reports false unless resp
+// is of that version.
+func (v Version) PartIn(resp *message.Head) (_ Part, sameVersion bool) {
+	part, valid := rangeOf(resp)
+	part.Validator = statedValidator(resp)
+	// After If-Range, a 206 must repeat an ETag, but need not repeat Last-Modified (RFC 9110, section 15.3.7).
+	if part.Validator == "" && resp.Status == http.StatusPartialContent && !isStrongTag(v.Validator) {
+		part.Validator = v.Validator
+	}
+	return part, valid && part.Version == v
+}
+
+// IsOutdatedBy reports whether resp has content with another validator than v.
+func (v Version) IsOutdatedBy(resp *message.Head) bool {
+	hasContent := resp.Status == http.StatusOK || resp.Status == http.StatusPartialContent
+	stated := statedValidator(resp)
+	return hasContent && stated != "" && stated != v.Validator
+}
+
+// rangeOf returns the part that resp has, without its validator.
+func rangeOf(resp *message.Head) (part Part, valid bool) {
+	switch resp.Status {
+	case http.StatusOK:
+		part = Part{Version: Version{size: resp.Length}, End: resp.Length}
+		valid = resp.Length > 0
+	case http.StatusPartialContent:
+		part, valid = parseContentRange(value(resp, "Content-Range"))
+	}
+	part.encoding = value(resp, "Content-Encoding")
+	return part, valid && part.End-part.Start == resp.Length
 }
 
 func parseContentRange(text string) (_ Part, valid bool) {
@@ -65,7 +93,7 @@ func parseContentRange(text string) (_ Part, valid bool) {
 // strongValidator returns "" if resp has none.
 func strongValidator(resp *message.Head) string {
 	switch tag := value(resp, "ETag"); {
-	case strings.HasPrefix(tag, `"`):
+	case isStrongTag(tag):
 		return tag
 	case tag != "":
 		return ""
@@ -76,6 +104,13 @@ func strongValidator(resp *message.Head) string {
 		return ""
 	}
 	return value(resp, "Last-Modified")
+}
+
+func isStrongTag(validator string) bool { return strings.HasPrefix(validator, `"`) }
+
+// statedValidator returns the validator of resp, be it strong or weak, or "".
+func statedValidator(resp *message.Head) string {
+	return cmp.Or(value(resp, "ETag"), value(resp, "Last-Modified"))
 }
 
 func value(h *message.Head, name string) string {

@@ -17,6 +17,8 @@ const (
 	// HoldBriefly holds a body for BriefHold, and HoldWhole for the HoldTime of its principal.
 	HoldBriefly
 	HoldWhole
+	// HoldJoined is like HoldWhole, but package resume holds the body, and first asks for the rest if it breaks off.
+	HoldJoined
 )
 
 // BriefHold counts from the head of the response.
@@ -36,7 +38,7 @@ func TreatmentOf(req *message.Request, resp *message.Head) Treatment {
 		return HoldWhole
 	case resumable:
 		// Asking for the rest costs less than a repetition.
-		return Pass
+		return HoldJoined
 	case resp.Length < 0:
 		// It may be a stream, whose client waits for each part.
 		return HoldBriefly

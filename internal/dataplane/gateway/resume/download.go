@@ -4,12 +4,11 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
 )
@@ -17,50 +16,61 @@ import (
 // leastProgress is how much a try must deliver not to count against the Site's maxTries.
 const leastProgress = 16 << 10
 
-// segment is the body of one response.
-type segment struct {
-	body message.Body
-	try  *exits.Try
-	// start is its position in the file, and expected are its first bytes.
-	start    int64
-	expected []byte
-	// request is nil for the first segment.
-	request *pipeline.Request
-	cancel  context.CancelFunc
-}
-
-func (s *segment) close() {
-	if s.body != nil {
-		s.body.Close()
-		s.body = nil
-	}
-	if s.cancel != nil {
-		s.cancel()
-	}
-}
-
-// download is a body that consists of one or more segments. It implements message.Body.
+// download is one version of a body, which consists of one or more segments. It implements message.Body.
 type download struct {
 	stage *Stage
-	ctx   context.Context //nolint:containedctx // the body belongs to its request
-	req   *pipeline.Request
-	whole responsebody.Part
+	// requestCtx is that of req. ctx ends with it, or once interrupt is called.
+	requestCtx, ctx context.Context //nolint:containedctx // the body belongs to its request
+	interrupt       context.CancelFunc
+	// req is a copy of original, because a held download runs while the earlier stages use the request. Only Close changes original.
+	req, original *pipeline.Request
+	// status and whole describe the first response.
+	status int
+	whole  responsebody.Part
+	budget *budget
 
 	current *segment
 	joiner  joiner
-	// fruitless counts the tries that have delivered almost nothing, and slowSwitches those that were started for more speed.
-	fruitless, slowSwitches int
-	// refused says that the site will not send the rest, as when the file has changed.
-	refused bool
+	history history
+	// slowSwitches counts the tries that were started for more speed.
+	slowSwitches int
+	// hopeless says that there is no point in asking for the rest, as when the file has changed.
+	hopeless bool
+
+	// held says that the client can still get another response instead. It is cleared once, by the end of the hold or by giveUp.
+	held atomic.Bool
+	// replacement is nil unless giveUp was given a response that the client can get.
+	replacement *segment
+}
+
+// newDownload takes over the body of resp, which has a stated length.
+func (s *Stage) newDownload(ctx context.Context, req *pipeline.Request, resp *message.Response, b *budget) *download {
+	whole, resumable := responsebody.PartOf(req.Request, &resp.Head)
+	if !resumable {
+		whole = responsebody.Part{End: resp.Length}
+	}
+	d := &download{stage: s, requestCtx: ctx, req: new(*req), original: req, status: resp.Status, whole: whole, budget: b, hopeless: !resumable}
+	d.req.Request = new(*req.Request)
+	d.ctx, d.interrupt = context.WithCancel(ctx)
+	d.current = &segment{response: resp, try: req.LastTry, start: whole.Start}
+	d.history.responses = req.Responses
+	return d
 }
 
 // Peek implements message.Body.
 func (d *download) Peek(limit int, wait time.Duration) message.Prefix {
-	return d.current.body.Peek(limit, wait)
+	return d.current.response.Body.Peek(limit, wait)
 }
 
 // Close implements message.Body.
-func (d *download) Close() { d.current.close() }
+func (d *download) Close() {
+	if d.current.response != nil {
+		d.end(d.current, "")
+	}
+	d.interrupt()
+	d.history.writeTo(d.original)
+	d.original.LastTry = d.current.try
+}
 
 // Stream implements message.Body.
 func (d *download) Stream(sink message.Sink) error {
@@ -68,30 +78,55 @@ func (d *download) Stream(sink message.Sink) error {
 	*j = joiner{sink: sink, clock: d.stage.clock, delivered: d.whole.Start, end: d.whole.End}
 	for {
 		before := j.delivered
-		j.switchTo(d.current)
-		watching := d.watch()
-		err := d.current.body.Stream(j)
-		next := watching.stop()
+		next, err := d.streamCurrent()
 		if j.delivered >= j.end || j.sinkErr != nil {
-			d.discard(next)
+			if next != nil {
+				d.end(next, gatewayapi.CodeIncomplete)
+			}
 			return d.finish()
 		}
-		if j.delivered-before < leastProgress {
-			d.fruitless++
+		if d.ctx.Err() != nil && next == nil {
+			return d.ctx.Err()
 		}
-		d.current.close()
-		if next == nil {
-			d.req.Record.FailBody(gatewayapi.CodeIncomplete)
-			next = d.resume()
-		} else {
-			d.req.Record.FailBody(gatewayapi.CodeOvertaken)
+		if j.delivered-before < leastProgress {
+			d.countFruitless(err)
+		}
+		switch {
+		case next != nil:
+			d.end(d.current, gatewayapi.CodeOvertaken)
+		case err == nil: // the site has sent a shorter range, which is no fault of the exit
+			d.end(d.current, "")
+			next = d.resume(nil)
+		default:
+			d.end(d.current, gatewayapi.CodeIncomplete)
+			next = d.resume(d.current.try)
 		}
 		if next == nil {
 			return cmp.Or(err, io.ErrUnexpectedEOF)
 		}
-		d.req.Record.AddResumed(&next.request.Record)
-		d.req.LastTry = next.try
 		d.current = next
+	}
+}
+
+// streamCurrent passes the current segment to the joiner. next is the segment that has overtaken it, or nil.
+func (d *download) streamCurrent() (next *segment, err error) {
+	stopCutting := context.AfterFunc(d.ctx, d.current.try.Cut)
+	defer stopCutting()
+	d.joiner.switchTo(d.current)
+	watching := d.watch()
+	err = d.current.response.Body.Stream(&d.joiner)
+	return watching.stop(), err
+}
+
+// countFruitless follows a current segment that has delivered almost nothing, and has ended with err.
+func (d *download) countFruitless(err error) {
+	if d.current.request == nil {
+		d.budget.waste(0)
+		return
+	}
+	d.budget.waste(1)
+	if isSitesDoing := err == nil || d.joiner.mismatch; isSitesDoing {
+		d.giveUp()
 	}
 }
 
@@ -105,49 +140,8 @@ func (d *download) finish() error {
 	return j.Flush()
 }
 
-// resume returns the segment that follows a broken one, or nil.
-func (d *download) resume() *segment {
-	for d.mayAsk() {
-		ctx, cancel := context.WithCancel(d.ctx)
-		if next := d.ask(ctx); next != nil {
-			next.cancel = cancel
-			return next
-		}
-		cancel()
-	}
-	return nil
-}
-
-func (d *download) mayAsk() bool {
-	return !d.refused && d.fruitless < d.current.try.Site().MaxTries() && d.ctx.Err() == nil && !d.req.Client.Left()
-}
-
-// ask requests the rest of the body. It returns nil unless the response is exactly that.
-func (d *download) ask(ctx context.Context) *segment {
-	next := d.joiner.mark()
-	next.request = requestFor(d.req, d.whole, next.start, d.stage.clock.Now())
-	resp, failed := d.stage.next.RoundTrip(ctx, next.request)
-	if failed == nil {
-		next.body = resp.Body
-		next.try = next.request.LastTry
-		part, resumable := responsebody.PartOf(next.request.Request, &resp.Head)
-		isRest := part == responsebody.Part{Version: d.whole.Version, Start: next.start, End: d.whole.End}
-		if resumable && isRest && next.request.Classification.Result == site.OK {
-			return next
-		}
-		// A proxy may have dropped Range, but another version is the site's.
-		d.refused = resumable && part.Validator != d.whole.Validator
-	}
-	d.fruitless += max(next.request.Responses+next.request.FailedTries, 1)
-	d.discard(next)
-	return nil
-}
-
-// discard closes a segment that is not used. s can be nil.
-func (d *download) discard(s *segment) {
-	if s != nil {
-		s.close()
-		s.request.Record.FailBody(gatewayapi.CodeIncomplete)
-		d.req.Record.AddResumed(&s.request.Record)
-	}
+// end closes s. problem is as in history.add.
+func (d *download) end(s *segment, problem string) {
+	s.close()
+	d.history.add(s, problem)
 }

@@ -19,7 +19,20 @@ const overlap = 1024
 
 var errMismatch = errors.New("the rest of the body does not fit its beginning")
 
-// joiner passes the segments of one body to the client's sink. It implements message.Sink. Any goroutine may call mark and transfer.
+// seam is the last bytes that a sink has of a file, and their position in the file. The next segment must have the same bytes there.
+type seam struct {
+	start   int64
+	content []byte
+}
+
+// fits reports whether content, which begins at that position in the file, agrees with s wherever the two overlap.
+func (s seam) fits(content []byte, position int64) bool {
+	from := max(s.start, position)
+	to := min(s.start+int64(len(s.content)), position+int64(len(content)))
+	return from >= to || bytes.Equal(s.content[from-s.start:to-s.start], content[from-position:to-position])
+}
+
+// joiner passes the segments of one body to the client's sink. It implements message.Sink. Any goroutine may call seam and transfer.
 type joiner struct {
 	sink  message.Sink
 	clock clock.PassiveClock
@@ -30,9 +43,9 @@ type joiner struct {
 	// delivered is the position up to which the sink has the file, and tail has the last bytes before it.
 	delivered int64
 	tail      []byte
-	// position is that of the current segment. It must go on with expected, and mismatch says that it has not.
+	// position is that of the current segment. It must fit expected, and mismatch says that it does not.
 	position int64
-	expected []byte
+	expected seam
 	mismatch bool
 	meter    responsebody.Meter
 
@@ -41,11 +54,11 @@ type joiner struct {
 	sinkErr  error
 }
 
-// mark returns a segment that would continue the body now, without its response.
-func (j *joiner) mark() *segment {
+// seam returns where a segment would continue the body now.
+func (j *joiner) seam() seam {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return &segment{start: j.delivered - int64(len(j.tail)), expected: slices.Clone(j.tail)}
+	return seam{start: j.delivered - int64(len(j.tail)), content: slices.Clone(j.tail)}
 }
 
 // switchTo precedes the streaming of s.
@@ -53,7 +66,7 @@ func (j *joiner) switchTo(s *segment) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.position = s.start
-	j.expected = s.expected
+	j.expected = s.seam
 	j.mismatch = false
 	j.meter = responsebody.NewMeter(j.end-s.start, j.clock.Now())
 }
@@ -81,12 +94,10 @@ func (j *joiner) accept(content []byte) (unseen []byte) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.meter.Arrived(len(content), j.clock.Now())
-	compared := min(len(content), len(j.expected))
-	j.mismatch = j.mismatch || !bytes.Equal(content[:compared], j.expected[:compared])
+	j.mismatch = j.mismatch || !j.expected.fits(content, j.position)
 	if j.mismatch {
 		return nil
 	}
-	j.expected = j.expected[compared:]
 	unseen = content[min(j.delivered-j.position, int64(len(content))):]
 	j.position += int64(len(content))
 	j.delivered += int64(len(unseen))

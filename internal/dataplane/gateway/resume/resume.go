@@ -1,5 +1,7 @@
-// Package resume continues a body with Range when it breaks off, falls silent or is very slow after the client has got its beginning. The
-// request for the rest passes the next stage like any other, so it is retried, paced and billed.
+// Package resume continues a body with Range when it breaks off, falls silent or is very slow. A body that fits in memory is held meanwhile
+// (hold.go), so that the client can get another response if the body cannot be continued: the 200 that the site has sent in place of the
+// rest, or else the response to a repetition of the request. One budget (budget.go) bounds all of these requests. Each of them passes the
+// next stage like any other, so it is retried, paced and billed.
 package resume
 
 import (
@@ -19,14 +21,15 @@ import (
 
 // Stage replaces the bodies that can be continued.
 type Stage struct {
-	next  pipeline.Stage
-	clock clock.WithDelayedExecution
-	log   logr.Logger
+	next   pipeline.Stage
+	bodies *responsebody.Store
+	clock  clock.WithDelayedExecution
+	log    logr.Logger
 }
 
 // New returns the stage.
-func New(c clock.WithDelayedExecution, log logr.Logger, next pipeline.Stage) *Stage {
-	return &Stage{next: next, clock: c, log: log}
+func New(bodies *responsebody.Store, c clock.WithDelayedExecution, log logr.Logger, next pipeline.Stage) *Stage {
+	return &Stage{next: next, bodies: bodies, clock: c, log: log}
 }
 
 // RoundTrip implements pipeline.Stage.
@@ -35,13 +38,51 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	if failed != nil || !req.Inspected {
 		return resp, failed
 	}
-	whole, resumable := responsebody.PartOf(req.Request, &resp.Head)
-	if !resumable || !mayRepeat(req) {
+	if _, resumable := responsebody.PartOf(req.Request, &resp.Head); !resumable || !mayComplete(req, resp) {
 		return resp, nil
 	}
-	d := &download{stage: s, ctx: ctx, req: req, whole: whole, current: &segment{body: resp.Body, try: req.LastTry, start: whole.Start}}
-	// The head must outlast the first body.
-	return &message.Response{Head: resp.Clone(), Body: d, Informed: resp.Informed}, nil
+	b := newBudget(req)
+	holds := responsebody.TreatmentOf(req.Request, &resp.Head) == responsebody.HoldJoined
+	for {
+		d := s.newDownload(ctx, req, resp, b)
+		// The head must outlast the first body.
+		resp = &message.Response{Head: resp.Clone(), Body: d, Informed: resp.Informed}
+		givenUp := holds && s.hold(ctx, d, resp)
+		if !givenUp {
+			req.Took = s.clock.Since(req.Record.Arrived)
+			return resp, nil
+		}
+		resp, failed = s.startOver(ctx, d)
+		if failed != nil || !mayComplete(req, resp) {
+			return resp, failed
+		}
+		// The retry loop holds no long body for a request that continues another.
+		holds = responsebody.TreatmentOf(req.Request, &resp.Head) != responsebody.Pass
+	}
+}
+
+// startOver returns the response that takes the place of d, which was given up and closed.
+func (s *Stage) startOver(ctx context.Context, d *download) (*message.Response, *message.Failure) {
+	req := d.original
+	if other := d.replacement; other != nil {
+		req.Record.AddResumed(&other.request.Record)
+		req.LastTry = other.try
+		req.Classification = other.request.Classification
+		req.Received = other.request.Received
+		req.Took = s.clock.Since(req.Record.Arrived)
+		return other.response, nil
+	}
+	req.Continues = req.LastTry
+	req.MaxTries = d.budget.maxTries()
+	resp, failed := s.next.RoundTrip(ctx, req)
+	d.budget.addRetries(req)
+	d.budget.waste(1)
+	return resp, failed
+}
+
+// mayComplete reports whether some of the body of resp is still to come, and further requests may be sent for it.
+func mayComplete(req *pipeline.Request, resp *message.Response) bool {
+	return req.Received < resp.Length && mayRepeat(req)
 }
 
 func mayRepeat(req *pipeline.Request) bool {
@@ -63,7 +104,6 @@ func requestFor(req *pipeline.Request, part responsebody.Part, start int64, now 
 	)
 	rest := *req
 	rest.Request = &m
-	rest.Continues = req.LastTry
 	rest.Progress = pipeline.Progress{}
 	rest.Record.Begin(m.Method, m.Path, now)
 	return &rest

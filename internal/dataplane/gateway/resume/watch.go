@@ -7,6 +7,7 @@ import (
 
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
@@ -21,7 +22,7 @@ const (
 )
 
 // watcher asks for the rest of a body beside a segment that is silent or very slow, and cuts the segment once the rest is on its way. Until
-// it is stopped, only the watcher changes the counts and the record of the download.
+// it is stopped, only the watcher changes the budget and the history of the download.
 type watcher struct {
 	d       *download
 	timer   clock.Timer
@@ -63,8 +64,8 @@ func (w *watcher) run(ctx context.Context) {
 		case !stalled:
 			d.slowSwitches++
 		}
-		if next := d.ask(ctx); next != nil {
-			w.offer(next)
+		next := d.ask(ctx, try)
+		if w.use(next, stalled) {
 			return
 		}
 		// The site may allow one download at a time.
@@ -72,14 +73,37 @@ func (w *watcher) run(ctx context.Context) {
 	}
 }
 
+// use reports whether next has ended the current segment, and otherwise closes next. A segment that is still arriving gives way only to
+// exactly its rest.
+func (w *watcher) use(next *segment, stalled bool) (used bool) {
+	d := w.d
+	if next.continues && (stalled || next.start == next.seam.start) {
+		w.offer(next)
+		return true
+	}
+	if stalled && d.replaceWith(next) {
+		d.current.try.Cut()
+		return true
+	}
+	cannotResume := next.isAnswered()
+	if next.continues {
+		d.budget.waste(1)
+	}
+	d.end(next, gatewayapi.CodeIncomplete)
+	if stalled && cannotResume && d.giveUp() {
+		d.current.try.Cut()
+		return true
+	}
+	return false
+}
+
 func (w *watcher) offer(next *segment) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.stopped {
-		w.d.discard(next)
+		w.d.end(next, gatewayapi.CodeIncomplete)
 		return
 	}
-	next.cancel = w.cancel
 	w.next = next
 	w.d.current.try.Cut()
 }
@@ -87,9 +111,7 @@ func (w *watcher) offer(next *segment) {
 // stop follows the end of the current segment. It returns the segment that has replaced it, or nil.
 func (w *watcher) stop() *segment {
 	next := w.takeNext()
-	if next == nil {
-		w.cancel()
-	}
+	w.cancel()
 	if !w.timer.Stop() {
 		w.running.Wait()
 	}

@@ -58,7 +58,7 @@ func (r *run) adopt(t *tries.Try) {
 
 // plan says how the request is sent through t.
 func (r *run) plan(t *exits.Try) tries.Plan {
-	s, maxTries := &r.state, t.Site().MaxTries()
+	s, maxTries := &r.state, r.maxTries(t)
 	p := tries.Plan{
 		Request: r.req.Request, Principal: r.req.From.Principal, Arrived: r.req.Record.Arrived, Search: &r.search, Exit: t,
 		Attempt: s.attempt(r.o.Clock.Now()), Inspected: s.inspected(), ChecksSilence: s.checksSilence(maxTries), Repeatable: s.mayRepeat(maxTries),
@@ -126,7 +126,7 @@ func (r *run) isOrdinaryErrorPage() bool {
 
 // isOrdinary counts a failure of the last try, and reports whether it is put down to chance.
 func (r *run) isOrdinary(step quality.Step, sign site.Sign, progress transport.Progress) bool {
-	return r.state.mayBlameChance(step, progress, r.current.Site().MaxTries()) && r.current.Performance().Failed(step, sign)
+	return r.state.mayBlameChance(step, progress, r.maxTries(r.current)) && r.current.Performance().Failed(step, sign)
 }
 
 // inspect tells the exit what the response shows.
@@ -201,9 +201,12 @@ func (r *run) explain(ctx context.Context, kind Kind) Event {
 func (r *run) event(ctx context.Context, kind Kind) Event {
 	t := r.current
 	return Event{
-		Kind: kind, Now: r.o.Clock.Now(), ClientLeft: r.clientLeft(ctx), MaxTries: t.Site().MaxTries(), Tier: t.Proxy().Tier, Rank: r.search.Rank(t),
+		Kind: kind, Now: r.o.Clock.Now(), ClientLeft: r.clientLeft(ctx), MaxTries: r.maxTries(t), Tier: t.Proxy().Tier, Rank: r.search.Rank(t),
 		Listed: strings.HasPrefix(t.Proxy().Group, gatewayapi.SourceGroup), Rotating: t.ExitName() != "", MadeRoom: r.last.Attempt.MadeRoom,
 	}
 }
+
+// maxTries returns the limit for the request while it uses t.
+func (r *run) maxTries(t *exits.Try) int { return cmp.Or(r.req.MaxTries, t.Site().MaxTries()) }
 
 func (r *run) clientLeft(ctx context.Context) bool { return ctx.Err() != nil || r.req.Client.Left() }

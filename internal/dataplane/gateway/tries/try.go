@@ -127,7 +127,7 @@ func (t *Try) hold(began time.Time) error {
 	}
 	var timeout <-chan time.Time
 	switch responsebody.TreatmentOf(t.request, &resp.Head) {
-	case responsebody.Pass:
+	case responsebody.Pass, responsebody.HoldJoined:
 		return nil
 	case responsebody.HoldBriefly:
 		if peeked < site.BodyLimit { // Peek has waited that long already

@@ -1,0 +1,35 @@
+package resume
+
+import (
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
+)
+
+// history collects what a download adds to its request when it is closed.
+type history struct {
+	// firstProblem is the error code with which the first segment has ended, or empty.
+	firstProblem string
+	later        requestlog.Record
+	// responses is as in pipeline.Progress.
+	responses int
+}
+
+// add notes the tries of s. problem is the error code for its body, or empty.
+func (h *history) add(s *segment, problem string) {
+	if s.request == nil {
+		h.firstProblem = problem
+		return
+	}
+	if problem != "" {
+		s.request.Record.FailBody(problem)
+	}
+	h.later.AddResumed(&s.request.Record)
+}
+
+func (h *history) writeTo(req *pipeline.Request) {
+	if h.firstProblem != "" {
+		req.Record.FailBody(h.firstProblem)
+	}
+	req.Record.AddResumed(&h.later)
+	req.Responses = h.responses
+}
