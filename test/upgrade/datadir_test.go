@@ -150,6 +150,7 @@ func TestDataDirectory_WriteSample(t *testing.T) {
 		epx create site shop.shadowed --host shop.example --passthrough
 		epx create site news.example --mirror --insecure-skip-verify --refuse image,font --robots examplebot --repeat-posts /graphql
 		kubectl patch site news.example --type=merge -p '{"spec": {"rules": [{"match": {"status": [999]}, "result": "banned"}]}}'
+		epx create site blog.example --expect Price --expect-path /item/ --streaming
 		epx create site unapplied --host co.uk --insecure-skip-verify --no-wait
 		kubectl wait --for=condition=Applied=False site unapplied --timeout=2m
 		kubectl patch proxy rotating --type=merge -p "$(jq -Rs '{spec: {endpoint: {siteCA: .}}}' "$HTTPS_ORIGIN_CA")"
@@ -195,7 +196,7 @@ func writeImport(sh shell) {
 	})
 	// The same import from the list's URL changes no object.
 	sh.in(dataDir).run(`echo customer:sample-password >login.txt
-		EGRESS_LIST_AUTHORIZATION='Token sample' epx import "$1/vendor.txt" --refresh=5s --credentials-file=login.txt "${@:2}"`,
+		EGRESS_LIST_AUTHORIZATION='Token sample' epx import "$1/vendor.txt" --refresh=5s --skip-invalid --credentials-file=login.txt "${@:2}"`,
 		append([]string{site}, arguments[1:]...)...)
 	sh.in(dataDir).run(`cp imports/default.acme.json "$1/saved-import.json"`, *samples)
 }

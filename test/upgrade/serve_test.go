@@ -2,10 +2,14 @@ package upgrade
 
 import (
 	"encoding/json"
+	"io"
 	"maps"
+	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -47,6 +51,7 @@ func observeServe(sh shell, started string) fields {
 	must(sh.t, json.Unmarshal([]byte(started), &value))
 	f.add("epx serve: ", value)
 	f["proxies"] = sh.run(`epx get proxies -o json | jq -c 'map([.name, .maxConcurrentLeases])'`)
+	f["tiers and prices"] = sh.run(`epx get proxies -o json | jq -c 'map([.tier, .price])'`)
 	f["first events"] = sh.run(`epx logs events | sed -n 1,2p`)
 	// The epoch shows that leases.db was opened. A principal with a Budget gets no lease.
 	f["epoch"] = sh.run(`eval "$(epx env --as unmetered | grep DISCOVERY_TOKEN; epx env | grep EGRESS_API)"
@@ -66,13 +71,19 @@ func TestServe_KeepsItsStateThroughAnUpgrade(t *testing.T) {
 	eachReleaseSince(t, "dc8f7f57", upgradeServe) // the first with epx serve
 }
 
-// upgradeServe also checks what would expire in a stored sample: sessions, cooldowns, usage and spending.
-func upgradeServe(t *testing.T, release string) {
+// installEpx returns a shell in a directory that has the release in bin/epx and the working tree's program in new/epx.
+func installEpx(t *testing.T, release string) shell {
 	dir := t.TempDir()
 	sh := newShell(t)
 	sh.run(`test/upgrade/build "$2" "$1" epx; go build -o "$1/new/" ./cmd/epx`, dir, release)
 	sh = sh.in(dir).with(dir+"/bin", "EPX_DATA_DIR="+dir+"/data", "XDG_CACHE_HOME="+dir, "EGRESS_API=", "DISCOVERY_TOKEN=")
 	t.Cleanup(func() { sh.run("epx down --destroy") })
+	return sh
+}
+
+// upgradeServe also checks what would expire in a stored sample: sessions, cooldowns, usage and spending.
+func upgradeServe(t *testing.T, release string) {
+	sh := installEpx(t, release)
 	startServe(sh, "--listen", ports.Address(t), "--api-listen", ports.Address(t), "--tls-listen", ports.Address(t), "--api-tls-listen", ports.Address(t))
 	const exitsOfSessions = `eval "$(epx env)"; for id; do epx run --session "$id" -- curl -fsS --noproxy '' -w ' ' "$ORIGIN/"; done`
 	exits := strings.Fields(sh.run(exitsOfSessions, "a", "b", "c"))
@@ -97,6 +108,36 @@ func upgradeServe(t *testing.T, release string) {
 		t.Errorf("the sessions have moved from %v to %v", exits, got)
 	}
 	sh.run(fetchInspected)
+}
+
+func TestServe_StartsFromTheLastGoodListOfARelease(t *testing.T) {
+	tier.Full(t, "builds a release")
+	eachReleaseSince(t, "a33de8e8", upgradeWhileTheListIsDown) // the first with a last good list
+}
+
+func upgradeWhileTheListIsDown(t *testing.T, release string) {
+	var down atomic.Bool
+	// The vendor is also the only proxy of its list, and responds to the probes itself.
+	vendor := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/list" && down.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		_, _ = io.WriteString(w, r.Host+":customer:password\n")
+	}))
+	t.Cleanup(vendor.Close)
+	sh := installEpx(t, release)
+	sh.run(`epx serve --detach --save --proxies "$1/list" --probe-url "$1/" --listen "$2" --api-listen "$3"`, vendor.URL, ports.Address(t), ports.Address(t))
+	const names = `epx get proxies -o json | jq -er '.[].name'`
+	before := sh.run(names)
+
+	sh.run("epx down && mv new/epx bin/epx")
+	down.Store(true)
+	sh.run(restartServe)
+
+	if after := sh.run(names); after != before {
+		t.Errorf("the proxies were %q and are now %q", before, after)
+	}
 }
 
 // buildEpxAndRerun is buildAndRerun for a test that needs no control plane.
@@ -138,7 +179,8 @@ func TestServeDirectory_WriteSample(t *testing.T) {
 		return
 	}
 	sh := newStandalone(t).in("/srv")
-	writeJSON(t, "/srv/observed.json", observeServe(sh, startServe(sh)))
+	writeJSON(t, "/srv/observed.json", observeServe(sh, startServe(sh,
+		"--tier=1", "--price-per-gb=4", "--price-per-hour=0.006", "--skip-invalid", "--gateway-arg=--max-connections=500")))
 	// The logs of the programs are left out, because they name paths of this host.
 	sh.run(`epx down
 		find epx/logs -type f ! -name events.log -delete

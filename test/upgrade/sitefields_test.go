@@ -73,13 +73,18 @@ func upgradeUnderNewerSiteFields(t *testing.T, release string) {
 		g.checkTokenHosts(mirrored.URL, unverified.URL)
 	}
 	first.awaitRefusals(3 * refusalsPerCheck)
+	h.checkFieldsApplied()
+}
 
+// checkFieldsApplied fails if the operator says that a connected gateway ignores a field.
+func (h *host) checkFieldsApplied() {
+	h.t.Helper()
 	// A new generation shows that the new operator has written the status while a gateway was connected.
 	conditions := h.sh.run(`kubectl patch $(kubectl get sites -o name) --type=merge -p '{"spec":{"maxTier":9}}' >/dev/null
 		kubectl wait --for='jsonpath={.status.observedGeneration}=2' site --all --timeout=2m >/dev/null
 		kubectl get sites,proxies -o jsonpath='{.items[*].status.conditions[?(@.type=="Applied")].message}'`)
 	if conditions != "" {
-		t.Errorf("the new operator says that a field has no effect: %s", conditions)
+		h.t.Errorf("the new operator says that a field has no effect: %s", conditions)
 	}
 }
 
