@@ -78,6 +78,7 @@ func threatTests() map[string][]string {
 			"TestSign_LimitsTheIntermediate", "TestSign_ChecksTheCallerTheKeyAndTheCA", "TestInspect_NoFieldOfARequestChangesTheDestination",
 			"TestInspect_ASiteThatCannotBeVerifiedGetsNoRequestAndBlamesNoExit", "TestInspect_SharesNoConnectionBetweenPrincipalsOrSessions",
 			"TestBlocks_AControlHasTheHeadersOfTheBlockedRequestButNoSecretsAndNoOtherPrincipalsURL", "TestInspect_TheAccessLogHasTheResultButNothingOfTheRequest",
+			"TestProblems_GiveTheWebhookNoTextOfAPage",
 		},
 		"Misuse of the gateway": {
 			"TestGateway_BadInputGetsItsCode", "TestGateway_IsNotReadyWithoutTheOperatorsToken", "TestSOCKS_RejectsBadRequests",

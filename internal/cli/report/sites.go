@@ -49,8 +49,8 @@ func ReadTroubledSites(ctx context.Context, c *client.Client, namespace string, 
 func (sites TroubledSites) Problems() (problems []attention.Item) {
 	for _, site := range sites[:min(len(sites), mostNamed)] {
 		switch {
-		case len(site.Warnings) > 0: // A notification cannot carry the command, because its markup is replaced.
-			text := site.Sentence() + "; epx status shows the remedy under Sites"
+		case len(site.Warnings) > 0: // The text goes to the webhook, so it has neither the title nor the command, which quotes the page.
+			text := site.WithoutPageText().Sentence() + "; epx status shows the remedy under Sites"
 			problems = append(problems, aboutSite(site.Host, "the warning about the pages of "+site.Host, text)...)
 		case site.Stalled:
 			problems = append(problems, aboutSite(site.Host, "the stalled crawl of "+site.Host+", which has resumed or has no more requests", site.Sentence())...)

@@ -37,6 +37,16 @@ func (s Site) AfterCrawl() Site {
 	return s
 }
 
+// WithoutPageText leaves out what the warnings quote from the site's pages, which can be private.
+func (s Site) WithoutPageText() Site {
+	s.Warnings = slices.Clone(s.Warnings)
+	for i := range s.Warnings {
+		s.Warnings[i].Title = ""
+		s.Warnings[i].RuleText = ""
+	}
+	return s
+}
+
 // NeedsAttention reports whether the site is worth a notification.
 func (s Site) NeedsAttention() bool { return s.Stalled || s.ClientsLeave || len(s.Warnings) > 0 }
 

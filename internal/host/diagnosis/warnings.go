@@ -24,9 +24,6 @@ func Warnings(findings []client.SiteFinding) (warnings []Warning) {
 	return warnings
 }
 
-// chatLink matches where a chat service would make a link of a title.
-var chatLink = regexp.MustCompile(`([.:])([\pL/])`)
-
 // Behaviour is as in Site.
 func (w Warning) Behaviour() string {
 	responses := counted(w.Responses, "response", "responses") + " in the last " + span(w.Seconds)
@@ -36,12 +33,12 @@ func (w Warning) Behaviour() string {
 	if w.Conclusion == string(gatewayapi.RuleMatchesAll) {
 		return "has served no page, and the likely cause is " + w.Sign + " of its Site, which has rejected all " + responses
 	}
-	what := "page without a title"
+	what := "page"
 	switch {
 	case w.Redirect:
 		what = "redirect"
 	case w.Title != "":
-		what = fmt.Sprintf("page with the title %q", chatLink.ReplaceAllString(site.CleanTitle(w.Title), "$1 $2"))
+		what = fmt.Sprintf("page with the title %q", site.CleanTitle(w.Title))
 	}
 	return "probably sends a block that counts as a page: " + responses + " were the same " + what + note(w.Sign)
 }
