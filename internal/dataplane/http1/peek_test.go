@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"io"
 	"net"
+	"runtime"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
@@ -66,4 +68,18 @@ func FuzzSniff_NeverChangesItsMind(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestReader_DoesNotKeepThePeekedBeginningWhileItStreams(t *testing.T) {
+	body := "1000\r\n" + string(make([]byte, 0x1000)) + "\r\n0\r\n\r\n"
+	r := &http1.Reader{Conn: wire.Replay([]byte(body)), Length: message.Chunked}
+	beginning := weak.Make(&r.Peek(0x1000, time.Hour).Content[0])
+	if err := r.Stream(&message.Buffer{}); err != nil {
+		t.Fatal(err)
+	}
+	runtime.GC()
+	if beginning.Value() != nil {
+		t.Error("the beginning is still in memory")
+	}
+	runtime.KeepAlive(r)
 }

@@ -46,6 +46,7 @@ func (r *Reader) Peek(limit int, wait time.Duration) message.Prefix {
 // Stream is as in message.Body. An error that is not the sink's is the connection's.
 func (r *Reader) Stream(sink message.Sink) error {
 	r.sink = sink
+	r.prefix.Content = nil // a slow body would keep its beginning in memory until its end
 	var trailer []message.Field
 	var err error
 	switch r.Length {

@@ -18,6 +18,9 @@ import (
 // BufferSize is the most that one read returns, unless a caller lets unread data accumulate.
 const BufferSize = 32 << 10
 
+// framingRoom keeps a buffer from doubling again for the chunk framing around the first 64 KiB of a body.
+const framingRoom = 8 << 10
+
 var buffers = sync.Pool{New: func() any { return new([BufferSize]byte) }}
 
 // Conn is a buffered connection. One goroutine may read while another writes. Any goroutine may close it or set deadlines.
@@ -113,7 +116,7 @@ func (c *Conn) space() []byte {
 	case c.start > 0:
 		c.buf, c.start = c.buf[:copy(c.buf, c.buf[c.start:])], 0
 	case len(c.buf) == cap(c.buf):
-		c.buf = append(make([]byte, 0, 2*cap(c.buf)), c.buf...)
+		c.buf = append(make([]byte, 0, 2*cap(c.buf)+framingRoom), c.buf...)
 	}
 	return c.buf[len(c.buf):cap(c.buf)]
 }
