@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/memorylimit"
 )
 
 // Embedded is a gateway inside another program.
@@ -40,6 +42,7 @@ func (e Embedded) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	o.gateway.Memory = memory.LimitsOf(memorylimit.Read())
 	o.gateway.SiteRoots = e.SiteRoots
 	o.gateway.ClientStopping = e.Hooks.ClientStopping
 	o.server.OnEvent = e.Hooks.OnEvent

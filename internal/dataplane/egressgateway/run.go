@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,7 +25,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/certfile"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/memorylimit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 )
 
@@ -44,7 +47,10 @@ func Run(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "egress-gateway:", err)
 		return 2
 	}
+	limits := memorylimit.Read()
+	o.gateway.Memory = memory.LimitsOf(limits)
 	tuneRuntime()
+	limitGarbage(limits.Lowest())
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 	stop := make(chan os.Signal, 2)
 	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT)
@@ -61,6 +67,14 @@ func Run(args []string, stdout, stderr io.Writer) int {
 func tuneRuntime() {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(max(1, runtime.GOMAXPROCS(0)/4))
+	}
+}
+
+// limitGarbage leaves a tenth of the limit for the program's code and its sockets, which Go's collector does not count. That also applies
+// to GOMEMLIMIT, which the manifests set to the container's whole limit.
+func limitGarbage(limit int) {
+	if limit > 0 {
+		debug.SetMemoryLimit(int64(limit / 10 * 9))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
@@ -16,13 +17,15 @@ import (
 type admission struct {
 	exits                           *exits.Manager
 	maxPerPrincipal, maxConnections int
+	// memory counts the clients that ask for inspection.
+	memory *fair.Quota
 
 	mu      sync.Mutex
 	clients fair.Counts
 }
 
-func newAdmission(o Options, all *exits.Manager) *admission {
-	return &admission{exits: all, maxPerPrincipal: o.MaxPerPrincipal, maxConnections: o.MaxConnections}
+func newAdmission(o Options, all *exits.Manager, connections *fair.Quota) *admission {
+	return &admission{exits: all, maxPerPrincipal: o.MaxPerPrincipal, maxConnections: o.MaxConnections, memory: connections}
 }
 
 // admit checks the credentials and the principal's limits. The client counts against those until dismiss.
@@ -44,22 +47,24 @@ func (a *admission) admit(username, password string) (*parameters, *message.Fail
 	}
 	p.Principal = login.Principal
 	p.TTL = cmp.Or(p.TTL, min(defaultTTL, login.MaxTTL))
-	if full := a.count(p.Principal); full != nil {
+	if full := a.count(p); full != nil {
 		return nil, full
 	}
 	return p, nil
 }
 
-func (a *admission) count(principal string) *message.Failure {
+func (a *admission) count(p *parameters) *message.Failure {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
-	case a.clients.Held(principal) >= a.maxPerPrincipal:
+	case a.clients.Held(p.Principal) >= a.maxPerPrincipal:
 		return failure.TooManyOfPrincipal
-	case a.exits.Shared() && !a.clients.HasRoom(principal, a.maxConnections, true):
+	case a.exits.Shared() && !a.clients.HasRoom(p.Principal, a.maxConnections, true):
 		return failure.ShareUsedUp
+	case p.inspect && !a.memory.Of(p.Principal).Take(memory.ConnectionCost):
+		return failure.NoMemoryForConnection
 	}
-	a.clients.Add(principal, 1)
+	a.clients.Add(p.Principal, 1)
 	return nil
 }
 
@@ -67,4 +72,7 @@ func (a *admission) dismiss(p *parameters) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.clients.Add(p.Principal, -1)
+	if p.inspect {
+		a.memory.Of(p.Principal).Release(memory.ConnectionCost)
+	}
 }

@@ -11,7 +11,7 @@
 //
 //  1. forwardproxy ends the client's TLS, and reads the request or stream into a message.Request. Under mirror, that carries the client's
 //     handshake.
-//  2. gateway adds who the client is, and passes it to the first pipeline.Stage.
+//  2. gateway adds who the client is, waits until memory has room for the request, and passes it to the first pipeline.Stage.
 //  3. filter and robots reject what the client may not fetch, and affinity ties a redirect or a login to its exit.
 //  4. retry begins its loop, and asks exits for a try.
 //  5. exits picks one from its view or asks the operator, and waits in pacing if the site is paced.
@@ -70,6 +70,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/filter"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pagewatch"
@@ -83,7 +84,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/issuer"
-	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 const (
@@ -91,11 +91,9 @@ const (
 	meterInterval = 100 * time.Millisecond
 	// maxRecentQueries bounds the operator's queries that wait for their response. It gets none for a further one.
 	maxRecentQueries = 64
-	// maxUploadMemory bounds the larger windows of HTTP/2 uploads, together with what is kept in case a site refuses their streams.
-	maxUploadMemory = 128 << 20
 )
 
-// Options configure a Gateway. All but TLS, SiteRoots, Destinations, Place, Clock, Log, IdleTime, ClientStopping and Network are required.
+// Options configure a Gateway. All but TLS, SiteRoots, Destinations, Memory, Place, Clock, Log, IdleTime, ClientStopping and Network are required.
 type Options struct {
 	// API is the operator's URL, Token is GATEWAY_TOKEN, and TLS applies to an https URL.
 	API, Token string
@@ -112,6 +110,8 @@ type Options struct {
 	MaxPerPrincipal, MaxSessions int
 	// MaxConnections is the limit of the server, of which each of several principals gets a share.
 	MaxConnections int
+	// Memory bounds what inspected traffic uses.
+	Memory memory.Limits
 	// Place is budget.Spending.Place.
 	Place string
 	// Clock times everything but the deadlines of sockets and of calls to the operator. It defaults to the real clock.
@@ -140,7 +140,7 @@ type Gateway struct {
 	issuer   *issuer.Issuer
 
 	admission *admission
-	uploads   *fair.Quota
+	memory    *memory.Budget
 	// filters is the first stage of the pipeline.
 	filters   *filter.Stage
 	pages     *pagewatch.Stage
@@ -170,8 +170,9 @@ func New(o Options) *Gateway {
 	g.issuer = issuer.New(issuer.Options{Clock: o.Clock, Log: o.Log, Sign: g.operator.Sign})
 	g.usage = accounting.NewUsage(g.Shared)
 	g.budgets = accounting.NewBudgets(o.Place)
+	g.memory = memory.NewBudget(o.Memory, g.Shared, o.Clock)
 	g.transport = transport.New(transport.Options{
-		SiteRoots: o.SiteRoots, ConnectTimeout: o.DialTimeout / 3, IdleTime: o.IdleTime, Unused: g.usage.AddUnused, Shared: g.Shared, Clock: o.Clock,
+		SiteRoots: o.SiteRoots, ConnectTimeout: o.DialTimeout / 3, IdleTime: o.IdleTime, Unused: g.usage.AddUnused, Backlog: g.memory.Optional, Clock: o.Clock,
 	})
 	g.pacing = pacing.New(pacing.Options{Ask: g.operator.Pace, Sites: &g.sites, Shared: g.Shared, Clock: o.Clock})
 	robotsFiles := robots.NewCache(&g.sites)
@@ -184,17 +185,16 @@ func New(o Options) *Gateway {
 	g.controls = control.NewSender(control.Options{
 		Transport: sender, Usage: g.usage, Allows: robotsFiles.Allows, Timeout: o.DialTimeout, Clock: o.Clock, Log: o.Log,
 	})
-	g.admission = newAdmission(o, g.exits)
-	g.uploads = &fair.Quota{Limit: maxUploadMemory, Shared: g.Shared}
+	g.admission = newAdmission(o, g.exits, g.memory.Connections)
 
-	runner := &tries.Runner{Transport: sender, Controls: g.controls, Bodies: responsebody.NewStore(g.Shared, o.Clock, o.Log), Clock: o.Clock, Log: o.Log}
+	runner := &tries.Runner{Transport: sender, Controls: g.controls, Bodies: responsebody.NewStore(g.memory.Optional, o.Clock, o.Log), Clock: o.Clock, Log: o.Log}
 	retries := retry.New(retry.Options{
-		Exits: g.exits, Tries: runner, Controls: g.controls, Usage: g.usage, Bodies: requestbody.NewStore(g.Shared, o.DialTimeout),
+		Exits: g.exits, Tries: runner, Controls: g.controls, Usage: g.usage, Bodies: requestbody.NewStore(g.memory.Optional, o.DialTimeout),
 		DialTimeout: o.DialTimeout, Clock: o.Clock,
 	})
 	resuming := resume.New(runner.Bodies, o.Clock, o.Log, retries)
 	polite := robots.New(robots.Options{Cache: robotsFiles, NamespacesOf: g.exits.NamespacesOf, Clock: o.Clock}, affinity.New(o.Clock, resuming))
-	g.pages = pagewatch.New(pagewatch.Options{Sites: &g.sites, Usage: g.usage, Shared: g.Shared, Clock: o.Clock, Log: o.Log}, polite)
+	g.pages = pagewatch.New(pagewatch.Options{Sites: &g.sites, Usage: g.usage, Memory: g.memory.NewCache(), Shared: g.Shared, Clock: o.Clock, Log: o.Log}, polite)
 	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal, HostsOf: g.exits.HostsOf, Sites: &g.sites, NamespacesOf: g.exits.NamespacesOf}, g.pages)
 	g.reporter = &reporter{
 		operator: g.operator, exits: g.exits, pacing: g.pacing, pages: g.pages, usage: g.usage, budgets: g.budgets, due: reportDue, clock: o.Clock,

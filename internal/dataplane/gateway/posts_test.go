@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestbody"
-	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func TestPosts_OnlyAQueryThatFitsIsRepeated(t *testing.T) {
@@ -72,7 +72,6 @@ func TestPosts_AGarbledQueryIsTheClientsFault(t *testing.T) {
 }
 
 func TestPosts_FinishedQueriesLeaveRoomForMore(t *testing.T) {
-	tier.Full(t, "it sends 64 MiB")
 	var failed atomic.Bool
 	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
 		io.Copy(io.Discard, v.Body)
@@ -81,8 +80,10 @@ func TestPosts_FinishedQueriesLeaveRoomForMore(t *testing.T) {
 		}
 	})
 	w.addExit("a")
-	client, content := w.startInspector().crawler(""), strings.Repeat("x", requestbody.MaxSize)
-	for range requestbody.MaxTotal / requestbody.MaxSize {
+	const bodies = 4
+	g := w.startInspector(withMemory(memory.Limits{Optional: bodies * requestbody.MaxSize}))
+	client, content := g.crawler(""), strings.Repeat("x", requestbody.MaxSize)
+	for range bodies {
 		client.do("QUERY", "/", strings.NewReader(content))
 	}
 	w.want("the last query", client.do("QUERY", "/last", strings.NewReader(content)).String(), "200 2")

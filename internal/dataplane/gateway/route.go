@@ -31,6 +31,8 @@ type route struct {
 	counted bool
 	// opened says that the request is a tunnel that has been opened, and so is in the usage already.
 	opened bool
+	// reserved says that the request has memory, which Close gives back.
+	reserved bool
 	// req has no message before RoundTrip.
 	req pipeline.Request
 }
@@ -59,7 +61,7 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 	r.req = r.newRequest(m)
 	record := &r.req.Record
 	record.Begin(m.Method, m.Path, r.g.o.Clock.Now())
-	resp, failed := r.g.filters.RoundTrip(ctx, &r.req)
+	resp, failed := r.send(ctx)
 	switch {
 	case failed == nil && m.IsTunnel(): // it can stay open for long
 		r.opened = true
@@ -74,6 +76,18 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 		record.Ending = failure.Ending(failed)
 	}
 	return resp, failed
+}
+
+// send passes the request to the pipeline. An inspected request waits for its memory here, so the gateway's own requests never do.
+func (r *route) send(ctx context.Context) (*message.Response, *message.Failure) {
+	req := &r.req
+	if req.Inspected {
+		r.reserved = r.g.memory.Requests.Reserve(ctx, r.client.Principal, req.Client, req.Record.Arrived.Add(r.client.Wait))
+		if !r.reserved {
+			return nil, failure.NoMemoryForRequest
+		}
+	}
+	return r.g.filters.RoundTrip(ctx, req)
 }
 
 // count adds the request to the usage. A pinned one counts only with its bytes, because it would distort the figures of the crawl that it
@@ -113,6 +127,9 @@ func (r *route) LogValues() []any {
 
 // Close implements forwardproxy.Route.
 func (r *route) Close() {
+	if r.reserved {
+		r.g.memory.Requests.Release(r.client.Principal)
+	}
 	if !r.inside || r.counted {
 		r.g.admission.dismiss(r.client)
 	}
@@ -204,14 +221,14 @@ func (r *route) Request() forwardproxy.Route { return &route{g: r.g, client: r.c
 
 // Stream implements forwardproxy.Inspection.
 func (r *route) Stream() (forwardproxy.Route, *message.Failure) {
-	if full := r.g.admission.count(r.client.Principal); full != nil {
+	if full := r.g.admission.count(r.client); full != nil {
 		return nil, full
 	}
 	return &route{g: r.g, client: r.client, inside: true, counted: true}, nil
 }
 
 // UploadMemory implements forwardproxy.Inspection.
-func (r *route) UploadMemory() fair.Account { return r.g.uploads.Of(r.client.Principal) }
+func (r *route) UploadMemory() fair.Account { return r.g.memory.Optional.Of(r.client.Principal) }
 
 // Mirrors implements forwardproxy.Inspection. A Site counts as for Exempt, and only the exits of its namespace show the handshake.
 func (r *route) Mirrors(host string) bool {

@@ -14,6 +14,8 @@ type Stats struct {
 	// Queued counts the requests that wait for their turn at a paced site. TotalWait, which only grows, is how long earlier ones have waited.
 	Queued    int
 	TotalWait time.Duration
+	// MemoryUsed is the bytes of the memory budget that are in use, and WaitingForMemory counts the requests that wait for room in it.
+	MemoryUsed, WaitingForMemory int
 	// MirrorFallbacks counts the connections to sites that have used Go's handshake instead of the client's.
 	MirrorFallbacks int64
 	// FailedCalls counts the requests to the operator that have failed, by their kind. It has every kind.
@@ -24,6 +26,8 @@ type Stats struct {
 func (g *Gateway) Stats() Stats {
 	s := Stats{Stats: g.exits.Stats(), Totals: g.usage.Totals(), FailedCalls: g.operator.FailedCalls()}
 	s.Queued, s.TotalWait = g.pacing.Stats()
+	s.MemoryUsed = g.memory.Used()
+	s.WaitingForMemory = g.memory.Requests.Waiting()
 	s.MirrorFallbacks = g.transport.MirrorFallbacks()
 	return s
 }

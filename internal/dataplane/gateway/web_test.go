@@ -183,9 +183,9 @@ func (w *web) startInspector(change ...func(*gateway.Options)) inspector {
 	return inspector{w.startGateway(append(change, func(o *gateway.Options) { o.SiteRoots = w.siteRoots })...), w}
 }
 
-func (w *web) startStoppedInspector() (inspector, *clocktesting.FakeClock) {
+func (w *web) startStoppedInspector(change ...func(*gateway.Options)) (inspector, *clocktesting.FakeClock) {
 	stopped := clocktesting.NewFakeClock(time.Now())
-	return w.startInspector(func(o *gateway.Options) { o.Clock = stopped }), stopped
+	return w.startInspector(append(change, func(o *gateway.Options) { o.Clock = stopped })...), stopped
 }
 
 // crawler is an HTTP client that neither retries nor reports.

@@ -14,7 +14,7 @@
 //     reader delays only itself.
 //   - An upload gets a window of up to 16 MiB, depending on the round trip to its client. If the site refuses a stream without processing it,
 //     the gateway sends the request again, unless it has sent more than 2 MiB of the body. It uses Go's handshake if the site demands HTTP/1.1.
-//   - A replica has 128 MiB for those windows and bodies, of which each principal gets its share. Without room, the window is 128 KiB, and the
+//   - Those windows and bodies count against the gateway's memory budget. Without room, the window is 128 KiB, and the
 //     client gets the refusal.
 //   - If a site has only HTTP/1.1, a browser's subresources use at most six connections through each exit. Control characters in the fields of a
 //     response become spaces.

@@ -41,6 +41,9 @@ func (c *Counts) Add(principal string, n int) {
 // Held returns the count of principal.
 func (c *Counts) Held(principal string) int { return c.held[principal] }
 
+// Total returns the count of all principals.
+func (c *Counts) Total() int { return c.total }
+
 // HasRoom is Share.HasRoom for principal.
 func (c *Counts) HasRoom(principal string, limit int, shared bool) bool {
 	return Share{Limit: limit, Used: c.total, Held: c.held[principal], Shared: shared}.HasRoom()

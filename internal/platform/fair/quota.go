@@ -7,6 +7,8 @@ type Quota struct {
 	Limit int
 	// Shared reports whether there are several principals.
 	Shared func() bool
+	// Allows, unless it is nil, is a further condition for taking n. It may call Used.
+	Allows func(principal string, n int) bool
 
 	mu    sync.Mutex
 	taken Counts
@@ -21,33 +23,36 @@ type Account struct {
 // Of returns the account of principal.
 func (q *Quota) Of(principal string) Account { return Account{q, principal} }
 
-// Take takes n, and reports false if there is no room for all of it.
-func (a Account) Take(n int) bool {
-	a.quota.mu.Lock()
-	defer a.quota.mu.Unlock()
-	return a.takeLocked(n)
-}
-
-// TakeUpTo is Take for a user that can do with less than n, and returns what it has taken. That is at most a quarter of what is free, so
-// that later users get something too.
-func (a Account) TakeUpTo(n int) int {
-	q := a.quota
+// Used returns what all principals have taken.
+func (q *Quota) Used() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	n = min(n, (q.Limit-q.taken.total)/4)
-	if !a.takeLocked(n) {
-		return 0
-	}
-	return n
+	return q.taken.total
 }
 
-func (a Account) takeLocked(n int) bool {
+// Take takes n, and reports false if there is no room for all of it.
+func (a Account) Take(n int) bool {
 	q := a.quota
+	if q.Allows != nil && !q.Allows(a.principal, n) {
+		return false
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	fits := q.taken.HasRoom(a.principal, q.Limit-n+1, q.Shared())
 	if fits {
 		q.taken.Add(a.principal, n)
 	}
 	return fits
+}
+
+// TakeUpTo is Take for a user that can do with less than n, and returns what it has taken. That is at most a quarter of what is free, so
+// that later users get something too.
+func (a Account) TakeUpTo(n int) int {
+	n = min(n, (a.quota.Limit-a.quota.Used())/4)
+	if !a.Take(n) {
+		return 0
+	}
+	return n
 }
 
 // Release gives back n.

@@ -39,6 +39,12 @@ var (
 	NoIntermediate     = retryLater("not_ready", issuer.ErrNoIntermediate.Error())
 )
 
+// The responses to an inspected client for which the gateway has no memory.
+var (
+	NoMemoryForConnection = retryLater("overloaded", "the gateway has no memory for another inspected connection of this principal; raise its memory limit, or use fewer connections")
+	NoMemoryForRequest    = retryLater("overloaded", "the gateway has had no memory for this request within its wait; raise its memory limit, or send fewer requests at once")
+)
+
 // InvalidParameter says what is wrong with a key of the user name.
 func InvalidParameter(key, problem string) *message.Failure {
 	return of(http.StatusBadRequest, "invalid_parameter", key+" in the user name "+problem)

@@ -106,7 +106,7 @@ func (s *Stage) findingLocked(k key, now time.Time) (f gatewayapi.Finding, found
 		return f, false
 	}
 	h.setSpec(s.o.Sites.Index().Find(k.namespace, k.host).Spec)
-	if h.unknown != nil && now.Sub(h.unknown.last) > memory {
+	if h.unknown != nil && now.Sub(h.unknown.last) > retention {
 		h.unknown = nil
 		h.groups = nil // the next warning counts from its own beginning
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
@@ -28,14 +29,16 @@ import (
 const (
 	// maxGroups bounds the hosts and groups of one principal together, and maxSampleBytes its samples.
 	maxGroups, maxSampleBytes = 8 << 10, 4 << 20
-	// memory is how long a host, a sample and a finding are kept after their last response.
-	memory = time.Hour
+	// retention is how long a host, a sample and a finding are kept after their last response.
+	retention = time.Hour
 )
 
 // Options configure a Stage. All are required.
 type Options struct {
 	Sites *site.Holder
 	Usage *accounting.Usage
+	// Memory bounds the samples of all principals.
+	Memory *memory.Cache
 	// Shared reports whether the gateway serves more than one principal.
 	Shared func() bool
 	Clock  clock.WithDelayedExecution
@@ -139,6 +142,9 @@ func (s *Stage) keep(h *host, g *group, taken *sample) {
 	defer s.mu.Unlock()
 	s.samples.Put(h.principal, g, taken, taken.size())
 	s.samples.Trim(h.principal, maxSampleBytes)
+	for !s.o.Memory.Resize(s.samples.Size()) {
+		s.samples.Delete(s.samples.Oldest(s.samples.Largest(h.principal)))
+	}
 }
 
 // compare takes a page of g that has been read, and returns the check that it calls for, or nil.
@@ -180,15 +186,16 @@ func (s *Stage) Sweep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for k, h := range s.hosts.All() {
-		if now.Sub(h.seen) > memory {
+		if now.Sub(h.seen) > retention {
 			s.hosts.Delete(k)
 		}
 	}
 	for g := range s.samples.All() {
-		if now.Sub(g.sampled) > memory {
+		if now.Sub(g.sampled) > retention {
 			s.samples.Delete(g)
 		}
 	}
+	s.o.Memory.Resize(s.samples.Size())
 }
 
 // closeHook delays a check until the response has given its exit back, which may allow only one connection.

@@ -10,22 +10,18 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// MaxSize bounds one body, and MaxTotal all of one gateway.
-const (
-	MaxSize  = 1 << 20
-	MaxTotal = 64 << 20
-)
+// MaxSize bounds one body.
+const MaxSize = 1 << 20
 
 // Store is safe for concurrent use.
 type Store struct {
-	memory  fair.Quota
+	memory  *fair.Quota
 	timeout time.Duration
 }
 
-// NewStore returns a Store that waits for one body until timeout. shared reports whether there are several principals, of which each gets
-// its share of MaxTotal.
-func NewStore(shared func() bool, timeout time.Duration) *Store {
-	return &Store{memory: fair.Quota{Limit: MaxTotal, Shared: shared}, timeout: timeout}
+// NewStore returns a Store that waits for one body until timeout, and keeps bodies only while memory has room.
+func NewStore(memory *fair.Quota, timeout time.Duration) *Store {
+	return &Store{memory: memory, timeout: timeout}
 }
 
 // Buffer replaces the body of req by a message.Buffer, unless it is too large, too slow or finds no room. It returns the bytes that must be

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 // arriving is a body that is not in memory yet.
@@ -27,13 +28,14 @@ func fill(t *testing.T, s *Store, principal string) (total int) {
 }
 
 func TestStore_HasATotalOfWhichOnePrincipalCannotTakeAll(t *testing.T) {
-	s := NewStore(func() bool { return true }, 0)
+	const total = 64 << 20
+	s := NewStore(&fair.Quota{Limit: total, Shared: func() bool { return true }}, 0)
 	first, second := fill(t, s, "first"), fill(t, s, "second")
-	if first < MaxTotal/2 || second < MaxTotal/8 || first+second > MaxTotal {
-		t.Errorf("the principals hold %d and %d of %d bytes", first, second, MaxTotal)
+	if first < total/2 || second < total/8 || first+second > total {
+		t.Errorf("the principals hold %d and %d of %d bytes", first, second, total)
 	}
 	s.Release("first", first)
-	if again := fill(t, s, "second"); again < MaxTotal/2 {
+	if again := fill(t, s, "second"); again < total/2 {
 		t.Errorf("only %d bytes were free again", again)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 // blockwise is a body of so many blocks, which it flushes one by one.
@@ -31,8 +32,7 @@ func (b *blockwise) Stream(sink message.Sink) error {
 }
 
 func TestHold_PassesBodiesOnWholeWhileTheMemoryIsUsedUp(t *testing.T) {
-	s := NewStore(func() bool { return false }, clock.RealClock{}, logr.Discard())
-	s.memory.Limit = 10 * blockSize
+	s := NewStore(&fair.Quota{Limit: 10 * blockSize, Shared: func() bool { return false }}, clock.RealClock{}, logr.Discard())
 	hold := func() (_ *Held, blocks int64) {
 		h := s.Hold(Source{Response: &message.Response{Body: &blockwise{blocks: 8}}, Client: message.NoClient{}, Interrupt: func() {}})
 		<-h.Over()

@@ -15,8 +15,6 @@ import (
 const (
 	// MaxSize bounds what is held of one body.
 	MaxSize = 2 << 20
-	// MaxTotal bounds all held bodies of one gateway.
-	MaxTotal = 64 << 20
 	// LongestHold counts from the beginning of a try. Many clients wait only ten seconds for a byte.
 	LongestHold = 8 * time.Second
 	// timeoutMemory is for how long a client that has left shortens the holds of its principal.
@@ -25,7 +23,7 @@ const (
 
 // Store is safe for concurrent use.
 type Store struct {
-	memory fair.Quota
+	memory *fair.Quota
 	clock  clock.PassiveClock
 	log    logr.Logger
 
@@ -38,9 +36,9 @@ type shortHold struct {
 	until time.Time
 }
 
-// NewStore returns an empty Store. shared reports whether there are several principals, of which each gets its share of MaxTotal.
-func NewStore(shared func() bool, c clock.PassiveClock, log logr.Logger) *Store {
-	return &Store{memory: fair.Quota{Limit: MaxTotal, Shared: shared}, clock: c, log: log, shortened: map[string]shortHold{}}
+// NewStore returns an empty Store, which holds bodies only while memory has room.
+func NewStore(memory *fair.Quota, c clock.PassiveClock, log logr.Logger) *Store {
+	return &Store{memory: memory, clock: c, log: log, shortened: map[string]shortHold{}}
 }
 
 // HoldTime returns how long after the beginning of its try a body of principal is passed on although it is still arriving.

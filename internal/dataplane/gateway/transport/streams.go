@@ -14,9 +14,6 @@ import (
 // or that exceed a limit which was not known yet. Neither can happen the last time, when the request has a connection to itself.
 const maxRefusedStreams = 4
 
-// maxBacklog bounds what all HTTP/2 responses hold for slow clients, so that the other streams of those can go on.
-const maxBacklog = 128 << 20
-
 // afterLastRefusal returns what the refusals of a request mean. A site that objects to the client's frames would do so through any exit.
 func afterLastRefusal(err error) error {
 	if errors.Is(err, http2.ErrProtocol) {
@@ -55,7 +52,7 @@ func (t *Transport) acquireShared(ctx context.Context, req *message.Request, a *
 func (t *Transport) multiplex(socket *wire.Conn, req *message.Request, a *Attempt) (connection, error) {
 	charge := a.User.Account()
 	c := &sharedConn{Client: http2.NewClient(socket, http2.ClientOptions{
-		Mirror: a.mirror, Memory: t.backlog.Of(a.Owner.Principal), Workers: &t.workers,
+		Mirror: a.mirror, Memory: t.o.Backlog.Of(a.Owner.Principal), Workers: &t.workers,
 		Unclaimed: func() { charge(socket.TakeTraffic()) },
 	})}
 	call := c.Reserve()

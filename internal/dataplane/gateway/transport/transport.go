@@ -46,9 +46,9 @@ type Options struct {
 	IdleTime time.Duration
 	// Unused is told of the bytes of spare connections that have carried no request. It must not block.
 	Unused func(up, down int64)
-	// Shared reports whether there are several principals.
-	Shared func() bool
-	Clock  clock.WithDelayedExecution
+	// Backlog bounds what HTTP/2 responses hold for slow clients, so that the other streams of those clients can go on.
+	Backlog *fair.Quota
+	Clock   clock.WithDelayedExecution
 }
 
 // Sender sends requests. It is what the callers of a Transport need, so that they can also be run against a simulated site.
@@ -65,7 +65,6 @@ type Transport struct {
 	idle      *idleConnections
 	spares    *spares
 	shared    *sharedConnections
-	backlog   *fair.Quota
 	browsers  *browserLimits
 	workers   http2.Workers
 	room      *room
@@ -80,7 +79,6 @@ func New(o Options) *Transport {
 	t.fallbacks = newFallbacks(o.Clock)
 	t.dialer.Policy = func(a netip.Addr) error { return (*t.external.Load())(a) }
 	t.shared = newSharedConnections(t.idle)
-	t.backlog = &fair.Quota{Limit: maxBacklog, Shared: o.Shared}
 	t.browsers = &browserLimits{byKey: map[browserKey]*browserLimit{}}
 	t.spares = newSpares(o, &t.dialer)
 	t.room = newRoom(t.idle, t.spares)

@@ -1,0 +1,54 @@
+// Package memory divides the memory of a gateway among its inspected traffic. One Budget has three uses:
+//
+//   - Connections: each inspected client connection, and each HTTP/2 stream.
+//   - Requests (requests.go): the buffers of a running request, including the first 64 KiB of its response.
+//   - Optional data, without which a request still works: held responses, request bodies that are kept for another try, the larger windows
+//     of HTTP/2, and the samples of pages (cache.go).
+//
+// As the Budget fills, optional data is refused first. New requests wait only once it is full. A request that runs never waits for
+// memory, and the gateway's own requests for it need none, so nothing can deadlock. Each principal gets its share of each use.
+//
+// The costs of a connection and of a request are estimates. The rows inspected_slow and http2_slow of hack/bench/gateway check them.
+package memory
+
+import (
+	"cmp"
+	"math"
+
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+)
+
+const (
+	// ConnectionCost covers the TLS state and the goroutine of a connection that is idle, or whose request waits for memory.
+	ConnectionCost = 24 << 10
+	// RequestCost covers the connection to the site, the beginning of the body that the rules read, and the buffers that pass the body on.
+	RequestCost = 160 << 10
+	// unlimited is a total that is never reached, and whose shares do not overflow.
+	unlimited = math.MaxInt / 4
+)
+
+// Budget is safe for concurrent use.
+type Budget struct {
+	// Connections may take three quarters of the total, so that idle ones always leave room for requests.
+	Connections *fair.Quota
+	Requests    *Requests
+	// Optional refuses a principal whose requests have less than an eighth of the total left.
+	Optional *fair.Quota
+}
+
+// NewBudget returns an unused Budget. shared reports whether there are several principals.
+func NewBudget(limits Limits, shared func() bool, c clock.Clock) *Budget {
+	total := cmp.Or(limits.Total, unlimited)
+	b := &Budget{
+		Connections: &fair.Quota{Limit: total / 4 * 3, Shared: shared},
+		Optional:    &fair.Quota{Limit: cmp.Or(limits.Optional, defaultOptional), Shared: shared},
+	}
+	b.Requests = newRequests(func() int { return total - b.Connections.Used() - b.Optional.Used() }, shared, c)
+	b.Optional.Allows = func(principal string, n int) bool { return b.Requests.hasRoom(principal, n+total/8) }
+	return b
+}
+
+// Used returns the bytes of all uses.
+func (b *Budget) Used() int { return b.Connections.Used() + b.Requests.used() + b.Optional.Used() }

@@ -1,0 +1,27 @@
+package memory
+
+import (
+	"cmp"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/memorylimit"
+)
+
+// defaultOptional is the room for optional data of a process without a limit.
+const defaultOptional = 64 << 20
+
+// Limits are the sizes of a Budget in bytes. The zero value is for a process without a memory limit.
+type Limits struct {
+	// Total bounds all uses together, and Optional the optional data among them.
+	Total, Optional int
+}
+
+// LimitsOf gives the Budget half of the memory of a process. The rest is for garbage, for the view of the fleet, and for connections that
+// are not inspected or that wait for reuse. Only GOMEMLIMIT raises the room for optional data above its default, because the process
+// may share a large cgroup with its crawler.
+func LimitsOf(process memorylimit.Limits) Limits {
+	limit := process.Lowest()
+	if process.Go == 0 {
+		return Limits{Total: limit / 2, Optional: min(cmp.Or(limit/8, defaultOptional), defaultOptional)}
+	}
+	return Limits{Total: limit / 2, Optional: limit / 8}
+}

@@ -1,0 +1,151 @@
+package memory
+
+import (
+	"container/list"
+	"context"
+	"sync"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+)
+
+// Requests admits requests while there is memory for them, and queues the others. It is safe for concurrent use.
+type Requests struct {
+	// limit returns what the other uses of the Budget leave.
+	limit  func() int
+	shared func() bool
+	clock  clock.Clock
+
+	mu       sync.Mutex
+	reserved fair.Counts
+	// queues has the waiters of each principal, the oldest first. No queue is empty.
+	queues map[string]*list.List
+}
+
+func newRequests(limit func() int, shared func() bool, c clock.Clock) *Requests {
+	return &Requests{limit: limit, shared: shared, clock: c, queues: map[string]*list.List{}}
+}
+
+// Client is the sender of a request.
+type Client interface {
+	// Left reports without blocking whether the client has given up.
+	Left() bool
+}
+
+// Reserve blocks until a request of principal has its memory, which must then be given back with Release. It reports false if the deadline
+// passes, the client leaves or ctx ends before that.
+func (r *Requests) Reserve(ctx context.Context, principal string, client Client, deadline time.Time) bool {
+	w := r.reserveOrQueue(principal)
+	if w == nil {
+		return true
+	}
+	for waits := true; waits; {
+		waits = timing.Wait(ctx, r.clock, w.woken, deadline) && !client.Left()
+		if r.isAdmitted(w, waits) {
+			return true
+		}
+	}
+	return false
+}
+
+// waiter is a queued request. The mutex of Requests guards it.
+type waiter struct {
+	principal string
+	element   *list.Element
+	admitted  bool
+	woken     timing.Signal
+}
+
+// reserveOrQueue returns nil if the request need not wait. Earlier requests get any room first.
+func (r *Requests) reserveOrQueue(principal string) *waiter {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.admitWaitersLocked()
+	if r.reserveLocked(principal) {
+		return nil
+	}
+	if r.queues[principal] == nil {
+		r.queues[principal] = list.New()
+	}
+	w := &waiter{principal: principal, woken: timing.NewSignal()}
+	w.element = r.queues[principal].PushBack(w)
+	return w
+}
+
+// isAdmitted takes w out of its queue unless it waits on. It looks for room itself, because the other uses of the Budget wake no request.
+func (r *Requests) isAdmitted(w *waiter, waits bool) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if waits {
+		r.admitWaitersLocked()
+	} else if !w.admitted {
+		r.removeLocked(w)
+	}
+	return w.admitted
+}
+
+// Release ends a request for which Reserve has reported true.
+func (r *Requests) Release(principal string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.reserved.Add(principal, -RequestCost)
+	r.admitWaitersLocked()
+}
+
+func (r *Requests) admitWaitersLocked() {
+	for principal, queue := range r.queues {
+		for queue.Len() > 0 && r.reserveLocked(principal) {
+			w, _ := queue.Front().Value.(*waiter)
+			r.removeLocked(w)
+			w.admitted = true
+			w.woken.Send()
+		}
+	}
+}
+
+func (r *Requests) removeLocked(w *waiter) {
+	queue := r.queues[w.principal]
+	queue.Remove(w.element)
+	if queue.Len() == 0 {
+		delete(r.queues, w.principal)
+	}
+}
+
+// reserveLocked always admits the only request of a principal, because the requests of others can last for hours.
+func (r *Requests) reserveLocked(principal string) bool {
+	if r.reserved.Held(principal) > 0 && !r.hasRoomLocked(principal, RequestCost) {
+		return false
+	}
+	r.reserved.Add(principal, RequestCost)
+	return true
+}
+
+// hasRoom reports whether the requests of principal could take n more bytes.
+func (r *Requests) hasRoom(principal string, n int) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.hasRoomLocked(principal, n)
+}
+
+func (r *Requests) hasRoomLocked(principal string, n int) bool {
+	return r.reserved.HasRoom(principal, r.limit()-n+1, r.shared())
+}
+
+func (r *Requests) used() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.reserved.Total()
+}
+
+// Waiting counts the queued requests.
+func (r *Requests) Waiting() (n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, queue := range r.queues {
+		n += queue.Len()
+	}
+	return n
+}
