@@ -23,6 +23,7 @@ func inspectedRows() []row {
 			harness.AtMost("gateway_idle_inspected_kib", 64, "resident memory per idle inspected connection"),
 			harness.Unbounded("squid_idle_inspected_kib", "the same for Squid"),
 		}},
+		slowRow("inspected_slow", step.visitUnmirrored),
 	}
 }
 

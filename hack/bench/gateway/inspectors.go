@@ -36,7 +36,7 @@ func (s step) launchInspector(ctx context.Context, name, path string, args func(
 		return nil, err
 	}
 	c := client{site: s.tlsSite, siteCertificate: s.siteCertificate, authorization: harness.ProxyAuthorization("default,inspect", s.password)}
-	p, err := launchFor(ctx, s.sandbox, c, path, args)
+	p, err := launchFor(ctx, s.sandbox, c, path, args, s.env...)
 	if err != nil {
 		return nil, err
 	}

@@ -50,6 +50,8 @@ type step struct {
 	*world
 	sandbox *harness.Sandbox
 	f       harness.Figures
+	// env has further variables for the inspecting programs.
+	env []string
 }
 
 func run(ctx context.Context, s *harness.Sandbox) error {
@@ -65,7 +67,7 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 	var wanted []harness.Figure
 	for _, r := range rows {
 		for _, measure := range r.steps {
-			if err := harness.InSandbox(func(s *harness.Sandbox) error { return measure(step{w, s, f}, ctx) }); err != nil {
+			if err := harness.InSandbox(func(s *harness.Sandbox) error { return measure(step{world: w, sandbox: s, f: f}, ctx) }); err != nil {
 				return err
 			}
 		}

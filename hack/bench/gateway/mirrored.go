@@ -19,6 +19,7 @@ func mirroredRows() []row {
 		cpuRow("mirrored_handshake", newSiteConnections),
 		{"http2_idle", steps{step.idleHTTP2}, []harness.Figure{harness.AtMost("gateway_idle_http2_kib", 64, "resident memory per idle HTTP/2 connection")}},
 		{"http2_download", steps{step.slowDownload}, []harness.Figure{harness.AtMost("gateway_http2_download_peak_mib", 64, "peak memory with 200 MB for a slow client")}},
+		slowRow("http2_slow", step.visitMirrored),
 		transferRow("distant_download", "time for 50 MiB through a proxy that is 150 ms away", step.distantDownload),
 		transferRow("distant_upload", "time for 10 MiB from a client that is 150 ms away", step.distantUpload),
 	}

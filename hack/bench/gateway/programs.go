@@ -24,7 +24,7 @@ func (w *world) launch(ctx context.Context, s *harness.Sandbox, path string, arg
 	return launchFor(ctx, s, client{site: w.site, authorization: harness.ProxyAuthorization("default", w.password)}, path, args)
 }
 
-func launchFor(ctx context.Context, s *harness.Sandbox, c client, path string, args func(address string) ([]string, error)) (*program, error) {
+func launchFor(ctx context.Context, s *harness.Sandbox, c client, path string, args func(address string) ([]string, error), env ...string) (*program, error) {
 	address, err := s.Address()
 	if err != nil {
 		return nil, err
@@ -35,7 +35,7 @@ func launchFor(ctx context.Context, s *harness.Sandbox, c client, path string, a
 	}
 	c.proxy = address
 	p := &program{client: c}
-	if p.Program, err = s.Launch(ctx, path, []string{"GATEWAY_TOKEN=" + gatewayToken}, all...); err != nil {
+	if p.Program, err = s.Launch(ctx, path, append(env, "GATEWAY_TOKEN="+gatewayToken), all...); err != nil {
 		return nil, err
 	}
 	p.Name = strings.TrimPrefix(p.Name, "egress-")

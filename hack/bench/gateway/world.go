@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/netip"
@@ -42,10 +43,11 @@ type world struct {
 	inspectionCA []byte
 	// copiedHellos counts the site's handshakes with the hello of a visitor, and otherHellos the rest.
 	copiedHellos, otherHellos *atomic.Int64
+	slow                      *slowSite
 }
 
 func newWorld(ctx context.Context, s *harness.Sandbox) (*world, error) {
-	w := &world{Sandbox: s, copiedHellos: new(atomic.Int64), otherHellos: new(atomic.Int64)}
+	w := &world{Sandbox: s, copiedHellos: new(atomic.Int64), otherHellos: new(atomic.Int64), slow: &slowSite{}}
 	if err := w.Build(ctx, "./cmd/egress-proxy", "./cmd/egress-gateway"); err != nil {
 		return w, err
 	}
@@ -97,10 +99,10 @@ func (w *world) startSite() error {
 	if err := errors.Join(err, secureErr); err != nil {
 		return err
 	}
-	block := make([]byte, 1<<20)
+	block, slow := make([]byte, 1<<20), w.slow
 	// Like nginx, the site lets a client upload at any speed.
 	windows := &http.HTTP2Config{MaxReceiveBufferPerStream: 16 << 20, MaxReceiveBufferPerConnection: 16 << 20}
-	s := &http.Server{HTTP2: windows, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := &http.Server{HTTP2: windows, ErrorLog: log.New(io.Discard, "", 0), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, err := io.Copy(io.Discard, r.Body); err != nil {
 			panic(http.ErrAbortHandler)
 		}
@@ -112,6 +114,10 @@ func (w *world) startSite() error {
 			w.Header().Set("Connection", "close")
 		}
 		n, _ := strconv.Atoi(r.URL.Path[1:])
+		if strings.Contains(r.URL.RawQuery, slowOption) {
+			slow.send(w, r, block[:n])
+			return
+		}
 		w.Header().Set("Content-Length", strconv.Itoa(n))
 		for ; n > 0; n -= len(block) {
 			if _, err := w.Write(block[:min(n, len(block))]); err != nil {
