@@ -1,0 +1,123 @@
+package audit
+
+import (
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+const robotsPath = "/robots.txt"
+
+// Terms say what the user has stated, and what the auditor cannot see for itself.
+type Terms struct {
+	// Host is the one that the following four fields apply to. Each of them is zero unless it is stated.
+	Host        string
+	ControlPath string
+	MaxTries    int
+	// Total and PerExit are the least times between two requests. CrawlDelay is like Total, but does not apply to robots.txt.
+	Total, PerExit, CrawlDelay time.Duration
+	// Secrets are the texts that are credentials, in whatever field or URL they stand.
+	Secrets []string
+	// FlawlessProxies says that the proxies neither fail nor delay.
+	FlawlessProxies bool
+	// Slack is how long a request or the end of a connection can be on its way from the gateway to the site. It is 0 in simulated time.
+	Slack time.Duration
+}
+
+// crawl is a Log in which each visit is either a try of a client's request or the gateway's own.
+type crawl struct {
+	Terms
+	requests []*Request
+	// visits has all of them, and own those that no client has asked for. Both are in the order in which they were sent.
+	visits, own []*Visit
+	// byURL has the requests in the order in which they were made.
+	byURL map[location][]*Request
+}
+
+type location struct{ host, url string }
+
+func newCrawl(l *Log, terms Terms) *crawl {
+	c := &crawl{Terms: terms, requests: l.requests, visits: slices.Clone(l.visits), byURL: map[location][]*Request{}}
+	slices.SortStableFunc(c.visits, func(a, b *Visit) int { return a.Sent.Compare(b.Sent) })
+	for _, r := range c.requests {
+		r.tries = nil
+		at := location{r.Host, r.URL}
+		c.byURL[at] = append(c.byURL[at], r)
+	}
+	for _, v := range c.visits {
+		if r := numbered(c.requests, v.Header.Get(RequestField)); r != nil && c.isTry(v, r) {
+			r.tries = append(r.tries, v)
+		} else {
+			c.own = append(c.own, v)
+		}
+	}
+	return c
+}
+
+// isTry reports whether v was made for r. The gateway's own requests copy the fields of a client's, so the number of r does not prove that.
+func (c *crawl) isTry(v *Visit, r *Request) bool {
+	isSame := v.Method == r.Method && v.Host == r.Host && v.URL == r.URL && c.isPersonal(&v.Message) == c.isPersonal(&r.Message)
+	switch {
+	case !isSame:
+		return false
+	case r.answered.IsZero(), v == r.answer, v.Sent.Before(r.answered), isResume(v):
+		return true
+	}
+	// A try that has lost can arrive after the response, and one whose client has left can go on.
+	return r.status == 0 || c.isPersonal(&v.Message) && v.Sent.Sub(r.answered) < c.Slack
+}
+
+func isResume(v *Visit) bool { return v.Header.Get("If-Range") != "" }
+
+// isPersonal reports whether m has cookies or credentials.
+func (c *crawl) isPersonal(m *Message) bool {
+	return m.Header.Get("Cookie") != "" || c.hasCredentials(m)
+}
+
+func (c *crawl) hasCredentials(m *Message) bool {
+	if m.Header.Get("Authorization") != "" || c.hasSecret(m.URL) {
+		return true
+	}
+	for name, values := range m.Header {
+		if name != "Cookie" && slices.ContainsFunc(values, c.hasSecret) {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *crawl) hasSecret(text string) bool {
+	return slices.ContainsFunc(c.Secrets, func(secret string) bool { return strings.Contains(text, secret) })
+}
+
+// repeats reports whether the principal of r had got its URL in the minute before it asked.
+func (c *crawl) repeats(r *Request) bool {
+	return slices.ContainsFunc(c.byURL[location{r.Host, r.URL}], func(earlier *Request) bool {
+		age := r.asked.Sub(earlier.answered)
+		isSame := earlier != r && earlier.Principal == r.Principal && earlier.Method == r.Method
+		return isSame && earlier.wasServed() && age > 0 && age < time.Minute-c.Slack
+	})
+}
+
+func (r *Request) wasServed() bool { return r.status/100 == 2 && r.answer != nil && !r.answer.rejected }
+
+// randomPart matches a UUID, and the hexadecimal tokens that the worlds and the benchmarks use.
+var randomPart = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{32}`)
+
+func isRandom(url string) bool { return randomPart.MatchString(url) }
+
+// cacheBuster matches the parameter that a control request adds to a URL.
+var cacheBuster = regexp.MustCompile(`[?&]_=[0-9a-z]+$`)
+
+func withoutCacheBuster(url string) string { return cacheBuster.ReplaceAllString(url, "") }
+
+func isStaticFile(h http.Header) bool {
+	return slices.Contains([]string{"style", "script", "image", "font"}, h.Get("Sec-Fetch-Dest"))
+}
+
+// overlaps reports whether v was still at the site when later arrived.
+func (c *crawl) overlaps(v, later *Visit) bool {
+	return !later.arrived.Before(v.arrived) && (v.left.IsZero() || v.left.Sub(later.arrived) > c.Slack)
+}

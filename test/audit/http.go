@@ -1,0 +1,78 @@
+package audit
+
+import (
+	"cmp"
+	"net"
+	"net/http"
+	"slices"
+)
+
+// Client returns a transport that records the requests which it passes to next. session is empty for a client without one.
+func (l *Log) Client(next http.RoundTripper, principal, session string) http.RoundTripper {
+	return &client{log: l, next: next, principal: principal, session: session}
+}
+
+type client struct {
+	log                *Log
+	next               http.RoundTripper
+	principal, session string
+}
+
+// RoundTrip implements http.RoundTripper.
+func (c *client) RoundTrip(req *http.Request) (*http.Response, error) {
+	number := c.log.Ask(Request{Message: messageOf(req), Principal: c.principal, Session: c.session})
+	req = req.Clone(req.Context())
+	req.Header.Set(RequestField, number)
+	resp, err := c.next.RoundTrip(req)
+	if err != nil {
+		c.log.Answer(number, 0, "")
+		return nil, err
+	}
+	c.log.Answer(number, resp.StatusCode, resp.Header.Get(VisitField))
+	return resp, nil
+}
+
+// Site returns a handler that records the requests which it passes to next. exitOf returns Visit.Exit.
+func (l *Log) Site(next http.Handler, exitOf func(*http.Request) string) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		number := l.Arrive(Visit{Message: messageOf(req), Exit: exitOf(req)})
+		w.Header().Set(VisitField, number)
+		watched := &statusWriter{ResponseWriter: w}
+		defer func() { l.Leave(number, isRejection(watched.status)) }()
+		next.ServeHTTP(watched, req)
+	})
+}
+
+// isRejection takes the status 0 for a request that has got no response.
+func isRejection(status int) bool {
+	return status >= http.StatusInternalServerError || slices.Contains([]int{0, http.StatusForbidden, http.StatusTooManyRequests}, status)
+}
+
+func messageOf(req *http.Request) Message {
+	host := cmp.Or(req.Host, req.URL.Host)
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		host = name
+	}
+	return Message{Method: req.Method, Host: host, URL: req.URL.RequestURI(), Header: req.Header.Clone()}
+}
+
+// statusWriter notes the status of a response.
+type statusWriter struct {
+	http.ResponseWriter
+	status int
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (w *statusWriter) WriteHeader(status int) {
+	w.status = status
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// Write implements http.ResponseWriter.
+func (w *statusWriter) Write(content []byte) (int, error) {
+	w.status = cmp.Or(w.status, http.StatusOK)
+	return w.ResponseWriter.Write(content)
+}
+
+// Unwrap is for http.ResponseController.
+func (w *statusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }

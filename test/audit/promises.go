@@ -1,0 +1,324 @@
+package audit
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Counts are the requests that the gateways say they have sent, by the label reason of egress_gateway_sent_requests_total.
+type Counts map[string]int64
+
+// Breach is a promise that was not kept.
+type Breach struct {
+	// Rule is as in docs/reference/guarantees.md.
+	Rule string
+	// Times counts the cases, and Example describes the first.
+	Times   int
+	Example string
+}
+
+// Error implements error.
+func (b *Breach) Error() string {
+	return fmt.Sprintf("%s is broken (cases: %d): %s", b.Rule, b.Times, b.Example)
+}
+
+// report notes one case of a breach.
+type report func(format string, values ...any)
+
+// Check returns a Breach for each promise that the crawl has broken, or nil. counts must have been read after the last visit.
+func (l *Log) Check(terms Terms, counts Counts) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := newCrawl(l, terms)
+	var breaches []error
+	check := func(rule string, parts ...func(report)) {
+		b := &Breach{Rule: rule}
+		for _, part := range parts {
+			part(b.add)
+		}
+		if b.Times > 0 {
+			breaches = append(breaches, b)
+		}
+	}
+	check("R55", c.healthySitesGetLittleElse)
+	check("R56", c.ownRequestsAreNobodys)
+	check("R57", c.triesOverlapOnlyIfHarmless, c.errorsBeatNoRunningTry)
+	check("R58", c.ratesBind, c.maxTriesBinds)
+	check("R59", func(breach report) { c.visitsAreCounted(counts, breach) })
+	return errors.Join(breaches...)
+}
+
+func (b *Breach) add(format string, values ...any) {
+	if b.Times == 0 {
+		b.Example = fmt.Sprintf(format, values...)
+	}
+	b.Times++
+}
+
+// prompt is the time within which a site must respond to count as healthy.
+const prompt = 1500 * time.Millisecond
+
+func (c *crawl) healthySitesGetLittleElse(breach report) {
+	if !c.FlawlessProxies {
+		return
+	}
+	troubled := c.troubledHosts()
+	type account struct{ host, principal string }
+	asked, own := map[account]int{}, map[account]int{}
+	for _, r := range c.requests {
+		asked[account{r.Host, r.Principal}]++
+		if !troubled[r.Host] && len(r.tries) > 1 {
+			breach("%s%s has reached a healthy site %d times", r.Host, r.URL, len(r.tries))
+		}
+	}
+	for _, v := range c.own {
+		if !troubled[v.Host] && v.URL != robotsPath {
+			own[account{v.Host, c.principalOf(v)}]++
+		}
+	}
+	for a, n := range own {
+		if n > 10+asked[a]/20 {
+			breach("%s is healthy, and has got %d requests of the gateway's own beside %d of the clients", a.host, n, asked[a])
+		}
+	}
+}
+
+// principalOf returns the principal whose fields the gateway has copied into v.
+func (c *crawl) principalOf(v *Visit) string {
+	if cause := numbered(c.requests, v.Header.Get(RequestField)); cause != nil {
+		return cause.Principal
+	}
+	return ""
+}
+
+// troubledHosts returns those that have rejected a request, or have been slow. On a busy machine, only the client may see the delay.
+func (c *crawl) troubledHosts() map[string]bool {
+	troubled := map[string]bool{}
+	for _, v := range c.visits {
+		troubled[v.Host] = troubled[v.Host] || v.rejected || v.left.Sub(v.Sent) > prompt
+	}
+	for _, r := range c.requests {
+		if len(r.tries) > 0 && r.answered.Sub(r.tries[0].Sent) > prompt {
+			troubled[r.Host] = true
+		}
+	}
+	return troubled
+}
+
+func (c *crawl) ownRequestsAreNobodys(breach report) {
+	for _, v := range c.own {
+		if problem := c.problemOfOwn(v); problem != "" {
+			breach("the gateway's own request for %s%s through %s %s", v.Host, v.URL, v.Exit, problem)
+		}
+	}
+}
+
+// problemOfOwn says why the gateway must not have sent v on its own. It is empty if there is no reason.
+func (c *crawl) problemOfOwn(v *Visit) string {
+	url, hasControlPath := withoutCacheBuster(v.URL), c.ControlPath != "" && v.Host == c.Host
+	switch {
+	case c.isPersonal(&v.Message):
+		return "has a cookie or credentials"
+	case v.Method != http.MethodGet && v.Method != http.MethodHead:
+		return "has the method " + v.Method
+	case url == robotsPath, hasControlPath && v.URL == c.ControlPath:
+		return ""
+	case hasControlPath:
+		return "ignores the controlPath"
+	case url == "/":
+		return ""
+	}
+	use := c.useOf(v, url)
+	switch {
+	case !use.fetched:
+		return "is for a page that no client has got"
+	case strings.Contains(url, "?") && (use.repeated || isRandom(url) || !use.anonymous):
+		return "may use up a query"
+	case (use.repeated || isRandom(url) || !use.withoutSession) && !use.throughSameExit:
+		return "is for a page that belongs to another exit"
+	}
+	return ""
+}
+
+// use says how the clients had used a URL by the time of a visit.
+type use struct {
+	fetched, repeated bool
+	// These hold if they do for any client that has fetched it.
+	anonymous, withoutSession, throughSameExit bool
+}
+
+func (c *crawl) useOf(v *Visit, url string) (u use) {
+	for _, r := range c.byURL[location{v.Host, url}] {
+		age := v.Sent.Sub(r.asked)
+		if age > c.Slack && age < time.Minute && c.repeats(r) {
+			u.repeated = true
+		}
+		for _, try := range r.tries {
+			if try.rejected || try.Sent.After(v.Sent) || r.Method != http.MethodGet {
+				continue
+			}
+			u.fetched = true
+			u.anonymous = u.anonymous || !c.isPersonal(&r.Message)
+			u.withoutSession = u.withoutSession || r.Session == ""
+			u.throughSameExit = u.throughSameExit || try.Exit == v.Exit
+		}
+	}
+	return u
+}
+
+// leastPatience is how long a request with cookies or a random URL must have been at the site before another try joins it.
+const leastPatience = 10 * time.Second
+
+func (c *crawl) triesOverlapOnlyIfHarmless(breach report) {
+	for _, r := range c.requests {
+		if isStaticFile(r.Header) {
+			continue
+		}
+		for i, later := range r.tries {
+			for _, earlier := range r.tries[:i] {
+				if problem := c.problemOfOverlap(r, earlier, later); problem != "" {
+					breach("%s%s was at the site twice at once, although it %s", r.Host, r.URL, problem)
+				}
+			}
+		}
+	}
+}
+
+// problemOfOverlap says why two tries of r must not have met at the site. It is empty if they have not, or may.
+func (c *crawl) problemOfOverlap(r *Request, earlier, later *Visit) string {
+	switch {
+	case !c.overlaps(earlier, later) && !c.overlaps(later, earlier):
+		return ""
+	case c.hasCredentials(&r.Message):
+		return "has credentials"
+	case c.repeats(r):
+		return "repeats a URL"
+	case r.Session != "":
+		return "keeps its exit"
+	case (c.isPersonal(&r.Message) || isRandom(r.URL)) && later.Sent.Sub(r.asked) < leastPatience:
+		return fmt.Sprintf("has cookies or a random URL, and had waited only %v", later.Sent.Sub(r.asked))
+	}
+	return ""
+}
+
+func (c *crawl) errorsBeatNoRunningTry(breach report) {
+	for _, r := range c.requests {
+		if r.status < http.StatusBadRequest || r.answer == nil {
+			continue
+		}
+		for _, first := range r.tries {
+			wasRunning := c.overlaps(first, r.answer) && !first.left.Before(r.answer.left)
+			// A first try that has lost is cancelled when the client gets its response, and no sooner.
+			if r.answer.Sent.Sub(first.Sent) > c.Slack && wasRunning && r.answered.Sub(r.answer.left) < prompt {
+				breach("the client of %s%s got the %d of a second try while the first was running", r.Host, r.URL, r.status)
+			}
+		}
+	}
+}
+
+func (c *crawl) ratesBind(breach report) {
+	var all, pages []*Visit
+	byExit := map[string][]*Visit{}
+	for _, v := range c.visits {
+		if v.Host != c.Host {
+			continue
+		}
+		all = append(all, v)
+		byExit[v.Exit] = append(byExit[v.Exit], v)
+		if v.URL != robotsPath {
+			pages = append(pages, v)
+		}
+	}
+	c.checkRate("the total rate", all, c.Total, breach)
+	c.checkRate("the Crawl-delay", pages, c.CrawlDelay, breach)
+	for exit, visits := range byExit {
+		c.checkRate("the rate of "+exit, visits, c.PerExit, breach)
+	}
+}
+
+// turnRounding is by how much a turn can be early, because the operator gives it out in whole milliseconds.
+const turnRounding = 2 * time.Millisecond
+
+// checkRate finds the visits that have come too soon after the earlier ones. A visit that was delayed on its way does not count against the next.
+func (c *crawl) checkRate(name string, visits []*Visit, interval time.Duration, breach report) {
+	var due time.Time
+	for _, v := range visits {
+		if early := due.Sub(v.Sent); early > c.Slack+turnRounding {
+			breach("%s %s was %v too early for %s of one request in %v", v.Method, v.URL, early, name, interval)
+		} else if early > 0 {
+			due = due.Add(interval)
+			continue
+		}
+		due = v.Sent.Add(interval)
+	}
+}
+
+// maxTriesBinds needs flawless proxies, because a site cannot see that its response was lost.
+func (c *crawl) maxTriesBinds(breach report) {
+	if c.MaxTries == 0 || !c.FlawlessProxies {
+		return
+	}
+	doubtful := c.doubtfulExits()
+	for _, r := range c.requests {
+		if r.Host != c.Host || !c.alwaysFails(r.Host, r.URL) {
+			continue
+		}
+		counted := slices.DeleteFunc(slices.Clone(r.tries), func(v *Visit) bool { return doubtful[v.Exit] })
+		if len(counted) > c.MaxTries {
+			breach("%s%s has failed %d times through exits that work, although maxTries is %d", r.Host, r.URL, len(counted), c.MaxTries)
+		}
+	}
+}
+
+// doubtfulExits returns those that were never served, or were rejected for anything but a client's URL that always fails.
+func (c *crawl) doubtfulExits() map[string]bool {
+	served, doubtful := map[string]bool{}, map[string]bool{}
+	for _, v := range c.visits {
+		served[v.Exit] = served[v.Exit] || !v.rejected
+	}
+	for _, v := range c.visits {
+		if !served[v.Exit] || v.rejected && !c.alwaysFails(v.Host, v.URL) {
+			doubtful[v.Exit] = true
+		}
+	}
+	return doubtful
+}
+
+// alwaysFails reports whether a client has asked for the URL, and every try was rejected.
+func (c *crawl) alwaysFails(host, url string) bool {
+	requests := c.byURL[location{host, url}]
+	return len(requests) > 0 && !slices.ContainsFunc(requests, func(r *Request) bool {
+		return slices.ContainsFunc(r.tries, func(v *Visit) bool { return !v.rejected })
+	})
+}
+
+// visitsAreCounted allows a count to be too high, because a request that was sent need not arrive.
+func (c *crawl) visitsAreCounted(counts Counts, breach report) {
+	var reached, tries, robots int64
+	for _, r := range c.requests {
+		reached += int64(min(len(r.tries), 1))
+		tries += int64(len(r.tries))
+	}
+	for _, v := range c.own {
+		if v.URL == robotsPath {
+			robots++
+		}
+	}
+	first, own := counts["first"], counts["control"]+counts["page_check"]
+	atLeast := func(what string, counted, received int64) {
+		if counted < received {
+			breach("the sites have received %d %s, and the gateway has counted %d", received, what, counted)
+		}
+	}
+	atLeast("first tries", first, reached)
+	atLeast("tries", first+counts["retry"]+counts["second_try"]+counts["resume"], tries)
+	atLeast("control requests and page checks", own, int64(len(c.own))-robots)
+	atLeast("requests of the gateway's own", own+counts["robots"], int64(len(c.own)))
+	if first > int64(len(c.requests)) {
+		breach("the clients have sent %d requests, and the gateway has counted %d first tries", len(c.requests), first)
+	}
+}
