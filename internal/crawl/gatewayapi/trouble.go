@@ -61,6 +61,8 @@ const (
 	// Forbids means that it refuses some URLs through exits that work, and Errs that some URLs or random requests fail.
 	Forbids Conclusion = "forbids"
 	Errs    Conclusion = "errs"
+	// NoControl means that it has refused requests, and that none of the pages that it serves can be a control request.
+	NoControl Conclusion = "no_control"
 	// RejectsClient means that it challenges the crawler itself or rejects the gateway's HTTP/1.1, so that no other exit helps.
 	RejectsClient Conclusion = "rejects_client"
 	// NeverServed means that hosts of a broad crawl were given up, because they have given it no page. A principal has one such finding,

@@ -158,6 +158,14 @@ func (s Site) MaxTries() int {
 // StatesMaxTries reports whether the user has chosen MaxTries.
 func (s Site) StatesMaxTries() bool { return s.Spec != nil && s.Spec.MaxTries >= 1 }
 
+// ControlPath returns the page that the user has stated for the gateway's own requests, or "".
+func (s Site) ControlPath() string {
+	if s.Spec == nil {
+		return ""
+	}
+	return s.Spec.ControlPath
+}
+
 // SkipsVerification reports whether any certificate is accepted for a canonical host that s governs.
 func (s Site) SkipsVerification(host string) bool {
 	if s.Spec == nil || len(s.Spec.UnverifiedHosts) == 0 {

@@ -56,6 +56,13 @@ func newMetrics(g *gateway.Gateway, connections func() int) *metrics {
 	m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Namespace: namespace, Name: "pace_wait_seconds_total", Help: "Time that requests have waited for their turn at a paced site.",
 	}, func() float64 { return g.Stats().TotalWait.Seconds() }))
+	for reason := range g.Stats().Sent {
+		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Namespace: namespace, Name: "sent_requests_total", ConstLabels: prometheus.Labels{"reason": reason},
+			Help: "Requests sent towards sites, including cancelled ones, by reason: first, retry, second_try, resume, control, page_check or robots. " +
+				"Those inside uninspected tunnels are not seen.",
+		}, func() float64 { return float64(g.Stats().Sent[reason]) }))
+	}
 	for call := range g.Stats().FailedCalls {
 		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Namespace: namespace, Name: "operator_call_failures_total", ConstLabels: prometheus.Labels{"call": call},

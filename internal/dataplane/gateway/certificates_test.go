@@ -183,7 +183,7 @@ func testRenegotiations(t *testing.T, mirror bool) {
 	w := newTLSWeb(t, echoExit)
 	server := w.startOpenSSL("-tls1_2")
 	w.addExit("a")
-	w.setSite(site.Spec{Mirror: mirror})
+	w.setSite(site.Spec{Mirror: mirror, ControlPath: "/health"}) // a check of the front page would take the server's only connection
 	g := w.startInspector()
 	tunnel := g.openShop()
 	const request = "POST / HTTP/1.1\r\nHost: shop.test\r\nContent-Length: 0\r\n\r\n"

@@ -81,8 +81,10 @@ func TestExpect_AnExitIsBannedOnceAPageHasLostItsText(t *testing.T) {
 	c.crawl(4, numbered)
 	w.want("a page outside the path, which must not become the control", c.get("/about").String(), "200 1")
 	switched.Store(true)
+	page := 4
 	eventually.True(t, "the exit is banned", func() bool {
-		w.want("the exit of a page", c.get("/page/1").exit(), "b")
+		page++
+		w.want("the exit of a page", c.get(numbered(page)).exit(), "b")
 		clock.Step(time.Second)
 		return w.cooling() == "a"
 	})

@@ -1,8 +1,8 @@
 // Package gateway is the backend of egress-gateway. It admits clients (admission.go), and passes each of their tunnels and requests
 // through a pipeline (route.go), which New builds:
 //
-//	front end ──▶ filter ──▶ pagewatch ──▶ robots ──▶ affinity ──▶ resume ──▶ retry ──▶ exits                 which exit, and when
-//	                                                                                └─▶ tries ──▶ transport   the connections
+//	front end ──▶ filter ──▶ pagewatch ──▶ robots ──▶ affinity ──▶ resume ──▶ retry ──▶ exits
+//	                                                                                └─▶ tries ──▶ send ──▶ transport
 //
 // A gateway stores nothing. It follows the operator's updates, and regularly reports back (report.go). This package only wires the
 // parts together. Each of them is a package below this one, and guards its own state.
@@ -11,12 +11,13 @@
 //
 //  1. forwardproxy ends the client's TLS, and reads the request or stream into a message.Request. Under mirror, that carries the client's
 //     handshake.
-//  2. gateway adds who the client is, waits until memory has room for the request, and passes it to the first pipeline.Stage.
+//  2. gateway adds who the client is, asks ownership whose the request is, waits until memory has room for it, and passes it to the first
+//     pipeline.Stage.
 //  3. filter and robots reject what the client may not fetch, and affinity ties a redirect or a login to its exit.
 //  4. retry begins its loop, and asks exits for a try.
 //  5. exits picks one from its view or asks the operator, and waits in pacing if the site is paced.
-//  6. transport sends the request over an idle, shared or new connection, and returns a response or a fault. If it is late, tries starts a
-//     second try beside it.
+//  6. send, which everything passes that goes to a site, checks and counts the request. transport sends it over an idle, shared or new
+//     connection, and returns a response or a fault. If it is late, tries starts a second try beside it.
 //  7. site classifies the response, and responsebody holds its body back. exits adds the result to what quality knows about the proxy,
 //     and to the evidence about the site in blocks.
 //  8. retry.Decide says whether the client gets the response, or another try follows.
@@ -72,6 +73,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/filter"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pagewatch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestbody"
@@ -80,6 +82,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/resume"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/retry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/robots"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
@@ -141,12 +144,14 @@ type Gateway struct {
 
 	admission *admission
 	memory    *memory.Budget
+	history   *ownership.History
 	// filters is the first stage of the pipeline.
 	filters   *filter.Stage
 	pages     *pagewatch.Stage
 	exits     *exits.Manager
 	pacing    *pacing.Queue
 	controls  *control.Sender
+	sender    *send.Sender
 	transport *transport.Transport
 
 	usage    *accounting.Usage
@@ -175,19 +180,20 @@ func New(o Options) *Gateway {
 		SiteRoots: o.SiteRoots, ConnectTimeout: o.DialTimeout / 3, IdleTime: o.IdleTime, Unused: g.usage.AddUnused, Backlog: g.memory.Optional, Clock: o.Clock,
 	})
 	g.pacing = pacing.New(pacing.Options{Ask: g.operator.Pace, Sites: &g.sites, Shared: g.Shared, Clock: o.Clock})
+	g.history = ownership.NewHistory()
 	robotsFiles := robots.NewCache(&g.sites)
 	g.exits = exits.New(exits.Options{
 		Lease: g.operator.Lease, Transport: g.transport, Pacing: g.pacing, Usage: g.usage, Budgets: g.budgets, Sites: &g.sites, CrawlDelay: robotsFiles.CrawlDelay,
 		ReportDue: reportDue, Patience: o.DialTimeout * 2 / 3, MaxStale: o.MaxStale, MaxSessions: o.MaxSessions, Clock: o.Clock,
-		ClientStopping: o.ClientStopping,
+		ClientStopping: o.ClientStopping, MayRefetch: g.history.MayRefetch,
 	})
-	sender := cmp.Or[transport.Sender](o.Network.Sites, g.transport)
+	g.sender = send.New(cmp.Or[transport.Sender](o.Network.Sites, g.transport), g.history)
 	g.controls = control.NewSender(control.Options{
-		Transport: sender, Usage: g.usage, Allows: robotsFiles.Allows, Timeout: o.DialTimeout, Clock: o.Clock, Log: o.Log,
+		Sender: g.sender, Usage: g.usage, Allows: robotsFiles.Allows, Timeout: o.DialTimeout, Clock: o.Clock, Log: o.Log,
 	})
 	g.admission = newAdmission(o, g.exits, g.memory.Connections)
 
-	runner := &tries.Runner{Transport: sender, Controls: g.controls, Bodies: responsebody.NewStore(g.memory.Optional, o.Clock, o.Log), Clock: o.Clock, Log: o.Log}
+	runner := &tries.Runner{Sender: g.sender, Controls: g.controls, Bodies: responsebody.NewStore(g.memory.Optional, o.Clock, o.Log), Clock: o.Clock, Log: o.Log}
 	retries := retry.New(retry.Options{
 		Exits: g.exits, Tries: runner, Controls: g.controls, Usage: g.usage, Bodies: requestbody.NewStore(g.memory.Optional, o.DialTimeout),
 		DialTimeout: o.DialTimeout, Clock: o.Clock,
@@ -197,7 +203,7 @@ func New(o Options) *Gateway {
 	g.pages = pagewatch.New(pagewatch.Options{Sites: &g.sites, Usage: g.usage, Memory: g.memory.NewCache(), Shared: g.Shared, Clock: o.Clock, Log: o.Log}, polite)
 	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal, HostsOf: g.exits.HostsOf, Sites: &g.sites, NamespacesOf: g.exits.NamespacesOf}, g.pages)
 	g.reporter = &reporter{
-		operator: g.operator, exits: g.exits, pacing: g.pacing, pages: g.pages, usage: g.usage, budgets: g.budgets, due: reportDue, clock: o.Clock,
+		operator: g.operator, exits: g.exits, pacing: g.pacing, pages: g.pages, history: g.history, usage: g.usage, budgets: g.budgets, due: reportDue, clock: o.Clock,
 	}
 	return g
 }

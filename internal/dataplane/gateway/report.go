@@ -10,6 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pagewatch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
@@ -26,6 +27,7 @@ type reporter struct {
 	exits    *exits.Manager
 	pacing   *pacing.Queue
 	pages    *pagewatch.Stage
+	history  *ownership.History
 	usage    *accounting.Usage
 	budgets  *accounting.Budgets
 	// due asks for a prompt report.
@@ -57,6 +59,7 @@ func (r *reporter) sweep() {
 		r.exits.Sweep()
 		r.pacing.Sweep()
 		r.pages.Sweep()
+		r.history.Sweep(now)
 	}
 }
 

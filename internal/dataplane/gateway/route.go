@@ -11,6 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/hostlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
@@ -61,7 +62,7 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 	r.req = r.newRequest(m)
 	record := &r.req.Record
 	record.Begin(m.Method, m.Path, r.g.o.Clock.Now())
-	resp, failed := r.send(ctx)
+	resp, failed := r.pass(ctx)
 	switch {
 	case failed == nil && m.IsTunnel(): // it can stay open for long
 		r.opened = true
@@ -78,16 +79,23 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 	return resp, failed
 }
 
-// send passes the request to the pipeline. An inspected request waits for its memory here, so the gateway's own requests never do.
-func (r *route) send(ctx context.Context) (*message.Response, *message.Failure) {
-	req := &r.req
-	if req.Inspected {
-		r.reserved = r.g.memory.Requests.Reserve(ctx, r.client.Principal, req.Client, req.Record.Arrived.Add(r.client.Wait))
-		if !r.reserved {
-			return nil, failure.NoMemoryForRequest
-		}
+// pass sends the request through the pipeline. If it is inspected, the stages are told whose it is. Such a request also waits for its memory
+// here, so the gateway's own requests never do.
+func (r *route) pass(ctx context.Context) (*message.Response, *message.Failure) {
+	req, history := &r.req, r.g.history
+	if !req.Inspected {
+		return r.g.filters.RoundTrip(ctx, req)
 	}
-	return r.g.filters.RoundTrip(ctx, req)
+	req.Traits = history.Describe(r.client.Principal, req.Request, req.Record.Arrived)
+	r.reserved = r.g.memory.Requests.Reserve(ctx, r.client.Principal, req.Client, req.Record.Arrived.Add(r.client.Wait))
+	if !r.reserved {
+		return nil, failure.NoMemoryForRequest
+	}
+	resp, failed := r.g.filters.RoundTrip(ctx, req)
+	if failed == nil && req.Classification.Result == site.OK {
+		history.Got(r.client.Principal, req.Request, resp.Status, r.g.o.Clock.Now())
+	}
+	return resp, failed
 }
 
 // count adds the request to the usage. A pinned one counts only with its bytes, because it would distort the figures of the crawl that it

@@ -18,13 +18,15 @@ type Stats struct {
 	MemoryUsed, WaitingForMemory int
 	// MirrorFallbacks counts the connections to sites that have used Go's handshake instead of the client's.
 	MirrorFallbacks int64
+	// Sent counts the requests that were sent towards sites, by their reason. It has every reason.
+	Sent map[string]int64
 	// FailedCalls counts the requests to the operator that have failed, by their kind. It has every kind.
 	FailedCalls map[string]int64
 }
 
 // Stats returns the present figures.
 func (g *Gateway) Stats() Stats {
-	s := Stats{Stats: g.exits.Stats(), Totals: g.usage.Totals(), FailedCalls: g.operator.FailedCalls()}
+	s := Stats{Stats: g.exits.Stats(), Totals: g.usage.Totals(), FailedCalls: g.operator.FailedCalls(), Sent: g.sender.Sent()}
 	s.Queued, s.TotalWait = g.pacing.Stats()
 	s.MemoryUsed = g.memory.Used()
 	s.WaitingForMemory = g.memory.Requests.Waiting()

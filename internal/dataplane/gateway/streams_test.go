@@ -232,8 +232,10 @@ func TestStreams_ShareAConnectionOnlyWithinAPrincipalSessionAndHandshake(t *test
 	w := newWeb(t, echoExit)
 	w.addExit("a")
 	g := w.startInspector()
+	crawls := 0
 	count := func(c *crawler) string {
-		w.want("the pages", fmt.Sprint(c.crawl(32, numbered)), "map[200:32]")
+		crawls++ // repeated URLs would cause a check of the front page
+		w.want("the pages", fmt.Sprint(c.crawl(32, func(n int) string { return numbered(100*crawls + n) })), "map[200:32]")
 		return fmt.Sprint(w.connections.Load())
 	}
 	w.want("eight requests at once", count(g.crawler(",mirror")), "1")

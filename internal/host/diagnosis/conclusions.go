@@ -14,7 +14,7 @@ import (
 func (d describer) conclusions() (clauses []string) {
 	order := []gatewayapi.Conclusion{
 		gatewayapi.Down, gatewayapi.RejectsClient, gatewayapi.Firewalls, gatewayapi.Bans, gatewayapi.Limits, gatewayapi.Failing,
-		gatewayapi.Testing, gatewayapi.Recovered, gatewayapi.Forbids, gatewayapi.Errs, gatewayapi.ClientsLeave,
+		gatewayapi.Testing, gatewayapi.Recovered, gatewayapi.Forbids, gatewayapi.Errs, gatewayapi.ClientsLeave, gatewayapi.NoControl,
 	}
 	rank := func(f client.SiteFinding) int { return slices.Index(order, gatewayapi.Conclusion(f.Conclusion)) }
 	findings := slices.SortedFunc(slices.Values(d.row.Findings), func(a, b client.SiteFinding) int {
@@ -89,6 +89,8 @@ func (d describer) conclusion(f client.SiteFinding) string {
 		return "forbids some URLs" + sign + " through exits that work"
 	case gatewayapi.Errs:
 		return "fails for some URLs or at random" + sign
+	case gatewayapi.NoControl:
+		return "has refused requests" + sign + ", and none of the crawl's pages may be fetched again to find out why, so give its Site a controlPath (--control-path)"
 	case gatewayapi.RejectsClient:
 		if f.Sign == site.OnlyHTTP2.Name {
 			return "speaks only HTTP/2, so inspected requests need " + mirror

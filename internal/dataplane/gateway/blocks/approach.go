@@ -15,6 +15,8 @@ type approach uint8
 const (
 	// ask sends a control request.
 	ask approach = iota
+	// insist sends one even if the exit is paused already.
+	insist
 	// guess takes the rejection for chance, and leaves the exit in use.
 	guess
 	// presume pauses the exit without a control request. neverAsk also sends none when the rejection has become lasting.
@@ -36,6 +38,9 @@ func (j judge) approachFor(r *Rejection, x *exit, g *group) approach {
 	case j.mayNeverWork(r.Sign):
 		// No page is known that could be the control.
 		return guess
+	case r.NeedsProof && !x.incident.isProven():
+		// Without a control, the request would be given back although its exit may be the cause.
+		return insist
 	case j.losesExitAtOnce(r.Sign, x):
 		// No later test could correct a mistake.
 		return ask

@@ -16,7 +16,7 @@ type scene struct {
 }
 
 func newScene(sign site.Sign) scene {
-	s := NewTable().Open(Key{}, "shop.test", "team", at(-60))
+	s := NewTable(anyPage).Open(Key{}, "shop.test", "team", at(-60))
 	s.history.first = at(-60)
 	x := &exit{Exit: Exit{ID: "a"}, exitState: exitState{phase: working}, served: true, servedPage: true}
 	s.exits[x.ID] = x
@@ -85,3 +85,5 @@ func TestSilenceDoesNotCountFromBeforeTheLastResponse(t *testing.T) {
 		t.Errorf("the exit is in phase %d, want a pause", s.exit.phase)
 	}
 }
+
+func anyPage(_, _, _ string) bool { return true }

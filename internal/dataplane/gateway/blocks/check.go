@@ -28,8 +28,8 @@ type Check struct {
 	trusted bool
 	// waiting has the rejections that wait for the answer. The first has caused the check.
 	waiting []*Rejection
-	// posted says that a request with a body was rejected through an exit that has worked, and that no page of the site is known.
-	posted bool
+	// lacksControl says that the site serves requests like the rejected one, and that none of them can be a control.
+	lacksControl bool
 	// erred says that a control which usually works has got an error of the site.
 	erred bool
 	// silentSince is when the request was sent that has got no response.
@@ -67,6 +67,8 @@ type Step struct {
 	Elsewhere bool
 	// IfWanted says that the test is worth sending only while requests wait. AfterBan says that it may lift a ban.
 	IfWanted, AfterBan bool
+	// Precautionary says that nothing has gone wrong so far.
+	Precautionary bool
 }
 
 // StepKind is the kind of a Step.
@@ -85,7 +87,17 @@ func newCheck(ask question, e Exit, origin Origin, control Control) *Check {
 	random := control.Source != Stated && ask != whyServedElsewhere && ask != isPageUsable
 	step := Step{Kind: Urgent, Path: control.Path, Random: random, AsSent: ask == whyServedElsewhere, Fresh: ask == whySilent}
 	step.Had = control.Had
+	step.Precautionary = ask == isPageUsable || ask == isFrontPageUsable
 	return &Check{Exit: e, Origin: origin, Control: control, question: ask, step: step}
+}
+
+// ThroughOtherExit returns a step of q as it is sent through another exit than that of q.
+func (q *Check) ThroughOtherExit(step Step) Step {
+	if q.Control.OwnExit {
+		step.Path = frontPage.Path
+		step.Had = 0
+	}
+	return step
 }
 
 // sign returns that of the rejection which q asks about. x is the record of its exit.
@@ -130,6 +142,9 @@ func (q *Check) weigh(c *ControlResult, sign site.Sign, needed int) answer {
 		return noAnswer
 	case q.trusted:
 		return exitRejected
+	case q.Control.Source == LastChoice && !q.Control.Works:
+		// The link may have been used up.
+		return noAnswer
 	case sign.Outcome == site.Refused && !isRejection:
 		// An error does not confirm a refusal.
 		return noAnswer
@@ -150,8 +165,12 @@ func (q *Check) weighNormal(c *ControlResult, sign site.Sign) answer {
 	firstAfterLimit := q.rejected == 0 && sign.Outcome == site.Limited
 	switch {
 	case q.trusted:
-	case firstAfterRefusal && c.Static, firstAfterRefusal && q.posted:
-		// Many sites serve static files to banned addresses, and limit only their API.
+	case q.Control.Source == LastChoice && !c.Static:
+	case q.rejected == 0 && q.lacksControl:
+		// Many sites limit only their API, or serve their front page from a cache.
+		return noAnswer
+	case firstAfterRefusal && c.Static:
+		// Many sites serve static files to banned addresses.
 		return noAnswer
 	case firstAfterLimit && c.Static, firstAfterLimit && q.Control.Source == FrontPage:
 		// Limits often leave out static files and the front page.

@@ -1,10 +1,12 @@
 package blocks
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
@@ -15,8 +17,9 @@ const (
 	maxControlBytes                 = 2 << 10
 	// maxBookBytes bounds the controls of one principal for one site.
 	maxBookBytes = 1 << 20
-	// postsBeforeCheck spares the sites that get only a login or a form a request for their front page.
-	postsBeforeCheck = 4
+	// unfitBeforeCheck is after how many pages that cannot be a control the front page is fetched. It spares the sites that get only a
+	// login or a form.
+	unfitBeforeCheck = 4
 	// After the first few, a class gets a check for every pagesPerClassCheck pages.
 	pagesPerClassCheck, maxClassDebt = 100, 500
 )
@@ -26,12 +29,14 @@ const (
 type Audience struct {
 	Principal, Group          string
 	Address, ServerName, Host string
-	// exit is set for a control with a query that only this exit may use.
+	// exit is set for a control that only this exit may use, because it has a query or belongs to a session or a login.
 	exit string
 	// class is set for a control that belongs to it.
 	class sections.Class
 	// texts is set for a control that has had them.
 	texts site.TextsID
+	// lastChoice is set for a control with the source LastChoice.
+	lastChoice bool
 }
 
 // Origin is what a control request takes from the request that causes it.
@@ -51,10 +56,12 @@ type Control struct {
 	Source Source
 	// Static and Large describe its response, as in site.Summary.
 	Static, Large bool
-	// Works says that the site has served the FrontPage to this audience, so that its refusal means something.
+	// Works says that the site has served the FrontPage or a LastChoice to this audience, so that its refusal means something.
 	Works bool
 	// Had is set if the page has had those texts, so that their absence is a rejection.
 	Had site.TextsID
+	// OwnExit says that no other exit may fetch it.
+	OwnExit bool
 }
 
 // frontPage is the control of a site without a known page.
@@ -66,6 +73,8 @@ type Source uint8
 // The sources.
 const (
 	None Source = iota
+	// LastChoice is as in ownership.AsLastChoice.
+	LastChoice
 	// FrontPage has not been fetched by a client. A site may serve it to an exit that it bans from other pages.
 	FrontPage
 	// Fetched has worked for a client. Verified also says that the site accepts a random parameter, with which caches pass a request on.
@@ -96,21 +105,40 @@ type controlState struct {
 	offers uint
 	// verified says that a control has worked with a random parameter.
 	verified bool
-	// frontPage is when that has last worked, and posts counts the requests with a body since.
+	// repeatsLinks says that a LastChoice has worked.
+	repeatsLinks bool
+	// frontPage is when that has last worked, and unfit counts the pages since that cannot be a control for every exit.
 	frontPage time.Time
-	posts     uint
-}
-
-func (c *controlState) needs(offer Control, now time.Time) bool {
-	return now.Sub(c.learned) > controlRefresh || offer.flaws() < c.flaws()
+	unfit     uint
 }
 
 // controlBook has the controls of one site. Their sizes estimate their bytes.
 type controlBook struct {
 	byAudience fair.LRU[Audience, *controlState]
+	// mayRefetch is as in NewTable.
+	mayRefetch func(principal, address, path string) bool
 	// classDebt is the number of pages that would pay for the checks of classes so far.
 	classDebt int
+	// offered counts the pages that were served since one last became a control.
+	offered int
 }
+
+// needs reports whether offer should replace c, which is the control of a.
+func (b *controlBook) needs(a Audience, c *controlState, offer Control, now time.Time) bool {
+	return now.Sub(c.learned) > controlRefresh || offer.flaws() < c.flaws() || !b.mayRefetch(a.Principal, a.Address, c.Path)
+}
+
+// usable returns the control of a, or nil if it has none that may be sent now.
+func (b *controlBook) usable(a Audience, now time.Time) *controlState {
+	c := b.byAudience.Get(a)
+	if c == nil || now.Sub(c.learned) > controlLifetime || !b.mayRefetch(a.Principal, a.Address, c.Path) {
+		return nil
+	}
+	return c
+}
+
+// hasOnlyUnfitPages reports whether the site serves pages, of which none can be a control.
+func (b *controlBook) hasOnlyUnfitPages() bool { return b.offered >= unfitBeforeCheck }
 
 func (b *controlBook) open(a Audience, now time.Time) *controlState {
 	c := b.byAudience.Get(a)
@@ -131,30 +159,44 @@ func usableAsControl(a Audience, path string) bool {
 	return strings.HasPrefix(path, "/") && !IsRobots(path) && len(path)+len(a.Host) <= maxControlBytes
 }
 
-// offer takes a page that was served. It may want a control request that shows whether a page could be a control later.
-func (b *controlBook) offer(e *Served, now time.Time) (_ question, _ Control, wanted bool) {
-	a, page := e.Origin.Audience, Control{Path: e.Path, Source: Fetched, Static: e.Static, Large: e.Large, Had: e.Has}
-	switch {
-	case e.Grade != site.Served || e.Origin.NoControls:
-	case e.Use == NeverAgain:
-		return isFrontPageUsable, frontPage, e.Body != 0 && !e.BestEffort && e.Origin.ControlPath == "" && b.wantsFrontPage(a, now)
-	case e.Use == AsSent:
-		b.learnPage(&e.Origin, e.Exit, page, now)
-	default:
-		return isPageUsable, page, !e.BestEffort && b.wantsPage(&e.Origin, page, now)
+// offer takes a page that was served. It returns nil, or a check that shows whether a page could be a control later.
+func (b *controlBook) offer(e *Served, now time.Time) *Check {
+	if e.Grade != site.Served || e.Origin.NoControls {
+		return nil
 	}
-	return 0, Control{}, false
+	b.offered++
+	page, origin := Control{Path: e.Path, Source: Fetched, Static: e.Static, Large: e.Large, Had: e.Has}, e.Origin
+	if e.OwnExit {
+		origin.exit = e.Exit.ID
+	}
+	// A Site with a controlPath allows no other page, so a check could only show which texts that one has.
+	mayCheckPage := origin.ControlPath == "" || origin.ControlPath == e.Path && e.Has != 0
+	switch {
+	case e.Use == ownership.AsLastChoice && usableAsControl(origin.Audience, e.Path):
+		b.keepBest(origin.lastChoiceOf(e.Exit), page, now)
+	case e.Use == ownership.AsSent:
+		b.learnPage(&origin, e.Exit, page, now)
+	case e.Use == ownership.WithoutLogin && !e.BestEffort && mayCheckPage && b.wantsPage(&origin, page, now):
+		return newCheck(isPageUsable, e.Exit, origin, page)
+	}
+	servesEveryExit := !e.LacksControl() && !e.OwnExit
+	if servesEveryExit || e.BestEffort || origin.ControlPath != "" || !b.wantsFrontPage(e.Origin.Audience, now) {
+		return nil
+	}
+	return newCheck(isFrontPageUsable, e.Exit, e.Origin, frontPage)
 }
 
 // worked notes that the control of q has got a normal response.
 func (b *controlBook) worked(q *Check, now time.Time) {
-	if c := b.byAudience.Get(q.Origin.Audience); c != nil && q.step.Random && q.Control.Source == Fetched {
-		c.verified = true
-	}
-	if q.Control.Source == FrontPage {
+	switch {
+	case q.Control.Source == Fetched && q.step.Random:
+		b.open(q.Origin.Audience, now).verified = true
+	case q.Control.Source == LastChoice:
+		b.open(q.Origin.Audience, now).repeatsLinks = true
+	case q.Control.Source == FrontPage:
 		c := b.open(q.Origin.Audience, now)
 		c.frontPage = now
-		c.posts = 0
+		c.unfit = 0
 	}
 }
 
@@ -162,6 +204,14 @@ func (b *controlBook) worked(q *Check, now time.Time) {
 func (o *Origin) inClass() Audience {
 	a := o.Audience
 	a.class = o.Class
+	return a
+}
+
+// lastChoiceOf returns the audience of the last choice of an exit.
+func (o *Origin) lastChoiceOf(e Exit) Audience {
+	a := o.Audience
+	a.exit = e.ID
+	a.lastChoice = true
 	return a
 }
 
@@ -174,11 +224,12 @@ func (b *controlBook) learnPage(origin *Origin, e Exit, offer Control, now time.
 	}
 }
 
-// learn takes the URL of a GET without cookies and authorization that has got a normal 2xx response through e.
+// learn takes the URL of a GET without cookies and credentials that has got a normal 2xx response through e.
 func (b *controlBook) learn(a Audience, e Exit, offer Control, now time.Time) {
 	if !usableAsControl(a, offer.Path) {
 		return
 	}
+	b.offered = 0
 	if best := b.keepBest(a, offer, now); hasQuery(best.Path) && !e.Disposable {
 		a.exit = e.ID
 		b.keepBest(a, offer, now)
@@ -188,7 +239,7 @@ func (b *controlBook) learn(a Audience, e Exit, offer Control, now time.Time) {
 // keepBest returns the best control for a.
 func (b *controlBook) keepBest(a Audience, offer Control, now time.Time) *controlState {
 	c := b.open(a, now)
-	if c.needs(offer, now) {
+	if b.needs(a, c, offer, now) {
 		c.offers = 0
 	} else if offer.flaws() > c.flaws() {
 		return c
@@ -215,29 +266,30 @@ func (b *controlBook) wantsPage(origin *Origin, offer Control, now time.Time) bo
 	return true
 }
 
-// wantsCheck reports whether the URL of a GET with cookies or authorization should be fetched once without them. It asks for that ever
+// wantsCheck reports whether the URL of a GET with cookies or credentials should be fetched once without them. It asks for that ever
 // more rarely while no URL passes.
 func (b *controlBook) wantsCheck(a Audience, offer Control, now time.Time) bool {
 	if !usableAsControl(a, offer.Path) {
 		return false
 	}
 	c := b.open(a, now)
-	if !c.needs(offer, now) {
+	if !b.needs(a, c, offer, now) {
 		return false
 	}
 	c.offers++
 	return c.offers&(c.offers-1) == 0
 }
 
-// wantsFrontPage follows a request with a body that has worked, and reports whether the front page should be fetched. Once the site has
-// banned every exit, it is too late to learn whether that page works.
+// wantsFrontPage follows a page that cannot be a control for every exit, and reports whether the front page should be fetched. Once the
+// site has banned every exit, it is too late to learn whether that page works.
 func (b *controlBook) wantsFrontPage(a Audience, now time.Time) bool {
 	c := b.open(a, now)
-	if now.Sub(c.learned) < controlRefresh || now.Sub(c.frontPage) < controlRefresh {
+	hasControl := now.Sub(c.learned) < controlRefresh && b.usable(a, now) != nil
+	if hasControl || now.Sub(c.frontPage) < controlRefresh {
 		return false
 	}
-	c.posts++
-	return c.posts >= postsBeforeCheck && c.posts&(c.posts-1) == 0
+	c.unfit++
+	return c.unfit >= unfitBeforeCheck && c.unfit&(c.unfit-1) == 0
 }
 
 // find returns the control for a request through e. A URL with a query may be signed for the address that has fetched it, so no other exit
@@ -250,19 +302,20 @@ func (b *controlBook) find(origin Origin, e Exit, now time.Time) Control {
 		return Control{Path: origin.ControlPath, Source: Stated}
 	}
 	a := origin.Audience
-	common := b.byAudience.Get(a)
-	c := common
-	if c != nil && hasQuery(c.Path) && !e.Disposable {
+	common := cmp.Or(b.byAudience.Get(a), &controlState{})
+	c := b.usable(a, now)
+	if c == nil || hasQuery(c.Path) && !e.Disposable {
 		a.exit = e.ID
-		c = b.byAudience.Get(a)
+		c = b.usable(a, now)
 	}
-	if c == nil || now.Sub(c.learned) > controlLifetime {
+	if c == nil {
 		front := frontPage
-		front.Works = common != nil && now.Sub(common.frontPage) <= controlLifetime
+		front.Works = now.Sub(common.frontPage) <= controlLifetime
 		return front
 	}
 	control := c.Control
 	control.Source = Fetched
+	control.OwnExit = a.exit != ""
 	if common.verified && !hasQuery(c.Path) {
 		control.Source = Verified
 	}
@@ -280,6 +333,15 @@ func (m moment) controlFor(r *Rejection) Control {
 		return control
 	}
 	return m.site.controls.findFor(r.Sign, r.Origin, r.Exit, m.now)
+}
+
+// lastChoiceFor returns the control that follows the front page after several rejections of an exit. It is zero if there is none.
+func (b *controlBook) lastChoiceFor(origin *Origin, e Exit, now time.Time) Control {
+	c := b.usable(origin.lastChoiceOf(e), now)
+	if c == nil || c.Static {
+		return Control{}
+	}
+	return Control{Path: c.Path, Source: LastChoice, Large: c.Large, OwnExit: true, Works: b.open(origin.Audience, now).repeatsLinks}
 }
 
 func (b *controlBook) sweep(now time.Time) {

@@ -8,7 +8,8 @@ import (
 
 func (o *observation) controlled(c *ControlResult) {
 	s, q, x := o.site, c.Check, o.exit(c.Exit)
-	if c.Normal() {
+	usedFrontPage := c.Exit.ID != q.Exit.ID && q.Control.OwnExit // see Check.ThroughOtherExit
+	if c.Normal() && !usedFrontPage {
 		s.controls.worked(q, o.now)
 	}
 	switch {
@@ -94,11 +95,24 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 	case frontPageRefused:
 		o.group(x.Group).frontPageRefused = true
 		x.incident.rejections++
-		o.withoutControl(x, q)
+		o.afterUselessControl(x, q)
 	case noAnswer:
 		q.erred = c.Outcome == site.Failed && q.Control.Source > FrontPage
-		o.withoutControl(x, q)
+		o.afterUselessControl(x, q)
 	}
+}
+
+// afterUselessControl goes on with the last choice if the front page has shown nothing about a run of rejections. Otherwise the run
+// would pause the exit, although its URLs may all be forbidden.
+func (o *observation) afterUselessControl(x *exit, q *Check) {
+	if q.lacksControl && q.Control.Source == FrontPage && len(x.incident.urls) >= rejectionsToBan {
+		if last := o.site.controls.lastChoiceFor(&q.Origin, q.Exit, o.now); last.Source != None {
+			q.Control = last
+			q.step.Path = last.Path
+			return
+		}
+	}
+	o.withoutControl(x, q)
 }
 
 // exitWorks follows a control that shows that x works. It also ends the pauses that only the waiting requests have caused at other exits.
@@ -149,27 +163,22 @@ func (o *observation) withoutControl(x *exit, q *Check) {
 		return
 	}
 	r := q.waiting[0]
-	urls, needed := s.doubted.others(x.incident.urls), urlsWithoutControl
-	if q.posted {
-		needed = rejectionsToBan
-		if o.knows(meansBadURL, sign) {
-			needed *= 2
-		}
-	}
+	urls := s.doubted.others(x.incident.urls)
 	doubted := s.doubted.has(r)
+	isTooMany := !doubted && o.judge.areTooManyInARow(urls, x, q)
 	refusedByChance := doubted && o.knows(meansChance, sign) && o.judge.frequency(sign) != rarely
 	switch {
-	case sign.Outcome != site.Refused:
+	case sign.Outcome != site.Refused && (!q.lacksControl || !isTooMany):
 		// Limits and errors often pass.
-		o.unexplained(x, q, Judgement{Verdict: Occasional})
+		o.unexplained(x, q, Judgement{Verdict: Occasional, Unproven: q.lacksControl})
 	case sign.Lacks != 0 && x.role == noRole:
 		// Any number of pages may never have had the text.
 		o.unexplained(x, q, Judgement{Verdict: Unknown, Unproven: true})
-	case urls >= needed && !doubted, x.role != noRole:
+	case isTooMany, x.role != noRole:
 		// So many URLs in a row are not all forbidden, and a blocked group needs no more evidence.
 		q.Control = Control{}
 		o.confirm(x, q, exitEvent{sign: sign, retryAfter: r.RetryAfter, sent: r.Sent})
-	case q.posted && s.LimitsWith(sign, o.now), q.posted && refusedByChance:
+	case q.lacksControl && s.LimitsWith(sign, o.now), q.lacksControl && refusedByChance:
 		// Such refusals have passed before.
 		o.unexplained(x, q, Judgement{Verdict: Occasional})
 	case q.erred && x.served:
@@ -179,7 +188,7 @@ func (o *observation) withoutControl(x *exit, q *Check) {
 		// The exit may still be the cause.
 		o.unexplained(x, q, Judgement{Verdict: Unknown, Unproven: !doubted})
 	default:
-		// Only a body that was refused before is refused again.
+		// Only a request that was refused before is refused again.
 		o.unexplained(x, q, Judgement{Verdict: Forbidden})
 	}
 }

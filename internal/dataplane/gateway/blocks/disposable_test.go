@@ -14,7 +14,7 @@ func disposable(n int) blocks.Exit {
 }
 
 func newSite(now time.Time) *blocks.Site {
-	return blocks.NewTable().Open(blocks.Key{Site: "shop.test"}, "shop.test", "team", now)
+	return blocks.NewTable(anyPage).Open(blocks.Key{Site: "shop.test"}, "shop.test", "team", now)
 }
 
 // drop refuses e and forgets it, as a gateway does.

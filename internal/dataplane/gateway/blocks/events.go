@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 )
 
 // Event is one of the types from here to Disposal. Served and Rejection are passed as pointers.
@@ -26,10 +27,12 @@ type Request struct {
 	Origin Origin
 	Sent   time.Time
 	Path   string
-	Use    PageUse
-	// Body is 0 for a request without one. Otherwise it differs between requests, and is equal for the tries of one.
-	Body uint64
-	// Login is a hash of the cookies and authorization, or 0 if there are none.
+	// Use says whether the page may become a control. With OwnExit, it may be one only for the exit that has fetched it.
+	Use     ownership.Refetch
+	OwnExit bool
+	// ID is 0 if the URL tells the request from others. Otherwise it differs between the tries that count as different requests.
+	ID uint64
+	// Login is as in ownership.Traits.
 	Login uint64
 	// BestEffort says that the request must cause neither a control request nor a ban.
 	BestEffort bool
@@ -39,19 +42,10 @@ type Request struct {
 
 var urlSeed = maphash.MakeSeed()
 
-func (r *Request) hash() uint64 { return maphash.String(urlSeed, r.Path) + r.Body }
+func (r *Request) hash() uint64 { return maphash.String(urlSeed, r.Path) + r.ID }
 
-// PageUse says whether a page that has worked may be fetched again as a control.
-type PageUse uint8
-
-// The uses.
-const (
-	// NeverAgain is for any request but a GET.
-	NeverAgain PageUse = iota
-	// WithoutSecrets is for one that says who the client is. The page may be tested without that.
-	WithoutSecrets
-	AsSent
-)
+// LacksControl reports whether requests like r become no ordinary controls, so that a crawl of them must be judged by its own rejections.
+func (r *Request) LacksControl() bool { return !r.Use.IsRoutine() }
 
 // Served is a try with a normal response. The other fields are as in site.Summary.
 type Served struct {
@@ -69,6 +63,8 @@ type Rejection struct {
 	// Guesses is how many of the request's rejections may go without a control request. Last says that the request will not be sent again.
 	Guesses int
 	Last    bool
+	// NeedsProof says that the request will be sent again only if the exit is shown to be the cause.
+	NeedsProof bool
 	// Judgement is set by Observe, either at once or when a control request has ended. The effect Wake follows.
 	Judgement
 
@@ -77,6 +73,13 @@ type Rejection struct {
 	// blamed says that the exit works, so that the URL, the credentials or chance was the cause.
 	blamed    bool
 	frequency frequency
+}
+
+// IsExplained reports whether the exit has been shown to be the cause of r, or r has not got as far as the site.
+func (r *Rejection) IsExplained() bool {
+	wasBannedMeanwhile := r.Verdict == ExitRefused && r.incident == nil
+	isProven := !r.blamed && r.incident.isProven()
+	return isProven || wasBannedMeanwhile || r.Sign == site.NoConnection
 }
 
 // Judgement is what a Rejection has turned out to mean.

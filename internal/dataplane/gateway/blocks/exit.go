@@ -197,7 +197,8 @@ func (x exitState) afterRejected(e exitEvent, f exitFacts) (exitState, exitEffec
 	case confirming:
 		return x, noEffect
 	case paused, setAside, banned:
-		if e.sent.Before(x.until) {
+		isTestedNow := x.phase == paused && f.approach == insist
+		if e.sent.Before(x.until) && !isTestedNow {
 			return x, noEffect
 		}
 		if x.phase != paused {
@@ -210,7 +211,7 @@ func (x exitState) afterRejected(e exitEvent, f exitFacts) (exitState, exitEffec
 	// A ban needs a control, whatever the request asks for.
 	mayBeBan := wasTest && x.streak.lasting && !x.streak.namesEnd()
 	switch {
-	case mayBeBan && f.approach != neverAsk, f.approach == ask:
+	case mayBeBan && f.approach != neverAsk, f.approach == ask, f.approach == insist:
 		x.phase = confirming
 		return x, sendControl
 	case f.approach == guess:

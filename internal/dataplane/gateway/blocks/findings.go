@@ -117,7 +117,7 @@ func findingsOf(s *Site, now time.Time) (all []gatewayapi.Finding) {
 	for c, n := range s.notes {
 		isMinor := c == gatewayapi.Errs || c == gatewayapi.Recovered
 		switch {
-		case s.notes.repeats(c):
+		case s.notes.repeats(c), c == gatewayapi.NoControl && !s.controls.hasOnlyUnfitPages():
 		case live > 0 && isMinor, live > 0 && all[0].Conclusion == c: // what the site does now says more
 		default:
 			add(c, n.sign, n.first, 0)

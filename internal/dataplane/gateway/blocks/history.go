@@ -141,22 +141,24 @@ func (set *urlSet) add(r *Request) {
 // maxDoubted bounds the requests that a site remembers as possibly forbidden.
 const maxDoubted = 128
 
-// doubtedBodies has requests with a body that were refused through an exit which has worked since. The body may be forbidden, so their
+// doubtedRequests has requests without a control that were refused through an exit which has worked since. They may be forbidden, so their
 // further tries are no evidence.
-type doubtedBodies urlSet
+type doubtedRequests urlSet
 
 // add takes an incident that has ended.
-func (d *doubtedBodies) add(i *incident) {
-	if i.posted {
+func (d *doubtedRequests) add(i *incident) {
+	if i.lacksControl {
 		*d = append(*d, i.urls...)
 		*d = slices.Delete(*d, 0, max(len(*d)-maxDoubted, 0))
 	}
 }
 
-func (d *doubtedBodies) has(r *Rejection) bool { return r.Body != 0 && slices.Contains(*d, r.hash()) }
+func (d *doubtedRequests) has(r *Rejection) bool {
+	return r.LacksControl() && slices.Contains(*d, r.hash())
+}
 
 // others counts the requests among urls that are not doubted.
-func (d *doubtedBodies) others(urls urlSet) int {
+func (d *doubtedRequests) others(urls urlSet) int {
 	return len(slices.DeleteFunc(slices.Clone(urls), func(request uint64) bool { return slices.Contains(*d, request) }))
 }
 

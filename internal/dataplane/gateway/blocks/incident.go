@@ -18,9 +18,11 @@ type incident struct {
 	end time.Time
 	// rejections includes controls. proven counts the first of them whose URL is known to work, and marked those that the meters know of.
 	rejections, proven, marked int
-	// urls has the refused requests, and posted says that some had a body.
-	urls   urlSet
-	posted bool
+	// urls has the refused requests, and lacksControl says that Request.LacksControl holds for some.
+	urls         urlSet
+	lacksControl bool
+	// givenBack is the sign with which such a request was given back, or zero. Its URL was the cause if the exit works again.
+	givenBack site.Sign
 	// accepted is the exit's run until it reopened. unserved says that the site had not served the exit before.
 	accepted run
 	unserved bool
@@ -51,6 +53,9 @@ func (i *incident) prove(sign site.Sign) {
 		i.proven++
 	}
 }
+
+// isProven reports whether the exit has been rejected for a URL that works. i can be nil.
+func (i *incident) isProven() bool { return i != nil && i.proven > 0 }
 
 // limit says what was accepted in the run before i.
 func (i *incident) limit(accepted run) gatewayapi.Limit {

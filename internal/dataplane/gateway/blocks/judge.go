@@ -26,6 +26,17 @@ func (j judge) controlsNeeded(x *exit, q *Check, c *ControlResult) int {
 	return 1
 }
 
+// areTooManyInARow reports whether so many different requests, which the site has rejected through x, show that x is the cause.
+func (j judge) areTooManyInARow(requests int, x *exit, q *Check) bool {
+	switch {
+	case !q.lacksControl, !x.hasWorked(j.site.guardsStatic):
+		return requests >= urlsWithoutControl
+	case j.knows(meansBadURL, x.streak.sign) && q.Control.Source != LastChoice:
+		return requests >= 2*rejectionsToBan
+	}
+	return requests >= rejectionsToBan
+}
+
 // doubts counts the earlier rejections of the request that have got no control request, and that the exit has not turned out to have
 // caused. longEnds counts those among them that have paused their exit for long.
 func (r *Rejection) doubts() (all, longEnds int) {
@@ -86,7 +97,7 @@ func (j judge) mayBeLimit(r *Rejection, found Judgement) bool {
 	if !looksLikeLimit || j.knows(meansBadURL, r.Sign) {
 		return false
 	}
-	hadTrueControl := !found.Unproven && r.Body == 0
+	hadTrueControl := !found.Unproven && !r.LacksControl()
 	return hadTrueControl || r.Login != 0
 }
 
@@ -157,7 +168,11 @@ func (j judge) givenBack(rejections []*Rejection) {
 	if last.Verdict < Forbidden {
 		return
 	}
-	j.learn(meansBadURL, last.Sign)
+	if i := last.incident; last.LacksControl() && !last.blamed && i != nil && i.reopened.IsZero() {
+		i.givenBack = last.Sign // the exit may still turn out to be the cause
+	} else {
+		j.learn(meansBadURL, last.Sign)
+	}
 	if last.blamed && len(rejections) > 1 {
 		s.badURLs.add(last)
 	}

@@ -11,7 +11,7 @@ func TestPurchase_ARequestThatHasOvertakenTheFirstRejectionPreventsNoTrial(t *te
 	began, sign := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), site.Sign{Outcome: site.Limited, Name: "429"}
 	now := began.Add(2 * slowBanAfter)
 	for servedAfter, want := range map[time.Duration]exitEffect{5 * time.Millisecond: banAsTrial, time.Minute: noEffect} {
-		s := NewTable().Open(Key{}, "shop.test", "team", began)
+		s := NewTable(anyPage).Open(Key{}, "shop.test", "team", began)
 		x := &exit{Exit: Exit{Replaceable: true}, servedPage: true}
 		x.streak = streak{since: began, sign: sign, lasting: true}
 		known := moment{s, now}.factsAbout(x, &group{served: began.Add(servedAfter)}, exitEvent{kind: confirmed, sign: sign, sent: now})
@@ -86,7 +86,7 @@ func TestPurchase_OneUnluckyTestBuysNoExitWhereTheSiteClosesForAll(t *testing.T)
 func TestPurchase_TheFirstPageOfAnUnluckyExitExcusesTheTestsOfOthers(t *testing.T) {
 	sign := site.Sign{Outcome: site.Failed, Name: "503"}
 	for singledOut, want := range map[int]exitEffect{0: banExit, 1: noEffect} {
-		s := NewTable().Open(Key{}, "shop.test", "team", epoch)
+		s := NewTable(anyPage).Open(Key{}, "shop.test", "team", epoch)
 		lucky := Exit{ID: "lucky"}
 		s.Observe(&Rejection{Request: Request{Exit: lucky, Sent: at(119)}, Sign: sign}, at(119))
 		s.exits[lucky.ID].streak.singledOut = singledOut

@@ -93,7 +93,9 @@ func (o *observation) count(r *Rejection, x *exit, g *group, before exitState) {
 	}
 	if r.Sign.Outcome == site.Refused && !s.doubted.has(r) {
 		g.refusals++
-		x.incident.posted = x.incident.posted || r.Body != 0
+	}
+	if (r.Sign.Outcome == site.Refused || r.LacksControl()) && !s.doubted.has(r) {
+		x.incident.lacksControl = x.incident.lacksControl || r.LacksControl()
 		x.incident.urls.add(&r.Request)
 		s.history.trouble.urls.add(&r.Request)
 	}
@@ -104,8 +106,12 @@ func (o *observation) beginCheck(x *exit, r *Rejection) {
 	control := o.controlFor(r)
 	q := newCheck(whyRejected, r.Exit, r.Origin, control)
 	q.waiting = []*Rejection{r}
-	q.posted = r.Body != 0 && control.Source == FrontPage && x.hasWorked(o.site.guardsStatic)
+	isCrawlOfSuch := x.hasWorked(o.site.guardsStatic) || o.site.controls.hasOnlyUnfitPages()
+	q.lacksControl = r.LacksControl() && control.Source == FrontPage && isCrawlOfSuch
 	q.step.Full = r.Sign.Final
+	if control.Source == FrontPage && r.Sign.Outcome == site.Refused && o.site.controls.hasOnlyUnfitPages() && x.served {
+		o.note(gatewayapi.NoControl, r.Sign)
+	}
 	// A rejection comes sooner than a page. If the control takes much longer, it probably works, and other requests need not wait for it.
 	sent := exitEvent{kind: controlSent}
 	if o.knows(meansBadURL, r.Sign) && !r.Sign.Final {

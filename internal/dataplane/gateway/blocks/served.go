@@ -17,8 +17,8 @@ func (o *observation) served(e *Served) {
 		o.note(gatewayapi.Limits, s.Logins.find(&e.Request).sign)
 		o.emit(Wake{})
 	}
-	if ask, control, wanted := s.controls.offer(e, o.now); wanted {
-		o.emit(SendControls{newCheck(ask, e.Exit, e.Origin, control)})
+	if q := s.controls.offer(e, o.now); q != nil {
+		o.emit(SendControls{q})
 	}
 	s.badURLs.served(&e.Request)
 	for _, r := range e.Earlier {

@@ -52,7 +52,7 @@ type Site struct {
 	notes    notes
 	// guardsStatic says that the site refuses even static files to an exit that it bans, so that they show that an exit works.
 	guardsStatic bool
-	doubted      doubtedBodies
+	doubted      doubtedRequests
 	badURLs      badURLs
 }
 

@@ -33,11 +33,13 @@ type Table struct {
 	// trials has when each pool last replaced an exit to tell a firewall from an outage. The key has its group in place of a site.
 	trials map[Key]time.Time
 	swept  time.Time
+	// mayRefetch is as in NewTable.
+	mayRefetch func(principal, address, path string) bool
 }
 
-// NewTable returns an empty table.
-func NewTable() *Table {
-	return &Table{blocked: map[*group]*Site{}, troubled: map[*Site]struct{}{}, trials: map[Key]time.Time{}}
+// NewTable returns an empty table. mayRefetch reports whether a page that has worked is still fit to be a control. It must not block.
+func NewTable(mayRefetch func(principal, address, path string) bool) *Table {
+	return &Table{blocked: map[*group]*Site{}, troubled: map[*Site]struct{}{}, trials: map[Key]time.Time{}, mayRefetch: mayRefetch}
 }
 
 // Get returns the site, or nil. The result is valid until the next call of Open or Sweep.
@@ -52,7 +54,7 @@ func (t *Table) Open(key Key, host, principal string, now time.Time) *Site {
 	if s == nil {
 		key.Site = strings.Clone(key.Site)
 		s = &Site{table: t, key: key, exits: map[string]*exit{}, groups: map[string]*group{}, paused: map[string]*exit{}, facts: facts{}, notes: notes{}}
-		s.controls = &controlBook{}
+		s.controls = &controlBook{mayRefetch: t.mayRefetch}
 		t.addRecent(key, principal)
 	}
 	s.seen = now

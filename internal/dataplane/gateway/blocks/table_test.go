@@ -9,6 +9,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 )
 
 func heapInUse() int64 {
@@ -20,7 +21,7 @@ func heapInUse() int64 {
 
 func request(e blocks.Exit, now time.Time) blocks.Request {
 	audience := blocks.Audience{Principal: "team", Group: e.Group, Address: "shop.test:443", Host: "shop.test"}
-	return blocks.Request{Exit: e, Origin: blocks.Origin{Audience: audience, ControlPath: "/control"}, Sent: now, Path: "/page", Use: blocks.AsSent}
+	return blocks.Request{Exit: e, Origin: blocks.Origin{Audience: audience, ControlPath: "/control"}, Sent: now, Path: "/page", Use: ownership.AsSent}
 }
 
 func serve(s *blocks.Site, e blocks.Exit, now time.Time) {
@@ -55,7 +56,7 @@ func visitOnce(table *blocks.Table, host, principal string, now time.Time) {
 }
 
 func TestTable_ABroadCrawlStaysBoundedAndLeavesTheSitesOfOthers(t *testing.T) {
-	table, now := blocks.NewTable(), time.Now()
+	table, now := blocks.NewTable(anyPage), time.Now()
 	visitOnce(table, "shop.test", "modest", now)
 	before := heapInUse()
 	for n := range 100_000 {
@@ -72,7 +73,7 @@ func TestTable_ABroadCrawlStaysBoundedAndLeavesTheSitesOfOthers(t *testing.T) {
 }
 
 func TestTable_ForgetsABlockedGroupOnlyAfterItsLongestInterval(t *testing.T) {
-	table, now := blocks.NewTable(), time.Now()
+	table, now := blocks.NewTable(anyPage), time.Now()
 	refuse(table.Open(blocks.Key{Site: "shop.test"}, "shop.test", "team", now), blocks.Exit{ID: "a", Group: "own", GroupSize: 1}, now)
 	for _, c := range []struct {
 		after   time.Duration
@@ -88,7 +89,7 @@ func TestTable_ForgetsABlockedGroupOnlyAfterItsLongestInterval(t *testing.T) {
 func TestSite_BlocksALargeGroupAfterThreeExitsOrTenIfItHasWorked(t *testing.T) {
 	for worked, want := range map[bool]int{false: 3, true: 10} {
 		now := time.Now()
-		s := blocks.NewTable().Open(blocks.Key{}, "", "", now)
+		s := blocks.NewTable(anyPage).Open(blocks.Key{}, "", "", now)
 		if worked {
 			serve(s, blocks.Exit{ID: "first", Group: "own"}, now)
 		}
@@ -122,7 +123,7 @@ func TestSite_HoldsANewExitUntilThoseThatWereRejectedTogetherAreTested(t *testin
 }
 
 func TestTable_ForgetsOnlyTheHostsThatABroadCrawlHasVisitedOnce(t *testing.T) {
-	table, now, e := blocks.NewTable(), time.Now(), blocks.Exit{ID: "a", Group: "own", GroupSize: 4}
+	table, now, e := blocks.NewTable(anyPage), time.Now(), blocks.Exit{ID: "a", Group: "own", GroupSize: 4}
 	visit := func(host, principal string) *blocks.Site {
 		s := table.Open(blocks.Key{Site: host}, host, principal, now)
 		serve(s, e, now)
@@ -141,3 +142,5 @@ func TestTable_ForgetsOnlyTheHostsThatABroadCrawlHasVisitedOnce(t *testing.T) {
 		}
 	}
 }
+
+func anyPage(_, _, _ string) bool { return true }

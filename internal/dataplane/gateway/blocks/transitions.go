@@ -98,6 +98,9 @@ func (o *observation) reopen(x *exit, before exitState, sent time.Time) {
 		if sent.After(i.last) { // a request that was under way may have arrived before the refusals began
 			o.site.doubted.add(i)
 		}
+		if i.givenBack != (site.Sign{}) {
+			o.learn(meansBadURL, i.givenBack)
+		}
 		i.reopened = sent
 		i.together = o.group(x.Group).phase == open
 		i.accepted = x.meter.run

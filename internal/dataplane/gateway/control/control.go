@@ -18,7 +18,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
@@ -28,8 +30,8 @@ const maxDrained = 256 << 10
 
 // Options configure a Sender. All are required.
 type Options struct {
-	Transport transport.Sender
-	Usage     *accounting.Usage
+	Sender *send.Sender
+	Usage  *accounting.Usage
 	// Allows reports whether robots.txt allows a request through an exit of that namespace. It must not block.
 	Allows func(namespace string, req *message.Request) bool
 	// Timeout bounds the wait for the response, unless the site is known to be slow. Two thirds of it bound connecting.
@@ -67,7 +69,7 @@ func (s *Sender) Start(checks []*exits.Check, from *message.Request) {
 		return
 	}
 	template := &message.Request{Head: from.Clone(), Style: from.Style, Destination: from.Destination, Authority: from.Authority}
-	template.Fields = slices.DeleteFunc(template.Fields, isSecret)
+	template.Fields = slices.DeleteFunc(template.Fields, ownership.IsPersonal)
 	for _, check := range checks {
 		s.running.Go(func() {
 			for c := check.Next(s.life); c != nil; c = check.Next(s.life) {
@@ -112,12 +114,20 @@ func (s *Sender) obeyRobots(c *exits.ControlRequest, template *message.Request) 
 
 func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) exits.ControlResult {
 	t := c.Try
-	attempt := s.attempt(c, !c.Fresh && c.Connection != quality.NewConnection)
-	resp, fault := s.o.Transport.RoundTrip(s.life, req, attempt)
-	if fault != nil && fault.Reused && fault.Cause != transport.TimedOut { // the site may have closed the idle connection just then
-		attempt = s.attempt(c, false)
-		resp, fault = s.o.Transport.RoundTrip(s.life, req, attempt)
+	order := send.Order{Reason: send.Control, Request: req, Exit: t, Page: c.Path}
+	if c.Precautionary {
+		order.Reason = send.PageCheck
 	}
+	order.Attempt = s.attempt(c, !c.Fresh && c.Connection != quality.NewConnection)
+	resp, fault := s.o.Sender.Send(s.life, order)
+	if fault != nil && fault.Reused && fault.Cause != transport.TimedOut { // the site may have closed the idle connection just then
+		order.Attempt = s.attempt(c, false)
+		resp, fault = s.o.Sender.Send(s.life, order)
+	}
+	if fault != nil && fault.Cause == transport.Withheld {
+		return exits.ControlResult{}
+	}
+	attempt := order.Attempt
 	if fault != nil {
 		summary := site.Summary{Sign: fault.Sign()}
 		s.o.Usage.AddControl(t.UsageKey(), summary, false)
@@ -155,7 +165,7 @@ func (s *Sender) awaitBody(c *exits.ControlRequest, resp *message.Response) {
 }
 
 func (s *Sender) attempt(c *exits.ControlRequest, reuse bool) *transport.Attempt {
-	a := &transport.Attempt{Route: c.Try.Route(), ConnectTimeout: s.o.Timeout * 2 / 3, ResponseTimeout: max(s.o.Timeout, 2*c.Slowest), Reuse: reuse}
+	a := &transport.Attempt{ConnectTimeout: s.o.Timeout * 2 / 3, ResponseTimeout: max(s.o.Timeout, 2*c.Slowest), Reuse: reuse}
 	if c.Connection == quality.RejectedConnection {
 		a.TakeFrom = transport.RejectedPool
 		a.KeepIn = transport.RejectedPool

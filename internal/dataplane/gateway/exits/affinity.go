@@ -28,6 +28,9 @@ func (t *Try) Affinity(until time.Time) *Affinity {
 // IsLogin reports whether a, which can be nil, is for a login.
 func (a *Affinity) IsLogin() bool { return a != nil && a.until.IsZero() }
 
+// SharesExit reports whether a and other name the same exit. Neither may have been given to a request that could move it.
+func (a *Affinity) SharesExit(other *Affinity) bool { return a.exit == other.exit }
+
 // following is what a request has last made of its Affinity.
 type following struct {
 	// exit is the one that the request must use, or zero.

@@ -41,8 +41,8 @@ type request struct {
 	waited   time.Time
 
 	following following
-	// body is a random number that stands for the request's body.
-	body uint64
+	// id is blocks.Request.ID.
+	id uint64
 
 	failed   failedTries
 	passed   passedExits

@@ -90,27 +90,19 @@ type ControlResult struct {
 	Conclusive, Reused bool
 }
 
-// Next blocks until the next control request may be sent, and returns nil if there is none. It returns soon after ctx ends.
+// Next blocks until the next control request is due, and returns nil if there is none. It returns soon after ctx ends.
 func (c *Check) Next(ctx context.Context) *ControlRequest {
 	if c.repeated > 0 {
-		if c.awaitTurn(ctx) {
-			return c.request(c.sent)
-		}
-		c.Report(ControlResult{})
+		return c.request(c.sent)
 	}
 	for step := c.step(); step.Kind != blocks.Stop; step = c.step() {
 		if timing.Wait(ctx, c.m.o.Clock, nil, step.At) {
 			continue
 		}
-		hasTurn := c.try == nil // a test gets it with its try
-		if hasTurn {
+		if c.try == nil {
 			c.try = c.beginTest(ctx, step)
 		}
-		switch {
-		case c.try == nil:
-		case !hasTurn && !c.awaitTurn(ctx):
-			c.Report(ControlResult{})
-		default:
+		if c.try != nil {
 			return c.request(step)
 		}
 	}
@@ -119,8 +111,11 @@ func (c *Check) Next(ctx context.Context) *ControlRequest {
 
 func (c *Check) request(step blocks.Step) *ControlRequest {
 	t := c.try
-	if c.repeated == 0 { // what other exits were doing counts from the first of the repetitions
-		t.sent = c.m.o.Clock.Now()
+	if c.repeated == 0 { // what other exits were doing counts from the turn of the first of the repetitions
+		t.sent = time.Time{}
+	}
+	if t.exit != c.origin.exit {
+		step = c.check.ThroughOtherExit(step)
 	}
 	c.sent = step
 	metered := t.spec.PerGB > 0 || t.vendor != nil || t.proxy.coverage.Load() != nil

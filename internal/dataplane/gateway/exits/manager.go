@@ -35,6 +35,8 @@ type Options struct {
 	Sites     *site.Holder
 	// CrawlDelay returns that of a host's robots.txt for a namespace, or 0. It must not block.
 	CrawlDelay func(namespace, host string) time.Duration
+	// MayRefetch is as in blocks.NewTable.
+	MayRefetch func(principal, address, path string) bool
 	// ReportDue is sent when something should be reported without delay.
 	ReportDue timing.Signal
 	// MaxStale is how long the view is used after the operator was last heard from.
@@ -78,7 +80,7 @@ func New(o Options) *Manager {
 	m.demand.byKey = map[demandKey]*demand{}
 	m.health = healthReport{failing: map[string]struct{}{}, working: map[string]struct{}{}}
 	m.waiting.all = map[*request]struct{}{}
-	known := blocks.NewTable()
+	known := blocks.NewTable(o.MayRefetch)
 	m.vendor = &vendorExits{
 		known: known, quality: &m.quality, transport: o.Transport, reportDue: o.ReportDue,
 		byName: map[string]*vendorExit{}, reusable: map[reuseKey][]*vendorExit{},

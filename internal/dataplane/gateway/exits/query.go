@@ -5,7 +5,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 )
 
 // MaxWait bounds Client.Wait.
@@ -58,11 +58,14 @@ type Page struct {
 	// Address, ServerName and Authority say which server it is for.
 	Address, ServerName, Authority string
 	Path                           string
-	Use                            blocks.PageUse
-	// Login is as in blocks.Request.
-	Login uint64
-	// HasBody says that the URL does not tell the request from others.
-	HasBody bool
+	// Use, OwnExit and Login are as in blocks.Request.
+	Use     ownership.Refetch
+	OwnExit bool
+	Login   uint64
+	// IsPost says that the request may begin a login.
+	IsPost bool
+	// HasBody says that the URL does not tell the request from others. JustWorked is as in ownership.Traits, for a request without a body.
+	HasBody, JustWorked bool
 	// BestEffort says that a page of another site waits for the request. It is not held for a pause, a learned rate or a new exit, and it
 	// changes neither its tier nor the exit of its session.
 	BestEffort bool

@@ -8,6 +8,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
@@ -26,22 +27,20 @@ type passedExits struct {
 
 func (t *Try) described() blocks.Request {
 	r, page := t.request, &t.request.query.Page
-	if page.HasBody && r.body == 0 {
-		r.body = rand.Uint64() | 1 //nolint:gosec // it only tells requests apart
+	// A URL that has just worked is hardly forbidden, so each of its rejections shows as much as that of another URL.
+	if page.JustWorked || page.HasBody && r.id == 0 {
+		r.id = rand.Uint64() | 1 //nolint:gosec // it only tells requests apart
 	}
 	origin := blocks.Origin{
-		Site:       t.scope.key,
-		Audience:   blocks.Audience{Principal: t.client.Principal, Group: t.spec.Group, Address: page.Address, ServerName: page.ServerName, Host: page.Authority},
-		NoControls: t.site.MaxTries() == 1,
+		Site:        t.scope.key,
+		Audience:    blocks.Audience{Principal: t.client.Principal, Group: t.spec.Group, Address: page.Address, ServerName: page.ServerName, Host: page.Authority},
+		ControlPath: t.site.ControlPath(), NoControls: t.site.MaxTries() == 1,
 	}
 	if t.m.evidence.sectionsOf(t.siteKey()).MayBeSection(r.class) {
 		origin.Class = r.class
 	}
-	if t.site.Spec != nil {
-		origin.ControlPath = t.site.Spec.ControlPath
-	}
 	return blocks.Request{
-		Exit: t.m.evidence.describe(t.exit), Origin: origin, Sent: t.sent, Path: page.Path, Use: page.Use, Body: r.body, Login: page.Login,
+		Exit: t.m.evidence.describe(t.exit), Origin: origin, Sent: t.sent, Path: page.Path, Use: page.Use, OwnExit: page.OwnExit, ID: r.id, Login: page.Login,
 		BestEffort: page.BestEffort, Earlier: r.rejections,
 	}
 }
@@ -91,7 +90,9 @@ func (m *Manager) suspectAgain(t *Try, fetched blocks.Control, now time.Time) []
 	if t.isOutdated() || p.removed || !p.spec.Available || m.view.cooldownFor(t.client, t.exit, t.host, now).Active() {
 		return nil
 	}
-	if p.spec.Capped || t.request.query.Page.Use != blocks.AsSent { // the lease of a capped one has been given back
+	page := &t.request.query.Page
+	mayRefetch := page.Use == ownership.AsSent && !page.OwnExit && t.site.ControlPath() == ""
+	if p.spec.Capped || !mayRefetch { // the lease of a capped one has been given back
 		fetched = blocks.Control{}
 	}
 	checks := m.observe(t, blocks.ServedElsewhere{Rejection: t.rejection, Control: fetched}, now)
@@ -198,7 +199,7 @@ func (t *Try) takeJudgement() (blocks.Judgement, <-chan struct{}) {
 	r, m := t.request, t.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	j, hasBody := t.rejection.Judgement, r.query.Page.HasBody
+	j, lacksControl := t.rejection.Judgement, t.rejection.LacksControl()
 	switch v := j.Verdict; {
 	case t.isOutdated():
 		return blocks.Judgement{Verdict: blocks.ExitRefused}, nil
@@ -212,16 +213,16 @@ func (t *Try) takeJudgement() (blocks.Judgement, <-chan struct{}) {
 		if t.known().Group(t.spec.Group).HasWorked && r.movesSession(t, m.o.Clock.Now()) {
 			r.failed.leave(t)
 		}
-	case v == blocks.Unknown && hasBody && r.passedExitAtFault(m.o.Clock.Now()):
+	case v == blocks.Unknown && lacksControl && r.passedExitAtFault(m.o.Clock.Now()):
 		// Without a control, a request can use up its tries before the other requests have shown that the exit is the cause.
 		r.passed = passedExits{}
 		return blocks.Judgement{Verdict: blocks.Paused}, nil
 	case v != blocks.Forbidden && r.movesSession(t, m.o.Clock.Now()):
 		r.failed.leave(t)
-	case r.client.Session != "" && v == blocks.Unknown:
+	case r.client.Session != "" && (v == blocks.Unknown || v == blocks.Forbidden): // the next try is through the same exit
 	case t.vendor != nil:
 		r.passed.vendorExits = append(r.passed.vendorExits, t.vendor)
-	case v == blocks.Guessed, v == blocks.Occasional, v == blocks.Unknown && hasBody: // the exit may be the last, and other requests will soon judge it
+	case v == blocks.Guessed, v == blocks.Occasional, v == blocks.Unknown && lacksControl: // the exit may be the last, and other requests will soon judge it
 	case t.rotation != nil && t.rotation.listSize == 1: // the next connection may have another address
 	default:
 		r.passed.proxies = append(r.passed.proxies, t.spec.Name)
@@ -229,7 +230,7 @@ func (t *Try) takeJudgement() (blocks.Judgement, <-chan struct{}) {
 	if j.OnLogin {
 		r.floor = 0
 	}
-	if j.Unproven || j.Verdict == blocks.Unknown && hasBody {
+	if j.Unproven || j.Verdict == blocks.Unknown && lacksControl {
 		r.passed.unproven = append(r.passed.unproven, t)
 	}
 	return j, m.view.changed

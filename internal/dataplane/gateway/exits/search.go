@@ -45,6 +45,7 @@ func (s *Search) Acquire(ctx context.Context, need Need) (*Try, *Refusal) {
 			return nil, refusal
 		case t != nil && (!t.isTest || t.beginTest()):
 			t.sent = s.m.o.Clock.Now()
+			t.hasTurn = true
 			return t, nil
 		case len(s.beside) > 0: // its race asks again if it still needs a second try
 			return nil, because(NothingFree)
@@ -157,6 +158,8 @@ type Rank struct {
 	HostRejections int
 	// SessionMayMoveUp says that the request's session has got nothing yet, and that a higher tier has an exit for it.
 	SessionMayMoveUp bool
+	// Unexplained counts the request's judged rejections whose exits have not been shown to be the cause.
+	Unexplained int
 }
 
 // Rank returns that of t.
@@ -172,6 +175,11 @@ func (s *Search) Rank(t *Try) Rank {
 	}
 	if rank.Effort == breadth.Brief {
 		rank.HostRejections = s.crawled.Rejected
+	}
+	for _, rejection := range s.rejections {
+		if !rejection.IsExplained() {
+			rank.Unexplained++
+		}
 	}
 	rank.SessionMayMoveUp = rank.Effort != breadth.Single && t.mayMoveSession() && s.hasExitAbove(t.spec.Tier, now)
 	return rank

@@ -49,6 +49,8 @@ type Try struct {
 	// sent is when the request was about to be, and slowest is blocks.Overview.Slowest at that time.
 	sent    time.Time
 	slowest time.Duration
+	// hasTurn says that the try has waited for a turn which no request has used yet.
+	hasTurn bool
 	// isTest says that the exit or its group is held back, so that only one request at a time may test it.
 	isTest bool
 	// testsScope says that the try ignores a limit which only another class of requests has met.

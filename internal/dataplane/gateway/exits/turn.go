@@ -262,21 +262,34 @@ func (s *Search) takeTurn(k *ticket, turn pacing.Turn) *Try {
 	return nil
 }
 
-// awaitTurn waits for a turn of the exit of c if its site is paced. It reports false if there is none.
-func (c *Check) awaitTurn(ctx context.Context) bool {
+// TakeTurn must precede each request that is sent through t. The first request of a Search has had its turn already. Any other is a control
+// request, for which TakeTurn blocks until the exit has a turn, if its site is paced. It reports false if there is none.
+func (t *Try) TakeTurn(ctx context.Context) bool {
+	if t.hasTurn {
+		t.hasTurn = false
+	} else if !t.awaitControlTurn(ctx) {
+		return false
+	}
+	if t.sent.IsZero() {
+		t.sent = t.m.o.Clock.Now()
+	}
+	return true
+}
+
+func (t *Try) awaitControlTurn(ctx context.Context) bool {
 	for q := range queues {
-		if c.try.waitsIn(q) && c.m.o.Pacing.Await(ctx, &c.newTicket().in(q).Request, nobody.Left).Result != pacing.Granted {
+		if t.waitsIn(q) && t.m.o.Pacing.Await(ctx, &t.newControlTicket().in(q).Request, nobody.Left).Result != pacing.Granted {
 			return false
 		}
 	}
 	return true
 }
 
-func (c *Check) newTicket() *ticket {
-	c.m.mu.Lock()
-	defer c.m.mu.Unlock()
-	now := c.m.o.Clock.Now()
-	k := ticketFor(c.try, now, now.Add(MaxWait))
+func (t *Try) newControlTicket() *ticket {
+	t.m.mu.Lock()
+	defer t.m.mu.Unlock()
+	now := t.m.o.Clock.Now()
+	k := ticketFor(t, now, now.Add(MaxWait))
 	k.keepExit()
 	k.Line.Priority = pacing.Control
 	return k

@@ -12,6 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
@@ -25,6 +26,7 @@ func TestVendor_MemoryIsFlatOverAMillionBannedIDs(t *testing.T) {
 	sites := &site.Holder{}
 	m := New(Options{
 		Transport: transport.New(transport.Options{}), Pacing: pacing.New(pacing.Options{}), Budgets: accounting.NewBudgets(""), Sites: sites, Clock: clock.RealClock{},
+		MayRefetch: ownership.NewHistory().MayRefetch,
 	})
 	client := &Client{Password: sha256.Sum256(nil)}
 	m.Apply(&gatewayapi.Update{
@@ -39,7 +41,7 @@ func TestVendor_MemoryIsFlatOverAMillionBannedIDs(t *testing.T) {
 	use := func(ids int) (heap int64) {
 		for n := range ids {
 			var search Search
-			search.Begin(m, Query{Client: client, Host: "shop.test", Page: Page{Address: "shop.test:443", Path: "/", Use: blocks.AsSent}})
+			search.Begin(m, Query{Client: client, Host: "shop.test", Page: Page{Address: "shop.test:443", Path: "/", Use: ownership.AsSent}})
 			try, refusal := search.Acquire(t.Context(), Need{})
 			if refusal != nil || try.ExitName() == "" {
 				t.Fatalf("request %d got %+v and %+v, want an exit of the vendor", n, try, refusal)

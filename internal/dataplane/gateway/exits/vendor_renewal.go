@@ -31,7 +31,7 @@ func (all *vendorExits) served(t *Try, record *quality.Site, s *site.Summary, no
 	if r.escapes {
 		record.AddressLimit.Escaped()
 	}
-	mayLogIn := r.query.Page.Use == blocks.NeverAgain && !t.site.RepeatsPost(r.query.Page.Path)
+	mayLogIn := r.query.Page.IsPost && !t.site.RepeatsPost(r.query.Page.Path)
 	if r.keepsExit() || mayLogIn || s.Grade == site.Redirected {
 		e.neededUntil = now.Add(followTime)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 )
 
 // A request of a check waits up to turnWait at a paced site, and takes at most fetchTime in all.
@@ -34,7 +35,7 @@ type check struct {
 
 // cost returns how many requests c can need.
 func (c *check) cost() int {
-	if c.earlier.hadLogin {
+	if c.earlier.hadLogin() {
 		return 2
 	}
 	return 1
@@ -63,7 +64,7 @@ func (s *Stage) run(c *check) *gatewayapi.Page {
 	if pageOf(&c.earlier.response, c.earlier.body).text == c.page.text { // only its size was different
 		return nil
 	}
-	if c.earlier.hadLogin && s.mayLackLogin(c) {
+	if c.earlier.hadLogin() && s.mayLackLogin(c) {
 		return nil
 	}
 	if c.page.target != "" {
@@ -100,12 +101,13 @@ func (s *Stage) fetch(c *check, through exit) (_ *page, status int) {
 		Pin: through.proxy, Wait: turnWait,
 	}
 	req := &pipeline.Request{Request: &m, From: &client, SiteHost: c.host.host, Inspected: true, Affinity: through.id, Filters: c.filters}
+	req.Reason = send.PageCheck
 	req.Record.Begin(m.Method, m.Path, s.o.Clock.Now())
 	if c.filters.Check(req) != nil {
 		return nil, 0
 	}
 	resp, failed := s.next.RoundTrip(ctx, req)
-	if req.LastTry != nil {
+	if req.LastTry != nil && failed != failure.NothingFree { // otherwise the request has not been sent
 		c.sent++
 		s.o.Usage.AddControl(req.LastTry.UsageKey(), site.Summary{Classification: req.Classification}, failed == nil)
 	}

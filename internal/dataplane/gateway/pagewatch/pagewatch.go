@@ -166,7 +166,7 @@ func (s *Stage) compare(h *host, g *group, unknown *unknownPage, req *pipeline.R
 			continue
 		}
 		c.samples = append(c.samples, taken)
-		if h.mayBeBlock(g, other) && other.isBetterThan(chosen) {
+		if taken.mayFetchThrough(c.exit) && h.mayBeBlock(g, other) && other.isBetterThan(chosen) {
 			chosen = other
 			c.earlier = taken
 		}

@@ -7,18 +7,20 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
 // sample is an earlier page. It does not change, and shares no memory with the heads that it was taken from, which have secrets.
 type sample struct {
 	// request has the page's own fields, because one URL can give JSON to a script and an app's shell to a browser.
+	// Its path is the Site's controlPath if there is one, and empty if the page must not be fetched again.
 	request message.Request
-	// hadLogin says that cookies or authorization were removed from request.
-	hadLogin bool
-	exit     exit
+	// use says whether a check may fetch the page again. With ownExit, it may do so only through exit.
+	use     ownership.Refetch
+	ownExit bool
+	exit    exit
 	// response has only the fields that say how body is encoded.
 	response message.Head
 	body     []byte
@@ -47,21 +49,44 @@ func sampleOf(req *pipeline.Request, resp *message.Response) *sample {
 	to := req.Destination
 	to.Host = strings.Clone(to.Host)
 	to.Address = strings.Clone(to.Address)
-	return &sample{
+	taken := &sample{
 		request: message.Request{
-			Head:  message.Head{Method: http.MethodGet, Target: "http://" + req.Authority + req.Path, Fields: copyFields(req.Fields, isRepeated)},
-			Style: req.Style, Destination: to, Authority: strings.Clone(req.Authority), Path: strings.Clone(req.Path), Client: message.NoClient{},
+			Head:  message.Head{Method: http.MethodGet, Fields: copyFields(req.Fields, isRepeated)},
+			Style: req.Style, Destination: to, Authority: strings.Clone(req.Authority), Client: message.NoClient{},
 		},
-		hadLogin: control.Login(req.Request) != 0,
+		use:      req.Traits.Refetch(),
+		ownExit:  req.BelongsToExit(),
 		exit:     exitOf(req),
 		response: message.Head{Fields: copyFields(resp.Fields, func(f message.Field) bool { return f.Is("Content-Encoding") })},
 		body:     slices.Clone(bodyOf(req, resp)),
 	}
+	switch stated := req.LastTry.Site().ControlPath(); {
+	case stated != "": // the user has said that the page works for every exit
+		taken.use = ownership.AsSent
+		taken.ownExit = false
+		taken.setPath(stated)
+	case taken.use.IsRoutine():
+		taken.setPath(strings.Clone(req.Path))
+	}
+	return taken
+}
+
+func (s *sample) setPath(path string) {
+	s.request.Path = path
+	s.request.Target = "http://" + s.request.Authority + path
+}
+
+// hadLogin reports whether cookies or credentials were removed from the request.
+func (s *sample) hadLogin() bool { return s.use == ownership.WithoutLogin }
+
+// mayFetchThrough reports whether a check may send the request through e.
+func (s *sample) mayFetchThrough(e exit) bool {
+	return s.use.IsRoutine() && (!s.ownExit || s.exit.id.SharesExit(e.id))
 }
 
 // isRepeated reports whether a check sends f.
 func isRepeated(f message.Field) bool {
-	if f.Is("Cookie") || f.Is("Authorization") {
+	if ownership.IsPersonal(f) {
 		return false
 	}
 	return f.Kind == message.Host || f.Kind == message.Connection || f.Kind == message.EndToEnd

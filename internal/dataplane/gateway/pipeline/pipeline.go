@@ -9,7 +9,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 )
 
 // Stage handles a request, usually by passing it on to the next stage. It is safe for concurrent use, and otherwise like
@@ -26,6 +28,9 @@ type Request struct {
 	SiteHost string
 	// Inspected says that the responses are classified, and blocked ones retried.
 	Inspected bool
+	// Reason is why the request is made. Traits are zero unless it is a client's, and inspected.
+	Reason send.Reason
+	Traits ownership.Traits
 	// Affinity, unless it is nil, keeps the request on the exit of an earlier one.
 	Affinity *exits.Affinity
 	// Barred has the namespaces whose exits a Site has taken from the request, and BarredBy the response that says why.
@@ -42,6 +47,14 @@ type Request struct {
 	// The stages add what happens to the request.
 	Progress
 }
+
+// Overlap says whether a second try of r may join the first at the site.
+func (r *Request) Overlap() ownership.Overlap {
+	return r.Traits.Overlap(r.From.Session != "" || r.Affinity != nil)
+}
+
+// BelongsToExit reports whether r has a session or a login, so that its site must not see its page fetched from another address.
+func (r *Request) BelongsToExit() bool { return r.From.Session != "" || r.Affinity.IsLogin() }
 
 // Bar takes the exits of some namespaces from r. It returns the response to r if that leaves none of those in which its client has exits.
 func (r *Request) Bar(namespaces, available []string, why *message.Failure) *message.Failure {

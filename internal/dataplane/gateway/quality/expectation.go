@@ -43,11 +43,13 @@ type Expectation struct {
 	// Restart is about how long a new try takes until its body begins. Rate is the median of bodies in bytes per second, or 0 if it is unknown.
 	Restart time.Duration
 	Rate    float64
+	// Flaky says that such proxies often fail by chance.
+	Flaky bool
 }
 
 // Expect returns the expectation for a try through g to s, which can be nil.
 func Expect(g *Group, s *Site) Expectation {
-	e := Expectation{Connect: lateAfter(&g.connects), Silence: firstSilence}
+	e := Expectation{Connect: lateAfter(&g.connects), Silence: firstSilence, Flaky: g.IsFlaky()}
 	if s != nil && s.waits.added > 0 {
 		e.Silence = lateAfter(&s.waits)
 		e.Restart = seconds(g.connects.quantile(0.5) + s.waits.quantile(0.5))

@@ -17,6 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 )
 
 // Stage replaces the bodies that can be continued.
@@ -72,6 +73,7 @@ func (s *Stage) startOver(ctx context.Context, d *download) (*message.Response, 
 		req.Took = s.clock.Since(req.Record.Arrived)
 		return other.response, nil
 	}
+	req.Reason = req.Reason.Again()
 	req.Continues = req.LastTry
 	req.MaxTries = d.budget.maxTries()
 	resp, failed := s.next.RoundTrip(ctx, req)
@@ -104,6 +106,7 @@ func requestFor(req *pipeline.Request, part responsebody.Part, start int64, now 
 	)
 	rest := *req
 	rest.Request = &m
+	rest.Reason = send.Resume
 	rest.Progress = pipeline.Progress{}
 	rest.Record.Begin(m.Method, m.Path, now)
 	return &rest

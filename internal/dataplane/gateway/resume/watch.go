@@ -11,7 +11,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
 const (
@@ -50,7 +49,7 @@ func (w *watcher) run(ctx context.Context) {
 	defer failure.Recover(d.stage.log, "resuming a response")
 	try := d.current.try
 	// A capped proxy may have no second lease.
-	mayDuplicate := tries.MayDuplicate(d.req) && !try.Proxy().Capped
+	mayDuplicate := d.req.Overlap().Allowed() && !try.Proxy().Capped
 	for ; ctx.Err() == nil && d.mayAsk(); timing.Wait(ctx, c, nil, c.Now().Add(timing.Recheck)) {
 		usual, body := try.Performance().Expectation(), d.joiner.transfer()
 		stalled := usual.IsStalled(body)
@@ -59,6 +58,8 @@ func (w *watcher) run(ctx context.Context) {
 		case stalled && !mayDuplicate && body.Quiet >= longestSilence:
 			try.Cut()
 			return
+		case !d.req.Overlap().AllowedAfter(c.Since(d.req.Record.Arrived)):
+			continue
 		case !stalled && !slow, !mayDuplicate, !try.Performance().AllowsSecondTry(c.Now().Add(-body.Elapsed)):
 			continue
 		case !stalled:

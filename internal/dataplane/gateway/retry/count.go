@@ -5,7 +5,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
@@ -45,7 +44,10 @@ func (r *run) countOthers(result tries.Result) {
 			end = failedEnding(t, r.state.assess(&Event{Fault: *t.Fault}).cause)
 		}
 		r.record(t, end)
-		if t.Step > quality.Connecting && result.Try.Fault != nil {
+		if t.WasSent() {
+			r.state.stated.unjudged++
+		}
+		if t.WasSent() && result.Try.Fault != nil {
 			r.state.blocked.spent++
 		}
 	}

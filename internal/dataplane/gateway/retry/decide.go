@@ -31,7 +31,7 @@ const (
 )
 
 // Decide says what follows e for a request in the state s. The rules for failures are in decide_failures.go and chance.go, and those for rejections
-// in decide_rejections.go. effort.go shortens or extends both.
+// in decide_rejections.go. effort.go shortens or extends both, and stated_tries.go has the last word.
 // diagnose says what a failure means.
 func Decide(s State, e Event) (State, Action) {
 	var a Action
@@ -40,6 +40,7 @@ func Decide(s State, e Event) (State, Action) {
 		s.blocked.early = 0
 	}
 	spent := s.blocked.spent
+	s.stated.update(&e)
 	switch e.Kind {
 	case NoExit:
 		a = s.afterRefusal(&e)
@@ -59,6 +60,7 @@ func Decide(s State, e Event) (State, Action) {
 	if !e.Rank.Watched && e.Verdict != blocks.Forbidden && e.Verdict != blocks.Unknown {
 		s.blocked.early += s.blocked.spent - spent
 	}
+	a = s.withinStatedTries(&e, a)
 	return s, a
 }
 

@@ -154,7 +154,7 @@ func (s *State) afterUnreachable(e *Event) Action {
 func (s *State) remedy(t *failedTry) remedy {
 	f := &s.failures
 	switch {
-	case t.ClientLeft, t.Aborted != nil, t.isFinal(), t.blame == exits.BlameSite, s.Binding == Pinned && t.blame != exits.BlameNobody:
+	case t.ClientLeft, t.Aborted != nil, t.Fault.Cause == transport.Withheld, t.isFinal(), t.blame == exits.BlameSite, s.Binding == Pinned && t.blame != exits.BlameNobody:
 	// Another try is not wanted, not allowed, or would fail in the same way.
 	case t.blame == exits.BlameNobody:
 		// The connection was stale, or the gateway has cut it.

@@ -47,7 +47,7 @@ func (s *State) suspicion(e *Event, awaited bool) *blocks.Rejection {
 	case !awaited:
 		guesses = 1
 	}
-	return &blocks.Rejection{Sign: e.Sign, RetryAfter: e.RetryAfter, Guesses: guesses, Last: !awaited}
+	return &blocks.Rejection{Sign: e.Sign, RetryAfter: e.RetryAfter, Guesses: guesses, Last: !awaited, NeedsProof: awaited && !s.stated.hasLeft(2)}
 }
 
 func (s *State) afterVerdict(e *Event) Action {
@@ -154,8 +154,8 @@ func (s *State) afterForbidden(e *Event) Action {
 	tierHasFailed := e.Rank.Unpromising || b.inTier >= triesPerTier
 	staysInTier := !e.Rank.HasDearer || mayBeLimit
 	switch {
-	case s.inSession() && e.Verdict == blocks.Unknown:
-		// Another exit may soon find a page that shows whether this one is refused.
+	case s.inSession() && (e.Verdict == blocks.Unknown || b.forbidden < maxForbidden):
+		// Another request may soon find a page that shows whether the exit is refused, and a control may just have got past a limit.
 		b.wait = exits.WaitForAny
 		return later
 	case s.inSession(), s.Binding == Login && e.Verdict == blocks.Forbidden:

@@ -183,7 +183,7 @@ func TestDecide(t *testing.T) {
 		"refused exits cost no tries":               {page, 2, []played{blocked, refused, blocked, refused, blocked, refused}, "verdict, retry, verdict, retry, verdict, retry"},
 		"but they do after the wait":                {page, 2, []played{blocked, refused.after(time.Hour), blocked, refused.after(time.Hour)}, "verdict, retry, verdict, replay"},
 		"a forbidden URL gets two tries":            {page, 4, []played{blocked, forbidden, blocked, forbidden}, "verdict, retry if free, verdict, replay"},
-		"and one in a session":                      {bound(page, Session), 4, []played{blocked, forbidden}, "verdict, replay"},
+		"also in a session":                         {bound(page, Session), 4, []played{blocked, forbidden, blocked, forbidden}, "verdict, retry in 250ms, verdict, replay"},
 		"and one in a higher tier":                  {page, 9, []played{blocked, forbidden.dearer(), blocked, forbidden.dearer(), blocked, unknown.with(func(e *played) { e.Tier = 1 })}, "verdict, retry if free, verdict, retry higher if free, verdict, replay"},
 		"no verdict in time":                        {page, 4, []played{blocked, judged(blocks.Undecided)}, "verdict, replay"},
 		"a block that was too large":                {page, 4, []played{blocked.large(), unknown, noExit, blocked}, "verdict, retry in 250ms if free, last resort, relay"},

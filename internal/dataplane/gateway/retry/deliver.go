@@ -59,7 +59,7 @@ func (r *run) relay() *message.Response {
 	if resp.Tunnel != nil {
 		resp.Meter = t
 	}
-	r.req.Spent = r.state.blocked.spent
+	r.req.Spent = r.state.spent()
 	r.describe(resp, t)
 	if r.req.IsTunnel() { // it can stay open for long, and needs nothing of its try
 		r.last.Release()

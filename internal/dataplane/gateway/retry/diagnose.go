@@ -24,6 +24,8 @@ func diagnose(t *failedTry, inspected bool) (*message.Failure, exits.Blame) {
 		return t.Aborted, exits.BlameNobody
 	case f.Cause == transport.BadRequestBody:
 		return message.BadBody, exits.BlameNobody
+	case f.Cause == transport.Withheld:
+		return failure.NothingFree, exits.BlameNobody
 	case t.Cut:
 		return failure.UpstreamFailed, exits.BlameNobody
 	}

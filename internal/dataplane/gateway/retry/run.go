@@ -1,13 +1,14 @@
 package retry
 
 import (
+	"net/http"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
@@ -21,6 +22,8 @@ type run struct {
 	// last is the latest try, and current is its exit.
 	last    *tries.Try
 	current *exits.Try
+	// reason is why the next try is sent.
+	reason send.Reason
 	// withheld is the last blocked response that fitted in memory.
 	withheld *withheld
 	// held counts the bytes of the request's body that are in Options.Bodies.
@@ -30,7 +33,7 @@ type run struct {
 }
 
 func newRun(o *Options, req *pipeline.Request) *run {
-	r, page := &run{o: o, req: req}, pageOf(req)
+	r, page := &run{o: o, req: req, reason: req.Reason}, pageOf(req)
 	r.state = NewState(Request{Mode: modeOf(req), Binding: bindingOf(req), Repeat: repeatOf(req.Request), Page: page, DialTimeout: o.DialTimeout})
 	r.search.Begin(o.Exits, exits.Query{
 		Client: req.From, Host: req.SiteHost, Page: page, Peer: req.Client, Affinity: req.Affinity, Barred: req.Barred, Undelayed: req.Undelayed,
@@ -47,13 +50,14 @@ func pageOf(req *pipeline.Request) exits.Page {
 		return exits.Page{}
 	}
 	page := exits.Page{
-		Address: req.Address, ServerName: req.ServerName, Path: req.Path, Use: control.PageUse(req.Request), HasBody: req.Length != 0,
+		Address: req.Address, ServerName: req.ServerName, Path: req.Path, Use: req.Traits.Refetch(), OwnExit: req.BelongsToExit(),
+		IsPost: req.Method == http.MethodPost, HasBody: req.Length != 0, JustWorked: req.Traits.JustWorked && req.Length == 0,
 		BestEffort: req.IsThirdParty(), Decoration: isDecoration(req.Request), Deadline: req.Record.Arrived.Add(req.From.Wait),
 	}
 	if page.Decoration {
 		page.Deadline = req.Record.Arrived.Add(min(req.From.Wait, decorationWait))
 	} else if !page.BestEffort { // one image must not stop the pages of its login
-		page.Login = control.Login(req.Request)
+		page.Login = req.Traits.Login
 	}
 	if host := req.Find("Host"); host != nil {
 		page.Authority = host.Value

@@ -69,6 +69,7 @@ type State struct {
 	phase       phase
 	failures    failures
 	blocked     blockedTries
+	stated      statedTries
 	brief       briefEffort
 	sessionTier sessionTier
 	// kept says that a withheld response is in memory.
@@ -219,10 +220,11 @@ type Event struct {
 	// The remaining fields are unset for Opened and Normal, and all but Now, ClientLeft and Refusal for NoExit.
 	Now        time.Time
 	ClientLeft bool
-	// MaxTries is that of the try's Site.
-	MaxTries int
-	Tier     policy.Tier
-	Rank     exits.Rank
+	// MaxTries is that of the try's Site, and StatesMaxTries says that the user has chosen it.
+	MaxTries       int
+	StatesMaxTries bool
+	Tier           policy.Tier
+	Rank           exits.Rank
 	// Listed says that the proxy is an entry of a list, and Rotating that it has many exits.
 	Listed, Rotating bool
 

@@ -12,6 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
@@ -36,6 +37,9 @@ func (r *run) try(ctx context.Context) Event {
 	}
 	plan := r.plan(t)
 	result := r.o.Tries.Run(ctx, &plan)
+	if result.WasSent() && !plan.Request.IsTunnel() {
+		r.reason = r.reason.Again()
+	}
 	r.countOthers(result)
 	r.adopt(result.Try)
 	switch {
@@ -60,7 +64,7 @@ func (r *run) adopt(t *tries.Try) {
 func (r *run) plan(t *exits.Try) tries.Plan {
 	s, maxTries := &r.state, r.maxTries(t)
 	p := tries.Plan{
-		Request: r.req.Request, Principal: r.req.From.Principal, Arrived: r.req.Record.Arrived, Search: &r.search, Exit: t,
+		Request: r.req.Request, Principal: r.req.From.Principal, Reason: r.reason, Arrived: r.req.Record.Arrived, Search: &r.search, Exit: t,
 		Attempt: s.attempt(r.o.Clock.Now()), Inspected: s.inspected(), ChecksSilence: s.checksSilence(maxTries), Repeatable: s.mayRepeat(maxTries),
 	}
 	p.Attempt.Filter = r.req
@@ -74,11 +78,25 @@ func (r *run) plan(t *exits.Try) tries.Plan {
 	}
 	p.Races = true
 	p.Holds = r.req.Continues == nil
-	if p.Inspected && p.Repeatable && tries.MayDuplicate(r.req) {
-		p.Duplicates = maxTries - 1
-		p.MayGiveUp = s.failures.cuts == 0
+	if p.Inspected && p.Repeatable {
+		r.planSecondTries(&p, maxTries, t.Site().StatesMaxTries())
 	}
 	return p
+}
+
+// planSecondTries says what happens if a request that can be repeated stays silent.
+func (r *run) planSecondTries(p *tries.Plan, maxTries int, isStated bool) {
+	further := maxTries - 1
+	if isStated {
+		further -= r.state.stated.used()
+	}
+	p.Overlap = r.req.Overlap()
+	if p.Overlap.Allowed() {
+		p.Duplicates = further
+	}
+	// Under a stated maxTries, the second tries may leave none for the request to be sent again.
+	hasTryLeft := !isStated || further > p.Duplicates
+	p.MayGiveUp = p.Overlap != ownership.Never && r.state.failures.cuts == 0 && hasTryLeft
 }
 
 // responded says what comes of the response to the last try.
@@ -203,6 +221,7 @@ func (r *run) event(ctx context.Context, kind Kind) Event {
 	return Event{
 		Kind: kind, Now: r.o.Clock.Now(), ClientLeft: r.clientLeft(ctx), MaxTries: r.maxTries(t), Tier: t.Proxy().Tier, Rank: r.search.Rank(t),
 		Listed: strings.HasPrefix(t.Proxy().Group, gatewayapi.SourceGroup), Rotating: t.ExitName() != "", MadeRoom: r.last.Attempt.MadeRoom,
+		StatesMaxTries: t.Site().StatesMaxTries(),
 	}
 }
 

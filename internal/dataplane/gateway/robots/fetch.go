@@ -18,6 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 )
 
 const (
@@ -134,6 +135,7 @@ func (s *Stage) requestFor(from *pipeline.Request, k key, location *url.URL, to 
 			Style: from.Style, Destination: to, Authority: location.Host, Path: strings.ReplaceAll(location.RequestURI(), " ", "%20"), Client: message.NoClient{},
 		},
 		From: &client, SiteHost: message.CanonicalHost(cmp.Or(to.ServerName, to.Host)), Inspected: true, Undelayed: true, Filters: from.Filters,
+		Reason: send.Robots,
 	}
 	req.Target = "http://" + location.Host + req.Path
 	req.Record.Begin(req.Method, req.Path, s.o.Clock.Now())

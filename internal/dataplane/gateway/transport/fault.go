@@ -61,6 +61,8 @@ const (
 	// Unprocessed and NeedsHTTP1 are for a site that has refused the stream of a request whose body is not at hand any more.
 	Unprocessed
 	NeedsHTTP1
+	// Withheld is for a request that the gateway has decided not to send. No Transport returns it.
+	Withheld
 )
 
 // Progress says how far a request has got. Each value includes those before it.

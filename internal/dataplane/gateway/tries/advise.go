@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
@@ -14,6 +15,8 @@ const (
 	crowdFactor = 3
 	// hopelessAfter is the shortest silence for which a try is given up.
 	hopelessAfter = 45 * time.Second
+	// hopelessPollAfter replaces it for a request that may be a long poll. Those last up to a minute.
+	hopelessPollAfter = 70 * time.Second
 	// timeoutMargin is how long before a usual timeout a body is released.
 	timeoutMargin = 1500 * time.Millisecond
 	// longestStall bounds the hold of a body that has fallen silent, while another try may still replace it.
@@ -42,8 +45,9 @@ type situation struct {
 	holdTime, waited time.Duration
 	// mayConnect says that another try may be started, and mayDuplicate that it may send the request although one has done so.
 	mayConnect, mayDuplicate bool
-	// mayGiveUp is as in Plan.
+	// mayGiveUp and overlap are as in Plan.
 	mayGiveUp bool
+	overlap   ownership.Overlap
 }
 
 // advice is what a race does next.
@@ -70,7 +74,7 @@ const (
 // advise is pure.
 func advise(s situation) advice {
 	if i, due := s.bodyToRelease(); due {
-		if s.mayGiveUp && len(s.running) == 1 && s.isStalled(s.running[0]) { // no second try has shown that the page pauses by itself
+		if s.mayCutBody() && s.isStalled(s.running[0]) { // no second try has shown that the page pauses by itself
 			return advice{action: giveUp}
 		}
 		return advice{action: release, try: i}
@@ -86,17 +90,42 @@ func advise(s situation) advice {
 	case sent == 0:
 		return advice{action: connect}
 	case sent > 1 && newest.age < crowdFactor*s.Silence*time.Duration(sent-1):
-	case s.mayDuplicate:
+	case s.mayDuplicate && !s.isTooEarly():
 		return advice{action: duplicate}
 	}
 	return advice{action: keepWaiting}
 }
 
+// isTooEarly reports whether the request must not be sent again yet, because the site may still be working on the oldest try.
+func (s *situation) isTooEarly() bool { return !s.overlap.AllowedAfter(s.running[0].age) }
+
 // isHopeless reports whether p has outlasted all second tries by far. The site has responded to those, so the page is hardly just slow.
+// For a request that gets no second try, it reports whether that silence is too long all the same.
 func (s *situation) isHopeless(p progress) bool {
 	isLast := len(s.running) == 1 && !s.mayDuplicate
-	return s.mayGiveUp && isLast && p.step == quality.Waiting && p.inStep >= max(hopelessAfter, crowdFactor*s.Silence)
+	if !s.mayGiveUp || !isLast || p.step != quality.Waiting || p.inStep < crowdFactor*s.Silence {
+		return false
+	}
+	if s.overlap == ownership.CutIfFlaky {
+		return s.Flaky && p.inStep >= hopelessPollAfter
+	}
+	return p.inStep >= hopelessAfter
 }
+
+// mayCutBody reports whether a body that has fallen silent is given up rather than released. If the request gets no second try, only a
+// flaky proxy is a likelier cause than a page that pauses by itself.
+func (s *situation) mayCutBody() bool {
+	if !s.mayGiveUp || len(s.running) > 1 {
+		return false
+	}
+	if s.overlap.Allowed() {
+		return !s.isTooEarly()
+	}
+	return s.Flaky && !s.clientsLeaveEarly()
+}
+
+// clientsLeaveEarly reports whether the principal's clients have been seen to leave while their bodies were held.
+func (s *situation) clientsLeaveEarly() bool { return s.holdTime < responsebody.LongestHold }
 
 func (s *situation) isLate(p progress) bool {
 	switch p.step {
@@ -124,8 +153,13 @@ func (s *situation) bodyToRelease() (position int, due bool) {
 			return s.furthestBody(i), true
 		case s.pausesByItself(p):
 			return i, true
+		case !s.overlap.Allowed() && s.mayCutBody() && p.body.Quiet < ownership.LatePatience:
+		// It is too early to cut the body.
 		case s.count(s.isStalled) == len(s.running) && !s.mayDuplicate, p.body.Quiet >= longestStall:
 			// No other try will replace it.
+			return i, true
+		case s.isTooEarly() && s.clientsLeaveEarly():
+			// The client would leave before a second try may begin.
 			return i, true
 		}
 	}

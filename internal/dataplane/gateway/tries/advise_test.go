@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
 
@@ -46,7 +47,7 @@ func TestAdvise(t *testing.T) {
 	} {
 		got := advise(situation{
 			Expectation: quality.Expectation{Connect: 2 * s, Silence: 3 * s, Rate: 1e5}, running: c.running, holdTime: 8 * s, waited: c.running[0].age,
-			mayConnect: true, mayDuplicate: !c.noDuplicate, mayGiveUp: true,
+			mayConnect: true, mayDuplicate: !c.noDuplicate, mayGiveUp: true, overlap: ownership.Prompt,
 		})
 		if got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)

@@ -9,6 +9,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
@@ -110,7 +111,7 @@ func (r *race) finish(t *Try) {
 	if t.Exit == nil {
 		return
 	}
-	failed := t.Stopped == NotStopped && t.Fault != nil && !t.Exit.WasCut()
+	failed := t.Stopped == NotStopped && t.Fault != nil && t.Fault.Cause != transport.Withheld && !t.Exit.WasCut()
 	switch {
 	case failed && t.Fault.Progress == transport.Dialing:
 		t.Exit.Fail(exits.BlameProxy)
@@ -137,6 +138,9 @@ func (r *race) settle(t *Try) (isResult bool) {
 	if !isResult && t.Response != nil {
 		r.notBefore = r.o.Clock.Now().Add(max(quality.LeastSilence<<min(2*r.rejections, 4), t.Summary.RetryAfter))
 		r.rejections++
+		if t.Summary.Outcome == site.Normal { // a further try would get the same 404
+			r.plan.Duplicates = 0
+		}
 	}
 	r.running = slices.DeleteFunc(r.running, func(other *Try) bool { return other == t })
 	return isResult
@@ -156,8 +160,8 @@ func (r *race) endsRaceLocked(t *Try) bool {
 			// The other try may still succeed.
 			return false
 
-		case isOlder && t.isRejected():
-			// The site may reject t only because it is busy with the first.
+		case isOlder && t.isError():
+			// The site may be busy with the first, or the first may have used up the link.
 			return false
 		case isOlder && other.held != nil && other.headStatus != t.Status:
 			// The first has used up the link.

@@ -2,6 +2,7 @@ package tries
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,19 +12,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
 // Runner carries out tries. All its exported fields are required.
 type Runner struct {
-	Transport transport.Sender
-	Controls  *control.Sender
-	Bodies    *responsebody.Store
-	Clock     clock.WithDelayedExecution
-	Log       logr.Logger
+	Sender   *send.Sender
+	Controls *control.Sender
+	Bodies   *responsebody.Store
+	Clock    clock.WithDelayedExecution
+	Log      logr.Logger
 
 	unused sync.Pool
 }
@@ -32,6 +35,7 @@ type Runner struct {
 type Plan struct {
 	Request   *message.Request
 	Principal string
+	Reason    send.Reason
 	// Arrived is when the client has begun to wait.
 	Arrived time.Time
 	// Search has given out Exit, and gives out the exits of second tries.
@@ -44,9 +48,10 @@ type Plan struct {
 	Inspected, ChecksSilence bool
 	// Repeatable says that the request is sent again if a short body breaks off, and Holds that longer bodies are held for that too.
 	Repeatable, Holds bool
-	// Races allows second tries. Duplicates is how many of them may send the request after another try has done so.
+	// Races allows second tries. Duplicates is how many of them may send the request after another try has done so, and Overlap says when.
 	Races      bool
 	Duplicates int
+	Overlap    ownership.Overlap
 	// MayGiveUp allows cutting a try that stays silent although all of those have ended.
 	MayGiveUp bool
 }
@@ -57,6 +62,11 @@ type Result struct {
 	Try *Try
 	// Others have ended already.
 	Others []*Try
+}
+
+// WasSent reports whether any try has sent the request.
+func (r Result) WasSent() bool {
+	return r.Try.WasSent() || slices.ContainsFunc(r.Others, (*Try).WasSent)
 }
 
 // Run blocks until one try has a response that the client could get, or until none is worth waiting for. It returns soon after ctx ends.

@@ -70,6 +70,7 @@ func (s *supervisor) situationLocked(live []*Try, now time.Time) situation {
 	found := situation{
 		Expectation: s.plan.Exit.Performance().Expectation(), holdTime: s.o.Bodies.HoldTime(s.plan.Principal),
 		waited: now.Sub(s.plan.Arrived), mayConnect: mayConnect, mayDuplicate: mayConnect && s.duplicates < s.plan.Duplicates, mayGiveUp: s.plan.MayGiveUp,
+		overlap: s.plan.Overlap,
 	}
 	for _, t := range live {
 		p := progress{step: t.Step, age: now.Sub(t.entered[quality.Connecting]), inStep: now.Sub(t.entered[t.Step]), held: t.held != nil}

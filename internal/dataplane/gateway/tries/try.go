@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
@@ -65,13 +66,16 @@ const (
 // run blocks until the client could get the response, or the try has failed.
 func (t *Try) run(ctx context.Context) {
 	o, plan := t.race.o, &t.race.plan
-	t.Attempt.Route = t.Exit.Route()
 	t.Attempt.Connected = func() { t.race.connected(t) }
 	if plan.ChecksSilence {
 		t.Attempt.Patience = t.Exit.Patience()
 		t.Attempt.Silent = func() { o.Controls.Start(t.Exit.Silent(), t.request) }
 	}
-	t.Response, t.Fault = o.Transport.RoundTrip(ctx, t.request, &t.Attempt)
+	order := send.Order{Reason: plan.Reason, Request: t.request, Exit: t.Exit, Attempt: &t.Attempt, Page: t.request.Path, Overlap: plan.Overlap}
+	if t.duplicate {
+		order.Reason = plan.Reason.Beside()
+	}
+	t.Response, t.Fault = o.Sender.Send(ctx, order)
 	t.Timing.Reused = t.Attempt.Reused
 	if t.Fault != nil || !plan.Inspected {
 		return
@@ -155,6 +159,9 @@ func (t *Try) received(size int64, began time.Time) {
 	t.Timing.Receive = t.race.o.Clock.Since(began)
 }
 
+// WasSent reports whether t has got as far as sending its request.
+func (t *Try) WasSent() bool { return t.Step > quality.Connecting }
+
 // Close closes the response, if there is one. The exit must still be given back.
 func (t *Try) Close() {
 	if t.Response != nil {
@@ -182,7 +189,7 @@ func (t *Try) stopLocked(why Stop) {
 	}
 }
 
-// isRejected reports whether the response is one that another try could improve.
-func (t *Try) isRejected() bool {
-	return t.Summary.Outcome != site.Normal || t.Status >= http.StatusInternalServerError
+// isError reports whether the response is a rejection, or any other 4xx or 5xx.
+func (t *Try) isError() bool {
+	return t.Summary.Outcome != site.Normal || t.Status >= http.StatusBadRequest
 }

@@ -1,0 +1,141 @@
+package ownership
+
+import (
+	"hash/maphash"
+	"maps"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+)
+
+const (
+	// repeatWindow is how soon after getting a URL its principal must ask again for the URL to be repeated.
+	repeatWindow = time.Minute
+	// repeatMemory is how long such a URL is kept from the gateway's own requests. It outlasts the controls and samples that may name it.
+	repeatMemory = time.Hour
+	// generationSize bounds each of the four maps of a principal, which together take about 5 MiB at most. Above 500 pages a second,
+	// a URL is therefore forgotten within less than repeatWindow, unless it is known to be repeated.
+	generationSize = 1 << 15
+)
+
+// History remembers the URLs that each principal has got recently, as hashes. It is safe for concurrent use, and none of its methods blocks.
+type History struct {
+	seed maphash.Seed
+
+	mu          sync.Mutex
+	byPrincipal map[string]*recentURLs
+}
+
+// recentURLs keeps the repeated URLs apart, so that a fast crawl does not push its own cursor out.
+type recentURLs struct{ got, repeated generations }
+
+// NewHistory returns an empty History.
+func NewHistory() *History {
+	return &History{seed: maphash.MakeSeed(), byPrincipal: map[string]*recentURLs{}}
+}
+
+func (h *History) hash(method, address, path string) uint64 {
+	return maphash.Comparable(h.seed, [...]string{method, address, path})
+}
+
+// Describe returns the traits of a request that a client has just sent.
+func (h *History) Describe(principal string, req *message.Request, now time.Time) Traits {
+	t, url := traitsOf(req), h.hash(req.Method, req.Address, req.Path)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	own := h.byPrincipal[principal]
+	if own == nil {
+		return t
+	}
+	t.JustWorked = own.got.has(url, now.Add(-repeatWindow))
+	t.Repeated = t.JustWorked || own.repeated.has(url, now.Add(-repeatWindow))
+	if t.Repeated {
+		own.repeated.add(url, now, repeatMemory)
+	}
+	return t
+}
+
+// Got notes that the client of req gets a response with that status from the site. A client that asks again after an error only retries.
+func (h *History) Got(principal string, req *message.Request, status int, now time.Time) {
+	if status >= http.StatusBadRequest {
+		return
+	}
+	url := h.hash(req.Method, req.Address, req.Path)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	own := h.byPrincipal[principal]
+	if own == nil {
+		own = &recentURLs{}
+		h.byPrincipal[strings.Clone(principal)] = own
+	}
+	own.got.add(url, now, repeatWindow)
+}
+
+// MayRefetch reports whether the gateway may still fetch a page of a principal on its own, as far as the URL shows. The first request
+// for a cursor looks like any other, so a page that was fit when it was served may not be any more.
+func (h *History) MayRefetch(principal, address, path string) bool {
+	switch t := traitsOfURL(path); {
+	case t.isFrontPage:
+		return true
+	case t.mayBeUsedUp():
+		return false
+	}
+	url := h.hash(http.MethodGet, address, path)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	own := h.byPrincipal[principal]
+	return own == nil || !own.repeated.has(url, time.Time{})
+}
+
+// Sweep frees the memory of the principals that have been idle.
+func (h *History) Sweep(now time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	maps.DeleteFunc(h.byPrincipal, func(_ string, own *recentURLs) bool {
+		own.got.expire(now, repeatWindow)
+		own.repeated.expire(now, repeatMemory)
+		return own.got.isEmpty() && own.repeated.isEmpty()
+	})
+}
+
+// generations is a bounded set that knows when each member was last added. It forgets a whole map at a time, which needs no list of ages.
+type generations struct {
+	// The values are Unix times in milliseconds. current was begun at since.
+	current, previous map[uint64]int64
+	since             time.Time
+}
+
+func (g *generations) has(url uint64, since time.Time) bool {
+	added, found := g.current[url]
+	if !found {
+		added, found = g.previous[url]
+	}
+	return found && added >= since.UnixMilli()
+}
+
+// add keeps url for at least lifetime, unless generationSize others are added meanwhile.
+func (g *generations) add(url uint64, now time.Time, lifetime time.Duration) {
+	if len(g.current) >= generationSize {
+		g.advance(now)
+	}
+	g.expire(now, lifetime)
+	if g.current == nil {
+		g.current = map[uint64]int64{}
+	}
+	g.current[url] = now.UnixMilli()
+}
+
+func (g *generations) expire(now time.Time, lifetime time.Duration) {
+	if now.Sub(g.since) > lifetime {
+		g.advance(now)
+	}
+}
+
+func (g *generations) advance(now time.Time) {
+	*g = generations{previous: g.current, since: now}
+}
+
+func (g *generations) isEmpty() bool { return len(g.current)+len(g.previous) == 0 }

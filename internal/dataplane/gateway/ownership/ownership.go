@@ -1,0 +1,184 @@
+// Package ownership answers whose a request is. A request that belongs to a user, or to an exchange of several requests, can change
+// something at its site although it is a GET: it can advance a cursor, use up a link or show an account from a second address.
+//
+// History.Describe finds the Traits of a request once, when it arrives. Two tables follow from them. Traits.Overlap says whether a
+// second try may join the first at the site, and Traits.Refetch whether the gateway may fetch the page again on its own.
+package ownership
+
+import (
+	"cmp"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+)
+
+// Traits are what shows whose a request is. The zero value is for a request of the gateway's own.
+type Traits struct {
+	// Login is a hash that is equal for the requests of one user, or 0 if the request names none.
+	Login uint64
+	// Repeated says that the principal has asked for the URL again within a minute of getting it, as with a cursor or polling.
+	// JustWorked says that the last of those responses is still that recent.
+	Repeated, JustWorked bool
+
+	purpose purpose
+	// mayAct says that the request is no GET, or has a body.
+	mayAct bool
+	// hasCredentials is about the header fields. The credentials of the URL are in url.
+	hasCookies, hasCredentials bool
+	url                        urlTraits
+}
+
+// purpose is what the client does with the response.
+type purpose uint8
+
+const (
+	forPage purpose = iota
+	// forEvents is a request of a browser's script, or one that is meant to stay open.
+	forEvents
+	// forStaticFile is a browser's request for a style, a script, an image or a font.
+	forStaticFile
+)
+
+func traitsOf(req *message.Request) Traits {
+	t := Traits{purpose: purposeOf(req), mayAct: req.Method != http.MethodGet || req.Length != 0, url: traitsOfURL(req.Path)}
+	var login, key uint64
+	for i := range req.Fields {
+		switch f := &req.Fields[i]; {
+		case f.Is("Cookie"):
+			t.hasCookies = true
+			login = addToHash(login, f.Value)
+		case f.Is("Authorization"):
+			t.hasCredentials = true
+			login = addToHash(login, f.Value)
+		case f.Kind == message.EndToEnd && namesCredentials(f.Name):
+			t.hasCredentials = true
+			if !mayChangeWithEachRequest(f.Name) {
+				key = addToHash(key, f.Value)
+			}
+		}
+	}
+	t.Login = cmp.Or(login, key)
+	return t
+}
+
+func purposeOf(req *message.Request) purpose {
+	// The parameter is that of socket.io.
+	if req.Upgrades() || contains(req, "Accept", "text/event-stream") || strings.Contains(req.Path, "transport=polling") {
+		return forEvents
+	}
+	if destination := req.Find("Sec-Fetch-Dest"); destination != nil {
+		switch destination.Value {
+		case "empty":
+			return forEvents
+		case "style", "script", "image", "font":
+			return forStaticFile
+		}
+		return forPage
+	}
+	if req.Inside == message.TLSTunnel {
+		return forPage
+	}
+	// Browsers send that field only to HTTPS sites. Elsewhere, only a page can be told from a script's request.
+	isBrowser := contains(req, "User-Agent", "Mozilla/") && cmp.Or(req.Find("Accept-Language"), req.Find("Referer"), req.Find("Origin")) != nil
+	if isBrowser && !contains(req, "Accept", "application/xhtml+xml") {
+		return forEvents
+	}
+	return forPage
+}
+
+func contains(req *message.Request, field, text string) bool {
+	f := req.Find(field)
+	return f != nil && strings.Contains(f.Value, text)
+}
+
+// Overlap says whether a second try may be at the site beside a silent one.
+type Overlap uint8
+
+// The values of Overlap.
+const (
+	// Never waits for the first try, however long that takes.
+	Never Overlap = iota
+	// CutIfFlaky and Cut allow no second try either. But a try that stays silent for long is cut, and the request is then repeated. With
+	// CutIfFlaky, that happens only through proxies that often fail, because the site is otherwise the likelier cause of the silence.
+	CutIfFlaky
+	Cut
+	// Late allows a second try after LatePatience, and Prompt as soon as the first is slower than usual.
+	Late
+	Prompt
+)
+
+// LatePatience is when a crawler's own retry loop would usually give up a try, so that a site must put up with a second one anyway.
+const LatePatience = 10 * time.Second
+
+// Allowed reports whether two tries may be at the site at once, sooner or later.
+func (o Overlap) Allowed() bool { return o >= Late }
+
+// AllowedAfter reports whether a second try may join one that has been running for so long.
+func (o Overlap) AllowedAfter(running time.Duration) bool {
+	return o == Prompt || o == Late && running >= LatePatience
+}
+
+// Overlap returns the rule for the request. keepsExit says that it has a session or a login, or follows a redirect.
+func (t *Traits) Overlap(keepsExit bool) Overlap {
+	switch {
+	case t.purpose == forEvents:
+		// A duplicate can break a long poll.
+		return Never
+	case t.purpose == forStaticFile:
+		// Such a file is the same for everybody, and its page does not load without it.
+		return Prompt
+	case t.hasCredentials, t.url.hasCredentials, t.Repeated:
+		// Each request may take the next batch of a cursor.
+		return CutIfFlaky
+	case keepsExit:
+		return Cut
+	case t.hasCookies, t.url.isRandom:
+		// The cookie may name a cursor, and the link may work once. But most cookies only track, and most UUIDs only name an item.
+		return Late
+	}
+	return Prompt
+}
+
+// Refetch says whether the gateway may fetch a page again that has worked, as a control request or for a page check.
+type Refetch uint8
+
+// The values of Refetch.
+const (
+	NoRefetch Refetch = iota
+	// AsLastChoice is for a random URL, which may work only once. The exit that has fetched it may fetch it again, once the site has refused
+	// that exit several other URLs in a row. A page then clears the exit, but a refusal alone proves nothing.
+	AsLastChoice
+	// WithoutLogin is for a page that was fetched with cookies or credentials. It may not work without them.
+	WithoutLogin
+	AsSent
+)
+
+// IsRoutine reports whether the page may be fetched again as soon as there is a reason.
+func (r Refetch) IsRoutine() bool { return r >= WithoutLogin }
+
+// Refetch returns the rule for the page. That of a session or a login may moreover be fetched only through its own exit.
+func (t *Traits) Refetch() Refetch {
+	isPersonal := t.hasCookies || t.hasCredentials
+	switch {
+	case t.mayAct, t.url.mayBeUsedUp(), t.Repeated && !t.url.isFrontPage:
+		return NoRefetch
+	case isPersonal && t.url.hasQuery:
+		// The query may name a cursor, which the site advances without the cookie too.
+		return NoRefetch
+	case t.url.isRandom:
+		return AsLastChoice
+	case isPersonal:
+		return WithoutLogin
+	}
+	return AsSent
+}
+
+// IsPersonal reports whether a header field must be left out of the gateway's own requests.
+func IsPersonal(f message.Field) bool {
+	if f.Is("Referer") {
+		return traitsOfURL(f.Value).hasCredentials
+	}
+	return f.Is("Cookie") || f.Kind == message.EndToEnd && namesCredentials(f.Name)
+}

@@ -1,0 +1,108 @@
+package ownership
+
+import (
+	"math/bits"
+	"slices"
+	"strings"
+)
+
+// urlTraits are what a path with its query shows.
+type urlTraits struct{ isFrontPage, hasQuery, hasCredentials, isRandom bool }
+
+func traitsOfURL(url string) urlTraits {
+	return urlTraits{
+		isFrontPage: url == "/", hasQuery: strings.Contains(url, "?"), hasCredentials: hasCredentialParameter(url), isRandom: hasRandomPart(url),
+	}
+}
+
+// mayBeUsedUp reports whether the URL probably is signed, or names a cursor.
+func (t urlTraits) mayBeUsedUp() bool { return t.hasCredentials || t.isRandom && t.hasQuery }
+
+// hasCredentialParameter also looks behind semicolons, where Java's servers put their session ID.
+func hasCredentialParameter(url string) bool {
+	const separators = "?&;"
+	for i := strings.IndexAny(url, separators); i >= 0; i = strings.IndexAny(url, separators) {
+		url = url[i+1:]
+		end := strings.IndexAny(url, separators+"=")
+		if end >= 0 && url[end] == '=' && namesCredentials(url[:end]) {
+			return true
+		}
+	}
+	return false
+}
+
+// A part of a URL is random if randomLength characters in a row have leastChanges changes between digits, small letters and capitals.
+// A random token has about seven, and words have next to none.
+const randomLength, leastChanges = 16, 4
+
+type characterClass uint8
+
+const (
+	separator characterClass = iota
+	hyphen
+	digit
+	smallLetter
+	capital
+)
+
+func classOf(c byte) characterClass {
+	switch {
+	case c >= '0' && c <= '9':
+		return digit
+	case c >= 'a' && c <= 'z':
+		return smallLetter
+	case c >= 'A' && c <= 'Z':
+		return capital
+	case c == '-', c == '_':
+		return hyphen
+	}
+	return separator
+}
+
+// hasRandomPart reports whether url has a UUID, or 16 or more random characters.
+func hasRandomPart(url string) bool {
+	// changes has a bit for each of the last randomLength characters.
+	var changes uint16
+	length, previous := 0, separator
+	for i := range len(url) {
+		class := classOf(url[i])
+		changes <<= 1
+		length++
+		beginsWord := previous == capital && class == smallLetter
+		switch {
+		case class == separator:
+			changes = 0
+			length = 0
+		case class == hyphen && i >= uuidHyphens[0] && beginsWithUUID(url[i-uuidHyphens[0]:]):
+			return true
+		case class >= digit && previous >= digit && class != previous && !beginsWord:
+			changes |= 1
+		}
+		if length >= randomLength && bits.OnesCount16(changes) >= leastChanges {
+			return true
+		}
+		previous = class
+	}
+	return false
+}
+
+const uuidLength = 36
+
+// uuidHyphens has the positions of the hyphens in a UUID.
+var uuidHyphens = []int{8, 13, 18, 23}
+
+func beginsWithUUID(text string) bool {
+	if len(text) < uuidLength {
+		return false
+	}
+	for i := range uuidLength {
+		allowed := "0123456789abcdefABCDEF"
+		if slices.Contains(uuidHyphens, i) {
+			allowed = "-"
+		}
+		if strings.IndexByte(allowed, text[i]) < 0 {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,73 @@
+package retry
+
+import (
+	"cmp"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+)
+
+// statedTries counts the tries of a request against a maxTries that the user has stated. The other rules excuse a try as soon as its exit
+// is the likely cause. That is not enough for a stated limit, so a try counts here until its exit has been shown to be the cause.
+type statedTries struct {
+	// limit is 0 if the Site states none.
+	limit int
+	// rejected is exits.Rank.Unexplained. unjudged counts the tries that were sent and have got no verdict, such as second tries.
+	rejected, unjudged int
+}
+
+func (t *statedTries) used() int { return t.rejected + t.unjudged }
+
+// hasLeft reports whether so many further tries may reach the site.
+func (t *statedTries) hasLeft(tries int) bool { return t.limit == 0 || t.used()+tries <= t.limit }
+
+// update takes what every event after a try has.
+func (t *statedTries) update(e *Event) {
+	if e.MaxTries == 0 {
+		return
+	}
+	t.limit = 0
+	if e.StatesMaxTries {
+		t.limit = e.MaxTries
+	}
+	t.rejected = e.Rank.Unexplained
+}
+
+// mayBeURLsFailure reports whether e is a try that has reached the site, and has failed without its proxy being the known cause.
+func mayBeURLsFailure(e *Event, a *Action) bool {
+	closedWhileIdle := e.Fault.Reused && e.Fault.Cause == transport.Closed && e.Sign == site.Sign{} && !e.Cut
+	switch {
+	case e.Kind == BrokenOff:
+		return true
+	case e.Kind != Failed, e.Fault.Progress < transport.Sent:
+		return false
+	}
+	return !closedWhileIdle && !e.Ordinary && !a.Blame.Certain()
+}
+
+// withinStatedTries returns a, or the end of the tries if a would exceed a stated maxTries.
+func (s *State) withinStatedTries(e *Event, a Action) Action {
+	if a.Suspect == nil && mayBeURLsFailure(e, &a) {
+		s.stated.unjudged++
+	}
+	switch sendsAgain := a.Step == Retry || a.Step == LastResort; {
+	case !sendsAgain, !s.inspected():
+	case !s.stated.hasLeft(1) && s.kept:
+		return Action{Step: Replay, Cause: a.Cause, Blame: a.Blame}
+	case !s.stated.hasLeft(1):
+		return Action{Step: Fail, Response: cmp.Or(a.Cause, s.failures.last, failure.NothingFree), Cause: a.Cause, Blame: a.Blame}
+	case !s.stated.hasLeft(2) && s.phase == owingResponse:
+		// No try is left for the last resort, so the client gets whatever the next one brings.
+		s.phase = lastResort
+	}
+	return a
+}
+
+// spent returns how many tries have counted against the Site's maxTries.
+func (s *State) spent() int {
+	if s.stated.limit == 0 {
+		return s.blocked.spent
+	}
+	return max(s.blocked.spent, s.stated.used())
+}

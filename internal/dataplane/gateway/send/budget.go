@@ -1,0 +1,56 @@
+package send
+
+import (
+	"strings"
+	"sync"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+)
+
+const (
+	// A principal may cause checksAtOnce page checks at a host, and earns another with every requestsPerCheck requests. The two replicas
+	// of a default installation together stay within ten.
+	checksAtOnce, requestsPerCheck = 5, 20
+	// maxAccounts bounds the hosts at which the debt of one principal is remembered.
+	maxAccounts = 4096
+)
+
+type account struct{ principal, host string }
+
+func accountOf(t *exits.Try) account {
+	key := t.UsageKey()
+	return account{principal: key.Principal, host: key.Target}
+}
+
+// checkBudget bounds the page checks of all rules together. It is safe for concurrent use, and the zero value is full.
+type checkBudget struct {
+	mu sync.Mutex
+	// debts has the number of requests that would fill a budget again. A full one has no entry, so that a broad crawl needs no memory.
+	debts fair.LRU[account, int]
+}
+
+// spend reports whether a check may be sent, and counts it if so.
+func (b *checkBudget) spend(a account) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	debt := b.debts.Get(a) + requestsPerCheck
+	if debt > checksAtOnce*requestsPerCheck {
+		return false
+	}
+	a.host = strings.Clone(a.host) // it is a part of the request's head
+	b.debts.Put(a.principal, a, debt, 1)
+	b.debts.Trim(a.principal, maxAccounts)
+	return true
+}
+
+// earn follows each request of a client.
+func (b *checkBudget) earn(a account) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if debt := b.debts.Get(a); debt > 1 {
+		b.debts.Put(a.principal, a, debt-1, 1)
+	} else {
+		b.debts.Delete(a)
+	}
+}
