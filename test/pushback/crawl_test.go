@@ -135,22 +135,21 @@ func (w *world) fetch(client, page int) fetchResult {
 
 // send blocks until the gateway has finished with the request, which can be after its client has left.
 func (w *world) send(ctx context.Context, client, page int, peer message.Client) fetchResult {
-	req := w.request(page)
+	req, login := w.request(client, page), w.logins[client%len(w.logins)]
 	req.Client = peer
-	user := w.access.Username + ",inspect" + w.parameters
-	switch {
-	case w.sessionPerHost:
-		user += ",session=" + req.Authority
-	case w.sessions:
-		user += fmt.Sprint(",session=s", client)
+	user, session := login.Username+",inspect"+w.parameters, w.sessionOf(client, req)
+	if session != "" {
+		user += ",session=" + session
 	}
-	route, rejected := w.replica[client%w.gateways].Admit(user, w.access.Password.Reveal(), true)
+	route, rejected := w.replica[client%w.gateways].Admit(user, login.Password.Reveal(), true)
 	if rejected != nil {
 		w.Error(rejected.Text)
 		return gotFinalError
 	}
 	defer route.Close()
+	answer := w.ask(req, login.Username, session)
 	resp, failed := route.RoundTrip(ctx, req)
+	answer(resp)
 	if failed == nil {
 		defer resp.Body.Close()
 	}
@@ -164,7 +163,8 @@ func (w *world) send(ctx context.Context, client, page int, peer message.Client)
 		resp.Body.Stream(&message.Buffer{})
 		return errorOfStatus(resp.Status)
 	}
-	err := w.readPage(page, resp)
+	w.noteBatch(client, resp)
+	err := w.readPage(req.Path, resp)
 	if errors.Is(err, errWrongBody) {
 		w.Errorf("page %d: %v", page, err)
 	}
@@ -178,6 +178,16 @@ func (w *world) send(ctx context.Context, client, page int, peer message.Client)
 	return gotPage
 }
 
+func (s *setup) sessionOf(client int, req *message.Request) string {
+	switch {
+	case s.sessionPerHost:
+		return req.Authority
+	case s.sessions:
+		return fmt.Sprint("s", client)
+	}
+	return ""
+}
+
 func errorOfStatus(code int) fetchResult {
 	if code == http.StatusTooManyRequests || code >= http.StatusInternalServerError {
 		return gotTemporaryError
@@ -185,7 +195,7 @@ func errorOfStatus(code int) fetchResult {
 	return gotFinalError
 }
 
-func (s *setup) request(page int) *message.Request {
+func (s *setup) request(client, page int) *message.Request {
 	host, path := mainHost, fmt.Sprint("/page/", page)
 	if s.url != nil {
 		host, path = s.url(page)
@@ -208,6 +218,10 @@ func (s *setup) request(page int) *message.Request {
 		req.Path = queryPath
 		req.Body = &message.Buffer{Content: []byte(path)}
 		req.Length = int64(len(path))
+	}
+	if s.personalize != nil {
+		s.personalize(client, req)
+		req.Target = "http://" + host + req.Path
 	}
 	return req
 }

@@ -42,7 +42,7 @@ func pageContent(path, version string) []byte {
 }
 
 // readPage returns errWrongBody or the error of the body. Only the pages of a world with flaky exits have content.
-func (s *setup) readPage(page int, resp *message.Response) error {
+func (s *setup) readPage(path string, resp *message.Response) error {
 	if s.flaky == nil {
 		return resp.Body.Stream(&message.Buffer{})
 	}
@@ -51,7 +51,7 @@ func (s *setup) readPage(page int, resp *message.Response) error {
 		return err
 	}
 	version := resp.Find(versionField)
-	if version == nil || !bytes.Equal(got.Content, pageContent(s.request(page).Path, version.Value)) {
+	if version == nil || !bytes.Equal(got.Content, pageContent(path, version.Value)) {
 		return errWrongBody
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/test/audit"
 	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
 )
 
@@ -113,7 +114,7 @@ func (n *flakyNetwork) keep(c connection, pool transport.Pool) {
 
 func (n *flakyNetwork) RoundTrip(ctx context.Context, req *message.Request, a *transport.Attempt) (*message.Response, *transport.Fault) {
 	open, cut := context.WithCancel(ctx)
-	c := n.acquire(req.Host, a)
+	c, seen := n.acquire(req.Host, a), auditedVisit(req, a, time.Now())
 	body := &slowBody{open: open, stream: &stream{cut: cut}, user: a.User, exit: c.Exit, silence: n.Silence, keep: func() { n.keep(c, a.KeepIn) }}
 	if !a.User.Attach(body.stream) {
 		return nil, &transport.Fault{}
@@ -132,7 +133,7 @@ func (n *flakyNetwork) RoundTrip(ctx context.Context, req *message.Request, a *t
 	waiting, cancel := context.WithTimeout(open, cmp.Or(a.ResponseTimeout, time.Hour))
 	defer cancel()
 	body.fault = c.NextResponse()
-	r := n.exchange(waiting, c, req, body.fault)
+	r := n.exchange(waiting, c, req, body.fault, seen)
 	switch {
 	case r.drops && !reused: // a host that drops packets never accepts the connection
 		sleep(open, a.ConnectTimeout)
@@ -169,20 +170,12 @@ func (n *flakyNetwork) connect(ctx context.Context, c connection, a *transport.A
 }
 
 // exchange blocks until the head of the response arrives, or the connection is closed.
-func (n *flakyNetwork) exchange(ctx context.Context, c connection, req *message.Request, fault flakyproxy.ResponseFault) *rejection {
+func (n *flakyNetwork) exchange(ctx context.Context, c connection, req *message.Request, fault flakyproxy.ResponseFault, seen audit.Visit) *rejection {
 	if !sleep(ctx, c.RoundTrip/2) {
 		return closed
 	}
-	r := n.sites.arrive(c.address, req)
-	switch {
-	case r != nil:
-	case req.Path == "/robots.txt":
-		r = status(http.StatusOK)
-	default:
-		n.sites.render(ctx)
-		n.sites.leave(c.address, req)
-		r = status(http.StatusOK)
-	}
+	v, r := n.sites.arrive(c.address, req)
+	r = n.sites.respond(ctx, v, r, seen)
 	if r.drops && c.idleSince.IsZero() {
 		return r
 	}
@@ -199,7 +192,12 @@ func (n *flakyNetwork) exchange(ctx context.Context, c connection, req *message.
 // respond gives every page a new version, and sends every other page without a length.
 func (n *flakyNetwork) respond(c connection, req *message.Request, r *rejection, body *slowBody) *message.Response {
 	head := message.Head{Status: r.status, Fields: r.with("Content-Type", "text/html").fields}
-	if r.status == http.StatusOK && req.Method != http.MethodHead && req.Path != "/robots.txt" {
+	switch {
+	case r.status != http.StatusOK, req.Method == http.MethodHead:
+	case req.Path == "/robots.txt":
+		body.content = []byte(n.sites.robots)
+		head.Length = int64(len(body.content))
+	default:
 		version := n.versions.Add(1)
 		head.Fields = append(head.Fields, message.Field{Name: versionField, Value: fmt.Sprint(version)})
 		body.content = pageContent(req.Path, fmt.Sprint(version))

@@ -125,7 +125,7 @@ func (l *retryLoop) fetch(ctx context.Context, page int) {
 	if l.rotates() {
 		x.generation.Add(1)
 	}
-	if time.Until(x.wakes) > 0 || l.request(page).Host != mainHost {
+	if time.Until(x.wakes) > 0 || l.request(0, page).Host != mainHost {
 		return
 	}
 	pause := min(60, 1<<min(x.level, 6))
@@ -141,7 +141,8 @@ func (l *retryLoop) try(ctx context.Context, x *loopExit, page int) (delivered b
 	defer cancel()
 	user := &silenceTimeout{}
 	route := transport.Route{Proxy: &proxyspec.Proxy{Host: x.name}, Owner: transport.Owner{Session: strconv.FormatInt(x.generation.Load(), 10)}, User: user}
-	resp, fault := l.sender.RoundTrip(ctx, l.request(page), &transport.Attempt{Route: route, Reuse: true, ConnectTimeout: longestSilence})
+	req := l.request(0, page)
+	resp, fault := l.sender.RoundTrip(ctx, req, &transport.Attempt{Route: route, Reuse: true, ConnectTimeout: longestSilence})
 	defer user.timer.Stop()
 	if fault != nil {
 		return false, ""
@@ -150,7 +151,7 @@ func (l *retryLoop) try(ctx context.Context, x *loopExit, page int) (delivered b
 	if f := resp.Find("Retry-After"); f != nil {
 		retryAfter = f.Value
 	}
-	err := l.readPage(page, resp) // A rejection is read too, so that its connection stays open.
+	err := l.readPage(req.Path, resp) // A rejection is read too, so that its connection stays open.
 	return resp.Status == http.StatusOK && err == nil, retryAfter
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/test/audit"
 )
 
 const pageBytes, headBytes = 100_000, 300
@@ -24,6 +26,8 @@ type sites struct {
 	roundTrip, pageTime time.Duration
 	// jitter is the part by which the time for a page varies.
 	jitter float64
+	delay  func(v *visit) time.Duration
+	log    audit.Log
 
 	mu sync.Mutex
 	// busy counts by address and by cookie.
@@ -31,10 +35,17 @@ type sites struct {
 	allBusy int
 	// requests and rejected count what the model has seen. vendorPages and vendorBytes are what has passed the rotating proxy.
 	requests, rejected, vendorPages, vendorBytes int
+	// turnedAway says that a connection has failed. A gateway cannot tell that from a fault of its proxy.
+	turnedAway bool
+	// batches counts the pages that each cursor has served.
+	batches map[string]int
 }
 
 func newSites(s *setup) *sites {
-	return &sites{model: s.model, robotsModel: s.robotsModel, robots: s.robots, roundTrip: s.roundTrip, pageTime: s.pageTime, jitter: s.jitter, busy: map[string]int{}}
+	return &sites{
+		model: s.model, robotsModel: s.robotsModel, robots: s.robots, roundTrip: s.roundTrip, pageTime: s.pageTime, jitter: s.jitter, delay: s.delay,
+		busy: map[string]int{}, batches: map[string]int{},
+	}
 }
 
 // stream ends its context when it is cut.
@@ -61,28 +72,27 @@ func sleep(ctx context.Context, d time.Duration) bool {
 func (s *sites) RoundTrip(ctx context.Context, req *message.Request, a *transport.Attempt) (*message.Response, *transport.Fault) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	conn, broken := &stream{cut: cancel}, &transport.Fault{Progress: transport.Sent}
+	conn, broken, sent := &stream{cut: cancel}, &transport.Fault{Progress: transport.Sent}, time.Now()
 	if !a.User.Attach(conn) || !sleep(ctx, s.roundTrip/2) {
 		return nil, &transport.Fault{}
 	}
-
 	address := addressOf(a)
-	r := s.arrive(address, req)
-	if r == nil && req.Path == "/robots.txt" {
-		return &message.Response{Head: message.Head{Status: http.StatusOK, Length: int64(len(s.robots))}, Body: &message.Buffer{Content: []byte(s.robots)}}, nil
-	}
+	v, r := s.arrive(address, req)
 	if r == nil || !r.refuses {
 		a.Reused = a.Reuse // these proxies always have an idle connection
 		connected(a)
 	}
 	size := 0
+	if r == nil && req.Method != http.MethodHead {
+		size = pageBytes
+	}
+	r = s.respond(ctx, v, r, auditedVisit(req, a, sent))
 	switch {
-	case r == nil:
-		s.render(ctx)
-		size = s.leave(address, req)
-		r = status(http.StatusOK)
 	case r.drops:
 		return nil, silence(ctx, a)
+	case req.Path == "/robots.txt" && size > 0:
+		head := message.Head{Status: http.StatusOK, Fields: r.fields, Length: int64(len(s.robots))}
+		return &message.Response{Head: head, Body: &message.Buffer{Content: []byte(s.robots)}}, nil
 	}
 	switch {
 	case !sleep(ctx, r.delay+s.roundTrip/2):
@@ -116,9 +126,33 @@ func connected(a *transport.Attempt) {
 	}
 }
 
-// render takes the site's time for a page.
-func (s *sites) render(ctx context.Context) {
-	sleep(ctx, seconds(s.pageTime.Seconds()*(1+s.jitter*(2*rand.Float64()-1))))
+// respond takes the site's time for a page, unless the model has rejected v with r. It returns the response, and tells the auditor.
+func (s *sites) respond(ctx context.Context, v *visit, r *rejection, seen audit.Visit) *rejection {
+	if r != nil && r.turnsAway() {
+		return r
+	}
+	number := ""
+	if ctx.Err() == nil { // a try that is cut as it connects sends nothing
+		number = s.log.Arrive(seen)
+		defer s.log.Leave(number, r != nil && r.isTrouble())
+	}
+	if r == nil {
+		r = s.render(ctx, v)
+	}
+	return r.with(audit.VisitField, number)
+}
+
+func (s *sites) render(ctx context.Context, v *visit) *rejection {
+	page := status(http.StatusOK)
+	if v.url == "/robots.txt" {
+		return page
+	}
+	defer s.leave(v)
+	sleep(ctx, v.delay+seconds(s.pageTime.Seconds()*(1+s.jitter*(2*rand.Float64()-1))))
+	if v.batch > 0 {
+		return page.with(batchField, strconv.Itoa(v.batch))
+	}
+	return page
 }
 
 // silence is a firewall that drops packets. An open connection stays silent, and a new one times out.
@@ -140,7 +174,8 @@ func silence(ctx context.Context, a *transport.Attempt) *transport.Fault {
 	return &transport.Fault{Progress: transport.Sent}
 }
 
-func (s *sites) arrive(address string, req *message.Request) *rejection {
+// arrive asks the model. Unless that rejects the visit, the site is busy with it until leave.
+func (s *sites) arrive(address string, req *message.Request) (*visit, *rejection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	cookie := cookieOf(req)
@@ -148,21 +183,33 @@ func (s *sites) arrive(address string, req *message.Request) *rejection {
 	if body, posted := req.Body.(*message.Buffer); posted {
 		v.url = string(body.Content)
 	}
-	if req.Path == "/robots.txt" {
+	r := s.judgeLocked(v)
+	s.turnedAway = s.turnedAway || r != nil && r.turnsAway()
+	return v, r
+}
+
+func (s *sites) judgeLocked(v *visit) *rejection {
+	if v.url == "/robots.txt" {
 		if s.robotsModel == nil {
 			return nil
 		}
 		return s.robotsModel(v)
 	}
 	s.requests++
-	r := s.model(v)
-	if r != nil {
+	if r := s.model(v); r != nil {
 		s.rejected++
 		return r
 	}
-	s.busy[address]++
-	s.busy[cookie]++
+	s.busy[v.address]++
+	s.busy[v.cookie]++
 	s.allBusy++
+	if cursor := v.cursor(); cursor != "" {
+		s.batches[cursor]++
+		v.batch = s.batches[cursor]
+	}
+	if s.delay != nil {
+		v.delay = s.delay(v)
+	}
 	return nil
 }
 
@@ -173,17 +220,12 @@ func cookieOf(req *message.Request) string {
 	return ""
 }
 
-// leave returns the size of the body.
-func (s *sites) leave(address string, req *message.Request) int {
+func (s *sites) leave(v *visit) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.busy[address]--
-	s.busy[cookieOf(req)]--
+	s.busy[v.address]--
+	s.busy[v.cookie]--
 	s.allBusy--
-	if req.Method == http.MethodHead {
-		return 0
-	}
-	return pageBytes
 }
 
 func (s *sites) count(address string, size int) {

@@ -3,6 +3,7 @@ package pushback_test
 import (
 	"cmp"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +21,9 @@ type visit struct {
 	cookie string
 	// busy counts the pages that are being served to the address, allBusy those for everybody, and cookieBusy those for the cookie.
 	busy, allBusy, cookieBusy int
+	// batch and delay are set for a visit that is served. batch is 0 unless the page is that of a cursor.
+	batch int
+	delay time.Duration
 }
 
 // member returns the address without the number that a rotating endpoint adds to it.
@@ -59,6 +63,14 @@ var (
 	badCertificate           = &rejection{untrusted: true}
 	challenge                = status(403).with("Cf-Mitigated", "challenge")
 )
+
+// turnsAway reports whether the request has not got as far as the server.
+func (r *rejection) turnsAway() bool { return r.refuses || r.drops || r.untrusted }
+
+// isTrouble is false for the responses that a healthy site gives too.
+func (r *rejection) isTrouble() bool {
+	return !slices.Contains([]int{http.StatusOK, http.StatusNotFound, http.StatusGone}, r.status)
+}
 
 func status(code int) *rejection { return &rejection{status: code} }
 

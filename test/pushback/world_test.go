@@ -3,6 +3,7 @@ package pushback_test
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -20,6 +21,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
@@ -30,7 +33,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-const apiToken, gatewayToken, vendorName = "token-of-the-default-principal", "token-of-the-gateways", "vendor"
+const apiToken, teamToken, gatewayToken = "token-of-the-default-principal", "token-of-a-team", "token-of-the-gateways"
+
+const vendorName = "vendor"
 
 // mainHost has the pages unless a case says otherwise.
 const mainHost = "shop.test"
@@ -83,6 +88,14 @@ type setup struct {
 	// reject them.
 	robots      string
 	robotsModel model
+	// personalize, unless it is nil, changes a request of the client with that number.
+	personalize func(client int, req *message.Request)
+	// delay, unless it is nil, returns what the site takes for a page in addition to pageTime.
+	delay func(v *visit) time.Duration
+	// twoPrincipals gives every other client the token of another principal.
+	twoPrincipals bool
+	// perGB is the price of the traffic.
+	perGB money.Amount
 }
 
 // between returns a whole number from low to high.
@@ -106,6 +119,8 @@ type result struct {
 	slowest time.Duration
 	// failures counts the gateway's own responses by their codes, and broken bodies by their errors.
 	failures map[string]int
+	// skippedBatches counts the batches of cursors that no client has got.
+	skippedBatches int
 }
 
 func (r *result) String() string {
@@ -168,11 +183,12 @@ func crawlOnce(t *testing.T, s *setup, judge check) (miss error) {
 type world struct {
 	*testing.T
 	setup
-	sites   *sites
-	fleet   *fleet.Store
-	ledger  *lease.Ledger
-	client  *client.Client
-	access  client.Access
+	sites  *sites
+	fleet  *fleet.Store
+	ledger *lease.Ledger
+	client *client.Client
+	// logins has one for each principal.
+	logins  []client.Access
 	replica []*gateway.Gateway
 	began   time.Time
 
@@ -188,6 +204,8 @@ type world struct {
 	// next is the first page that no client has taken. The pages in requeued follow the last one.
 	next     int
 	requeued []int
+	// lastBatch is the one that each client has got from its cursor.
+	lastBatch map[int]int
 }
 
 func (w *world) must(err error) {
@@ -212,10 +230,12 @@ func (w *world) stop() {
 		w.stops[i]()
 	}
 	w.running.Wait()
+	w.audit()
 }
 
 func newWorld(t *testing.T, s setup) *world {
 	w := &world{T: t, setup: s, fleet: fleet.NewStore(), result: result{setup: s, failures: map[string]int{}, deliveredAt: map[int]time.Duration{}}}
+	w.lastBatch = map[int]int{}
 	w.sites = newSites(&s)
 	api := w.startOperator()
 	entries := s.members
@@ -272,8 +292,12 @@ func (w *world) startOperator() http.RoundTripper {
 	w.must(err)
 	ca, err := authority.Parse(certificate, key)
 	w.must(err)
+	tokens := furtherTokens{}
+	if w.twoPrincipals {
+		tokens[sha256.Sum256([]byte(teamToken))] = server.Principal{Name: "team"}
+	}
 	api, err := server.New(server.Options{
-		Token: apiToken, Fleet: w.fleet, Ledger: w.ledger, Clock: clock.RealClock{}, Sites: holder, Budgets: budgets,
+		Token: apiToken, Tokens: tokens, Fleet: w.fleet, Ledger: w.ledger, Clock: clock.RealClock{}, Sites: holder, Budgets: budgets,
 		Inspection: server.InspectionOptions{Authority: func() *authority.Authority { return ca }},
 		Gateway: server.GatewayOptions{
 			Token: gatewayToken, ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
@@ -282,19 +306,40 @@ func (w *world) startOperator() http.RoundTripper {
 	})
 	w.must(err)
 	transport := inMemory{api, &w.running}
-	c, err := client.New(client.Options{BaseURL: "http://127.0.0.1", Token: apiToken, HTTPClient: &http.Client{Transport: transport}})
-	w.must(err)
-	w.stops = append(w.stops, func() { c.Close(context.Background()) })
-	w.client = c
-	w.access, err = c.Access(w.Context())
-	w.must(err)
+	w.client = w.logIn(transport, apiToken)
+	if w.twoPrincipals {
+		w.logIn(transport, teamToken)
+	}
 	return transport
 }
+
+func (w *world) logIn(api http.RoundTripper, token string) *client.Client {
+	c, err := client.New(client.Options{BaseURL: "http://127.0.0.1", Token: token, HTTPClient: &http.Client{Transport: api}})
+	w.must(err)
+	w.stops = append(w.stops, func() { c.Close(context.Background()) })
+	access, err := c.Access(w.Context())
+	w.must(err)
+	w.logins = append(w.logins, access)
+	return c
+}
+
+// furtherTokens has the principals beside the default one. They never change.
+type furtherTokens map[[sha256.Size]byte]server.Principal
+
+func (t furtherTokens) Principal(hash [sha256.Size]byte) (server.Principal, bool) {
+	p, found := t[hash]
+	return p, found
+}
+
+func (t furtherTokens) All() map[[sha256.Size]byte]server.Principal { return t }
+
+func (furtherTokens) Changed() <-chan struct{} { return nil }
 
 func (w *world) add(p *fleet.Proxy) {
 	p.Key = types.NamespacedName{Namespace: "ns", Name: p.UID}
 	p.Mode = v1alpha1.ModeExternal
 	p.Provisioned = true
+	p.Price.PerGB = w.perGB
 	p.Endpoint = fleet.Endpoint{Scheme: "http", Host: p.UID + ".test", Port: 3128}
 	p.Credentials = &provider.Credentials{Username: p.UID, Password: "secret"}
 	subject := p.Subject()
