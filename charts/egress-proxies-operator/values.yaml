@@ -121,7 +121,7 @@ gateway:
   drainSeconds: 60
   # Flags of egress-gateway without the leading dashes, such as `access-log: true`.
   flags: {}
-  # The gateway's Pods. A replica accepts up to 20,000 connections. Each takes about 10 KiB, or up to 64 KiB if it is inspected.
+  # The gateway's Pods. The default memory limit has room for 20,000 tunnels, or for about 8,000 inspected connections.
   resources:
     requests: {cpu: 100m, memory: 64Mi}
     limits: {memory: 512Mi}

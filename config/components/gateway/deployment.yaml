@@ -72,7 +72,7 @@ spec:
           # The gateway stops accepting connections on SIGTERM, so the Service must stop sending them first.
           preStop: {sleep: {seconds: 5}}
         resources:
-          # A connection takes about 10 KiB, and a replica accepts up to 20,000.
+          # This limit has room for 20,000 tunnels, or for about 8,000 inspected connections.
           requests: {cpu: 100m, memory: 64Mi}
           limits: {memory: 512Mi}
         securityContext:
