@@ -32,6 +32,8 @@ type crawl struct {
 	requests []*Request
 	// visits has all of them, and own those that no client has asked for. Both are in the order in which they were sent.
 	visits, own []*Visit
+	// unclear has those that may be either. They are neither in own nor among the tries of a request. It is empty without Slack.
+	unclear []*Visit
 	// byURL has the requests in the order in which they were made.
 	byURL map[location][]*Request
 }
@@ -47,22 +49,37 @@ func newCrawl(l *Log, terms Terms) *crawl {
 		c.byURL[at] = append(c.byURL[at], r)
 	}
 	for _, v := range c.visits {
-		if r := numbered(c.requests, v.Header.Get(RequestField)); r != nil && c.isTry(v, r) {
+		switch r := numbered(c.requests, v.Header.Get(RequestField)); {
+		case r == nil, !c.isSame(v, r):
+			c.own = append(c.own, v)
+		case c.isUnclear(v, r):
+			c.unclear = append(c.unclear, v)
+		case c.isTry(v, r):
 			r.tries = append(r.tries, v)
-		} else {
+		default:
 			c.own = append(c.own, v)
 		}
 	}
 	return c
 }
 
-// isTry reports whether v was made for r. The gateway's own requests copy the fields of a client's, so the number of r does not prove that.
-func (c *crawl) isTry(v *Visit, r *Request) bool {
-	isSame := v.Method == r.Method && v.Host == r.Host && v.URL == r.URL && c.isPersonal(&v.Message) == c.isPersonal(&r.Message)
-	switch {
-	case !isSame:
+// isSame reports whether v looks like r. The gateway's own requests copy the fields of a client's, so the number of r does not prove that.
+func (c *crawl) isSame(v *Visit, r *Request) bool {
+	return v.Method == r.Method && v.Host == r.Host && v.URL == r.URL && c.isPersonal(&v.Message) == c.isPersonal(&r.Message)
+}
+
+// isUnclear reports whether v, which looks like r, has come just when the client got its page. Over real sockets, a try that has lost
+// can arrive after that moment, and a control request for the same page can arrive before it.
+func (c *crawl) isUnclear(v *Visit, r *Request) bool {
+	if r.answer == nil || r.answer.rejected || c.isPersonal(&v.Message) || isResume(v) {
 		return false
-	case r.answered.IsZero(), v == r.answer, v.Sent.Before(r.answered), isResume(v):
+	}
+	return v.arrived.After(r.answer.arrived) && v.Sent.Sub(r.answered).Abs() < c.Slack
+}
+
+// isTry reports whether v, which looks like r, was made for it.
+func (c *crawl) isTry(v *Visit, r *Request) bool {
+	if r.answered.IsZero() || v == r.answer || v.Sent.Before(r.answered) || isResume(v) {
 		return true
 	}
 	// A try that has lost can arrive after the response, and one whose client has left can go on.

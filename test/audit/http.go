@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"bytes"
 	"cmp"
 	"net"
 	"net/http"
@@ -32,13 +33,14 @@ func (c *client) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// Site returns a handler that records the requests which it passes to next. exitOf returns Visit.Exit.
-func (l *Log) Site(next http.Handler, exitOf func(*http.Request) string) http.Handler {
+// Site returns a handler that records the requests which it passes to next. exitOf returns Visit.Exit. A response in which
+// one write has one of the blockPages is a rejection, whatever its status.
+func (l *Log) Site(next http.Handler, exitOf func(*http.Request) string, blockPages ...string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		number := l.Arrive(Visit{Message: messageOf(req), Exit: exitOf(req)})
 		w.Header().Set(VisitField, number)
-		watched := &statusWriter{ResponseWriter: w}
-		defer func() { l.Leave(number, isRejection(watched.status)) }()
+		watched := &statusWriter{ResponseWriter: w, blockPages: blockPages}
+		defer func() { l.Leave(number, watched.blocked || isRejection(watched.status)) }()
 		next.ServeHTTP(watched, req)
 	})
 }
@@ -60,6 +62,9 @@ func messageOf(req *http.Request) Message {
 type statusWriter struct {
 	http.ResponseWriter
 	status int
+	// blocked says that the body has one of the blockPages.
+	blockPages []string
+	blocked    bool
 }
 
 // WriteHeader implements http.ResponseWriter.
@@ -71,6 +76,9 @@ func (w *statusWriter) WriteHeader(status int) {
 // Write implements http.ResponseWriter.
 func (w *statusWriter) Write(content []byte) (int, error) {
 	w.status = cmp.Or(w.status, http.StatusOK)
+	for _, page := range w.blockPages {
+		w.blocked = w.blocked || bytes.Contains(content, []byte(page))
+	}
 	return w.ResponseWriter.Write(content)
 }
 

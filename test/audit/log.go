@@ -57,6 +57,14 @@ type Log struct {
 	mu       sync.Mutex
 	requests []*Request
 	visits   []*Visit
+	closed   bool
+}
+
+// Close makes the Log ignore later visits. A gateway that still runs can send more, so close the Log before reading the Counts.
+func (l *Log) Close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.closed = true
 }
 
 // Ask records that a client sends r now. It returns the value for RequestField.
@@ -82,6 +90,9 @@ func (l *Log) Answer(request string, status int, visit string) {
 func (l *Log) Arrive(v Visit) (number string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.closed {
+		return ""
+	}
 	v.arrived = time.Now()
 	if v.Sent.IsZero() {
 		v.Sent = v.arrived
@@ -94,9 +105,10 @@ func (l *Log) Arrive(v Visit) (number string) {
 func (l *Log) Leave(visit string, rejected bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	v := numbered(l.visits, visit)
-	v.left = time.Now()
-	v.rejected = rejected
+	if v := numbered(l.visits, visit); v != nil {
+		v.left = time.Now()
+		v.rejected = rejected
+	}
 }
 
 // numbered returns the entry with that number, which counts from 1, or nil.

@@ -31,25 +31,54 @@ type report func(format string, values ...any)
 
 // Check returns a Breach for each promise that the crawl has broken, or nil. counts must have been read after the last visit.
 func (l *Log) Check(terms Terms, counts Counts) error {
+	return errors.Join(l.CheckVisits(terms), CheckCounts(terms, counts, l))
+}
+
+// CheckVisits is the part of Check that needs no counts, which is R55 to R58.
+func (l *Log) CheckVisits(terms Terms) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := newCrawl(l, terms)
-	var breaches []error
-	check := func(rule string, parts ...func(report)) {
-		b := &Breach{Rule: rule}
-		for _, part := range parts {
-			part(b.add)
-		}
-		if b.Times > 0 {
-			breaches = append(breaches, b)
+	return errors.Join(
+		check("R55", c.healthySitesGetLittleElse),
+		check("R56", c.ownRequestsAreNobodys),
+		check("R57", c.triesOverlapOnlyIfHarmless, c.errorsBeatNoRunningTry),
+		check("R58", c.ratesBind, c.maxTriesBinds),
+	)
+}
+
+// CheckCounts is the rest of Check, which is R59. It takes the logs of all crawls that the gateways have served.
+func CheckCounts(terms Terms, counts Counts, logs ...*Log) error {
+	var sum tally
+	for _, l := range logs {
+		sum.add(l, terms)
+	}
+	return check("R59", func(breach report) { sum.isCounted(counts, breach) })
+}
+
+// check returns a Breach of the rule if one of its parts reports a case.
+func check(rule string, parts ...func(report)) error {
+	b := &Breach{Rule: rule}
+	for _, part := range parts {
+		part(b.add)
+	}
+	if b.Times == 0 {
+		return nil
+	}
+	return b
+}
+
+// Breaches returns those in the result of a check, or in several joined results.
+func Breaches(err error) (all []*Breach) {
+	switch e := err.(type) { //nolint:errorlint // errors.As would find only the first
+	case *Breach:
+		all = append(all, e)
+	case interface{ Unwrap() []error }:
+		for _, part := range e.Unwrap() {
+			all = append(all, Breaches(part)...)
 		}
 	}
-	check("R55", c.healthySitesGetLittleElse)
-	check("R56", c.ownRequestsAreNobodys)
-	check("R57", c.triesOverlapOnlyIfHarmless, c.errorsBeatNoRunningTry)
-	check("R58", c.ratesBind, c.maxTriesBinds)
-	check("R59", func(breach report) { c.visitsAreCounted(counts, breach) })
-	return errors.Join(breaches...)
+	return all
 }
 
 func (b *Breach) add(format string, values ...any) {
@@ -75,7 +104,7 @@ func (c *crawl) healthySitesGetLittleElse(breach report) {
 			breach("%s%s has reached a healthy site %d times", r.Host, r.URL, len(r.tries))
 		}
 	}
-	for _, v := range c.own {
+	for _, v := range slices.Concat(c.own, c.unclear) {
 		if !troubled[v.Host] && v.URL != robotsPath {
 			own[account{v.Host, c.principalOf(v)}]++
 		}
@@ -296,29 +325,48 @@ func (c *crawl) alwaysFails(host, url string) bool {
 	})
 }
 
-// visitsAreCounted allows a count to be too high, because a request that was sent need not arrive.
-func (c *crawl) visitsAreCounted(counts Counts, breach report) {
-	var reached, tries, robots int64
+// tally is what the clients have sent and the sites have received.
+type tally struct {
+	// reached counts the requests with at least one try.
+	requests, reached int
+	// visits counts those of all kinds, and own includes robots.
+	visits, tries, own, robots int
+}
+
+func (t *tally) add(l *Log, terms Terms) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := newCrawl(l, terms)
+	t.requests += len(c.requests)
+	t.visits += len(c.visits)
+	t.own += len(c.own)
 	for _, r := range c.requests {
-		reached += int64(min(len(r.tries), 1))
-		tries += int64(len(r.tries))
+		t.reached += min(len(r.tries), 1)
+		t.tries += len(r.tries)
 	}
 	for _, v := range c.own {
 		if v.URL == robotsPath {
-			robots++
+			t.robots++
 		}
 	}
-	first, own := counts["first"], counts["control"]+counts["page_check"]
-	atLeast := func(what string, counted, received int64) {
-		if counted < received {
+}
+
+// isCounted allows a count to be too high, because a request that was sent need not arrive.
+func (t *tally) isCounted(counts Counts, breach report) {
+	first := counts["first"]
+	tries := first + counts["retry"] + counts["second_try"] + counts["resume"]
+	own := counts["control"] + counts["page_check"]
+	atLeast := func(what string, counted int64, received int) {
+		if counted < int64(received) {
 			breach("the sites have received %d %s, and the gateway has counted %d", received, what, counted)
 		}
 	}
-	atLeast("first tries", first, reached)
-	atLeast("tries", first+counts["retry"]+counts["second_try"]+counts["resume"], tries)
-	atLeast("control requests and page checks", own, int64(len(c.own))-robots)
-	atLeast("requests of the gateway's own", own+counts["robots"], int64(len(c.own)))
-	if first > int64(len(c.requests)) {
-		breach("the clients have sent %d requests, and the gateway has counted %d first tries", len(c.requests), first)
+	atLeast("first tries", first, t.reached)
+	atLeast("tries", tries, t.tries)
+	atLeast("control requests and page checks", own, t.own-t.robots)
+	atLeast("requests of the gateway's own", own+counts["robots"], t.own)
+	atLeast("requests in all", tries+own+counts["robots"], t.visits)
+	if first > int64(t.requests) {
+		breach("the clients have sent %d requests, and the gateway has counted %d first tries", t.requests, first)
 	}
 }
