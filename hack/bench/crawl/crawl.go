@@ -16,6 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/demosite"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
+	"github.com/egress-proxies/egress-proxies-operator/test/audit"
 )
 
 const (
@@ -39,6 +40,8 @@ type crawl struct {
 	rotating *demovendor.Vendor
 	// web is nil unless the row has tiers.
 	web web
+	// log records the clients and the sites.
+	log audit.Log
 	// route and user are set by prepare. user is the user name of the default principal, with the options of the crawl.
 	route harness.Route
 	user  string
@@ -53,7 +56,7 @@ func newCrawls(ctx context.Context, s *harness.Sandbox, rows []row, modes ...boo
 				row: r, inspect: inspect, served: demosite.NewPages(),
 				host: netip.AddrFrom4([4]byte{127, 84, 0, n}), addresses: netip.PrefixFrom(netip.AddrFrom4([4]byte{127, 84, n, 0}), 25),
 			}
-			if c.server, err = demosite.ServeHTTPS(ctx, c.host, c.served); err != nil {
+			if c.server, err = demosite.ServeHTTPS(ctx, c.host, c.log.Site(c.served, harness.ExitOf, demosite.Captcha)); err != nil {
 				return nil, err
 			}
 			s.OnClose(func() error { c.server.Close(); return nil })
@@ -64,7 +67,7 @@ func newCrawls(ctx context.Context, s *harness.Sandbox, rows []row, modes ...boo
 				s.OnClose(func() error { c.rotating.Close(); return nil })
 			}
 			if r.tiers {
-				if c.web, err = startWeb(ctx, s, netip.AddrFrom4([4]byte{127, 84, n, 200})); err != nil {
+				if c.web, err = startWeb(ctx, s, &c.log, netip.AddrFrom4([4]byte{127, 84, n, 200})); err != nil {
 					return nil, err
 				}
 			}
@@ -113,7 +116,7 @@ func (c *crawl) prepare(ctx context.Context, s *system) error {
 	password, _ := gateway.User.Password()
 	c.route = harness.Route{
 		Gateway: gateway.Host, Authorization: harness.ProxyAuthorization(c.user, password),
-		Site: strings.TrimPrefix(c.server.URL, "https://"), TLS: &tls.Config{RootCAs: roots, ServerName: c.host.String()},
+		Site: strings.TrimPrefix(c.server.URL, "https://"), TLS: &tls.Config{RootCAs: roots, ServerName: c.host.String()}, Log: &c.log,
 	}
 	return nil
 }
@@ -169,6 +172,7 @@ func (c *crawl) run(ctx context.Context, s *system) (o outcome, err error) {
 	if c.tiers {
 		o.web = c.web.counts()
 		o.vendorBytes = c.rotating.Bytes()
+		c.log.Close() // The following requests pass no gateway.
 		if o.leastVendorBytes, err = c.web.leastVendorBytes(ctx); err != nil {
 			return o, err
 		}

@@ -4,6 +4,8 @@
 // This process simulates the sites, the vendors and the crawlers, and one epx up runs everything else. The crawls run concurrently,
 // each with its own site and exits. That does not distort the results, because the bounds are counts and ratios.
 //
+// All crawls are recorded, so that they do equal work, and package audit checks those with inspection.
+//
 // The row "tiers" compares the gateway with models of two algorithms, not with real products: the scores in proxy_configuration.py of
 // crawlee-python 8ea5bde7, and a waterfall that retries each blocked request through the vendor. Both models send the same requests
 // one at a time, and try each at most twice.
@@ -73,7 +75,11 @@ func measureRows(ctx context.Context, s *harness.Sandbox) error {
 	if err != nil {
 		return err
 	}
-	system, err := startSystem(ctx, s, crawls)
+	metrics, err := s.Address()
+	if err != nil {
+		return err
+	}
+	system, err := startSystem(ctx, s, crawls, "--metrics-listen="+metrics)
 	if err != nil {
 		return err
 	}
@@ -96,7 +102,7 @@ func measureRows(ctx context.Context, s *harness.Sandbox) error {
 	if err := crawlAll(func(c *crawl) bool { return c.rate > 0 }); err != nil {
 		return err
 	}
-	return report(crawls, outcomes)
+	return errors.Join(report(crawls, outcomes), auditCrawls(ctx, crawls, metrics, system.second.status))
 }
 
 // report prints the figures of all crawls. Only those with inspection have bounds.

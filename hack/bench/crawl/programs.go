@@ -20,7 +20,8 @@ import (
 // gateway is a replica beside that of epx up.
 type gateway struct {
 	*harness.Program
-	address string
+	// address is for clients, and status for the metrics.
+	address, status string
 }
 
 func (s *system) startSecondGateway(ctx context.Context) error {
@@ -42,7 +43,7 @@ func (s *system) startSecondGateway(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.second = &gateway{program, address}
+	s.second = &gateway{program, address, status}
 	return program.Await(ctx, time.Minute, func() error {
 		conn, err := harness.Dial(ctx, status)
 		if err != nil {

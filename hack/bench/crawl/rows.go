@@ -14,6 +14,8 @@ type row struct {
 	section string
 	// site has the fields of a Site's spec apart from its hosts, in YAML. Without it, there is no Site.
 	site string
+	// perExit is the least time between two requests of an exit that site states, or 0.
+	perExit time.Duration
 	// exits is the size of the pool, or 0 for none. vendor adds a rotating vendor.
 	exits  int
 	vendor bool
@@ -48,7 +50,8 @@ func rows() []row {
 			measures: []measure{pages(), replacements().atMost(6), requests()},
 		},
 		{
-			name: "stated", section: demosite.Search, exits: 8, pages: 1000, site: `rateLimit: {perExit: 9/2s}`, rate: 8 * 4.5, twoGateways: true,
+			name: "stated", section: demosite.Search, exits: 8, pages: 1000, rate: 8 * 4.5, twoGateways: true,
+			site: `rateLimit: {perExit: 9/2s}`, perExit: 2 * time.Second / 9,
 			measures: []measure{pages().atLeast(1000), limitedPercent().atMost(1), ratePercent().atLeast(85), replacements().atMost(0)},
 		},
 		{name: "learned", section: demosite.Search, exits: 8, pages: 1000, rate: 8 * demosite.SearchRate, measures: learned},

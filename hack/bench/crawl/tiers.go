@@ -15,6 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/demosite"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
+	"github.com/egress-proxies/egress-proxies-operator/test/audit"
 )
 
 const pagesPerSite = 500
@@ -29,11 +30,11 @@ type webSite struct {
 }
 
 // startWeb serves the sites on the addresses after base.
-func startWeb(ctx context.Context, s *harness.Sandbox, base netip.Addr) (w web, err error) {
+func startWeb(ctx context.Context, s *harness.Sandbox, log *audit.Log, base netip.Addr) (w web, err error) {
 	host := base
 	for _, site := range newTierSites() {
 		host = host.Next()
-		server, err := demosite.ServeHTTPS(ctx, host, site)
+		server, err := demosite.ServeHTTPS(ctx, host, log.Site(site, harness.ExitOf))
 		if err != nil {
 			return nil, err
 		}
@@ -106,6 +107,7 @@ func (w web) leastVendorBytes(ctx context.Context) (int64, error) {
 	direct := harness.Route{
 		Gateway: vendor.Address.String(), Authorization: harness.ProxyAuthorization("customer-"+demovendor.Username, demovendor.Password),
 		TLS: &tls.Config{RootCAs: roots},
+		Log: &audit.Log{}, // The auditor's field counts as bytes here too.
 	}
 	for _, site := range w {
 		if !site.blocksPool {

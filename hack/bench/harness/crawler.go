@@ -7,8 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/test/audit"
 )
 
 // patience is Scrapy's default timeout.
@@ -22,6 +25,8 @@ type Route struct {
 	// Gateway and Site are addresses with ports. Authorization is a line from ProxyAuthorization.
 	Gateway, Authorization, Site string
 	TLS                          *tls.Config
+	// Log records the requests, unless it is nil.
+	Log *audit.Log
 }
 
 // Crawler has one keep-alive connection. It is not net/http's client, because that repeats a request whose connection was closed.
@@ -63,14 +68,7 @@ func (c *Crawler) get(ctx context.Context, path string) (Response, error) {
 	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
 		return Response{}, err
 	}
-	fields := "User-Agent: " + UserAgent + "\r\n"
-	if c.Cookie != "" {
-		fields += "Cookie: " + c.Cookie + "\r\n"
-	}
-	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: %s\r\n%s\r\n", path, c.Site, fields); err != nil {
-		return Response{}, err
-	}
-	resp, err := http.ReadResponse(c.in, nil)
+	resp, err := c.exchange(path)
 	if err != nil {
 		return Response{}, err
 	}
@@ -80,6 +78,34 @@ func (c *Crawler) get(ctx context.Context, path string) (Response, error) {
 		c.Disconnect()
 	}
 	return Response{Status: resp.Status, Code: resp.StatusCode, Header: resp.Header, Body: body}, err
+}
+
+// exchange is roundTrip with an entry in the Log.
+func (c *Crawler) exchange(path string) (*http.Response, error) {
+	fields := "User-Agent: " + UserAgent + "\r\n"
+	if c.Cookie != "" {
+		fields += "Cookie: " + c.Cookie + "\r\n"
+	}
+	if c.Log == nil {
+		return c.roundTrip(path, fields)
+	}
+	host, _, _ := net.SplitHostPort(c.Site)
+	asked := audit.Message{Method: http.MethodGet, Host: host, URL: path, Header: http.Header{"Cookie": {c.Cookie}}}
+	number := c.Log.Ask(audit.Request{Message: asked})
+	resp, err := c.roundTrip(path, fields+audit.RequestField+": "+number+"\r\n")
+	if err != nil {
+		c.Log.Answer(number, 0, "")
+		return nil, err
+	}
+	c.Log.Answer(number, resp.StatusCode, resp.Header.Get(audit.VisitField))
+	return resp, nil
+}
+
+func (c *Crawler) roundTrip(path, fields string) (*http.Response, error) {
+	if _, err := fmt.Fprintf(c.conn, "GET %s HTTP/1.1\r\nHost: %s\r\n%s\r\n", path, c.Site, fields); err != nil {
+		return nil, err
+	}
+	return http.ReadResponse(c.in, nil)
 }
 
 func (c *Crawler) connect(ctx context.Context) error {

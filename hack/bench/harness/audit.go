@@ -1,0 +1,83 @@
+package harness
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+
+	"github.com/egress-proxies/egress-proxies-operator/test/audit"
+)
+
+// Slack is audit.Terms.Slack for loopback sockets on a busy machine. The simulated proxies add nothing to it, because they pass on a
+// request and the end of a connection at once, and delay only handshakes and responses.
+const Slack = 500 * time.Millisecond
+
+const sentMetric = "egress_gateway_sent_requests_total"
+
+// ExitOf returns the address that a request has come from.
+func ExitOf(req *http.Request) string {
+	address, _, _ := net.SplitHostPort(req.RemoteAddr)
+	return address
+}
+
+// SentRequests sums the counts of the gateways whose metrics are at the addresses.
+func SentRequests(ctx context.Context, addresses ...string) (audit.Counts, error) {
+	counts := audit.Counts{}
+	for _, address := range addresses {
+		if err := addSentRequests(ctx, address, counts); err != nil {
+			return nil, fmt.Errorf("reading %s: %w", sentMetric, err)
+		}
+	}
+	return counts, nil
+}
+
+func addSentRequests(ctx context.Context, address string, counts audit.Counts) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/metrics", http.NoBody)
+	if err != nil {
+		return err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close() //nolint:errcheck // reading has reported any error
+	if resp.StatusCode != http.StatusOK {
+		return errors.New(resp.Status)
+	}
+	parser := expfmt.NewTextParser(model.UTF8Validation)
+	families, err := parser.TextToMetricFamilies(resp.Body)
+	if err != nil {
+		return err
+	}
+	if families[sentMetric] == nil {
+		return errors.New("the gateway has no such metric")
+	}
+	for _, series := range families[sentMetric].GetMetric() {
+		for _, label := range series.GetLabel() {
+			if label.GetName() == "reason" {
+				counts[label.GetValue()] += int64(series.GetCounter().GetValue())
+			}
+		}
+	}
+	return nil
+}
+
+// ReportBreaches prints the figure <name>_breaches for the result of an audit. Unless that is 0, it returns an error with their texts.
+func ReportBreaches(name string, result error) (missed error) {
+	cases := 0
+	for _, breach := range audit.Breaches(result) {
+		cases += breach.Times
+		missed = errors.Join(missed, fmt.Errorf("%s: %w", name, breach))
+	}
+	name += "_breaches"
+	values := Figures{name: {float64(cases)}}
+	return errors.Join(values.Report(AtMost(name, 0, "cases in which the gateway has broken a promise")), missed)
+}
