@@ -1,10 +1,14 @@
-"""Crawls the job on standard input, and prints the pages of the right size, the other pages and the busy share of its time."""
+"""Crawls the job on standard input, and prints a line of JSON for each request and each response.
+
+The last line has the pages of the right size, the other pages and the busy share of the time.
+"""
 
 import json
 import random
 import sys
 import time
 from itertools import islice
+from urllib.parse import urlsplit
 
 from scrapy import Request, Spider
 from scrapy.crawler import CrawlerProcess
@@ -34,6 +38,30 @@ def busy_seconds():
         return sum(map(int, numbers.read().split()[:2])) / 1e9
 
 
+def tell(kind, **fields):
+    print(json.dumps({"kind": kind, **fields}), flush=True)
+
+
+class Audit:
+    """Numbers each request for the auditor, and tells how it has ended."""
+
+    asked = 0
+
+    def process_request(self, request, spider=None):
+        self.asked += 1
+        request.headers[job["request_field"]] = request.meta["number"] = str(self.asked)
+        url = urlsplit(request.url)
+        tell("ask", host=url.hostname, path=url.path)
+
+    def process_response(self, request, response, spider=None):
+        visit = response.headers.get(job["visit_field"], b"").decode()
+        tell("answer", number=request.meta["number"], status=response.status, visit=visit)
+        return response
+
+    def process_exception(self, request, exception, spider=None):
+        tell("answer", number=request.meta["number"])
+
+
 class Broad(Spider):
     """Adds a URL whenever one is done, because the scheduler's CPU time grows with the number of queued hosts."""
 
@@ -59,9 +87,11 @@ class Broad(Spider):
 
     def closed(self, reason):
         whole = sizes.count(job["size"])
-        print(whole, len(sizes) - whole, (busy_seconds() - self.busy_before) / job["seconds"])
+        tell("end", whole=whole, wrong=len(sizes) - whole, busy=(busy_seconds() - self.busy_before) / job["seconds"])
 
 
-process = CrawlerProcess({**GUIDE, "CLOSESPIDER_TIMEOUT": job["seconds"], "TELNETCONSOLE_ENABLED": False})
+# The highest number puts a middleware next to the downloader.
+OWN = {"CLOSESPIDER_TIMEOUT": job["seconds"], "TELNETCONSOLE_ENABLED": False, "DOWNLOADER_MIDDLEWARES": {Audit: 1000}}
+process = CrawlerProcess({**GUIDE, **OWN})
 process.crawl(Broad)
 process.start()

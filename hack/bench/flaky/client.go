@@ -15,7 +15,10 @@ import (
 	"time"
 )
 
-const defaultTimeout = 30 * time.Second
+const (
+	defaultTimeout = 30 * time.Second
+	trackingCookie = "_ga=GA1.1.1043852716.1767225600"
+)
 
 // fetchFunc gets a whole page for the client with that number.
 type fetchFunc func(ctx context.Context, client int, p page) error
@@ -41,7 +44,7 @@ func (w *world) newClient(proxies []*url.URL, authorities []byte) fetchFunc {
 		defer cancel()
 		transport := transports[rand.IntN(len(transports))]
 		if w.web != nil {
-			return w.web.get(ctx, transport, p)
+			return w.web.get(ctx, w.log.Client(transport, "", ""), p)
 		}
 		return w.get(ctx, transport, p, func() {})
 	}
@@ -61,7 +64,10 @@ func (w *world) get(ctx context.Context, transport *http.Transport, p page, prog
 	if err != nil {
 		return err
 	}
-	resp, err := transport.RoundTrip(req)
+	if w.cookie {
+		req.Header.Set("Cookie", trackingCookie)
+	}
+	resp, err := w.log.Client(transport, "", "").RoundTrip(req)
 	if err != nil {
 		return fmt.Errorf("no response: %w", err)
 	}

@@ -42,6 +42,8 @@ type result struct {
 	summary       string
 	peakMiB       float64
 	notifications int
+	// breaches is the result of the audit.
+	breaches error
 }
 
 type comparison struct {
@@ -118,6 +120,7 @@ func (r row) crawlRepeatedly(ctx context.Context) (sum result, err error) {
 		sum.requests += got.requests
 		sum.pageTime += got.pageTime
 		sum.took += got.took
+		sum.breaches = errors.Join(sum.breaches, got.breaches)
 		return err
 	})
 	return sum, err
@@ -147,6 +150,7 @@ func (r row) crawlWithGateway(ctx context.Context) (got result, err error) {
 		got.diagnosis = seen
 		got.peakMiB = harness.Process(g.cmd.Process.Pid).PeakMiB()
 		got.summary, err = g.stop()
+		got.breaches = w.log.CheckVisits(r.terms())
 		return errors.Join(crawlErr, watchErr, err)
 	})
 	return got, err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"math"
 	"regexp"
 	"strconv"
@@ -43,7 +44,7 @@ func (r row) report(c comparison) error {
 		}
 		figures = append(figures, harness.AtLeast(name+"_pages_vs_peer", r.leastPagesVsPeer, "pages a minute ÷ the peer's"))
 	}
-	return values.Report(figures...)
+	return errors.Join(values.Report(figures...), harness.ReportBreaches(name, c.ours.breaches))
 }
 
 func (r *result) printFigures(name string) {

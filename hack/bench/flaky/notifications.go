@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -35,7 +36,11 @@ func (r row) crawlWithServe(ctx context.Context) (got result, err error) {
 	}))
 	defer chat.Close()
 	err = harness.InSandbox(func(s *harness.Sandbox) error {
-		server, err := startServe(ctx, s, w, chat.URL)
+		metrics, err := s.Address()
+		if err != nil {
+			return err
+		}
+		server, err := startServe(ctx, s, w, "--notify-url="+chat.URL, "--metrics-listen="+metrics)
 		if err != nil {
 			return err
 		}
@@ -47,20 +52,26 @@ func (r row) crawlWithServe(ctx context.Context) (got result, err error) {
 		}
 		got, err = w.crawlThrough(ctx, authority, proxy)
 		got.peakMiB = server.PeakMiB()
-		return errors.Join(err, server.Lives(ctx, reportDelay))
+		if err := errors.Join(err, server.Lives(ctx, reportDelay)); err != nil {
+			return err
+		}
+		w.log.Close()
+		counts, err := harness.SentRequests(ctx, metrics)
+		got.breaches = w.log.Check(r.terms(), counts)
+		return err
 	})
 	got.notifications = int(posted.Load())
 	return got, err
 }
 
 // startServe blocks until a proxy is ready. The program ends with the sandbox.
-func startServe(ctx context.Context, s *harness.Sandbox, w *world, notifyURL string) (*harness.Program, error) {
+func startServe(ctx context.Context, s *harness.Sandbox, w *world, more ...string) (*harness.Program, error) {
 	flags, err := worldFlags(ctx, s, w)
 	if err != nil {
 		return nil, err
 	}
-	args := []string{"serve", "--listen=127.0.0.1:0", "--api-listen=127.0.0.1:0", "--console-listen=127.0.0.1:0", "--notify-url=" + notifyURL}
-	server, err := s.Launch(ctx, *program, []string{"HOME=" + s.Dir}, append(args, flags...)...)
+	args := []string{"serve", "--listen=127.0.0.1:0", "--api-listen=127.0.0.1:0", "--console-listen=127.0.0.1:0"}
+	server, err := s.Launch(ctx, *program, []string{"HOME=" + s.Dir}, slices.Concat(args, more, flags)...)
 	if err != nil {
 		return nil, err
 	}

@@ -153,7 +153,7 @@ func (o *openWeb) counts() (requests int, costliest string, highest float64) {
 }
 
 // get follows redirects, and compares the response with what the host sends.
-func (o *openWeb) get(ctx context.Context, transport *http.Transport, p page) error {
+func (o *openWeb) get(ctx context.Context, transport http.RoundTripper, p page) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, o.url(p.number), http.NoBody)
 	if err != nil {
 		return err

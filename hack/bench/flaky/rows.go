@@ -31,6 +31,8 @@ type row struct {
 	pages, clients        int
 	// reconnects makes the client open a connection for each page.
 	reconnects bool
+	// cookie makes the client send the same tracking cookie with each request.
+	cookie bool
 	// timeout bounds a whole page, and longest bounds the crawl. Each has a default.
 	timeout, longest time.Duration
 	// timed is for a crawl that has more pages than it can get in its longest time.
@@ -86,11 +88,16 @@ func profileRows() []row {
 	plain.name = "http"
 	plain.site.plain = true
 
+	// A cookie delays each second try until the retry loop would give up the first.
+	cookie := profileRow(flakyproxy.Shared(), 0.1, 1.3)
+	cookie.name = "cookie"
+	cookie.cookie = true
+
 	datacenter := profileRow(flakyproxy.Datacenter(), 0.1, 1.2)
 	datacenter.clients = 4 // With 16 clients, the row would measure the CPU.
 
 	return []row{
-		free, profileRow(flakyproxy.Poor(), 0.1, 1.2), profileRow(flakyproxy.Shared(), 0.1, 0.8), socks, mirror, plain,
+		free, profileRow(flakyproxy.Poor(), 0.1, 1.2), cookie, profileRow(flakyproxy.Shared(), 0.1, 0.8), socks, mirror, plain,
 		profileRow(flakyproxy.Residential(), 0.1, 1.2), profileRow(flakyproxy.Continents(), 0.1, 0.8), datacenter,
 	}
 }
@@ -123,6 +130,11 @@ func faultRows() []row {
 		{
 			name: "silent", profile: reliable(4, 200), site: siteOptions{size: small, rule: ignoreRequest(50)}, pages: 1200, clients: 8,
 			peer: loopPeer, measures: []measure{lostPercent(0), noFindings()},
+		},
+		{
+			// Two tries meet at a site only if it keeps the first waiting. The long round trip makes them meet for longer than the auditor's slack.
+			name: "silent_cookie", profile: reliable(4, 800), site: siteOptions{size: small, rule: ignoreRequest(50)}, pages: 100, clients: 8,
+			cookie: true, measures: []measure{lostPercent(0), noFindings()},
 		},
 		{
 			name: "cut", profile: cutting, site: siteOptions{size: 500_000}, pages: 8, clients: 8,

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+	"github.com/egress-proxies/egress-proxies-operator/test/audit"
 	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
 )
 
@@ -31,6 +32,8 @@ type world struct {
 	authorities []byte
 	// web is nil unless the crawl is broad.
 	web *openWeb
+	// log records the clients and the sites.
+	log audit.Log
 }
 
 // startWorld serves until ctx ends.
@@ -60,7 +63,7 @@ func startWorld(ctx context.Context, r row) (*world, error) {
 // serveSite returns the URL and the CA of the site, or of the server that has all hosts of a broad crawl.
 func (w *world) serveSite(ctx context.Context) (*url.URL, []byte, error) {
 	if w.urlsPerHost == 0 {
-		return serve(ctx, siteHost, w.origin, w.site.plain)
+		return serve(ctx, siteHost, w.log.Site(w.origin, harness.ExitOf), w.site.plain)
 	}
 	authority, err := harness.NewAuthority()
 	if err != nil {
@@ -68,7 +71,7 @@ func (w *world) serveSite(ctx context.Context) (*url.URL, []byte, error) {
 	}
 	w.web = &openWeb{pages: w.origin, urlsPerHost: w.urlsPerHost, authority: authority, costs: map[string]float64{}}
 	// The idle timeout is Apache's default. Without it, this process would run out of sockets.
-	server := &http.Server{Handler: w.web, IdleTimeout: 5 * time.Second}
+	server := &http.Server{Handler: w.log.Site(w.web, harness.ExitOf), IdleTimeout: 5 * time.Second}
 	address, err := listen(ctx, siteHost, server, &tls.Config{GetCertificate: w.web.certificate})
 	return address, authority.PEM, err
 }
@@ -104,6 +107,13 @@ func listen(ctx context.Context, host string, server *http.Server, config *tls.C
 	context.AfterFunc(ctx, func() { _ = server.Close() })
 	go server.Serve(listener) //nolint:errcheck // it ends with ctx
 	return address, nil
+}
+
+// terms has no limits, because no row states any. Proxies at one distance delay no request more than another.
+func (r row) terms() audit.Terms {
+	flawless := reliable(r.profile.Entries, r.profile.RoundTripMillis.Median)
+	flawless.Rotating = r.profile.Rotating
+	return audit.Terms{FlawlessProxies: r.profile == flawless && r.accountLimit == 0, Slack: harness.Slack}
 }
 
 func (w *world) proxyURL(address string) *url.URL {
