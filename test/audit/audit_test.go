@@ -375,7 +375,7 @@ func TestSite_TellsARejectionByItsStatusOrItsPage(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				defer resp.Body.Close() //nolint:errcheck // it is in memory
+				defer resp.Body.Close()
 				wantRules(t, log.Check(audit.Terms{FlawlessProxies: true}, audit.Counts{"first": 1, "retry": 1}), test.rules)
 			})
 		})

@@ -14,7 +14,10 @@ import (
 )
 
 // RequestField carries the number of a client's request to the site, and VisitField the number of a visit to the client.
-const RequestField, VisitField = "X-Audit-Request", "X-Audit-Visit"
+const (
+	RequestField = "X-Audit-Request"
+	VisitField   = "X-Audit-Visit"
+)
 
 // Message is a request as its client sends it, or as a site gets it.
 type Message struct {

@@ -13,7 +13,7 @@ import (
 type Counts map[string]int64
 
 // Breach is a promise that was not kept.
-type Breach struct {
+type Breach struct { //nolint:errname // the docs and the benchmarks use this word
 	// Rule is as in docs/reference/guarantees.md.
 	Rule string
 	// Times counts the cases, and Example describes the first.
