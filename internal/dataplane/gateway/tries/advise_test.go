@@ -54,3 +54,41 @@ func TestAdvise(t *testing.T) {
 		}
 	}
 }
+
+func TestAdvise_WaitsLongerForARequestThatBelongsToSomebody(t *testing.T) {
+	const s = time.Second
+	waiting := func(age time.Duration) progress { return progress{step: quality.Waiting, age: age, inStep: age} }
+	stalled := func(age, quiet time.Duration) progress {
+		return progress{step: quality.Receiving, age: age, inStep: age, held: true, body: quality.Transfer{Size: 1e6, Length: -1, Elapsed: age, Quiet: quiet}}
+	}
+	for name, c := range map[string]struct {
+		overlap          ownership.Overlap
+		try              progress
+		flaky, impatient bool
+		want             action
+	}{
+		"a cookie after nine seconds":                 {overlap: ownership.Late, try: waiting(9 * s)},
+		"a cookie after ten":                          {overlap: ownership.Late, try: waiting(10 * s), want: duplicate},
+		"its silent body waits for that":              {overlap: ownership.Late, try: stalled(9*s, 5*s)},
+		"unless its client would leave":               {overlap: ownership.Late, try: stalled(9*s, 5*s), impatient: true, want: release},
+		"a session before 45 seconds":                 {overlap: ownership.Cut, try: waiting(44 * s)},
+		"a session after 45 seconds":                  {overlap: ownership.Cut, try: waiting(45 * s), want: giveUp},
+		"a session's page that pauses":                {overlap: ownership.Cut, try: stalled(20*s, 15*s), want: release},
+		"a slow cursor through a reliable proxy":      {overlap: ownership.CutIfFlaky, try: waiting(time.Hour)},
+		"a long poll through a flaky one":             {overlap: ownership.CutIfFlaky, try: waiting(65 * s), flaky: true},
+		"a longer silence of a flaky one":             {overlap: ownership.CutIfFlaky, try: waiting(70 * s), flaky: true, want: giveUp},
+		"a body that pauses through a flaky one":      {overlap: ownership.CutIfFlaky, try: stalled(9*s, 8*s), flaky: true},
+		"a body that has stopped through a flaky one": {overlap: ownership.CutIfFlaky, try: stalled(11*s, 10*s), flaky: true, want: giveUp},
+	} {
+		at := situation{
+			Expectation: quality.Expectation{Connect: 2 * s, Silence: 3 * s, Rate: 1e5, Flaky: c.flaky}, running: []progress{c.try}, holdTime: 8 * s, waited: c.try.age,
+			mayConnect: true, mayDuplicate: c.overlap.Allowed(), mayGiveUp: true, overlap: c.overlap,
+		}
+		if c.impatient {
+			at.holdTime = 6 * s
+		}
+		if got := advise(at).action; got != c.want {
+			t.Errorf("%s: got the action %d, want %d", name, got, c.want)
+		}
+	}
+}
