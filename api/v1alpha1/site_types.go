@@ -83,14 +83,16 @@ type SiteSpec struct {
 	// +kubebuilder:validation:XValidation:rule="!self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('720h'))",message="cooldown must be between 1s and 720h"
 	// +optional
 	Cooldown *Duration `json:"cooldown,omitempty"`
-	// maxTries limits the tries of an inspected request for which its URL may be to blame. Tries that fail because of the exit or a rate limit
-	// can exceed it. Defaults to 4. The value 1 turns retries and control requests off.
+	// maxTries limits how often an inspected request reaches the site. A try does not count if its proxy has failed, or if its exit was also
+	// rejected for a URL that works. Without it, a request gets four tries, and more while the site rejects many URLs that work. The value 1
+	// turns retries and control requests off.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=20
 	// +optional
 	MaxTries *int32 `json:"maxTries,omitempty"`
 	// controlPath is a page that the site serves to every exit that it accepts, and not from a cache. The gateway requests it to
-	// tell a banned exit from a forbidden URL. Defaults to a URL that the same client has fetched recently.
+	// tell a banned exit from a forbidden URL, and then fetches no other page on its own. Defaults to a URL that the same client has
+	// fetched recently.
 	// +kubebuilder:validation:MaxLength=1024
 	// +kubebuilder:validation:XValidation:rule="self.matches('^/[!-~]*$') && !self.contains('#')",message="controlPath must begin with / and have no # in it; percent-encode spaces and characters outside ASCII"
 	// +optional

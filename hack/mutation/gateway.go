@@ -2,7 +2,7 @@ package main
 
 // gatewayMutants break the gateway's rules, on its side and on the ledger's.
 func gatewayMutants() []mutant {
-	const dir, pkg = "internal/dataplane/gateway/", "./internal/dataplane/gateway"
+	const dir, pkg, worlds = "internal/dataplane/gateway/", "./internal/dataplane/gateway", "./test/pushback"
 	return []mutant{
 		{rule: "R38", what: "a capped proxy is picked without a lease", file: dir + "exits/picker.go",
 			from: "p.capped = s.Capped", to: "p.capped = false", pkg: pkg, test: "TestGateway_RotatesPlainRequestsOverEverySchemeAndCountsThem"},
@@ -45,11 +45,30 @@ func gatewayMutants() []mutant {
 		{rule: "R51", what: "a normal control does not clear the exit", file: dir + "blocks/check.go",
 			from: "return exitWorks", to: "return exitRejected", pkg: pkg, test: "TestBlocks_AForbiddenURLBansNothingAndTheClientGetsTheSitesResponse"},
 		{rule: "R51", what: "each refusal in a blocked group buys an exit", file: dir + "blocks/purchase.go",
-			from: "f.role == buyingTrial &&", to: "f.role != noRole &&", pkg: "./test/pushback", test: "TestABlockOfEveryAddressBuysOneExitPerTrial"},
+			from: "f.role == buyingTrial &&", to: "f.role != noRole &&", pkg: worlds, test: "TestABlockOfEveryAddressBuysOneExitPerTrial"},
 		{rule: "R51", what: "a brief refusal is a ban", file: dir + "blocks/purchase.go",
-			from: "certain := k.sign.Final ||", to: "certain := t.mostlyBans ||", pkg: "./test/pushback", test: "TestALimitLosesNoPageAndBuysNothing"},
+			from: "certain := k.sign.Final ||", to: "certain := t.mostlyBans ||", pkg: worlds, test: "TestALimitLosesNoPageAndBuysNothing"},
 		{rule: "R51", what: "an outage is taken for a firewall", file: dir + "blocks/purchase.go",
-			from: "addressHelps = standsOut ||", to: "addressHelps = k.lasting ||", pkg: "./test/pushback", test: "TestASiteThatHasDiedHoldsTheCrawlerOnceAndBuysOneExit"},
+			from: "addressHelps = standsOut ||", to: "addressHelps = k.lasting ||", pkg: worlds, test: "TestASiteThatHasDiedHoldsTheCrawlerOnceAndBuysOneExit"},
+		{rule: "R55", what: "page checks have no budget", file: dir + "send/budget.go",
+			from: "debt > checksAtOnce*requestsPerCheck", to: "debt < 0", pkg: worlds, test: "TestPromises", sub: "/many_sessions"},
+		{rule: "R56", what: "a control carries a key", file: dir + "ownership/ownership.go",
+			from: `f.Is("Cookie") || f.Kind == message.EndToEnd && namesCredentials(f.Name)`, to: `f.Is("Cookie")`, pkg: worlds, test: "TestPromises", sub: "/no_control_fetches"},
+		{rule: "R56", what: "a session's page is a control for every exit", file: dir + "retry/run.go",
+			from: "OwnExit: req.BelongsToExit(),", to: "", pkg: worlds, test: "TestPromises", sub: "/no_control_fetches"},
+		{rule: "R56", what: "a cursor stays a control once it is repeated", file: dir + "ownership/history.go",
+			from: "own == nil || !own.repeated.has(url, time.Time{})", to: "own == nil || url != 0", pkg: worlds, test: "TestPromises", sub: "/a_403_elsewhere"},
+		{rule: "R57", what: "a repeated URL gets a second try", file: dir + "ownership/ownership.go",
+			from: "t.url.hasCredentials, t.Repeated:", to: "t.url.hasCredentials:", pkg: worlds, test: "TestPromises", sub: "/a_slow_batch"},
+		{rule: "R57", what: "the 410 of a second try beats the first", file: dir + "tries/try.go",
+			from: "t.Status >= http.StatusBadRequest", to: "t.Status >= http.StatusInternalServerError", pkg: worlds, test: "TestPromises", sub: "/a_slow_link"},
+		{rule: "R58", what: "two requests share a turn", file: dir + "exits/turn.go",
+			from: "t.hasTurn = false\n\t} else if !t.awaitControlTurn(ctx) {", to: "t.hasTurn = true\n\t} else if t.hasTurn = true; !t.awaitControlTurn(ctx) {",
+			pkg: worlds, test: "TestPromises", sub: "/a_HEAD_and_its_GET"},
+		{rule: "R58", what: "a stated maxTries excuses tries", file: dir + "retry/stated_tries.go",
+			from: "t.limit = e.MaxTries", to: "t.limit = 0", pkg: worlds, test: "TestPromises", sub: "/URLs_that_always_fail"},
+		{rule: "R59", what: "second tries are not counted", file: dir + "send/send.go",
+			from: "if !o.Request.IsTunnel() {", to: "if !o.Request.IsTunnel() && o.Reason != SecondTry {", pkg: worlds, test: "TestPromises", sub: "/a_slow_link"},
 		{rule: "R52", what: "a Site's maxTier is ignored", file: dir + "exits/view.go",
 			from: "spec == nil || !spec.BarredTiers.Has(tier)", to: "spec == nil || tier > 0", pkg: pkg, test: "TestTiers_MaxTierKeepsASiteFromTheVendor"},
 		{rule: "R52", what: "robots.txt counts against the lower tier", file: dir + "exits/responses.go",

@@ -13,4 +13,7 @@
 // FAMILY=Flaky runs only that family. FAMILY=FlakyExits selects its comparison with the loop, and FAMILY=FlakyPools its pools and vendors.
 //
 // FAMILY=Impatient compares pages a minute at limited sites whose queue is longer than the timeout, in a fifth as many worlds.
+//
+// FAMILY=Personal gives the requests cookies, keys, UUIDs or one URL, so that few pages can be controls, and makes / useless at most sites.
+// FAMILY=Promises adds stated limits and sites that keep state. Package audit judges those crawls, as it does all others.
 package pushback_test

@@ -125,6 +125,10 @@ func TestDescribe_SaysWhatTheGatewayHasConcluded(t *testing.T) {
 			row:  row{Requests: 1, Failures: 1, Groups: []client.GroupActivity{{Requests: 1}}, Rejections: []client.Rejection{{Sign: "no connection", Tries: 4}}},
 			want: " fails every request (no connection)",
 		},
+		{
+			row:  row{Findings: found("no_control", "403")},
+			want: " has refused requests (403), and none of the crawl's pages may be fetched again to find out why, so give its Site a controlPath (--control-path)",
+		},
 		{row: row{Findings: found("later", "")}, want: " has the finding later"},
 		{
 			row:  row{Findings: found("forbids", "403"), Inspected: &inspected{OK: 160, Banned: 40, Forbidden: 40}},

@@ -45,16 +45,16 @@
 // A failed connection gets here only if package quality cannot put it down to its proxy. The rejections of a small host that has never served
 // a broad crawl do not get here at all (package breadth).
 //
-// Is it the URL? If in doubt, the gateway sends a control through the same exit, without cookies and authorization. It fetches the Site's
+// Is it the URL? If in doubt, the gateway sends a control through the same exit, without cookies and credentials. It fetches the Site's
 // controlPath as it is written. Without one, it fetches a recent page of the same principal or /, with a random parameter _ to bypass caches.
-// It prefers a page with the same first path segment. If the proxy has a price, has a Budget or rotates, it tries HEAD first for a page that
+// Package ownership says which pages may be used. It prefers a page with the same first path segment. If the proxy has a price, has a Budget or rotates, it tries HEAD first for a page that
 // may exceed 16 KiB, unless the sign needs a GET.
 //
 //   - If the control works, the request gets maxTries tries, or two if the URL is forbidden, and more while the site rejects many working URLs.
 //     Cached responses and static files do not count, because banned addresses often get those.
 //   - Once three URLs were given back with a sign against which no retry has helped, further URLs get two tries. A URL that was just given
 //     back with a server error or 429 gets one (bad_urls.go). Neither rule applies to a response that states an end.
-//   - If several URLs with the same cookies or authorization are rejected, only those requests are paused and paced.
+//   - If several URLs with the same cookies or credentials are rejected, only those requests are paused and paced.
 //   - If the control is rejected, the exit is to blame. If no control is possible, that takes ten different refused URLs in a row. Up to 32
 //     such tries within the request's wait do not count against maxTries.
 //   - If a page lacks a text that its Site expects, only a page that had the text can be the control (expected.go).
@@ -78,9 +78,10 @@
 //   - A member of a pool is banned only for a site that is still being crawled. Any other exit is never banned because of one section.
 //   - While requests wait, a banned exit is tested every 15 to 120 seconds. Its cooldown ends if it works, unless the Site sets cooldown.
 //
-// If a crawl sends only POSTs, the gateway fetches / after the fourth, and about every five minutes while it works, to have a page for controls.
-// If / shows nothing, three different POSTs that are refused in a row pause an exit that has worked. That takes six if the site has recently
-// forbidden single requests with that sign.
+// A crawl may have no page that can be a control, because it sends only POSTs, polls, or has keys or tokens in its URLs. The gateway then
+// fetches / after the fourth page, and about every five minutes while that works. If / shows nothing, three different requests that are
+// rejected in a row pause an exit that has worked. That takes six if the site has recently forbidden single requests with that sign. Each
+// try counts for a URL that has worked within the last minute. If the exit has fetched a random URL, that is tried first as a last choice.
 //
 // If a site refuses a whole group, replacing its exits would only cost money:
 //

@@ -160,6 +160,8 @@ type Rank struct {
 	SessionMayMoveUp bool
 	// Unexplained counts the request's judged rejections whose exits have not been shown to be the cause.
 	Unexplained int
+	// Flaky says that connections through the try's group often fail by chance.
+	Flaky bool
 }
 
 // Rank returns that of t.
@@ -172,6 +174,7 @@ func (s *Search) Rank(t *Try) Rank {
 	rank := Rank{
 		HasDearer: s.hasDearer(t.spec.Tier, now), Unpromising: t.known().Group(t.spec.Group).Unpromising, Watched: watched,
 		CanExplore: s.canExplore(t, now), MovesSession: s.movesSession(t, now), Effort: s.effort(t.spec.Namespace, now),
+		Flaky: t.Performance().group(now).IsFlaky(),
 	}
 	if rank.Effort == breadth.Brief {
 		rank.HostRejections = s.crawled.Rejected

@@ -43,7 +43,9 @@ func mayBeURLsFailure(e *Event, a *Action) bool {
 	case e.Kind != Failed, e.Fault.Progress < transport.Sent:
 		return false
 	}
-	return !closedWhileIdle && !e.Ordinary && !a.Blame.Certain()
+	// Until a proxy has shown itself to be flaky, chance is only a guess.
+	isProxysFault := a.Blame.Certain() || e.Ordinary && e.Rank.Flaky
+	return !closedWhileIdle && !isProxysFault
 }
 
 // withinStatedTries returns a, or the end of the tries if a would exceed a stated maxTries.
