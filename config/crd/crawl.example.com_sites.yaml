@@ -67,7 +67,8 @@ spec:
               controlPath:
                 description: |-
                   controlPath is a page that the site serves to every exit that it accepts, and not from a cache. The gateway requests it to
-                  tell a banned exit from a forbidden URL. Defaults to a URL that the same client has fetched recently.
+                  tell a banned exit from a forbidden URL, and then fetches no other page on its own. Defaults to a URL that the same client has
+                  fetched recently.
                 maxLength: 1024
                 type: string
                 x-kubernetes-validations:
@@ -152,8 +153,9 @@ spec:
                 type: integer
               maxTries:
                 description: |-
-                  maxTries limits the tries of an inspected request for which its URL may be to blame. Tries that fail because of the exit or a rate limit
-                  can exceed it. Defaults to 4. The value 1 turns retries and control requests off.
+                  maxTries limits how often an inspected request reaches the site. A try does not count if its proxy has failed, or if its exit was also
+                  rejected for a URL that works. Without it, a request gets four tries, and more while the site rejects many URLs that work. The value 1
+                  turns retries and control requests off.
                 format: int32
                 maximum: 20
                 minimum: 1
