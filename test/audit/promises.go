@@ -250,20 +250,18 @@ func (c *crawl) errorsBeatNoRunningTry(breach report) {
 }
 
 func (c *crawl) ratesBind(breach report) {
-	var all, pages []*Visit
+	var all []*Visit
 	byExit := map[string][]*Visit{}
 	for _, v := range c.visits {
-		if v.Host != c.Host {
+		// A page waits for the Crawl-delay after its turn under a rate, so it can arrive together with a robots.txt, which is exempt.
+		if v.Host != c.Host || c.CrawlDelay > 0 && v.URL == robotsPath {
 			continue
 		}
 		all = append(all, v)
 		byExit[v.Exit] = append(byExit[v.Exit], v)
-		if v.URL != robotsPath {
-			pages = append(pages, v)
-		}
 	}
 	c.checkRate("the total rate", all, c.Total, breach)
-	c.checkRate("the Crawl-delay", pages, c.CrawlDelay, breach)
+	c.checkRate("the Crawl-delay", all, c.CrawlDelay, breach)
 	for exit, visits := range byExit {
 		c.checkRate("the rate of "+exit, visits, c.PerExit, breach)
 	}
