@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
 // rotatingLogin has no ID, so the vendor gives each connection a new address in 127.128.0.0/10.
@@ -121,5 +122,24 @@ func TestGatewayArg_TurnsOnTheAccessLogOfRunAndOfALaterServe(t *testing.T) {
 	u.epx("down")
 	if log := u.epx("logs", "gateway"); !logsTheRequest(log) {
 		t.Errorf("the log of epx serve is:\n%s", log)
+	}
+}
+
+func TestRun_ServesTheMetricsOfItsGatewayOrNamesTheBusyAddress(t *testing.T) {
+	t.Parallel()
+	u := newUser(t).in(t, "EGRESS_LIST_CREDENTIALS="+rotatingLogin)
+	site, metrics := startSite(t), ports.Address(t)
+	run := []string{"run", "--inspect", "--proxy", startRotatingEndpoint(t), "--probe-url", site, allowLoopback}
+	const script = `curl -fsS "$0" && curl -fsS --noproxy '*' "http://$1/metrics"`
+
+	r := u.run("", slices.Concat(run, []string{"--metrics-listen", metrics, "--", "sh", "-c", script, site, metrics})...)
+	if r.code != 0 || !strings.Contains(r.stdout, `egress_gateway_sent_requests_total{reason="first"} 1`) {
+		t.Errorf("epx run: %+v, want one request in the metrics", r)
+	}
+
+	busy := strings.Trim(strings.TrimPrefix(site, "http:"), "/")
+	r = u.run("", slices.Concat(run, []string{"--metrics-listen", busy, "--", "echo", "started"})...)
+	if r.code == 0 || strings.Contains(r.stdout, "started") || !strings.Contains(r.stderr, "metrics-listen") {
+		t.Errorf("epx run with a busy address: %+v, want an error that names the flag", r)
 	}
 }

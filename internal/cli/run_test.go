@@ -45,6 +45,14 @@ func TestGatewayArg_TakesOnlyValidTuning(t *testing.T) {
 	})
 }
 
+func TestRunMetricsListen_NeedsAnAddressAndAGatewayOfItsOwn(t *testing.T) {
+	isolate(t)
+	runSteps(t, nil, []step{
+		{"run --metrics-listen=127.0.0.1:9090 true", exit.Invalid, `--metrics-listen needs --proxies`},
+		{"run --proxies missing.txt --metrics-listen=9090 true", exit.Invalid, `--metrics-listen.*use the form IP:PORT`},
+	})
+}
+
 func TestWait_ReachesTheUserNameOrHasOneError(t *testing.T) {
 	serveReport(t, gatewayapi.Report{}, func(o *server.Options) { o.Gateway.URL = "http://127.0.0.1:3128" })
 	wantOutputs(t, map[string][]string{

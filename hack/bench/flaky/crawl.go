@@ -149,9 +149,11 @@ func (r row) crawlWithGateway(ctx context.Context) (got result, err error) {
 		<-done
 		got.diagnosis = seen
 		got.peakMiB = harness.Process(g.cmd.Process.Pid).PeakMiB()
+		w.log.Close()
+		counts, countErr := harness.SentRequests(ctx, g.metrics)
 		got.summary, err = g.stop()
-		got.breaches = w.log.CheckVisits(r.terms())
-		return errors.Join(crawlErr, watchErr, err)
+		got.breaches = w.log.Check(r.terms(), counts)
+		return errors.Join(crawlErr, watchErr, countErr, err)
 	})
 	return got, err
 }

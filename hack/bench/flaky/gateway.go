@@ -25,6 +25,7 @@ type gateway struct {
 	// authority is the CA for inspection, in PEM form.
 	authority []byte
 	api       *client.Client
+	metrics   string
 
 	cmd    *exec.Cmd
 	input  io.Closer
@@ -49,8 +50,12 @@ func startGateway(ctx context.Context, s *harness.Sandbox, w *world) (*gateway, 
 	if w.mirror {
 		mode = "--mirror"
 	}
-	args := append([]string{"run", mode}, flags...)
-	g := &gateway{cmd: epx(ctx, s, append(args, "--", "/bin/sh", "-c", script)...)}
+	metrics, err := s.Address()
+	if err != nil {
+		return nil, err
+	}
+	args := append([]string{"run", mode, "--metrics-listen=" + metrics}, flags...)
+	g := &gateway{metrics: metrics, cmd: epx(ctx, s, append(args, "--", "/bin/sh", "-c", script)...)}
 	g.cmd.Stderr = &g.stderr
 	if g.input, err = g.cmd.StdinPipe(); err != nil {
 		return nil, err

@@ -6,8 +6,7 @@
 // and crawl at the same time, so that both meet the same load on the CPU. The seed fixes the pages, the exits and each exit's sequence of
 // faults, but not which request meets a fault.
 //
-// Both crawls are recorded, so that they do equal work, and package audit checks the one through the gateway. epx run serves no metrics,
-// so the gateway's counts (R59) are checked only in the rows that use epx serve.
+// Both crawls are recorded, so that they do equal work, and package audit checks the one through the gateway.
 package main
 
 import (

@@ -89,10 +89,11 @@ func (o *Options) startEmbedded(ctx context.Context, hooks egressgateway.Hooks) 
 	anyPort, token := netip.MustParseAddrPort("127.0.0.1:0"), rand.Text()
 	instance, err := embedded.Start(ctx, embedded.Options{
 		Inputs: read, Listen: anyPort, APIListen: anyPort, Token: token, GatewayToken: rand.Text(), KeepFailures: true,
-		GatewayLog: gatewayLog,
-		Hooks:      hooks,
-		Authority:  func() *authority.Authority { return ca },
-		Notify:     func(text string) { fmt.Fprintln(o.Notes, output.Printable(text, "")) },
+		GatewayLog:     gatewayLog,
+		GatewayMetrics: o.metricsListen.String(),
+		Hooks:          hooks,
+		Authority:      func() *authority.Authority { return ca },
+		Notify:         func(text string) { fmt.Fprintln(o.Notes, output.Printable(text, "")) },
 	})
 	if err != nil {
 		return nil, nil, err

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/listflags"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
@@ -24,6 +25,8 @@ type Options struct {
 	inputs  listflags.Flags
 	forward bool
 	quiet   bool
+	// metricsListen is the address of the embedded gateway's metrics, if any.
+	metricsListen cmdline.Address
 }
 
 // flagGroups are the sections of the help. The list's section takes the rest, because other packages register those flags.
@@ -33,7 +36,7 @@ var flagGroups = []cmdline.FlagGroup{
 	{Title: "Choice of exits", Flags: []string{"attr", "pool", "session", "ttl", "strict", "target"}},
 	{Title: "Health checks", Flags: []string{"probe-url", "probe-interval", "observe-exit"}},
 	{Title: "Prices and limits", Flags: []string{"price-per-gb", "price-per-hour", "tier", "max-concurrent-leases"}},
-	{Title: "Gateway and access", Flags: []string{"allow-destinations", "site-ca-file", "gateway-arg", "as", "inspect-allow-http"}},
+	{Title: "Gateway and access", Flags: []string{"allow-destinations", "site-ca-file", "gateway-arg", "metrics-listen", "as", "inspect-allow-http"}},
 	{Title: "Output", Flags: []string{"quiet", "help"}},
 }
 
@@ -98,6 +101,7 @@ ends without using the gateway.`,
 	o.inputs.Register(cmd, false)
 	cmd.Flags().BoolVar(&o.forward, "forward", false, "run the command behind a local port that needs no password, for browsers and Java")
 	cmd.Flags().BoolVarP(&o.quiet, "quiet", "q", false, "do not say how many proxies work or what the crawl waits for; warnings and the summary stay")
+	cmd.Flags().Var(&o.metricsListen, "metrics-listen", "address for /metrics, without authentication")
 	cmdline.GroupFlags(cmd, flagGroups)
 	return cmd
 }
@@ -108,6 +112,9 @@ func run(ctx context.Context, o *Options) error {
 	}
 	if err := o.inputs.CheckUnused(); err != nil {
 		return err
+	}
+	if o.metricsListen.IsValid() {
+		return exit.Usagef("--metrics-listen needs --proxies, --proxy or -f; otherwise give it to epx serve or epx up")
 	}
 	return launch{Options: o}.start(ctx, o.Installation)
 }
