@@ -123,7 +123,8 @@ func newWorld(seed uint64) *world {
 
 // addGateway adds a gateway with so many clients of each principal.
 func (w *world) addGateway(clients map[string]int) {
-	g := &replica{name: fmt.Sprint("gateway-", len(w.gateways)), known: blocks.NewTable().Open(blocks.Key{}, "", "", w.time())}
+	anyPage := func(_, _, _ string) bool { return true }
+	g := &replica{name: fmt.Sprint("gateway-", len(w.gateways)), known: blocks.NewTable(anyPage).Open(blocks.Key{}, "", "", w.time())}
 	for _, principal := range slices.Sorted(maps.Keys(clients)) {
 		for range clients[principal] {
 			g.clients = append(g.clients, &crawler{principal: principal, exit: -1})

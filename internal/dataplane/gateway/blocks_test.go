@@ -111,7 +111,7 @@ func TestBlocks_AForbiddenURLBansNothingAndTheClientGetsTheSitesResponse(t *test
 		size             int
 		parameters, want string
 	}{
-		"small": {10, "", "403 2 banned"}, "too large to keep": {1 << 20, "", "403 3 banned"}, "in a session": {10, ",session=s", "403 1 banned"},
+		"small": {10, "", "403 2 banned"}, "too large to keep": {1 << 20, "", "403 3 banned"}, "in a session": {10, ",session=s", "403 2 banned"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, func(w http.ResponseWriter, v visit) {
