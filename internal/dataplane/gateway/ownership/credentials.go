@@ -10,9 +10,11 @@ import (
 var (
 	// A name says that its value is a credential if one of its words contains one of credentialParts, ends in one of
 	// credentialEndings, or is one of credentialWords. The shorter ones also occur inside harmless words, such as keyword and author.
-	credentialParts   = []string{"token", "secret", "session", "sessid", "signature", "passw", "credential", "authoriz", "apikey", "keyid"}
+	credentialParts = []string{
+		"token", "secret", "session", "sessid", "signature", "passw", "credential", "authoriz", "authenticat", "bearer", "csrf", "xsrf", "apikey", "keyid",
+	}
 	credentialEndings = []string{"key", "auth"}
-	credentialWords   = []string{"sig", "sid", "jwt", "hmac"}
+	credentialWords   = []string{"sig", "sid", "jwt", "hmac", "pass", "pwd", "otp"}
 )
 
 // namesCredentials reports whether the name of a header field or a parameter says that its value is a key, a token, a secret, a session
@@ -41,7 +43,7 @@ func isCredentialWord(word []byte) bool {
 // mayChangeWithEachRequest reports whether the credential in a field of that name does not tell one user from another.
 func mayChangeWithEachRequest(name string) bool {
 	lower := strings.ToLower(name)
-	return slices.ContainsFunc([]string{"sig", "hmac", "idempotency"}, func(part string) bool { return strings.Contains(lower, part) })
+	return slices.ContainsFunc([]string{"sig", "hmac", "idempotency", "csrf", "xsrf", "otp"}, func(part string) bool { return strings.Contains(lower, part) })
 }
 
 var loginSeed = maphash.MakeSeed()

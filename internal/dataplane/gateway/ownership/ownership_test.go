@@ -123,6 +123,17 @@ func TestALoginIsNamedByWhatStaysTheSame(t *testing.T) {
 	}
 }
 
+func TestCommonNamesOfCredentialsArePersonal(t *testing.T) {
+	for name, want := range map[string]bool{
+		"Authentication": true, "X-Bearer": true, "X-Pass": true, "X-Pwd": true, "X-OTP": true, "X-CSRF": true, "X-XSRF": true,
+		"X-Cache-Bypass": false, "X-Passenger-Count": false, "X-Author": false, "X-App-Version": false,
+	} {
+		if got := ownership.IsPersonal(get("/", name+": 1").Fields[0]); got != want {
+			t.Errorf("%s counts as personal: %t, want %t", name, got, want)
+		}
+	}
+}
+
 func TestARefererWithCredentialsIsPersonal(t *testing.T) {
 	for referer, want := range map[string]bool{"https://shop.test/?q=shoes": false, "https://shop.test/?access_token=1": true} {
 		if got := ownership.IsPersonal(message.Field{Name: "Referer", Value: referer}); got != want {
