@@ -144,8 +144,15 @@ func TestPromises_TheErrorOfASecondTryDoesNotBeatTheFirst(t *testing.T) {
 }
 
 func TestPromises_NoControlTakesABatch(t *testing.T) {
-	for name, c := range map[string]struct{ cookie, controlPath string }{
-		"without a cookie": {}, "with a cookie": {cookie: "_ga=1"}, "with a cookie and a controlPath": {cookie: "_ga=1", controlPath: "/health"},
+	for name, c := range map[string]struct {
+		cookie, controlPath string
+		// batchesBefore is how many the client has when it meets a 403.
+		batchesBefore int
+	}{
+		"without a cookie":                {batchesBefore: 3},
+		"before the cursor is repeated":   {batchesBefore: 1},
+		"with a cookie":                   {batchesBefore: 3, cookie: "_ga=1"},
+		"with a cookie and a controlPath": {batchesBefore: 3, cookie: "_ga=1", controlPath: "/health"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var batches atomic.Int32
@@ -166,7 +173,7 @@ func TestPromises_NoControlTakesABatch(t *testing.T) {
 			}
 			for n := range 6 {
 				all += crawler.get("/cursor?id=a").body
-				if n == 2 {
+				if n+1 == c.batchesBefore {
 					crawler.get("/private")
 				}
 			}

@@ -90,7 +90,7 @@ func (d describer) conclusion(f client.SiteFinding) string {
 	case gatewayapi.Errs:
 		return "fails for some URLs or at random" + sign
 	case gatewayapi.NoControl:
-		return "has refused requests" + sign + ", and the gateway has no page with which to find out why, so give its Site a controlPath (--control-path)"
+		return "has refused requests" + sign + ", and the gateway has no page with which to find out why, so give its Site a controlPath that no cache serves (epx create site --control-path)"
 	case gatewayapi.RejectsClient:
 		if f.Sign == site.OnlyHTTP2.Name {
 			return "speaks only HTTP/2, so inspected requests need " + mirror

@@ -127,7 +127,7 @@ func TestDescribe_SaysWhatTheGatewayHasConcluded(t *testing.T) {
 		},
 		{
 			row:  row{Findings: found("no_control", "403")},
-			want: " has refused requests (403), and the gateway has no page with which to find out why, so give its Site a controlPath (--control-path)",
+			want: " has refused requests (403), and the gateway has no page with which to find out why, so give its Site a controlPath that no cache serves (epx create site --control-path)",
 		},
 		{row: row{Findings: found("later", "")}, want: " has the finding later"},
 		{

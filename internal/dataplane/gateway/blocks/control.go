@@ -2,6 +2,7 @@ package blocks
 
 import (
 	"cmp"
+	"hash/maphash"
 	"strings"
 	"time"
 
@@ -121,7 +122,25 @@ type controlBook struct {
 	classDebt int
 	// offered counts the pages that were served since one last became a control.
 	offered int
+	// firstPath is the hash of the first URL that was served, and varied says that another one has followed.
+	firstPath uint64
+	varied    bool
 }
+
+var pathSeed = maphash.MakeSeed()
+
+// noteServed keeps track of whether the crawl has more than one URL.
+func (b *controlBook) noteServed(path string) {
+	if b.varied || IsRobots(path) {
+		return
+	}
+	hash := maphash.String(pathSeed, path)
+	b.firstPath = cmp.Or(b.firstPath, hash)
+	b.varied = hash != b.firstPath
+}
+
+// mayBeCursor reports whether path has a query and is the only URL so far. Its client has then had no chance yet to repeat it.
+func (b *controlBook) mayBeCursor(path string) bool { return !b.varied && hasQuery(path) }
 
 // needs reports whether offer should replace c, which is the control of a.
 func (b *controlBook) needs(a Audience, c *controlState, offer Control, now time.Time) bool {
@@ -165,6 +184,7 @@ func (b *controlBook) offer(e *Served, now time.Time) *Check {
 		return nil
 	}
 	b.offered++
+	b.noteServed(e.Path)
 	page, origin := Control{Path: e.Path, Source: Fetched, Static: e.Static, Large: e.Large, Had: e.Has}, e.Origin
 	if e.OwnExit {
 		origin.exit = e.Exit.ID
@@ -308,7 +328,7 @@ func (b *controlBook) find(origin Origin, e Exit, now time.Time) Control {
 		a.exit = e.ID
 		c = b.usable(a, now)
 	}
-	if c == nil {
+	if c == nil || b.mayBeCursor(c.Path) {
 		front := frontPage
 		front.Works = now.Sub(common.frontPage) <= controlLifetime
 		return front
