@@ -144,9 +144,9 @@ func TestARefererWithCredentialsIsPersonal(t *testing.T) {
 
 func TestAURLIsRepeatedForAsLongAsItsPrincipalKeepsAsking(t *testing.T) {
 	h, req := ownership.NewHistory(), get("/cursor?id=a")
-	want := func(principal string, seconds time.Duration, repeated bool) {
+	want := func(principal string, seconds int, repeated bool) {
 		t.Helper()
-		if got := h.Describe(principal, req, start.Add(seconds*time.Second)).Repeated; got != repeated {
+		if got := h.Describe(principal, req, start.Add(time.Duration(seconds)*time.Second)).Repeated; got != repeated {
 			t.Errorf("after %d seconds, %s repeats the URL: %t, want %t", seconds, principal, got, repeated)
 		}
 	}
