@@ -25,6 +25,9 @@ func auditedVisit(req *message.Request, a *transport.Attempt, sent time.Time) au
 
 // ask tells the auditor of a client's request. The function that it returns takes the response, or nil if there is none.
 func (w *world) ask(req *message.Request, principal, session string) (answer func(*message.Response)) {
+	if w.unaudited {
+		return func(*message.Response) {}
+	}
 	number := w.sites.log.Ask(audit.Request{Message: auditedMessage(req), Principal: principal, Session: session})
 	req.Fields = append(req.Fields, message.Field{Name: audit.RequestField, Value: number})
 	return func(resp *message.Response) {
@@ -47,6 +50,9 @@ var crawlDelayLine = regexp.MustCompile(`Crawl-delay: (\d+)`)
 
 // audit fails the test if a promise was broken, whatever the other crawls of its case do. The gateways must have stopped.
 func (w *world) audit() {
+	if w.unaudited {
+		return
+	}
 	terms := audit.Terms{Host: mainHost, Secrets: []string{apiKey}, FlawlessProxies: w.flaky == nil && !w.sites.turnedAway}
 	if w.site != nil {
 		terms.ControlPath = w.site.ControlPath

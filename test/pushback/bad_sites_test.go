@@ -45,7 +45,9 @@ func TestDeadHostsFailQuickly(t *testing.T) {
 func TestDeadHostsLeaveTheMemoryFlat(t *testing.T) {
 	tier.Full(t, "it takes many seconds")
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, setup{model: always(refused), manyHosts: true, clients: 500, members: 4, gateways: 1, roundTrip: 100 * time.Millisecond})
+		w := newWorld(t, setup{
+			model: always(refused), manyHosts: true, unaudited: true, clients: 500, members: 4, gateways: 1, roundTrip: 100 * time.Millisecond,
+		})
 		defer w.stop()
 		heapAfter := func(hosts int) uint64 {
 			w.pages = hosts

@@ -82,6 +82,8 @@ type setup struct {
 	afterwards time.Duration
 	// manyHosts puts each page on a host of its own.
 	manyHosts bool
+	// unaudited is for a test of memory, because the auditor keeps every request.
+	unaudited bool
 	// posts asks for each page with a POST to one URL, and repeatable lists that in a Site.
 	posts, repeatable bool
 	// robots, unless it is empty, is a robots.txt that a Site obeys. The model does not see the requests for it, but robotsModel can
