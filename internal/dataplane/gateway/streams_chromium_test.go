@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -53,6 +54,7 @@ func TestChromium_KeepsToSixConnectionsAtNginxWithOnlyHTTP11(t *testing.T) {
 	t.Cleanup(backend.Close)
 	w := newTLSWeb(t, emptyPage)
 	w.runNginx("limit_conn_zone $binary_remote_addr zone=clients:1m; limit_conn clients 10", "", backend.URL)
+	w.setSite(site.Spec{Streaming: true}) // on a busy machine, the second try of a late image would need another connection
 	images := w.startInspector().titleOf(",mirror,session=browser", "https://shop.test/")
 	w.want("the images, and the connections", fmt.Sprint(images, " ", w.connections.Load()), "60 6")
 }
@@ -89,6 +91,7 @@ func TestChromium_LeavesPagesBeforeTheirImagesArrive(t *testing.T) {
 		}
 	})
 	w.addExit("a")
+	w.setSite(site.Spec{Streaming: true}) // on a busy machine, the image would be late enough for a second try
 	title := w.startInspector().titleOf(",mirror,session=browser", "https://shop.test/")
 	w.want("the image that outlasts the pages, and its requests", fmt.Sprint(title, " ", w.count("/held")), "loaded 1")
 }
