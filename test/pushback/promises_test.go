@@ -53,7 +53,11 @@ func TestPromises(t *testing.T) {
 		"a 403 elsewhere takes no batch": func(s *setup) int {
 			s.clients, s.pages = 1, 30
 			s.personalize = func(client int, req *message.Request) {
-				if req.Path != "/page/20" {
+				switch req.Path {
+				case "/page/1": // a crawl's only URL would be no control anyway
+					req.Path = "/start?q=a"
+				case "/page/20":
+				default:
 					cursorInQuery(client, req)
 				}
 			}
