@@ -199,8 +199,9 @@ func (b *controlBook) offer(e *Served, now time.Time) *Check {
 	case e.Use == ownership.WithoutLogin && !e.BestEffort && mayCheckPage && b.wantsPage(&origin, page, now):
 		return newCheck(isPageUsable, e.Exit, origin, page)
 	}
-	servesEveryExit := !e.LacksControl() && !e.OwnExit
-	if servesEveryExit || e.BestEffort || origin.ControlPath != "" || !b.wantsFrontPage(e.Origin.Audience, now) {
+	// A session's images arrive while its browser uses all the connections that a site expects, so they cause no check.
+	needsFrontPage := e.LacksControl() || e.OwnExit && !e.Static
+	if !needsFrontPage || e.BestEffort || origin.ControlPath != "" || !b.wantsFrontPage(e.Origin.Audience, now) {
 		return nil
 	}
 	return newCheck(isFrontPageUsable, e.Exit, e.Origin, frontPage)
