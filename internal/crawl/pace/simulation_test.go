@@ -229,7 +229,7 @@ func (w *world) send(g *replica, c *crawler) {
 	c.rejections = append(c.rejections, r)
 	c.request.Request = retry.Request{Mode: retry.InspectedInTunnel, Repeat: retry.Always, Page: exits.Page{Deadline: w.time().Add(time.Hour)}}
 	var next retry.Action
-	c.request, next = retry.Decide(c.request, retry.Event{Kind: retry.Judged, Judgement: r.Judgement, MaxTries: site.DefaultMaxTries, Now: w.time()})
+	c.request, next = retry.Decide(c.request, retry.Event{Kind: retry.Judged, Explanation: exits.Explanation{Judgement: r.Judgement}, MaxTries: site.DefaultMaxTries, Now: w.time()})
 	c.busy = max(c.busy, next.NotBefore.Sub(epoch))
 }
 

@@ -70,9 +70,6 @@ func (e Exit) Status() Status {
 	return Status{Hindrance: Free}
 }
 
-// Suits reports whether the request may get the proxy.
-func (e Exit) Suits() bool { return !e.Failed && e.Status().Hindrance == Free }
-
 // KeepsSession reports whether a session that already has the proxy may use it for the request.
 func (e Exit) KeepsSession() bool { return e.Serving && !e.Failed && !e.Cooldown.Active() }
 

@@ -44,22 +44,22 @@ func TestCooldown_AnEndedBanDoesNotCount(t *testing.T) {
 func TestExit_WhoMayUseIt(t *testing.T) {
 	soon, late := time.Unix(1000, 0), time.Unix(2000, 0)
 	type verdict struct {
-		status                     Status
-		suits, session, connection bool
+		status              Status
+		session, connection bool
 	}
 	for name, c := range map[string]struct {
 		exit Exit
 		want verdict
 	}{
-		"free":              {Exit{Available: true, Serving: true}, verdict{Status{}, true, true, true}},
-		"cordoned":          {Exit{Serving: true}, verdict{Status{Hindrance: Unavailable}, false, true, true}},
-		"draining":          {Exit{}, verdict{Status{Hindrance: Unavailable}, false, false, true}},
-		"full":              {Exit{Available: true, Serving: true, Full: true, FreeAt: soon}, verdict{Status{Full, soon}, false, true, true}},
-		"failed":            {Exit{Available: true, Serving: true, Failed: true}, verdict{Status{}, false, false, true}},
-		"rate limited":      {Exit{Available: true, Serving: true, Cooldown: Cooldown{Until: soon}}, verdict{Status{Cooling, soon}, false, false, true}},
-		"banned, then full": {Exit{Available: true, Full: true, FreeAt: late, Cooldown: Cooldown{soon, true}}, verdict{Status{Cooling, late}, false, false, false}},
+		"free":              {Exit{Available: true, Serving: true}, verdict{Status{}, true, true}},
+		"cordoned":          {Exit{Serving: true}, verdict{Status{Hindrance: Unavailable}, true, true}},
+		"draining":          {Exit{}, verdict{Status{Hindrance: Unavailable}, false, true}},
+		"full":              {Exit{Available: true, Serving: true, Full: true, FreeAt: soon}, verdict{Status{Full, soon}, true, true}},
+		"failed":            {Exit{Available: true, Serving: true, Failed: true}, verdict{Status{}, false, true}},
+		"rate limited":      {Exit{Available: true, Serving: true, Cooldown: Cooldown{Until: soon}}, verdict{Status{Cooling, soon}, false, true}},
+		"banned, then full": {Exit{Available: true, Full: true, FreeAt: late, Cooldown: Cooldown{soon, true}}, verdict{Status{Cooling, late}, false, false}},
 	} {
-		if got := (verdict{c.exit.Status(), c.exit.Suits(), c.exit.KeepsSession(), c.exit.KeepsConnection()}); got != c.want {
+		if got := (verdict{c.exit.Status(), c.exit.KeepsSession(), c.exit.KeepsConnection()}); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
 	}

@@ -32,11 +32,11 @@ func BenchmarkPick(b *testing.B) {
 				}
 				var search exits.Search
 				search.Begin(g.exits, exits.Query{Client: &admitted.(*route).client.Client, Host: "www.shop.example"})
-				t, refusal := search.Acquire(b.Context(), exits.Need{})
+				t, refusal := search.Acquire(b.Context(), &exits.Need{})
 				if refusal != nil {
 					b.Fatal(refusal)
 				}
-				t.End()
+				t.End(exits.Conclusion{})
 				admitted.Close()
 			}
 		})

@@ -3,6 +3,7 @@ package gateway
 import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
@@ -43,7 +44,7 @@ func (d *delivery) Stream(sink message.Sink) error {
 	default:
 		d.problem = gatewayapi.CodeIncomplete
 		if d.req.Inspected && d.req.From.Pin == "" {
-			d.req.LastTry.Performance().BrokeOff()
+			d.req.LastTry.Report(&exits.Outcome{Kind: exits.BrokeOff})
 		}
 	}
 	return err

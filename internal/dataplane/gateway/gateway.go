@@ -14,12 +14,12 @@
 //  2. gateway adds who the client is, asks ownership whose the request is, waits until memory has room for it, and passes it to the first
 //     pipeline.Stage.
 //  3. filter and robots reject what the client may not fetch, and affinity ties a redirect or a login to its exit.
-//  4. retry begins its loop, and asks exits for a try.
-//  5. exits picks one from its view or asks the operator, and waits in pacing if the site is paced.
+//  4. retry begins its loop, and asks exits for a try. Only retry keeps the history of the request's tries.
+//  5. exits picks an exit from its inventory or asks the operator, and waits in pacing if the site is paced.
 //  6. send, which everything passes that goes to a site, checks and counts the request. transport sends it over an idle, shared or new
 //     connection, and returns a response or a fault. If it is late, tries starts a second try beside it.
-//  7. site classifies the response, and responsebody holds its body back. exits adds the result to what quality knows about the proxy,
-//     and to the evidence about the site in blocks.
+//  7. site classifies the response, and responsebody holds its body back. retry reports the result to exits, whose evidence has what
+//     quality knows about the proxy and what blocks knows about the site.
 //  8. retry.Decide says whether the client gets the response, or another try follows.
 //  9. After a blocked response, control sends the control requests that exits asks for, and the loop waits for the verdict.
 //  10. resume continues or repeats a file that breaks off, and pagewatch looks for block pages that no rule knows.

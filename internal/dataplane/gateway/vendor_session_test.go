@@ -214,3 +214,22 @@ func TestVendor_AnEndpointThatRotatesByItselfHasNoSessionsAndNoCooldowns(t *test
 	}
 	w.wantNoBan(40)
 }
+
+func TestVendor_ANewSessionDoesNotLeaveItsProxyForOneThatKeepsNoSessions(t *testing.T) {
+	for _, status := range []int{http.StatusInternalServerError, http.StatusServiceUnavailable, http.StatusForbidden} {
+		t.Run(http.StatusText(status), func(t *testing.T) {
+			w := newWeb(t, func(rw http.ResponseWriter, v visit) {
+				if v.earlier == 0 {
+					rw.WriteHeader(status)
+				}
+				echoExit(rw, v)
+			})
+			w.addExit("fixed")
+			v := w.addVendor(&v1alpha1.Rotating{})
+			got := w.startInspector().crawler(",session=cart,wait=10").get("http://shop.test/item")
+			if got.StatusCode != http.StatusOK || got.body != "fixed" || len(v.connections()) > 0 {
+				t.Errorf("got %s from %q, and the vendor had %d connections", got.Status, got.body, len(v.connections()))
+			}
+		})
+	}
+}

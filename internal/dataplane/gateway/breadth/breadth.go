@@ -29,6 +29,7 @@ const (
 type Table struct {
 	hosts  fair.LRU[hostKey, *Host]
 	crawls map[string]*crawl
+	work   map[string]work
 }
 
 type hostKey struct{ principal, host string }
@@ -96,6 +97,7 @@ func (t *Table) Sweep(now time.Time) {
 		}
 	}
 	maps.DeleteFunc(t.crawls, func(principal string, _ *crawl) bool { return t.hosts.Held(principal) == 0 })
+	maps.DeleteFunc(t.work, func(_ string, w work) bool { return now.Sub(w.last) > otherWorkTime })
 }
 
 // Findings returns one finding for each broad crawl that has given up hosts.

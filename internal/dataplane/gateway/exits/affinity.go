@@ -5,22 +5,25 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
-// Affinity keeps requests without a session on the exit of an earlier one, while that works. Requests share it by its pointer.
+// Affinity keeps requests without a session on the exit of an earlier request, while that exit works. Requests share it by its pointer.
 type Affinity struct {
 	// until is how long a request may wait for the exit. It is zero for a login, which waits like a session.
 	until time.Time
-	// exit is guarded by the Manager's mutex. If it stops working, the next exit that a request gets replaces it.
+	// exit is guarded by the Manager's mutex. If the exit stops working, the next exit that a request gets replaces it.
 	exit exitName
 }
 
 // exitName identifies an exit without keeping it in memory.
 type exitName struct{ proxy, proxyID, vendor string }
 
-func nameOf(e exit) exitName { return exitName{e.proxy.spec.Name, e.proxy.spec.ID, e.ExitName()} }
+func nameOf(e inventory.Exit) exitName {
+	return exitName{e.Proxy.Spec.Name, e.Proxy.Spec.ID, e.VendorName()}
+}
 
-// Affinity returns one for the exit of t. Its requests wait for that exit at most until then, or like a session if until is zero.
+// Affinity returns an Affinity for the exit of t. Its requests wait for that exit at most until then, or like a session if until is zero.
 func (t *Try) Affinity(until time.Time) *Affinity {
 	return &Affinity{until: until, exit: exitName{proxy: t.spec.Name, proxyID: t.spec.ID, vendor: t.ExitName()}}
 }
@@ -31,84 +34,78 @@ func (a *Affinity) IsLogin() bool { return a != nil && a.until.IsZero() }
 // SharesExit reports whether a and other name the same exit. Neither may have been given to a request that could move it.
 func (a *Affinity) SharesExit(other *Affinity) bool { return a.exit == other.exit }
 
-// following is what a request has last made of its Affinity.
+// following is what the last choice has made of the request's Affinity.
 type following struct {
-	// exit is the one that the request must use, or zero.
-	exit exit
-	// lost is the exit of the Affinity if that does not work any more, and otherwise zero.
+	// exit is the exit that the request must use, or zero.
+	exit inventory.Exit
+	// lost is the exit of the Affinity if that exit does not work any more, and otherwise zero.
 	lost exitName
 }
 
-// find returns the exit with that name, and false if that is gone, or if the vendor no longer keeps it.
-func (m *Manager) find(name exitName, now time.Time) (e exit, found bool) {
-	e = exit{m.view.picker.instance(name.proxy, name.proxyID), m.vendor.byName[name.vendor]}
-	return e, e.proxy != nil && (name.vendor == "" || e.vendor != nil && e.vendor.expires.After(now)) && e.current()
+// find returns the exit with that name. It reports false if the proxy is gone, or if the vendor no longer keeps the exit.
+func (c *chooser) find(name exitName) (e inventory.Exit, found bool) {
+	e = inventory.Exit{Proxy: c.m.view.Instance(name.proxy, name.proxyID), Vendor: c.m.inventory.Vendor.Find(name.vendor)}
+	hasLostID := name.vendor != "" && (e.Vendor == nil || e.Vendor.HasExpired(c.now))
+	return e, e.Proxy != nil && !hasLostID && e.IsCurrent()
 }
 
-// follow uses the exit of the request's Affinity, or waits for it. If it decides nothing, any exit will do.
+// follow uses the exit of the request's Affinity, or waits for that exit. If it decides nothing, any exit will do.
 func (c *chooser) follow() (_ choice, decided bool) {
-	r, a := c.r, c.r.query.Affinity
-	r.following = following{}
-	e, found := r.m.find(a.exit, c.now)
-	if !found || !r.mayReturnTo(e, c.now) {
-		r.lose(a)
+	a := c.request.Affinity
+	c.following = following{}
+	e, found := c.find(a.exit)
+	if !found || !c.isEligible(e, forReturn) {
+		c.lose(a)
 		return choice{}, false
 	}
-	if !r.mayUseTier(e.proxy.spec.Namespace, e.proxy.tier) || r.hasPassed(e) { // the exit works, and only this URL is tried elsewhere
+	if !c.isEligible(e, wrongTier|passed|passedID) { // the exit works, and only this URL is tried elsewhere
 		return choice{}, false
 	}
-	closed := e.proxy.closedBudget(r.client.Principal, c.now)
-	standing := r.standing(e, c.now)
-	pause := r.pauseOf(e.proxy, standing)
+	closed := e.Proxy.ClosedBudget(c.client.Principal, c.now)
+	standing := c.standing(e)
+	pause := c.pauseOf(e.Proxy, standing)
 	mayWait := a.until.IsZero() || standing.Until.Before(a.until)
 	switch {
 	case closed != nil && closed.Status(c.now).State == budget.Unfunded:
-		return c.unpaid(closed), true
+		return c.awaitBudget(closed), true
 	case closed != nil:
-	case standing.Access == blocks.Open && !e.proxy.capped:
-		r.following.exit = e
-		return useTry(r.begin(e.proxy, nil, c.now)), true
-	case r.query.Page.BestEffort, !mayWait:
+	case standing.Access == blocks.Open && !e.Proxy.Capped:
+		c.following.exit = e
+		return useTry(c.begin(e.Proxy, nil)), true
+	case c.request.Page.BestEffort, !mayWait:
 	case standing.Access == blocks.Open:
-		r.following.exit = e
+		c.following.exit = e
 		return choice{action: ask}, true
 	case standing.Access == blocks.AwaitsControl:
 		return c.awaitCheck(), true
 	case standing.Access == blocks.AwaitsTest && !standing.Unusable && standing.Until.Sub(c.now) <= c.forPause(pause):
 		return c.awaitPause(pause), true
 	}
-	r.lose(a)
+	c.lose(a)
 	return choice{}, false
 }
 
-// followWithin keeps a pinned request of the gateway's own on the exit of its Affinity, if p still has that. It reports false if the exit
-// is banned or paused.
-func (r *request) followWithin(p *proxy, now time.Time) bool {
-	e, found := r.m.find(r.query.Affinity.exit, now)
+// followWithin keeps a pinned request of the gateway's own on the exit of its Affinity, if p still has that exit. It reports false if the
+// exit is banned or paused.
+func (c *chooser) followWithin(p *inventory.Proxy) bool {
+	e, found := c.find(c.request.Affinity.exit)
 	if !found {
-		e = exit{proxy: p}
+		e = anyExitOf(p)
 	}
-	r.following = following{exit: e}
-	return r.mayReturnTo(e, now) && r.isOpen(e, now)
+	c.following = following{exit: e}
+	return c.isEligible(e, forReturn|heldBack)
 }
 
-// mayReturnTo reports whether e still works for r, apart from Budgets and the evidence about the site.
-func (r *request) mayReturnTo(e exit, now time.Time) bool {
-	p, v := e.proxy, r.m.view
-	allowed := v.sees(r.client, p) && r.client.wants(p)
-	return allowed && p.spec.Available && !r.hasFailed(p) && !v.cooldownFor(r.client, e, r.query.Host, now).Active()
-}
-
-func (r *request) lose(a *Affinity) {
-	if !r.query.Page.BestEffort {
-		r.following.lost = a.exit
+func (c *chooser) lose(a *Affinity) {
+	if !c.request.Page.BestEffort {
+		c.following.lost = a.exit
 	}
 }
 
-// moveAffinity makes e the exit of the request's Affinity if that has lost its own, unless another request has been quicker.
-func (r *request) moveAffinity(e exit) {
-	if a := r.query.Affinity; a != nil && a.exit == r.following.lost {
+// moveAffinity makes e the exit of the request's Affinity if that has lost its own exit, unless another request has been quicker.
+func (c *chooser) moveAffinity(e inventory.Exit) {
+	if a := c.request.Affinity; a != nil && a.exit == c.following.lost {
 		a.exit = nameOf(e)
-		r.following = following{exit: e}
+		c.following = following{exit: e}
 	}
 }

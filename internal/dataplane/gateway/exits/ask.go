@@ -8,6 +8,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
@@ -17,126 +18,104 @@ const hinderedWait = time.Second
 
 // leaseCall is a request for a lease that is on its way to the operator.
 type leaseCall struct {
-	request gatewayapi.LeaseRequest
-	sent    time.Time
-	// changed is closed with the first change of the view after it was made.
+	*inventory.LeaseCall
+	// changed is closed with the first change of the view after the call was made.
 	changed <-chan struct{}
-	// notices is vendorExits.notices at that time.
-	notices uint64
 	// budgeted says that the request leaves out the proxies of some Budget.
 	budgeted bool
 }
 
-// mayQueue reports whether the request may wait in the operator's queue. Otherwise it waits here.
+// mayQueue reports whether the request may wait in the operator's queue. Otherwise it waits in the gateway.
 func (c *chooser) mayQueue() bool {
-	return c.r.m.queued.HasRoom(c.r.client.Principal, operatorclient.MaxQueued, c.r.m.Shared())
+	return c.m.queued.HasRoom(c.client.Principal, operatorclient.MaxQueued, c.m.Shared())
 }
 
-// prepareCall takes a slot of the operator's queue if the request may wait and one is free, and makes other connections of the session
-// wait for the response. settle undoes that. avoid names further proxies to leave out.
+// prepareCall takes a slot of the operator's queue if the request may wait and a slot is free, and makes other connections of the session
+// wait for the response. settle undoes both. avoid names further proxies to leave out.
 func (c *chooser) prepareCall(login *gatewayapi.Principal, avoid []string) *leaseCall {
-	r, m, client, left := c.r, c.r.m, c.r.client, c.left()
-	bars := m.o.Budgets.Bars(client.Principal, c.now)
-	budgeted := len(bars) > 0
-	if r.floor > 0 {
-		bars = append(bars, policy.Bar{Tiers: policy.Below(r.floor)})
+	client, left := c.client, c.left()
+	budgets := c.m.o.Budgets.Bars(client.Principal, c.now)
+	req := gatewayapi.LeaseRequest{
+		Principal: *login, Filter: client.Filter, Host: c.request.Host, Avoid: slices.Concat(avoid, c.failedProxies()), Bars: append(budgets, c.tierBars()...),
 	}
-	if r.dearer != 0 {
-		bars = append(bars, policy.Bar{Tiers: r.dearer})
+	if !c.inSession() {
+		req.Avoid = append(req.Avoid, c.passedProxies()...)
 	}
-	for _, namespace := range r.query.Barred {
-		bars = append(bars, policy.Bar{Namespace: namespace, Tiers: policy.AllTiers})
-	}
-	if len(avoid) > 0 || budgeted {
+	if len(avoid) > 0 || len(budgets) > 0 {
 		left = min(left, hinderedWait)
 	}
-	avoid = slices.Concat(avoid, r.failed.proxies)
-	if r.inspected() && client.Session == "" {
-		avoid = append(avoid, r.passed.proxies...)
-	}
-	req := gatewayapi.LeaseRequest{
-		Principal: *login, Filter: client.Filter, Host: r.query.Host, Avoid: avoid, Bars: bars, TTL: gatewayapi.MillisOf(connectionTTL),
-	}
 	if left > 0 && client.Pin == "" && c.mayQueue() {
-		m.queued.Add(client.Principal, 1)
+		c.m.queued.Add(client.Principal, 1)
 		req.Wait = gatewayapi.MillisOf(left) + 1
-		req.WaitForOther = r.inspected()
+		req.WaitForOther = c.inspected()
 	}
 	if client.Pin != "" { // without a host, no site's cooldown applies
 		req.Host = ""
 		req.MoveTo = client.Pin
 	}
-	if p := r.following.exit.proxy; p != nil {
-		req.MoveTo = p.spec.Name
+	if p := c.following.exit.Proxy; p != nil {
+		req.MoveTo = p.Spec.Name
 	}
-	if client.Session != "" {
-		c.addSession(&req)
-		m.leases.binding[client.sessionKey()] = make(chan struct{})
-	}
-	return &leaseCall{request: req, sent: c.now, changed: c.v.changed, notices: m.vendor.notices, budgeted: budgeted}
-}
-
-func (c *chooser) addSession(req *gatewayapi.LeaseRequest) {
-	client := c.r.client
-	req.Session = client.Session
-	req.Target = client.Target
-	req.Strict = client.Strict
-	req.TTL = gatewayapi.MillisOf(max(client.TTL, shortestTTL))
-	if l := c.r.m.leases.sessions[client.sessionKey()]; l != nil && l.selector == client.Selector && l.alive(c.now) {
-		req.Previous = l.proxy.spec.Name
-		if e := l.vendor; e != nil && e.state == usable {
-			req.PreviousExit = &gatewayapi.VendorExit{Exit: e.Exit, Left: gatewayapi.MillisOf(e.expires.Sub(c.now))}
-		}
-	}
-	if t := c.r.successor; t != nil {
+	if t := c.need.Successor; t != nil && c.inSession() {
 		req.MoveTo = t.spec.Name
 		if t.lease != nil {
-			req.Replaces = t.lease.id
+			req.Replaces = t.lease.ID
 		}
 	}
+	return &leaseCall{LeaseCall: c.m.inventory.Leases.BeginCall(client, &req, c.now), changed: c.m.waiting.changed, budgeted: len(budgets) > 0}
+}
+
+// tierBars tells the operator about the obstacle wrongTier, apart from the maxTier of Sites, which it knows itself.
+func (c *chooser) tierBars() (bars []policy.Bar) {
+	if floor := c.need.Tiers.Floor; floor > 0 {
+		bars = append(bars, policy.Bar{Tiers: policy.Below(floor)})
+	}
+	if dearer := c.need.Tiers.Dearer; dearer != 0 {
+		bars = append(bars, policy.Bar{Tiers: dearer})
+	}
+	for _, namespace := range c.request.Barred {
+		bars = append(bars, policy.Bar{Namespace: namespace, Tiers: policy.AllTiers})
+	}
+	return bars
 }
 
 // ask sends call to the operator, and returns a choice that is never to ask.
-func (s *Search) ask(ctx context.Context, c *chooser, call *leaseCall) choice {
+func (s *Search) ask(ctx context.Context, call *leaseCall) choice {
 	resp, err := s.send(ctx, call)
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
-	c.now = s.m.o.Clock.Now()
-	c.asked = true
-	return c.settle(call, resp, err)
+	s.chooser.at(s.m.o.Clock.Now())
+	s.chooser.asked = true
+	return s.chooser.settle(call, resp, err)
 }
 
 // send leaves the operator's queue if the client leaves.
 func (s *Search) send(ctx context.Context, call *leaseCall) (*gatewayapi.LeaseResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	clock, peer := s.m.o.Clock, s.query.Peer
-	m, received, queued := s.m, s.query.Received, call.request.Wait > 0
+	m, peer, received := s.m, s.request.Peer, s.request.Received
+	queued, latest := call.Request.Wait > 0, call.Sent.Add(inventory.LongestCall)
 	go func() {
 		defer cancel()
-		for timing.Wait(ctx, clock, nil, call.sent.Add(longestCall)) && !peer.Left() {
+		for timing.Wait(ctx, m.o.Clock, nil, latest) && !peer.Left() {
 			if queued && m.delaysStop(received) {
 				return
 			}
 		}
 	}()
-	return s.m.o.Lease(ctx, &call.request)
+	return m.o.Lease(ctx, &call.Request)
 }
 
 // settle turns the operator's response or err into a choice.
 func (c *chooser) settle(call *leaseCall, resp *gatewayapi.LeaseResponse, err error) choice {
-	m, client := c.r.m, c.r.client
-	if call.request.Wait > 0 {
-		m.queued.Add(client.Principal, -1)
+	if call.Request.Wait > 0 {
+		c.m.queued.Add(c.client.Principal, -1)
 	}
-	if client.Session != "" {
-		close(m.leases.binding[client.sessionKey()])
-		delete(m.leases.binding, client.sessionKey())
-	}
+	c.m.inventory.Leases.EndCall(call.LeaseCall)
 	switch {
 	case errors.Is(err, context.Canceled):
 		return rejectWith(because(NothingFree))
-	case err != nil && client.Session != "":
+	case err != nil && c.inSession():
 		if resumed := c.resume(false); resumed.action != ask {
 			return resumed
 		}
@@ -154,13 +133,13 @@ func (c *chooser) settle(call *leaseCall, resp *gatewayapi.LeaseResponse, err er
 }
 
 func (c *chooser) granted(call *leaseCall, resp *gatewayapi.LeaseResponse) choice {
-	r := c.r
-	switch l := r.m.leases.accept(c.v, r.client, call, resp, c.now); {
+	leases, followed := c.m.inventory.Leases, c.following.exit.Proxy
+	switch l := leases.Accept(call.LeaseCall, resp, c.now); {
 	case l == nil:
-	case !r.mayUse(l, c.now), r.following.exit.proxy != nil && r.following.exit.proxy != l.proxy: // the proxy that it follows is full
-		r.m.leases.dropIfUnused(l)
+	case !c.mayUseLease(l), followed != nil && followed != l.Exit.Proxy: // in the second case, the proxy that the request follows is full
+		leases.DropIfUnused(l)
 	default:
-		surveyed := r.inspected() && r.hindered
+		surveyed := c.inspected() && c.hindered
 		if used := c.useLease(l); used.action != ask {
 			return used
 		}

@@ -1,49 +1,88 @@
 package exits
 
 import (
-	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
-// begin starts a try through p, under l if that is not nil.
-func (r *request) begin(p *proxy, l *lease, now time.Time) *Try {
-	m, e := r.m, r.exitOf(p, l, now)
-	t := &Try{m: m, request: r, client: r.client, host: r.query.Host, crawled: r.crawled, exit: e, spec: e.currentSpec(), lease: l}
-	t.site = m.view.siteOf(t.spec.Namespace, t.host)
-	t.scope = m.evidence.scopeOf(t.siteKey(), r.class)
-	if r.inspected() {
-		t.purpose = forInspection
-		r.crawled.Tried(now)
-		t.Effort = r.effort(t.spec.Namespace, now)
-		known := t.known()
-		standing := known.Standing(m.evidence.describe(e), now)
-		t.isTest = (standing.Test || standing.Trial) && !r.query.Page.BestEffort && !r.lastResort
-		t.loginLimited = r.query.Page.Login != 0 && known != nil && known.Logins.Limited(r.client.Principal, r.query.Page.Login) && !r.lastResort
-		if isHeld := standing.Access == blocks.AwaitsTest || t.loginLimited; isHeld && r.mayTestScope(e, now) {
-			t.testsScope = true
-			t.isTest = true
-			t.loginLimited = false
-		}
-		t.slowest = known.Overview().Slowest
-		r.moveAffinity(e)
+// admission says under which conditions an inspected try may be sent.
+type admission struct {
+	// isTest says that the exit or its group is held back, so that only one request at a time may test it.
+	isTest bool
+	// isTrial says that the try goes through a group that is blocked for the site.
+	isTrial bool
+	// testsScope says that the try ignores a limit which only another class of requests has met.
+	testsScope bool
+	// loginLimited says that the site limits the request's credentials.
+	loginLimited bool
+	// unpaced says that no learned rate applies, because the ID is dropped before it meets the limit.
+	unpaced bool
+}
+
+// earlierTries is the part of its Need on which the meaning of a try's response depends.
+type earlierTries struct {
+	rejections []*blocks.Rejection
+	// renewal is replaced once the try's own rejection has been judged.
+	renewal evidence.Renewal
+	// forbiddenBelow says that a lower tier has found the URL forbidden.
+	forbiddenBelow bool
+}
+
+// begin starts a try through p. l is the lease under which p is used, or nil.
+func (c *chooser) begin(p *inventory.Proxy, l *inventory.Lease) *Try {
+	m, r, e := c.m, c.request, c.exitOf(p, l)
+	t := m.newTry(c.client, r.Host, e, e.CurrentSpec())
+	t.search = c.search
+	t.lease = l
+	t.subject.Crawled = r.crawled
+	t.subject.Site = m.view.SiteOf(t.spec.Namespace, r.Host)
+	t.subject.Scope = m.evidence.Sites.ScopeOf(t.subject.SiteKey(), r.class)
+	t.earlier = earlierTries{rejections: c.need.Rejections, forbiddenBelow: c.need.Tiers.Extra.Has(p.Tier)}
+	t.earlier.renewal = evidence.Renewal{Escapes: c.escapes, RejectedNew: c.need.RejectedNew != nil && c.need.RejectedNew.exit.Proxy == p}
+	if c.inspected() {
+		c.beginInspection(t)
 	}
-	if t.vendor != nil && r.inspected() {
-		t.vendor.addSite(t.siteKey())
-		t.vendor.addSite(t.scope.key)
-		t.unpaced = !r.keepsExit() && t.Performance().site(now).AddressLimit.Holds()
-	}
-	if p.tier > 0 && l == nil && !r.need.Extra.Has(p.tier) && r.client.Pin == "" {
+	if p.Tier > 0 && l == nil && !t.earlier.forbiddenBelow && c.client.Pin == "" {
 		t.demand = m.demand.begin(t, m.Shared())
 	}
-	t.screened = m.HostsOf(t.client) != nil
+	t.screening.applies = m.HostsOf(t.client) != nil
 	if t.breaksHostList() { // the list can have changed during a call to the operator
 		t.Cut()
 	}
-	m.register(t, now)
+	m.register(t, c.now)
 	return t
+}
+
+func (c *chooser) beginInspection(t *Try) {
+	r, known := c.request, t.known()
+	t.purpose = forInspection
+	r.crawled.Tried(c.now)
+	t.Effort = c.effort(t.spec.Namespace)
+	t.admission = c.admissionOf(t.exit, known)
+	t.slowest = known.Overview().Slowest
+	c.moveAffinity(t.exit)
+	if id := t.subject.VendorID; id != nil {
+		id.AddSite(t.subject.SiteKey())
+		id.AddSite(t.subject.Scope.Key)
+		t.admission.unpaced = !r.keepsExit() && c.m.evidence.Performance.Site(&t.subject, c.now).AddressLimit.Holds()
+	}
+}
+
+func (c *chooser) admissionOf(e inventory.Exit, known *blocks.Site) (a admission) {
+	page, standing := &c.request.Page, known.Standing(c.m.view.Describe(e), c.now)
+	if !c.need.LastResort {
+		a.isTest = (standing.Test || standing.Trial) && !page.BestEffort
+		a.loginLimited = page.Login != 0 && known != nil && known.Logins.Limited(c.client.Principal, page.Login)
+	}
+	if isHeld := standing.Access == blocks.AwaitsTest || a.loginLimited; isHeld && c.mayTestScope(e) {
+		return admission{isTest: true, testsScope: true}
+	}
+	return a
 }
 
 // beginTest counts t as the test of a paused exit or a blocked group. If another request has been quicker, it ends t and reports false.
@@ -51,62 +90,99 @@ func (t *Try) beginTest() bool {
 	m := t.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now, e := m.o.Clock.Now(), m.evidence.describe(t.exit)
+	now, e := m.o.Clock.Now(), m.view.Describe(t.exit)
 	standing := t.known().Standing(e, now)
-	if t.testsScope && m.evidence.sectionsOf(t.siteKey()).BeginTest(t.request.inClass(t.exit, now)) {
+	if t.admission.testsScope && m.evidence.Sites.Sections(t.subject.SiteKey()).BeginTest(new(t.request().inClass(t.exit, now))) {
 		return true
 	}
-	if t.testsScope || standing.Access != blocks.Open {
-		m.end(t, now)
+	if t.admission.testsScope || standing.Access != blocks.Open {
+		m.unregister(t, now)
 		return false
 	}
-	t.trial = standing.Trial
+	t.admission.isTrial = standing.Trial
 	if standing.Test || standing.Trial {
-		m.observe(t, blocks.Sending{Exit: e, MayBuy: t.trial && e.Replaceable && !t.request.takeSurvey(policy.AllTiers, now).groupLeft}, now)
+		mayBuy := standing.Trial && e.Replaceable && !t.search.chooser.at(now).takeSurvey(policy.AllTiers).groupLeft
+		m.record(t, blocks.Sending{Exit: e, MayBuy: mayBuy}, now)
 	}
 	return true
 }
 
-// exitOf returns the exit of a new try through p, under l if that is not nil.
-func (r *request) exitOf(p *proxy, l *lease, now time.Time) exit {
-	m, c, ids := r.m, r.client, p.rotation()
-	switch declared := p.spec.Rotating != nil; {
-	case ids == nil, !declared && !r.inspected():
-		return exit{proxy: p}
-	case declared && c.Session != "":
-		return l.exit
-	case r.following.exit.proxy == p && r.following.exit.vendor != nil && r.following.exit.vendor.state == usable:
-		return r.following.exit
+// exitOf returns the exit of a new try through p. l is as in begin.
+func (c *chooser) exitOf(p *inventory.Proxy, l *inventory.Lease) inventory.Exit {
+	isDeclared, followed := p.Spec.Rotating != nil, c.following.exit
+	switch {
+	case p.Rotation() == nil, !isDeclared && !c.inspected():
+		return inventory.Exit{Proxy: p}
+	case isDeclared && c.inSession():
+		return l.Exit
+	case followed.Proxy == p && followed.Vendor != nil && followed.Vendor.IsUsable():
+		return followed
 	}
-	var reuse reuseKey
-	if r.inspected() && c.Pin == "" {
-		reuse = reuseKey{proxy: p, login: c.Password, selector: c.Selector, session: c.Session, site: m.view.siteOf(p.spec.Namespace, r.query.Host).Key}
-		if idle := r.reusable(reuse, now); idle != nil && !r.escapes {
-			return exit{p, idle}
+	order := inventory.Order{Proxy: p, Principal: c.client.Principal, Host: c.request.Host}
+	if c.inspected() && c.client.Pin == "" {
+		order.Reuse = inventory.ReuseKeyOf(c.client, p, c.siteKey(p.Spec.Namespace).Site)
+		if idle := c.reusable(order.Reuse); idle != nil && !c.escapes {
+			return inventory.Exit{Proxy: p, Vendor: idle}
 		}
 	}
-	selectors := []map[string]string{c.Filter.Selector}
-	if login := m.view.loginOf(c); login != nil {
-		selectors = append(selectors, login.Selector)
+	order.Selectors = []map[string]string{c.client.Filter.Selector}
+	if login := c.m.view.LoginOf(c.client); login != nil {
+		order.Selectors = append(order.Selectors, login.Selector)
 	}
-	return exit{p, m.vendor.add(&vendorExit{
-		Exit: ids.NewExit(p.ids.Next(ids.IDs), selectors...), proxy: p, principal: c.Principal, host: r.query.Host, expires: now.Add(ids.MaxAge()), reuse: reuse,
-	})}
+	return inventory.Exit{Proxy: p, Vendor: c.m.inventory.Vendor.Make(&order, c.now)}
 }
 
-// reusable returns the idle exit with that key that was used last and suits r, or nil.
-func (r *request) reusable(key reuseKey, now time.Time) *vendorExit {
-	ev := r.m.evidence
-	known := r.known(key.proxy.spec.Namespace)
-	for _, idle := range slices.Backward(r.m.vendor.reusable[key]) {
-		e := exit{idle.proxy, idle}
-		standing := known.Standing(ev.describe(e), now)
-		// Pacing asks isOpen again, and would send the request back for ever if that disagreed.
-		suits := standing.Access != blocks.AwaitsTest && r.isOpen(e, now) && (len(r.rejections) == 0 || !standing.Unreliable)
-
-		if idle.expires.After(now) && e.current() && suits && !slices.Contains(r.passed.vendorExits, idle) {
+// reusable returns the idle exit with that key that was used last and suits the request, or nil.
+func (c *chooser) reusable(key inventory.ReuseKey) *inventory.VendorExit {
+	for _, idle := range c.m.inventory.Vendor.Idle(key) {
+		e := inventory.Exit{Proxy: idle.Proxy, Vendor: idle}
+		// Pacing asks eligible again, and would send the request back for ever if that disagreed.
+		if idle.HasExpired(c.now) || !e.IsCurrent() || !c.isEligible(e, passedID|heldBack) {
+			continue
+		}
+		// A new ID costs little, so the request tests no paused ID. After a rejection, it takes no unreliable ID either.
+		standing := c.known(e.Proxy.Spec.Namespace).Standing(c.m.view.Describe(e), c.now)
+		isRisky := standing.Unreliable && len(c.need.Rejections) > 0
+		if standing.Access != blocks.AwaitsTest && !isRisky {
 			return idle
 		}
 	}
 	return nil
+}
+
+// register counts t as under way.
+func (m *Manager) register(t *Try, now time.Time) {
+	p := t.exit.Proxy
+	t.stock = p.OpenStock()
+	t.failing = p.Record.Reputation.IsAvoidedEverywhere(now)
+	m.tries[t] = time.Time{}
+	p.AddLoad(1)
+	m.inventory.Vendor.Use(t.exit.Vendor)
+	if t.Effort == breadth.Brief {
+		t.subject.Crawled.Pending++
+	}
+	if t.lease != nil {
+		m.inventory.Leases.Use(t.lease)
+		t.lease.Served = t.lease.Served || t.purpose == forRelay
+	}
+}
+
+// unregister undoes register. The traffic of t has been metered, and its connection is closed or idle.
+func (m *Manager) unregister(t *Try, now time.Time) {
+	p := t.exit.Proxy
+	m.noteDataLocked(t, now)
+	delete(m.tries, t)
+	p.AddLoad(-1)
+	p.Record.Backlog.Remove(&t.activity, t.subject.Host)
+	m.endBriefTry(t)
+	if t.lease != nil {
+		m.inventory.Leases.Unuse(t.lease, now)
+	}
+	if t.demand != nil {
+		t.demand.open--
+	}
+	if t.admission.isTrial {
+		m.record(t, blocks.TrialOver{Exit: m.view.Describe(t.exit)}, now)
+	}
+	m.inventory.Vendor.Release(t.exit.Vendor, now)
 }

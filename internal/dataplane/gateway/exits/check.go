@@ -7,7 +7,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
@@ -29,44 +32,55 @@ type Check struct {
 	try *Try
 	// forSilence says that silent tries wait for the first result.
 	forSilence bool
-	// rotation is nil unless the check also asks whether the proxy rotates. over says that it does, which ends the check.
-	rotation *rotationCheck
+	// rotation is nil unless the check also asks whether the proxy rotates. over says that the answer has ended the check.
+	rotation *evidence.RotationCheck
 	over     bool
-	// sent is the last control request, and repeated counts how often in a row that has failed through a flaky proxy.
+	// sent is the last control request, and repeated counts how often in a row that request has failed through a flaky proxy.
 	sent     blocks.Step
 	repeated int
 }
 
-// addOwnCheck appends the check for t.check, if there is one. A control request that is sent at once is under l, unless that is nil.
-func (m *Manager) addOwnCheck(checks []*Check, t *Try, l *lease, now time.Time) []*Check {
-	if t.check != nil {
-		checks = append(checks, m.newCheck(t.check, t, l, now))
-		t.check = nil
+// addOwnCheck appends the check for t.check, if there is one. l is the lease for a control request that is sent at once, or nil.
+func (m *Manager) addOwnCheck(checks []*Check, t *Try, l *inventory.Lease, now time.Time) []*Check {
+	if t.check == nil {
+		return checks
 	}
+	origin := t.forCheckOf(t.exit, t.spec)
+	origin.lease = l
+	origin.slowest = t.slowest
+	if t.WasCut() && !t.WasSilenced() {
+		origin.Cut()
+	}
+	checks = append(checks, m.newCheck(t.check, origin, t.suspicion.rotation, now))
+	t.check = nil
 	return checks
 }
 
-// newCheck returns the check for q, which is about the exit of from.
-func (m *Manager) newCheck(q *blocks.Check, from *Try, l *lease, now time.Time) *Check {
-	// A check can last for minutes, and must not keep the request in memory.
-	origin := &Try{m: m, client: from.client, host: from.host, exit: from.exit, spec: from.spec, site: from.site, lease: l, purpose: forCheck, slowest: from.slowest}
-	origin.crawled = from.crawled
-	origin.scope = from.scope
-	origin.generation = from.proxy.quality.Rotation.Generation
-	c := &Check{m: m, check: q, origin: origin}
-	if from.rotation != nil {
-		c.rotation = new(*from.rotation)
-	}
-	if c.stepLocked(now).Kind == blocks.Urgent {
-		c.try = origin
+// forCheckOf returns the origin of a check of e at the site of t. A check can last for minutes, so it must not keep the request in memory.
+func (t *Try) forCheckOf(e inventory.Exit, spec *inventory.Spec) *Try {
+	origin := t.m.newTry(t.client, t.subject.Host, e, spec)
+	origin.purpose = forCheck
+	origin.subject.Site = t.subject.Site
+	origin.subject.Scope = t.subject.Scope
+	origin.subject.Crawled = t.subject.Crawled
+	return origin
+}
 
-		if m.view.stopped || from.WasCut() && !from.WasSilenced() || origin.overBudget(now) {
-			origin.Cut()
-		}
-		m.register(origin, now)
-	} else {
-		c.rotation.stopTesting()
+// newCheck returns the check for q, which is about the exit of origin. rotation can be nil.
+func (m *Manager) newCheck(q *blocks.Check, origin *Try, rotation *evidence.RotationCheck, now time.Time) *Check {
+	c := &Check{m: m, check: q, origin: origin}
+	if rotation != nil {
+		c.rotation = new(*rotation)
 	}
+	if c.stepLocked(now).Kind != blocks.Urgent {
+		c.rotation.StopTesting()
+		return c
+	}
+	c.try = origin
+	if m.view.IsStopped() || origin.overBudget(now) {
+		origin.Cut()
+	}
+	m.register(origin, now)
 	return c
 }
 
@@ -79,16 +93,12 @@ type ControlRequest struct {
 	// Slowest is about the longest time that the site's recent responses have taken.
 	Slowest    time.Duration
 	Connection quality.Connection
-	// NeedsConnection says that the next control request may have to use the same one.
+	// NeedsConnection says that the next control request may have to use the same connection.
 	NeedsConnection bool
 }
 
 // ControlResult is what a control request has shown.
-type ControlResult struct {
-	site.Summary
-	// Conclusive is false if the request has failed before it could show anything about the site. Reused is as in transport.Attempt.
-	Conclusive, Reused bool
-}
+type ControlResult = evidence.ControlResult
 
 // Next blocks until the next control request is due, and returns nil if there is none. It returns soon after ctx ends.
 func (c *Check) Next(ctx context.Context) *ControlRequest {
@@ -118,10 +128,10 @@ func (c *Check) request(step blocks.Step) *ControlRequest {
 		step = c.check.ThroughOtherExit(step)
 	}
 	c.sent = step
-	metered := t.spec.PerGB > 0 || t.vendor != nil || t.proxy.coverage.Load() != nil
+	metered := t.spec.PerGB > 0 || t.exit.Vendor != nil || t.exit.Proxy.Coverage() != nil
 	return &ControlRequest{
-		Try: t, Step: step, Slowest: c.origin.slowest, Costly: metered && c.check.Control.Large && !step.Full, Connection: c.rotation.connection(),
-		NeedsConnection: c.rotation != nil && c.rotation.test != nil,
+		Try: t, Step: step, Slowest: c.origin.slowest, Costly: metered && c.check.Control.Large && !step.Full, Connection: c.rotation.Connection(),
+		NeedsConnection: c.rotation.IsTesting(),
 	}
 }
 
@@ -136,7 +146,7 @@ func (c *Check) stepLocked(now time.Time) blocks.Step {
 		return blocks.Step{}
 	}
 	step := c.origin.known().NextStep(c.check, now)
-	if c.origin.proxy.removed && step.Kind == blocks.Test {
+	if c.origin.exit.Proxy.Removed && step.Kind == blocks.Test {
 		step.At = now
 	}
 	step.Elsewhere = step.Elsewhere && c.isWanted(step)
@@ -145,8 +155,8 @@ func (c *Check) stepLocked(now time.Time) blocks.Step {
 
 // isWanted reports whether a test is worth sending. A broad crawl has usually left a small host by then.
 func (c *Check) isWanted(step blocks.Step) bool {
-	if step.IfWanted || c.origin.crawled.IsSmall(c.m.o.Clock.Now()) {
-		return c.m.waiting.byHost.Held(c.origin.host) > 0
+	if step.IfWanted || c.origin.subject.Crawled.IsSmall(c.m.o.Clock.Now()) {
+		return c.m.waiting.forHost(c.origin.subject.Host) > 0
 	}
 	return true
 }
@@ -157,70 +167,78 @@ func (c *Check) Report(got ControlResult) (further []*Check) {
 	t.meter()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now, found := m.o.Clock.Now(), quality.Fixed
+	now := m.o.Clock.Now()
 	if c.mustRepeatLocked(got, now) {
 		return nil
 	}
 	if c.forSilence {
 		c.forSilence = false
-		m.evidence.endSilence(t, !got.Conclusive || got.Outcome == site.Unreachable)
+		m.silent.end(t, !got.Conclusive || got.Outcome == site.Unreachable)
 	}
-	if c.rotation != nil {
-		found = c.rotation.take(&got, now)
-	}
-	switch {
+	switch found := c.rotation.Take(&got, now); {
 	case c.origin.isOutdated():
 		c.over = true
 	case found == quality.Testing:
-	case !t.proxy.quality.Rotation.Accept(found, t.site.Key, now):
-		further = c.observeLocked(got, now)
-	default:
+	case c.acceptRotationLocked(found, now):
 		c.over = true
-
-		m.foundRotating(t, now)
+	default:
+		further = c.recordLocked(got, now)
 	}
 	if c.stepLocked(now).Kind != blocks.Urgent {
-		m.end(t, now)
+		m.unregister(t, now)
 		c.try = nil
-		c.rotation.stopTesting()
+		c.rotation.StopTesting()
 	}
 	return further
 }
 
 // mustRepeatLocked reports whether a control request has failed in a way in which its proxy often fails, so that it shows nothing yet.
 func (c *Check) mustRepeatLocked(got ControlResult, now time.Time) bool {
-	p, host := c.try.proxy, c.try.host
+	performance := &c.m.evidence.Performance
 	if !got.Conclusive || got.Outcome != site.Unreachable {
 		c.repeated = 0
-		p.quality.Reached(host)
+		performance.ControlReached(&c.try.subject)
 		return false
 	}
 	c.repeated++
-	if !p.quality.IsShutOut(host) && c.mayBeChance(got.Sign, now) {
+	if performance.ControlFailed(&c.try.subject, got.Sign, c.repeated, now) {
 		return true
-	}
-	if c.repeated > 1 {
-		p.quality.ShutOut(host)
 	}
 	c.repeated = 0
 	return false
 }
 
-func (c *Check) mayBeChance(sign site.Sign, now time.Time) bool {
-	const maxResets = 2 // those requests may have reached the site
-	return c.try.Performance().group(now).MayFailInARow(c.repeated) && (sign != site.Reset || c.repeated <= maxResets)
+// acceptRotationLocked reports whether each connection of the proxy is an exit from now on.
+func (c *Check) acceptRotationLocked(found quality.RotationResult, now time.Time) bool {
+	t, m := c.try, c.m
+	rotates, effects := m.evidence.AcceptRotation(&t.subject, found, now)
+	if rotates {
+		m.carryOut(t, effects, now)
+		m.o.Transport.DropProxies(map[string]bool{t.spec.ID: true})
+	}
+	return rotates
 }
 
-func (c *Check) observeLocked(got ControlResult, now time.Time) []*Check {
+func (c *Check) recordLocked(got ControlResult, now time.Time) []*Check {
 	t, m := c.try, c.m
-	result := blocks.ControlResult{Check: c.check, Exit: m.evidence.describe(t.exit), Summary: got.Summary}
-	result.Exit.Flaky = t.Performance().group(now).IsFlaky()
+	result := blocks.ControlResult{Check: c.check, Exit: m.view.Describe(t.exit), Summary: got.Summary}
+	result.Exit.Flaky = m.evidence.Performance.Group(&t.subject, now).IsFlaky()
 	if got.Conclusive {
 		result.Sent = t.sent
-		m.observeControl(t, c.sent.Path, &got.Summary, now)
+		c.recordClassLocked(&got.Summary, now)
 	}
+	return m.record(t, result, now)
+}
 
-	return m.observe(t, result, now)
+// recordClassLocked records the response to a control request for the sections of the site. A page that no client wants is no reason to
+// separate a section.
+func (c *Check) recordClassLocked(s *site.Summary, now time.Time) {
+	t, sites := c.try, c.m.evidence.Sites
+	control := sections.Request{Class: sections.ClassOf(t.subject.Host, c.sent.Path), Exit: t.subject.ExitID, Sent: t.sent}
+	if sites.Sections(t.subject.SiteKey()).Knows(control.Class) {
+		response := evidence.ClassResponse{Response: sections.Response{Request: control, Path: c.sent.Path}, Summary: s}
+		c.m.carryOut(t, sites.RecordClass(&t.subject, &response, now), now)
+	}
 }
 
 // beginTest returns the try for a test that is due, or nil if the step has changed instead.
@@ -241,81 +259,51 @@ func (c *Check) beginTest(ctx context.Context, step blocks.Step) *Try {
 		return t
 	}
 	if t != nil { // the proxy has been replaced
-		t.End()
+		t.End(Conclusion{})
 	}
-	c.origin.report(blocks.TestSkipped{Check: c.check})
+	c.skipTest()
 	return nil
 }
 
-// acquire returns the try of a test, through the pinned proxy or else through a working one of the same tier or a lower one.
+func (c *Check) skipTest() {
+	c.m.mu.Lock()
+	defer c.m.mu.Unlock()
+	c.m.record(c.origin, blocks.TestSkipped{Check: c.check}, c.m.o.Clock.Now())
+}
+
+// acquire returns the try of a test. It goes through the pinned proxy, or else through a working proxy of the same tier or a lower tier.
 func (c *Check) acquire(ctx context.Context, client *Client, deadline time.Time) *Try {
-	s := &Search{}
-	s.Begin(c.m, Query{Client: client, Host: c.origin.host, Peer: nobody, Page: Page{Address: c.check.Origin.Address, Path: c.check.Control.Path, Deadline: deadline}})
-	s.dearer = policy.Above(c.origin.spec.Tier)
-	t, _ := s.Acquire(ctx, Need{Responded: true})
-	if t != nil {
-		t.crawled = c.origin.crawled
-		if t.siteKey() == c.origin.siteKey() { // the control may belong to another section
-			t.scope = c.origin.scope
-		}
+	s, origin := &Search{}, &c.origin.subject
+	s.Begin(c.m, Query{Client: client, Host: origin.Host, Peer: nobody, Page: Page{Address: c.check.Origin.Address, Path: c.check.Control.Path, Deadline: deadline}})
+	t, _ := s.Acquire(ctx, &Need{Responded: true, LastResort: client.Pin != "", Tiers: Tiers{Dearer: policy.Above(origin.Spec.Tier)}})
+	if t == nil {
+		return nil
+	}
+	t.subject.Crawled = origin.Crawled
+	if t.subject.SiteKey() == origin.SiteKey() { // the control may belong to another section
+		t.subject.Scope = origin.Scope
 	}
 	return t
 }
 
-// claim reports whether the test is still due and should be sent, and then counts it. If it is not wanted, it is skipped.
+// claim reports whether the test is still due and should be sent, and then counts it. A test that is not wanted is skipped.
 func (c *Check) claim(ctx context.Context) bool {
 	m, o := c.m, c.origin
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.o.Clock.Now()
 	step := c.stepLocked(now)
-	hasOwnCooldown := o.site.Spec != nil && o.site.Spec.Cooldown() > 0
+	hasOwnCooldown := o.Site().Spec != nil && o.Site().Spec.Cooldown() > 0
+	mayLiftBan := !hasOwnCooldown && m.view.CooldownOf(o.exit.Proxy, o.subject.Host, now).Active()
 	switch {
-	case ctx.Err() != nil, o.proxy.removed, step.AfterBan && (hasOwnCooldown || !m.view.cooldowns.of(o.proxy, o.host, now).Active()):
-		m.observe(o, blocks.TestSkipped{Check: c.check}, now)
+	case ctx.Err() != nil, o.exit.Proxy.Removed, step.AfterBan && !mayLiftBan:
+		m.record(o, blocks.TestSkipped{Check: c.check}, now)
 	case step.Kind != blocks.Test || step.At.After(now): // another exit of the group has been quicker
 	case !c.isWanted(step):
-		m.observe(o, blocks.TestSkipped{Check: c.check, Later: true}, now)
+		m.record(o, blocks.TestSkipped{Check: c.check, Later: true}, now)
 	default:
-		m.observe(o, blocks.Sending{Exit: m.evidence.describe(o.exit)}, now)
+		m.record(o, blocks.Sending{Exit: m.view.Describe(o.exit)}, now)
 		return true
 	}
 	return false
-}
-
-type silenceKey struct {
-	site blocks.Key
-	exit exit
-}
-
-// Silent says that t has got no response for its Patience. A firewall that drops packets looks like a slow page, so it returns a check on
-// a new connection, unless one is under way. t is cut only if that fails too.
-func (t *Try) Silent() []*Check {
-	t.m.mu.Lock()
-	defer t.m.mu.Unlock()
-	return t.m.checkSilence(t, t.m.o.Clock.Now())
-}
-
-func (m *Manager) checkSilence(t *Try, now time.Time) []*Check {
-	ev, key := m.evidence, silenceKey{t.siteKey(), t.exit}
-	ev.silent[key] = append(ev.silent[key], t)
-	if len(ev.silent[key]) > 1 {
-		return nil
-	}
-	m.observe(t, blocks.Silence{Request: t.described()}, now)
-	checks := m.addOwnCheck(nil, t, t.lease, now)
-	checks[0].forSilence = true
-	return checks
-}
-
-// endSilence follows the control request of t. If that has failed too, it cuts the tries that are still silent.
-func (ev *evidence) endSilence(t *Try, failed bool) {
-	key := silenceKey{t.siteKey(), t.exit}
-	for _, silent := range ev.silent[key] {
-		if failed && !silent.activity.responded() {
-			silent.link.silenced.Store(true)
-			silent.Cut()
-		}
-	}
-	delete(ev.silent, key)
 }

@@ -1,14 +1,11 @@
 package exits
 
 import (
-	"slices"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
 // action is what a request that needs an exit does next.
@@ -37,7 +34,7 @@ type choice struct {
 	forCheck bool
 }
 
-// cause says what a request waits for that has made the choice to wait, or to ask.
+// cause says what the request waits for, if the choice is to wait or to ask.
 func (c *choice) cause() gatewayapi.WaitCause {
 	switch {
 	case c.action == ask:
@@ -65,236 +62,130 @@ func waitFor(changed <-chan struct{}, overtime time.Duration, otherwise *Refusal
 	return choice{action: wait, changed: changed, overtime: overtime, refusal: otherwise}
 }
 
-// chooser makes the choices that lead to one try.
+// chooser makes the choices of one call of Search.Acquire.
 type chooser struct {
-	r   *request
-	v   *view
-	now time.Time
+	candidates
+	search *Search
 	// deadline is until when the request may wait, and asked says that it has asked the operator.
 	deadline time.Time
 	asked    bool
+	// escapes is Need.Escapes, until the request has waited for a turn.
+	escapes   bool
+	following following
+}
+
+func (c *chooser) prepare(need *Need) {
+	c.setNeed(need)
+	c.escapes = need.Escapes
+	c.following = following{}
+}
+
+// waitsUntil returns until when the try that is being chosen may wait for an exit.
+func (c *chooser) waitsUntil() time.Time {
+	switch {
+	case c.need.Wait == NoWait, c.need.Wait == WaitIfUntried && !c.hasUntried():
+		return c.now
+	case c.inspected():
+		return policy.Later(c.request.Page.Deadline, c.now)
+	}
+	return c.now.Add(c.client.Wait)
 }
 
 func (c *chooser) left() time.Duration { return c.deadline.Sub(c.now) }
 
+// awaitChange chooses again after the next change, for as long as the request may wait plus overtime.
+func (c *chooser) awaitChange(overtime time.Duration, otherwise *Refusal) choice {
+	return waitFor(c.m.waiting.changed, overtime, otherwise)
+}
+
 // decide says what the request does next, by the gateway's own view.
 func (c *chooser) decide() choice {
-	r := c.r
-	login := c.v.loginOf(r.client)
+	v := c.m.view
+	login := v.LoginOf(c.client)
 	var local choice
 	switch {
-	case !c.v.fresh(c.now):
+	case !v.IsFresh(c.now):
 		return rejectWith(because(NotReady))
 	case login == nil:
 		return rejectWith(because(InvalidCredentials))
-	case r.query.isRefusedBy(r.m.HostsOf(r.client)):
+	case c.request.isRefusedBy(v.HostsOf(c.client)):
 		return rejectWith(because(HostNotAllowed))
-	case login.Contradicts(&r.client.Filter): // the choices of a proxy could satisfy each of the two
+	case login.Contradicts(&c.client.Filter): // the choices of a proxy could satisfy each of the two selectors
 		return rejectWith(because(NothingMatches))
-	case len(r.beside) > 0 && r.keepsExit():
+	case len(c.beside) > 0 && c.request.keepsExit():
 		local = c.sameExit()
-	case r.client.Pin != "":
+	case c.client.Pin != "":
 		local = c.pinned()
-	case r.client.Session == "":
-		local = c.unbound(login)
-	default:
+	case c.inSession():
 		local = c.session()
+	default:
+		local = c.unbound()
 	}
 	if local.action != ask {
 		return local
 	}
 	var avoid []string
-	if r.inspected() && (r.hindered || c.meetsCooldown()) && r.following.exit.proxy == nil {
-		found := r.survey(r.tiers(), c.now)
+	meetsCooldown := c.request.Page.BestEffort && c.cooldowns.Any()
+	if c.inspected() && (c.hindered || meetsCooldown) && c.following.exit.Proxy == nil {
+		found := c.survey(c.need.Tiers.Allowed())
 		if held := c.heldBack(found); held.action != ask {
 			return held
 		}
 		avoid = found.avoid
 	}
-	if !c.v.connected {
-		return c.alone(c.v.changed)
+	if !v.IsConnected() {
+		return c.alone(c.m.waiting.changed)
 	}
-	if c.asked && c.left() > 0 && !c.mayQueue() { // it would only be refused again
-		return waitFor(c.v.changed, 0, because(NothingFree))
+	if c.asked && c.left() > 0 && !c.mayQueue() { // the operator would only refuse again
+		return c.awaitChange(0, because(NothingFree))
 	}
 	return choice{action: ask, call: c.prepareCall(login, avoid)}
 }
 
 func (c *chooser) pinned() choice {
-	r := c.r
-	p := c.v.picker.proxies[r.client.Pin]
-	switch {
-	case p == nil || !c.v.sees(r.client, p) || !r.client.wants(p):
+	p := c.m.view.Proxy(c.client.Pin)
+	if p == nil {
 		return rejectWith(because(PinUnknown))
-	case !p.spec.Available:
+	}
+	switch c.eligible(anyExitOf(p), unseen|unwanted|unavailable|wrongTier) {
+	case noObstacle:
+	case unavailable:
 		return rejectWith(because(PinUnavailable))
-	case !c.v.siteAllows(p.spec.Namespace, r.query.Host, p.tier):
+	case wrongTier:
 		return rejectWith(because(AboveMaxTier))
-	case r.query.Affinity != nil && !r.followWithin(p, c.now):
+	default:
+		return rejectWith(because(PinUnknown))
+	}
+	if c.request.Affinity != nil && !c.followWithin(p) {
 		return rejectWith(because(PinUnavailable))
 	}
-	if closed := p.closedBudget(r.client.Principal, c.now); closed != nil {
-		return c.unpaid(closed)
+	if closed := p.ClosedBudget(c.client.Principal, c.now); closed != nil {
+		return c.awaitBudget(closed)
 	}
-	if p.capped {
+	if p.Capped {
 		return choice{action: ask}
 	}
-	return useTry(r.begin(p, nil, c.now))
+	return useTry(c.begin(p, nil))
 }
 
-// unbound chooses for a request without a session.
-func (c *chooser) unbound(login *gatewayapi.Principal) choice {
-	if c.r.query.Affinity != nil {
+// unbound chooses for a request without a session. Unless the request follows an earlier one, it uses the best uncapped proxy, or waits
+// for a cheaper proxy.
+func (c *chooser) unbound() choice {
+	if c.request.Affinity != nil {
 		if followed, decided := c.follow(); decided {
 			return followed
 		}
 	}
-	return c.pick(c.v.picker.class(login, c.r.client))
-}
-
-// pick uses the best uncapped proxy, or waits for a cheaper one.
-func (c *chooser) pick(matching *class) choice {
-	r, now := c.r, c.now
-	var few [4]map[owner]policy.Cooldown
-	cooling := c.v.cooldowns.forHost(r.query.Host, few[:0])
-	suits := func(p *proxy) bool {
-		// The lists have only available proxies. Not reading the spec saves a cache miss.
-		state := policy.Exit{Available: true, Cooldown: cooling.sum(p, now), Failed: r.hasTried(p)}
-		return state.Suits() && r.affords(p, now)
-	}
-	if r.inspected() {
-		return c.lowestTier(matching, func(p *proxy) bool { return suits(p) && r.isOpen(exit{proxy: p}, now) })
-	}
-	if ev := r.m.evidence; ev.known.CountBlocked() > 0 {
-		unblocked := func(p *proxy) bool {
-			return suits(p) && !ev.about(p.spec.Namespace, r.query.Host).Group(p.spec.Group).Blocked
+	matching := c.m.view.ClassOf(c.client)
+	// The class has only proxies that such a client wants. Not asking again saves a cache miss.
+	suits := func(p *inventory.Proxy) bool { return c.isEligible(anyExitOf(p), forRequest|heldBack) }
+	if sites := c.m.evidence.Sites; !c.inspected() && sites.CountBlocked() > 0 {
+		isUnblocked := func(p *inventory.Proxy) bool {
+			return suits(p) && !sites.Get(c.siteKey(p.Spec.Namespace)).Group(p.Spec.Group).Blocked
 		}
-		if found := c.lowestTier(matching, unblocked); found.action != ask {
+		if found := c.lowestTier(matching, isUnblocked); found.action != ask {
 			return found
 		}
 	}
 	return c.lowestTier(matching, suits)
-}
-
-// session resumes the session, or waits for another of its connections that is asking already. That is worth it even with wait=0.
-func (c *chooser) session() choice {
-	c.r.failed.readmitServedExits()
-	resumed := c.resume(c.v.connected)
-	if binding := c.r.m.leases.binding[c.r.client.sessionKey()]; resumed.action == ask && binding != nil {
-		return waitFor(binding, callTimeout, because(NothingFree))
-	}
-	return resumed
-}
-
-// resume uses the cached lease of the session. mayAsk says that the operator could confirm it first.
-func (c *chooser) resume(mayAsk bool) choice {
-	r, all := c.r, c.r.m.leases
-	l := all.sessions[r.client.sessionKey()]
-	if l == nil && all.perPrincipal[r.client.Principal] >= r.m.o.MaxSessions {
-		return rejectWith(because(TooManySessions))
-	}
-	if l == nil || !l.alive(c.now) {
-		return choice{action: ask}
-	}
-	closed := l.proxy.closedBudget(r.client.Principal, c.now)
-	switch {
-	case closed != nil && (r.client.Strict || closed.Status(c.now).State == budget.Unfunded): // the session stays on its proxy
-		return c.unpaid(closed)
-	case slices.Contains(r.query.Barred, l.proxy.spec.Namespace): // one refused URL is no reason to move
-		return rejectWith(because(Barred))
-	case c.mustNotMove(l):
-		return rejectWith(because(NothingFree))
-	case mayAsk && l.needsConfirmation(c.now):
-	case l.selector != r.client.Selector:
-		return rejectWith(because(SessionMismatch))
-	case r.mayUse(l, c.now):
-		l.ttl = r.client.TTL
-		return c.useLease(l)
-	}
-	return choice{action: ask}
-}
-
-// useLease starts a try under l, unless its exit is held back for an inspected request.
-func (c *chooser) useLease(l *lease) choice {
-	switch standing := c.r.standing(l.exit, c.now); {
-	case standing.Access == blocks.Open:
-		return useTry(c.r.begin(l.proxy, l, c.now))
-	case c.r.client.Session == "" || refused(standing):
-		c.r.m.leases.dropIfUnused(l)
-		return choice{action: ask}
-	case standing.Access == blocks.AwaitsControl:
-		return c.awaitCheck()
-	default:
-		return c.awaitPause(c.r.pauseOf(l.proxy, standing))
-	}
-}
-
-// heldBack says what a request does that has met an exit that is held back, and has found no other in the view.
-func (c *chooser) heldBack(s *survey) choice {
-	if c.r.query.Page.BestEffort {
-		return c.withoutWaiting(s)
-	}
-	noTrialInTime := !s.groupLeft && s.trial.Sub(c.now) > c.left()
-	switch {
-	case s.open, len(s.avoid) == 0:
-		return choice{action: ask}
-	case s.suspected:
-		return c.awaitCheck()
-	case !s.groupLeft && s.unpaid != nil:
-		return c.unpaid(s.unpaid)
-	case noTrialInTime && !c.r.need.Responded:
-		c.r.lastResort = true
-		return again
-	case noTrialInTime:
-		return rejectWith(because(NothingFree))
-	case s.pause.until.IsZero():
-	case !s.cooling && s.trial.IsZero(), !s.pause.down.IsZero() && !s.replacing, c.left() <= 0:
-		return c.awaitPause(s.pause)
-	default:
-		return waitFor(c.v.changed, 0, rateLimited(s.pause.until.Sub(c.now)))
-	}
-	return waitFor(c.v.changed, 0, because(NothingFree))
-}
-
-// awaitCheck waits for a control request, even if the request would not wait for a new exit.
-func (c *chooser) awaitCheck() choice {
-	waiting := waitFor(c.v.changed, max(c.r.query.Page.Deadline.Sub(c.now)-c.left(), 0)+callTimeout, because(NothingFree))
-	waiting.forCheck = true
-	return waiting
-}
-
-type pause struct {
-	// until is its end, and stated says that the site has named that.
-	until  time.Time
-	stated bool
-	// site is a site.Site.Key, and down is blocks.Overview.DownSince.
-	site string
-	down time.Time
-}
-
-func (r *request) pauseOf(p *proxy, s blocks.Standing) pause {
-	namespace := p.spec.Namespace
-	return pause{until: s.Until, stated: s.Stated, site: r.siteKey(namespace).Site, down: r.known(namespace).Overview().DownSince}
-}
-
-// forPause returns how long the request may wait for p. A site that is down, and has not said for how long, holds its clients only once.
-func (c *chooser) forPause(p pause) time.Duration {
-	deadline := c.r.query.Page.Deadline
-	if !p.down.IsZero() && !p.stated {
-		deadline = timing.Earliest(deadline, p.down.Add(c.r.client.Wait))
-	}
-	return deadline.Sub(c.now)
-}
-
-// awaitPause waits for a pause that ends in time, even if the request would not wait for a new exit.
-func (c *chooser) awaitPause(p pause) choice {
-	left, patience := p.until.Sub(c.now), c.forPause(p)
-	refusal := rateLimited(left)
-	if !p.down.IsZero() && !p.stated {
-		refusal.Reason = SiteDown
-	}
-	if c.r.query.Page.BestEffort || left > patience && (!p.stated || !c.r.waitsOut(p.site, p.until, c.now)) {
-		return rejectWith(refusal)
-	}
-	return waitFor(c.v.changed, patience-c.left(), refusal)
 }

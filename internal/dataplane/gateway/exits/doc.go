@@ -1,24 +1,26 @@
-// Package exits decides which exit a request leaves through, and keeps what the requests show about the exits. It knows no HTTP.
+// Package exits decides which exit a request leaves through. It knows no HTTP, and keeps no history of a request: package retry does that,
+// and passes it in as a Need (need.go).
 //
-// A Manager (manager.go) follows the operator's view (update.go, view.go) and reports to it (report.go). For one request, a Search
-// (search.go) hands out a Try (try.go) at a time, and takes it back with its outcome (responses.go, failures.go). Package blocks
-// draws the conclusions, and evidence.go carries them out. One of them is a Check (check.go), which asks for control requests.
-// Package quality gets the speed and the failures of each try (performance.go). From that follow the proxies to pass over (preference.go),
-// second tries (second.go), the entries of a list that rotate (rotation.go), and the IDs of a vendor to drop (vendor_renewal.go).
+// A Manager (manager.go) has the only mutex. It guards the exits of package inventory and the knowledge of package evidence together,
+// because a choice reads both. The Manager follows the operator (update.go) and reports to it (report.go).
 //
-// Package breadth says how much effort a host is worth (effort.go), and package sections which part of a site a limit covers (sections.go).
+// A request goes through these calls for each of its tries:
 //
-// choose.go has the order in which an exit is looked for:
+//  1. Search.Acquire (search.go) returns a Try (try.go), or a Refusal (refusal.go).
+//  2. Try.Report (outcome.go) records how the try has gone, and returns an Assessment (assessment.go) for package retry to decide on.
+//  3. Try.End (end.go) gives the exit back, with the conclusion that package retry has drawn.
+//  4. If that conclusion suspects the exit, Try.AwaitVerdict (verdict.go) waits for the control requests of a Check (check.go).
 //
-//  1. A session resumes its lease (leases.go), and a redirect or a login returns to its exit (affinity.go).
-//  2. Any other request gets the least loaded uncapped proxy (picker.go) of the lowest tier that is worth it (tiers.go), without asking.
-//  3. If the site holds exits back, a survey of them (survey.go) says what to wait for.
+// One function, candidates.eligible (eligible.go), says whether a request may use an exit. choose.go has the order in which an exit is looked for:
+//
+//  1. A session resumes its lease (session.go), and a redirect or a login returns to its exit (affinity.go).
+//  2. Any other request gets the best uncapped proxy (preference.go) of the lowest tier that is worth it (tiers.go), without asking.
+//  3. If the site holds exits back, a survey of them (survey.go) says what to wait for (held_back.go).
 //  4. Otherwise the operator is asked for a lease (ask.go), so that all replicas agree on sessions and caps.
 //
-// A request for a paced site is then queued (turn.go). candidates.go says which proxies suit a request at all.
+// A request for a paced site is then queued (turn.go).
 //
-// One mutex guards all of this, because a choice reads the view, the leases and the evidence together. Only methods of Manager, Search,
-// Try, Performance and Check take it. The other types are its parts, and expect it to be held.
+// Only the methods of Manager, Search, Try, SecondTries and Check take the mutex. All other types expect it to be held.
 //
 // A request moves to the next tier in these cases:
 //

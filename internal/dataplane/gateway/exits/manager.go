@@ -11,11 +11,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
@@ -26,14 +25,14 @@ const callTimeout = operatorclient.CallTimeout
 
 // Options configure a Manager. All but ClientStopping are required.
 type Options struct {
-	// Lease asks the operator for one.
+	// Lease asks the operator for a lease.
 	Lease     func(context.Context, *gatewayapi.LeaseRequest) (*gatewayapi.LeaseResponse, error)
 	Transport *transport.Transport
 	Pacing    *pacing.Queue
 	Usage     *accounting.Usage
 	Budgets   *accounting.Budgets
 	Sites     *site.Holder
-	// CrawlDelay returns that of a host's robots.txt for a namespace, or 0. It must not block.
+	// CrawlDelay returns the Crawl-delay of a host's robots.txt for a namespace, or 0. It must not block.
 	CrawlDelay func(namespace, host string) time.Duration
 	// MayRefetch is as in blocks.NewTable.
 	MayRefetch func(principal, address, path string) bool
@@ -55,38 +54,37 @@ type Manager struct {
 	o       Options
 	started time.Time
 
-	mu       sync.Mutex
-	view     *view
+	mu        sync.Mutex
+	inventory *inventory.Inventory
+	// view is that of the inventory.
+	view     *inventory.View
+	evidence *evidence.Store
 	tries    openTries
-	vendor   *vendorExits
-	leases   *leases
-	evidence *evidence
-	quality  quality.Table
-	noticed  noticedProxies
-	crawls   crawls
-	breadth  breadth.Table
+	silent   silentTries
+	waiting  waitingRequests
 	surveys  surveyCache
 	demand   tierDemand
-	health   healthReport
 	acks     acknowledgements
-	waiting  waitingRequests
 	// queued counts the requests in the operator's queue.
 	queued fair.Counts
+	// lastRequestID is the latest blocks.Request.ID that has been given out.
+	lastRequestID uint64
 }
 
 // New returns a Manager that has no exit until it gets a snapshot.
 func New(o Options) *Manager {
-	m := &Manager{o: o, started: o.Clock.Now(), view: newView(o), tries: openTries{}, crawls: crawls{}, noticed: noticedProxies{}}
+	m := &Manager{o: o, started: o.Clock.Now(), tries: openTries{}, silent: silentTries{}, waiting: newWaitingRequests()}
 	m.demand.byKey = map[demandKey]*demand{}
-	m.health = healthReport{failing: map[string]struct{}{}, working: map[string]struct{}{}}
-	m.waiting.all = map[*request]struct{}{}
-	known := blocks.NewTable(o.MayRefetch)
-	m.vendor = &vendorExits{
-		known: known, quality: &m.quality, transport: o.Transport, reportDue: o.ReportDue,
-		byName: map[string]*vendorExit{}, reusable: map[reuseKey][]*vendorExit{},
-	}
-	m.leases = newLeases(o, m.tries, m.vendor, m.expire)
-	m.evidence = &evidence{view: m.view, reportDue: o.ReportDue, known: known, silent: map[silenceKey][]*Try{}}
+	m.evidence = evidence.New(evidence.Options{
+		MayRefetch: o.MayRefetch, Waiting: m.waiting.forHost, IsGone: func(name, id string) bool { return m.view.Instance(name, id) == nil },
+	})
+	m.inventory = inventory.New(inventory.Options{
+		Transport: o.Transport, Budgets: o.Budgets, Sites: o.Sites, MaxStale: o.MaxStale, ReportDue: o.ReportDue, Clock: o.Clock,
+		Cut:            func(l *inventory.Lease) { m.tries.cut(func(t *Try) bool { return t.lease == l }) },
+		MayHaveExpired: m.expire,
+		Forgotten:      func(e *inventory.VendorExit) { m.evidence.ForgetID(&e.Record, e.Name, &e.Proxy.Spec.Proxy) },
+	})
+	m.view = m.inventory.View
 	return m
 }
 
@@ -94,11 +92,11 @@ func New(o Options) *Manager {
 func (m *Manager) Ready() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.view.fresh(m.o.Clock.Now())
+	return m.view.IsFresh(m.o.Clock.Now())
 }
 
 // Shared reports whether the gateway serves more than one principal. It takes no lock.
-func (m *Manager) Shared() bool { return m.view.settings.Load().shared }
+func (m *Manager) Shared() bool { return m.view.Settings().Shared }
 
 // Login is what the operator allows a client.
 type Login struct {
@@ -114,9 +112,9 @@ type Login struct {
 func (m *Manager) Authenticate(c *Client) (Login, *Refusal) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	login, settings := m.view.loginOf(c), m.view.settings.Load()
+	login, settings := m.view.LoginOf(c), m.view.Settings()
 	switch {
-	case !m.view.fresh(m.o.Clock.Now()):
+	case !m.view.IsFresh(m.o.Clock.Now()):
 		return Login{}, because(NotReady)
 	case login == nil:
 		return Login{}, because(InvalidCredentials)
@@ -124,13 +122,13 @@ func (m *Manager) Authenticate(c *Client) (Login, *Refusal) {
 	return Login{Principal: login.Name, MaxTTL: settings.MaxTTL.Duration(), MayInspect: settings.Authority != ""}, nil
 }
 
-// NamespacesOf returns those in which c could get an exit, now or later.
+// NamespacesOf returns the namespaces in which c could get an exit, now or later.
 func (m *Manager) NamespacesOf(c *Client) (namespaces []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for k := range m.view.kinds(c) {
-		if !slices.Contains(namespaces, k.namespace) {
-			namespaces = append(namespaces, k.namespace)
+	for k := range m.view.Kinds(c) {
+		if !slices.Contains(namespaces, k.Namespace) {
+			namespaces = append(namespaces, k.Namespace)
 		}
 	}
 	return namespaces
@@ -140,32 +138,29 @@ func (m *Manager) NamespacesOf(c *Client) (namespaces []string) {
 func (m *Manager) CutChecks() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.tries.cut(func(t *Try) bool { return t.purpose == forCheck || t.request.query.Peer == nobody })
+	m.tries.cut(func(t *Try) bool { return t.purpose == forCheck || t.request().isControl() })
 }
 
-// CutAll makes every try fail, including those that are still connecting, and allows no new one.
+// CutAll makes every try fail, including those that are still connecting, and allows no new try.
 func (m *Manager) CutAll() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.view.stopped = true
+	m.view.Stop()
 	m.tries.cut(func(*Try) bool { return true })
 }
 
-// expire closes the connections under a lease on a capped proxy that could not be extended.
-func (m *Manager) expire(l *lease) {
+func (m *Manager) expire(l *inventory.Lease) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if l.proxy.spec.Capped && !l.granted.After(m.o.Clock.Now()) {
-		m.leases.cut(l)
-	}
+	m.inventory.Leases.Expire(l, m.o.Clock.Now())
 }
 
 // Stats are figures for metrics.
 type Stats struct {
-	// Connected says that the operator is delivering updates. ViewAge is the time since the last one, or 0 before the first.
+	// Connected says that the operator is delivering updates. ViewAge is the time since the last update, or 0 before the first.
 	Connected bool
 	ViewAge   time.Duration
-	// Available counts the proxies that take new connections, and Sessions those that are cached.
+	// Available counts the proxies that take new connections, and Sessions counts the cached sessions.
 	Available, Sessions int
 	// BlockedGroups counts a group once for each site that blocks it.
 	BlockedGroups int
@@ -175,11 +170,8 @@ type Stats struct {
 func (m *Manager) Stats() Stats {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := Stats{
-		Connected: m.view.connected, Available: m.view.picker.available, Sessions: len(m.leases.sessions), BlockedGroups: m.evidence.known.CountBlocked(),
+	return Stats{
+		Connected: m.view.IsConnected(), ViewAge: m.view.Age(m.o.Clock.Now()), Available: m.view.Available(),
+		Sessions: m.inventory.Leases.Sessions(), BlockedGroups: m.evidence.Sites.CountBlocked(),
 	}
-	if !m.view.heard.IsZero() {
-		s.ViewAge = m.o.Clock.Since(m.view.heard)
-	}
-	return s
 }

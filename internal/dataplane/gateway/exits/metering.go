@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
 func (m *Manager) openTries() []*Try {
@@ -28,12 +28,25 @@ func (m *Manager) Meter() {
 func (m *Manager) noteData(t *Try) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.health.noteData(t, m.o.Clock.Now())
+	m.noteDataLocked(t, m.o.Clock.Now())
+}
+
+// noteDataLocked credits the proxy of t with what the site has sent since the last call.
+func (m *Manager) noteDataLocked(t *Try, now time.Time) {
+	if !t.activity.hasNews() {
+		return
+	}
+	if first := t.activity.takeNews(); first {
+		m.evidence.Health.Responded(&t.subject, now)
+	}
+	if !t.exit.Proxy.Removed {
+		m.evidence.Health.Works(&t.subject, now)
+	}
 }
 
 // EnforceBudgets cuts the tries that a Budget no longer allows. It does not keep requests waiting meanwhile.
 func (m *Manager) EnforceBudgets() {
-	covered := slices.DeleteFunc(m.openTries(), func(t *Try) bool { return t.proxy.coverage.Load() == nil })
+	covered := slices.DeleteFunc(m.openTries(), func(t *Try) bool { return t.exit.Proxy.Coverage() == nil })
 	for _, t := range covered {
 		t.meter()
 	}
@@ -46,7 +59,7 @@ func (m *Manager) EnforceBudgets() {
 	m.ReviewBudgets()
 }
 
-// ReviewBudgets wakes waiting requests if the state of a Budget has changed, and closes the idle connections of a spent one.
+// ReviewBudgets wakes waiting requests if the state of a Budget has changed, and closes the idle connections of a spent Budget.
 func (m *Manager) ReviewBudgets() {
 	changes := m.o.Budgets.Changes(m.o.Clock.Now())
 	if len(changes) == 0 {
@@ -54,55 +67,33 @@ func (m *Manager) ReviewBudgets() {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.view.announce()
+	m.waiting.wake()
 	for _, change := range changes {
 		if change.State == budget.Spent {
-			m.o.Transport.DropProxies(m.view.coveredBy(change.Account))
+			m.inventory.CloseIdle(change.Account)
 		}
 	}
-}
-
-func (v *view) coveredBy(a *accounting.BudgetAccount) map[string]bool {
-	ids := map[string]bool{}
-	for _, p := range v.picker.proxies {
-		if p.coverage.Load().Includes(a) {
-			ids[p.spec.ID] = true
-		}
-	}
-	return ids
-}
-
-func (m *Manager) setBudgets(set *budget.Set, now time.Time) {
-	m.o.Budgets.Set(set, now)
-	for _, p := range m.view.picker.proxies {
-		coverage := m.o.Budgets.Covering(p.spec.Namespace, p.spec.Attributes)
-		p.coverage.Store(coverage)
-		if coverage != nil {
-			p.closeStock(m.o.Transport)
-		}
-	}
-	m.view.picker.forgetClasses() // they count proxies by their coverage
 }
 
 // meter counts what has crossed the socket to the proxy since the last call. It does not need the mutex.
 func (t *Try) meter() {
 	up, down := t.takeTraffic()
-	t.m.charge(t.proxy, t.UsageKey(), up, down)
+	t.m.charge(t.exit.Proxy, t.UsageKey(), up, down)
 }
 
 // Account implements transport.User.
 func (t *Try) Account() func(up, down int64) {
-	m, p, key := t.m, t.proxy, t.UsageKey()
+	m, p, key := t.m, t.exit.Proxy, t.UsageKey()
 	return func(up, down int64) { m.charge(p, key, up, down) }
 }
 
-func (m *Manager) charge(p *proxy, key accounting.Key, up, down int64) {
+func (m *Manager) charge(p *inventory.Proxy, key accounting.Key, up, down int64) {
 	if up+down > 0 {
-		cost := m.o.Usage.AddTraffic(key, up, down, money.Amount(p.perGB.Load()))
-		p.coverage.Load().Charge(key.Principal, budget.Spend{Bytes: up + down, Cost: cost})
+		cost := m.o.Usage.AddTraffic(key, up, down, p.PerGB())
+		p.Coverage().Charge(key.Principal, budget.Spend{Bytes: up + down, Cost: cost})
 	}
 }
 
 func (t *Try) overBudget(now time.Time) bool {
-	return t.proxy.coverage.Load().Stops(t.client.Principal, now)
+	return t.exit.Proxy.Coverage().Stops(t.client.Principal, now)
 }

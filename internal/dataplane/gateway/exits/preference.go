@@ -2,93 +2,85 @@ package exits
 
 import (
 	"slices"
-	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
-// keepsExit reports whether the site should see all tries of r from one address.
-func (r *request) keepsExit() bool { return r.query.Client.Session != "" || r.query.Affinity != nil }
+// proxyTest reports whether a request may use a proxy.
+type proxyTest func(*inventory.Proxy) bool
 
-// isSecondChoice reports whether r should use p only if no other proxy of its tier suits it.
-func (r *request) isSecondChoice(p *proxy, now time.Time) bool {
+// isSecondChoice reports whether the request should use p only if no other proxy of its tier is eligible.
+func (c *candidates) isSecondChoice(p *inventory.Proxy) bool {
 	switch {
-	case len(r.m.noticed) > 0 && p.quality.Forges(now): // not reading the record saves a cache miss
+	case c.m.evidence.Performance.Forges(&p.Record, c.now):
 		return true
-	case slices.ContainsFunc(r.beside, func(t *Try) bool { return t.proxy == p }):
+	case slices.ContainsFunc(c.beside, func(t *Try) bool { return t.exit.Proxy == p }):
 		return true
-	case slices.ContainsFunc(r.setbacks, func(s setback) bool { return s.try.proxy == p }):
+	case slices.ContainsFunc(c.need.Doubts.Setbacks, func(s Setback) bool { return s.Try.exit.Proxy == p }):
 		return true
-	}
-	// A request that has been rejected is not the test of an unreliable exit.
-	if len(r.rejections) == 0 {
+	case len(c.need.Rejections) == 0:
 		return false
 	}
-	standing := r.standing(exit{proxy: p}, now)
+	// A request that has been rejected is not the test of an unreliable exit.
+	standing := c.standing(anyExitOf(p))
 	return standing.Unreliable || standing.OnlyRejected
 }
 
-// speeds returns what is known about the fixed exits like p at the site of r, or nil.
-func (r *request) speeds(p *proxy) *quality.Speeds {
-	if !r.inspected() {
-		return nil
-	}
-	namespace := p.spec.Namespace
-	record := r.m.quality.Find(quality.Key{Namespace: namespace, Site: r.m.view.siteOf(namespace, r.query.Host).Key, Tier: p.spec.Tier})
-	if record == nil {
-		return nil
-	}
-	return &record.Speeds
+// isAvoided reports whether p has recently failed, for the host of the request or for all hosts.
+func (c *candidates) isAvoided(p *inventory.Proxy) bool {
+	return p.Record.Reputation.IsAvoided(c.request.Host, c.now)
 }
 
 // pickIn returns the best proxy of one tier for which suits is true, or nil.
-func (c *chooser) pickIn(proxies *tierList, suits func(*proxy) bool) *proxy {
-	host, passedOver := c.r.query.Host, false
-	preferred := func(p *proxy) bool {
+func (c *candidates) pickIn(proxies *inventory.TierList, suits proxyTest) *inventory.Proxy {
+	passedOver := false
+	preferred := func(p *inventory.Proxy) bool {
 		if !suits(p) {
 			return false
 		}
-		isSecond := c.r.isSecondChoice(p, c.now)
+		isSecond := c.isSecondChoice(p)
 		passedOver = passedOver || isSecond
 		return !isSecond
 	}
-	p := proxies.pick(host, c.now, preferred)
+	p := proxies.Pick(c.request.Host, c.now, preferred)
 	switch {
 	case p != nil:
 		return c.passOverSlow(c.preferConnected(p, preferred), proxies, preferred)
 	case passedOver:
-		return proxies.pick(host, c.now, suits)
+		return proxies.Pick(c.request.Host, c.now, suits)
 	}
 	return nil
 }
 
-// preferConnected returns a proxy that is connected to a small host in place of the least loaded one, unless it is much busier.
-func (c *chooser) preferConnected(least *proxy, suits func(*proxy) bool) *proxy {
-	p := c.v.picker.proxies[c.r.crawled.TakeConnected(c.now)]
-	if p == nil || p.tier != least.tier || p.load > 2*(least.load+1) {
+// preferConnected returns a proxy that is connected to a small host in place of the least loaded proxy, unless it is much busier.
+func (c *candidates) preferConnected(least *inventory.Proxy, suits proxyTest) *inventory.Proxy {
+	p := c.m.view.Proxy(c.request.crawled.TakeConnected(c.now))
+	if p == nil || p.Tier != least.Tier || p.Load() > 2*(least.Load()+1) {
 		return least
 	}
-	isListed := p.spec.Available && !p.capped && c.v.classOf(c.r.client).matches(p)
-	if !isListed || !suits(p) || p.reputation.avoided(c.r.query.Host, c.now) {
+	if !c.isEligible(anyExitOf(p), forUseWithoutLease) || !suits(p) || c.isAvoided(p) {
 		return least
 	}
 	return p
 }
 
-// passOverSlow returns the least loaded proxy of ordinary speed in place of a slow one, unless that is as much busier as it is faster.
-func (c *chooser) passOverSlow(least *proxy, proxies *tierList, suits func(*proxy) bool) *proxy {
-	speeds, host := c.r.speeds(least), c.r.query.Host
+// passOverSlow returns the least loaded proxy of ordinary speed in place of a slow proxy, unless it is as much busier as it is faster.
+func (c *candidates) passOverSlow(least *inventory.Proxy, proxies *inventory.TierList, suits proxyTest) *inventory.Proxy {
+	if !c.inspected() {
+		return least
+	}
+	speeds := c.m.evidence.Performance.Speeds(c.siteKey(least.Spec.Namespace), least.Spec.Tier)
 	if speeds == nil {
 		return least
 	}
 	chosen := least
-	if slowness := speeds.Slowness(least.spec.ID, c.now); slowness > 0 {
-		least.addLoad(0) // the slow proxies take turns too
-		ordinary := proxies.pick(host, c.now, func(p *proxy) bool { return speeds.Slowness(p.spec.ID, c.now) == 0 && suits(p) })
-		if ordinary != nil && !ordinary.reputation.avoided(host, c.now) && float64(ordinary.load) < slowness*float64(least.load+1) {
+	if slowness := speeds.Slowness(least.Spec.ID, c.now); slowness > 0 {
+		least.GiveWay() // the slow proxies take turns too
+		ordinary := proxies.Pick(c.request.Host, c.now, func(p *inventory.Proxy) bool { return speeds.Slowness(p.Spec.ID, c.now) == 0 && suits(p) })
+		if ordinary != nil && !c.isAvoided(ordinary) && float64(ordinary.Load()) < slowness*float64(least.Load()+1) {
 			chosen = ordinary
 		}
 	}
-	speeds.Used(chosen.spec.ID, c.now)
+	speeds.Used(chosen.Spec.ID, c.now)
 	return chosen
 }

@@ -3,37 +3,18 @@ package exits
 import (
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
 )
 
 // MaxWait bounds Client.Wait.
-const MaxWait = 300 * time.Second
+const MaxWait = inventory.MaxWait
 
-// Client is who makes a request, and what its user name asks for. It does not change once it has been admitted.
-type Client struct {
-	Principal string
-	Password  gatewayapi.Digest
-	Filter    gatewayapi.Filter
-	// Selector is Filter as text. It is equal for equal filters.
-	Selector        string
-	Session, Target string
-	// Strict says that the session must never change its exit.
-	Strict bool
-	// Mirror asks to show every site the client's own handshake.
-	Mirror bool
-	// Pin is the namespace/name of the only proxy to use, or empty. That is used whatever is held against it, and nothing is learned.
-	Pin       string
-	TTL, Wait time.Duration
-}
-
-func (c *Client) sessionKey() sessionKey { return sessionKey{c.Principal, c.Session} }
-
-// wants reports whether the user name of c selects p.
-func (c *Client) wants(p *proxy) bool {
-	return c.Filter.Matches(&p.spec.Proxy) && (c.Session == "" || p.spec.Rotating.KeepsSessions()) && (c.Pin == "" || c.Pin == p.spec.Name)
-}
+// Client is who makes a request, and what its user name asks for.
+type Client = inventory.Client
 
 // Query says what a Search is for.
 type Query struct {
@@ -55,7 +36,7 @@ type Query struct {
 
 // Page is an inspected request.
 type Page struct {
-	// Address, ServerName and Authority say which server it is for.
+	// Address, ServerName and Authority say which server the request is for.
 	Address, ServerName, Authority string
 	Path                           string
 	// Use, OwnExit and Login are as in blocks.Request.
@@ -69,7 +50,7 @@ type Page struct {
 	// BestEffort says that a page of another site waits for the request. It is not held for a pause, a learned rate or a new exit, and it
 	// changes neither its tier nor the exit of its session.
 	BestEffort bool
-	// Decoration says that it is an image or the like, which a page does not need. It has an early Deadline, and a pause does not move it up a tier.
+	// Decoration says that the request is for an image or the like, which a page does not need. It has an early Deadline, and a pause does not move it up a tier.
 	Decoration bool
 	// Deadline is when the request stops waiting for exits.
 	Deadline time.Time
@@ -77,25 +58,27 @@ type Page struct {
 
 func (p *Page) staysInTier() bool { return p.BestEffort || p.Decoration }
 
-// Need says what the next try of a request needs.
-type Need struct {
-	Wait Wait
-	// TunnelTest asks for another proxy than that of the session, to see whether the site is up. If that try opens its tunnel, the session moves there.
-	TunnelTest bool
-	// Responded says that the site has responded to an earlier try.
-	Responded bool
-	// Extra has the tiers that get one try although a lower one has found the URL forbidden.
-	Extra policy.Tiers
+// request is a Query, with what follows from it. None of that depends on how its tries go.
+type request struct {
+	Query
+	// class is zero unless the request is inspected.
+	class sections.Class
+	// crawled is the record of the host. It is nil unless the request is a part of a crawl.
+	crawled *breadth.Host
+	// isFirstURL says that the host has had no other URL.
+	isFirstURL bool
+	// id is blocks.Request.ID.
+	id uint64
 }
 
-// Wait says whether a request waits for an exit. Each value allows more than those before it.
-type Wait uint8
+// isControl reports whether a Check has made the request.
+func (r *request) isControl() bool { return r.Peer == nobody }
 
-// The ways to wait.
-const (
-	// NoWait takes only an exit that is free.
-	NoWait Wait = iota
-	// WaitIfUntried waits if some proxy has not failed the request.
-	WaitIfUntried
-	WaitForAny
-)
+// keepsExit reports whether the site should see all tries of the request from one address.
+func (r *request) keepsExit() bool { return r.Client.Session != "" || r.Affinity != nil }
+
+func (r *request) isRobots() bool { return blocks.IsRobots(r.Page.Path) }
+
+func (r *request) inClass(e inventory.Exit, sent time.Time) sections.Request {
+	return sections.Request{Class: r.class, Exit: e.ID(), Sent: sent, HasLogin: r.Page.Login != 0}
+}

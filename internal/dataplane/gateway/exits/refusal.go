@@ -7,6 +7,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 )
 
@@ -19,7 +20,24 @@ type Refusal struct {
 	Detail     string
 	// CrawlDelay is set if that is the cause of RateLimited.
 	CrawlDelay time.Duration
+	// Advice says with which other Need the request could get an exit. Tier is set for HigherTier.
+	Advice Advice
+	Tier   policy.Tier
 }
+
+// Advice is what the request has found out while it has looked for an exit.
+type Advice uint8
+
+// The kinds of advice.
+const (
+	NoAdvice Advice = iota
+	// LastResort means that the site refuses every exit for longer than the request may wait.
+	LastResort
+	// HigherTier means that the queue for Refusal.Tier is too long, and that a higher tier has an exit.
+	HigherTier
+	// WaitAfterAll means that an exit which the request has passed may be to blame, and not the URL. The request has not waited.
+	WaitAfterAll
+)
 
 // Reason is the kind of a Refusal.
 type Reason uint8
@@ -54,6 +72,8 @@ const (
 
 func because(r Reason) *Refusal { return &Refusal{Reason: r} }
 
+func advising(a Advice) *Refusal { return &Refusal{Reason: NothingFree, Advice: a} }
+
 func rateLimited(after time.Duration) *Refusal {
 	return &Refusal{Reason: RateLimited, RetryAfter: after}
 }
@@ -71,18 +91,18 @@ var operatorReasons = map[gatewayapi.Refusal]Reason{
 
 // costBars says which of the available proxies of a request are out of its reach because of what they cost.
 type costBars struct {
-	// budget keeps the request from one of them, unless it is nil. tier says that its Site does.
+	// budget keeps the request from one of those proxies, unless it is nil. tier says that the request's Site does so.
 	budget *accounting.BudgetAccount
 	tier   bool
 	// others says that neither applies to some proxy.
 	others bool
 }
 
-func (r *request) costBars(now time.Time) (b costBars) {
-	for k := range r.m.view.kinds(r.client) {
-		switch closed := k.coverage.Closed(r.client.Principal, now); {
-		case !k.available || k.tier < r.floor || slices.Contains(r.query.Barred, k.namespace):
-		case !r.mayUseTier(k.namespace, k.tier):
+func (c *candidates) costBars() (b costBars) {
+	for k := range c.m.view.Kinds(c.client) {
+		switch closed := k.Coverage.Closed(c.client.Principal, c.now); {
+		case !k.Available, k.Tier < c.need.Tiers.Floor, slices.Contains(c.request.Barred, k.Namespace):
+		case !c.mayUseTier(k.Namespace, k.Tier):
 			b.tier = true
 		case closed != nil:
 			b.budget = cmp.Or(b.budget, closed)
@@ -93,23 +113,23 @@ func (r *request) costBars(now time.Time) (b costBars) {
 	return b
 }
 
-// unpaid rejects a request that needs a spent Budget, and lets it wait for one that only lacks an allowance.
-func (c *chooser) unpaid(a *accounting.BudgetAccount) choice {
+// awaitBudget rejects a request that needs a spent Budget, and lets it wait for a Budget that only lacks an allowance.
+func (c *chooser) awaitBudget(a *accounting.BudgetAccount) choice {
 	switch refusal := overBudget(a, c.now); {
 	case refusal.Budget.State == budget.Spent:
 		return rejectWith(refusal)
 	case !refusal.Budget.Reported:
-		return waitFor(c.v.changed, callTimeout, refusal)
+		return c.awaitChange(callTimeout, refusal)
 	default:
-		return waitFor(c.v.changed, 0, refusal)
+		return c.awaitChange(0, refusal)
 	}
 }
 
 // nothingMatches says what a request does for which the operator has no proxy, not even a busy one.
 func (c *chooser) nothingMatches(call *leaseCall) choice {
-	switch b := c.r.costBars(c.now); {
+	switch b := c.costBars(); {
 	case b.budget != nil:
-		return c.unpaid(b.budget)
+		return c.awaitBudget(b.budget)
 	case call.budgeted && b.others: // the Budget has refilled meanwhile
 		return waitFor(call.changed, 0, because(NothingFree))
 	case b.tier:
@@ -118,30 +138,31 @@ func (c *chooser) nothingMatches(call *leaseCall) choice {
 	return rejectWith(because(NothingMatches))
 }
 
-// alone says what a request does that has found no proxy while the operator is away. It waits at most for changed.
+// alone says what a request does that has found no proxy while the operator is away. It chooses again when changed is closed.
 func (c *chooser) alone(changed <-chan struct{}) choice {
-	if b := c.r.costBars(c.now); b.budget != nil && !b.others {
-		return c.unpaid(b.budget)
+	if b := c.costBars(); b.budget != nil && !b.others {
+		return c.awaitBudget(b.budget)
 	}
 	return waitFor(changed, 0, because(NotReady))
 }
 
-// explainShortage says why no proxy is free. It names a Budget that keeps the request from one, or the vendor's reason if all are exhausted.
+// explainShortage says why no proxy is free. It names a Budget that keeps the request from a proxy, or else the vendor's reason if the
+// accounts of all proxies are exhausted.
 func (s *Search) explainShortage() *Refusal {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
-	now := s.m.o.Clock.Now()
-	if b := s.costBars(now); b.budget != nil {
-		return overBudget(b.budget, now)
+	c := s.chooser.at(s.m.o.Clock.Now())
+	if b := c.costBars(); b.budget != nil {
+		return overBudget(b.budget, c.now)
 	}
-	for k := range s.m.view.kinds(s.client) {
-		if !k.exhausted {
+	for k := range s.m.view.Kinds(c.client) {
+		if !k.Exhausted {
 			return because(NothingFree)
 		}
 	}
-	for p := range s.m.view.classOf(s.client).exhausted {
-		if s.client.wants(p) {
-			return &Refusal{Reason: AccountExhausted, Detail: p.spec.Name + ": " + p.spec.Exhausted}
+	for p := range s.m.view.ClassOf(c.client).Exhausted() {
+		if c.client.Wants(p) {
+			return &Refusal{Reason: AccountExhausted, Detail: p.Spec.Name + ": " + p.Spec.Exhausted}
 		}
 	}
 	return because(NothingFree)

@@ -1,12 +1,9 @@
 package exits
 
 import (
-	"cmp"
-	"maps"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
 // ReportKind says what a report contains.
@@ -43,11 +40,11 @@ func (m *Manager) Report(r *gatewayapi.Report, kind ReportKind) bool {
 func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.view.epoch == "" {
+	if m.view.Epoch() == "" {
 		return nil, false
 	}
-	now := m.o.Clock.Now()
-	r.Epoch = m.view.epoch
+	now, leases := m.o.Clock.Now(), m.inventory.Leases
+	r.Epoch = m.view.Epoch()
 	r.Version = m.acks.version
 	if len(m.acks.unsettled) > 0 {
 		r.Version = m.acks.unsettled[0]
@@ -58,31 +55,22 @@ func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok b
 	case Regular:
 		m.tries.closeQuiet(m.view, now)
 	case Last:
-		for _, l := range m.leases.byID {
-			m.leases.disown(l)
-		}
+		leases.DisownAll()
 	}
 	if !r.Uncounted {
 		m.acks.countDue = false
 		open = m.tries.snapshot()
-		r.Findings = append(r.Findings, m.breadth.Findings(now)...)
-		m.evidence.known.Report(r, m.Shared(), now)
-		r.Findings = r.Findings[:min(len(r.Findings), gatewayapi.MaxFindings)]
-		r.ProxyFindings = m.noticed.report(now)
+		m.evidence.Report(r, m.Shared(), now)
 		r.Waiting = m.waiting.report(m.Shared(), now)
 		r.MovedUp = m.demand.report(m.view, m.o.Budgets, now)
 	}
 	if kind != Prompt {
-		r.Extend = m.leases.due(now)
-		m.health.fill(r)
+		r.Extend = leases.Due(now)
+		m.evidence.Health.Report(r)
 	}
-	r.Bans = m.evidence.pendingBans(now)
-	r.Lifted = m.evidence.lifted
-	m.evidence.lifted = nil
-	r.Spent = m.vendor.givenUp
-	m.vendor.givenUp = nil
-	r.Release = m.leases.released
-	m.leases.released = nil
+	m.evidence.Bans.Report(r, now)
+	r.Spent = m.inventory.Vendor.TakeGivenUp()
+	r.Release = leases.TakeReleased()
 	return open, true
 }
 
@@ -91,30 +79,26 @@ func (m *Manager) Delivered(r *gatewayapi.Report, resp *gatewayapi.ReportRespons
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.o.Clock.Now()
-	m.evidence.confirmBans(len(r.Bans), now)
-	m.evidence.share(resp.Pauses, now)
-	m.leases.extend(r.Extend, resp.Extended, sent, now)
+	if m.evidence.Bans.Delivered(r, resp.Pauses, now).Wake {
+		m.waiting.wake()
+	}
+	m.inventory.Leases.Extend(r.Extend, resp.Extended, sent, now)
 }
 
 // Undelivered keeps what r has failed to deliver for the next report.
 func (m *Manager) Undelivered(r *gatewayapi.Report) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.leases.released) < maxReleased {
-		m.leases.released = append(m.leases.released, r.Release...)
-	}
-	m.evidence.lifted = append(m.evidence.lifted, r.Lifted...)
-	m.vendor.givenUp = append(m.vendor.givenUp, r.Spent...) // a session gets no further exit while the operator is away
+	m.inventory.Leases.KeepReleased(r.Release)
+	m.inventory.Vendor.KeepGivenUp(r.Spent)
+	m.evidence.Bans.Undelivered(r)
 }
 
-// Sweep drops old knowledge about sites and exits. It takes time in proportion to all of it.
+// Sweep drops old knowledge about sites and exits. It takes time in proportion to all of that knowledge.
 func (m *Manager) Sweep() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.o.Clock.Now()
-	m.evidence.known.Sweep(now, func(e blocks.Exit) bool { return m.view.picker.instance(e.Name, cmp.Or(e.Vendor, e.ID)) == nil })
-	m.vendor.sweep(now)
-	m.quality.Sweep(now)
-	m.breadth.Sweep(now)
-	maps.DeleteFunc(m.crawls, func(_ string, c crawl) bool { return now.Sub(c.last) > broadCrawlTime })
+	m.evidence.Sweep(now)
+	m.inventory.Vendor.Sweep(now)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
@@ -22,21 +23,21 @@ const (
 
 // survey sums up the exits that an inspected request could have in some tiers.
 type survey struct {
-	// open says that the operator may have an exit for the request. avoid names those that it must not choose.
+	// open says that the operator may have an exit for the request. avoid names the proxies that the operator must not choose.
 	open  bool
 	avoid []string
-	// suspected and cooling say that some exit is, and groupLeft that some is not in a blocked group.
+	// suspected says that some exit is being checked, cooling that some exit is in cooldown, and groupLeft that some exit is not in a blocked group.
 	suspected, cooling, groupLeft bool
-	// pause is the one that ends first, and trial the first trial of a blocked group. Each is zero if there is none.
+	// pause is the pause that ends first, and trial is the first trial of a blocked group. Each is zero if there is none.
 	pause pause
 	trial time.Time
-	// replacing says that a member of a pool is in cooldown, so that a new one may be on its way.
+	// replacing says that a member of a pool is in cooldown, so that a new member may be on its way.
 	replacing bool
 	// unpaid is a Budget that keeps the request from some exit, or nil. Such exits count for nothing else.
 	unpaid *accounting.BudgetAccount
 }
 
-// surveyCache has the recent surveys without an open exit. They are from since or later, and valid while changed is that of the view.
+// surveyCache has the recent surveys without an open exit. They are from since or later, and are valid until changed is closed.
 type surveyCache struct {
 	byKey   map[surveyKey]*survey
 	since   time.Time
@@ -51,77 +52,95 @@ type surveyKey struct {
 	class               sections.Class
 }
 
-// surveyKey returns false if the survey of r is its own.
-func (r *request) surveyKey(tiers policy.Tiers) (surveyKey, bool) {
-	common := len(r.failed.proxies) == 0 && len(r.passed.proxies) == 0 && len(r.query.Barred) == 0 && !r.lastResort && !r.strict() && r.query.Peer != nobody && len(r.beside) == 0
+// surveyKey reports false if no other request would get the same survey.
+func (c *candidates) surveyKey(tiers policy.Tiers) (_ surveyKey, isCommon bool) {
+	r, excluded := c.request, &c.need.Exclusions
+	excludesProxies := len(excluded.Failed)+len(excluded.Passed)+len(r.Barred) > 0
+	hasOwnStanding := c.need.LastResort || c.inStrictSession() || r.isControl() || len(c.beside) > 0
 	return surveyKey{
-		login: r.client.Password, selector: r.client.Selector, host: r.query.Host, session: r.client.Session != "", bestEffort: r.query.Page.BestEffort, tiers: tiers,
-		class: r.surveyClass(),
-	}, common
+		login: c.client.Password, selector: c.client.Selector, host: r.Host, session: c.inSession(), bestEffort: r.Page.BestEffort, tiers: tiers,
+		class: c.surveyClass(),
+	}, !excludesProxies && !hasOwnStanding
 }
 
-// find returns the survey that a request like r has just had, if it had no open exit, and otherwise nil.
-func (all *surveyCache) find(r *request, tiers policy.Tiers, now time.Time) *survey {
-	if all.changed != r.m.view.changed || now.Sub(all.since) > surveyLifetime {
-		*all = surveyCache{}
+// surveyClass returns the class of the request if any of its sites keeps a record of that class. All other requests for the host can share
+// one survey.
+func (c *candidates) surveyClass() sections.Class {
+	for k := range c.m.view.Kinds(c.client) {
+		if c.m.evidence.Sites.Sections(c.siteKey(k.Namespace)).Knows(c.request.class) {
+			return c.request.class
+		}
+	}
+	return sections.Class{}
+}
+
+// recentSurvey returns the survey that a similar request has just taken, if that has found no open exit, and otherwise nil.
+func (c *candidates) recentSurvey(tiers policy.Tiers) *survey {
+	recent := &c.m.surveys
+	if recent.changed != c.m.waiting.changed || c.now.Sub(recent.since) > surveyLifetime {
+		*recent = surveyCache{}
 		return nil
 	}
-	if key, common := r.surveyKey(tiers); common {
-		return all.byKey[key]
+	if key, isCommon := c.surveyKey(tiers); isCommon {
+		return recent.byKey[key]
 	}
 	return nil
 }
 
-// survey is takeSurvey, unless a request like r has just had one.
-func (r *request) survey(tiers policy.Tiers, now time.Time) *survey {
-	recent := &r.m.surveys
-	if s := recent.find(r, tiers, now); s != nil {
+// survey is takeSurvey, unless there is a recentSurvey.
+func (c *candidates) survey(tiers policy.Tiers) *survey {
+	if s := c.recentSurvey(tiers); s != nil {
 		return s
 	}
-	s := r.takeSurvey(tiers, now)
-	if key, common := r.surveyKey(tiers); common && !s.open && len(s.avoid) > 0 {
+	s, recent := c.takeSurvey(tiers), &c.m.surveys
+	if key, isCommon := c.surveyKey(tiers); isCommon && !s.open && len(s.avoid) > 0 {
 		if recent.byKey == nil {
-			*recent = surveyCache{byKey: map[surveyKey]*survey{}, since: now, changed: r.m.view.changed}
+			*recent = surveyCache{byKey: map[surveyKey]*survey{}, since: c.now, changed: c.m.waiting.changed}
 		}
 		recent.byKey[key] = s
 	}
 	return s
 }
 
-// takeSurvey sums up the exits of r in those tiers. It takes time in proportion to their number.
-func (r *request) takeSurvey(tiers policy.Tiers, now time.Time) *survey {
-	s, v, host := &survey{}, r.m.view, r.query.Host
-	for p := range v.classOf(r.client).members(tiers) {
-		if !r.client.wants(p) || !r.siteAllows(p.spec.Namespace, p.tier) {
-			continue
-		}
-		if closed := p.closedBudget(r.client.Principal, now); closed != nil {
-			s.unpaid = cmp.Or(s.unpaid, closed)
-			continue
-		}
-		known := r.known(p.spec.Namespace)
-		s.groupLeft = s.groupLeft || !known.Group(p.spec.Group).Blocked
-		standing := r.standing(exit{proxy: p}, now)
-		if standing.Access == blocks.GroupBlocked {
-			s.trial = timing.Earliest(s.trial, standing.Until)
-		}
-		switch {
-		case r.hasTried(p):
-		case v.cooldowns.of(p, host, now).Active():
-			s.cooling = true
-			s.replacing = s.replacing || p.spec.inPool()
-		case standing.Access == blocks.Open, r.client.Session != "" && !refused(standing): // a session waits for its exit rather than move
-			s.open = true
+// takeSurvey sums up the exits of the request in those tiers, even if the request has left such a tier. It takes time in proportion to
+// the number of those exits.
+func (c *candidates) takeSurvey(tiers policy.Tiers) *survey {
+	s, inAnyTier := &survey{}, *c
+	inAnyTier.need.Tiers = Tiers{}
+	for p := range c.m.view.ClassOf(c.client).Members(tiers) {
+		switch found := inAnyTier.eligible(anyExitOf(p), forMember); found {
+		case unwanted, wrongTier:
+		case unpaid:
+			s.unpaid = cmp.Or(s.unpaid, p.ClosedBudget(c.client.Principal, c.now))
 		default:
-			s.suspected = s.suspected || standing.Access == blocks.AwaitsControl
-			worthWaiting := standing.Access == blocks.AwaitsTest && (!standing.Unusable || len(r.passed.proxies) == 0)
-			if worthWaiting && (s.pause.until.IsZero() || standing.Until.Before(s.pause.until)) {
-				s.pause = r.pauseOf(p, standing)
-			}
-			if len(s.avoid) < maxAvoided {
-				s.avoid = append(s.avoid, p.spec.Name)
-			}
+			c.addToSurvey(s, p, found)
 		}
 	}
 	return s
+}
+
+// addToSurvey counts a proxy that the request could afford. found is its first obstacle, apart from its standing.
+func (c *candidates) addToSurvey(s *survey, p *inventory.Proxy, found obstacle) {
+	s.groupLeft = s.groupLeft || !c.known(p.Spec.Namespace).Group(p.Spec.Group).Blocked
+	standing := c.standing(anyExitOf(p))
+	if standing.Access == blocks.GroupBlocked {
+		s.trial = timing.Earliest(s.trial, standing.Until)
+	}
+	switch {
+	case found == inCooldown:
+		s.cooling = true
+		s.replacing = s.replacing || p.Spec.InPool()
+	case found != noObstacle:
+	case standing.Access == blocks.Open, c.inSession() && !isRefused(standing): // a session waits for its exit rather than move
+		s.open = true
+	default:
+		s.suspected = s.suspected || standing.Access == blocks.AwaitsControl
+		worthWaiting := standing.Access == blocks.AwaitsTest && (!standing.Unusable || len(c.need.Exclusions.Passed) == 0)
+		if worthWaiting && (s.pause.until.IsZero() || standing.Until.Before(s.pause.until)) {
+			s.pause = c.pauseOf(p, standing)
+		}
+		if len(s.avoid) < maxAvoided {
+			s.avoid = append(s.avoid, p.Spec.Name)
+		}
+	}
 }

@@ -4,71 +4,73 @@ import (
 	"cmp"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
-// lowestTier goes up the tiers of matching until one has a proxy for which suits is true, or is worth waiting for. A proxy that keeps
-// failing is the last choice of all tiers. If the choice is to ask, the operator may have a capped proxy, or else there is none.
-func (c *chooser) lowestTier(matching *class, suits func(*proxy) bool) choice {
-	r := c.r
-	var avoided *proxy
-	for tier, proxies := range matching.byTier(r.tiers()) {
-		var p *proxy
+// lowestTier goes up the tiers of matching until a tier has a proxy for which suits is true, or is worth waiting for. A proxy that keeps
+// failing is the last choice of all tiers. If the choice is to ask, the operator may have a capped proxy, or else there is no proxy.
+func (c *chooser) lowestTier(matching *inventory.Class, suits proxyTest) choice {
+	var failing *inventory.Proxy
+	for tier, proxies := range matching.ByTier(c.need.Tiers.Allowed()) {
+		var p *inventory.Proxy
 		if !c.knownHeldBack(tier) {
-			if p = c.otherFamily(matching, tier, suits); p == nil {
+			if p = c.otherFamily(matching, tier, proxies, suits); p == nil {
 				p = c.pickIn(proxies, suits)
 			}
 		}
-		if p != nil && !p.reputation.keepsFailing(r.query.Host, c.now) {
-			return useTry(r.begin(p, nil, c.now))
+		if p != nil && !p.Record.Reputation.KeepsFailing(c.request.Host, c.now) {
+			return useTry(c.begin(p, nil))
 		}
-		avoided = cmp.Or(avoided, p)
-		if matching.isTop(tier) {
+		failing = cmp.Or(failing, p)
+		if matching.IsTop(tier) {
 			break
 		}
 		if stay, worthIt := c.stay(tier, proxies); worthIt {
 			return stay
 		}
 	}
-	if avoided != nil {
-		return useTry(r.begin(avoided, nil, c.now))
+	if failing != nil {
+		return useTry(c.begin(failing, nil))
 	}
 	return choice{action: ask}
 }
 
 // otherFamily returns a proxy of that tier in the other address family, if the family may be why a try has failed. Otherwise it returns nil.
-func (c *chooser) otherFamily(matching *class, tier policy.Tier, suits func(*proxy) bool) *proxy {
-	failed, host := c.r.misrouted, c.r.query.Host
-	if failed == nil || matching.countIf(func(k kind) bool { return k.tier == tier && k.ipv6 != failed.ipv6 }) == 0 {
+func (c *chooser) otherFamily(matching *inventory.Class, tier policy.Tier, proxies *inventory.TierList, suits proxyTest) *inventory.Proxy {
+	misrouted := c.need.Misrouted
+	if misrouted == nil || matching.CountIf(func(k inventory.Kind) bool { return k.Tier == tier && k.IPv6 != misrouted.UsesIPv6() }) == 0 {
 		return nil
 	}
-	return c.pickIn(&matching.lists[tier], func(p *proxy) bool {
-		return p.spec.ipv6 != failed.ipv6 && suits(p) && !p.reputation.avoided(host, c.now)
+	return c.pickIn(proxies, func(p *inventory.Proxy) bool {
+		return p.Spec.IPv6 != misrouted.UsesIPv6() && suits(p) && !c.isAvoided(p)
 	})
 }
 
 // knownHeldBack reports whether a request like this one has just found every exit of that tier held back, which saves a search.
 func (c *chooser) knownHeldBack(tier policy.Tier) bool {
-	r, recent := c.r, &c.r.m.surveys
-	if !r.inspected() || recent.find(r, r.tiers(), c.now) == nil && recent.find(r, policy.Only(tier), c.now) == nil {
+	if !c.inspected() {
 		return false
 	}
-	r.hindered = true
+	if c.recentSurvey(c.need.Tiers.Allowed()) == nil && c.recentSurvey(policy.Only(tier)) == nil {
+		return false
+	}
+	c.hindered = true
 	return true
 }
 
-// stay decides whether the request does better to wait for a tier in which the gateway has no proxy for it, or to ask for one, than to
-// pay more.
-func (c *chooser) stay(tier policy.Tier, proxies *tierList) (_ choice, worthIt bool) {
-	if c.r.inspected() && c.r.hindered {
-		switch s := c.r.survey(policy.Only(tier), c.now); {
+// stay is for a tier in which the gateway has no proxy for the request. It decides whether the request does better to wait for that tier,
+// or to ask the operator, than to pay more.
+func (c *chooser) stay(tier policy.Tier, proxies *inventory.TierList) (_ choice, worthIt bool) {
+	if c.inspected() && c.hindered {
+		switch s := c.survey(policy.Only(tier)); {
 		case s.open:
 		case s.suspected:
 			return c.awaitCheck(), true
-		case !s.pause.until.IsZero() && (s.pause.until.Sub(c.now) < c.forPause(s.pause) || c.r.query.Page.staysInTier()):
+		case !s.pause.until.IsZero() && (s.pause.until.Sub(c.now) < c.forPause(s.pause) || c.request.Page.staysInTier()):
 			return c.awaitPause(s.pause), true
 		default:
 			return choice{}, false
 		}
 	}
-	return choice{action: ask}, proxies.hasCapped() && c.v.connected
+	return choice{action: ask}, proxies.HasCapped() && c.m.view.IsConnected()
 }

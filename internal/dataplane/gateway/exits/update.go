@@ -1,119 +1,60 @@
 package exits
 
 import (
-	"reflect"
 	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
 )
 
-// Apply takes in one update. A snapshot replaces everything that was known.
+// Apply takes in one update. A snapshot replaces everything that the operator has said before.
 func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 	if u.Budgets != nil {
-		m.Meter() // what has flowed so far counts for the old ones
+		m.Meter() // what has flowed so far counts for the old Budgets
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	v, now := m.view, m.o.Clock.Now()
-	if snapshot {
-		m.restart(u)
-	}
-	v.connected = true
-	v.heard = now
-	v.epoch = u.Epoch
+	now := m.o.Clock.Now()
+	changes := m.inventory.Apply(u, snapshot, now)
 	if u.Settings != nil {
-		v.setSettings(u.Settings)
+		m.evidence.Bans.Cooldown = u.Settings.Cooldown.Duration()
 		m.tries.cut((*Try).breaksHostList)
 		m.o.Transport.AllowExternal(u.Settings.ExternalAllow)
 	}
-	if u.Budgets != nil {
-		m.setBudgets(u.Budgets, now)
-	}
-	changes := m.applyProxies(u, now)
-	for _, c := range u.Cooldowns {
-		v.cooldowns.set(c, now)
-	}
-	for _, r := range u.Retired {
-		m.leases.retire(r, now)
-	}
-	for _, e := range u.Spent {
-		m.vendor.apply(e)
-	}
-	m.evidence.unban(u.Unbans, now)
+	m.unbanLocked(u.Unbans, now)
 	cooling := slices.ContainsFunc(u.Cooldowns, func(c gatewayapi.Cooldown) bool { return c.Left > 0 })
-	if changes.inUse || cooling || u.Settings != nil || len(u.Spent) > 0 {
-		if unsettled := m.tries.review(v, now); unsettled && limitsRate(u) {
+	if changes.InUse || cooling || u.Settings != nil || len(u.Spent) > 0 {
+		if unsettled := m.tries.review(m.view, now); unsettled && limitsRate(u) {
 			m.delayAcknowledgement()
 		}
 	}
 	m.acks.version = u.Version
-	m.acks.countDue = m.acks.countDue || changes.withdrawn
+	m.acks.countDue = m.acks.countDue || changes.Withdrawn
 	urgent := len(u.Cooldowns)+len(u.Retired)+len(u.Unbans)+len(u.Spent) > 0
-	if changes.withdrawn || urgent {
+	if changes.Withdrawn || urgent {
 		m.o.ReportDue.Send() // a drain, or the client that caused the change, waits for the acknowledgement
 	}
 	if snapshot || u.Settings != nil || u.Sites != nil || u.Budgets != nil || len(u.Proxies) > 0 || urgent {
-		v.announce()
+		m.waiting.wake()
 	}
+}
+
+func (m *Manager) unbanLocked(orders []gatewayapi.Unban, now time.Time) {
+	var unbans []evidence.Unban
+	for _, order := range orders {
+		if p := m.view.Proxy(order.Name); p != nil {
+			unbans = append(unbans, evidence.Unban{Proxy: &p.Spec.Proxy, Target: order.Target, Site: m.view.SiteOf(p.Spec.Namespace, order.Target).Key})
+		}
+	}
+	m.evidence.Bans.Unban(unbans, now)
 }
 
 // Disconnected says that the operator is not delivering updates.
 func (m *Manager) Disconnected() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.view.connected = false
-}
-
-// restart prepares for a snapshot. Proxies that remain keep their load.
-func (m *Manager) restart(u *gatewayapi.Update) {
-	remains := make(map[string]bool, len(u.Proxies))
-	for i := range u.Proxies {
-		remains[u.Proxies[i].Name] = true
-	}
-	for name := range m.view.picker.proxies {
-		if !remains[name] {
-			m.remove(name)
-		}
-	}
-	m.view.cooldowns = cooldowns{}
-	m.leases.doubt(u.Epoch != m.view.epoch)
-}
-
-func (m *Manager) remove(name string) {
-	m.view.picker.proxies[name].closeStock(m.o.Transport)
-	m.view.picker.remove(name)
-}
-
-// proxyChanges says whether an update has withdrawn a proxy, and whether it has changed one that is in use.
-type proxyChanges struct{ withdrawn, inUse bool }
-
-func (m *Manager) applyProxies(u *gatewayapi.Update, now time.Time) proxyChanges {
-	changes, fleet := proxyChanges{withdrawn: len(u.Removed) > 0}, &m.view.picker
-	leaving := map[string]bool{}
-	for _, name := range u.Removed {
-		if old := fleet.proxies[name]; old != nil {
-			leaving[old.spec.ID] = true
-		}
-		m.remove(name)
-	}
-	for _, state := range u.Proxies {
-		p := fleet.proxies[state.Name]
-		if p != nil && p.spec.Serving && (!state.Serving || state.ID != p.spec.ID) {
-			leaving[p.spec.ID] = true
-		}
-		if p == nil || !reflect.DeepEqual(p.spec.Proxy, state) {
-			changes.withdrawn = changes.withdrawn || !state.Serving
-			changes.inUse = changes.inUse || p != nil && p.load > 0
-			p.closeStock(m.o.Transport)
-			p = fleet.put(newSpec(state), m.o.Budgets.Covering(state.Namespace, state.Attributes))
-		}
-		if state.Available && p.joined.IsZero() {
-			p.joined = now
-		}
-	}
-	m.o.Transport.DropProxies(leaving) // they would otherwise wait for their idle connections when they stop
-	return changes
+	m.view.Disconnect()
 }
 
 // limitsRate reports whether u has a rate limit, after which tunnels are closed only between two requests.

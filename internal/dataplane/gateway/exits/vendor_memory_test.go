@@ -42,19 +42,20 @@ func TestVendor_MemoryIsFlatOverAMillionBannedIDs(t *testing.T) {
 		for n := range ids {
 			var search Search
 			search.Begin(m, Query{Client: client, Host: "shop.test", Page: Page{Address: "shop.test:443", Path: "/", Use: ownership.AsSent}})
-			try, refusal := search.Acquire(t.Context(), Need{})
+			try, refusal := search.Acquire(t.Context(), &Need{})
 			if refusal != nil || try.ExitName() == "" {
 				t.Fatalf("request %d got %+v and %+v, want an exit of the vendor", n, try, refusal)
 			}
 			if n%3 != 1 {
-				try.Normal(site.Summary{Grade: site.Served})
+				try.Report(&Outcome{Kind: Inspected, Earlier: &Need{}, Summary: &site.Summary{Grade: site.Served}})
 			}
+			var conclusion Conclusion
 			if n%3 == 2 {
 				m.Apply(&gatewayapi.Update{Epoch: "e", Spent: []gatewayapi.SpentExit{{Name: try.ExitName(), Banned: true}}}, false)
 			} else {
-				try.Suspect(&blocks.Rejection{Sign: challenge.Sign})
+				conclusion.Suspect = &blocks.Rejection{Sign: challenge.Sign}
 			}
-			for _, check := range try.End() {
+			for _, check := range try.End(conclusion) {
 				for check.Next(t.Context()) != nil {
 					check.Report(ControlResult{Summary: challenge, Conclusive: true})
 				}
@@ -68,7 +69,9 @@ func TestVendor_MemoryIsFlatOverAMillionBannedIDs(t *testing.T) {
 	before := use(1000)
 	grown := use(1_000_000) - before
 	t.Logf("the heap has grown by %d bytes", grown)
-	if grown > 1<<20 || m.vendor.notices != 333_666 || len(m.evidence.bans) > 0 {
-		t.Errorf("the heap has grown by %d bytes, with %d notices and %d pending bans", grown, m.vendor.notices, len(m.evidence.bans))
+	var report gatewayapi.Report
+	m.Report(&report, Regular)
+	if grown > 1<<20 || len(report.Bans) > 0 {
+		t.Errorf("the heap has grown by %d bytes, with %d pending bans", grown, len(report.Bans))
 	}
 }

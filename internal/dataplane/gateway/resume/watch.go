@@ -51,7 +51,7 @@ func (w *watcher) run(ctx context.Context) {
 	// A capped proxy may have no second lease.
 	mayDuplicate := d.req.Overlap().Allowed() && !try.Proxy().Capped
 	for ; ctx.Err() == nil && d.mayAsk(); timing.Wait(ctx, c, nil, c.Now().Add(timing.Recheck)) {
-		usual, body := try.Performance().Expectation(), d.joiner.transfer()
+		usual, body := try.SecondTries().Expectation(), d.joiner.transfer()
 		stalled := usual.IsStalled(body)
 		slow := d.slowSwitches < maxSlowSwitches && usual.IsSlow(body) && body.Left() > quality.LeastSilence
 		switch {
@@ -60,7 +60,7 @@ func (w *watcher) run(ctx context.Context) {
 			return
 		case !d.req.Overlap().AllowedAfter(c.Since(d.req.Record.Arrived)):
 			continue
-		case !stalled && !slow, !mayDuplicate, !try.Performance().AllowsSecondTry(c.Now().Add(-body.Elapsed)):
+		case !stalled && !slow, !mayDuplicate, !try.SecondTries().Allow(c.Now().Add(-body.Elapsed)):
 			continue
 		case !stalled:
 			d.slowSwitches++

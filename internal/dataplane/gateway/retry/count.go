@@ -24,14 +24,15 @@ func (r *run) countResponse(t *tries.Try) gatewayapi.Ending {
 
 // countFailure adds a failure to the usage if the site may have caused it, and returns it.
 func (r *run) countFailure(e Event) Event {
-	if e.Sign != (site.Sign{}) && !e.Ordinary && r.state.Binding != Pinned {
+	if e.Sign != (site.Sign{}) && !e.Setback.Ordinary && r.state.Binding != Pinned {
 		r.o.Usage.AddTry(r.current.UsageKey(), site.Summary{Sign: e.Sign}, false)
 	}
 	return e
 }
 
 // countOthers adds the tries that have lost a race to the usage and the log. If none has succeeded, they count against the Site's maxTries.
-func (r *run) countOthers(result tries.Result) {
+func (r *run) countOthers(result *tries.Result) {
+	r.state.history.addLosses(result.Losses)
 	for _, t := range result.Others {
 		var end gatewayapi.Ending
 		if t.Status != 0 {

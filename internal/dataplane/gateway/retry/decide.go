@@ -30,22 +30,39 @@ const (
 	maxFree, quickFree, quickEnds = 32, 8, 4
 )
 
-// Decide says what follows e for a request in the state s. The rules for failures are in decide_failures.go and chance.go, and those for rejections
-// in decide_rejections.go. effort.go shortens or extends both, and stated_tries.go has the last word.
-// diagnose says what a failure means.
+// Decide says what follows e for a request in the state s. The rules for failures are in decide_failures.go and chance.go, and the rules for
+// rejections are in decide_rejections.go. effort.go shortens or extends both, and stated_tries.go has the last word. history.go then works
+// out which exits the next try may use.
 func Decide(s State, e Event) (State, Action) {
+	was := s.nextTry()
+	s.history.learn(&e, was)
 	var a Action
-	if e.Rank.Watched { // the tries from before the site had ever worked say nothing about the URL
+	if e.Advice != exits.NoAdvice {
+		a = s.afterAdvice(&e)
+	} else {
+		s.waitsAfterAll = false
+		a = s.applyRules(&e)
+	}
+	s.history.follow(&e, &a, was)
+	if was.tunnelTest && !s.testsTunnel() { // the test may have gone up the tiers, and its session has not
+		s.history.tiers.returnToLowest()
+	}
+	return s, a
+}
+
+func (s *State) applyRules(e *Event) Action {
+	if e.Watched { // the tries from before the site had ever worked say nothing about the URL
 		s.blocked.spent -= s.blocked.early
 		s.blocked.early = 0
 	}
 	spent := s.blocked.spent
-	s.stated.update(&e)
+	s.stated.update(e)
+	var a Action
 	switch e.Kind {
 	case NoExit:
-		a = s.afterRefusal(&e)
+		a = s.afterRefusal(e)
 	case Failed, BrokenOff:
-		a = s.afterFailure(&e)
+		a = s.afterFailure(e)
 	case Opened, Normal:
 		a.Step = Relay
 		if s.testsTunnel() { // the site is up, so the session moves
@@ -53,18 +70,35 @@ func Decide(s State, e Event) (State, Action) {
 			a.Step = Retry
 		}
 	case Rejected:
-		a = s.afterRejection(&e)
+		a = s.afterRejection(e)
 	case Judged:
-		a = s.afterVerdict(&e)
+		a = s.afterVerdict(e)
+	case HostServes, HostStillFails:
+		a.Step = Retry
 	}
-	if !e.Rank.Watched && e.Verdict != blocks.Forbidden && e.Verdict != blocks.Unknown {
+	if !e.Watched && e.Verdict != blocks.Forbidden && e.Verdict != blocks.Unknown {
 		s.blocked.early += s.blocked.spent - spent
 	}
-	a = s.withinStatedTries(&e, a)
-	return s, a
+	return s.withinStatedTries(e, a)
 }
 
-// giveUp ends the tries, with response unless the site has given a better one. A session that has moved up in vain returns first.
+// afterAdvice follows what has changed while the request has looked for an exit.
+func (s *State) afterAdvice(e *Event) Action {
+	a := Action{Step: ChooseAgain}
+	switch e.Advice {
+	case exits.LastResort:
+		s.phase = lastResort
+	case exits.HigherTier:
+		a.next = higherTier
+	case exits.WaitAfterAll:
+		s.waitsAfterAll = true
+		a.next = passedExits
+	case exits.NoAdvice:
+	}
+	return a
+}
+
+// giveUp ends the tries with response, unless the site has given a better response. A session that has moved up in vain returns first.
 func (s *State) giveUp(e *Event, response *message.Failure) Action {
 	response = cmp.Or(s.failures.tunnelTestFor, response)
 	s.failures.tunnelTestFor = nil
@@ -77,7 +111,7 @@ func (s *State) giveUp(e *Event, response *message.Failure) Action {
 		s.phase = lastResort
 		s.failures = failures{}
 		s.blocked.wait = exits.NoWait
-		return Action{Step: LastResort}
+		return Action{Step: LastResort, next: allExits}
 	case s.kept && e.Fault.Progress != transport.Answered:
 		return Action{Step: Replay}
 	}
@@ -93,11 +127,11 @@ func (s *State) afterRefusal(e *Event) Action {
 	if pause := s.failures.retry; pause > 0 && mayGoOn && e.Now.Add(pause).Before(s.Deadline) {
 		s.failures.retry = 0
 		s.failures.again = false
-		return Action{Step: Retry, SameExits: true, NotBefore: e.Now.Add(pause)}
+		return Action{Step: Retry, next: sameExits, NotBefore: e.Now.Add(pause)}
 	}
 	if s.failures.again && mayGoOn {
 		s.failures.again = false
-		return Action{Step: Retry, SameExits: true}
+		return Action{Step: Retry, next: sameExits}
 	}
 	return s.giveUp(e, cmp.Or(s.failures.last, e.Refusal))
 }

@@ -38,7 +38,7 @@ type failedTry struct {
 }
 
 // mayBeForged reports whether the try has met a bad certificate at a site that has worked.
-func (t *failedTry) mayBeForged() bool { return t.blame == exits.BlameCertificate && t.Rank.Watched }
+func (t *failedTry) mayBeForged() bool { return t.blame == exits.BlameCertificate && t.Watched }
 
 func (s *State) afterFailure(e *Event) Action {
 	if s.isBrief(e) {
@@ -48,10 +48,10 @@ func (s *State) afterFailure(e *Event) Action {
 		s.blocked.responses++
 		s.phase = owingResponse
 	}
-	if e.Ordinary {
+	if e.Setback.Ordinary {
 		return s.afterOrdinary(e)
 	}
-	if e.Kind == Failed && e.Sign.Outcome == site.Unreachable && e.Rank.Watched && s.phase != lastResort && !s.BestEffort {
+	if e.Kind == Failed && e.Sign.Outcome == site.Unreachable && e.Watched && !s.phase.isLast() && !s.BestEffort {
 		return s.afterUnreachable(e)
 	}
 	if t := s.assess(e); s.exploresAfter(&t) {
@@ -71,13 +71,15 @@ func (s *State) afterFailure(e *Event) Action {
 	case noRemedy:
 		a = s.giveUp(e, t.cause)
 	case sameExit:
-		if t.cause == failure.SiteReset && s.blocked.spent > 1 && !e.Rank.Watched {
+		if t.cause == failure.SiteReset && s.blocked.spent > 1 && !e.Watched {
 			a.NotBefore = s.resumeAfter(forLimit.after(s.blocked.spent-1), e.Now) // the site may limit by closing connections
 		}
 	case otherExit:
-		a.MoveUp = s.failures.exits >= triesPerTier && e.Rank.HasDearer && t.blame != exits.BlameCertificate
+		if s.failures.exits >= triesPerTier && e.HasDearer && t.blame != exits.BlameCertificate {
+			a.next = higherTier
+		}
 		pause := forRecovery.after(s.blocked.spent - 1)
-		if t.unreachable && !a.MoveUp && s.blocked.spent > 1 && e.Now.Add(pause).Before(s.Deadline) {
+		if t.unreachable && a.next != higherTier && s.blocked.spent > 1 && e.Now.Add(pause).Before(s.Deadline) {
 			a.NotBefore = e.Now.Add(pause)
 		}
 		if t.brokenEntry && s.failures.exits >= maxFailedExits {

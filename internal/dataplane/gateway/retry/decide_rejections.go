@@ -29,7 +29,7 @@ func (s *State) afterRejection(e *Event) Action {
 	}
 	// The resource of another site's page bans nothing, but still heeds a limit.
 	isEvidence := !s.BestEffort || saysLimit
-	if s.phase != lastResort && isEvidence {
+	if !s.phase.isLast() && isEvidence {
 		a.Suspect = s.suspicion(e, a.Step == AwaitVerdict)
 	}
 	return a
@@ -116,11 +116,14 @@ func (s *State) afterChance(e *Event) Action {
 		return s.abandon(e)
 	}
 	mayBeNetwork := b.sign.Outcome == site.Refused && !b.sign.NamesEnd && e.Excused == 0
-	movesUp := mayBeNetwork && e.Rank.HasDearer && left == 1
-	if movesUp && !e.Unproven { // the exit was not the cause, so this is the one paid try of a forbidden URL
+	movesUp := mayBeNetwork && e.HasDearer && left == 1
+	if !movesUp {
+		return Action{Step: Retry, NotBefore: resume}
+	}
+	if !e.Unproven { // the exit was not the cause, so this is the one paid try of a forbidden URL
 		b.extra |= policy.Above(e.Tier)
 	}
-	return Action{Step: Retry, NotBefore: resume, MoveUp: movesUp}
+	return Action{Step: Retry, NotBefore: resume, next: higherTier}
 }
 
 // afterForbidden follows a refusal for which the URL may be to blame.
@@ -131,28 +134,28 @@ func (s *State) afterForbidden(e *Event) Action {
 		b.extra |= policy.Above(e.Tier)
 		b.forbidden++
 	}
-	rejectsMany := e.Excused > 0 && e.Rank.Watched && !e.Rank.Unpromising && !s.HasBody
+	rejectsMany := e.Excused > 0 && e.Watched && !e.Unpromising && !s.HasBody
 	looksLikeLimit := b.sign.NamesEnd || rejectsMany
 	mayBeLimit := e.Verdict == blocks.Unknown && looksLikeLimit
 	excused := 0
 	// A stated end from a group that works is worth more patience than a higher tier is worth its price.
 	statesLimit := b.sign.NamesEnd && rejectsMany
-	worthPatience := !e.Rank.HasDearer || statesLimit
+	worthPatience := !e.HasDearer || statesLimit
 	if mayBeLimit && worthPatience {
 		excused = e.Excused
 	}
 	b.inTier++
 	b.wait = exits.NoWait
 	if !b.spend(e.MaxTries+excused) || extra {
-		groupMayBeBlocked := e.Verdict == blocks.Unknown && e.Rank.Unpromising
+		groupMayBeBlocked := e.Verdict == blocks.Unknown && e.Unpromising
 		if groupMayBeBlocked && s.sessionTier.mayMoveUp(e, b.sign, s.Path) {
 			return s.sessionTier.moveUp()
 		}
 		return s.abandon(e)
 	}
 	later := Action{Step: Retry, NotBefore: s.resumeAfter(forRecovery.after(b.spent-1), e.Now)}
-	tierHasFailed := e.Rank.Unpromising || b.inTier >= triesPerTier
-	staysInTier := !e.Rank.HasDearer || mayBeLimit
+	tierHasFailed := e.Unpromising || b.inTier >= triesPerTier
+	staysInTier := !e.HasDearer || mayBeLimit
 	switch {
 	case s.inSession() && (e.Verdict == blocks.Unknown || b.forbidden < maxForbidden):
 		// Another request may soon find a page that shows whether the exit is refused, and a control may just have got past a limit.
@@ -160,11 +163,11 @@ func (s *State) afterForbidden(e *Event) Action {
 		return later
 	case s.inSession(), s.Binding == Login && e.Verdict == blocks.Forbidden:
 	// A URL is no reason to move a session, and another exit could only get the login form.
-	case tierHasFailed && !staysInTier, e.Rank.HasDearer && b.spent+1 == e.MaxTries+excused:
+	case tierHasFailed && !staysInTier, e.HasDearer && b.spent+1 == e.MaxTries+excused:
 		// A site can forbid a URL to a whole network, so a higher tier gets at least the last try.
 		b.inTier = 0
-		b.leftWorkingGroup = e.Rank.Watched && !e.Rank.Unpromising
-		return Action{Step: Retry, MoveUp: true}
+		b.leftWorkingGroup = e.Watched && !e.Unpromising
+		return Action{Step: Retry, next: higherTier}
 	case e.Verdict == blocks.Unknown && b.forbidden < maxForbidden && staysInTier:
 		// It may be a limit that the controls have met too.
 		return later

@@ -22,7 +22,7 @@ var start = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
 const dialTimeout = 15 * time.Second
 
-// played is an played, with what the loop adds after it: whether a withheld response has fitted in memory.
+// played is an event, with what the loop adds after it: whether a withheld response has fitted in memory.
 type played struct {
 	Event
 	tooLarge bool
@@ -33,7 +33,7 @@ func (e played) with(change func(*played)) played {
 	return e
 }
 
-func (e played) dearer() played { return e.with(func(e *played) { e.Rank.HasDearer = true }) }
+func (e played) dearer() played { return e.with(func(e *played) { e.HasDearer = true }) }
 func (e played) left() played   { return e.with(func(e *played) { e.ClientLeft = true }) }
 func (e played) large() played  { return e.with(func(e *played) { e.tooLarge = true }) }
 func (e played) after(d time.Duration) played {
@@ -49,7 +49,7 @@ func vendor(m proxyspec.Meaning) played {
 }
 
 func judged(v blocks.Verdict) played {
-	return played{Event: Event{Kind: Judged, Judgement: blocks.Judgement{Verdict: v}}}
+	return played{Event: Event{Kind: Judged, Explanation: exits.Explanation{Judgement: blocks.Judgement{Verdict: v}}}}
 }
 
 func limited(end time.Duration) played {
@@ -81,6 +81,12 @@ func play(r Request, maxTries int, events []played) string {
 		if e.Kind == Rejected && a.Step != Relay {
 			s.withheld(!e.tooLarge)
 		}
+		if a.Step == AwaitFirstPage {
+			steps = append(steps, "first page")
+			cause, blame := a.Cause, a.Blame
+			s, a = Decide(s, Event{Kind: HostStillFails})
+			a.Cause, a.Blame = cause, blame
+		}
 		words := stepNames[a.Step]
 		add := func(applies bool, text ...any) {
 			if applies {
@@ -91,8 +97,8 @@ func play(r Request, maxTries int, events []played) string {
 			add(true, a.Response.Code)
 		}
 		add(a.NotBefore.After(e.Now), "in ", a.NotBefore.Sub(e.Now))
-		add(a.MoveUp, "higher")
-		add(a.MoveDown, "lower")
+		add(a.next == higherTier, "higher")
+		add(a.next == lowerTier, "lower")
 		add(a.Step == Retry && s.Need().TunnelTest, "testing")
 		add(a.Step == Retry && s.Need().Wait == exits.NoWait, "if free")
 		add(a.Cause != nil, "(", blameNames[a.Blame], ")")
@@ -124,18 +130,18 @@ func TestDecide(t *testing.T) {
 		held, chance            = judged(blocks.Paused), judged(blocks.Occasional)
 		crowded                 = chance.with(func(e *played) { e.Excused = 3 })
 		guessed                 = judged(blocks.Guessed)
-		untried                 = chance.with(func(e *played) { e.Rank.CanExplore = true })
-		brief                   = func(e played) played { return e.with(func(e *played) { e.Rank.Effort = breadth.Brief }) }
-		single                  = func(e played) played { return e.with(func(e *played) { e.Rank.Effort = breadth.Single }) }
-		reached                 = func(e played) played { return e.with(func(e *played) { e.Rank.Watched = true }) }
+		untried                 = chance.with(func(e *played) { e.CanExplore = true })
+		brief                   = func(e played) played { return e.with(func(e *played) { e.Effort = breadth.Brief }) }
+		single                  = func(e played) played { return e.with(func(e *played) { e.Effort = breadth.Single }) }
+		reached                 = func(e played) played { return e.with(func(e *played) { e.Watched = true }) }
 		newSession              = func(e played) played {
-			return e.with(func(e *played) { e.Rank = exits.Rank{SessionMayMoveUp: true, Unpromising: true} })
+			return e.with(func(e *played) { e.Assessment = exits.Assessment{SessionHasDearerExit: true, Unpromising: true} })
 		}
 		serverError    = blocked.with(func(e *played) { e.Sign.Outcome = site.Failed })
 		deadHost       = unreachable.with(func(e *played) { e.Sign = site.NoConnection })
-		downSite       = deadHost.with(func(e *played) { e.Rank.Watched = true })
+		downSite       = deadHost.with(func(e *played) { e.Watched = true })
 		untrusted      = fault(transport.Untrusted, transport.Connected)
-		ordinary       = downSite.with(func(e *played) { e.Ordinary = true })
+		ordinary       = downSite.with(func(e *played) { e.Setback.Ordinary = true })
 		unknown, short = judged(blocks.Unknown), limited(time.Second)
 	)
 	for name, c := range map[string]struct {
@@ -216,11 +222,11 @@ func TestDecide(t *testing.T) {
 		"a new session tries a higher tier once":    {bound(page, Session), 2, slices.Repeat([]played{blocked, newSession(unknown).with(func(e *played) { e.Tier = 1 })}, 4), "verdict, retry in 250ms, verdict, retry higher if free, verdict, retry lower if free, verdict, replay"},
 		"and returns after a failure there":         {bound(page, Session), 2, []played{blocked, newSession(unknown), blocked, newSession(unknown), deadHost.with(func(e *played) { e.Tier = 1 }), noExit}, "verdict, retry in 250ms, verdict, retry higher if free, retry testing if free (unclear), retry lower if free"},
 		"but not for a URL that is forbidden":       {bound(page, Session), 2, []played{blocked, newSession(unknown), blocked, newSession(forbidden)}, "verdict, retry in 250ms, verdict, replay"},
-		"a brief effort relays the last refusal":    {page, 4, slices.Repeat([]played{brief(blocked)}, 4), "retry if free, retry if free, retry if free, relay"},
-		"sooner if other URLs have failed too":      {page, 4, slices.Repeat([]played{brief(blocked).with(func(e *played) { e.Rank.HostRejections = 3 })}, 2), "retry if free, relay"},
-		"or takes it to a higher tier":              {page, 4, slices.Repeat([]played{brief(blocked).dearer()}, 4), "retry if free, retry if free, retry if free, retry higher if free"},
-		"it does not pay for a server error":        {page, 4, slices.Repeat([]played{brief(serverError).dearer()}, 2), "retry if free, relay"},
-		"nor pause for a dead host":                 {page, 4, slices.Repeat([]played{brief(deadHost)}, 3), "retry if free (unclear), retry if free (unclear), fail destination_unavailable (unclear)"},
+		"a brief effort relays the last refusal":    {page, 4, slices.Repeat([]played{brief(blocked)}, 4), "first page, retry if free, retry if free, retry if free, relay"},
+		"sooner if other URLs have failed too":      {page, 4, slices.Repeat([]played{brief(blocked).with(func(e *played) { e.HostRejections = 3 })}, 2), "first page, retry if free, relay"},
+		"or takes it to a higher tier":              {page, 4, slices.Repeat([]played{brief(blocked).dearer()}, 4), "first page, retry if free, retry if free, retry if free, retry higher if free"},
+		"it does not pay for a server error":        {page, 4, slices.Repeat([]played{brief(serverError).dearer()}, 2), "first page, retry if free, relay"},
+		"nor pause for a dead host":                 {page, 4, slices.Repeat([]played{brief(deadHost)}, 3), "first page, retry if free (unclear), retry if free (unclear), fail destination_unavailable (unclear)"},
 		"nor wait twice for a silent one":           {page, 4, []played{brief(silence)}, "fail http_response_timeout (unclear)"},
 		"nor repeat a POST":                         {order, 4, []played{brief(reset)}, "fail connection_terminated (unclear)"},
 		"a host that was given up gets one try":     {page, 4, []played{single(dead), single(blocked).dearer()}, "retry (proxy), relay"},

@@ -50,10 +50,10 @@ func (r *run) replay() *message.Response {
 }
 
 // relay gives the client the response of the current try, which ends when its body is closed.
-func (r *run) relay() *message.Response {
+func (r *run) relay(c exits.Conclusion) *message.Response {
 	resp, t := r.last.Response, r.current
+	r.conclusion = c
 	if r.req.IsTunnel() {
-		t.Opened()
 		r.record(r.last, gatewayapi.Ending{Result: gatewayapi.Relayed})
 	}
 	if resp.Tunnel != nil {
@@ -78,7 +78,7 @@ func (r *run) Close() {
 		r.last = nil
 	}
 	r.releaseBody()
-	r.o.Controls.Start(r.current.End(), r.req.Request)
+	r.o.Controls.Start(r.current.End(r.conclusion), r.req.Request)
 }
 
 func (r *run) describe(resp *message.Response, t *exits.Try) {

@@ -20,16 +20,18 @@ const (
 
 // briefEffort is about the tries of a request that a broad crawl has no time for.
 type briefEffort struct {
-	// tries counts those in tier, and is 0 unless the effort has been brief.
+	// tries counts the tries in tier, and is 0 unless the effort has been brief.
 	tries int
 	tier  policy.Tier
 	// waitedForRoom says that the request has had its extra try for a proxy that may have been full.
 	waitedForRoom bool
+	// awaitedFirstPage says that the request has waited for the other tries at its host, which it does only once.
+	awaitedFirstPage bool
 }
 
 // isBrief reports whether e is a failure or a rejection for which the host is not worth a pause or a control request.
 func (s *State) isBrief(e *Event) bool {
-	if e.Rank.Effort == breadth.Full || !s.inspected() {
+	if e.Effort == breadth.Full || !s.inspected() {
 		return false
 	}
 	// A session that moves up pays for all of its pages, so the cause of its refusal is worth a verdict.
@@ -46,14 +48,14 @@ func (s *State) isBrief(e *Event) bool {
 // briefLimit returns how many tries a brief effort gets in the tier of e.
 func briefLimit(e *Event) int {
 	switch {
-	case e.Rank.Effort == breadth.Single:
+	case e.Effort == breadth.Single:
 		return 1
 	case e.Sign == site.Timeout, e.Fault.Cause == transport.TimedOut, e.Fault.Cause == transport.HandshakeTimedOut:
 		// Second tries have had their chance, and the client has waited long enough.
 		return 1
 	case e.Kind == Failed && e.Fault.Cause != transport.Untrusted:
 		return briefConnections
-	case e.Tier == 0 && e.Rank.HostRejections+1 >= briefTries:
+	case e.Tier == 0 && e.HostRejections+1 >= briefTries:
 		// The other URLs of the host have tried enough exits.
 		return briefRetries
 	case blocks.MayBeBan(e.Sign):
@@ -65,29 +67,33 @@ func briefLimit(e *Event) int {
 // tryBriefly counts e, and says whether another exit follows at once.
 func (s *State) tryBriefly(e *Event) (_ Action, goesOn bool) {
 	if s.brief.tier != e.Tier {
-		s.brief = briefEffort{tier: e.Tier}
+		s.brief = briefEffort{tier: e.Tier, awaitedFirstPage: s.brief.awaitedFirstPage}
 	}
 	s.blocked.wait = exits.NoWait
-	if e.MadeRoom && e.Rank.Effort == breadth.Brief && !s.brief.waitedForRoom { // the refusal may have been the proxy's
+	if e.MadeRoom && e.Effort == breadth.Brief && !s.brief.waitedForRoom { // the refusal may have been the proxy's
 		s.brief.waitedForRoom = true
-		return Action{Step: Retry, SameExits: true, NotBefore: e.Now.Add(forLuck.first)}, true
+		return Action{Step: Retry, next: sameExits, NotBefore: e.Now.Add(forLuck.first)}, true
 	}
 	s.brief.tries++
 	if blocks.IsRobots(s.Path) { // it is often forbidden to everybody, so it is no reason for a control request in a tier that costs more
 		s.blocked.extra |= policy.Above(e.Tier)
 	}
 	if s.brief.tries < briefLimit(e) && !s.blocked.extra.Has(e.Tier) {
+		if e.Sign.Final || s.brief.awaitedFirstPage {
+			return Action{Step: Retry}, true
+		}
 		// A busy host can turn requests away with any sign except a challenge.
-		return Action{Step: Retry, AwaitFirstPage: !e.Sign.Final}, true
+		s.brief.awaitedFirstPage = true
+		return Action{Step: AwaitFirstPage}, true
 	}
 	// A host can refuse a whole network.
-	return Action{Step: Retry, MoveUp: true}, e.Rank.Effort == breadth.Brief && e.Rank.HasDearer && blocks.MayBeBan(e.Sign)
+	return Action{Step: Retry, next: higherTier}, e.Effort == breadth.Brief && e.HasDearer && blocks.MayBeBan(e.Sign)
 }
 
 // afterBriefRejection ends with the host's own response.
 func (s *State) afterBriefRejection(e *Event) Action {
 	a, goesOn := s.tryBriefly(e)
-	movesSession := e.Rank.MovesSession && blocks.MayBeBan(e.Sign)
+	movesSession := e.SessionHasBetterExit && blocks.MayBeBan(e.Sign)
 	keepsExit := s.inSession() && !movesSession
 	sessionHasRetried := keepsExit && s.brief.tries >= briefRetries
 	if !goesOn || !s.mayRepeat(e.MaxTries) || sessionHasRetried {
@@ -95,7 +101,7 @@ func (s *State) afterBriefRejection(e *Event) Action {
 	}
 	s.blocked.responses++
 	s.failures = failures{}
-	a.PassExit = !a.SameExits && !keepsExit
+	a.PassExit = a.next != sameExits && !keepsExit
 	return a
 }
 
@@ -126,7 +132,7 @@ func (s *State) persistence(effort breadth.Effort) transport.Persistence {
 // endsBriefEffort reports whether the step after e ends a brief effort without a page.
 func (s *State) endsBriefEffort(e *Event, step Step) bool {
 	isLast := step == Relay || step == Replay || step == Fail
-	isJudgedBriefly := s.sessionTier.hasAskedForVerdict() && e.Rank.Effort == breadth.Brief
+	isJudgedBriefly := s.sessionTier.hasAskedForVerdict() && e.Effort == breadth.Brief
 	wasBrief := s.brief.tries > 0 || isJudgedBriefly
 	return wasBrief && isLast && e.Kind != Normal
 }
@@ -149,10 +155,10 @@ func (s *State) mayExplore(e *Event) bool {
 		return false
 	}
 	if s.inSession() {
-		hasTriesLeft := e.Rank.Effort == breadth.Full || s.blocked.explored < briefTries
-		return e.Rank.MovesSession && e.Verdict != blocks.Forbidden && hasTriesLeft
+		hasTriesLeft := e.Effort == breadth.Full || s.blocked.explored < briefTries
+		return e.SessionHasBetterExit && e.Verdict != blocks.Forbidden && hasTriesLeft
 	}
-	return e.Rank.CanExplore && !e.Rank.HasDearer && s.Binding == Unbound
+	return e.CanExplore && !e.HasDearer && s.Binding == Unbound
 }
 
 // explores is mayExplore after a verdict, unless that has shown the URL to be the cause.

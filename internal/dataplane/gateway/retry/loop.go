@@ -1,5 +1,6 @@
 // Package retry sends a request until the client can have a response. loop.go has the only loop, and Decide (decide.go) is the pure
-// function that says what follows each try, whether that has got a response or has failed. The package has no sockets and no locks.
+// function that says what follows each try, whether that try has got a response or has failed. A request's State (state.go) has all of its
+// history (history.go), which package exits only reads. The package has no sockets and no locks.
 // The client gets the interim responses of only one try, such as 103 Early Hints.
 package retry
 
@@ -45,19 +46,19 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	for {
 		var next Action
 		r.state, next = Decide(r.state, event)
+		conclusion := exits.Conclusion{Suspect: next.Suspect, Blame: next.Blame, Passed: next.PassExit}
 		if next.Suspect != nil {
-			r.last.Attempt.KeepIn = r.current.Suspect(next.Suspect)
+			r.last.Attempt.KeepIn = event.Pool
 		}
 		if r.state.endsBriefEffort(&event, next.Step) {
 			r.search.GiveUpHost(r.current, r.state.reach())
 		}
 		if next.Step == Relay {
-			return r.relay(), nil
+			return r.relay(conclusion), nil
 		}
-		r.endTry(event, next)
-		givesUp := next.Step == Replay || next.Step == LastResort || next.Step == Fail
-		if givesUp && r.current != nil {
-			r.current.GiveBack()
+		r.endTry(event.Kind, next.Cause, conclusion)
+		if givesUp := next.Step == Replay || next.Step == LastResort || next.Step == Fail; givesUp {
+			r.search.GiveBack(r.current, r.state.history.rejections)
 		}
 		switch next.Step {
 		case Replay:
@@ -66,70 +67,58 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		case Fail:
 			r.releaseBody()
 			return nil, next.Response
+		case ChooseAgain:
+			event = r.try(ctx)
 		case AwaitVerdict:
 			event = r.awaitVerdict(ctx)
+		case AwaitFirstPage:
+			event = r.awaitFirstPage(ctx)
 		default:
-			event = r.tryAgain(ctx, next)
+			event = r.tryAgain(ctx, next.NotBefore)
 		}
 	}
 }
 
-// endTry gives the exit of the last try back, unless that has happened already.
-func (r *run) endTry(event Event, next Action) {
-	t := r.current
-	switch event.Kind {
+// endTry gives the exit of the last try back, if an event of that kind has left it open. cause explains a failure.
+func (r *run) endTry(kind Kind, cause *message.Failure, c exits.Conclusion) {
+	r.req.FailedTries = r.state.failures.counted() + r.state.failures.ordinary
+	switch kind {
 	case Failed, BrokenOff:
 		r.last.Close()
-		r.record(r.last, failedEnding(r.last, next.Cause))
-		if next.Suspect != nil {
-			r.o.Controls.Start(t.End(), r.req.Request)
-		} else {
-			t.Fail(next.Blame)
-		}
+		r.record(r.last, failedEnding(r.last, cause))
 	case Rejected:
 		r.withhold()
-		r.o.Controls.Start(t.End(), r.req.Request)
-	case Opened: // by a tunnel test
+	case Opened: // the try was a tunnel test
 		r.last.Close()
-		t.TunnelTestPassed()
-	case NoExit, Normal, Judged:
+	default:
+		return
 	}
-	r.req.FailedTries = r.state.failures.counted() + r.state.failures.ordinary
-	if next.PassExit {
-		r.search.Pass(t)
-	}
-	if next.MoveUp {
-		r.search.MoveUp(t)
-	}
-	if next.MoveDown {
-		r.search.MoveDown()
-	}
+	r.o.Controls.Start(r.current.End(c), r.req.Request)
 }
 
 func (r *run) awaitVerdict(ctx context.Context) Event {
 	r.req.Client.Suspend()
-	began := r.o.Clock.Now()
-	deadline := policy.Later(r.state.Deadline, began.Add(r.o.DialTimeout))
-	judgement := r.current.AwaitVerdict(ctx, deadline)
-	r.req.Record.SetVerdict(judgement.Verdict)
+	began, need := r.o.Clock.Now(), r.state.Need()
+	explanation, assessment := r.current.AwaitVerdict(ctx, &need, policy.Later(r.state.Deadline, began.Add(r.o.DialTimeout)))
+	r.req.Record.SetVerdict(explanation.Verdict)
 	event := r.event(ctx, Judged)
-	event.Judgement = judgement
+	event.Explanation = explanation
+	event.Assessment = assessment
 	event.Took = r.last.Timing.Connect + r.last.Timing.Wait + event.Now.Sub(began)
 	return event
 }
 
-func (r *run) tryAgain(ctx context.Context, next Action) Event {
+func (r *run) awaitFirstPage(ctx context.Context) Event {
 	r.req.Client.Suspend()
-	if next.Step == LastResort {
-		r.search.UseLastResort()
+	if r.search.AwaitFirstPage(ctx) {
+		return Event{Kind: HostServes}
 	}
-	if next.SameExits {
-		r.search.ForgetFailures()
-	}
-	if next.AwaitFirstPage {
-		r.search.AwaitFirstPage(ctx)
-	}
-	r.search.Pause(ctx, next.NotBefore)
+	return Event{Kind: HostStillFails}
+}
+
+func (r *run) tryAgain(ctx context.Context, notBefore time.Time) Event {
+	r.req.Client.Suspend()
+	r.search.Pause(ctx, notBefore)
 	if r.clientLeft(ctx) {
 		return Event{Kind: NoExit, Refusal: failure.NothingFree, ClientLeft: true}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
-// run is one request on its way through the loop. Once the client has a response, it is also the body of that.
+// run is one request on its way through the loop. Once the client has a response, the run is also the body of that response.
 type run struct {
 	o      *Options
 	req    *pipeline.Request
@@ -22,13 +22,15 @@ type run struct {
 	// last is the latest try, and current is its exit.
 	last    *tries.Try
 	current *exits.Try
+	// conclusion is for current once the client has its response.
+	conclusion exits.Conclusion
 	// reason is why the next try is sent.
 	reason send.Reason
 	// withheld is the last blocked response that fitted in memory.
 	withheld *withheld
 	// held counts the bytes of the request's body that are in Options.Bodies.
 	held int
-	// Body is that of the response which the client gets.
+	// Body is the body of the response which the client gets.
 	message.Body
 }
 
@@ -39,8 +41,8 @@ func newRun(o *Options, req *pipeline.Request) *run {
 		Client: req.From, Host: req.SiteHost, Page: page, Peer: req.Client, Affinity: req.Affinity, Barred: req.Barred, Undelayed: req.Undelayed,
 		Received: req.Record.Arrived,
 	})
-	if req.Continues != nil {
-		r.search.Continue(req.Continues)
+	if t := req.Continues; t != nil {
+		r.state.continues(t, t.Proxy().Tier, t.Supersede())
 	}
 	return r
 }

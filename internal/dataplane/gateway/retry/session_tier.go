@@ -31,12 +31,12 @@ func (t *sessionTier) hasAskedForVerdict() bool { return *t != sessionUnjudged }
 // mayMoveUp reports whether a higher tier could help the session against a sign for that path.
 func (t *sessionTier) mayMoveUp(e *Event, sign site.Sign, path string) bool {
 	mayBeNetwork := sign.Outcome == site.Refused && !sign.NamesEnd && !blocks.IsRobots(path)
-	return mayBeNetwork && e.Rank.SessionMayMoveUp && *t < sessionMovedUp
+	return mayBeNetwork && e.SessionHasDearerExit && *t < sessionMovedUp
 }
 
 func (t *sessionTier) moveUp() Action {
 	*t = sessionMovedUp
-	return Action{Step: Retry, MoveUp: true}
+	return Action{Step: Retry, next: higherTier}
 }
 
 // isInHigherTier reports whether the session may be bound to the tier that it has moved up to. An event without an exit names no tier.
@@ -47,5 +47,5 @@ func (t *sessionTier) isInHigherTier(e *Event) bool {
 // moveDown sends one more try, which binds the session to a lower tier again.
 func (t *sessionTier) moveDown() Action {
 	*t = sessionReturned
-	return Action{Step: Retry, MoveDown: true}
+	return Action{Step: Retry, next: lowerTier}
 }

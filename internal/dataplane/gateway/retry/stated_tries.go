@@ -13,7 +13,7 @@ import (
 type statedTries struct {
 	// limit is 0 if the Site states none.
 	limit int
-	// rejected is exits.Rank.Unexplained. unjudged counts the tries that were sent and have got no verdict, such as second tries.
+	// rejected is exits.Assessment.Unexplained. unjudged counts the tries that were sent and have got no verdict, such as second tries.
 	rejected, unjudged int
 }
 
@@ -31,7 +31,7 @@ func (t *statedTries) update(e *Event) {
 	if e.StatesMaxTries {
 		t.limit = e.MaxTries
 	}
-	t.rejected = e.Rank.Unexplained
+	t.rejected = e.Unexplained
 }
 
 // mayBeURLsFailure reports whether e is a try that has reached the site, and has failed without its proxy being the known cause.
@@ -44,7 +44,7 @@ func mayBeURLsFailure(e *Event, a *Action) bool {
 		return false
 	}
 	// Until a proxy has shown itself to be flaky, chance is only a guess.
-	isProxysFault := a.Blame.Certain() || e.Ordinary && e.Rank.Flaky
+	isProxysFault := a.Blame.Certain() || e.Setback.Ordinary && e.Flaky
 	return !closedWhileIdle && !isProxysFault
 }
 
@@ -53,7 +53,7 @@ func (s *State) withinStatedTries(e *Event, a Action) Action {
 	if a.Suspect == nil && mayBeURLsFailure(e, &a) {
 		s.stated.unjudged++
 	}
-	switch sendsAgain := a.Step == Retry || a.Step == LastResort; {
+	switch sendsAgain := a.Step == Retry || a.Step == LastResort || a.Step == AwaitFirstPage; {
 	case !sendsAgain, !s.inspected():
 	case !s.stated.hasLeft(1) && s.kept:
 		return Action{Step: Replay, Cause: a.Cause, Blame: a.Blame}
@@ -61,7 +61,7 @@ func (s *State) withinStatedTries(e *Event, a Action) Action {
 		return Action{Step: Fail, Response: cmp.Or(a.Cause, s.failures.last, failure.NothingFree), Cause: a.Cause, Blame: a.Blame}
 	case !s.stated.hasLeft(2) && s.phase == owingResponse:
 		// No try is left for the last resort, so the client gets whatever the next one brings.
-		s.phase = lastResort
+		s.phase = lastTry
 	}
 	return a
 }

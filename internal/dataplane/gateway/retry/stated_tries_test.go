@@ -12,7 +12,7 @@ import (
 func (e played) stated(unexplained int) played {
 	return e.with(func(e *played) {
 		e.StatesMaxTries = true
-		e.Rank.Unexplained = unexplained
+		e.Unexplained = unexplained
 	})
 }
 

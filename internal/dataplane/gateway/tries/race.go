@@ -100,9 +100,9 @@ func (r *race) finish(t *Try) {
 	switch {
 	case !t.duplicate:
 	case t.Step == quality.Connecting:
-		r.plan.Exit.Performance().RefundSecondTry()
+		r.plan.Exit.SecondTries().Refund()
 	case t.Stopped != Overtaken:
-		t.Exit.Performance().SecondTryEnded(isResult && t.Fault == nil)
+		t.Exit.SecondTries().Ended(isResult && t.Fault == nil)
 	}
 	if isResult {
 		return
@@ -112,14 +112,23 @@ func (r *race) finish(t *Try) {
 		return
 	}
 	failed := t.Stopped == NotStopped && t.Fault != nil && t.Fault.Cause != transport.Withheld && !t.Exit.WasCut()
+	var found exits.Findings
+	var conclusion exits.Conclusion
 	switch {
 	case failed && t.Fault.Progress == transport.Dialing:
-		t.Exit.Fail(exits.BlameProxy)
+		conclusion.Blame = exits.BlameProxy
+		r.addLoss(Loss{Dead: t.Exit})
 	case failed, t.Stopped == Overtaken:
-		r.o.Controls.Start(t.Exit.Performance().Lose(t.Step), &r.template)
-	default:
-		t.Exit.Fail(exits.BlameNobody)
+		found = t.Exit.Report(&exits.Outcome{Kind: exits.Lost, Step: t.Step})
+		r.addLoss(Loss{Setback: found.Setback})
 	}
+	r.o.Controls.Start(append(found.Checks, t.Exit.End(conclusion)...), &r.template)
+}
+
+func (r *race) addLoss(l Loss) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.result.Losses = append(r.result.Losses, l)
 }
 
 // settle takes t out of the race, and reports whether it is the result.

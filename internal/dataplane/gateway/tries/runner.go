@@ -38,9 +38,9 @@ type Plan struct {
 	Reason    send.Reason
 	// Arrived is when the client has begun to wait.
 	Arrived time.Time
-	// Search has given out Exit, and gives out the exits of second tries.
-	Search *exits.Search
-	Exit   *exits.Try
+	// Exit is the exit of the first try, and Exits gives out the exits of second tries.
+	Exit  *exits.Try
+	Exits ExitSource
 	// Attempt has the limits of each try, without its route.
 	Attempt transport.Attempt
 
@@ -56,12 +56,26 @@ type Plan struct {
 	MayGiveUp bool
 }
 
+// ExitSource is safe for one call at a time, from any goroutine.
+type ExitSource interface {
+	// AcquireSecond returns the exit for a try beside those that are under way, or nil. It can block for a turn. losses are those of the race so far.
+	AcquireSecond(ctx context.Context, beside []*exits.Try, losses []Loss) *exits.Try
+}
+
+// Loss is what a try that is not the result of its race means for further tries. One of its fields is set.
+type Loss struct {
+	Setback exits.Setback
+	// Dead is a try whose proxy has accepted no connection.
+	Dead *exits.Try
+}
+
 // Result is the end of a race.
 type Result struct {
 	// Try has the response or the fault that counts. Its receiver must close it, and give its exit back.
 	Try *Try
-	// Others have ended already.
+	// Others have ended already. Losses is about those among them that have failed or were overtaken.
 	Others []*Try
+	Losses []Loss
 }
 
 // WasSent reports whether any try has sent the request.

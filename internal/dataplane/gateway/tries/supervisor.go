@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// maxSecondTries bounds those of one race, whether or not they get as far as the site.
+// maxSecondTries bounds the second tries of one race, whether or not they get as far as the site.
 const maxSecondTries = 8
 
 // supervisor watches a race that has lasted longer than quality.LeastSilence, and carries out what advise says.
@@ -59,7 +59,7 @@ func (s *supervisor) review(ctx context.Context) bool {
 	case next.action == giveUp:
 		newest.stopLocked(Cancelled)
 	case next.action == keepWaiting, awaitsExit, now.Before(s.notBefore):
-	case next.action == connect, s.plan.Exit.Performance().AllowsSecondTry(newest.entered[quality.Connecting]):
+	case next.action == connect, s.plan.Exit.SecondTries().Allow(newest.entered[quality.Connecting]):
 		s.startLocked(ctx, live, next.action)
 	}
 	return true
@@ -68,7 +68,7 @@ func (s *supervisor) review(ctx context.Context) bool {
 func (s *supervisor) situationLocked(live []*Try, now time.Time) situation {
 	mayConnect := s.plan.Races && s.started < maxSecondTries
 	found := situation{
-		Expectation: s.plan.Exit.Performance().Expectation(), holdTime: s.o.Bodies.HoldTime(s.plan.Principal),
+		Expectation: s.plan.Exit.SecondTries().Expectation(), holdTime: s.o.Bodies.HoldTime(s.plan.Principal),
 		waited: now.Sub(s.plan.Arrived), mayConnect: mayConnect, mayDuplicate: mayConnect && s.duplicates < s.plan.Duplicates, mayGiveUp: s.plan.MayGiveUp,
 		overlap: s.plan.Overlap,
 	}
@@ -114,19 +114,20 @@ func (s *supervisor) startLocked(ctx context.Context, live []*Try, why action) {
 		beside = append(beside, other.Exit)
 	}
 	s.running = append(s.running, t)
-	s.supervised.Go(func() { s.runSecond(ctx, t, beside) })
+	losses := slices.Clone(s.result.Losses)
+	s.supervised.Go(func() { s.runSecond(ctx, t, beside, losses) })
 }
 
-func (s *supervisor) runSecond(ctx context.Context, t *Try, beside []*exits.Try) {
+func (s *supervisor) runSecond(ctx context.Context, t *Try, beside []*exits.Try, losses []Loss) {
 	defer s.finish(t)
 	defer failure.Recover(s.o.Log, "a second try")
 	t.Fault = &transport.Fault{Progress: transport.Sent} // in case of a panic
-	exit := s.plan.Search.AcquireSecond(ctx, beside)
+	exit := s.plan.Exits.AcquireSecond(ctx, beside, losses)
 	if exit != nil && s.admit(t, exit) {
 		t.Attempt.Reuse = !slices.ContainsFunc(beside, exit.SharesExit) // an HTTP/2 connection of that exit may be the silent one
 		t.run(ctx)
 	} else if exit != nil {
-		exit.Fail(exits.BlameNobody)
+		exit.End(exits.Conclusion{}) // nothing was sent, so no check follows
 	}
 }
 

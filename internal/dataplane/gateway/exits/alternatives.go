@@ -1,0 +1,89 @@
+package exits
+
+import (
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+)
+
+// hasUntried reports whether a proxy that has neither failed nor refused the request could serve it, now or later.
+func (c *candidates) hasUntried() bool {
+	untried := 0
+	for k, n := range c.m.view.Kinds(c.client) {
+		if c.mayUseTier(k.Namespace, k.Tier) {
+			untried += n
+		}
+	}
+	tried := slices.Concat(c.failedProxies(), c.passedProxies())
+	slices.Sort(tried)
+	for _, name := range slices.Compact(tried) {
+		if p := c.m.view.Proxy(name); p != nil && c.isEligible(anyExitOf(p), unseen|unwanted|wrongTier) {
+			untried--
+		}
+	}
+	return untried > 0
+}
+
+// hasDearer reports whether the request could use a proxy in a higher tier than that. A session stays where it is.
+func (c *candidates) hasDearer(tier policy.Tier) bool { return !c.inSession() && c.hasExitAbove(tier) }
+
+// hasExitAbove is hasDearer without regard to a session. An exit that the site refuses does not count, not even for a tunnel.
+func (c *candidates) hasExitAbove(tier policy.Tier) bool {
+	if c.client.Pin != "" || c.request.Page.staysInTier() {
+		return false
+	}
+	// Going through the kinds first saves going through a large tier that the request cannot afford.
+	var affordable policy.Tiers
+	for k := range c.m.view.Kinds(c.client) {
+		if k.Available && c.mayUseTier(k.Namespace, k.Tier) && k.Coverage.Closed(c.client.Principal, c.now) == nil {
+			affordable |= policy.Only(k.Tier)
+		}
+	}
+	for p := range c.m.view.ClassOf(c.client).Members(policy.Above(tier) & affordable) {
+		e := anyExitOf(p)
+		if c.isEligible(e, forMember) && !isRefused(c.known(p.Spec.Namespace).Standing(c.m.view.Describe(e), c.now)) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasBetterExit reports whether the tier of t has another free exit that the site has served, or has not seen yet.
+func (c *candidates) hasBetterExit(t *Try) bool {
+	for p := range c.m.view.ClassOf(c.client).Members(policy.Only(t.spec.Tier)) {
+		isOther := p != t.exit.Proxy || t.exit.Vendor != nil
+		if e := anyExitOf(p); isOther && c.isEligible(e, forMember|heldBack) && !c.standing(e).OnlyRejected {
+			return true
+		}
+	}
+	return false
+}
+
+// passedExitIsAtFault reports whether an exit that has refused the request for an unknown reason has since turned out to be the cause.
+func (c *candidates) passedExitIsAtFault() bool {
+	return slices.ContainsFunc(c.need.Exclusions.Unproven, func(t *Try) bool {
+		return t.exit.Proxy.Removed || c.standing(t.exit).Access > blocks.AwaitsControl || !c.isEligible(t.exit, inCooldown)
+	})
+}
+
+// passedExitMayBeAtFault is passedExitIsAtFault, but also counts an exit that is still being checked.
+func (c *candidates) passedExitMayBeAtFault() bool {
+	isHeldBack := func(t *Try) bool { return !c.isEligible(t.exit, heldBack) }
+	return slices.ContainsFunc(c.need.Exclusions.Unproven, isHeldBack) || c.passedExitIsAtFault()
+}
+
+// HasPeer reports whether the tier of t has another available proxy that matches its client.
+func (t *Try) HasPeer() bool { return t.countPeers(func(inventory.Kind) bool { return true }) > 1 }
+
+// HasPeerWithIPv4 reports whether t goes through IPv6, and its tier has an exit that is not known to do so.
+func (t *Try) HasPeerWithIPv4() bool {
+	return t.spec.IPv6 && t.countPeers(func(k inventory.Kind) bool { return !k.IPv6 }) > 0
+}
+
+func (t *Try) countPeers(matches func(inventory.Kind) bool) int {
+	t.m.mu.Lock()
+	defer t.m.mu.Unlock()
+	return t.m.view.ClassOf(t.client).CountIf(func(k inventory.Kind) bool { return k.Available && k.Tier == t.spec.Tier && matches(k) })
+}

@@ -1,0 +1,91 @@
+package exits
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+)
+
+// Assessment is what package retry needs to know about a try that has failed or was rejected: what its site has shown so far, and which
+// other exits its request has.
+type Assessment struct {
+	// Watched says that the site has worked, so that control requests can tell why it is unreachable.
+	Watched bool
+	// GroupHasWorked and Unpromising are as in blocks.GroupStanding.
+	GroupHasWorked, Unpromising bool
+	// Flaky says that connections through the try's group often fail by chance.
+	Flaky  bool
+	Effort breadth.Effort
+	// HostRejections counts the earlier rejections of all brief efforts at the host.
+	HostRejections int
+	// Unexplained counts the request's judged rejections whose exits have not been shown to be the cause.
+	Unexplained int
+	Renewal     evidence.Renewal
+
+	// HasDearer says that a higher tier has an exit for the request.
+	HasDearer bool
+	// CanExplore says that the site has served no exit of the group, and that the tier has an exit that the site has not rejected yet.
+	CanExplore bool
+	// SessionIsNew says that neither the request's session nor the site has got anything through the exit, so that a move costs nothing.
+	SessionIsNew bool
+	// SessionHasBetterExit and SessionHasDearerExit say where such a session could move: within its tier, or to a higher tier.
+	SessionHasBetterExit, SessionHasDearerExit bool
+}
+
+func (t *Try) assess(need *Need, now time.Time) Assessment {
+	c, known := t.search.candidatesLocked(need, now), t.m.evidence.Assess(&t.subject)
+	// The single exits of a vendor often fail, and a session finds a better exit sooner by a tunnel test.
+	isSessionOnID := t.exit.Vendor != nil && t.client.Session != ""
+	a := Assessment{
+		Watched: known.Reached && !isSessionOnID, GroupHasWorked: known.Group.HasWorked, Unpromising: known.Group.Unpromising,
+		Flaky: t.m.evidence.Performance.Group(&t.subject, now).IsFlaky(), Effort: c.effort(t.spec.Namespace),
+		Unexplained: t.countUnexplained(), Renewal: t.earlier.renewal,
+		HasDearer: c.hasDearer(t.spec.Tier), CanExplore: t.isUnexplored(known) && c.hasBetterExit(t), SessionIsNew: t.isOfNewSession(known),
+	}
+	if a.Effort == breadth.Brief {
+		a.HostRejections = t.request().crawled.Rejected
+	}
+	if a.SessionIsNew {
+		a.SessionHasBetterExit = c.hasBetterExit(t)
+		a.SessionHasDearerExit = a.Effort != breadth.Single && c.hasExitAbove(t.spec.Tier)
+	}
+	return a
+}
+
+func (t *Try) countUnexplained() (n int) {
+	for _, rejection := range t.earlier.rejections {
+		if !rejection.IsExplained() {
+			n++
+		}
+	}
+	if own := t.suspicion.rejection; own != nil && !own.IsExplained() {
+		n++
+	}
+	return n
+}
+
+// isUnexplored reports whether the site has served no exit of the group of t, and further exits are worth a try. A forbidden robots.txt is
+// too common for that.
+func (t *Try) isUnexplored(known evidence.Assessment) bool {
+	switch r := t.request(); {
+	case t.Site().StatesMaxTries(), r.isRobots():
+		return false
+	case t.suspicion.rejection == nil: // no record is kept of failed connections to such a site, so only one request may go through the exits
+		return r.isFirstURL && t.exit.Vendor == nil && !known.Reached
+	}
+	return known.Group.Unexplored
+}
+
+func (t *Try) isOfNewSession(known evidence.Assessment) bool {
+	mayMove := t.client.Session != "" && !t.client.Strict && t.exit.Vendor == nil && !t.Site().StatesMaxTries()
+	return mayMove && t.lease != nil && !t.lease.Served && !known.HasServed
+}
+
+// LimitsWith reports whether the site is known to show its rate limit by that sign.
+func (t *Try) LimitsWith(sign site.Sign) bool {
+	t.m.mu.Lock()
+	defer t.m.mu.Unlock()
+	return t.known().LimitsWith(sign, t.m.o.Clock.Now())
+}

@@ -1,0 +1,60 @@
+package exits
+
+import (
+	"context"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+)
+
+// firstPageWait bounds how long a brief effort waits for the other tries at its host.
+const firstPageWait = 3 * time.Second
+
+// AwaitFirstPage blocks while other tries at a host that has never served are under way, because the rejections of a limit on connections
+// arrive sooner than the pages. It reports whether the host is worth the full effort now, as it is after a page.
+func (s *Search) AwaitFirstPage(ctx context.Context) (served bool) {
+	defer s.stopWaiting()
+	until := timing.Earliest(s.m.o.Clock.Now().Add(firstPageWait), s.request.Page.Deadline)
+	served, changed := s.pendingTries()
+	for changed != nil && timing.Wait(ctx, s.m.o.Clock, changed, until) {
+		served, changed = s.pendingTries()
+	}
+	return served
+}
+
+// pendingTries returns no channel if there is nothing to wait for. Otherwise the channel is closed when that may have changed.
+func (s *Search) pendingTries() (served bool, changed <-chan struct{}) {
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	switch now, host := s.m.o.Clock.Now(), s.request.crawled; {
+	case host.Effort(now) == breadth.Full:
+		return true, nil
+	case host.Pending == 0:
+		return false, nil
+	default:
+		s.m.waiting.add(s, gatewayapi.ForPause, now)
+		return false, s.m.waiting.changed
+	}
+}
+
+func (m *Manager) endBriefTry(t *Try) {
+	if t.Effort != breadth.Brief {
+		return
+	}
+	t.subject.Crawled.Pending--
+	if m.waiting.forHost(t.subject.Host) > 0 {
+		m.waiting.wake()
+	}
+}
+
+// GiveUpHost says that a brief effort has ended without a page. last is its last try. Many hosts refuse only their robots.txt, so that
+// does not count.
+func (s *Search) GiveUpHost(last *Try, reach breadth.Reach) {
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	if !s.request.isRobots() {
+		s.request.crawled.GiveUp(last.spec.Namespace, reach)
+	}
+}

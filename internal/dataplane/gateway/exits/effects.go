@@ -1,0 +1,86 @@
+package exits
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
+)
+
+// record passes an event of t to package evidence, and carries out the effects. Its result is as in carryOut.
+func (m *Manager) record(t *Try, event blocks.Event, now time.Time) []*Check {
+	return m.carryOut(t, m.evidence.Record(&t.subject, event, now), now)
+}
+
+// carryOut is the only place that acts on what package evidence has concluded from t. It returns the checks of other exits that this begins.
+// A check of the exit of t is left in t.check, because it must wait until t has ended.
+func (m *Manager) carryOut(t *Try, effects evidence.Effects, now time.Time) (checks []*Check) {
+	vendor := m.inventory.Vendor
+	for _, rate := range effects.Rates {
+		m.o.Pacing.Learn(rate.Key, rate.Limit)
+	}
+	for _, name := range effects.RefusedIDs {
+		vendor.GiveUp(vendor.Find(name))
+	}
+	if effects.MayBeFixed {
+		vendor.GiveUpIfFixed(t.exit.Proxy)
+	}
+	if effects.RenewID {
+		vendor.Renew(t.exit.Vendor, now)
+	}
+	for _, q := range effects.Checks {
+		switch p := m.view.Instance(q.Exit.Name, q.Exit.ID); {
+		case q.Exit.ID == t.subject.ExitID:
+			t.check = q
+		case p != nil:
+			checks = append(checks, m.newCheck(q, t.forCheckOf(anyExitOf(p), p.Spec), nil, now))
+		default: // that exit is gone
+			m.record(t, blocks.TestSkipped{Check: q}, now)
+		}
+	}
+	if effects.ReportDue {
+		m.o.ReportDue.Send()
+	}
+	if effects.Wake {
+		m.waiting.wake()
+	}
+	return checks
+}
+
+// described describes the request of t to package blocks.
+func (t *Try) described() blocks.Request {
+	r, governing := t.request(), t.Site()
+	page := &r.Page
+	// A URL that has just worked is hardly forbidden, so each of its rejections shows as much as the rejection of another URL.
+	if page.JustWorked || page.HasBody && r.id == 0 {
+		t.m.lastRequestID++
+		r.id = t.m.lastRequestID
+	}
+	origin := blocks.Origin{
+		Site:        t.subject.Scope.Key,
+		Audience:    blocks.Audience{Principal: t.client.Principal, Group: t.spec.Group, Address: page.Address, ServerName: page.ServerName, Host: page.Authority},
+		ControlPath: governing.ControlPath(), NoControls: governing.MaxTries() == 1,
+	}
+	if t.m.evidence.Sites.Sections(t.subject.SiteKey()).MayBeSection(r.class) {
+		origin.Class = r.class
+	}
+	return blocks.Request{
+		Exit: t.m.view.Describe(t.exit), Origin: origin, Sent: t.sent, Path: page.Path, Use: page.Use, OwnExit: page.OwnExit, ID: r.id, Login: page.Login,
+		BestEffort: page.BestEffort, Earlier: t.earlier.rejections,
+	}
+}
+
+// recordClass records the response to a client's try for the sections of its site. It moves t to its section if that has been separated meanwhile.
+func (m *Manager) recordClass(t *Try, s *site.Summary, now time.Time) {
+	r := t.request()
+	response := evidence.ClassResponse{
+		Response: sections.Response{Request: r.inClass(t.exit, t.sent), Path: r.Page.Path, WasRejected: len(t.earlier.rejections) > 0},
+		Summary:  s, IsTest: t.admission.testsScope,
+	}
+	m.carryOut(t, m.evidence.Sites.RecordClass(&t.subject, &response, now), now)
+	if !t.admission.isTrial { // a trial must end in the scope in which it has begun
+		t.subject.Scope = m.evidence.Sites.ScopeOf(t.subject.SiteKey(), r.class)
+	}
+}

@@ -1,0 +1,50 @@
+package evidence
+
+import (
+	"slices"
+	"time"
+)
+
+// maxBacklog bounds the tries that the backlog of one proxy remembers.
+const maxBacklog = 64
+
+// Backlog has the open tries that pacing has given to one proxy, the oldest first. Turns go by the rate and not by the load, so a frozen
+// proxy would otherwise get one request after another until it holds every connection of the client.
+type Backlog []pacedTry
+
+// Progress shows whether an open try has got data. Any goroutine can change that.
+type Progress interface{ Responded() bool }
+
+type pacedTry struct {
+	progress Progress
+	host     string
+	// due is when the response is overdue.
+	due time.Time
+}
+
+// Add remembers a try for host whose response is overdue after due.
+func (b *Backlog) Add(try Progress, host string, due time.Time) {
+	if len(*b) < maxBacklog {
+		*b = append(*b, pacedTry{progress: try, host: host, due: due})
+	}
+}
+
+// Remove takes a try that has ended. If that try has got a response, the other tries for its host are only slow pages.
+func (b *Backlog) Remove(try Progress, host string) {
+	*b = slices.DeleteFunc(*b, func(p pacedTry) bool { return p.progress == try || p.host == host && try.Responded() })
+}
+
+// IsStalled reports whether a response from host is overdue, and a later try has got no response either.
+func (b *Backlog) IsStalled(host string, now time.Time) bool {
+	overdue := false
+	for _, p := range *b {
+		if p.host != host || p.progress.Responded() {
+			continue
+		}
+		if overdue {
+			return true
+		}
+		overdue = now.After(p.due)
+	}
+	return false
+}

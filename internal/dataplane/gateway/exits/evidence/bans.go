@@ -1,0 +1,125 @@
+package evidence
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+)
+
+const (
+	// confirmationTime is how long an exit stays out of use after the operator has taken its ban, so that the cooldown can arrive.
+	confirmationTime = time.Second
+	// sharedValidity is how long the pause of another gateway holds without a further response of the operator.
+	sharedValidity = 2 * time.Second
+)
+
+// Bans has the bans and pauses that are on their way between this gateway and the operator.
+type Bans struct {
+	// Cooldown is the length of a ban at a site whose Site states none.
+	Cooldown time.Duration
+
+	known *blocks.Table
+	// pending has the bans that the operator has not taken yet.
+	pending []pendingBan
+	// lifted has the bans that have ended since the last report.
+	lifted []gatewayapi.Ban
+	// shared has the pauses that other gateways keep.
+	shared []gatewayapi.Pause
+}
+
+type pendingBan struct {
+	gatewayapi.Ban
+	site  blocks.Key
+	until time.Time
+}
+
+// add bans an exit for the site of t, whose record is known. The ban takes effect in this gateway at once, even while the operator is away.
+func (b *Bans) add(t *Try, known *blocks.Site, ban blocks.Ban, now time.Time) {
+	cooldown := b.Cooldown
+	if t.Site.Spec != nil {
+		cooldown = cmp.Or(t.Site.Spec.Cooldown(), cooldown)
+	}
+	until := now.Add(cooldown)
+	known.Observe(blocks.Exclusion{ID: ban.Exit.ID, Until: until}, now)
+	if len(b.pending) < gatewayapi.MaxBans {
+		reported := gatewayapi.Ban{Name: ban.Exit.Name, ID: ban.Exit.ID, Principal: t.Principal, Host: t.Host, Trial: ban.Trial}
+		b.pending = append(b.pending, pendingBan{Ban: reported, site: t.Scope.Key, until: until})
+	}
+}
+
+func (b *Bans) lift(t *Try) {
+	if len(b.lifted) < gatewayapi.MaxBans {
+		b.lifted = append(b.lifted, gatewayapi.Ban{Name: t.Spec.Name, ID: t.Spec.ID, Principal: t.Principal, Host: t.Host})
+	}
+}
+
+// Report adds the bans and the lifted bans to r. Either Delivered or Undelivered must follow.
+func (b *Bans) Report(r *gatewayapi.Report, now time.Time) {
+	b.pending = slices.DeleteFunc(b.pending, func(ban pendingBan) bool { return !ban.until.After(now) })
+	for _, ban := range b.pending {
+		r.Bans = append(r.Bans, ban.Ban)
+	}
+	r.Lifted = b.lifted
+	b.lifted = nil
+}
+
+// Delivered notes that the operator has taken the bans of r, and has responded with the pauses that other gateways keep.
+func (b *Bans) Delivered(r *gatewayapi.Report, pauses []gatewayapi.Pause, now time.Time) Effects {
+	for _, ban := range b.pending[:len(r.Bans)] {
+		until := timing.Earliest(ban.until, now.Add(confirmationTime))
+		b.known.Get(ban.site).Observe(blocks.Exclusion{ID: ban.ID, Until: until}, now)
+	}
+	b.pending = slices.Delete(b.pending, 0, len(r.Bans))
+
+	hasEnded := len(pauses) < len(b.shared)
+	b.pauseUntil(b.shared, now, now)
+	b.pauseUntil(pauses, now.Add(sharedValidity), now)
+	b.shared = pauses
+	return Effects{Wake: hasEnded}
+}
+
+// pauseUntil leaves out the sites for which this gateway has no requests.
+func (b *Bans) pauseUntil(pauses []gatewayapi.Pause, until, now time.Time) {
+	for _, p := range pauses {
+		b.known.Get(blocks.Key{Namespace: p.Namespace, Site: p.Site}).Observe(blocks.SharedPause{ID: p.Exit, Until: until}, now)
+	}
+}
+
+// Undelivered keeps the lifted bans of r for the next report. Its bans are still pending.
+func (b *Bans) Undelivered(r *gatewayapi.Report) { b.lifted = append(b.lifted, r.Lifted...) }
+
+// Unban is a user's order to forget what is held against a proxy and its group.
+type Unban struct {
+	Proxy *gatewayapi.Proxy
+	// Target is the host that the user has named, and Site is the site.Site.Key of that host, which finds the other hosts of its Site.
+	Target, Site string
+}
+
+// Unban carries out the orders. It takes time in proportion to the known sites.
+func (b *Bans) Unban(unbans []Unban, now time.Time) {
+	if len(unbans) == 0 {
+		return
+	}
+	byTarget := map[blocks.Key]blocks.Unban{}
+	for _, u := range unbans {
+		for _, name := range [...]string{u.Target, u.Site} {
+			key := blocks.Key{Namespace: u.Proxy.Namespace, Site: name}
+			if byTarget[key].Exits == nil {
+				byTarget[key] = blocks.Unban{Exits: map[string]bool{}, Groups: map[string]bool{}}
+			}
+			byTarget[key].Exits[u.Proxy.ID] = true
+			byTarget[key].Groups[u.Proxy.Group] = true
+		}
+	}
+	for key, known := range b.known.All() {
+		for name := range (policy.Target{Host: known.Host}).Names() {
+			known.Observe(byTarget[blocks.Key{Namespace: key.Namespace, Site: name}], now)
+		}
+		known.Observe(byTarget[key], now)
+	}
+}

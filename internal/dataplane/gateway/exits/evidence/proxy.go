@@ -1,0 +1,23 @@
+package evidence
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+)
+
+// Proxy is what is known about one proxy, whatever the site. The zero value knows nothing.
+type Proxy struct {
+	Reputation Reputation
+	Backlog    Backlog
+	quality    quality.Proxy
+}
+
+// Rotates reports whether each connection through the proxy was found to have a new address.
+func (p *Proxy) Rotates() bool { return p.quality.Rotation.Found() }
+
+// Generation changes whenever the proxy is found to rotate.
+func (p *Proxy) Generation() int { return p.quality.Rotation.Generation }
+
+// HasRoom reports whether the proxy may get another request beside so many. Its load is limited while its rotation is in doubt.
+func (p *Proxy) HasRoom(open int, now time.Time) bool { return p.quality.Rotation.HasRoom(open, now) }

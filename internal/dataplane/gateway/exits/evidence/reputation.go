@@ -1,0 +1,102 @@
+package evidence
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+)
+
+const (
+	// maxStrikes is for how many hosts in a row a proxy may fail before it is avoided for all hosts.
+	maxStrikes = 3
+	// maxAvoidedHosts bounds the hosts for which one proxy is avoided.
+	maxAvoidedHosts = 64
+)
+
+// Reputation says whether a proxy has recently failed this gateway. It only changes the order of the proxies: an avoided proxy is still
+// used when no other is left.
+type Reputation struct {
+	everywhere timing.Backoff
+	byHost     map[string]*timing.Backoff
+	// strikes counts the hosts that Health.Strike has added to byHost since the last response through the proxy.
+	strikes int
+}
+
+// IsAvoided reports whether the proxy is avoided for host.
+func (r *Reputation) IsAvoided(host string, now time.Time) bool {
+	backoff := r.byHost[host]
+	return r.everywhere.Active(now) || backoff != nil && backoff.Active(now)
+}
+
+// IsAvoidedEverywhere reports whether the proxy is avoided for all hosts.
+func (r *Reputation) IsAvoidedEverywhere(now time.Time) bool { return r.everywhere.Active(now) }
+
+// KeepsFailing reports whether the proxy is avoided for host because of more than one failure. A single failure can be chance.
+func (r *Reputation) KeepsFailing(host string, now time.Time) bool {
+	backoff := r.byHost[host]
+	return r.everywhere.Repeated(now) || backoff != nil && backoff.Repeated(now)
+}
+
+// AvoidFor avoids the proxy for host, and leaves it as good as before for other hosts.
+func (r *Reputation) AvoidFor(host string, now time.Time) {
+	backoff := r.byHost[host]
+	if backoff == nil {
+		if len(r.byHost) == 0 || len(r.byHost) >= maxAvoidedHosts {
+			r.byHost = map[string]*timing.Backoff{}
+		}
+		backoff = &timing.Backoff{}
+		r.byHost[strings.Clone(host)] = backoff
+	}
+	backoff.Fail(now)
+}
+
+// Health has the names of the proxies that have failed or worked since the last report.
+type Health struct{ failing, working map[string]struct{} }
+
+// Avoid avoids the proxy of t for every host, and asks the operator to probe it.
+func (h *Health) Avoid(t *Try, now time.Time) {
+	t.Proxy.Reputation.everywhere.Fail(now)
+	h.failing[t.Spec.Name] = struct{}{}
+}
+
+// Strike avoids the proxy of t for its host, or for every host if it has failed several hosts in a row.
+func (h *Health) Strike(t *Try, now time.Time) {
+	r := &t.Proxy.Reputation
+	if r.byHost[t.Host] == nil {
+		r.strikes++
+	}
+	r.AvoidFor(t.Host, now)
+	if r.strikes >= maxStrikes {
+		h.Avoid(t, now)
+	}
+}
+
+// Responded notes that the first data of the site has arrived through t. That ends no backoff, because t may be older than the failure.
+func (h *Health) Responded(t *Try, now time.Time) {
+	r := &t.Proxy.Reputation
+	r.strikes = 0
+	r.everywhere.Succeed(now)
+	if backoff := r.byHost[t.Host]; backoff != nil && !backoff.Active(now) {
+		delete(r.byHost, t.Host)
+	}
+}
+
+// Works tells the operator that data flows through the proxy of t. While new connections to a proxy fail, an old connection does not
+// vouch for it.
+func (h *Health) Works(t *Try, now time.Time) {
+	if !t.Proxy.Reputation.everywhere.Active(now) {
+		h.working[t.Spec.Name] = struct{}{}
+	}
+}
+
+// Report moves the names to r.
+func (h *Health) Report(r *gatewayapi.Report) {
+	r.Probe = slices.Collect(maps.Keys(h.failing))
+	r.Working = slices.Collect(maps.Keys(h.working))
+	clear(h.failing)
+	clear(h.working)
+}

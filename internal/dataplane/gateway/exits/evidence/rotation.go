@@ -1,0 +1,169 @@
+package evidence
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+)
+
+// ControlResult is what a control request has shown.
+type ControlResult struct {
+	site.Summary
+	// Conclusive is false if the request has failed before it could show anything about the site. Reused is as in transport.Attempt.
+	Conclusive, Reused bool
+}
+
+func (r *ControlResult) reply() quality.Reply {
+	switch {
+	case !r.Conclusive:
+	case r.Outcome == site.Normal:
+		return quality.Served
+	case mayDependOnAddress(r.Sign):
+		return quality.Rejected
+	}
+	return quality.Lost
+}
+
+// RotationCheck is the part of a check that asks whether a rejected entry of a list rotates. The control request goes over the rejected
+// connection. If it is rejected too, a quality.RotationTest repeats it before package blocks gets the result, so the entry stays out of use
+// meanwhile. Whatever the result, no client gets a rejected connection again.
+type RotationCheck struct {
+	budget      *quality.RotationBudget
+	listSize    int
+	neverServed bool
+	// outcome is the outcome of the rejection.
+	outcome site.Outcome
+	// mayTest says that the budget allows a test, and that requests still wait for the verdict.
+	mayTest bool
+	// test is nil unless a test is under way, and first is the result that has begun it.
+	test  *quality.RotationTest
+	first ControlResult
+}
+
+// NewRotationCheck returns nil unless a rejection of t with that sign is an occasion for a test. The proxy of t is an entry of a list of
+// that size, and counts as fixed.
+func (s *Store) NewRotationCheck(t *Try, sign site.Sign, listSize int, now time.Time) *RotationCheck {
+	occasion := quality.Occasion{Outcome: sign.Outcome, SiteHasWorked: s.Assess(t).Reached}
+	if listSize > occasion.LongestList() || t.Site.MaxTries() == 1 || !mayDependOnAddress(sign) {
+		return nil
+	}
+	budget := s.Performance.Group(t, now).RotationBudget(occasion)
+	return &RotationCheck{
+		budget: budget, listSize: listSize, outcome: sign.Outcome, mayTest: budget.HasRoom(now),
+		neverServed: !occasion.SiteHasWorked && sign.Outcome == site.Refused,
+	}
+}
+
+// MayTest reports whether a test can follow the first control request. c can be nil.
+func (c *RotationCheck) MayTest() bool { return c != nil && c.mayTest }
+
+// IsTesting reports whether a test is under way. c can be nil.
+func (c *RotationCheck) IsTesting() bool { return c != nil && c.test != nil }
+
+// IsOnlyEntry reports whether the proxy is the only entry of its list. c can be nil.
+func (c *RotationCheck) IsOnlyEntry() bool { return c != nil && c.listSize == 1 }
+
+// Connection returns the connection for the next control request. c can be nil.
+func (c *RotationCheck) Connection() quality.Connection {
+	switch {
+	case c == nil:
+		return quality.AnyConnection
+	case c.test != nil:
+		return c.test.Next()
+	case c.mayTest:
+		return quality.RejectedConnection
+	}
+	return quality.ServedConnection
+}
+
+// Take takes the result of that control request. Once the test is over, it replaces got with the result that has begun the test. c can be nil.
+func (c *RotationCheck) Take(got *ControlResult, now time.Time) quality.RotationResult {
+	if c == nil {
+		return quality.Fixed
+	}
+	reply := got.reply()
+	if c.test == nil {
+		return c.begin(got, reply, now)
+	}
+	if c.test.Next() == quality.RejectedConnection && !got.Reused {
+		reply = quality.Lost
+	}
+	result := c.test.Take(reply)
+	if result == quality.Rotates {
+		c.budget.Refill()
+	}
+	if result != quality.Testing {
+		c.test = nil
+		*got = c.first
+	}
+	return result
+}
+
+func (c *RotationCheck) begin(got *ControlResult, reply quality.Reply, now time.Time) quality.RotationResult {
+	c.mayTest = c.mayTest && c.budget.HasRoom(now)
+	// A limit per address can be over by the time of the control request, but a ban cannot.
+	isForbiddenURL := c.outcome == site.Refused && reply != quality.Rejected
+	if !c.mayTest || isForbiddenURL {
+		return quality.Fixed
+	}
+	c.budget.Spend(now)
+	c.first = *got
+	c.test = &quality.RotationTest{ListSize: c.listSize, NeverServed: c.neverServed}
+	return quality.Testing
+}
+
+// StopTesting leaves later control requests to package blocks. c can be nil.
+func (c *RotationCheck) StopTesting() {
+	if c != nil {
+		c.mayTest = false
+		c.test = nil
+	}
+}
+
+// AcceptRotation takes the result of a RotationCheck of t, and reports whether each connection of its proxy is an exit from now on. If so,
+// it forgets what is held against the proxy as a whole.
+func (s *Store) AcceptRotation(t *Try, result quality.RotationResult, now time.Time) (rotates bool, _ Effects) {
+	if !t.Proxy.quality.Rotation.Accept(result, t.Site.Key, now) {
+		return false, Effects{}
+	}
+	s.Performance.notice(t)
+	for _, known := range s.Sites.known.All() {
+		known.Observe(blocks.Rotation{ID: t.Spec.ID}, now)
+	}
+	var effects Effects
+	if s.Assess(t).Group.Blocked {
+		effects = s.Record(t, blocks.Unban{Exits: map[string]bool{t.Spec.ID: true}, Groups: map[string]bool{t.Spec.Group: true}}, now)
+	}
+	effects.Wake = true
+	return true, effects
+}
+
+// doubtRotation follows a rejection of t, whose connection has had so many earlier responses. While it is only assumed that the proxy
+// rotates, the next try takes a new connection to see whether that helps. That costs the site less than control requests on each connection.
+func doubtRotation(t *Try, earlier, load int, now time.Time) (Renewal, Effects) {
+	switch rotation := &t.Proxy.quality.Rotation; {
+	case earlier == 0:
+		rotation.RejectedNew(t.Site.Key, now)
+		return Renewal{RejectedNew: true}, Effects{MayBeFixed: true}
+	case rotation.Unproven():
+		rotation.RejectedOld(load)
+		return Renewal{Escapes: true}, Effects{RenewID: true}
+	}
+	return Renewal{}, Effects{}
+}
+
+// learnRate has the site of t paced, unless t is on a connection that is only assumed to be an exit. A rate per exit would then be far too
+// low, so the assumption is dropped instead, unless new connections get past the limit.
+func (s *Store) learnRate(t *Try, limit blocks.Limit, effects *Effects, now time.Time) {
+	rotation := &t.Proxy.quality.Rotation
+	isProven := rotation.Found() && !rotation.Unproven()
+	switch {
+	case t.VendorID == nil, t.Spec.Rotating != nil, isProven:
+		effects.Rates = append(effects.Rates, Rate{Key: t.Scope.Key, Limit: limit})
+	case rotation.Unproven() && !s.Performance.Site(t, now).AddressLimit.Holds():
+		rotation.Disprove(now)
+		effects.MayBeFixed = true
+	}
+}

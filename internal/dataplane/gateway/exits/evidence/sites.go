@@ -1,0 +1,39 @@
+package evidence
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
+)
+
+// Sites has what inspected responses have shown about each site and its exits. Package blocks draws the conclusions.
+type Sites struct{ known *blocks.Table }
+
+// Get returns the record with that key, which can be nil. It is valid until the next call that records something.
+func (s Sites) Get(key blocks.Key) *blocks.Site { return s.known.Get(key) }
+
+// Of is Get for the scope of t.
+func (s Sites) Of(t *Try) *blocks.Site { return s.known.Get(t.Scope.Key) }
+
+// ForClass is Get for the section that has a class of requests, or else for the whole site.
+func (s Sites) ForClass(key blocks.Key, class sections.Class) *blocks.Site {
+	whole := s.known.Get(key)
+	if whole == nil {
+		return nil
+	}
+	if section := whole.Sections.SectionOf(class); section != nil {
+		return s.known.Get(blocks.Key{Namespace: key.Namespace, Site: section.Key})
+	}
+	return whole
+}
+
+// Open is Of, but adds the record if it is new.
+func (s Sites) Open(t *Try, now time.Time) *blocks.Site {
+	known := s.known.Open(t.Scope.Key, t.Host, t.Principal, now)
+	known.Section = t.Scope.Section
+	return known
+}
+
+// CountBlocked counts a group once for each site that blocks it.
+func (s Sites) CountBlocked() int { return s.known.CountBlocked() }

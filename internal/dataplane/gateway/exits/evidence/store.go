@@ -1,0 +1,132 @@
+// Package evidence keeps what requests have shown about exits and sites. It takes no lock, does no I/O and is given the time. Its caller
+// must serialize all calls, and must carry out the Effects that they return.
+//
+// A Store has one part for each kind of knowledge:
+//
+//   - Sites (sites.go) has the table of package blocks, and says which section of a site a request belongs to (sections.go).
+//   - Bans (bans.go) exchanges bans and pauses with the operator.
+//   - Performance (performance.go) has the table of package quality. It also says when an ID of a vendor should be renewed (vendor_ids.go).
+//   - Health (reputation.go) has the proxies to avoid and to probe.
+//   - Breadth is the table of package breadth.
+//
+// What is known about one proxy is in a Proxy (proxy.go), which its caller keeps beside the proxy so that a pick needs no lookup. A
+// RotationCheck (rotation.go) finds out whether an entry of a list rotates.
+package evidence
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
+)
+
+// Options configure a Store. All are required.
+type Options struct {
+	// MayRefetch is as in blocks.NewTable.
+	MayRefetch func(principal, address, path string) bool
+	// Waiting counts the requests that wait for an exit to a host.
+	Waiting func(host string) int
+	// IsGone reports whether the proxy with that name and ID has been removed or replaced.
+	IsGone func(name, id string) bool
+}
+
+// Store is all evidence of one gateway.
+type Store struct {
+	Sites       Sites
+	Bans        Bans
+	Performance Performance
+	Health      Health
+	Breadth     breadth.Table
+
+	o Options
+}
+
+// New returns a Store that knows nothing.
+func New(o Options) *Store {
+	known := blocks.NewTable(o.MayRefetch)
+	return &Store{
+		o: o, Sites: Sites{known: known}, Bans: Bans{known: known},
+		Performance: Performance{noticed: map[*Proxy]*gatewayapi.Proxy{}},
+		Health:      Health{failing: map[string]struct{}{}, working: map[string]struct{}{}},
+	}
+}
+
+// Effects is what the caller must do because of something that it has recorded.
+type Effects struct {
+	// Checks have begun, and need their control requests.
+	Checks []*blocks.Check
+	// Rates must be passed to pacing.
+	Rates []Rate
+	// RefusedIDs names the IDs of vendors that must be given up.
+	RefusedIDs []string
+	// RenewID says that the ID of the try should be given up, unless a request may have to return to it.
+	RenewID bool
+	// MayBeFixed says that the proxy of the try may have ceased to count as rotating.
+	MayBeFixed bool
+	// Wake says that waiting requests should choose again, and ReportDue that the operator should get a report at once.
+	Wake, ReportDue bool
+}
+
+// Rate is a limit that a site or one of its sections has shown.
+type Rate struct {
+	Key   blocks.Key
+	Limit blocks.Limit
+}
+
+// Record passes an event of a try to package blocks, and keeps the bans and probes that follow from it for the next report.
+func (s *Store) Record(t *Try, event blocks.Event, now time.Time) (effects Effects) {
+	known := s.Sites.Open(t, now)
+	known.NeedsNoExit = t.Scope.Unproven || !t.Crawled.IsStillCrawled(s.o.Waiting(t.Host), now)
+	for _, effect := range known.Observe(event, now) {
+		switch e := effect.(type) {
+		case blocks.SendControls:
+			effects.Checks = append(effects.Checks, e.Check)
+		case blocks.Ban:
+			s.Bans.add(t, known, e, now)
+			effects.Wake = true
+			effects.ReportDue = true
+		case blocks.Lift:
+			s.Bans.lift(t)
+			effects.ReportDue = true
+		case blocks.Drop:
+			effects.RefusedIDs = append(effects.RefusedIDs, e.Exit.ID)
+		case blocks.LearnRate:
+			s.learnRate(t, e.Limit, &effects, now)
+		case blocks.Probe:
+			s.Health.failing[e.Exit.Name] = struct{}{}
+		case blocks.Wake:
+			effects.Wake = true
+		}
+	}
+	return effects
+}
+
+// Assessment is what is known about the site of a try, and about its exit there.
+type Assessment struct {
+	// Reached says that the site has given a normal response, and HasServed that the exit has got one since its last ban.
+	Reached, HasServed bool
+	Group              blocks.GroupStanding
+}
+
+// Assess changes nothing.
+func (s *Store) Assess(t *Try) Assessment {
+	known := s.Sites.Of(t)
+	return Assessment{Reached: known.Overview().Reached, HasServed: known.HasServed(t.ExitID), Group: known.Group(t.Spec.Group)}
+}
+
+// Report adds the findings, the learned limits and the pauses to r. shared says that several principals share the room.
+func (s *Store) Report(r *gatewayapi.Report, shared bool, now time.Time) {
+	r.Findings = append(r.Findings, s.Breadth.Findings(now)...)
+	s.Sites.known.Report(r, shared, now)
+	r.Findings = r.Findings[:min(len(r.Findings), gatewayapi.MaxFindings)]
+	r.ProxyFindings = s.Performance.findings(s.o.IsGone, now)
+}
+
+// Sweep forgets what has not been used for a long time. It takes time in proportion to the whole Store.
+func (s *Store) Sweep(now time.Time) {
+	s.Sites.known.Sweep(now, func(e blocks.Exit) bool { return s.o.IsGone(e.Name, cmp.Or(e.Vendor, e.ID)) })
+	s.Performance.table.Sweep(now)
+	s.Breadth.Sweep(now)
+}

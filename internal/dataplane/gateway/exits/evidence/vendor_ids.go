@@ -1,0 +1,110 @@
+package evidence
+
+import (
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+)
+
+// maxSitesPerID bounds the sites whose evidence is removed together with an ID. At further sites, the evidence expires by itself.
+const maxSitesPerID = 8
+
+// VendorID is what is known about one exit of a rotating proxy. The zero value knows nothing.
+type VendorID struct {
+	// responses counts the responses to clients.
+	responses int
+	// sites have evidence about the ID.
+	sites []blocks.Key
+}
+
+// AddSite notes that the site with that key gets evidence about the ID.
+func (id *VendorID) AddSite(key blocks.Key) {
+	if len(id.sites) < maxSitesPerID && !slices.Contains(id.sites, key) {
+		id.sites = append(id.sites, key)
+	}
+}
+
+// ForgetID removes the evidence about an ID of proxy that will never be used again.
+func (s *Store) ForgetID(id *VendorID, name string, proxy *gatewayapi.Proxy) {
+	for _, key := range id.sites {
+		s.Sites.Get(key).Observe(blocks.Disposal{ID: name}, time.Time{})
+		if record := s.Performance.table.Find(quality.Key{Namespace: key.Namespace, Site: key.Site, Tier: proxy.Tier, Vendor: proxy.ID}); record != nil {
+			record.Speeds.Forget(name)
+		}
+	}
+}
+
+// Renewal is what the earlier rejections of a request have left open about the IDs of a proxy.
+type Renewal struct {
+	// Escapes says that an ID has just met a limit, and that the next try takes a new ID to see whether that helps.
+	Escapes bool
+	// RejectedNew says that the site has rejected the first request of an ID.
+	RejectedNew bool
+}
+
+// servedID follows a normal response through the ID of t. The ID is renewed if it is slow, or about to meet the site's limit.
+func servedID(t *Try, record *quality.Site, earlier Renewal, now time.Time) Effects {
+	id, rotation := t.VendorID, &t.Proxy.quality.Rotation
+	id.responses++
+	rotation.Served(id.responses)
+	if earlier.RejectedNew {
+		rotation.URLWorks(t.Site.Key, now)
+	}
+	if earlier.Escapes {
+		record.AddressLimit.Escaped()
+	}
+	isUsedUp := record.AddressLimit.Served(id.responses)
+	return Effects{RenewID: isUsedUp || record.Speeds.IsClearlySlow(t.ExitID), MayBeFixed: earlier.RejectedNew}
+}
+
+// IDRejection is a rejection through an ID of a vendor.
+type IDRejection struct {
+	*blocks.Rejection
+	// Escaped says that the try has taken a new ID because of Renewal.Escapes.
+	Escaped bool
+	// KeepsExit says that the request has a session, a login or a redirect to follow.
+	KeepsExit bool
+	// Load counts the open tries of the proxy.
+	Load int
+}
+
+// RejectedID follows a rejection through the ID of t. If the site is known to limit each address, the ID is renewed, so that nothing is paused.
+func (p *Performance) RejectedID(t *Try, r IDRejection, now time.Time) (next Renewal, effects Effects) {
+	earlier := t.VendorID.responses
+	t.VendorID.responses++
+
+	// A URL that always fails must not count again and again.
+	isRepeated := slices.ContainsFunc(r.Earlier, func(before *blocks.Rejection) bool {
+		return before.Exit.Disposable && before.Sign == r.Sign && before.Verdict != blocks.ExitRefused
+	})
+	if isRepeated && !r.Escaped {
+		return next, effects
+	}
+	if mayDependOnAddress(r.Sign) || r.Sign.Outcome == site.Unreachable {
+		next, effects = doubtRotation(t, earlier, r.Load, now)
+	}
+	if !isUsualForLimits(r.Sign) || r.KeepsExit {
+		return next, effects
+	}
+	limit := &p.Site(t, now).AddressLimit
+	limit.Limited(earlier)
+	if earlier > 0 && limit.IsPossible() {
+		next.Escapes = true
+	}
+	if next.Escapes && limit.Holds() {
+		effects.RenewID = true
+	}
+	return next, effects
+}
+
+// isUsualForLimits reports whether servers commonly show a rate limit by sign.
+func isUsualForLimits(sign site.Sign) bool { return sign.Outcome == site.Limited || sign.Name == "503" }
+
+// mayDependOnAddress reports whether a response with that sign can depend on the address of the exit.
+func mayDependOnAddress(sign site.Sign) bool {
+	return sign.Outcome == site.Refused || isUsualForLimits(sign)
+}

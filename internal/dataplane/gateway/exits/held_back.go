@@ -1,0 +1,105 @@
+package exits
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+)
+
+// nearEnd bounds the stated ends for which a request uses up its wait.
+const nearEnd = time.Hour
+
+// heldBack says what a request does that has met an exit that is held back, and has found no other exit in the view.
+func (c *chooser) heldBack(s *survey) choice {
+	if c.request.Page.BestEffort {
+		return c.withoutWaiting(s)
+	}
+	noTrialInTime := !s.groupLeft && s.trial.Sub(c.now) > c.left()
+	// No ban can end sooner than the pause, or the site is down and no new exit is on its way.
+	onlyPauseMatters := !s.cooling && s.trial.IsZero() || !s.pause.down.IsZero() && !s.replacing
+	switch {
+	case s.open, len(s.avoid) == 0:
+		return choice{action: ask}
+	case s.suspected:
+		return c.awaitCheck()
+	case !s.groupLeft && s.unpaid != nil:
+		return c.awaitBudget(s.unpaid)
+	case noTrialInTime && !c.need.Responded:
+		return rejectWith(advising(LastResort))
+	case noTrialInTime:
+		return rejectWith(because(NothingFree))
+	case s.pause.until.IsZero():
+		return c.awaitChange(0, because(NothingFree))
+	case onlyPauseMatters, c.left() <= 0:
+		return c.awaitPause(s.pause)
+	}
+	return c.awaitChange(0, rateLimited(s.pause.until.Sub(c.now)))
+}
+
+// withoutWaiting is heldBack for a request that is best effort. It may only wait for a slot of a capped proxy, as a tunnel would.
+func (c *chooser) withoutWaiting(s *survey) choice {
+	switch {
+	case s.open:
+	case !s.pause.until.IsZero():
+		return c.awaitPause(s.pause)
+	case len(s.avoid) > 0: // the site refuses these exits for other requests, and a tunnel would try them all the same
+		return rejectWith(advising(LastResort))
+	case s.cooling:
+		return rejectWith(because(NothingFree))
+	}
+	return choice{action: ask}
+}
+
+// awaitCheck waits for a control request, even if the request would not wait for a new exit.
+func (c *chooser) awaitCheck() choice {
+	waiting := c.awaitChange(max(c.request.Page.Deadline.Sub(c.now)-c.left(), 0)+callTimeout, because(NothingFree))
+	waiting.forCheck = true
+	return waiting
+}
+
+// pause is the pause of one exit.
+type pause struct {
+	// until is the end of the pause, and stated says that the site has named that time.
+	until  time.Time
+	stated bool
+	// site is a site.Site.Key, and down is blocks.Overview.DownSince.
+	site string
+	down time.Time
+}
+
+func (c *candidates) pauseOf(p *inventory.Proxy, s blocks.Standing) pause {
+	namespace := p.Spec.Namespace
+	return pause{until: s.Until, stated: s.Stated, site: c.siteKey(namespace).Site, down: c.known(namespace).Overview().DownSince}
+}
+
+// forPause returns how long the request may wait for p. A site that is down, and has not said for how long, holds its clients only once.
+func (c *chooser) forPause(p pause) time.Duration {
+	deadline := c.request.Page.Deadline
+	if !p.down.IsZero() && !p.stated {
+		deadline = timing.Earliest(deadline, p.down.Add(c.client.Wait))
+	}
+	return deadline.Sub(c.now)
+}
+
+// awaitPause waits for a pause that ends in time, even if the request would not wait for a new exit.
+func (c *chooser) awaitPause(p pause) choice {
+	left, patience := p.until.Sub(c.now), c.forPause(p)
+	refusal := rateLimited(left)
+	if !p.down.IsZero() && !p.stated {
+		refusal.Reason = SiteDown
+	}
+	isWorthWaiting := left <= patience || p.stated && c.waitsOut(p.site, p.until)
+	if c.request.Page.BestEffort || !isWorthWaiting {
+		return rejectWith(refusal)
+	}
+	return c.awaitChange(patience-c.left(), refusal)
+}
+
+// waitsOut reports whether the request should wait for as long as it may, although the site has stated a later end. A crawler that gets its
+// errors at once would use up its whole list in seconds. But a crawler that other sites serve has better uses for its connections.
+func (c *candidates) waitsOut(site string, end time.Time) bool {
+	isNear := !end.IsZero() && end.Sub(c.now) <= nearEnd
+	return isNear && !c.request.Page.staysInTier() && !c.m.evidence.Breadth.HasOtherWork(c.client.Principal, site, c.now)
+}

@@ -1,0 +1,36 @@
+package inventory
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+)
+
+// MaxWait bounds Client.Wait.
+const MaxWait = 300 * time.Second
+
+// Client is who makes a request, and what its user name asks for. It does not change once it has been admitted.
+type Client struct {
+	Principal string
+	Password  gatewayapi.Digest
+	Filter    gatewayapi.Filter
+	// Selector is Filter as text. It is equal for equal filters.
+	Selector        string
+	Session, Target string
+	// Strict says that the session must never change its exit.
+	Strict bool
+	// Mirror asks to show every site the client's own handshake.
+	Mirror bool
+	// Pin is the namespace/name of the only proxy to use, or empty. That proxy is used whatever is held against it, and nothing is learned.
+	Pin       string
+	TTL, Wait time.Duration
+}
+
+func (c *Client) sessionKey() sessionKey { return sessionKey{c.Principal, c.Session} }
+
+// Wants reports whether the user name of c selects p.
+func (c *Client) Wants(p *Proxy) bool {
+	suitsSession := c.Session == "" || p.Spec.Rotating.KeepsSessions()
+	suitsPin := c.Pin == "" || c.Pin == p.Spec.Name
+	return suitsSession && suitsPin && c.Filter.Matches(&p.Spec.Proxy)
+}

@@ -1,0 +1,167 @@
+// Package inventory has the exits of one gateway: the proxies that the operator has announced, the leases that it has granted, and the IDs
+// of rotating vendors. It takes no lock. Its caller must serialize all calls, except those that are documented as safe without that.
+//
+// An Inventory has three parts:
+//
+//   - The View (view.go) has the proxies (proxy.go), their cooldowns (cooldowns.go) and the logins. Its index (picker.go) finds the least
+//     loaded proxy of a client in constant time.
+//   - Leases (leases.go) has the leases of sessions and of connections to capped proxies.
+//   - VendorExits (vendor_exits.go) has the IDs that are in use or idle.
+//
+// The package does not decide which exit suits a request.
+package inventory
+
+import (
+	"reflect"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+)
+
+// Options configure an Inventory. All are required.
+type Options struct {
+	Transport *transport.Transport
+	Budgets   *accounting.Budgets
+	Sites     *site.Holder
+	// MaxStale is how long the view is used after the operator was last heard from.
+	MaxStale time.Duration
+	// ReportDue is sent when something should be reported without delay.
+	ReportDue timing.Signal
+	// Clock only times the ends of leases.
+	Clock clock.WithDelayedExecution
+
+	// Cut must close the connections under a lease.
+	Cut func(*Lease)
+	// MayHaveExpired is called on a goroutine of its own, and must call Leases.Expire.
+	MayHaveExpired func(*Lease)
+	// Forgotten is told of each exit of a vendor that will never be used again.
+	Forgotten func(*VendorExit)
+}
+
+// Inventory is all exits of one gateway.
+type Inventory struct {
+	View   *View
+	Leases *Leases
+	Vendor *VendorExits
+
+	transport *transport.Transport
+	budgets   *accounting.Budgets
+}
+
+// New returns an Inventory that has no exit until it gets a snapshot.
+func New(o Options) *Inventory {
+	view, vendor := newView(&o), newVendorExits(&o)
+	return &Inventory{View: view, Leases: newLeases(&o, view, vendor), Vendor: vendor, transport: o.Transport, budgets: o.Budgets}
+}
+
+// Changes says what an update has done to the proxies.
+type Changes struct {
+	// Withdrawn says that a proxy has gone or has stopped serving, and InUse that a proxy with open tries has changed.
+	Withdrawn, InUse bool
+}
+
+// Apply takes in one update. A snapshot replaces everything that the operator has said before.
+func (inv *Inventory) Apply(u *gatewayapi.Update, snapshot bool, now time.Time) Changes {
+	v := inv.View
+	if snapshot {
+		inv.restart(u)
+	}
+	v.connected = true
+	v.heard = now
+	v.epoch = u.Epoch
+	if u.Settings != nil {
+		v.setSettings(u.Settings)
+	}
+	if u.Budgets != nil {
+		inv.setBudgets(u.Budgets, now)
+	}
+	changes := inv.applyProxies(u, now)
+	for _, c := range u.Cooldowns {
+		v.cooldowns.set(c, now)
+	}
+	for _, r := range u.Retired {
+		inv.Leases.retire(r, now)
+	}
+	for _, e := range u.Spent {
+		inv.Vendor.apply(e)
+	}
+	return changes
+}
+
+// restart prepares for a snapshot. The proxies that remain keep their load.
+func (inv *Inventory) restart(u *gatewayapi.Update) {
+	remains := make(map[string]bool, len(u.Proxies))
+	for i := range u.Proxies {
+		remains[u.Proxies[i].Name] = true
+	}
+	for name := range inv.View.picker.proxies {
+		if !remains[name] {
+			inv.remove(name)
+		}
+	}
+	inv.View.cooldowns = cooldowns{}
+	inv.Leases.doubt(u.Epoch != inv.View.epoch)
+}
+
+func (inv *Inventory) remove(name string) {
+	inv.View.picker.proxies[name].closeStock(inv.transport)
+	inv.View.picker.remove(name)
+}
+
+func (inv *Inventory) applyProxies(u *gatewayapi.Update, now time.Time) Changes {
+	changes, fleet := Changes{Withdrawn: len(u.Removed) > 0}, &inv.View.picker
+	leaving := map[string]bool{}
+	for _, name := range u.Removed {
+		if old := fleet.proxies[name]; old != nil {
+			leaving[old.Spec.ID] = true
+		}
+		inv.remove(name)
+	}
+	for _, state := range u.Proxies {
+		p := fleet.proxies[state.Name]
+		if p != nil && p.Spec.Serving && (!state.Serving || state.ID != p.Spec.ID) {
+			leaving[p.Spec.ID] = true
+		}
+		if p == nil || !reflect.DeepEqual(p.Spec.Proxy, state) {
+			changes.Withdrawn = changes.Withdrawn || !state.Serving
+			changes.InUse = changes.InUse || p != nil && p.load > 0
+			p.closeStock(inv.transport)
+			p = fleet.put(newSpec(state), inv.budgets.Covering(state.Namespace, state.Attributes))
+		}
+		if state.Available && p.joined.IsZero() {
+			p.joined = now
+		}
+	}
+	inv.transport.DropProxies(leaving) // those proxies would otherwise wait for their idle connections when they stop
+	return changes
+}
+
+func (inv *Inventory) setBudgets(set *budget.Set, now time.Time) {
+	inv.budgets.Set(set, now)
+	for _, p := range inv.View.picker.proxies {
+		coverage := inv.budgets.Covering(p.Spec.Namespace, p.Spec.Attributes)
+		p.coverage.Store(coverage)
+		if coverage != nil {
+			p.closeStock(inv.transport)
+		}
+	}
+	inv.View.picker.forgetClasses() // the classes count proxies by their coverage
+}
+
+// CloseIdle closes the idle connections to the proxies that a Budget covers.
+func (inv *Inventory) CloseIdle(a *accounting.BudgetAccount) {
+	covered := map[string]bool{}
+	for _, p := range inv.View.picker.proxies {
+		if p.Coverage().Includes(a) {
+			covered[p.Spec.ID] = true
+		}
+	}
+	inv.transport.DropProxies(covered)
+}

@@ -1,0 +1,80 @@
+package inventory
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+)
+
+// LeaseCall is a request for a lease that is on its way to the operator.
+type LeaseCall struct {
+	Request gatewayapi.LeaseRequest
+	Sent    time.Time
+	client  *Client
+	// notices is VendorExits.notices at the time of the call.
+	notices uint64
+}
+
+// BeginCall adds the lifetime and the session of c to req. Further connections of the session wait for the response until EndCall.
+func (all *Leases) BeginCall(c *Client, req *gatewayapi.LeaseRequest, now time.Time) *LeaseCall {
+	call := &LeaseCall{Request: *req, Sent: now, client: c, notices: all.vendor.notices}
+	call.Request.TTL = gatewayapi.MillisOf(connectionTTL)
+	if c.Session != "" {
+		all.addSession(c, &call.Request, now)
+		all.binding[c.sessionKey()] = make(chan struct{})
+	}
+	return call
+}
+
+func (all *Leases) addSession(c *Client, req *gatewayapi.LeaseRequest, now time.Time) {
+	req.Session = c.Session
+	req.Target = c.Target
+	req.Strict = c.Strict
+	req.TTL = gatewayapi.MillisOf(max(c.TTL, shortestTTL))
+	l := all.OfSession(c)
+	if l == nil || l.Selector != c.Selector || !l.IsAlive(now) {
+		return
+	}
+	req.Previous = l.Exit.Proxy.Spec.Name
+	if e := l.Exit.Vendor; e != nil && e.IsUsable() {
+		req.PreviousExit = &gatewayapi.VendorExit{Exit: e.Exit, Left: gatewayapi.MillisOf(e.expires.Sub(now))}
+	}
+}
+
+// PendingCall returns a channel that is closed once the operator has responded for the session of c, or nil if it is not being asked.
+func (all *Leases) PendingCall(c *Client) <-chan struct{} { return all.binding[c.sessionKey()] }
+
+// EndCall must follow each BeginCall, whatever the response.
+func (all *Leases) EndCall(call *LeaseCall) {
+	if c := call.client; c.Session != "" {
+		close(all.binding[c.sessionKey()])
+		delete(all.binding, c.sessionKey())
+	}
+}
+
+// Accept records the lease that was granted for call. It returns nil if the lease has been retired, or if the view does not have its proxy.
+func (all *Leases) Accept(call *LeaseCall, resp *gatewayapi.LeaseResponse, now time.Time) *Lease {
+	c, p, l := call.client, all.view.Instance(resp.Name, resp.Proxy), all.byID[resp.ID]
+	_, retired := all.retired[resp.ID]
+	if retired || resp.Epoch != all.view.epoch || p == nil {
+		if l == nil && (retired || c.Session == "") {
+			all.release(resp.ID)
+		}
+		return nil
+	}
+	if l == nil {
+		l = &Lease{ID: resp.ID}
+		all.byID[l.ID] = l
+	}
+	l.Exit.Proxy = p
+	if resp.Exit != nil && l.Exit.Vendor == nil {
+		l.Exit.Vendor = all.vendor.useGranted(resp.Exit, p, c.Principal, now)
+	}
+	// The notice that the exit is spent can have overtaken the response.
+	l.doubted = l.Exit.Vendor != nil && call.notices != all.vendor.notices
+	if c.Session != "" {
+		all.joinSession(l, c, now)
+	}
+	all.grant(l, call.Sent, call.Request.TTL, resp.Valid, now)
+	return l
+}

@@ -1,0 +1,300 @@
+package inventory
+
+import (
+	"maps"
+	"strings"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+)
+
+const (
+	// connectionTTL is how far ahead a lease is extended while it has connections. It bounds how long a gateway that has died keeps
+	// the slot of a capped proxy, and how long the operator can be away before such a connection is closed.
+	connectionTTL = gatewayapi.CappedValidity
+	// shortestTTL leaves time for the first extension.
+	shortestTTL = 2 * time.Second
+	// expiryMargin is how long before the end of its lease a connection to a capped proxy is closed.
+	expiryMargin = 200 * time.Millisecond
+	// LongestCall is longer than any request for a lease can take. A retired lease is remembered for that long.
+	LongestCall = MaxWait + 2*operatorclient.CallTimeout
+	// maxReleased bounds the releases that are kept while the operator is away.
+	maxReleased = 100_000
+)
+
+type sessionKey struct{ principal, id string }
+
+// Lease is a lease that the operator has granted.
+type Lease struct {
+	ID string
+	// Exit has a vendor's exit only for a session.
+	Exit Exit
+	// Selector is the selector with which the session was started.
+	Selector string
+	// Served says that the lease has carried something other than rejections. The user of the lease keeps it.
+	Served bool
+
+	// session has no id unless this is the current lease of a session. Any other lease is released with its last connection.
+	session sessionKey
+	ttl     time.Duration
+	users   int
+	// granted is until when the gateway may use the lease. On a capped proxy that is at most connectionTTL ahead, while the ledger keeps
+	// a session's lease until kept. Both times are zero once the lease has ended.
+	granted, kept time.Time
+	// wanted is when the session ends without further use.
+	wanted time.Time
+	// doubted says that the ledger may have ended or moved the session, so the operator is asked before the next use.
+	doubted bool
+	// expiry closes the connections to a capped proxy.
+	expiry clock.Timer
+}
+
+// IsAlive reports whether the session of l is in use or has not ended yet.
+func (l *Lease) IsAlive(now time.Time) bool { return l.users > 0 || l.wanted.After(now) }
+
+// HasExpired reports whether l is on a capped proxy, whose slot the gateway may no longer use.
+func (l *Lease) HasExpired(now time.Time) bool {
+	return l.Exit.Proxy.Spec.Capped && !l.granted.After(now)
+}
+
+// NeedsConfirmation reports whether the operator should be asked before l is used again. An idle lease on a capped proxy could end
+// before a new connection under it is reported.
+func (l *Lease) NeedsConfirmation(now time.Time) bool {
+	runningOut := l.Exit.Proxy.Spec.Capped && l.users == 0 && l.granted.Sub(now) < min(l.ttl, connectionTTL)*2/3
+	idHasExpired := l.Exit.Vendor != nil && l.Exit.Vendor.HasExpired(now)
+	return l.doubted || runningOut || idHasExpired
+}
+
+// SetTTL says for how long the session lasts after its last use.
+func (l *Lease) SetTTL(ttl time.Duration) { l.ttl = ttl }
+
+// Leases has the leases of one gateway.
+type Leases struct {
+	clock               clock.WithDelayedExecution
+	reportDue           timing.Signal
+	view                *View
+	vendor              *VendorExits
+	cut, mayHaveExpired func(*Lease)
+
+	byID     map[string]*Lease
+	sessions map[sessionKey]*Lease
+	// perPrincipal counts the sessions of each principal.
+	perPrincipal map[string]int
+	// binding has the sessions for which the operator is being asked. A channel is closed when the operator has responded.
+	binding map[sessionKey]chan struct{}
+	// retired has the leases that were retired, and when. The response that grants such a lease can still be on its way.
+	retired map[string]time.Time
+	// released has the leases that the next report gives back.
+	released []string
+}
+
+func newLeases(o *Options, view *View, vendor *VendorExits) *Leases {
+	return &Leases{
+		clock: o.Clock, reportDue: o.ReportDue, view: view, vendor: vendor, cut: o.Cut, mayHaveExpired: o.MayHaveExpired,
+		byID: map[string]*Lease{}, sessions: map[sessionKey]*Lease{}, perPrincipal: map[string]int{},
+		binding: map[sessionKey]chan struct{}{}, retired: map[string]time.Time{},
+	}
+}
+
+// OfSession returns the current lease of the session of c, or nil.
+func (all *Leases) OfSession(c *Client) *Lease { return all.sessions[c.sessionKey()] }
+
+// Sessions counts all sessions.
+func (all *Leases) Sessions() int { return len(all.sessions) }
+
+// SessionsOf counts the sessions of a principal.
+func (all *Leases) SessionsOf(principal string) int { return all.perPrincipal[principal] }
+
+// Use counts a try under l.
+func (all *Leases) Use(l *Lease) { l.users++ }
+
+// Unuse undoes Use.
+func (all *Leases) Unuse(l *Lease, now time.Time) {
+	l.users--
+	l.wanted = now.Add(l.ttl)
+	all.DropIfUnused(l)
+}
+
+// DropIfUnused gives l back, unless a try or a session has it.
+func (all *Leases) DropIfUnused(l *Lease) {
+	if l.users == 0 && l.session.id == "" {
+		all.forget(l)
+		all.release(l.ID)
+	}
+}
+
+// Expire closes the connections under l if it is on a capped proxy, and could not be extended.
+func (all *Leases) Expire(l *Lease, now time.Time) {
+	if l.HasExpired(now) {
+		all.cutUsers(l)
+	}
+}
+
+// DisownAll gives every lease back with its last connection.
+func (all *Leases) DisownAll() {
+	for _, l := range all.byID {
+		all.disown(l)
+	}
+}
+
+// grant records that the operator, which was asked at sent for ttl, has made l valid for that long. It makes sure that a capped proxy is
+// not used beyond that time.
+func (all *Leases) grant(l *Lease, sent time.Time, ttl, valid gatewayapi.Millis, now time.Time) {
+	sent = sent.Add(-expiryMargin)
+	l.granted = policy.Later(l.granted, sent.Add(valid.Duration()))
+	capped := l.Exit.Proxy.Spec.Capped
+	switch {
+	case !capped:
+		l.kept = l.granted
+	case valid > 0:
+		l.kept = sent.Add(max(ttl, valid).Duration())
+	}
+	switch {
+	case l.expiry != nil:
+		l.expiry.Reset(l.granted.Sub(now))
+	case capped:
+		// A fake clock holds its own lock during the callback.
+		l.expiry = all.clock.AfterFunc(l.granted.Sub(now), func() { go all.mayHaveExpired(l) })
+	}
+}
+
+func (all *Leases) cutUsers(l *Lease) {
+	if l.users > 0 {
+		all.cut(l)
+	}
+}
+
+// doubt follows a gap in the watch. In a new epoch, the ledger knows none of the leases.
+func (all *Leases) doubt(newEpoch bool) {
+	for _, l := range all.byID {
+		l.doubted = true
+		if newEpoch {
+			all.lose(l)
+		}
+	}
+}
+
+// lose follows the end of l in the ledger. On an uncapped proxy, its connections go on, and its session is restored with the next use.
+func (all *Leases) lose(l *Lease) {
+	l.doubted = true
+	l.granted, l.kept = time.Time{}, time.Time{}
+	if l.Exit.Proxy.Spec.Capped {
+		all.cutUsers(l)
+	}
+}
+
+func (all *Leases) retire(r gatewayapi.Retired, now time.Time) {
+	all.retired[r.ID] = now
+	l := all.byID[r.ID]
+	if l == nil {
+		all.release(r.ID)
+		return
+	}
+	if r.Cut {
+		all.cutUsers(l)
+	}
+	all.disown(l)
+}
+
+// joinSession makes l the current lease of the session of c.
+func (all *Leases) joinSession(l *Lease, c *Client, now time.Time) {
+	if old := all.OfSession(c); old != nil && old != l {
+		all.disown(old)
+	}
+	if l.session.id == "" {
+		l.session = sessionKey{c.Principal, strings.Clone(c.Session)}
+		l.Selector = c.Selector
+		all.sessions[l.session] = l
+		all.perPrincipal[c.Principal]++
+	}
+	l.ttl = c.TTL
+	l.wanted = now.Add(c.TTL)
+}
+
+// disown separates l from its session, if it has one, and releases it with its last connection.
+func (all *Leases) disown(l *Lease) {
+	all.leaveSession(l)
+	all.DropIfUnused(l)
+}
+
+func (all *Leases) leaveSession(l *Lease) {
+	if l.session.id != "" {
+		delete(all.sessions, l.session)
+		all.perPrincipal[l.session.principal]--
+		l.session = sessionKey{}
+	}
+}
+
+func (all *Leases) forget(l *Lease) {
+	delete(all.byID, l.ID)
+	all.vendor.Release(l.Exit.Vendor, all.clock.Now())
+	l.Exit.Vendor = nil
+	if l.expiry != nil {
+		l.expiry.Stop()
+	}
+}
+
+func (all *Leases) release(id string) {
+	all.released = append(all.released, id)
+	all.reportDue.Send() // another request may be waiting for the slot
+}
+
+// Due forgets the sessions that have ended, and returns the leases to extend. Extend takes the operator's response.
+func (all *Leases) Due(now time.Time) map[string]gatewayapi.Millis {
+	maps.DeleteFunc(all.retired, func(_ string, at time.Time) bool { return now.Sub(at) > LongestCall })
+	extend := map[string]gatewayapi.Millis{}
+	for _, l := range all.byID {
+		wanted, ttl := l.wanted, l.ttl
+		if l.users > 0 {
+			ttl = max(ttl, shortestTTL)
+			if l.session.id == "" {
+				ttl = connectionTTL
+			}
+			wanted = now.Add(ttl)
+		}
+		endsTooSoon := wanted.Sub(l.kept) > 2*expiryMargin && l.kept.Sub(now) < max(ttl*2/3, shortestTTL)
+		slotEndsSoon := l.users > 0 && ttl > connectionTTL && l.granted.Sub(now) < connectionTTL*2/3
+		switch {
+		case !wanted.After(now):
+			// The lease is not released. Another gateway may keep it alive, and a release could overtake this gateway's next request for it.
+			all.leaveSession(l)
+			all.forget(l)
+		case l.kept.IsZero(): // the lease has ended
+		case endsTooSoon, slotEndsSoon:
+			extend[l.ID] = gatewayapi.MillisOf(wanted.Sub(now))
+		}
+	}
+	return extend
+}
+
+// Extend takes the extensions that the operator has granted for a report that was sent at sent. A lease without one has ended.
+func (all *Leases) Extend(asked, granted map[string]gatewayapi.Millis, sent, now time.Time) {
+	for id, ttl := range asked {
+		switch valid, extended := granted[id]; {
+		case all.byID[id] == nil:
+		case extended:
+			all.grant(all.byID[id], sent, ttl, valid, now)
+		default:
+			all.lose(all.byID[id])
+		}
+	}
+}
+
+// TakeReleased returns the leases that the next report gives back.
+func (all *Leases) TakeReleased() []string {
+	released := all.released
+	all.released = nil
+	return released
+}
+
+// KeepReleased undoes TakeReleased for a report that was not delivered.
+func (all *Leases) KeepReleased(ids []string) {
+	if len(all.released) < maxReleased {
+		all.released = append(all.released, ids...)
+	}
+}

@@ -1,0 +1,170 @@
+package inventory
+
+import (
+	"cmp"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/rotating"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+)
+
+// Proxy is one instance of a proxy. It outlives its entry in the view while connections use it. Only this package changes its fields,
+// apart from Record.
+type Proxy struct {
+	// first is the entry of the proxy in one class, which saves a cache miss per pick. slots chains its entries in all classes.
+	first slot
+	slots *slot
+	load  int
+	// Tier and Capped repeat the Spec, for the same reason.
+	Tier   policy.Tier
+	Capped bool
+	// owners stand for the proxy and its exit addresses in the cooldowns.
+	owners [3]owner
+	Spec   *Spec
+	// coverage and perGB, which repeats the Spec, are read while traffic is metered.
+	coverage atomic.Pointer[accounting.Coverage]
+	perGB    atomic.Int64
+	// Record is what the gateway's traffic has shown about the proxy.
+	Record evidence.Proxy
+	// Removed says that the view no longer has this instance.
+	Removed bool
+	// joined is when the proxy first became available, or zero.
+	joined time.Time
+	// ids gives out the gateway's own exits of a rotating proxy.
+	ids rotating.Sequence
+	// stock is nil before the first try that could use a spare connection, and after each change of the proxy.
+	stock *transport.Stock
+}
+
+// Spec is the immutable state of a proxy.
+type Spec struct {
+	gatewayapi.Proxy
+	Authorization string
+	// GroupKey has the namespace and the group of the proxy, as in gatewayapi.Usage.
+	GroupKey string
+	// IPv6 says that the exit address is known, and is an IPv6 address.
+	IPv6 bool
+}
+
+func newSpec(p gatewayapi.Proxy) *Spec {
+	ipv6 := len(p.Exits) > 0 && strings.Contains(p.Exits[0], ":")
+	return &Spec{Proxy: p, Authorization: p.Upstream.Authorization(), GroupKey: p.Namespace + "/" + p.Group, IPv6: ipv6}
+}
+
+// InPool reports whether the proxy is a member of a pool.
+func (s *Spec) InPool() bool { return strings.HasPrefix(s.Group, gatewayapi.PoolGroup) }
+
+// InList reports whether the proxy is an entry of a list.
+func (s *Spec) InList() bool { return strings.HasPrefix(s.Group, gatewayapi.SourceGroup) }
+
+// Kind is equal for proxies between which no question about a whole class distinguishes. Such a question therefore takes time in
+// proportion to the kinds, and not to the fleet.
+type Kind struct {
+	Namespace                                 string
+	Tier                                      policy.Tier
+	Coverage                                  *accounting.Coverage
+	KeepsSessions, Available, Exhausted, IPv6 bool
+}
+
+func (p *Proxy) kind() Kind {
+	s := p.Spec
+	return Kind{
+		Namespace: s.Namespace, Tier: p.Tier, Coverage: p.Coverage(),
+		KeepsSessions: s.Rotating.KeepsSessions(), Available: s.Available, Exhausted: s.Exhausted != "", IPv6: s.IPv6,
+	}
+}
+
+// Load counts the open tries through p.
+func (p *Proxy) Load() int { return p.load }
+
+// Coverage returns the Budgets that cover p, or nil. Any goroutine may call it at any time.
+func (p *Proxy) Coverage() *accounting.Coverage { return p.coverage.Load() }
+
+// PerGB returns the price of the traffic through p. Any goroutine may call it at any time.
+func (p *Proxy) PerGB() money.Amount { return money.Amount(p.perGB.Load()) }
+
+// ClosedBudget returns a Budget that keeps principal from using p, or nil.
+func (p *Proxy) ClosedBudget(principal string, now time.Time) *accounting.BudgetAccount {
+	return p.Coverage().Closed(principal, now)
+}
+
+// perConnection describes a proxy that was found to give each connection a new address.
+var perConnection = &rotating.Spec{MaxAgeSeconds: 600}
+
+// Rotation returns how p rotates, as its user has declared or as the gateway has found. It returns nil for a fixed proxy.
+func (p *Proxy) Rotation() *rotating.Spec {
+	if p.Spec.Rotating == nil && p.Record.Rotates() {
+		return perConnection
+	}
+	return p.Spec.Rotating
+}
+
+// OpenStock returns the spare connections of p, or nil if an unused connection could cost money or exceed a cap. A rotating proxy can have
+// a port for each exit, and its vendor bills traffic even if no price is set.
+func (p *Proxy) OpenStock() *transport.Stock {
+	if p.stock != nil {
+		return p.stock
+	}
+	s := p.Spec
+	isFree := s.Rotating == nil && s.PerGB == 0 && p.Coverage() == nil
+	if isFree && s.Available && !p.Removed && !s.Capped {
+		p.stock = transport.NewStock(&s.Upstream)
+	}
+	return p.stock
+}
+
+// closeStock must follow each change of what OpenStock depends on. p can be nil.
+func (p *Proxy) closeStock(t *transport.Transport) {
+	if p != nil && p.stock != nil {
+		t.CloseStock(p.stock)
+		p.stock = nil
+	}
+}
+
+// Exit is where a request leaves: a proxy and, if that proxy rotates, one of its vendor's exits.
+type Exit struct {
+	Proxy  *Proxy
+	Vendor *VendorExit
+}
+
+// VendorName returns the name of the vendor's exit, or "" unless the proxy rotates.
+func (e Exit) VendorName() string {
+	if e.Vendor == nil {
+		return ""
+	}
+	return e.Vendor.Name
+}
+
+// ID is equal for exits that a site cannot tell apart.
+func (e Exit) ID() string { return cmp.Or(e.VendorName(), e.Proxy.Spec.ID) }
+
+// IsCurrent reports whether e fits its proxy, which may have begun or ceased to rotate, or may have changed the form of its IDs.
+func (e Exit) IsCurrent() bool {
+	if e.Vendor == nil {
+		return e.Proxy.Spec.Rotating == nil
+	}
+	return e.Proxy.Rotation().Has(e.Vendor.Exit)
+}
+
+// CurrentSpec returns the state of the proxy, with the credentials of e.
+func (e Exit) CurrentSpec() *Spec {
+	id, base := e.Vendor, e.Proxy.Spec
+	if id == nil || base.Rotating == nil {
+		return base
+	}
+	if id.base != base {
+		s := *base
+		s.Upstream = base.Rotating.Finish(base.Upstream, id.Exit)
+		s.Authorization = s.Upstream.Authorization()
+		id.base = base
+		id.spec = &s
+	}
+	return id.spec
+}

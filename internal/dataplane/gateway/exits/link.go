@@ -1,0 +1,55 @@
+package exits
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+)
+
+// link has the stream of a try. It has its own mutex, so that traffic can be counted and cut without the Manager's.
+type link struct {
+	mu sync.Mutex
+	// stream is nil before the try has connected, and once its connection is idle, because further bytes are another try's.
+	stream transport.Stream
+	// severed says that the gateway has cut the stream, or will cut it once it exists.
+	severed  bool
+	silenced atomic.Bool
+}
+
+// set replaces the stream, and reports false if the link has been cut.
+func (l *link) set(s transport.Stream) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.stream = s
+	return !l.severed
+}
+
+// Cut closes the connection of the try, now or once it exists.
+func (l *link) Cut() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.severed = true
+	if l.stream != nil {
+		l.stream.Cut()
+	}
+}
+
+// WasCut implements transport.User. The gateway cuts a try because of a ban, a failed probe, a Budget or the end of a lease.
+func (l *link) WasCut() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.severed
+}
+
+// WasSilenced reports whether the try was cut because neither it nor a control request got a response.
+func (l *link) WasSilenced() bool { return l.silenced.Load() }
+
+func (l *link) takeTraffic() (up, down int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.stream == nil {
+		return 0, 0
+	}
+	return l.stream.TakeTraffic()
+}

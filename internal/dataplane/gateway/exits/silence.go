@@ -1,0 +1,53 @@
+package exits
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+)
+
+// silentTries has the tries that wait for a control request because they have got no response so far.
+type silentTries map[silenceKey][]*Try
+
+type silenceKey struct {
+	site blocks.Key
+	exit inventory.Exit
+}
+
+func silenceKeyOf(t *Try) silenceKey { return silenceKey{t.subject.SiteKey(), t.exit} }
+
+// Patience returns for how long the site may be silent before Silent is worth calling.
+func (t *Try) Patience() time.Duration { return max(t.m.o.Patience, t.slowest*3/2) }
+
+// Silent says that t has got no response for its Patience. A firewall that drops packets looks like a slow page, so Silent returns a check
+// on a new connection, unless such a check is under way. t is cut only if that check fails too.
+func (t *Try) Silent() []*Check {
+	t.m.mu.Lock()
+	defer t.m.mu.Unlock()
+	return t.m.checkSilence(t, t.m.o.Clock.Now())
+}
+
+func (m *Manager) checkSilence(t *Try, now time.Time) []*Check {
+	key := silenceKeyOf(t)
+	m.silent[key] = append(m.silent[key], t)
+	if len(m.silent[key]) > 1 {
+		return nil
+	}
+	m.record(t, blocks.Silence{Request: t.described()}, now)
+	checks := m.addOwnCheck(nil, t, t.lease, now)
+	checks[0].forSilence = true
+	return checks
+}
+
+// end follows the control request of t. If that request has failed too, it cuts the tries that are still silent.
+func (all silentTries) end(t *Try, failed bool) {
+	key := silenceKeyOf(t)
+	for _, silent := range all[key] {
+		if failed && !silent.activity.Responded() {
+			silent.link.silenced.Store(true)
+			silent.Cut()
+		}
+	}
+	delete(all, key)
+}

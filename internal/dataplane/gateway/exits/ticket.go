@@ -1,0 +1,198 @@
+package exits
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+)
+
+// ticket is the place in a queue for a try that has found its site paced.
+type ticket struct {
+	pacing.Request
+	t *Try
+	// candidates is nil for the first try of a check, which keeps its exit whatever is held against that.
+	candidates *candidates
+	// keepsExit says that the try stays open while it waits. Otherwise the try has ended, so that it does not count as load, and its request
+	// gets the first exit that is free.
+	keepsExit bool
+}
+
+// newTicket lets a try keep its exit if it has a lease, goes through a rotating proxy, is pinned or follows an Affinity. With keep, any try
+// keeps its exit.
+func (s *Search) newTicket(t *Try, keep bool) *ticket {
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	c := &s.chooser
+	c.at(s.m.o.Clock.Now())
+	// A request that has waited would be served under any limit, so a new ID would show nothing.
+	c.escapes = false
+	t.earlier.renewal.Escapes = false
+
+	s.turns.queued = cmp.Or(s.turns.queued, c.now)
+	k := ticketFor(t, s.turns.queued, s.turns.queued.Add(c.client.Wait))
+	k.candidates = &c.candidates
+	k.Received = s.request.Received
+	k.MayMoveUp = c.hasDearer(t.spec.Tier)
+	if c.inspected() {
+		k.Deadline = s.request.Page.Deadline
+	}
+	isBound := t.lease != nil || t.exit.Vendor != nil || c.client.Pin != "" || c.following.exit == t.exit
+	if keep || isBound || t.admission.testsScope {
+		k.keepExit()
+		return k
+	}
+	s.m.unregister(t, c.now)
+	k.Line.Selector = c.client.Selector
+	k.Line.Tier = t.spec.Tier
+	k.Line.Without = c.obstaclesAsText(t.subject.Scope)
+	switch {
+	case c.inspected() && c.need.LastResort:
+		k.Line.Priority = pacing.LastResort
+	case len(c.beside) > 0:
+		k.Line.Priority = pacing.SecondTry
+	case len(c.need.Rejections) > 0:
+		k.Line.Priority = pacing.Retry
+	}
+	return k
+}
+
+// obstaclesAsText is equal for the requests of one client and tier for which the same exits are eligible.
+func (c *candidates) obstaclesAsText(scope evidence.Scope) string {
+	text := strings.Join(c.failedProxies(), " ")
+	if c.inspected() {
+		text += "," + strings.Join(c.passedProxies(), " ")
+	}
+	if len(c.request.Barred) > 0 {
+		text += ";" + strings.Join(c.request.Barred, " ")
+	}
+	if scope.Section != "" { // a section has its own paused exits
+		text += "!" + scope.Key.Site
+	}
+	return text
+}
+
+func (t *Try) newControlTicket() *ticket {
+	t.m.mu.Lock()
+	defer t.m.mu.Unlock()
+	now := t.m.o.Clock.Now()
+	k := ticketFor(t, now, now.Add(MaxWait))
+	if t.search != nil {
+		k.candidates = &t.search.chooser.candidates
+	}
+	k.keepExit()
+	k.Line.Priority = pacing.Control
+	return k
+}
+
+func ticketFor(t *Try, arrived, deadline time.Time) *ticket {
+	k := &ticket{t: t}
+	k.Request = pacing.Request{
+		Site: t.subject.SiteKey(), Host: t.subject.Host, Principal: t.client.Principal, Arrived: arrived, Deadline: deadline,
+		Line:  pacing.Line{Login: t.client.Password, Inspected: t.obeysLearnedRate(), Pinned: t.client.Pin != ""},
+		Offer: func(most int) ([]pacing.Exit, bool) { return t.m.offer(k, most) },
+	}
+	return k
+}
+
+func (k *ticket) keepExit() {
+	k.keepsExit = true
+	k.Line.Exit = k.keptExit().ID()
+	if k.t.exit.Vendor != nil {
+		k.Line.Vendor = k.t.spec.ID
+	}
+}
+
+// keptExit returns the exit whose turns k takes. A stated rate per exit is for the whole proxy, unless the user has declared it as rotating.
+func (k *ticket) keptExit() inventory.Exit {
+	if k.t.spec.Rotating == nil && k.t.Site().RateLimit().PerExit != (site.Rate{}) {
+		return anyExitOf(k.t.exit.Proxy)
+	}
+	return k.t.exit
+}
+
+// in moves k to q. A Crawl-delay is for one host of the Site.
+func (k *ticket) in(q queue) *ticket {
+	switch t := k.t; q {
+	case ofSection:
+		k.Site = t.subject.Scope.Key
+	case ofCrawlDelay:
+		k.Site = blocks.Key{Namespace: t.spec.Namespace, Site: site.CrawlDelayKey(t.subject.Host)}
+		k.Rate = site.RateOfDelay(t.crawlDelay())
+		k.MayMoveUp = false
+	default:
+	}
+	return k
+}
+
+// suits reports whether the request of k could use a turn through p. If k keeps its exit, p is the proxy of that exit.
+func (k *ticket) suits(p *inventory.Proxy) bool {
+	switch t, c := k.t, k.candidates; {
+	case !k.keepsExit:
+		return p.Spec.Namespace == t.spec.Namespace && p.Rotation() == nil && c.isEligible(anyExitOf(p), forUseWithoutLease)
+	case t.WasCut():
+		return false
+	case c == nil:
+		return true
+	case t.lease == nil:
+		return c.isEligible(t.exit, forUseWithoutLease)
+	default:
+		return c.mayUseLease(t.lease) && c.isEligible(t.exit, heldBack)
+	}
+}
+
+func pacedExit(e inventory.Exit) pacing.Exit {
+	s := e.Proxy.Spec
+	return pacing.Exit{ID: e.ID(), Proxy: s.Name, ProxyID: s.ID, InPool: s.InPool()}
+}
+
+// offer is pacing.Request.Offer.
+func (m *Manager) offer(k *ticket, most int) (offered []pacing.Exit, more bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if k.candidates != nil {
+		k.candidates.at(m.o.Clock.Now())
+	}
+	switch {
+	case m.view.LoginOf(k.t.client) == nil:
+		return nil, false
+	case !k.keepsExit:
+		return k.offerAny(most)
+	case !k.suits(k.t.exit.Proxy):
+		return nil, false
+	}
+	return []pacing.Exit{pacedExit(k.keptExit())}, false
+}
+
+// offerAny is offer for a ticket that takes any exit. Proxies that have failed recently or have stopped responding are a last choice.
+func (k *ticket) offerAny(most int) (offered []pacing.Exit, more bool) {
+	c := k.candidates
+	var avoided []pacing.Exit
+	var preferred []*inventory.Proxy
+	for p := range c.m.view.ClassOf(c.client).Members(policy.Only(k.Line.Tier)) {
+		switch {
+		case !k.suits(p):
+		case c.isAvoided(p), p.Record.Backlog.IsStalled(c.request.Host, c.now), c.isSecondChoice(p):
+			avoided = append(avoided, pacedExit(anyExitOf(p)))
+		default:
+			preferred = append(preferred, p)
+		}
+		if more = len(preferred) == most; more {
+			break
+		}
+	}
+	if len(preferred) == 0 {
+		return avoided[:min(len(avoided), most)], more
+	}
+	for _, p := range preferred {
+		p.GiveWay() // the next offer begins with other proxies
+		offered = append(offered, pacedExit(anyExitOf(p)))
+	}
+	return offered, more
+}

@@ -1,0 +1,171 @@
+package exits
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+)
+
+// maxSearched bounds the open tries that one rejection looks through.
+const maxSearched = 1024
+
+// suspicion is zero unless the try has ended with a Conclusion that suspects its exit.
+type suspicion struct {
+	rejection *blocks.Rejection
+	// rotation is nil unless the proxy may turn out to rotate, and the connection is kept to test that.
+	rotation *evidence.RotationCheck
+	// overlapping has the tries that shared the exit when the site refused this try, before the site had served the group. The verdict waits
+	// for those tries, because the refusals of a limit on connections arrive sooner than the pages.
+	overlapping []*Try
+}
+
+// newRotationCheck returns nil unless a rejection of t with that sign is an occasion to test whether its proxy rotates.
+func (t *Try) newRotationCheck(sign site.Sign, now time.Time) *evidence.RotationCheck {
+	if t.exit.Proxy.Rotation() != nil || !t.IsListed() {
+		return nil
+	}
+	return t.m.evidence.NewRotationCheck(&t.subject, sign, t.m.view.Describe(t.exit).GroupSize, now)
+}
+
+// judge takes the rejection of t, which is still registered.
+func (t *Try) judge(rejection *blocks.Rejection, now time.Time) (checks []*Check) {
+	m := t.m
+	t.suspicion = suspicion{rejection: rejection, rotation: t.newRotationCheck(rejection.Sign, now)}
+	if t.suspicion.rotation.MayTest() { // the test begins with a control request
+		rejection.Guesses = 0
+	}
+	m.recordClass(t, &site.Summary{Sign: rejection.Sign, RetryAfter: rejection.RetryAfter}, now)
+	if scope := t.subject.Scope; scope.Section != "" { // the separation of the section explains what the request has met before
+		t.earlier.rejections = slices.DeleteFunc(slices.Clone(t.earlier.rejections), func(r *blocks.Rejection) bool { return r.Origin.Site != scope.Key })
+	}
+	rejection.Request = t.described()
+	isRefusedAsNewGroup := rejection.Sign.Outcome == site.Refused && !m.evidence.Assess(&t.subject).Group.HasWorked
+	if isRefusedAsNewGroup {
+		t.suspicion.overlapping = t.overlapping()
+	}
+	if t.exit.Vendor != nil {
+		t.recordIDRejection(now)
+	}
+	switch {
+	case t.wasBannedMeanwhile(now), t.isOutdated():
+		rejection.Verdict = blocks.ExitRefused
+	case t.earlier.forbiddenBelow && isRefusedAsNewGroup: // the response is no evidence against this group
+		m.inventory.Vendor.GiveUp(t.exit.Vendor)
+		rejection.Judgement = blocks.Judgement{Verdict: blocks.Unknown, Unproven: true}
+	default:
+		checks = m.record(t, rejection, now)
+	}
+	return checks
+}
+
+// overlapping returns the open inspected tries with the exit and the host of t, including t. It returns nil if the proxy has no other try.
+func (t *Try) overlapping() []*Try {
+	if t.exit.Proxy.Load() <= 1 || len(t.m.tries) > maxSearched {
+		return nil
+	}
+	return slices.DeleteFunc(t.m.tries.snapshot(), func(other *Try) bool {
+		return other.exit != t.exit || other.subject.Host != t.subject.Host || other.purpose != forInspection
+	})
+}
+
+func (t *Try) recordIDRejection(now time.Time) {
+	renewal, effects := t.m.evidence.Performance.RejectedID(&t.subject, evidence.IDRejection{
+		Rejection: t.suspicion.rejection, Escaped: t.earlier.renewal.Escapes, KeepsExit: t.request().keepsExit(), Load: t.exit.Proxy.Load(),
+	}, now)
+	t.earlier.renewal = renewal
+	t.m.carryOut(t, effects, now)
+}
+
+func (t *Try) wasBannedMeanwhile(now time.Time) bool {
+	isGivenUp := t.exit.Vendor != nil && !t.exit.Vendor.IsUsable()
+	return isGivenUp || t.m.view.CooldownOf(t.exit.Proxy, t.subject.Host, now).Banned
+}
+
+// Explanation says what a suspected try has turned out to mean.
+type Explanation struct {
+	blocks.Judgement
+	Basis Basis
+	// Rejections has the rejections of the request that still count, ending with that of the try.
+	Rejections []*blocks.Rejection
+	// LacksControl is as in blocks.Request.
+	LacksControl bool
+	// MayRotate says that the proxy is the only entry of its list, and that its next connection may have another address.
+	MayRotate bool
+}
+
+// Basis says what a verdict rests on.
+type Basis uint8
+
+// The bases.
+const (
+	// OwnRejection is for a verdict of package blocks on the try itself.
+	OwnRejection Basis = iota
+	// ConcurrentPage means that a try which ran through the same exit at the same time was served. The site probably limits connections.
+	ConcurrentPage
+	// EarlierExit means that an exit which the request has passed has turned out to be the cause. Without a control, a request could otherwise
+	// use up its tries before the other requests have shown that.
+	EarlierExit
+)
+
+// AwaitVerdict follows End for a suspected try, and blocks until it is clear what the try means. The verdict is blocks.Undecided if the
+// deadline passes, ctx ends or the client leaves first.
+func (t *Try) AwaitVerdict(ctx context.Context, need *Need, deadline time.Time) (Explanation, Assessment) {
+	for waits := true; ; {
+		found, assessment, changed := t.readVerdict(need, waits)
+		if changed == nil {
+			return found, assessment
+		}
+		waits = timing.Wait(ctx, t.m.o.Clock, changed, deadline) && t.search.keepsWaiting()
+	}
+}
+
+// readVerdict returns only a channel if there is no verdict yet and the request waits. The channel is closed when there may be a verdict.
+func (t *Try) readVerdict(need *Need, waits bool) (Explanation, Assessment, <-chan struct{}) {
+	m, rejection := t.m, t.suspicion.rejection
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := m.o.Clock.Now()
+	var found Explanation
+	if waits {
+		found.Judgement, found.Basis = t.judgement(need, now)
+	}
+	if waits && found.Verdict == blocks.Undecided {
+		return Explanation{}, Assessment{}, m.waiting.changed
+	}
+	found.Rejections = append(slices.Clip(t.earlier.rejections), rejection)
+	found.LacksControl = rejection.LacksControl()
+	found.MayRotate = t.suspicion.rotation.IsOnlyEntry()
+	return found, t.assess(need, now), nil
+}
+
+func (t *Try) judgement(need *Need, now time.Time) (blocks.Judgement, Basis) {
+	m, rejection, overlapping := t.m, t.suspicion.rejection, t.suspicion.overlapping
+	mayAwaitPages := now.Before(timing.Earliest(t.request().Page.Deadline, t.sent.Add(m.o.Patience)))
+	switch {
+	case t.isOutdated():
+		return blocks.Judgement{Verdict: blocks.ExitRefused}, OwnRejection
+	case overlapping != nil && m.evidence.Assess(&t.subject).Group.HasWorked:
+		return blocks.Judgement{Verdict: blocks.Paused}, ConcurrentPage
+	case mayAwaitPages && slices.ContainsFunc(overlapping, m.tries.has):
+		return blocks.Judgement{}, OwnRejection
+	case rejection.Verdict == blocks.Unknown && rejection.LacksControl() && t.search.candidatesLocked(need, now).passedExitIsAtFault():
+		return blocks.Judgement{Verdict: blocks.Paused}, EarlierExit
+	}
+	return rejection.Judgement, OwnRejection
+}
+
+// GiveBack says that the request ends without a page after those rejections. last is its last try.
+func (s *Search) GiveBack(last *Try, rejections []*blocks.Rejection) {
+	if len(rejections) == 0 {
+		return
+	}
+	event := blocks.GivenBack{Rejections: rejections, ClientLeft: s.request.Peer.Left()}
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	s.m.record(last, event, s.m.o.Clock.Now())
+}

@@ -1,0 +1,144 @@
+package exits
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+)
+
+const (
+	// maxJitter keeps the requests that have paused together from leaving together.
+	maxJitter = 200 * time.Millisecond
+	// stoppingWait is how long a request may wait while its client is stopping. It is not zero, because a client may still upload its results.
+	stoppingWait = time.Second
+)
+
+// waitState says whether one request waits.
+type waitState struct {
+	// cause is empty unless the request waits now. since is when it first waited.
+	cause gatewayapi.WaitCause
+	since time.Time
+	// dismissed says that a wait was cut short because the client is stopping. The request then gets no further try, which would skip a pause.
+	dismissed bool
+}
+
+// waitingRequests has the requests of clients that wait for an exit or for the end of a pause.
+type waitingRequests struct {
+	all    map[*Search]struct{}
+	byHost fair.Counts
+	// changed is closed and replaced with each change that a waiting request may care about.
+	changed chan struct{}
+	// pauses counts the calls of Search.Pause.
+	pauses uint64
+}
+
+func newWaitingRequests() waitingRequests {
+	return waitingRequests{all: map[*Search]struct{}{}, changed: make(chan struct{})}
+}
+
+// wake makes all waiting requests choose again.
+func (w *waitingRequests) wake() {
+	close(w.changed)
+	w.changed = make(chan struct{})
+}
+
+func (w *waitingRequests) forHost(host string) int { return w.byHost.Held(host) }
+
+func (w *waitingRequests) add(s *Search, cause gatewayapi.WaitCause, now time.Time) {
+	if s.request.isControl() {
+		return
+	}
+	if s.waiting.cause == "" {
+		w.all[s] = struct{}{}
+		w.byHost.Add(s.request.Host, 1)
+	}
+	s.waiting.cause = cause
+	s.waiting.since = cmp.Or(s.waiting.since, now)
+}
+
+func (w *waitingRequests) remove(s *Search) {
+	s.waiting.cause = ""
+	delete(w.all, s)
+	w.byHost.Add(s.request.Host, -1)
+}
+
+// nextJitter returns a time below maxJitter. Steps of the golden ratio spread any run of consecutive results more evenly than chance
+// would, and a simulation can repeat them.
+func (w *waitingRequests) nextJitter() time.Duration {
+	const step = maxJitter * 618_034 / 1_000_000
+	w.pauses++
+	return time.Duration(w.pauses * uint64(step) % uint64(maxJitter)) //nolint:gosec // the result is below maxJitter
+}
+
+// report sums the requests up. With several principals, each gets its share of the room.
+func (w *waitingRequests) report(shared bool, now time.Time) (rows []gatewayapi.Waiting) {
+	var counts fair.Counts
+	index := map[gatewayapi.Waiting]int{}
+	for s := range w.all {
+		key := gatewayapi.Waiting{Principal: s.request.Client.Principal, Host: s.request.Host, Cause: s.waiting.cause}
+		i, known := index[key]
+		if !known {
+			if !counts.Take(key.Principal, gatewayapi.MaxWaiting, shared) {
+				continue
+			}
+			i = len(rows)
+			index[key] = i
+			rows = append(rows, key)
+		}
+		rows[i].Count++
+		rows[i].Longest = max(rows[i].Longest, gatewayapi.MillisOf(now.Sub(s.waiting.since)))
+	}
+	return rows
+}
+
+// Pause blocks until the request may be sent again at that time, but not once ctx has ended or the client has left.
+func (s *Search) Pause(ctx context.Context, until time.Time) {
+	s.turns.receipt = pacing.Receipt{} // the try of that turn has given no page
+	if !until.After(s.m.o.Clock.Now()) {
+		return
+	}
+	until = until.Add(s.beginPause())
+	defer s.stopWaiting()
+	for s.keepsWaiting() && timing.Wait(ctx, s.m.o.Clock, nil, until) {
+	}
+}
+
+func (s *Search) beginPause() (jitter time.Duration) {
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	s.m.waiting.add(s, gatewayapi.ForPause, s.m.o.Clock.Now())
+	return s.m.waiting.nextJitter()
+}
+
+func (s *Search) stopWaiting() {
+	if s.waiting.cause == "" {
+		return
+	}
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	s.m.waiting.remove(s)
+}
+
+// keepsWaiting is called while the request waits, and reports whether its client still has a use for that.
+func (s *Search) keepsWaiting() bool {
+	if s.request.Peer.Left() {
+		return false
+	}
+	if s.m.delaysStop(s.request.Received) {
+		s.waiting.dismissed = true
+	}
+	return !s.waiting.dismissed
+}
+
+// delaysStop reports whether a waiting request keeps its client from stopping. A crawler ends only once all its requests have a response.
+func (m *Manager) delaysStop(received time.Time) bool {
+	if m.o.ClientStopping == nil || received.IsZero() { // control requests have no client
+		return false
+	}
+	return m.o.ClientStopping() && m.o.Clock.Since(received) >= stoppingWait
+}

@@ -1,0 +1,123 @@
+package retry
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+)
+
+// Event is what has come of a try, or of waiting.
+type Event struct {
+	Kind       Kind
+	Now        time.Time
+	ClientLeft bool
+
+	// Refusal and Advice are set for NoExit. With exits.HigherTier, Tier is set too.
+	Refusal *message.Failure
+	Advice  exits.Advice
+
+	// The fields from here on describe the try. They are set for Failed, BrokenOff, Rejected and Judged. Opened has only Try and Findings.
+	Try *exits.Try
+	exits.Findings
+	// MaxTries is the maxTries of the try's Site, and StatesMaxTries says that the user has chosen it.
+	MaxTries       int
+	StatesMaxTries bool
+	Tier           policy.Tier
+	// Listed says that the proxy is an entry of a list, Rotating that it has many exits, and IPv6 that its exit has such an address.
+	Listed, Rotating, IPv6 bool
+	// MadeRoom is as in transport.Attempt.
+	MadeRoom bool
+
+	// Fault is set for Failed and BrokenOff. Cut says that the gateway has ended the try, and Aborted is as in message.Client.
+	Fault   transport.Fault
+	Cut     bool
+	Aborted *message.Failure
+	// Sign is set for Rejected, and for a failure of an inspected request that the site may have caused.
+	Sign site.Sign
+	// RetryAfter is set for Rejected.
+	RetryAfter time.Duration
+	// Explanation is set for Judged. Its verdict is blocks.Undecided if there was no verdict in time.
+	exits.Explanation
+	// Took is set for Judged. It is how long the try and its verdict have taken.
+	Took time.Duration
+}
+
+// restOf returns what is left of a pause between two tries. Through a slow proxy, the site has had much of the pause already.
+func (e *Event) restOf(pause time.Duration) time.Duration { return max(pause-e.Took, 0) }
+
+// Kind is the kind of an Event.
+type Kind uint8
+
+// The kinds.
+const (
+	// NoExit means that there was no try.
+	NoExit Kind = iota
+	// Failed is a try without a response, and BrokenOff is a try whose response has ended too early.
+	Failed
+	BrokenOff
+	// Opened is a tunnel, and Normal is any response that no further try could improve.
+	Opened
+	Normal
+	// Rejected is a limit, a refusal or a server error. Judged follows once it is clear what that means, or why the site was unreachable.
+	Rejected
+	Judged
+	// HostServes and HostStillFails end the step AwaitFirstPage.
+	HostServes
+	HostStillFails
+)
+
+// Action is what follows an Event.
+type Action struct {
+	Step Step
+	// NotBefore is when a Retry may begin, or zero. Response is what the client gets for Fail.
+	NotBefore time.Time
+	Response  *message.Failure
+	// Suspect, Blame and PassExit are the exits.Conclusion of the try. Cause explains a try that has failed.
+	Suspect  *blocks.Rejection
+	Blame    exits.Blame
+	PassExit bool
+	Cause    *message.Failure
+
+	// next is applied to the history once the try has been added to it.
+	next nextExits
+}
+
+// Step is what the loop does next.
+type Step uint8
+
+// The steps.
+const (
+	// Fail gives the client Action.Response, Relay gives it the response of this try, and Replay gives it the response that was withheld.
+	Fail Step = iota
+	Relay
+	Replay
+	Retry
+	// LastResort is a Retry after the request has been given up.
+	LastResort
+	// ChooseAgain looks for an exit again at once, because the request's Need has changed.
+	ChooseAgain
+	AwaitVerdict
+	// AwaitFirstPage lets the other tries at the host end first.
+	AwaitFirstPage
+)
+
+// nextExits says how an Action changes the exits from which the next try may choose.
+type nextExits uint8
+
+const (
+	// anyExit changes nothing.
+	anyExit nextExits = iota
+	// sameExits readmits the proxies that have failed, and passedExits readmits the proxies that have refused the request.
+	sameExits
+	passedExits
+	// allExits readmits both, and the lower tiers.
+	allExits
+	// higherTier leaves the tier of the try, and lowerTier undoes that for good.
+	higherTier
+	lowerTier
+)

@@ -1,0 +1,83 @@
+package retry
+
+import (
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+)
+
+// exclusions has the exits that the next try of a request must not use.
+type exclusions struct{ exits.Exclusions }
+
+func (x *exclusions) exclude(t *exits.Try, until exits.Lapse) {
+	x.Failed = with(x.Failed, exits.Failure{Try: t, Until: until})
+}
+
+// addFailure excludes the proxy of a try that has got no usable response, unless another connection through that proxy may do better.
+func (x *exclusions) addFailure(e *Event, blame exits.Blame, was tryKind) {
+	isWholeProxy := blame.Certain() || blame == exits.BlameRoute
+	switch {
+	case blame == exits.BlameNobody, blame == exits.BlameChance, blame == exits.BlameID:
+	case e.Rotating && !isWholeProxy:
+		// Single exits of a vendor often fail, so its proxy stays a candidate.
+	case blame == exits.BlameUnclear && was.inspected && !e.Watched:
+		x.exclude(e.Try, exits.SiteWorks)
+	default:
+		x.exclude(e.Try, exits.NeverLapses)
+	}
+}
+
+// pass keeps further tries from the exit of a try whose rejection may have been about the URL.
+func (x *exclusions) pass(e *Event, was tryKind) {
+	switch {
+	case e.Rotating:
+		x.PassedIDs = with(x.PassedIDs, e.Try)
+	case was.inSession:
+		x.exclude(e.Try, exits.ExitIsServed)
+	default:
+		x.Passed = with(x.Passed, e.Try)
+	}
+}
+
+// addVerdict has further tries avoid an exit that is not the cause of its rejection, because that exit has not helped.
+func (x *exclusions) addVerdict(e *Event, was tryKind) {
+	switch e.Basis {
+	case exits.ConcurrentPage:
+		return
+	case exits.EarlierExit:
+		*x = exclusions{exits.Exclusions{Failed: x.Failed}}
+		return
+	case exits.OwnRejection:
+	}
+	if e.Verdict == blocks.Paused || e.Verdict == blocks.Presumed {
+		// The request waits from now on, and the exits that it has passed may be the only ones that work.
+		x.Passed = nil
+	}
+	if passesExit(e, was) {
+		x.pass(e, was)
+	}
+	if e.Unproven || e.Verdict == blocks.Unknown && e.LacksControl {
+		x.Unproven = with(x.Unproven, e.Try)
+	}
+}
+
+// passesExit reports whether the request goes on through another exit after a verdict, even if its present exit stays usable.
+func passesExit(e *Event, was tryKind) bool {
+	switch v := e.Verdict; {
+	case v == blocks.Undecided, v == blocks.ExitRefused:
+		return false
+	case v == blocks.Paused, v == blocks.Presumed:
+		// Only a new session does not wait for its exit, if the site serves other exits of the group.
+		return e.GroupHasWorked && e.SessionHasBetterExit
+	case e.SessionHasBetterExit && v != blocks.Forbidden:
+		return true
+	case was.inSession && (v == blocks.Unknown || v == blocks.Forbidden):
+		// A URL is no reason to move a session.
+		return false
+	case e.Rotating:
+		return true
+	case v == blocks.Guessed, v == blocks.Occasional, v == blocks.Unknown && e.LacksControl:
+		// The exit may be the last, and other requests will soon judge it.
+		return false
+	}
+	return !e.MayRotate
+}

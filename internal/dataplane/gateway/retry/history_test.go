@@ -1,0 +1,256 @@
+package retry
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
+)
+
+// script plays the tries of one request through named exits, as the loop does, and describes what each further try needs.
+type script struct {
+	state State
+	names map[*exits.Try]string
+	// current describes the last try.
+	current Event
+	last    Action
+}
+
+// step is one try, or one event without a try.
+type step func(*script)
+
+func newScript(r Request) *script {
+	r.Deadline = start.Add(time.Minute)
+	r.DialTimeout = dialTimeout
+	return &script{state: NewState(r), names: map[*exits.Try]string{}}
+}
+
+// through begins a try. The digit at the end of the exit's name is its tier, and a name that begins with "id" is an exit of a vendor.
+func (s *script) through(exit string) Event {
+	s.state.attempt(start)
+	s.current = Event{Now: start, Try: new(exits.Try), MaxTries: 4, Tier: policy.Tier(exit[len(exit)-1] - '0'), Rotating: strings.HasPrefix(exit, "id")}
+	s.names[s.current.Try] = exit
+	return s.current
+}
+
+func (s *script) decide(e Event, changes []func(*Event)) {
+	for _, change := range changes {
+		change(&e)
+	}
+	s.state, s.last = Decide(s.state, e)
+}
+
+func fails(exit string, f transport.Fault, changes ...func(*Event)) step {
+	return func(s *script) {
+		e := s.through(exit)
+		e.Kind, e.Fault = Failed, f
+		s.decide(e, changes)
+	}
+}
+
+func opens(exit string) step {
+	return func(s *script) {
+		e := s.through(exit)
+		e.Kind = Opened
+		s.decide(e, nil)
+	}
+}
+
+// rejects is a refusal that gets that verdict, if one is asked for. fits says whether the response fits in memory.
+func rejects(exit string, fits bool, verdict blocks.Verdict, changes ...func(*Event)) step {
+	return func(s *script) {
+		e := s.through(exit)
+		e.Kind, e.Sign = Rejected, site.Sign{Outcome: site.Refused}
+		s.decide(e, changes)
+		if s.last.Step == Relay {
+			return
+		}
+		s.state.withheld(fits)
+		if s.last.Step == AwaitVerdict {
+			e = s.current
+			e.Kind, e.Verdict, e.Rejections = Judged, verdict, s.state.history.rejections
+			s.decide(e, changes)
+		}
+	}
+}
+
+func refuses(exit string, verdict blocks.Verdict, changes ...func(*Event)) step {
+	return rejects(exit, true, verdict, changes...)
+}
+
+func happens(e Event) step {
+	e.Now = start
+	return func(s *script) { s.decide(e, nil) }
+}
+
+func findsNone(advice exits.Advice, tier policy.Tier) step {
+	return happens(Event{Kind: NoExit, Refusal: failure.NothingFree, Advice: advice, Tier: tier})
+}
+
+func (s *script) describe(need *exits.Need) string {
+	var parts []string
+	add := func(applies bool, format string, values ...any) {
+		if applies {
+			parts = append(parts, fmt.Sprintf(format, values...))
+		}
+	}
+	list := func(name string, all ...*exits.Try) {
+		for _, t := range all {
+			add(t != nil, "%s %s", name, s.names[t])
+		}
+	}
+	lapses := map[exits.Lapse]string{exits.SiteWorks: " until the site works", exits.ExitIsServed: " until it is served"}
+	for _, f := range need.Exclusions.Failed {
+		add(true, "not %s%s", s.names[f.Try], lapses[f.Until])
+	}
+	list("passed", need.Exclusions.Passed...)
+	list("passed ID", need.Exclusions.PassedIDs...)
+	list("unproven", need.Exclusions.Unproven...)
+	list("suspect", need.Doubts.Suspects...)
+	for _, setback := range need.Doubts.Setbacks {
+		list("setback", setback.Try)
+	}
+	list("move to", need.Successor)
+	add(need.TunnelTest, "test for %s", s.names[need.Leaving])
+	add(need.Tiers.Floor > 0, "from tier %d", need.Tiers.Floor)
+	for tier := range policy.TopTier {
+		add(need.Tiers.Dearer == policy.Above(tier), "up to tier %d", tier)
+	}
+	add(need.LastResort, "last resort")
+	add(need.Wait == exits.NoWait, "if free")
+	return strings.Join(parts, ", ")
+}
+
+type historyCase struct {
+	request Request
+	steps   []step
+	// want describes the Need after the last step, or names the step with which the request has ended.
+	want string
+}
+
+func checkHistories(t *testing.T, cases map[string]historyCase) {
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			s := newScript(c.request)
+			for _, play := range c.steps {
+				play(s)
+			}
+			got := s.describe(new(s.state.Need()))
+			if len(c.steps) > 0 && s.last.Step <= Replay {
+				got = stepNames[s.last.Step]
+			}
+			if got != c.want {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+var (
+	aTunnel        = Request{Mode: Tunnel}
+	aPage          = Request{Mode: InspectedInTunnel, Repeat: Always}
+	aSessionTunnel = Request{Mode: Tunnel, Binding: Session}
+	aSessionPage   = Request{Mode: InspectedInTunnel, Repeat: Always, Binding: Session}
+
+	deadProxy = transport.Fault{Cause: transport.Closed, Progress: transport.Dialing}
+	noRoute   = transport.Fault{Cause: transport.TunnelRefused, Progress: transport.Connected, Status: 502}
+)
+
+func withDearer(e *Event)   { e.HasDearer = true }
+func atKnownSite(e *Event)  { e.Watched, e.GroupHasWorked = true, true }
+func inBroadCrawl(e *Event) { e.Effort = breadth.Brief }
+func unproven(e *Event)     { e.Unproven = true }
+func ofNewSession(e *Event) { e.SessionIsNew, e.SessionHasBetterExit = true, true }
+
+func TestHistory_ExcludesTheExitsThatHaveNotHelped(t *testing.T) {
+	basis := func(b exits.Basis) func(*Event) { return func(e *Event) { e.Basis = b } }
+	checkHistories(t, map[string]historyCase{
+		"a dead proxy":                             {aTunnel, []step{fails("a0", deadProxy)}, "not a0, if free"},
+		"a dead vendor":                            {aTunnel, []step{fails("id0", deadProxy)}, "not id0, if free"},
+		"not a vendor whose single exit fails":     {aTunnel, []step{fails("id0", noRoute)}, "suspect id0, if free"},
+		"a failure at a new site lapses":           {aPage, []step{fails("a0", noRoute)}, "not a0 until the site works, suspect a0, if free"},
+		"the only proxy is readmitted":             {aTunnel, []step{fails("a0", noRoute), findsNone(exits.NoAdvice, 0)}, "suspect a0, if free"},
+		"a rejection readmits the failed proxies":  {aPage, []step{fails("a0", deadProxy), refuses("b0", blocks.ExitRefused)}, ""},
+		"a forbidden URL passes its proxy":         {aPage, []step{refuses("a0", blocks.Forbidden)}, "passed a0, if free"},
+		"or only its ID":                           {aPage, []step{refuses("id0", blocks.Forbidden)}, "passed ID id0, if free"},
+		"chance passes no proxy":                   {aPage, []step{refuses("a0", blocks.Occasional)}, ""},
+		"a list's only entry may rotate":           {aPage, []step{refuses("a0", blocks.Unknown, func(e *Event) { e.MayRotate = true })}, "if free"},
+		"a pause readmits the passed proxies":      {aPage, []step{refuses("a0", blocks.Unknown, unproven), refuses("b0", blocks.Paused)}, "unproven a0"},
+		"but a limit on connections does not":      {aPage, []step{refuses("a0", blocks.Unknown), refuses("b0", blocks.Paused, basis(exits.ConcurrentPage))}, "passed a0"},
+		"an earlier exit turns out to be at fault": {aPage, []step{refuses("a0", blocks.Unknown, unproven), refuses("b0", blocks.Paused, basis(exits.EarlierExit))}, ""},
+		"or does so while the request finds none":  {aPage, []step{refuses("a0", blocks.Unknown, unproven), findsNone(exits.WaitAfterAll, 0)}, "unproven a0"},
+		"that wait is for one try":                 {aPage, []step{refuses("a0", blocks.Unknown), findsNone(exits.WaitAfterAll, 0), refuses("b0", blocks.Unknown)}, "passed b0, if free"},
+		"a brief effort passes without a verdict":  {aPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl), happens(Event{Kind: HostStillFails})}, "passed a0, if free"},
+		"until its host serves another request":    {aPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl), happens(Event{Kind: HostServes})}, "if free"},
+	})
+}
+
+func TestHistory_MovesASessionOnlyWhenThatCanHelp(t *testing.T) {
+	checkHistories(t, map[string]historyCase{
+		"a dead proxy is left":                       {aSessionTunnel, []step{fails("a0", deadProxy)}, "not a0, if free"},
+		"an unreachable site is tested elsewhere":    {aSessionTunnel, []step{fails("a0", noRoute)}, "not a0, suspect a0, test for a0, if free"},
+		"a failed test does not change what is left": {aSessionTunnel, []step{fails("a0", noRoute), fails("b0", deadProxy)}, "not a0, not b0, suspect a0, test for a0, if free"},
+		"a passed test names the successor":          {aSessionTunnel, []step{fails("a0", noRoute), opens("b0")}, "not a0, suspect a0, move to b0, if free"},
+		"a session stays for a forbidden URL":        {aSessionPage, []step{refuses("a0", blocks.Forbidden, ofNewSession)}, ""},
+		"and for an unknown cause":                   {aSessionPage, []step{refuses("a0", blocks.Unknown)}, ""},
+		"a new session leaves for an unknown cause":  {aSessionPage, []step{refuses("a0", blocks.Unknown, ofNewSession)}, "not a0 until it is served, if free"},
+		"and does not return after the next":         {aSessionPage, []step{refuses("a0", blocks.Occasional, ofNewSession), refuses("b0", blocks.ExitRefused, ofNewSession)}, "not a0 until it is served"},
+		"it leaves a pause if others are served":     {aSessionPage, []step{refuses("a0", blocks.Paused, ofNewSession, atKnownSite)}, "not a0 until it is served"},
+		"and otherwise waits":                        {aSessionPage, []step{refuses("a0", blocks.Paused, ofNewSession)}, ""},
+	})
+}
+
+func TestHistory_MovesBetweenTiers(t *testing.T) {
+	blockedGroup := func(e *Event) { e.Unpromising, e.SessionIsNew, e.SessionHasDearerExit = true, true, true }
+	fourRefusals := slices.Repeat([]step{refuses("a0", blocks.Unknown, blockedGroup)}, 4)
+	twoFailures := []step{fails("a0", deadProxy, withDearer), fails("b0", deadProxy, withDearer)}
+	checkHistories(t, map[string]historyCase{
+		"two failures move up":              {aTunnel, twoFailures, "not a0, not b0, from tier 1, if free"},
+		"unless there is no higher tier":    {aTunnel, []step{fails("a0", deadProxy), fails("b0", deadProxy)}, "not a0, not b0, if free"},
+		"a long queue moves up":             {aPage, []step{findsNone(exits.HigherTier, 1)}, "from tier 2"},
+		"a limit on the login moves down":   {aPage, []step{findsNone(exits.HigherTier, 0), refuses("a1", blocks.Paused, func(e *Event) { e.OnLogin = true })}, ""},
+		"a tunnel test moves up alone":      {aSessionTunnel, []step{fails("a0", noRoute), fails("b0", deadProxy, withDearer), opens("c1")}, "not a0, not b0, suspect a0, move to c1, if free"},
+		"a new session tries a higher tier": {aSessionPage, fourRefusals, "from tier 1, if free"},
+		"and returns for good":              {aSessionPage, with(fourRefusals, refuses("b1", blocks.Unknown)), "up to tier 0, if free"},
+	})
+}
+
+func TestHistory_HasOneLastResort(t *testing.T) {
+	tooLarge := []step{findsNone(exits.HigherTier, 0), rejects("a1", false, blocks.Unknown, unproven), findsNone(exits.NoAdvice, 0)}
+	twoStated := func(e *Event) { e.MaxTries, e.StatesMaxTries, e.Unexplained = 2, true, 1 }
+	checkHistories(t, map[string]historyCase{
+		"a response that fits needs none":              {aPage, []step{refuses("a0", blocks.Unknown), findsNone(exits.NoAdvice, 0)}, "replay"},
+		"a larger response readmits all exits":         {aPage, tooLarge, "unproven a1, last resort, if free"},
+		"the client gets the response to that try":     {aPage, with(tooLarge, refuses("b0", blocks.Undecided)), "relay"},
+		"or the failure to find an exit":               {aPage, with(tooLarge, findsNone(exits.NoAdvice, 0)), "fail"},
+		"a site that refuses all exits readmits none":  {aPage, []step{fails("a0", deadProxy), findsNone(exits.LastResort, 0)}, "not a0, last resort"},
+		"a pinned request begins with it":              {Request{Mode: Plain, Binding: Pinned}, nil, "last resort"},
+		"the last stated try still heeds the evidence": {aPage, []step{rejects("a0", false, blocks.Paused, twoStated)}, ""},
+		"but is relayed":                               {aPage, []step{rejects("a0", false, blocks.Paused, twoStated), refuses("b0", blocks.Undecided, twoStated)}, "relay"},
+	})
+}
+
+func TestHistory_ASecondTryHeedsItsRaceAndLeavesTheRequestAsItIs(t *testing.T) {
+	s := newScript(aPage)
+	fails("a1", deadProxy)(s)
+	before := s.describe(new(s.state.Need()))
+	losses := []tries.Loss{{Dead: s.through("b1").Try}, {Setback: exits.Setback{Try: s.through("c1").Try}}}
+
+	got := s.describe(new(s.state.needBeside(1, losses)))
+	if want := "not a1, not b1, setback c1, from tier 1, up to tier 1, if free"; got != want {
+		t.Errorf("the second try needs %q, want %q", got, want)
+	}
+	if after := s.describe(new(s.state.Need())); after != before {
+		t.Errorf("the request needed %q, and now needs %q", before, after)
+	}
+}

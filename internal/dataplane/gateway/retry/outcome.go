@@ -1,0 +1,153 @@
+package retry
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
+)
+
+// report tells the exit of the last try how that try has gone, and starts the control requests that this calls for.
+func (r *run) report(o exits.Outcome) exits.Findings {
+	need := r.state.Need()
+	o.Earlier = &need
+	found := r.current.Report(&o)
+	r.o.Controls.Start(found.Checks, r.req.Request)
+	return found
+}
+
+// responded says what comes of the response to the last try.
+func (r *run) responded(ctx context.Context) Event {
+	t, req, head := r.last, r.req.Request, &r.last.Response.Head
+	outcome := exits.Outcome{Kind: exits.Relayed, FromSite: t.Attempt.IsSurelySites(req, head)}
+	switch {
+	case t.Attempt.IsProxysError(req, head) && r.state.mayAskPeer(head.Status) && r.peerMayHelp(head):
+		outcome.Kind = exits.Failed
+		return r.failedWithErrorPage(ctx, r.report(outcome))
+	case !r.req.Inspected:
+		r.report(outcome)
+		r.record(t, gatewayapi.Ending{Result: gatewayapi.Relayed, Status: head.Status})
+		return Event{Kind: Normal}
+	case r.state.Binding == Pinned:
+		r.report(outcome)
+		r.takeInspected()
+		return Event{Kind: Normal}
+	}
+	return r.inspect(ctx, outcome.FromSite)
+}
+
+// peerMayHelp reports whether the proxy's error page may have a cause that is the exit's own: its address family or its resolver.
+// For an inspected request, the evidence about the site shows a bad resolver.
+func (r *run) peerMayHelp(page *message.Head) bool {
+	if r.mayLackRoute() {
+		return true
+	}
+	return !r.req.Inspected && transport.IsFailedLookup(page) && r.current.HasPeer()
+}
+
+// mayLackRoute reports whether the last try was the request's first through IPv6, and its tier has an exit with another address family.
+func (r *run) mayLackRoute() bool { return r.state.mayBeMisrouted() && r.current.HasPeerWithIPv4() }
+
+// inspect reports an inspected response.
+func (r *run) inspect(ctx context.Context, fromSite bool) Event {
+	t, summary := r.last, &r.last.Summary
+	isNormal, mayBeErrorPage := summary.Outcome == site.Normal, r.mayBeErrorPage(t)
+	found := r.report(exits.Outcome{
+		Kind: exits.Inspected, FromSite: fromSite, Timing: t.Timing, Summary: summary, MayBeErrorPage: mayBeErrorPage,
+		MayBeChance: !isNormal && mayBeErrorPage && r.mayBlameChance(quality.Connecting, transport.Sent), Step: quality.Connecting, Sign: summary.Sign,
+		NeedsHTTP2: isNormal && t.Response.Status == http.StatusHTTPVersionNotSupported && summary.Unmirrored,
+	})
+	if found.Setback.Ordinary {
+		return r.failedWithErrorPage(ctx, found)
+	}
+	r.takeInspected()
+	if isNormal || summary.Outcome == site.Unwelcome {
+		return Event{Kind: Normal}
+	}
+	event := r.event(ctx, Rejected)
+	event.Findings = found
+	event.Sign = summary.Sign
+	event.RetryAfter = summary.RetryAfter
+	return event
+}
+
+// takeInspected makes the response to the last try the request's latest.
+func (r *run) takeInspected() {
+	t := r.last
+	r.req.Classification = t.Summary.Classification
+	r.req.Received = t.Timing.Size
+	t.Response.Fields = slices.DeleteFunc(t.Response.Fields, isOwnField)
+	r.record(t, r.countResponse(t))
+}
+
+// mayBeErrorPage reports whether the response to t may be how a proxy refuses a connection for a plain request. Most proxies do not mark that page.
+func (r *run) mayBeErrorPage(t *tries.Try) bool {
+	if t.Summary.Outcome == site.Unreachable {
+		return true
+	}
+	isGatewayError := t.Status == http.StatusBadGateway || t.Status == http.StatusServiceUnavailable
+	return isGatewayError && t.Summary.Result == site.OK && !t.Attempt.Reused && !t.Attempt.IsSurelySites(r.req.Request, &t.Response.Head)
+}
+
+func (r *run) mayBlameChance(step quality.Step, progress transport.Progress) bool {
+	return r.state.mayBlameChance(step, progress, r.maxTries(r.current))
+}
+
+// failedWithErrorPage treats the response to the last try as a connection that the proxy has refused.
+func (r *run) failedWithErrorPage(ctx context.Context, found exits.Findings) Event {
+	r.last.Fault = &transport.Fault{Cause: transport.TunnelRefused, Progress: transport.Sent, Status: r.last.Response.Status}
+	event := r.explain(ctx, Failed)
+	event.Findings = found
+	return r.countFailure(event)
+}
+
+// failed says what comes of the fault of the last try.
+func (r *run) failed(ctx context.Context) Event {
+	t, kind := r.last, Failed
+	if t.Step == quality.Receiving {
+		kind = BrokenOff
+		r.countResponse(t)
+	}
+	event := r.explain(ctx, kind)
+	event.Findings = r.report(exits.Outcome{
+		Kind: exits.Failed, MayBeChance: mayBeChance(&event) && r.mayBlameChance(t.Step, t.Fault.Progress), Step: t.Step, Sign: event.Sign,
+		NeedsHTTP2: t.Fault.Cause == transport.NeedsHTTP2 && t.Fault.Unmirrored && r.state.Binding != Pinned,
+	})
+	return r.countFailure(event)
+}
+
+// explain returns the event for the fault of the last try, without its findings.
+func (r *run) explain(ctx context.Context, kind Kind) Event {
+	event, fault := r.event(ctx, kind), r.last.Fault
+	event.Fault = *fault
+	if fault.Sign() == site.NoConnection && r.state.Binding == Unbound && r.mayLackRoute() { // most proxies give no reason
+		event.Fault.Cause = transport.Unroutable
+	}
+	event.Cut = r.current.WasCut()
+	event.Aborted = r.req.Client.Aborted()
+	if r.current.WasSilenced() {
+		event.Cut = false
+		event.Fault.Cause = transport.TimedOut
+	}
+	closedWhileIdle := fault.Reused && event.Fault.Cause == transport.Closed && !r.current.LimitsWith(site.Reset)
+	if kind == Failed && r.state.inspected() && !closedWhileIdle && !event.Cut && event.Aborted == nil {
+		event.Sign = event.Fault.Sign()
+	}
+	return event
+}
+
+// event returns an event that describes the current try.
+func (r *run) event(ctx context.Context, kind Kind) Event {
+	t := r.current
+	return Event{
+		Kind: kind, Now: r.o.Clock.Now(), ClientLeft: r.clientLeft(ctx), Try: t, MaxTries: r.maxTries(t), StatesMaxTries: t.Site().StatesMaxTries(),
+		Tier: t.Proxy().Tier, Listed: t.IsListed(), Rotating: t.ExitName() != "", IPv6: t.UsesIPv6(), MadeRoom: r.last.Attempt.MadeRoom,
+	}
+}
