@@ -47,9 +47,11 @@ func (r *Request) hash() uint64 { return maphash.String(urlSeed, r.Path) + r.ID 
 // LacksControl reports whether requests like r become no ordinary controls, so that a crawl of them must be judged by its own rejections.
 func (r *Request) LacksControl() bool { return !r.Use.IsRoutine() }
 
-// Served is a try with a normal response. The other fields are as in site.Summary.
+// Served is a try with a normal response.
 type Served struct {
 	Request
+	// Slowest is quality.Site.Slowest. The remaining fields are as in site.Summary.
+	Slowest       time.Duration
 	Grade         site.Grade
 	Static, Large bool
 	Has           site.TextsID

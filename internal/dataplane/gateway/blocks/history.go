@@ -25,7 +25,7 @@ type history struct {
 	// first and last are when the first and the last request were sent that have got a normal response. lastExit has served that one.
 	first, last time.Time
 	lastExit    string
-	// slowest is about the longest time that recent normal responses have taken.
+	// slowest is the last Served.Slowest.
 	slowest time.Duration
 	trouble trouble
 	// outage is the last one, and outages counts those that have followed each other within outageMemory.
@@ -86,7 +86,6 @@ func (h *history) served(exit string, sent, now time.Time) (outage site.Sign) {
 	h.uptime.served++
 	h.rejections <<= 1
 	h.falseRejections <<= 1
-	h.slowest = max(h.slowest-h.slowest/16, now.Sub(sent))
 	t := h.trouble
 	if t.since.IsZero() || sent.Before(t.since) {
 		return site.Sign{}

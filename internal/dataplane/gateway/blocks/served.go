@@ -9,6 +9,7 @@ import (
 
 func (o *observation) served(e *Served) {
 	s, x := o.site, o.exit(e.Exit)
+	s.history.slowest = e.Slowest
 	o.accept(x, exitEvent{kind: requestServed, sent: e.Sent, now: o.now}, e.Origin, e.Static)
 	if s.notes[gatewayapi.RejectsClient].sign == site.OnlyHTTP2 { // the client has followed the advice
 		delete(s.notes, gatewayapi.RejectsClient)

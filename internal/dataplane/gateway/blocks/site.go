@@ -98,9 +98,8 @@ func (s *Site) observation(now time.Time) observation {
 
 // Overview is what a request needs to know about its site.
 type Overview struct {
-	// Reached says that the site has given a normal response. Slowest is about the longest time that recent ones have taken.
+	// Reached says that the site has given a normal response.
 	Reached bool
-	Slowest time.Duration
 	// DownSince is since when every try has failed or found the site unreachable, also through the exit that worked last. It is usually zero.
 	DownSince time.Time
 }
@@ -111,7 +110,7 @@ func (s *Site) Overview() Overview {
 		return Overview{}
 	}
 	h := &s.history
-	o := Overview{Reached: !h.first.IsZero(), Slowest: h.slowest}
+	o := Overview{Reached: !h.first.IsZero()}
 	looksDown := h.trouble.paused.Outcome == site.Failed || h.trouble.paused.Outcome == site.Unreachable
 	if looksDown && !s.lastExitWorks() {
 		o.DownSince = h.trouble.since

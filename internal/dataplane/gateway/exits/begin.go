@@ -64,7 +64,7 @@ func (c *chooser) beginInspection(t *Try) {
 	r.crawled.Tried(c.now)
 	t.Effort = c.effort(t.spec.Namespace)
 	t.admission = c.admissionOf(t.exit, known)
-	t.slowest = known.Overview().Slowest
+	t.slowest = c.m.evidence.Performance.Slowest(&t.subject)
 	c.moveAffinity(t.exit)
 	if id := t.subject.VendorID; id != nil {
 		id.AddSite(t.subject.SiteKey())

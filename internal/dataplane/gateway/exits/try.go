@@ -45,7 +45,7 @@ type Try struct {
 	earlier   earlierTries
 	suspicion suspicion
 
-	// sent is when the request was about to be sent, and slowest is blocks.Overview.Slowest at that time.
+	// sent is when the request was about to be sent, and slowest is quality.Site.Slowest at that time.
 	sent    time.Time
 	slowest time.Duration
 	// hasTurn says that the try has waited for a turn which no request has used yet.

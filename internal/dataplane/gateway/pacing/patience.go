@@ -31,7 +31,8 @@ const (
 type patience struct {
 	// timeouts has several entries if different crawlers share the principal. The one that was seen last is at the end.
 	timeouts []timeout
-	// pageTimes are the latest times from a turn to the end of its page, and slowPage is their slowPercentile, or 0.
+	// pageTimes are the latest times from a turn to the end of its page, and slowPage is their slowPercentile, or 0. They are not the site's
+	// times in package quality, because a client's timeout also covers the delivery of a long body, and requests that are not inspected.
 	pageTimes []time.Duration
 	slowPage  time.Duration
 }

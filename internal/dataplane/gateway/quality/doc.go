@@ -4,7 +4,7 @@
 // Each file answers one question:
 //
 //   - failures.go: Does a failure stand out from what those proxies usually do?
-//   - expectation.go: Is a try silent or very slow?
+//   - expectation.go: How long does the site take, and is a try silent or very slow?
 //   - second_tries.go: May a second try be sent beside it?
 //   - speed.go: Is an exit so slow that it is passed over?
 //   - rotation.go: Does an entry of a list give each connection a new address? rotation_doubt.go: Does that result still hold?

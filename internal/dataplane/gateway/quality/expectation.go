@@ -30,13 +30,22 @@ func (s *Site) Served(t Timing, now time.Time) {
 	s.responded = now
 	s.seconds.served()
 	s.waits.add(t.Wait.Seconds())
-	s.totals.add((t.Wait + t.Receive).Seconds())
+	s.totals.add((t.Connect + t.Wait + t.Receive).Seconds())
 	if t.Size >= leastRatedBody {
 		s.rates.add(float64(t.Size) / max(t.Receive, time.Millisecond).Seconds())
 	}
 }
 
-// Expectation says how long a try usually takes.
+// Slowest returns the longest time that a recent normal response has taken, from the beginning of its try. It returns 0 if there was none.
+// s can be nil.
+func (s *Site) Slowest() time.Duration {
+	if s == nil {
+		return 0
+	}
+	return seconds(s.totals.largest())
+}
+
+// Expectation says how long a try usually takes. All rules on late tries go by it.
 type Expectation struct {
 	// Connect and Silence are the times after which a try is late that is connecting, or is waiting for data.
 	Connect, Silence time.Duration

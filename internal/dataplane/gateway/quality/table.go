@@ -32,7 +32,8 @@ type Site struct {
 	// recent has the results through all proxies, and byProxy those of the proxies that have failed lately, by ID.
 	recent  results
 	byProxy map[string]*results
-	// waits and totals have the seconds until the heads and the ends of recent responses, and rates the bytes per second of their bodies.
+	// waits has the seconds from recent requests to the heads of their responses, totals has the seconds of their whole tries, and rates has
+	// the bytes per second of their bodies.
 	waits, totals, rates window
 	seconds              secondTries
 	// seen is when the record was last opened, and responded when the site last responded.

@@ -24,6 +24,9 @@ func (w *window) quantile(q float64) float64 {
 	return quantile(values[:min(w.added, windowSize)], q)
 }
 
+// largest returns 0 if w is empty.
+func (w *window) largest() float64 { return float64(slices.Max(w.values[:])) }
+
 // quantile sorts values, and returns 0 if there are none.
 func quantile(values []float32, q float64) float64 {
 	if len(values) == 0 {

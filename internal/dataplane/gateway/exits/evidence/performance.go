@@ -35,6 +35,9 @@ func (p *Performance) Expect(t *Try, now time.Time) quality.Expectation {
 	return quality.Expect(p.Group(t, now), p.table.Find(t.qualityKey()))
 }
 
+// Slowest is quality.Site.Slowest for the site of t.
+func (p *Performance) Slowest(t *Try) time.Duration { return p.table.Find(t.qualityKey()).Slowest() }
+
 // Speeds returns what is known about the fixed exits of a tier at a site, or nil.
 func (p *Performance) Speeds(site blocks.Key, tier policy.Tier) *quality.Speeds {
 	record := p.table.Find(quality.Key{Namespace: site.Namespace, Site: site.Site, Tier: tier})
