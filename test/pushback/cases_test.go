@@ -176,6 +176,15 @@ func TestCookiesChangeNothingAboutABan(t *testing.T) {
 	})
 }
 
+// A request with a key gets no second try, so only the check of its silent exit finds the firewall before its client leaves.
+func TestAFirewallThatDropsLosesNoPageOfACrawlWithAKey(t *testing.T) {
+	cases{"drops": bans["a firewall drops"]}.run(t, func(s *setup) {
+		patient(s)
+		s.timeout = 3 * time.Minute
+		s.personalize = keyInField
+	})
+}
+
 func oneInTen(page int) bool { return page%10 == 7 }
 
 func TestFailuresOfURLsAndOfChanceSlowNothingDown(t *testing.T) {

@@ -127,9 +127,6 @@ func (n *flakyNetwork) RoundTrip(ctx context.Context, req *message.Request, a *t
 		}
 	}
 	connected(a)
-	if a.Patience > 0 {
-		defer time.AfterFunc(a.Patience, a.Silent).Stop()
-	}
 	waiting, cancel := context.WithTimeout(open, cmp.Or(a.ResponseTimeout, time.Hour))
 	defer cancel()
 	body.fault = c.NextResponse()

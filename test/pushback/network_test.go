@@ -165,10 +165,7 @@ func silence(ctx context.Context, a *transport.Attempt) *transport.Fault {
 	if timeout == 0 {
 		timeout = 2 * time.Minute
 	}
-	if a.Patience > 0 && sleep(ctx, a.Patience) {
-		a.Silent()
-	}
-	if sleep(ctx, timeout-a.Patience) {
+	if sleep(ctx, timeout) {
 		return &transport.Fault{Cause: transport.TimedOut, Progress: transport.Sent}
 	}
 	return &transport.Fault{Progress: transport.Sent}

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/utils/clock"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
@@ -261,7 +263,7 @@ func TestBlocks_AResetOrSilenceIsRetriedElsewhereAndBansNothing(t *testing.T) {
 				}
 			})
 			w.addExits("a", "b")
-			c := w.startInspector(func(o *gateway.Options) { o.DialTimeout = 2 * time.Second }).crawler("")
+			c := w.startInspector(func(o *gateway.Options) { o.DialTimeout, o.Clock = 2*time.Second, clock.RealClock{} }).crawler("")
 			for range 2 {
 				w.want("the exit", c.get("/").exit(), "b")
 			}

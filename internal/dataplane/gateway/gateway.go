@@ -170,7 +170,7 @@ func New(o Options) *Gateway {
 		o.Clock = clock.RealClock{}
 	}
 	g := &Gateway{o: o, budgetsSet: timing.NewSignal(), queries: make(chan gatewayapi.RecentQuery, maxRecentQueries)}
-	reportDue := timing.NewSignal()
+	reportDue, patience := timing.NewSignal(), o.DialTimeout*2/3
 	g.operator = operatorclient.New(operatorclient.Options{API: o.API, Token: o.Token, TLS: o.TLS, Transport: o.Network.Operator, Clock: o.Clock, Log: o.Log})
 	g.issuer = issuer.New(issuer.Options{Clock: o.Clock, Log: o.Log, Sign: g.operator.Sign})
 	g.usage = accounting.NewUsage(g.Shared)
@@ -184,7 +184,7 @@ func New(o Options) *Gateway {
 	robotsFiles := robots.NewCache(&g.sites)
 	g.exits = exits.New(exits.Options{
 		Lease: g.operator.Lease, Transport: g.transport, Pacing: g.pacing, Usage: g.usage, Budgets: g.budgets, Sites: &g.sites, CrawlDelay: robotsFiles.CrawlDelay,
-		ReportDue: reportDue, Patience: o.DialTimeout * 2 / 3, MaxStale: o.MaxStale, MaxSessions: o.MaxSessions, Clock: o.Clock,
+		ReportDue: reportDue, Patience: patience, MaxStale: o.MaxStale, MaxSessions: o.MaxSessions, Clock: o.Clock,
 		ClientStopping: o.ClientStopping, MayRefetch: g.history.MayRefetch,
 	})
 	g.sender = send.New(cmp.Or[transport.Sender](o.Network.Sites, g.transport), g.history)
@@ -196,7 +196,7 @@ func New(o Options) *Gateway {
 	runner := &tries.Runner{Sender: g.sender, Controls: g.controls, Bodies: responsebody.NewStore(g.memory.Optional, o.Clock, o.Log), Clock: o.Clock, Log: o.Log}
 	retries := retry.New(retry.Options{
 		Exits: g.exits, Tries: runner, Controls: g.controls, Usage: g.usage, Bodies: requestbody.NewStore(g.memory.Optional, o.DialTimeout),
-		DialTimeout: o.DialTimeout, Clock: o.Clock,
+		DialTimeout: o.DialTimeout, Patience: patience, Clock: o.Clock,
 	})
 	resuming := resume.New(runner.Bodies, o.Clock, o.Log, retries)
 	polite := robots.New(robots.Options{Cache: robotsFiles, NamespacesOf: g.exits.NamespacesOf, Clock: o.Clock}, affinity.New(o.Clock, resuming))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"os"
 	"slices"
 	"sync"
 	"time"
@@ -37,9 +36,6 @@ type Hop struct {
 	Explain func(*wire.Conn, *message.Head) error
 	// Timeout bounds the time until the head of the response has arrived, unless it is 0.
 	Timeout time.Duration
-	// Silent is called once if nothing has arrived after Patience, unless that is 0. It must not block. Timeout must be 0 then.
-	Patience time.Duration
-	Silent   func()
 	// Meter, unless it is nil, counts the heads and the content that are received.
 	Meter wire.Meter
 	// Keeper, unless it is nil, gets the connection afterwards if that can carry another request. Otherwise it is closed.
@@ -63,7 +59,6 @@ func RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*message.Res
 	}
 	failed := c.send()
 	if failed == nil {
-		c.awaitFirstByte()
 		failed = c.receive()
 	}
 	if failed == nil {
@@ -154,20 +149,6 @@ func (c *call) endUpload() uploadResult {
 		return interrupted
 	}
 	return brokenByClient
-}
-
-// awaitFirstByte waits up to the hop's patience. Any other error is left for receive.
-func (c *call) awaitFirstByte() {
-	conn := c.hop.Conn
-	if c.hop.Patience == 0 || len(conn.Buffered()) > 0 {
-		return
-	}
-	_ = conn.SetReadDeadline(wire.Deadline(c.hop.Patience))
-	err := conn.Fill()
-	_ = conn.SetReadDeadline(time.Time{})
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		c.hop.Silent()
-	}
 }
 
 // receive reads responses up to the final one.

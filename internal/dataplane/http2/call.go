@@ -19,9 +19,6 @@ import (
 type Hop struct {
 	// Timeout bounds the time until the head of the response has arrived, unless it is 0.
 	Timeout time.Duration
-	// Silent is called once if nothing has arrived after Patience, unless that is 0. It must not block. Timeout must be 0 then.
-	Patience time.Duration
-	Silent   func()
 	// Meter is told when a part of the response arrives.
 	Meter wire.Meter
 	// Done is called once the stream has ended. quiet says that the site sends no more for it.
@@ -37,6 +34,8 @@ type Call struct {
 	unwatch  func() bool
 	response message.Response
 	own      Stream
+	// received is how many frames the connection had received when the request was sent. The connection's mutex guards it.
+	received uint64
 	// uploaded receives the result of the goroutine that sends the request's body. It is nil if there is none.
 	uploaded chan error
 }
@@ -54,6 +53,19 @@ func (x *Call) Cut() {
 	c.drainLocked()
 }
 
+// Overdue says that the response should have arrived by now. If the connection has received nothing since the request was sent, it takes
+// no further requests. Overdue does not block.
+func (x *Call) Overdue() {
+	x.client.mu.Lock()
+	defer x.client.mu.Unlock()
+	x.overdueLocked()
+}
+
+func (x *Call) overdueLocked() {
+	c := x.client
+	c.draining = c.draining || c.received == x.received
+}
+
 // TakeTraffic is that of the socket, whichever stream the bytes were for.
 func (x *Call) TakeTraffic() (sent, received int64) { return x.client.socket.TakeTraffic() }
 
@@ -63,8 +75,7 @@ func (x *Call) RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*m
 	x.hop = hop
 	x.body = body{stream: &x.own, meter: hop.Meter}
 	req.Client.Touch()
-	received, err := x.begin(ctx)
-	if err != nil {
+	if err := x.begin(ctx); err != nil {
 		hop.Done(true)
 		return nil, &message.RoundTripError{Err: err, Progress: message.NotSent}
 	}
@@ -76,7 +87,7 @@ func (x *Call) RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*m
 		x.uploaded = make(chan error, 1)
 		go x.upload()
 	}
-	failed := x.awaitResponse(received)
+	failed := x.awaitResponse()
 	if failed == nil {
 		return &x.response, nil
 	}
@@ -91,17 +102,17 @@ func (x *Call) RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*m
 	return nil, failed
 }
 
-// begin writes the head, and returns how many frames the connection had received by then.
-func (x *Call) begin(ctx context.Context) (received uint64, _ error) {
+// begin writes the head.
+func (x *Call) begin(ctx context.Context) error {
 	c, req, s := x.client, x.request, &x.own
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.reserved--
 	if err := cmp.Or(s.err, ctx.Err()); err != nil {
-		return 0, err
+		return err
 	}
 	if !c.usable() || int64(len(c.streams)) >= c.peer.streamsAtOnce || c.out.size() > maxPending/2 { // this has changed since Reserve
-		return 0, c.refused
+		return c.refused
 	}
 	c.open(s, c.next)
 	c.consumed.Broadcast() // the reader must not wait for another stream's consumer any more
@@ -117,7 +128,8 @@ func (x *Call) begin(ctx context.Context) (received uint64, _ error) {
 		s.releaseLocked(0)
 	}
 	s.wrote(headers.EndStream)
-	return c.received, nil
+	x.received = c.received
+	return nil
 }
 
 func (o *output) encodeRequest(req *message.Request) {
@@ -172,22 +184,15 @@ func (x *Call) endUpload() error {
 }
 
 // awaitResponse passes on interim responses until the final one has arrived.
-func (x *Call) awaitResponse(received uint64) *message.RoundTripError {
+func (x *Call) awaitResponse() *message.RoundTripError {
 	req, progress := x.request, message.Sent
 	var timeout *alarm
-	if limit := max(x.hop.Timeout, x.hop.Patience); limit > 0 {
-		timeout = newAlarm(limit, &x.own.changed)
+	if x.hop.Timeout > 0 {
+		timeout = newAlarm(x.hop.Timeout, &x.own.changed)
 		defer timeout.timer.Stop()
 	}
 	for {
-		head, err := x.nextHead(timeout, received)
-		if errors.Is(err, os.ErrDeadlineExceeded) && x.hop.Timeout == 0 && timeout != nil {
-			timeout = nil
-			if progress == message.Sent {
-				x.hop.Silent()
-			}
-			continue
-		}
+		head, err := x.nextHead(timeout)
 		if err != nil {
 			return &message.RoundTripError{Err: err, Progress: progress}
 		}
@@ -208,7 +213,7 @@ func (x *Call) awaitResponse(received uint64) *message.RoundTripError {
 }
 
 // nextHead waits until timeout rings, unless that is nil. If the connection has received nothing by then, it gets no further requests.
-func (x *Call) nextHead(timeout *alarm, received uint64) (message.Head, error) {
+func (x *Call) nextHead(timeout *alarm) (message.Head, error) {
 	c, s := x.client, &x.own
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -223,7 +228,7 @@ func (x *Call) nextHead(timeout *alarm, received uint64) (message.Head, error) {
 		case s.err != nil:
 			return message.Head{}, s.err
 		case timeout != nil && timeout.rung:
-			c.draining = c.draining || c.received == received
+			x.overdueLocked()
 			return message.Head{}, os.ErrDeadlineExceeded
 		}
 	}

@@ -59,12 +59,11 @@ func (c *chooser) begin(p *inventory.Proxy, l *inventory.Lease) *Try {
 }
 
 func (c *chooser) beginInspection(t *Try) {
-	r, known := c.request, t.known()
+	r := c.request
 	t.purpose = forInspection
 	r.crawled.Tried(c.now)
 	t.Effort = c.effort(t.spec.Namespace)
-	t.admission = c.admissionOf(t.exit, known)
-	t.slowest = c.m.evidence.Performance.Slowest(&t.subject)
+	t.admission = c.admissionOf(t.exit, t.known())
 	c.moveAffinity(t.exit)
 	if id := t.subject.VendorID; id != nil {
 		id.AddSite(t.subject.SiteKey())

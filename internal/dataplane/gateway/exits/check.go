@@ -30,6 +30,8 @@ type Check struct {
 	origin *Try
 	// try carries the next control request. It is nil during a pause, so that the check holds no lease and delays no drain.
 	try *Try
+	// slowest is quality.Site.Slowest when the check began.
+	slowest time.Duration
 	// forSilence says that silent tries wait for the first result.
 	forSilence bool
 	// rotation is nil unless the check also asks whether the proxy rotates. over says that the answer has ended the check.
@@ -47,7 +49,6 @@ func (m *Manager) addOwnCheck(checks []*Check, t *Try, l *inventory.Lease, now t
 	}
 	origin := t.forCheckOf(t.exit, t.spec)
 	origin.lease = l
-	origin.slowest = t.slowest
 	if t.WasCut() && !t.WasSilenced() {
 		origin.Cut()
 	}
@@ -68,7 +69,7 @@ func (t *Try) forCheckOf(e inventory.Exit, spec *inventory.Spec) *Try {
 
 // newCheck returns the check for q, which is about the exit of origin. rotation can be nil.
 func (m *Manager) newCheck(q *blocks.Check, origin *Try, rotation *evidence.RotationCheck, now time.Time) *Check {
-	c := &Check{m: m, check: q, origin: origin}
+	c := &Check{m: m, check: q, origin: origin, slowest: m.evidence.Performance.Slowest(&origin.subject)}
 	if rotation != nil {
 		c.rotation = new(*rotation)
 	}
@@ -130,7 +131,7 @@ func (c *Check) request(step blocks.Step) *ControlRequest {
 	c.sent = step
 	metered := t.spec.PerGB > 0 || t.exit.Vendor != nil || t.exit.Proxy.Coverage() != nil
 	return &ControlRequest{
-		Try: t, Step: step, Slowest: c.origin.slowest, Costly: metered && c.check.Control.Large && !step.Full, Connection: c.rotation.Connection(),
+		Try: t, Step: step, Slowest: c.slowest, Costly: metered && c.check.Control.Large && !step.Full, Connection: c.rotation.Connection(),
 		NeedsConnection: c.rotation.IsTesting(),
 	}
 }

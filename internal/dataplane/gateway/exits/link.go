@@ -45,6 +45,15 @@ func (l *link) WasCut() bool {
 // WasSilenced reports whether the try was cut because neither it nor a control request got a response.
 func (l *link) WasSilenced() bool { return l.silenced.Load() }
 
+// overdue tells the connection that its response should have arrived by now.
+func (l *link) overdue() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if shared, isShared := l.stream.(transport.SharedStream); isShared {
+		shared.Overdue()
+	}
+}
+
 func (l *link) takeTraffic() (up, down int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

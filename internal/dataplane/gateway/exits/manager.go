@@ -40,7 +40,7 @@ type Options struct {
 	ReportDue timing.Signal
 	// MaxStale is how long the view is used after the operator was last heard from.
 	MaxStale time.Duration
-	// Patience is for how long a site may be silent before a control request is sent, unless it is known to be slow.
+	// Patience is for how long the verdict on a refusal waits for the other tries through its exit.
 	Patience time.Duration
 	// ClientStopping reports whether the gateway's only client has been told to stop. It must not block.
 	ClientStopping func() bool

@@ -17,12 +17,13 @@ type silenceKey struct {
 
 func silenceKeyOf(t *Try) silenceKey { return silenceKey{t.subject.SiteKey(), t.exit} }
 
-// Patience returns for how long the site may be silent before Silent is worth calling.
-func (t *Try) Patience() time.Duration { return max(t.m.o.Patience, t.slowest*3/2) }
-
-// Silent says that t has got no response for its Patience. A firewall that drops packets looks like a slow page, so Silent returns a check
-// on a new connection, unless such a check is under way. t is cut only if that check fails too.
-func (t *Try) Silent() []*Check {
+// Overdue says that the response to t should have arrived by now. A firewall that drops packets looks like a slow page, so Overdue returns a
+// check on a new connection, unless such a check is under way. t is cut only if that check fails too.
+func (t *Try) Overdue() []*Check {
+	if t.activity.Responded() { // the site has sent an interim response
+		return nil
+	}
+	t.link.overdue()
 	t.m.mu.Lock()
 	defer t.m.mu.Unlock()
 	return t.m.checkSilence(t, t.m.o.Clock.Now())

@@ -45,9 +45,8 @@ type Try struct {
 	earlier   earlierTries
 	suspicion suspicion
 
-	// sent is when the request was about to be sent, and slowest is quality.Site.Slowest at that time.
-	sent    time.Time
-	slowest time.Duration
+	// sent is when the request was about to be sent.
+	sent time.Time
 	// hasTurn says that the try has waited for a turn which no request has used yet.
 	hasTurn bool
 	// demand counts the try for lower tiers, unless it is nil.

@@ -112,8 +112,8 @@ func (s *Search) takeTurn(k *ticket, turn pacing.Turn) *Try {
 		return k.t
 	case usable:
 		t := c.begin(p, nil)
-		if t.slowest > 0 { // without inspection, the usual delay of the site is unknown
-			p.Record.Backlog.Add(&t.activity, t.subject.Host, c.now.Add(2*t.slowest))
+		if slowest := m.evidence.Performance.Slowest(&t.subject); slowest > 0 && t.purpose == forInspection {
+			p.Record.Backlog.Add(&t.activity, t.subject.Host, c.now.Add(2*slowest))
 		}
 		return t
 	case k.keepsExit:

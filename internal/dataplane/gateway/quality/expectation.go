@@ -49,6 +49,8 @@ func (s *Site) Slowest() time.Duration {
 type Expectation struct {
 	// Connect and Silence are the times after which a try is late that is connecting, or is waiting for data.
 	Connect, Silence time.Duration
+	// Overdue is the time after which a try has taken clearly longer than any recent page. It is 0 if there was no page.
+	Overdue time.Duration
 	// Restart is about how long a new try takes until its body begins. Rate is the median of bodies in bytes per second, or 0 if it is unknown.
 	Restart time.Duration
 	Rate    float64
@@ -61,11 +63,14 @@ func Expect(g *Group, s *Site) Expectation {
 	e := Expectation{Connect: lateAfter(&g.connects), Silence: firstSilence, Flaky: g.IsFlaky()}
 	if s != nil && s.waits.added > 0 {
 		e.Silence = lateAfter(&s.waits)
+		e.Overdue = s.overdueAfter()
 		e.Restart = seconds(g.connects.quantile(0.5) + s.waits.quantile(0.5))
 		e.Rate = s.rates.quantile(0.5)
 	}
 	return e
 }
+
+func (s *Site) overdueAfter() time.Duration { return s.Slowest() * 3 / 2 }
 
 func lateAfter(times *window) time.Duration { return max(seconds(2*times.quantile(0.9)), LeastSilence) }
 

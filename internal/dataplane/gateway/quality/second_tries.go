@@ -54,7 +54,7 @@ func (s *Site) SecondTryLost() {
 // AllowSecondTry reports whether a request may be sent again beside a late try that was sent at that time, and charges b for it.
 func (s *Site) AllowSecondTry(b *Budget, sent, now time.Time) bool {
 	pointless := s.seconds.losses > (lossesToStop-1)*pagesPerLoss
-	switch overdue := max(s.Slowest()*3/2, leastOverdue); {
+	switch overdue := max(s.overdueAfter(), leastOverdue); {
 	case !pointless && b.take():
 		return true
 	case now.Sub(sent) < overdue:

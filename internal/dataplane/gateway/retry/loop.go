@@ -28,9 +28,9 @@ type Options struct {
 	Controls *control.Sender
 	Usage    *accounting.Usage
 	Bodies   *requestbody.Store
-	// DialTimeout is as in Request.
-	DialTimeout time.Duration
-	Clock       clock.Clock
+	// DialTimeout is as in Request, and Patience as in tries.Plan.
+	DialTimeout, Patience time.Duration
+	Clock                 clock.Clock
 }
 
 // Stage is the last stage of the pipeline.

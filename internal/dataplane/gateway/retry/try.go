@@ -67,7 +67,10 @@ func (r *run) plan(t *exits.Try) tries.Plan {
 	s, maxTries := &r.state, r.maxTries(t)
 	p := tries.Plan{
 		Request: r.req.Request, Principal: r.req.From.Principal, Reason: r.reason, Arrived: r.req.Record.Arrived, Exits: r, Exit: t,
-		Attempt: s.attempt(r.o.Clock.Now()), Inspected: s.inspected(), ChecksSilence: s.checksSilence(maxTries), Repeatable: s.mayRepeat(maxTries),
+		Attempt: s.attempt(r.o.Clock.Now()), Inspected: s.inspected(), Repeatable: s.mayRepeat(maxTries),
+	}
+	if s.checksSilence(maxTries) {
+		p.Patience = r.o.Patience
 	}
 	p.Attempt.Filter = r.req
 	p.Attempt.Persistence = s.persistence(t.Effort)

@@ -87,5 +87,5 @@ func (t *Transport) sendStream(ctx context.Context, req *message.Request, a *Att
 			t.shared.release(c.shared, false)
 		}
 	}
-	return c.call.RoundTrip(ctx, req, http2.Hop{Timeout: a.ResponseTimeout, Patience: a.Patience, Silent: a.Silent, Meter: (*exchange)(a), Done: done})
+	return c.call.RoundTrip(ctx, req, http2.Hop{Timeout: a.ResponseTimeout, Meter: (*exchange)(a), Done: done})
 }

@@ -137,6 +137,13 @@ type Stream interface {
 	TakeTraffic() (sent, received int64)
 }
 
+// SharedStream is a Stream on a connection that other requests use too.
+type SharedStream interface {
+	Stream
+	// Overdue keeps further requests from the connection if that has been silent since this request was sent.
+	Overdue()
+}
+
 // User is the try that a request is sent for. Its methods do not block.
 type User interface {
 	// Attach gives the try its stream, in place of any earlier one. It reports false if the try has been cut.
@@ -165,9 +172,6 @@ type Attempt struct {
 	Route
 	// ConnectTimeout bounds all that precedes the request. ResponseTimeout then bounds the wait for the response's head, unless it is 0.
 	ConnectTimeout, ResponseTimeout time.Duration
-	// Silent is called once if nothing has arrived Patience after the request was sent, unless that is 0. It must not block.
-	Patience time.Duration
-	Silent   func()
 	// Reuse allows an idle connection. Spare allows a spare one, for which there must be time in case it is dead.
 	Reuse, Spare bool
 	// Filter allows fetching a missing intermediate, for which the time to connect starts again. If it is nil, only known ones are used.
@@ -315,7 +319,7 @@ func (t *Transport) sendOn(ctx context.Context, conn connection, req *message.Re
 	if req.Style != (message.Style{}) {
 		req = http2.ForHTTP1(req)
 	}
-	hop := http1.Hop{Conn: conn.exclusive, Timeout: a.ResponseTimeout, Patience: a.Patience, Silent: a.Silent, Meter: (*exchange)(a), Keeper: (*exchange)(a)}
+	hop := http1.Hop{Conn: conn.exclusive, Timeout: a.ResponseTimeout, Meter: (*exchange)(a), Keeper: (*exchange)(a)}
 	if !viaTunnel {
 		hop.Proxy = true
 		hop.Authorization = a.Authorization

@@ -31,6 +31,8 @@ type progress struct {
 	step quality.Step
 	// age is the time since the try began, and inStep since its step began.
 	age, inStep time.Duration
+	// checked says that the exit has been checked because of this try.
+	checked bool
 	// body is set if held is.
 	held bool
 	body quality.Transfer
@@ -43,9 +45,10 @@ type situation struct {
 	running []progress
 	// waited is how long the client has waited.
 	holdTime, waited time.Duration
-	// mayConnect says that another try may be started, and mayDuplicate that it may send the request although one has done so.
+	// mayConnect says that another try may be started, and mayDuplicate that it may send the request although a try has done so.
 	mayConnect, mayDuplicate bool
-	// mayGiveUp and overlap are as in Plan.
+	// patience, mayGiveUp and overlap are as in Plan.
+	patience  time.Duration
 	mayGiveUp bool
 	overlap   ownership.Overlap
 }
@@ -53,7 +56,7 @@ type situation struct {
 // advice is what a race does next.
 type advice struct {
 	action action
-	// try is the position in situation.running of the body to release.
+	// try is the position in situation.running of the body to release, or of the try whose exit is checked.
 	try int
 }
 
@@ -69,15 +72,21 @@ const (
 	release
 	// giveUp cuts the only try, so that the request is sent again.
 	giveUp
+	// checkExit sends a control request through the exit of a silent try. Without it, a request that gets no second try would wait until
+	// its client leaves whenever a firewall drops the packets of that exit.
+	checkExit
 )
 
-// advise is pure.
+// advise says what a race does next. It changes nothing.
 func advise(s situation) advice {
 	if i, due := s.bodyToRelease(); due {
 		if s.mayCutBody() && s.isStalled(s.running[0]) { // no second try has shown that the page pauses by itself
 			return advice{action: giveUp}
 		}
 		return advice{action: release, try: i}
+	}
+	if i := slices.IndexFunc(s.running, s.isWorthACheck); i >= 0 {
+		return advice{action: checkExit, try: i}
 	}
 	sent := s.count(func(p progress) bool { return p.step > quality.Connecting })
 	newest := s.running[len(s.running)-1]
@@ -94,6 +103,10 @@ func advise(s situation) advice {
 		return advice{action: duplicate}
 	}
 	return advice{action: keepWaiting}
+}
+
+func (s *situation) isWorthACheck(p progress) bool {
+	return s.patience > 0 && !p.checked && p.step == quality.Waiting && p.inStep >= max(s.patience, s.Overdue)
 }
 
 // isTooEarly reports whether the request must not be sent again yet, because the site may still be working on the oldest try.

@@ -44,8 +44,10 @@ type Plan struct {
 	// Attempt has the limits of each try, without its route.
 	Attempt transport.Attempt
 
-	// Inspected says that the response is classified, and ChecksSilence that a long silence causes a control request.
-	Inspected, ChecksSilence bool
+	// Inspected says that the response is classified.
+	Inspected bool
+	// Patience is the shortest silence that causes a check of the exit. It is 0 if no silence does.
+	Patience time.Duration
 	// Repeatable says that the request is sent again if a short body breaks off, and Holds that longer bodies are held for that too.
 	Repeatable, Holds bool
 	// Races allows second tries. Duplicates is how many of them may send the request after another try has done so, and Overlap says when.

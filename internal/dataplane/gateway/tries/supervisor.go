@@ -55,7 +55,9 @@ func (s *supervisor) review(ctx context.Context) bool {
 	switch newest := live[len(live)-1]; {
 	case next.action == release:
 		live[next.try].held.Release()
-
+	case next.action == checkExit:
+		live[next.try].checked = true
+		s.o.Controls.Start(live[next.try].Exit.Overdue(), &s.template)
 	case next.action == giveUp:
 		newest.stopLocked(Cancelled)
 	case next.action == keepWaiting, awaitsExit, now.Before(s.notBefore):
@@ -70,10 +72,10 @@ func (s *supervisor) situationLocked(live []*Try, now time.Time) situation {
 	found := situation{
 		Expectation: s.plan.Exit.SecondTries().Expectation(), holdTime: s.o.Bodies.HoldTime(s.plan.Principal),
 		waited: now.Sub(s.plan.Arrived), mayConnect: mayConnect, mayDuplicate: mayConnect && s.duplicates < s.plan.Duplicates, mayGiveUp: s.plan.MayGiveUp,
-		overlap: s.plan.Overlap,
+		overlap: s.plan.Overlap, patience: s.plan.Patience,
 	}
 	for _, t := range live {
-		p := progress{step: t.Step, age: now.Sub(t.entered[quality.Connecting]), inStep: now.Sub(t.entered[t.Step]), held: t.held != nil}
+		p := progress{step: t.Step, age: now.Sub(t.entered[quality.Connecting]), inStep: now.Sub(t.entered[t.Step]), checked: t.checked, held: t.held != nil}
 		if p.held {
 			p.body = t.held.Transfer()
 		}

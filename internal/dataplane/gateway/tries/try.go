@@ -44,6 +44,8 @@ type Try struct {
 	entered [quality.Receiving + 1]time.Time
 	// duplicate says that another try had sent the request when this one began.
 	duplicate bool
+	// checked says that the silence of the try has caused a check of its exit.
+	checked bool
 	// held is nil unless the body is held, and headStatus is the status of that response.
 	held       *responsebody.Held
 	headStatus int
@@ -67,10 +69,6 @@ const (
 func (t *Try) run(ctx context.Context) {
 	o, plan := t.race.o, &t.race.plan
 	t.Attempt.Connected = func() { t.race.connected(t) }
-	if plan.ChecksSilence {
-		t.Attempt.Patience = t.Exit.Patience()
-		t.Attempt.Silent = func() { o.Controls.Start(t.Exit.Silent(), t.request) }
-	}
 	order := send.Order{Reason: plan.Reason, Request: t.request, Exit: t.Exit, Attempt: &t.Attempt, Page: t.request.Path, Overlap: plan.Overlap}
 	if t.duplicate {
 		order.Reason = plan.Reason.Beside()
