@@ -56,11 +56,11 @@ func TestHold_PassesBodiesOnWholeWhileTheMemoryIsUsedUp(t *testing.T) {
 func TestHoldTime_IsShorterForAWhileAfterAClientHasLeft(t *testing.T) {
 	now := clocktesting.NewFakeClock(time.Now())
 	s := NewStore(nil, now, logr.Discard())
-	s.ClientLeft("hasty", 5*time.Second)
-	s.ClientLeft("patient", 30*time.Second)
-	got := fmt.Sprint(s.HoldTime("hasty"), s.HoldTime("patient"))
+	s.Timeouts.ClientLeft("hasty", 5*time.Second)
+	s.Timeouts.ClientLeft("patient", 30*time.Second)
+	got := fmt.Sprint(s.Timeouts.HoldTime("hasty"), s.Timeouts.HoldTime("patient"))
 	now.Step(timeoutMemory)
-	if got += " " + s.HoldTime("hasty").String(); got != "3s 8s 8s" {
+	if got += " " + s.Timeouts.HoldTime("hasty").String(); got != "3s 8s 8s" {
 		t.Errorf("the times are %s", got)
 	}
 }

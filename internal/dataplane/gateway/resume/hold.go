@@ -8,14 +8,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
 // hold reads d, the body of resp, into memory for as long as its client can wait. It reports whether d was given up meanwhile, and has then
 // closed it.
 func (s *Stage) hold(ctx context.Context, d *download, resp *message.Response) (givenUp bool) {
 	req, now := d.req, s.clock.Now()
-	deadline := now.Add(tries.HoldLeft(s.bodies.HoldTime(req.From.Principal), now.Sub(req.Record.Arrived)))
+	deadline := now.Add(s.bodies.Timeouts.HoldLeft(req.From.Principal, now.Sub(req.Record.Arrived)))
 	d.held.Store(true)
 	held := s.bodies.Hold(responsebody.Source{Response: resp, Began: now, Principal: req.From.Principal, Client: req.Client, Interrupt: d.interrupt})
 	for timing.Wait(ctx, s.clock, held.Over(), deadline) {
@@ -27,7 +26,7 @@ func (s *Stage) hold(ctx context.Context, d *download, resp *message.Response) (
 	// A client that leaves sooner has hardly met its timeout. A browser cancels many requests.
 	mayHaveTimedOut := s.clock.Since(now) >= quality.LeastSilence
 	if mayHaveTimedOut && req.Client.Left() {
-		s.bodies.ClientLeft(req.From.Principal, s.clock.Since(req.Record.Arrived))
+		s.bodies.Timeouts.ClientLeft(req.From.Principal, s.clock.Since(req.Record.Arrived))
 	}
 	if d.held.CompareAndSwap(true, false) {
 		return false

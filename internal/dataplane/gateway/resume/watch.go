@@ -10,14 +10,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
 const (
 	// maxSlowSwitches bounds the tries that one body gets for more speed, because the site may throttle its downloads.
 	maxSlowSwitches = 2
-	// longestSilence is after how long a silent segment is given up if it can have no try beside it. Many clients wait only ten seconds.
-	longestSilence = 7 * time.Second
+	// longestSilence is after how long a silent segment is given up if it can have no try beside it. That leaves the next segment time to begin.
+	longestSilence = responsebody.ShortestTimeout - 3*time.Second
 )
 
 // watcher asks for the rest of a body beside a segment that is silent or very slow, and cuts the segment once the rest is on its way. Until

@@ -17,14 +17,9 @@ const (
 	hopelessAfter = 45 * time.Second
 	// hopelessPollAfter replaces it for a request that may be a long poll. Those last up to a minute.
 	hopelessPollAfter = 70 * time.Second
-	// timeoutMargin is how long before a usual timeout a body is released.
-	timeoutMargin = 1500 * time.Millisecond
 	// longestStall bounds the hold of a body that has fallen silent, while another try may still replace it.
 	longestStall = 30 * time.Second
 )
-
-// usualTimeouts are how long clients commonly wait for a byte.
-var usualTimeouts = []time.Duration{10 * time.Second, 15 * time.Second, 20 * time.Second, 30 * time.Second, time.Minute}
 
 // progress is how far a running try has got.
 type progress struct {
@@ -158,7 +153,7 @@ func (s *situation) bodyToRelease() (position int, due bool) {
 	for i, p := range s.running {
 		switch {
 		case !p.held, p.age < s.holdTime, p.inStep < responsebody.BriefHold:
-		case p.inStep < s.holdTime && s.isBetweenTimeouts():
+		case p.inStep < s.holdTime && responsebody.IsBetweenTimeouts(s.waited):
 		case p.age < s.holdTime+responsebody.BriefHold && s.isWorthAMoment(p):
 		case !s.isStalled(p) && p.body.Quiet > p.body.LongestGap+timing.Recheck:
 		// It is not clear yet whether the body is still arriving.
@@ -177,12 +172,6 @@ func (s *situation) bodyToRelease() (position int, due bool) {
 		}
 	}
 	return 0, false
-}
-
-// isBetweenTimeouts reports whether the client has outlasted the first of usualTimeouts, and is not about to meet the next.
-func (s *situation) isBetweenTimeouts() bool {
-	next, _ := slices.BinarySearch(usualTimeouts, s.waited)
-	return next > 0 && next < len(usualTimeouts) && usualTimeouts[next]-s.waited > timeoutMargin
 }
 
 // pausesByItself reports whether two bodies have fallen silent at about the same place as p, so that no proxy is the cause.

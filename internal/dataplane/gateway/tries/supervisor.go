@@ -70,7 +70,7 @@ func (s *supervisor) review(ctx context.Context) bool {
 func (s *supervisor) situationLocked(live []*Try, now time.Time) situation {
 	mayConnect := s.plan.Races && s.started < maxSecondTries
 	found := situation{
-		Expectation: s.plan.Exit.SecondTries().Expectation(), holdTime: s.o.Bodies.HoldTime(s.plan.Principal),
+		Expectation: s.plan.Exit.SecondTries().Expectation(), holdTime: s.o.Bodies.Timeouts.HoldTime(s.plan.Principal),
 		waited: now.Sub(s.plan.Arrived), mayConnect: mayConnect, mayDuplicate: mayConnect && s.duplicates < s.plan.Duplicates, mayGiveUp: s.plan.MayGiveUp,
 		overlap: s.plan.Overlap, patience: s.plan.Patience,
 	}
@@ -98,7 +98,7 @@ func (s *supervisor) abandonLocked() {
 	}
 	for _, t := range s.running {
 		if t.held != nil && why == ClientLeft {
-			s.o.Bodies.ClientLeft(s.plan.Principal, s.o.Clock.Since(s.plan.Arrived))
+			s.o.Bodies.Timeouts.ClientLeft(s.plan.Principal, s.o.Clock.Since(s.plan.Arrived))
 		}
 		t.stopLocked(why)
 	}

@@ -1,0 +1,82 @@
+package responsebody
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"k8s.io/utils/clock"
+)
+
+const (
+	// ShortestTimeout is the shortest time for which clients commonly wait for a byte.
+	ShortestTimeout = 10 * time.Second
+	// LongestHold counts from the beginning of a try.
+	LongestHold = ShortestTimeout - 2*time.Second
+	// timeoutMargin is how long before a longer usual timeout a body is released.
+	timeoutMargin = 1500 * time.Millisecond
+	// timeoutMemory is for how long a client that has left shortens the holds of its principal.
+	timeoutMemory = 10 * time.Minute
+)
+
+// usualTimeouts are how long clients commonly wait for a byte.
+var usualTimeouts = []time.Duration{ShortestTimeout, 15 * time.Second, 20 * time.Second, 30 * time.Second, time.Minute}
+
+// Timeouts says how long a client waits for the first byte of a response, which bounds how long its body may be held. It is safe for
+// concurrent use.
+//
+// Package pacing learns another time: how long a client waits for a whole page, including its queue. It needs several departures for that,
+// because a mistake reorders the queue. One departure is enough here, because a shorter hold costs little.
+type Timeouts struct {
+	clock clock.PassiveClock
+
+	mu        sync.Mutex
+	shortened map[string]shortHold
+}
+
+type shortHold struct {
+	hold  time.Duration
+	until time.Time
+}
+
+// HoldTime returns how long after the beginning of its try a body of principal is passed on, although it is still arriving.
+func (t *Timeouts) HoldTime(principal string) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if short := t.shortened[principal]; short.until.After(t.clock.Now()) {
+		return short.hold
+	}
+	delete(t.shortened, principal)
+	return LongestHold
+}
+
+// ClientLeft notes that a client of principal has given up after waiting so long, while its body was held.
+func (t *Timeouts) ClientLeft(principal string, waited time.Duration) {
+	hold := waited * 3 / 5
+	if hold >= t.HoldTime(principal) {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.shortened[principal] = shortHold{hold: hold, until: t.clock.Now().Add(timeoutMemory)}
+}
+
+// HoldLeft returns for how long a body may be held whose head has just arrived, if its client has waited so long. The hold crosses none of
+// the timeouts that clients commonly have. The result can be negative.
+func (t *Timeouts) HoldLeft(principal string, waited time.Duration) time.Duration {
+	holdTime := t.HoldTime(principal)
+	switch next, _ := slices.BinarySearch(usualTimeouts, waited); next {
+	case 0:
+		return holdTime - waited
+	case len(usualTimeouts):
+		return holdTime
+	default:
+		return min(holdTime, usualTimeouts[next]-timeoutMargin-waited)
+	}
+}
+
+// IsBetweenTimeouts reports whether a client that has waited so long has outlasted a usual timeout, and is not about to meet the next.
+func IsBetweenTimeouts(waited time.Duration) bool {
+	next, _ := slices.BinarySearch(usualTimeouts, waited)
+	return next > 0 && next < len(usualTimeouts) && usualTimeouts[next]-waited > timeoutMargin
+}
