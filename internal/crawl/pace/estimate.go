@@ -226,7 +226,7 @@ func (e *estimate) lower(l gatewayapi.Limit, m measurement, now time.Time) {
 	e.restart(next, base)
 }
 
-// scaling finds out whether more exits raise the rate of all together.
+// scaling finds out whether more exits raise the rate of all exits together. Only the operator sees that rate, and it decides whether a pool grows.
 type scaling struct {
 	// exits and total are from the incidents before the exits had grown by half.
 	exits int

@@ -79,7 +79,7 @@ func (j judge) blame(r *Rejection, found Judgement) Judgement {
 		j.note(gatewayapi.Limits, r.Sign)
 		found = Judgement{Verdict: Paused, OnLogin: true}
 	}
-	if found.Verdict == Forbidden && j.mayBeLimit(r, found) {
+	if found.Verdict == Forbidden && j.mayHaveMetLimit(r, found) {
 		found.Verdict = Occasional
 	}
 	switch {
@@ -91,8 +91,8 @@ func (j judge) blame(r *Rejection, found Judgement) Judgement {
 	return found
 }
 
-// mayBeLimit reports whether a URL that seems forbidden may only have met a limit, which its control has just got past.
-func (j judge) mayBeLimit(r *Rejection, found Judgement) bool {
+// mayHaveMetLimit reports whether a URL that seems forbidden may only have met a limit, which its control has just got past.
+func (j judge) mayHaveMetLimit(r *Rejection, found Judgement) bool {
 	looksLikeLimit := r.Sign.NamesEnd || j.frequency(r.Sign) != rarely
 	if !looksLikeLimit || j.knows(meansBadURL, r.Sign) {
 		return false

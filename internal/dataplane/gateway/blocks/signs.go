@@ -59,7 +59,7 @@ const (
 	// statesTrueEnds says that an exit has worked again after it was told an end. Under a limit on all exits together, the others find
 	// the site closed again by then.
 	statesTrueEnds
-	// limitsMostExits says that most exits in use have met that limit.
+	// limitsMostExits says that most exits in use have met that limit, so that it is not the limit of one exit. It can still be on their total.
 	limitsMostExits
 	// meansChance says that a URL which got the sign has worked later.
 	meansChance

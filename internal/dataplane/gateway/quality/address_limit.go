@@ -12,6 +12,10 @@ const (
 )
 
 // AddressLimit finds out whether a site limits each ID of a rotating vendor separately. A new ID is then quicker than any pace.
+//
+// It is the only test that can take a new address at will. Fixed exits raise two other questions. Package blocks asks whether a limit is on
+// most exits or on one, which may share its address with strangers (limitsMostExits). The operator asks whether buying further exits has
+// raised the rate of all gateways together (scaling in package pace).
 type AddressLimit struct {
 	escapes int
 	// newIDs has a bit for each recent new ID, which is set if its first request was limited.
