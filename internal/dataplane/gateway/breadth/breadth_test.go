@@ -48,3 +48,24 @@ func TestEverNewHostsDisplaceOnlyThoseOfTheirPrincipal(t *testing.T) {
 		t.Error("a sweep has left records")
 	}
 }
+
+func TestHasOtherWork_NeedsARecentPageOfAnotherSite(t *testing.T) {
+	var table Table
+	now := time.Now()
+	table.AddWork("team", "news.test", now)
+	table.AddWork("team", "shop.test", now.Add(time.Second))
+	for name, c := range map[string]struct {
+		principal, site string
+		after           time.Duration
+		want            bool
+	}{
+		"the site that has served last": {"team", "shop.test", time.Minute, true},
+		"the earlier site":              {"team", "news.test", time.Minute, true},
+		"too long ago":                  {"team", "shop.test", time.Minute + time.Second, false},
+		"another principal":             {"other", "shop.test", time.Second, false},
+	} {
+		if got := table.HasOtherWork(c.principal, c.site, now.Add(c.after)); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
