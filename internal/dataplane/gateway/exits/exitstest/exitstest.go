@@ -1,0 +1,87 @@
+// Package exitstest gives tests real tries, without an operator and without sockets. Inside a bubble of testing/synctest, the tries use the
+// bubble's time.
+package exitstest
+
+import (
+	"crypto/sha256"
+	"testing"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+)
+
+// Every try goes to Host at Address, through a proxy of Namespace. Only Principal has a login.
+const (
+	Host      = "shop.test"
+	Address   = Host + ":443"
+	Namespace = "ns"
+	Principal = "crawler"
+)
+
+// Fleet is an exits.Manager, with the parts that it shares with the stages of a gateway.
+type Fleet struct {
+	Manager *exits.Manager
+	Sites   *site.Holder
+	Usage   *accounting.Usage
+	History *ownership.History
+}
+
+// Proxy returns an available proxy of Namespace. It has no address, so nothing can connect to it.
+func Proxy(name string) gatewayapi.Proxy {
+	return gatewayapi.Proxy{Namespace: Namespace, Name: Namespace + "/" + name, ID: name, Group: "pool/main", Available: true, Serving: true}
+}
+
+// Client returns a client of Principal that accepts any proxy.
+func Client() *exits.Client {
+	return &exits.Client{Principal: Principal, Password: sha256.Sum256([]byte(Principal))}
+}
+
+// NewFleet returns a Fleet that has those proxies and no Site.
+func NewFleet(proxies ...gatewayapi.Proxy) *Fleet {
+	f := &Fleet{Sites: &site.Holder{}, Usage: accounting.NewUsage(func() bool { return false }), History: ownership.NewHistory()}
+	f.Manager = exits.New(exits.Options{
+		Transport: transport.New(transport.Options{}), Pacing: pacing.New(pacing.Options{}), Usage: f.Usage, Budgets: accounting.NewBudgets(""),
+		Sites: f.Sites, CrawlDelay: func(string, string) time.Duration { return 0 }, MayRefetch: f.History.MayRefetch,
+		ReportDue: timing.NewSignal(), Clock: clock.RealClock{},
+	})
+	login := gatewayapi.Login{Digest: Client().Password, Principal: gatewayapi.Principal{Name: Principal}}
+	f.Manager.Apply(&gatewayapi.Update{Epoch: "1", Settings: &gatewayapi.Settings{Logins: []gatewayapi.Login{login}}, Proxies: proxies}, true)
+	return f
+}
+
+// SetSite makes spec the only Site, for Host in Namespace.
+func (f *Fleet) SetSite(spec site.Spec) {
+	spec.Namespace = Namespace
+	spec.Name = "shop"
+	spec.Hosts = []string{Host}
+	f.Sites.Set(site.NewIndex([]*site.Spec{&spec}))
+}
+
+// Try begins an inspected try for a path at Host, through the proxy that pin names or through any proxy if pin is empty. It fails the test
+// if no exit is free.
+func (f *Fleet) Try(t testing.TB, pin, path string) *exits.Try {
+	t.Helper()
+	client := Client()
+	client.Pin = pin
+	page := exits.Page{Address: Address, ServerName: Host, Authority: Host, Path: path, Use: ownership.AsSent}
+	search := &exits.Search{}
+	search.Begin(f.Manager, exits.Query{Client: client, Host: Host, Page: page, Peer: patientPeer{}})
+	try, refusal := search.Acquire(t.Context(), &exits.Need{})
+	if refusal != nil {
+		t.Fatalf("%s has got no exit: %+v", path, refusal)
+	}
+	return try
+}
+
+type patientPeer struct{}
+
+func (patientPeer) Left() bool { return false }
