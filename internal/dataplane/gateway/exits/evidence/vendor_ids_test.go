@@ -1,0 +1,123 @@
+package evidence_test
+
+import (
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+)
+
+var limited = site.Sign{Outcome: site.Limited, Name: "429"}
+
+// vendor is a rotating proxy at a site that serves each ID a quota of pages.
+type vendor struct {
+	store  *evidence.Store
+	record evidence.Proxy
+	ids    int
+}
+
+const quota = 5
+
+func (v *vendor) newID() *evidence.Try {
+	v.ids++
+	try := tryOf(&v.record, "shop.test")
+	try.ExitID = strconv.Itoa(v.ids)
+	try.VendorID = &evidence.VendorID{}
+	return try
+}
+
+// serve gives the ID so many pages. It returns after which page the ID should first be renewed, or 0.
+func (v *vendor) serve(id *evidence.Try, pages int, renewal evidence.Renewal) (renewedAfter int) {
+	for page := 1; page <= pages; page++ {
+		effects := v.store.Performance.Responded(id, &evidence.Response{Summary: &site.Summary{Grade: site.Served}, Renewal: renewal}, start)
+		if effects.RenewID {
+			return page
+		}
+	}
+	return 0
+}
+
+func (v *vendor) reject(id *evidence.Try, r evidence.IDRejection) (evidence.Renewal, evidence.Effects) {
+	return v.store.Performance.RejectedID(id, r, start)
+}
+
+func rejection(sign site.Sign, earlier ...*blocks.Rejection) evidence.IDRejection {
+	return evidence.IDRejection{Rejection: &blocks.Rejection{Request: blocks.Request{Exit: blocks.Exit{Disposable: true}, Earlier: earlier}, Sign: sign}}
+}
+
+// escape lets an ID meet the limit, after which a new ID serves the request.
+func (v *vendor) escape() evidence.Effects {
+	old := v.newID()
+	v.serve(old, quota, evidence.Renewal{})
+	renewal, effects := v.reject(old, rejection(limited))
+	v.serve(v.newID(), 1, renewal)
+	return effects
+}
+
+func TestPerformance_TriesANewIDOnlyForALimitThatMayBePerAddress(t *testing.T) {
+	ofSession := rejection(limited)
+	ofSession.KeepsExit = true
+	for name, c := range map[string]struct {
+		// limitedNewIDs have met the limit with their first request before.
+		limitedNewIDs, pages int
+		rejection            evidence.IDRejection
+		escapes              bool
+	}{
+		"a 429 after some pages":             {pages: quota, rejection: rejection(limited), escapes: true},
+		"a 503 after some pages":             {pages: quota, rejection: rejection(site.Sign{Outcome: site.Failed, Name: "503"}), escapes: true},
+		"not for a refusal":                  {pages: quota, rejection: rejection(challenge)},
+		"not for an ID without pages":        {rejection: rejection(limited)},
+		"not for a session":                  {pages: quota, rejection: ofSession},
+		"not for a URL that always fails":    {pages: quota, rejection: rejection(limited, rejection(limited).Rejection)},
+		"not if new IDs are limited as well": {limitedNewIDs: 2, pages: quota, rejection: rejection(limited)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := &vendor{store: newStore()}
+			for range c.limitedNewIDs {
+				v.reject(v.newID(), rejection(limited))
+			}
+			id := v.newID()
+			v.serve(id, c.pages, evidence.Renewal{})
+			if got, effects := v.reject(id, c.rejection); got.Escapes != c.escapes || effects.RenewID {
+				t.Errorf("got %+v and %+v, want the ID to be kept, and an escape: %t", got, effects, c.escapes)
+			}
+		})
+	}
+}
+
+func TestPerformance_RenewsIDsBeforeTheLimitOnceThreeNewIDsHaveEscapedIt(t *testing.T) {
+	v := &vendor{store: newStore()}
+	for n := range 3 {
+		if v.escape().RenewID {
+			t.Errorf("an ID is renewed after only %d escapes", n)
+		}
+	}
+	var renewedAfter []int
+	for range 8 {
+		renewedAfter = append(renewedAfter, v.serve(v.newID(), 2*quota, evidence.Renewal{}))
+	}
+	// Every eighth ID finds out whether the site allows more by now.
+	if want := append(slices.Repeat([]int{quota}, 7), 0); !slices.Equal(renewedAfter, want) {
+		t.Errorf("the IDs are renewed after %v pages, want %v", renewedAfter, want)
+	}
+	if !v.escape().RenewID {
+		t.Error("an ID that has met the limit is kept")
+	}
+}
+
+func TestStore_ForgetsWhatASiteHasShownAboutAnIDThatIsGone(t *testing.T) {
+	s, try := newStore(), tryOf(&evidence.Proxy{}, "shop.test")
+	request := requestOf(try, "/known")
+	request.Exit = blocks.Exit{ID: "id", Name: "ns/a", Vendor: "a", Group: exitA.Group, Disposable: true}
+	id := &evidence.VendorID{}
+	id.AddSite(try.Scope.Key)
+	s.Record(try, &blocks.Served{Request: request, Grade: site.Served}, start)
+	before := s.Sites.Of(try).HasServed("id")
+	s.ForgetID(id, "id", try.Spec)
+	if after := s.Sites.Of(try).HasServed("id"); !before || after {
+		t.Errorf("the site knows the ID before: %t, and afterwards: %t", before, after)
+	}
+}
