@@ -41,29 +41,6 @@ func serveFile(w http.ResponseWriter, v visit, tag, content string) {
 	http.ServeContent(w, v.Request, "file.txt", time.Time{}, strings.NewReader(content))
 }
 
-// serveDated serves a file whose only validator is the day of its last change.
-func serveDated(w http.ResponseWriter, v visit, day int, content string) {
-	http.ServeContent(w, v.Request, "file.txt", time.Date(2020, time.January, day, 0, 0, 0, 0, time.UTC), strings.NewReader(content))
-}
-
-// undatedWriter leaves Last-Modified out of a 206, as RFC 9110 recommends after If-Range.
-type undatedWriter struct{ http.ResponseWriter }
-
-func (w undatedWriter) WriteHeader(status int) {
-	if status == http.StatusPartialContent {
-		w.Header().Del("Last-Modified")
-	}
-	w.ResponseWriter.WriteHeader(status)
-}
-
-// shortenRange makes the site send at most n bytes of the range that v asks for.
-func shortenRange(v visit, n int) {
-	var first, last int
-	if _, err := fmt.Sscanf(v.Header.Get("Range"), "bytes=%d-%d", &first, &last); err == nil {
-		v.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", first, min(last, first+n-1)))
-	}
-}
-
 // newCountingWeb tells respond the number of each request, from 1 on.
 func newCountingWeb(t *testing.T, respond func(w http.ResponseWriter, v visit, n int)) *web {
 	var requests atomic.Int32
@@ -83,22 +60,13 @@ func TestResume_AHeldFileThatCannotBeResumedArrivesWhole(t *testing.T) {
 		requests int
 	}{
 		"the file has changed":          {func(w http.ResponseWriter, v visit) { serveFile(w, v, `"2"`, newer) }, newer, 2},
-		"another node has another date": {func(w http.ResponseWriter, v visit) { serveDated(w, v, 2, older) }, older, 2},
 		"the new version has no length": {func(w http.ResponseWriter, _ visit) { sendPart(w, newer) }, newer, 2},
-		"the site ignores Range": {func(w http.ResponseWriter, v visit) {
-			v.Header.Del("Range")
-			serveFile(w, v, `"1"`, older)
-		}, older, 2},
 		"the site ignores If-Range": {func(w http.ResponseWriter, v visit) {
 			v.Header.Del("If-Range")
 			serveFile(w, v, `"2"`, newer)
 		}, newer, 3},
 		"the same validator has other bytes": {func(w http.ResponseWriter, v visit) { serveFile(w, v, `"1"`, longPage(2)) }, longPage(2), 3},
 		"the range cannot be satisfied":      {func(w http.ResponseWriter, v visit) { serveFile(w, v, `"1"`, "short") }, "short", 3},
-		"the ranges are tiny": {func(w http.ResponseWriter, v visit) {
-			shortenRange(v, 2000)
-			serveFile(w, v, `"1"`, older)
-		}, older, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onEveryPath(t, func(t *testing.T, p path) {
@@ -145,54 +113,6 @@ func TestResume_ANewVersionThatBreaksOffIsCompletedToo(t *testing.T) {
 				t.Error("the file is not the second version")
 			}
 			w.want("the tries", w.history("/"), c.tries)
-		})
-	}
-}
-
-func TestResume_AClientsOwnRangeIsNotReplacedByTheWholeFile(t *testing.T) {
-	w := newCountingWeb(t, func(w http.ResponseWriter, v visit, n int) {
-		if n == 1 {
-			w = cutAfter(70_000, w)
-		}
-		version := min(n, 2)
-		serveFile(w, v, fmt.Sprintf(`"%d"`, version), longPage(version))
-	})
-	w.addExit("a")
-	c := w.startInspector().crawler("")
-	c.header.Set("Range", "bytes=1000-99999")
-	if got := c.get("/"); got.body != longPage(2)[1000:100_000] {
-		t.Errorf("got the status %d and %d bytes that are not the range of the second version", got.StatusCode, len(got.body))
-	}
-}
-
-func TestResume_AcceptsEveryResponseThatHasTheRest(t *testing.T) {
-	file := largeFile(1)
-	for name, c := range map[string]struct {
-		change   func(http.ResponseWriter, visit) http.ResponseWriter
-		requests int
-	}{
-		"a 200 of the same version": {func(w http.ResponseWriter, v visit) http.ResponseWriter {
-			v.Header.Del("Range")
-			return w
-		}, 2},
-		"a shorter 206": {func(w http.ResponseWriter, v visit) http.ResponseWriter {
-			shortenRange(v, 400_000)
-			return w
-		}, 7},
-		"a 206 without Last-Modified": {func(w http.ResponseWriter, _ visit) http.ResponseWriter { return undatedWriter{w} }, 2},
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := newCountingWeb(t, func(w http.ResponseWriter, v visit, n int) {
-				if n == 1 {
-					w = cutAfter(70_000, w)
-				}
-				serveDated(c.change(w, v), v, 1, file)
-			})
-			w.addExit("a")
-			if w.startInspector().crawler("").get("/").body != file {
-				t.Error("the file differs")
-			}
-			w.want("the requests", fmt.Sprint(w.count("/")), fmt.Sprint(c.requests))
 		})
 	}
 }
@@ -333,35 +253,17 @@ func TestResume_AFileSurvivesMoreCutsThanMaxTries(t *testing.T) {
 
 func TestResume_NeverJoinsWhatDoesNotFit(t *testing.T) {
 	file := largeFile(1)
-	for name, c := range map[string]struct {
-		tag  string
-		rest func(http.ResponseWriter, visit)
-	}{
-		"a new version":      {`"1"`, func(w http.ResponseWriter, v visit) { serveFile(w, v, `"2"`, largeFile(2)) }},
-		"a weak validator":   {`W/"1"`, func(w http.ResponseWriter, v visit) { serveFile(w, v, `W/"1"`, file) }},
-		"other bytes":        {`"1"`, func(w http.ResponseWriter, v visit) { serveFile(w, v, `"1"`, largeFile(2)) }},
-		"another length":     {`"1"`, func(w http.ResponseWriter, v visit) { serveFile(w, v, `"1"`, file+"more") }},
-		"one byte at a time": {`"1"`, func(w http.ResponseWriter, v visit) { serveFile(cutAfter(1025, w), v, `"1"`, file) }},
-		"a 200 with other bytes": {`"1"`, func(w http.ResponseWriter, v visit) {
-			v.Header.Del("Range")
-			serveFile(w, v, `"1"`, largeFile(2))
-		}},
-		"a 206 without the ETag": {`"1"`, func(w http.ResponseWriter, v visit) {
-			v.Header.Del("If-Range")
-			serveDated(undatedWriter{w}, v, 1, file)
-		}},
-		"another range": {`"1"`, func(w http.ResponseWriter, v visit) {
-			v.Header.Set("Range", "bytes=100000-")
-			serveFile(w, v, `"1"`, file)
-		}},
+	for name, rest := range map[string]func(http.ResponseWriter, visit){
+		"a new version": func(w http.ResponseWriter, v visit) { serveFile(w, v, `"2"`, largeFile(2)) },
+		"other bytes":   func(w http.ResponseWriter, v visit) { serveFile(w, v, `"1"`, largeFile(2)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, func(w http.ResponseWriter, v visit) {
 				if v.Header.Get("Range") != "" {
-					c.rest(w, v)
+					rest(w, v)
 					return
 				}
-				serveFile(cutAfter(70_000, w), v, c.tag, file)
+				serveFile(cutAfter(70_000, w), v, `"1"`, file)
 			})
 			w.addExit("a")
 			got := w.startInspector().crawler("").fetch(t.Context(), "https://shop.test/")

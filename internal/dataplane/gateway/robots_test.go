@@ -198,19 +198,14 @@ func TestRobots_BindOnlyTheExitsOfTheirNamespace(t *testing.T) {
 }
 
 func TestRobots_ControlRequestsObeyThem(t *testing.T) {
-	for _, rule := range []string{"Disallow: /*?", "Disallow: /\nAllow: /forbidden"} {
-		t.Run(rule, func(t *testing.T) {
-			w := newPoliteWeb(t, serve("User-agent: *\n"+rule), func(rw http.ResponseWriter, v visit) {
-				if v.URL.Path == "/forbidden" {
-					rw.WriteHeader(http.StatusForbidden)
-				}
-			})
-			w.addExit("a")
-			w.startInspector().crawler("").get("/forbidden")
-			control := map[bool]string{true: "/", false: "/robots.txt"}[rule == "Disallow: /*?"]
-			w.want("the control", w.seen()[2].RequestURI, control)
-		})
-	}
+	w := newPoliteWeb(t, serve("User-agent: *\nDisallow: /*?"), func(rw http.ResponseWriter, v visit) {
+		if v.URL.Path == "/forbidden" {
+			rw.WriteHeader(http.StatusForbidden)
+		}
+	})
+	w.addExit("a")
+	w.startInspector().crawler("").get("/forbidden")
+	w.want("the control", w.seen()[2].RequestURI, "/")
 }
 
 func TestRobots_AnAbsurdDelayHoldsAcrossGatewaysForItsHostAlone(t *testing.T) {

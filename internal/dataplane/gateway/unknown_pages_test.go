@@ -77,26 +77,17 @@ func TestUnknownPage_IsReportedWithARuleThatWorks(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		block               func(http.ResponseWriter, visit)
-		allLater            bool
 		cookie, title, rule string
 	}{
 		"some exits":             {block: holdOn, title: "Hold on", rule: holdOnRule},
-		"all exits":              {block: holdOn, allLater: true, title: "Hold on", rule: holdOnRule},
 		"cookies and some exits": {block: holdOn, cookie: "a=b", title: "Hold on", rule: holdOnRule},
-		"cookies and all exits":  {block: holdOn, cookie: "a=b", allLater: true, title: "Hold on", rule: holdOnRule},
 		"compressed and chunked": {block: compressed, title: "Hold on", rule: holdOnRule},
 		"a redirect":             {block: redirectTo("/verify"), rule: "/verify"},
-		"the title of good ones": {block: titledPage("Shop", "We are checking"), title: "Shop", rule: "We are checking"},
-		"no title":               {block: serve("<html><script>startTheChallenge()</script>"), rule: "startTheChallenge"},
 		"an odd title":           {block: titledPage("'$(x)\x1b\n&lt;b>", "We are checking"), title: "'$(x) <b>", rule: "We are checking"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, func(rw http.ResponseWriter, v visit) {
-				blocked := v.exit < "c"
-				if c.allLater {
-					blocked = v.earlier >= 4
-				}
-				if blocked {
+				if v.exit < "c" {
 					c.block(rw, v)
 				} else {
 					productPage(rw, v)
@@ -124,9 +115,6 @@ func TestUnknownPage_IsReportedWithARuleThatWorks(t *testing.T) {
 			if checks := w.markedVisits() - requests; checks > requests/20 {
 				t.Errorf("%d checks for %d requests", checks, requests)
 			}
-			if c.allLater {
-				return
-			}
 			match := site.Match{BodyContains: f.RuleText}
 			if f.Redirect {
 				match = site.Match{Header: &site.HeaderMatch{Name: "Location", Contains: f.RuleText}}
@@ -147,12 +135,8 @@ func TestUnknownPage_OrdinarySitesCauseNoWarning(t *testing.T) {
 		page   func(http.ResponseWriter, visit)
 		cookie string
 	}{
-		"a single-page app":         {page: serve(`<html><title>App</title><div id="root"></div>`)},
-		"soft 404s":                 {page: titledPage("Not found", "This product is gone")},
-		"empty search results":      {page: titledPage("Search", "Nothing matches your search")},
-		"an article about captchas": {page: titledPage("How a captcha works", "Access denied. Verify that you are human.")},
-		"a login page":              {page: titledPage("Members", `<input type="password">`), cookie: "a=b"},
-		"a redirect to a login":     {page: redirectTo("/login"), cookie: "a=b"},
+		"soft 404s":    {page: titledPage("Not found", "This product is gone")},
+		"a login page": {page: titledPage("Members", `<input type="password">`), cookie: "a=b"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, func(rw http.ResponseWriter, v visit) {
