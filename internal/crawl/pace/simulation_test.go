@@ -219,7 +219,7 @@ func (w *world) send(g *replica, c *crawler) {
 		w.accepted++
 		w.by[c.principal]++
 		w.by[g.name]++
-		w.observe(g, &blocks.Served{Request: request})
+		w.carryOut(g, g.known.ObserveServed(&blocks.Served{Request: request}, w.time()))
 		*c = crawler{principal: c.principal, busy: c.busy, exit: -1}
 		return
 	}
@@ -238,7 +238,11 @@ func limited(retryAfter time.Duration) site.Sign {
 }
 
 func (w *world) observe(g *replica, event blocks.Event) {
-	for _, effect := range g.known.Observe(event, w.time()) {
+	w.carryOut(g, g.known.Observe(event, w.time()))
+}
+
+func (w *world) carryOut(g *replica, effects []blocks.Effect) {
+	for _, effect := range effects {
 		switch e := effect.(type) {
 		case blocks.LearnRate:
 			g.limits = append(g.limits, e.Limit)

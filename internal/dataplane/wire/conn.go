@@ -270,6 +270,9 @@ func (c *Conn) PeerClosed() bool { return c.peerLeft(hungUp) }
 // closing alert. Python's asyncio then keeps the socket open until it gets the answer.
 func (c *Conn) PeerClosedTLS() bool {
 	return c.peerLeft(func(fd uintptr) bool {
+		if peek(fd) == syscall.EAGAIN { // one call settles the usual case
+			return false
+		}
 		var arrived [96]byte
 		return hungUp(fd) || isAlert(unread(fd, arrived[:]))
 	})

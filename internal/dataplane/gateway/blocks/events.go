@@ -8,7 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 )
 
-// Event is one of the types from here to Disposal. Served and Rejection are passed as pointers.
+// Event is one of the types from here to Disposal. A Rejection is passed as a pointer, and Served has Site.ObserveServed.
 type Event any
 
 // Sending says that a request or a control is about to go through an exit whose Standing has Test or Trial.

@@ -61,8 +61,6 @@ func (o *observation) take(event Event) {
 		o.sending(e)
 	case TrialOver:
 		o.endTrial(o.exit(e.Exit))
-	case *Served:
-		o.served(e)
 	case *Rejection:
 		o.rejected(e)
 	case ServedElsewhere:

@@ -90,7 +90,7 @@ func TestPurchase_TheFirstPageOfAnUnluckyExitExcusesTheTestsOfOthers(t *testing.
 		lucky := Exit{ID: "lucky"}
 		s.Observe(&Rejection{Request: Request{Exit: lucky, Sent: at(119)}, Sign: sign}, at(119))
 		s.exits[lucky.ID].streak.singledOut = singledOut
-		s.Observe(&Served{Request: Request{Exit: lucky, Sent: at(120)}}, at(120))
+		s.ObserveServed(&Served{Request: Request{Exit: lucky, Sent: at(120)}}, at(120))
 
 		other := streak{since: epoch, last: at(100), sign: sign, singledOut: testsToRuleOutLuck - 1}
 		f := exitFacts{endsByItself: true, groupServed: true, othersServed: true, lastingAfter: slowBanAfter, reopened: s.history.reopened}

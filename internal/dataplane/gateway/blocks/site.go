@@ -91,6 +91,13 @@ func (s *Site) Observe(event Event, now time.Time) []Effect {
 	return o.effects
 }
 
+// ObserveServed is Observe for a normal response. It is apart because an Event is allocated, and most requests have no other event.
+func (s *Site) ObserveServed(e *Served, now time.Time) []Effect {
+	o := s.observation(now)
+	o.served(e)
+	return o.effects
+}
+
 func (s *Site) observation(now time.Time) observation {
 	m := moment{s, now}
 	return observation{moment: m, judge: judge{m}, learner: rateLearner{m}}

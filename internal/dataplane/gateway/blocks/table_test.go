@@ -25,7 +25,7 @@ func request(e blocks.Exit, now time.Time) blocks.Request {
 }
 
 func serve(s *blocks.Site, e blocks.Exit, now time.Time) {
-	s.Observe(&blocks.Served{Request: request(e, now), Grade: site.Served}, now)
+	s.ObserveServed(&blocks.Served{Request: request(e, now), Grade: site.Served}, now)
 }
 
 func refuse(s *blocks.Site, e blocks.Exit, now time.Time) []blocks.Effect {

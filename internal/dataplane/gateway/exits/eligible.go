@@ -55,7 +55,7 @@ const (
 type candidates struct {
 	m       *Manager
 	request *request
-	need    Need
+	need    *Need
 	// client is that of the request, but has no session during a tunnel test.
 	client *Client
 	// beside is empty unless the exit is for a second try, and then has the tries that are under way.
@@ -68,7 +68,7 @@ type candidates struct {
 }
 
 func (c *candidates) setNeed(need *Need) {
-	c.need = *need
+	c.need = need
 	c.client = c.request.Client
 	if need.TunnelTest {
 		alone := *c.client

@@ -23,9 +23,8 @@ type eligibility struct {
 	update gatewayapi.Update
 	query  Query
 	need   Need
-	// earlier is a try of the same request through the proxy, and events are what its site has shown since.
+	// earlier is a try of the same request through the proxy.
 	earlier *Try
-	events  []blocks.Event
 }
 
 func (e *eligibility) proxy() *gatewayapi.Proxy { return &e.update.Proxies[0] }
@@ -36,12 +35,13 @@ func (e *eligibility) failedUntil(until Lapse) {
 
 func (e *eligibility) serves(exit string) {
 	request := blocks.Request{Exit: blocks.Exit{ID: exit}, Sent: time.Now()}
-	e.events = append(e.events, &blocks.Served{Request: request, Grade: site.Served})
+	e.earlier.m.evidence.RecordServed(&e.earlier.subject, &blocks.Served{Request: request, Grade: site.Served}, time.Now())
 }
 
 func (e *eligibility) pausesExit() {
 	request := blocks.Request{Exit: blocks.Exit{ID: "a"}, Sent: time.Now(), BestEffort: true}
-	e.events = append(e.events, &blocks.Rejection{Request: request, Sign: site.Sign{Outcome: site.Limited, NamesEnd: true}, RetryAfter: time.Hour})
+	limit := &blocks.Rejection{Request: request, Sign: site.Sign{Outcome: site.Limited, NamesEnd: true}, RetryAfter: time.Hour}
+	e.earlier.m.record(e.earlier, limit, time.Now())
 }
 
 func (e *eligibility) coolsDown(target string) {
@@ -66,9 +66,6 @@ func obstacleFor(t *testing.T, use obstacle, change func(*eligibility)) obstacle
 
 	change(&e)
 	m.Apply(&e.update, false)
-	for _, event := range e.events {
-		m.record(e.earlier, event, time.Now())
-	}
 	search.Begin(m, e.query)
 	return search.candidatesLocked(&e.need, time.Now()).eligible(anyExitOf(m.view.Proxy("ns/a")), use)
 }

@@ -156,8 +156,8 @@ func (t *Try) recordServed(o *Outcome, now time.Time) []*Check {
 		t.lease.Served = true
 	}
 	m.recordClass(t, s, now)
-	served := blocks.Served{Request: t.described(), Slowest: m.evidence.Performance.Slowest(&t.subject), Grade: s.Grade, Static: s.Static, Large: s.Large, Has: s.Has}
-	checks := m.record(t, &served, now)
+	served := blocks.Served{Request: t.described(), Grade: s.Grade, Static: s.Static, Large: s.Large, Has: s.Has}
+	checks := m.carryOut(t, m.evidence.RecordServed(&t.subject, &served, now), now)
 	r.crawled.Connected(t.spec.Name)
 	if s.Grade == site.Served && !r.isRobots() { // many hosts refuse everything but their robots.txt
 		r.crawled.Served(now)

@@ -66,7 +66,7 @@ func (s *Search) Acquire(ctx context.Context, need *Need) (*Try, *Refusal) {
 
 // reconsider adds WaitAfterAll to the refusal of a request that has not waited, if an exit that it has passed may be the cause.
 func (s *Search) reconsider(refusal *Refusal) *Refusal {
-	need := &s.chooser.need
+	need := s.chooser.need
 	if refusal.Advice != NoAdvice || need.Wait != NoWait || need.Tiers.Floor > 0 || need.LastResort {
 		return refusal
 	}

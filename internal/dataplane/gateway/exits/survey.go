@@ -106,7 +106,7 @@ func (c *candidates) survey(tiers policy.Tiers) *survey {
 // the number of those exits.
 func (c *candidates) takeSurvey(tiers policy.Tiers) *survey {
 	s, inAnyTier := &survey{}, *c
-	inAnyTier.need.Tiers = Tiers{}
+	inAnyTier.need = &Need{TunnelTest: c.need.TunnelTest, Exclusions: c.need.Exclusions}
 	for p := range c.m.view.ClassOf(c.client).Members(tiers) {
 		switch found := inAnyTier.eligible(anyExitOf(p), forMember); found {
 		case unwanted, wrongTier:

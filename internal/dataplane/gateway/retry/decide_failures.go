@@ -24,7 +24,8 @@ const (
 
 // failedTry is a failure with what follows from the state of its request.
 type failedTry struct {
-	*Event
+	// Event is a copy, because a pointer would move the event of every request to the heap.
+	Event
 	cause *message.Failure
 	blame exits.Blame
 	// sent says that the site may have the request, and repeatable that it may get it again.
@@ -113,7 +114,7 @@ func (t *failedTry) isFinal() bool { return t.sent && !t.repeatable }
 
 func (s *State) assess(e *Event) failedTry {
 	f := &e.Fault
-	t := failedTry{Event: e, sent: f.Progress >= transport.Sent, late: s.failures.deadline.Sub(e.Now) < s.DialTimeout/3}
+	t := failedTry{Event: *e, sent: f.Progress >= transport.Sent, late: s.failures.deadline.Sub(e.Now) < s.DialTimeout/3}
 	if f.Progress != transport.Answered {
 		isSafePlain := s.Repeat == IfUnanswered && !s.inspected()
 		t.repeatable = s.Repeat == Always || isSafePlain

@@ -174,13 +174,13 @@ func (s *State) exploresAfter(t *failedTry) bool {
 	if !s.inSession() {
 		turnedAway = turnedAway || t.Sign == site.NoConnection
 	}
-	return t.Kind == Failed && turnedAway && t.blame == exits.BlameUnclear && !t.isFinal() && !t.ClientLeft && s.mayExplore(t.Event)
+	return t.Kind == Failed && turnedAway && t.blame == exits.BlameUnclear && !t.isFinal() && !t.ClientLeft && s.mayExplore(&t.Event)
 }
 
 // exploreAfter is explore after such a connection.
 func (s *State) exploreAfter(t *failedTry) Action {
 	s.failures.last = t.cause
-	a := s.explore(t.Event)
+	a := s.explore(&t.Event)
 	a.Cause = t.cause
 	a.Blame = t.blame
 	return a

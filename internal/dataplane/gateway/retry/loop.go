@@ -98,8 +98,8 @@ func (r *run) endTry(kind Kind, cause *message.Failure, c exits.Conclusion) {
 
 func (r *run) awaitVerdict(ctx context.Context) Event {
 	r.req.Client.Suspend()
-	began, need := r.o.Clock.Now(), r.state.Need()
-	explanation, assessment := r.current.AwaitVerdict(ctx, &need, policy.Later(r.state.Deadline, began.Add(r.o.DialTimeout)))
+	began := r.o.Clock.Now()
+	explanation, assessment := r.current.AwaitVerdict(ctx, r.currentNeed(), policy.Later(r.state.Deadline, began.Add(r.o.DialTimeout)))
 	r.req.Record.SetVerdict(explanation.Verdict)
 	event := r.event(ctx, Judged)
 	event.Explanation = explanation

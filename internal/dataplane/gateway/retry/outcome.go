@@ -16,8 +16,7 @@ import (
 
 // report tells the exit of the last try how that try has gone, and starts the control requests that this calls for.
 func (r *run) report(o exits.Outcome) exits.Findings {
-	need := r.state.Need()
-	o.Earlier = &need
+	o.Earlier = r.currentNeed()
 	found := r.current.Report(&o)
 	r.o.Controls.Start(found.Checks, r.req.Request)
 	return found

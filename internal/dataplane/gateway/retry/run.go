@@ -18,6 +18,8 @@ type run struct {
 	req    *pipeline.Request
 	state  State
 	search exits.Search
+	// need is where currentNeed keeps its result, which saves an allocation for each call.
+	need exits.Need
 
 	// last is the latest try, and current is its exit.
 	last    *tries.Try
@@ -45,6 +47,12 @@ func newRun(o *Options, req *pipeline.Request) *run {
 		r.state.continues(t, t.Proxy().Tier, t.Supersede())
 	}
 	return r
+}
+
+// currentNeed returns the Need of the state. The result is valid until the next call.
+func (r *run) currentNeed() *exits.Need {
+	r.need = r.state.Need()
+	return &r.need
 }
 
 func pageOf(req *pipeline.Request) exits.Page {

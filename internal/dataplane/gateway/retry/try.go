@@ -15,8 +15,7 @@ import (
 
 // try gets an exit, sends the request through it, and says what has come of that.
 func (r *run) try(ctx context.Context) Event {
-	need := r.state.Need()
-	t, refusal := r.search.Acquire(ctx, &need)
+	t, refusal := r.search.Acquire(ctx, r.currentNeed())
 	if refusal != nil {
 		return r.refused(ctx, refusal)
 	}

@@ -23,7 +23,7 @@ func requestOf(try *evidence.Try, path string) blocks.Request {
 }
 
 func serve(s *evidence.Store, try *evidence.Try) {
-	s.Record(try, &blocks.Served{Request: requestOf(try, "/known"), Grade: site.Served}, start)
+	s.RecordServed(try, &blocks.Served{Request: requestOf(try, "/known"), Grade: site.Served}, start)
 }
 
 // ban makes the site of try refuse an exit that has worked, and then its control requests. It returns the check, which goes on to test the exit.

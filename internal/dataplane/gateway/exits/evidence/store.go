@@ -76,10 +76,27 @@ type Rate struct {
 }
 
 // Record passes an event of a try to package blocks, and keeps the bans and probes that follow from it for the next report.
-func (s *Store) Record(t *Try, event blocks.Event, now time.Time) (effects Effects) {
+func (s *Store) Record(t *Try, event blocks.Event, now time.Time) Effects {
+	known := s.open(t, now)
+	return s.take(t, known, known.Observe(event, now), now)
+}
+
+// RecordServed is Record for a normal response. It sets the Slowest of served.
+func (s *Store) RecordServed(t *Try, served *blocks.Served, now time.Time) Effects {
+	served.Slowest = s.Performance.Slowest(t)
+	known := s.open(t, now)
+	return s.take(t, known, known.ObserveServed(served, now), now)
+}
+
+func (s *Store) open(t *Try, now time.Time) *blocks.Site {
 	known := s.Sites.Open(t, now)
 	known.NeedsNoExit = t.Scope.Unproven || !t.Crawled.IsStillCrawled(s.o.Waiting(t.Host), now)
-	for _, effect := range known.Observe(event, now) {
+	return known
+}
+
+// take carries out the effects of package blocks that only change the Store, and returns the others.
+func (s *Store) take(t *Try, known *blocks.Site, observed []blocks.Effect, now time.Time) (effects Effects) {
+	for _, effect := range observed {
 		switch e := effect.(type) {
 		case blocks.SendControls:
 			effects.Checks = append(effects.Checks, e.Check)

@@ -114,7 +114,7 @@ func TestStore_ForgetsWhatASiteHasShownAboutAnIDThatIsGone(t *testing.T) {
 	request.Exit = blocks.Exit{ID: "id", Name: "ns/a", Vendor: "a", Group: exitA.Group, Disposable: true}
 	id := &evidence.VendorID{}
 	id.AddSite(try.Scope.Key)
-	s.Record(try, &blocks.Served{Request: request, Grade: site.Served}, start)
+	s.RecordServed(try, &blocks.Served{Request: request, Grade: site.Served}, start)
 	before := s.Sites.Of(try).HasServed("id")
 	s.ForgetID(id, "id", try.Spec)
 	if after := s.Sites.Of(try).HasServed("id"); !before || after {
