@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// maxRows bounds the rows of one report.
+// maxRows bounds the rows of one report that name their target, and also the rows that do not.
 const maxRows = 10_000
 
 // Key names a row of the usage. Group is as in gatewayapi.Usage. Proxy and Group are empty for a request that got none.
@@ -32,9 +32,10 @@ type Usage struct {
 	// shared reports whether there are several principals.
 	shared func() bool
 
-	mu     sync.Mutex
-	rows   map[Key]*gatewayapi.Usage
-	counts fair.Counts
+	mu   sync.Mutex
+	rows map[Key]*gatewayapi.Usage
+	// counts has the rows of each principal that name their target, and overflow has its other rows.
+	counts, overflow fair.Counts
 	// sent has the rows that have been reported without a response so far. The operator may have counted them, so they are sent again
 	// unchanged and with the same numbers. confirmed counts the rows before them.
 	sent      []gatewayapi.Usage
@@ -50,10 +51,11 @@ func NewUsage(shared func() bool) *Usage {
 
 // rowLocked returns the row for key. If its principal has too many, it is one that several targets or proxies share.
 func (u *Usage) rowLocked(key Key) *gatewayapi.Usage {
-	row := u.rows[key]
-	if row == nil && !u.counts.HasRoom(key.Principal, maxRows, u.shared()) {
+	row, counts := u.rows[key], &u.counts
+	if row == nil && !counts.HasRoom(key.Principal, maxRows, u.shared()) {
 		key.Target = gatewayapi.Other
-		if !u.counts.HasRoom(key.Principal, 2*maxRows, u.shared()) {
+		counts = &u.overflow
+		if !counts.HasRoom(key.Principal, maxRows, u.shared()) {
 			key.Proxy = gatewayapi.Other
 			key.Group = gatewayapi.Other
 		}
@@ -62,7 +64,7 @@ func (u *Usage) rowLocked(key Key) *gatewayapi.Usage {
 	if row == nil {
 		row = &gatewayapi.Usage{Proxy: key.Proxy, Group: key.Group, Principal: key.Principal, Target: key.Target, OfProxy: &gatewayapi.Tries{}}
 		u.rows[key] = row
-		u.counts.Add(key.Principal, 1)
+		counts.Add(key.Principal, 1)
 	}
 	return row
 }
@@ -206,6 +208,7 @@ func (u *Usage) Fill(r *gatewayapi.Report) {
 		}
 		u.rows = map[Key]*gatewayapi.Usage{}
 		u.counts = fair.Counts{}
+		u.overflow = fair.Counts{}
 	}
 	r.Usage = u.sent
 	r.FirstUsage = u.confirmed + 1

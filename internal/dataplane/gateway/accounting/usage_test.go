@@ -87,10 +87,11 @@ func TestUsage_BoundsTheRowsOfAPrincipalAndLosesNoByte(t *testing.T) {
 	}
 }
 
-func TestUsage_KeepsRowsForOnePrincipalWhileAnotherCrawlsManyTargets(t *testing.T) {
+func TestUsage_KeepsRowsForOnePrincipalWhileAnotherHasManyTargetsAndProxies(t *testing.T) {
 	u, key := newUsage(), shop
 	for n := range 11_000 {
 		key.Target = strconv.Itoa(n)
+		key.Proxy = key.Target
 		u.AddTraffic(key, 0, 1, 0)
 	}
 	u.AddRefusal("small", "news.test")
