@@ -321,7 +321,8 @@ func TestBlocks_ASlowPageIsFetchedOnce(t *testing.T) {
 		}
 	})
 	w.addExits("a", "b")
-	g := w.startInspector(func(o *gateway.Options) { o.DialTimeout = 3 * time.Second })
-	w.want("the page, which takes until the gateway has sent a control", g.crawler("").get("/slow").String(), "200 1")
+	g := w.startInspector(func(o *gateway.Options) { o.DialTimeout, o.Clock = 3*time.Second, clock.RealClock{} })
+	// A session gets no second try, however busy the machine is.
+	w.want("the page, which takes until the gateway has sent a control", g.crawler(",session=s").get("/slow").String(), "200 1")
 	w.want("requests for it", fmt.Sprint(w.count("/slow")), "1")
 }

@@ -109,3 +109,21 @@ func TestBroken_ARequestDoesNotWaitIfEveryProxyHasFailedIt(t *testing.T) {
 	kill(w.addExit("a"))
 	w.want("the response", w.startInspector().crawler("").get("/").String(), "502 upstream_failed")
 }
+
+func TestBroken_ARequestGoesOnThroughAListOfDeadEntriesUntilOneWorks(t *testing.T) {
+	w := newWeb(t, echoExit)
+	for _, name := range []string{"a", "b", "c", "d"} {
+		kill(w.addExit(name, listed))
+	}
+	g, page := w.startInspector(), make(chan got, 1)
+	go func() { page <- g.crawler("").get("/") }()
+	eventually.True(t, "more entries have failed than a pool would get", func() bool {
+		failed := 0
+		for range w.probed.Range {
+			failed++
+		}
+		return failed == 4 || len(page) > 0
+	})
+	w.addExit("renewed", listed)
+	w.want("the exit", eventually.Receive(t, "the page", page).body, "renewed")
+}

@@ -36,7 +36,7 @@ func (j judge) approachFor(r *Rejection, x *exit, g *group) approach {
 		// The request must cause no control, but a limit still binds its exit.
 		return neverAsk
 	case j.mayNeverWork(r.Sign):
-		// No page is known that could be the control.
+		// No page is known that could be the control. A pause would make each URL of a dead host use up its whole wait.
 		return guess
 	case r.NeedsProof && !x.incident.isProven():
 		// Without a control, the request would be given back although its exit may be the cause.

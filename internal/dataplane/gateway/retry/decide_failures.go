@@ -34,7 +34,8 @@ type failedTry struct {
 	spent, late bool
 	// unreachable says that an inspected request without a session cannot reach its site, and nothing is known about that.
 	unreachable bool
-	// brokenEntry says that an inspected request has met a broken entry of a list, and goes on while it may wait. Its vendor may have renewed all.
+	// brokenEntry says that an inspected request has met a broken entry of a list, and goes on while it may wait. Otherwise each request would
+	// fail after three entries while a vendor renews its whole list.
 	brokenEntry bool
 }
 
