@@ -6,10 +6,18 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
 func TestAFrozenExitDoesNotStopAPacedCrawl(t *testing.T) {
+	t.Run("with second tries", func(t *testing.T) { freezeOneExit(t, nil) })
+	t.Run("with a key, and so without them", func(t *testing.T) { freezeOneExit(t, keyInField) })
+}
+
+func freezeOneExit(t *testing.T, personalize func(int, *message.Request)) {
 	simulate(t, func(s *setup) check {
+		s.personalize = personalize
 		s.listed = true
 		s.pages = 600
 		rate, freezesAt := float64(s.between(2, 4)), s.between(100, 200)

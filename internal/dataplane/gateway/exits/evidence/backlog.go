@@ -9,7 +9,8 @@ import (
 const maxBacklog = 64
 
 // Backlog has the open tries that pacing has given to one proxy, the oldest first. Turns go by the rate and not by the load, so a frozen
-// proxy would otherwise get one request after another until it holds every connection of the client.
+// proxy would otherwise get one request after another until it holds every connection of the client. Second tries hide that, but a crawl
+// with credentials gets none, and would stand still until the check of a silent try has ended.
 type Backlog []pacedTry
 
 // Progress shows whether an open try has got data. Any goroutine can change that.
