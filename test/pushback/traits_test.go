@@ -40,6 +40,7 @@ func generate(seed int) *traits {
 	random := rand.New(rand.NewPCG(uint64(seed), 2))
 	g := &traits{
 		setup: setup{
+			seed:   seed,
 			random: random, listed: true, gateways: 1, members: pick(random, 4, 8, 20, 50), clients: pick(random, 4, 8, 16, 32),
 			pageTime: seconds(uniform(random, 0.3, 0.8)), jitter: 0.2, roundTrip: pick(random, 20*time.Millisecond, 150*time.Millisecond),
 		},

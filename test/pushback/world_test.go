@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -44,6 +43,8 @@ const mainHost = "shop.test"
 type setup struct {
 	model  model
 	random *rand.Rand
+	// seed fixes what the operator and the gateways would draw by chance.
+	seed int
 	// Each client has one request at a time. crawlTime, unless it is 0, is when they stop taking further pages.
 	pages, clients int
 	crawlTime      time.Duration
@@ -100,6 +101,9 @@ type setup struct {
 	perGB money.Amount
 }
 
+// seedOf returns the seed of the operator, which is the part 0, or of a gateway. Seeds that are far apart give them different IDs of a vendor.
+func (s *setup) seedOf(part int) uint64 { return rand.NewPCG(uint64(s.seed), uint64(part)).Uint64() }
+
 // between returns a whole number from low to high.
 func (s *setup) between(low, high int) int { return low + s.random.IntN(high-low+1) }
 
@@ -133,22 +137,15 @@ func (r *result) String() string {
 // check returns what is wrong with a result, or nil.
 type check func(*result) error
 
-// simulate judges the median of three crawls for each seed, because the seed does not fix the order of goroutines. prepare completes the
-// setup.
+// simulate judges one crawl for each seed. prepare completes the setup.
 func simulate(t *testing.T, prepare func(*setup) check) {
 	t.Helper()
 	seeds, _ := strconv.Atoi(os.Getenv("PUSHBACK_SEEDS"))
 	for seed := range cmp.Or(seeds, 2) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			var misses []error
-			for crawls := 0; crawls < 2 || crawls == 2 && len(misses) == 1; crawls++ { // two that agree settle it
-				s := newSetup(seed)
-				if err := crawlOnce(t, s, prepare(s)); err != nil {
-					misses = append(misses, err)
-				}
-			}
-			if len(misses) > 1 {
-				t.Error(errors.Join(misses...))
+			s := newSetup(seed)
+			if err := crawlOnce(t, s, prepare(s)); err != nil {
+				t.Error(err)
 			}
 		})
 	}
@@ -157,7 +154,7 @@ func simulate(t *testing.T, prepare func(*setup) check) {
 // newSetup gives odd seeds a distant site and slow new exits.
 func newSetup(seed int) *setup {
 	s := &setup{
-		random: rand.New(rand.NewPCG(uint64(seed), 1)), pages: 200, clients: 8, members: 4, gateways: 1,
+		seed: seed, random: rand.New(rand.NewPCG(uint64(seed), 1)), pages: 200, clients: 8, members: 4, gateways: 1,
 		roundTrip: 4 * time.Millisecond, pageTime: 40 * time.Millisecond, newExit: time.Second,
 	}
 	if seed%2 == 1 {
@@ -175,7 +172,6 @@ func crawlOnce(t *testing.T, s *setup, judge check) (miss error) {
 		t.Log(r)
 		if err := judge(r); err != nil {
 			miss = fmt.Errorf("%v: %w", r, err)
-			t.Log("missed:", err)
 		}
 	})
 	return miss
@@ -250,10 +246,10 @@ func newWorld(t *testing.T, s setup) *world {
 	if s.vendor {
 		w.add(&fleet.Proxy{UID: vendorName, Tier: 1, Rotating: fleet.RotatingSpec(&v1alpha1.Rotating{Username: "{username}-id-{id}"})})
 	}
-	for range s.gateways {
+	for i := range s.gateways {
 		g := gateway.New(gateway.Options{
 			API: "http://operator", Token: gatewayToken, DialTimeout: 15 * time.Second, MaxStale: time.Hour, MaxPerPrincipal: 1000, MaxSessions: 1000,
-			MaxConnections: 2000, Network: gateway.Network{Operator: api, Sites: s.senderTo(w.sites)},
+			MaxConnections: 2000, Network: gateway.Network{Operator: api, Sites: s.senderTo(w.sites), Seed: s.seedOf(1 + i)},
 		})
 		w.background(g.Run)
 		w.replica = append(w.replica, g)
@@ -287,7 +283,7 @@ func (w *world) startOperator() http.RoundTripper {
 	budgets.SetBudgets(nil)
 	budgets.Loaded()
 	var err error
-	w.ledger, err = lease.New(lease.Options{Fleet: w.fleet, Clock: clock.RealClock{}, Sites: holder.Index})
+	w.ledger, err = lease.New(lease.Options{Fleet: w.fleet, Clock: clock.RealClock{}, Sites: holder.Index, Seed: w.seedOf(0)})
 	w.must(err)
 	w.background(func(ctx context.Context) { w.ledger.Start(ctx) })
 	certificate, key, err := authority.Generate(time.Now())

@@ -11,6 +11,14 @@ type Sequence struct {
 	held map[uint64]int
 }
 
+// Seed makes a new Sequence begin at a place that only depends on seed, for a simulation. The seed 0 changes nothing.
+func (q *Sequence) Seed(seed uint64) {
+	if seed != 0 && !q.started {
+		q.started = true
+		q.next = seed
+	}
+}
+
 // Next returns a number of ids that is not held, or any if all are.
 func (q *Sequence) Next(ids IDs) uint64 {
 	if ids.Count == 0 {

@@ -128,11 +128,13 @@ type Options struct {
 	Network Network
 }
 
-// Network replaces the sockets of a gateway, so that it can run in simulated time.
+// Network replaces the sockets and the chance of a gateway, so that it can run in simulated time.
 type Network struct {
 	// Operator carries the calls to the API, and Sites the requests through proxies.
 	Operator http.RoundTripper
 	Sites    transport.Sender
+	// Seed is as in inventory.Options.
+	Seed uint64
 }
 
 // Gateway implements forwardproxy.Backend.
@@ -185,7 +187,7 @@ func New(o Options) *Gateway {
 	g.exits = exits.New(exits.Options{
 		Lease: g.operator.Lease, Transport: g.transport, Pacing: g.pacing, Usage: g.usage, Budgets: g.budgets, Sites: &g.sites, CrawlDelay: robotsFiles.CrawlDelay,
 		ReportDue: reportDue, Patience: patience, MaxStale: o.MaxStale, MaxSessions: o.MaxSessions, Clock: o.Clock,
-		ClientStopping: o.ClientStopping, MayRefetch: g.history.MayRefetch,
+		ClientStopping: o.ClientStopping, MayRefetch: g.history.MayRefetch, Seed: o.Network.Seed,
 	})
 	g.sender = send.New(cmp.Or[transport.Sender](o.Network.Sites, g.transport), g.history)
 	g.controls = control.NewSender(control.Options{

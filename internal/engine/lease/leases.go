@@ -50,6 +50,7 @@ func (t *leaseTable) grant(s *seat, c *claim, now time.Time) *record {
 		id: rand.Text(), principal: c.Principal, target: c.leaseTarget, account: t.roster.account(s.key),
 		proxy: s.proxy.Key, start: now, expires: now.Add(ttl), ttl: ttl,
 	}
+	r.account.ids.Seed(t.o.Seed)
 	r.exit = exitFor(s.proxy, r.account, c, now)
 	r.heldBy(c.Gateway, now)
 	if c.Session.ID != "" {

@@ -34,6 +34,8 @@ type Options struct {
 	Fleet *fleet.Store
 	// Clock is required.
 	Clock clock.WithTicker
+	// Seed fixes the IDs of rotating vendors, for a simulation. If it is 0, they are random.
+	Seed uint64
 	// CooldownWindow is how long a proxy rests after a report, and how long an ended lease can still be reported on.
 	CooldownWindow time.Duration
 	// MaxCooldown bounds the duration that a report may ask for.

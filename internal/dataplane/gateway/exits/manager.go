@@ -23,7 +23,7 @@ import (
 // callTimeout is how long a request waits beyond its own limit for something that is already on its way from the operator.
 const callTimeout = operatorclient.CallTimeout
 
-// Options configure a Manager. All but ClientStopping are required.
+// Options configure a Manager. All but ClientStopping and Seed are required.
 type Options struct {
 	// Lease asks the operator for a lease.
 	Lease     func(context.Context, *gatewayapi.LeaseRequest) (*gatewayapi.LeaseResponse, error)
@@ -46,7 +46,9 @@ type Options struct {
 	ClientStopping func() bool
 	// MaxSessions bounds the sessions of one principal.
 	MaxSessions int
-	Clock       clock.WithTickerAndDelayedExecution
+	// Seed is as in inventory.Options.
+	Seed  uint64
+	Clock clock.WithTickerAndDelayedExecution
 }
 
 // Manager has all exits of one gateway. It is safe for concurrent use, and none of its methods blocks.
@@ -79,7 +81,7 @@ func New(o Options) *Manager {
 		MayRefetch: o.MayRefetch, Waiting: m.waiting.forHost, IsGone: func(name, id string) bool { return m.view.Instance(name, id) == nil },
 	})
 	m.inventory = inventory.New(inventory.Options{
-		Transport: o.Transport, Budgets: o.Budgets, Sites: o.Sites, MaxStale: o.MaxStale, ReportDue: o.ReportDue, Clock: o.Clock,
+		Transport: o.Transport, Budgets: o.Budgets, Sites: o.Sites, MaxStale: o.MaxStale, ReportDue: o.ReportDue, Clock: o.Clock, Seed: o.Seed,
 		Cut:            func(l *inventory.Lease) { m.tries.cut(func(t *Try) bool { return t.lease == l }) },
 		MayHaveExpired: m.expire,
 		Forgotten:      func(e *inventory.VendorExit) { m.evidence.ForgetID(&e.Record, e.Name, &e.Proxy.Spec.Proxy) },

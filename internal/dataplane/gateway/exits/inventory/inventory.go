@@ -25,7 +25,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// Options configure an Inventory. All are required.
+// Options configure an Inventory. All but Seed are required.
 type Options struct {
 	Transport *transport.Transport
 	Budgets   *accounting.Budgets
@@ -36,6 +36,9 @@ type Options struct {
 	ReportDue timing.Signal
 	// Clock only times the ends of leases.
 	Clock clock.WithDelayedExecution
+	// Seed fixes the order in which idle proxies are first used, and the IDs of vendors. If it is 0, both are random, so that short runs and
+	// several replicas do not all begin with the same exits.
+	Seed uint64
 
 	// Cut must close the connections under a lease.
 	Cut func(*Lease)

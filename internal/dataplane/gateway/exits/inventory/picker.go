@@ -1,8 +1,10 @@
 package inventory
 
 import (
+	"cmp"
 	"iter"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -25,6 +27,8 @@ type picker struct {
 	// available counts the available proxies, and groupSizes those of each group.
 	available  int
 	groupSizes fair.Counts
+	// seed is Options.Seed.
+	seed uint64
 }
 
 type classKey struct {
@@ -32,8 +36,8 @@ type classKey struct {
 	selector string
 }
 
-func newPicker() picker {
-	return picker{proxies: map[string]*Proxy{}, classes: map[classKey]*Class{}}
+func newPicker(seed uint64) picker {
+	return picker{seed: seed, proxies: map[string]*Proxy{}, classes: map[classKey]*Class{}}
 }
 
 func (k *picker) instance(name, id string) *Proxy {
@@ -48,6 +52,7 @@ func (k *picker) put(s *Spec, coverage *accounting.Coverage) *Proxy {
 	if p == nil {
 		k.remove(s.Name)
 		p = &Proxy{}
+		p.ids.Seed(k.seed)
 		k.proxies[s.Name] = p
 	} else {
 		k.withdraw(p)
@@ -132,11 +137,22 @@ func (k *picker) class(login *gatewayapi.Principal, client *Client) *Class {
 		}
 		c = &Class{login: login, filter: client.Filter, census: map[Kind]int{}, exhausted: map[*Proxy]struct{}{}}
 		k.classes[key] = c
-		for _, p := range k.proxies {
+		for p := range k.shuffled() {
 			k.offer(c, p)
 		}
 	}
 	return c
+}
+
+// shuffled yields all proxies in an order that is random, or else only depends on the seed.
+func (k *picker) shuffled() iter.Seq[*Proxy] {
+	if k.seed == 0 {
+		return maps.Values(k.proxies)
+	}
+	all := slices.SortedFunc(maps.Values(k.proxies), func(a, b *Proxy) int { return cmp.Compare(a.Spec.Name, b.Spec.Name) })
+	random := rand.New(rand.NewPCG(k.seed, 0)) //nolint:gosec // the order is no secret
+	random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	return slices.Values(all)
 }
 
 // AddLoad counts n further tries through p, and moves p to the end of the bucket for its new level in every class.

@@ -25,7 +25,7 @@ func pickFrom(c *Class, usable func(*Proxy) bool) *Proxy {
 
 func TestPicker_AgreesWithAScan(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		k, login := newPicker(), &gatewayapi.Principal{}
+		k, login := newPicker(0), &gatewayapi.Principal{}
 		var open []*Proxy
 		names, countries := rapid.IntRange(0, 40), rapid.SampledFrom([]string{"", "de", "fr"})
 		put := func(t *rapid.T, i int) {

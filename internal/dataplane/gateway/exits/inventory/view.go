@@ -36,7 +36,7 @@ type Settings struct {
 }
 
 func newView(o *Options) *View {
-	v := &View{sites: o.Sites, maxStale: o.MaxStale, picker: newPicker(), cooldowns: cooldowns{}}
+	v := &View{sites: o.Sites, maxStale: o.MaxStale, picker: newPicker(o.Seed), cooldowns: cooldowns{}}
 	v.settings.Store(&Settings{})
 	return v
 }
