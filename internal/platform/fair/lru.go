@@ -11,6 +11,8 @@ type LRU[K comparable, V any] struct {
 	entries  map[K]*entry[K, V]
 	holdings map[string]*holding
 	size     int
+	// last is the entry that was put last, or nil. Callers ask for it again and again, and comparing a key is cheaper than hashing it.
+	last *entry[K, V]
 }
 
 type entry[K comparable, V any] struct {
@@ -28,9 +30,16 @@ type holding struct {
 	size      int
 }
 
+func (c *LRU[K, V]) find(key K) *entry[K, V] {
+	if c.last != nil && c.last.key == key {
+		return c.last
+	}
+	return c.entries[key]
+}
+
 // Get returns the value of key, or the zero value. That does not count as a use.
 func (c *LRU[K, V]) Get(key K) (value V) {
-	if e := c.entries[key]; e != nil {
+	if e := c.find(key); e != nil {
 		return e.value
 	}
 	return value
@@ -38,10 +47,11 @@ func (c *LRU[K, V]) Get(key K) (value V) {
 
 // Put adds or replaces an entry, and counts a use of it. An entry that exists keeps its principal.
 func (c *LRU[K, V]) Put(principal string, key K, value V, size int) {
-	e := c.entries[key]
+	e := c.find(key)
 	if e == nil {
 		e = c.add(principal, key)
 	}
+	c.last = e
 	e.value = value
 	e.holding.entries.MoveToBack(e.element)
 	c.resize(e, size)
@@ -69,26 +79,27 @@ func (c *LRU[K, V]) resize(e *entry[K, V], size int) {
 
 // Use makes the entry of key, if there is one, the most recently used of its principal.
 func (c *LRU[K, V]) Use(key K) {
-	if e := c.entries[key]; e != nil {
+	if e := c.find(key); e != nil {
 		e.holding.entries.MoveToBack(e.element)
 	}
 }
 
 // Resize changes the size of the entry of key, if there is one. That does not count as a use.
 func (c *LRU[K, V]) Resize(key K, size int) {
-	if e := c.entries[key]; e != nil {
+	if e := c.find(key); e != nil {
 		c.resize(e, size)
 	}
 }
 
 // Delete removes the entry of key, if there is one.
 func (c *LRU[K, V]) Delete(key K) {
-	e := c.entries[key]
+	e := c.find(key)
 	if e == nil {
 		return
 	}
 	c.resize(e, 0)
 	delete(c.entries, key)
+	c.last = nil
 	e.holding.entries.Remove(e.element)
 	if e.holding.entries.Len() == 0 {
 		delete(c.holdings, e.holding.principal)
