@@ -5,6 +5,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
@@ -66,10 +67,16 @@ func (d *delivery) Flush() error {
 // moment before the last write is the only one at which to ask.
 func (d *delivery) End(trailer []message.Field) {
 	hasAllContent := d.length >= 0 && !d.pending
-	if !hasAllContent && d.req.Client.Left() {
+	if !hasAllContent && !d.wasPrompt() && d.req.Client.Left() {
 		d.problem = gatewayapi.CodeClientLeft
 	}
 	d.Sink.End(trailer)
+}
+
+// wasPrompt reports whether the whole body was there before any client would give up. Such a page is not worth a system call.
+func (d *delivery) wasPrompt() bool {
+	isWhole := d.length >= 0 && d.req.Received >= d.length
+	return isWhole && d.req.Took < timing.Recheck
 }
 
 // Close implements message.Body.
