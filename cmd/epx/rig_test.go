@@ -83,8 +83,11 @@ func newUser(t *testing.T) *user {
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			log, _ := os.ReadFile(filepath.Join(u.dir, "logs/operator.log"))
-			t.Logf("the end of the operator's log:\n%s", log[max(0, len(log)-4000):])
+			logs, _ := filepath.Glob(filepath.Join(u.dir, "logs/*.log"))
+			for _, file := range logs {
+				log, _ := os.ReadFile(file)
+				t.Logf("the end of %s:\n%s", filepath.Base(file), log[max(0, len(log)-4000):])
+			}
 		}
 		u.killAll()
 	})

@@ -26,6 +26,8 @@ type program struct {
 	grace time.Duration
 	// ready returns nil once the program serves.
 	ready func(context.Context) error
+	// beforeRestart, unless it is nil, removes what the program has left behind.
+	beforeRestart func()
 }
 
 // child keeps a program running.
@@ -101,6 +103,9 @@ func (c *child) supervise(ctx context.Context, notes io.Writer) {
 		case <-ctx.Done():
 			return
 		case <-time.After(delay):
+		}
+		if c.beforeRestart != nil {
+			c.beforeRestart()
 		}
 	}
 }

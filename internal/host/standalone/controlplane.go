@@ -36,7 +36,12 @@ const (
 
 func (s *supervisor) etcd(path string) program {
 	socket := s.dir.path(socketDir, strings.TrimPrefix(etcdClientURL, "unix://"))
-	_ = os.Remove(socket) // A killed etcd leaves it behind.
+	peerSocket := s.dir.path(socketDir, strings.TrimPrefix(etcdPeerURL, "unix://"))
+	removeSockets := func() {
+		_ = os.Remove(socket)
+		_ = os.Remove(peerSocket)
+	}
+	removeSockets() // A killed etcd leaves its sockets behind, and the first would look ready.
 	return program{
 		name: "etcd", path: path, dir: s.dir.path(socketDir), env: controlPlaneEnvironment(), grace: 10 * time.Second,
 		args: []string{
@@ -44,6 +49,7 @@ func (s *supervisor) etcd(path string) program {
 			"--listen-client-urls=" + etcdClientURL, "--advertise-client-urls=" + etcdClientURL,
 			"--listen-peer-urls=" + etcdPeerURL, "--initial-advertise-peer-urls=" + etcdPeerURL, "--initial-cluster=default=" + etcdPeerURL,
 		},
+		beforeRestart: removeSockets, // etcd 3.4 does not replace them.
 		ready: func(context.Context) error {
 			_, err := os.Stat(socket)
 			return err
