@@ -34,15 +34,15 @@ type Assessment struct {
 	SessionHasBetterExit, SessionHasDearerExit bool
 }
 
-func (t *Try) assess(need *Need, now time.Time) Assessment {
+func assess(t *Try, need *Need, now time.Time) Assessment {
 	c, known := t.search.candidatesLocked(need, now), t.m.evidence.Assess(&t.subject)
 	// The single exits of a vendor often fail, and a session finds a better exit sooner by a tunnel test.
 	isSessionOnID := t.exit.Vendor != nil && t.client.Session != ""
 	a := Assessment{
 		Watched: known.Reached && !isSessionOnID, GroupHasWorked: known.Group.HasWorked, Unpromising: known.Group.Unpromising,
 		Flaky: t.m.evidence.Performance.Group(&t.subject, now).IsFlaky(), Effort: c.effort(t.spec.Namespace),
-		Unexplained: t.countUnexplained(), Renewal: t.earlier.renewal,
-		HasDearer: c.hasDearer(t.spec.Tier), CanExplore: t.isUnexplored(known) && c.hasBetterExit(t), SessionIsNew: t.isOfNewSession(known),
+		Unexplained: countUnexplained(t), Renewal: t.earlier.renewal,
+		HasDearer: c.hasDearer(t.spec.Tier), CanExplore: isUnexplored(t, known) && c.hasBetterExit(t), SessionIsNew: isOfNewSession(t, known),
 	}
 	if a.Effort == breadth.Brief {
 		a.HostRejections = t.request().crawled.Rejected
@@ -54,13 +54,13 @@ func (t *Try) assess(need *Need, now time.Time) Assessment {
 	return a
 }
 
-func (t *Try) countUnexplained() (n int) {
+func countUnexplained(t *Try) (n int) {
 	for _, rejection := range t.earlier.rejections {
 		if !rejection.IsExplained() {
 			n++
 		}
 	}
-	if own := t.suspicion.rejection; own != nil && !own.IsExplained() {
+	if own := t.suspicion; own != nil && !own.rejection.IsExplained() {
 		n++
 	}
 	return n
@@ -68,17 +68,17 @@ func (t *Try) countUnexplained() (n int) {
 
 // isUnexplored reports whether the site has served no exit of the group of t, and further exits are worth a try. A forbidden robots.txt is
 // too common for that.
-func (t *Try) isUnexplored(known evidence.Assessment) bool {
+func isUnexplored(t *Try, known evidence.Assessment) bool {
 	switch r := t.request(); {
 	case t.Site().StatesMaxTries(), r.isRobots():
 		return false
-	case t.suspicion.rejection == nil: // no record is kept of failed connections to such a site, so only one request may go through the exits
+	case t.suspicion == nil: // no record is kept of failed connections to such a site, so only one request may go through the exits
 		return r.isFirstURL && t.exit.Vendor == nil && !known.Reached
 	}
 	return known.Group.Unexplored
 }
 
-func (t *Try) isOfNewSession(known evidence.Assessment) bool {
+func isOfNewSession(t *Try, known evidence.Assessment) bool {
 	mayMove := t.client.Session != "" && !t.client.Strict && t.exit.Vendor == nil && !t.Site().StatesMaxTries()
 	return mayMove && t.lease != nil && !t.lease.Served && !known.HasServed
 }

@@ -52,7 +52,11 @@ func (m *Manager) addOwnCheck(checks []*Check, t *Try, l *inventory.Lease, now t
 	if t.WasCut() && !t.WasSilenced() {
 		origin.Cut()
 	}
-	checks = append(checks, m.newCheck(t.check, origin, t.suspicion.rotation, now))
+	var rotation *evidence.RotationCheck
+	if t.suspicion != nil {
+		rotation = t.suspicion.rotation
+	}
+	checks = append(checks, m.newCheck(t.check, origin, rotation, now))
 	t.check = nil
 	return checks
 }

@@ -7,7 +7,7 @@
 // A request goes through these calls for each of its tries:
 //
 //  1. Search.Acquire (search.go) returns a Try (try.go), or a Refusal (refusal.go).
-//  2. Try.Report (outcome.go) records how the try has gone, and returns an Assessment (assessment.go) for package retry to decide on.
+//  2. Try.Report (outcome.go) records how the try has gone (recorder.go), and returns an Assessment (assessment.go) for package retry to decide on.
 //  3. Try.End (end.go) gives the exit back, with the conclusion that package retry has drawn.
 //  4. If that conclusion suspects the exit, Try.AwaitVerdict (verdict.go) waits for the control requests of a Check (check.go).
 //

@@ -9,8 +9,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 )
 
-// settleSuspects follows a response of the site to t, which shows that the site has not caused those failures.
-func (t *Try) settleSuspects(doubts *Doubts, now time.Time) {
+// settleSuspects follows a response of the site, which shows that the site has not caused the earlier failures of the request.
+func (r *recorder) settleSuspects() {
+	t, doubts := r.t, &r.outcome.Earlier.Doubts
 	for _, suspect := range doubts.Suspects {
 		sameProxy := suspect.exit.Proxy == t.exit.Proxy
 		if sameProxy && suspect.Effort != breadth.Full { // the transport would otherwise have repeated that connection itself
@@ -18,46 +19,50 @@ func (t *Try) settleSuspects(doubts *Doubts, now time.Time) {
 		}
 		suspect.countAsFailed()
 		if !sameProxy {
-			t.m.evidence.Health.Strike(&suspect.subject, now)
+			r.m.evidence.Health.Strike(&suspect.subject, r.now)
 		}
 	}
 	for _, forged := range doubts.Untrusted {
 		// Another Site or CA may accept the same certificate, and a vendor's bad exit has been dropped.
 		if forged.trust() == t.trust() && forged.exit.Vendor == nil && forged.exit.Proxy != t.exit.Proxy {
 			forged.countAsFailed()
-			t.m.evidence.Performance.Forged(&forged.subject, now)
+			r.m.evidence.Performance.Forged(&forged.subject, r.now)
 		}
 	}
+	r.found.SuspectsSettled = true
 }
 
-// settleSetbacks follows a response to t, which shows that neither the site nor the URL has caused the setbacks of its request. A last
-// resort settles nothing, because its body may break off like the others.
-func (t *Try) settleSetbacks(need *Need, now time.Time) (settled bool) {
+// settleSetbacks follows a response, which shows that neither the site nor the URL has caused the setbacks of the request. A last resort
+// settles nothing, because its body may break off like the others.
+func (r *recorder) settleSetbacks() {
+	need, performance := r.outcome.Earlier, &r.m.evidence.Performance
 	if need.LastResort {
-		return false
-	}
-	performance := &t.m.evidence.Performance
-	for _, s := range need.Doubts.Setbacks {
-		if s.Ordinary {
-			performance.Group(&s.Try.subject, now).AddFailure(s.Step)
-		}
-		s.Try.countAsFailed()
-		performance.Blame(&s.Try.subject, now)
-	}
-	return true
-}
-
-// countAsFailed adds t to the usage as a failure of its proxy, once.
-func (t *Try) countAsFailed() {
-	if t.blamed {
 		return
 	}
-	t.blamed = true
-	t.m.o.Usage.AddFailedTry(t.UsageKey())
+	for _, s := range need.Doubts.Setbacks {
+		if s.Ordinary {
+			performance.Group(&s.Try.subject, r.now).AddFailure(s.Step)
+		}
+		s.Try.countAsFailed()
+		performance.Blame(&s.Try.subject, r.now)
+	}
+	r.found.SetbacksSettled = true
 }
 
-// disproves reports whether the normal response s to t shows that the URL was not why an earlier try was rejected.
-func (t *Try) disproves(earlier *Try, s *site.Summary) bool {
+// settleUnproven follows a normal response. The exits that have rejected the request without a control are suspected again.
+func (r *recorder) settleUnproven() {
+	for _, earlier := range r.outcome.Earlier.Exclusions.Unproven {
+		if r.clearsURL(earlier) && isStillInUse(earlier, r.now) {
+			again := blocks.ServedElsewhere{Rejection: earlier.suspicion.rejection, Control: r.controlFor(earlier)}
+			r.found.Checks = append(r.found.Checks, r.m.record(earlier, again, r.now)...)
+			r.found.Checks = r.m.addOwnCheck(r.found.Checks, earlier, nil, r.now)
+		}
+	}
+}
+
+// clearsURL reports whether the response shows that the URL was not why an earlier try was rejected.
+func (r *recorder) clearsURL(earlier *Try) bool {
+	t, s := r.t, r.outcome.Summary
 	// Some sites keep their robots.txt from data centres, and still serve them pages.
 	isRobotsInOtherTier := earlier.spec.Tier != t.spec.Tier && t.request().isRobots()
 	lacked := earlier.suspicion.rejection.Sign.Lacks
@@ -65,16 +70,18 @@ func (t *Try) disproves(earlier *Try, s *site.Summary) bool {
 	return s.Grade >= site.Redirected && !isRobotsInOtherTier && !stillLacksText
 }
 
-// suspectAgain follows the success of the request of t, which has fetched a page through another exit after t was rejected.
-func (t *Try) suspectAgain(fetched blocks.Control, now time.Time) []*Check {
-	m, p, page := t.m, t.exit.Proxy, &t.request().Page
-	if t.isOutdated() || p.Removed || !p.Spec.Available || m.view.CooldownFor(t.client, t.exit, t.subject.Host, now).Active() {
-		return nil
+// isStillInUse reports whether the exit of an ended try can get further requests for its host.
+func isStillInUse(t *Try, now time.Time) bool {
+	p := t.exit.Proxy
+	return !t.isOutdated() && !p.Removed && p.Spec.Available && !t.m.view.CooldownFor(t.client, t.exit, t.subject.Host, now).Active()
+}
+
+// controlFor returns the page that has just been fetched, if it can be a control for the exit of an earlier try, and otherwise zero.
+func (r *recorder) controlFor(earlier *Try) blocks.Control {
+	page, s := &r.t.request().Page, r.outcome.Summary
+	mayRefetch := page.Use == ownership.AsSent && !page.OwnExit && earlier.Site().ControlPath() == ""
+	if earlier.exit.Proxy.Capped || !mayRefetch { // the lease of a capped proxy has been given back
+		return blocks.Control{}
 	}
-	mayRefetch := page.Use == ownership.AsSent && !page.OwnExit && t.Site().ControlPath() == ""
-	if p.Capped || !mayRefetch { // the lease of a capped proxy has been given back
-		fetched = blocks.Control{}
-	}
-	checks := m.record(t, blocks.ServedElsewhere{Rejection: t.suspicion.rejection, Control: fetched}, now)
-	return m.addOwnCheck(checks, t, nil, now)
+	return blocks.Control{Path: page.Path, Source: blocks.Fetched, Static: s.Static, Large: s.Large, Had: s.Has}
 }

@@ -56,7 +56,8 @@ func (t *Try) End(c Conclusion) (checks []*Check) {
 	now := m.o.Clock.Now()
 	t.subject.Crawled.Tried(now)
 	if c.Suspect != nil {
-		checks = t.judge(c.Suspect, now)
+		t.suspicion = &suspicion{t: t, rejection: c.Suspect}
+		checks = t.suspicion.judge(now)
 	}
 	if c.Passed && !t.request().isRobots() {
 		t.subject.Crawled.Rejected++
@@ -66,13 +67,13 @@ func (t *Try) End(c Conclusion) (checks []*Check) {
 		m.evidence.Health.Strike(&t.subject, now)
 	}
 	m.unregister(t, now)
-	t.holdAgainstProxy(c.Blame, now)
-	t.holdAgainstID(c.Blame, now)
+	c.Blame.holdAgainstProxy(t, now)
+	c.Blame.holdAgainstID(t, now)
 	return checks
 }
 
-func (t *Try) holdAgainstProxy(blame Blame, now time.Time) {
-	switch health := &t.m.evidence.Health; blame {
+func (b Blame) holdAgainstProxy(t *Try, now time.Time) {
+	switch health := &t.m.evidence.Health; b {
 	case BlameSuspected:
 		health.Avoid(&t.subject, now)
 	case BlameRoute:
@@ -88,8 +89,8 @@ func (t *Try) holdAgainstProxy(blame Blame, now time.Time) {
 	}
 }
 
-func (t *Try) holdAgainstID(blame Blame, now time.Time) {
-	switch vendor, id := t.m.inventory.Vendor, t.exit.Vendor; blame {
+func (b Blame) holdAgainstID(t *Try, now time.Time) {
+	switch vendor, id := t.m.inventory.Vendor, t.exit.Vendor; b {
 	case BlameChance:
 		if !t.request().keepsExit() {
 			vendor.Renew(id, now)

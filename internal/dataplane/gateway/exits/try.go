@@ -43,7 +43,8 @@ type Try struct {
 	screening screening
 	admission admission
 	earlier   earlierTries
-	suspicion suspicion
+	// suspicion is nil unless the try has ended with a Conclusion that suspects its exit.
+	suspicion *suspicion
 
 	// sent is when the request was about to be sent.
 	sent time.Time
@@ -109,6 +110,15 @@ func (t *Try) isOutdated() bool {
 // UsageKey names the row of the usage that t counts in.
 func (t *Try) UsageKey() accounting.Key {
 	return accounting.Key{Proxy: t.spec.Name, Group: t.spec.GroupKey, Principal: t.client.Principal, Target: t.subject.Host}
+}
+
+// countAsFailed adds t to the usage as a failure of its proxy, once.
+func (t *Try) countAsFailed() {
+	if t.blamed {
+		return
+	}
+	t.blamed = true
+	t.m.o.Usage.AddFailedTry(t.UsageKey())
 }
 
 // Blamed reports whether t is in the usage as a failure of its proxy.

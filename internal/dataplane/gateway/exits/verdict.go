@@ -14,8 +14,9 @@ import (
 // maxSearched bounds the open tries that one rejection looks through.
 const maxSearched = 1024
 
-// suspicion is zero unless the try has ended with a Conclusion that suspects its exit.
+// suspicion finds out what the rejection of one try means for its exit.
 type suspicion struct {
+	t         *Try
 	rejection *blocks.Rejection
 	// rotation is nil unless the proxy may turn out to rotate, and the connection is kept to test that.
 	rotation *evidence.RotationCheck
@@ -25,18 +26,18 @@ type suspicion struct {
 }
 
 // newRotationCheck returns nil unless a rejection of t with that sign is an occasion to test whether its proxy rotates.
-func (t *Try) newRotationCheck(sign site.Sign, now time.Time) *evidence.RotationCheck {
+func newRotationCheck(t *Try, sign site.Sign, now time.Time) *evidence.RotationCheck {
 	if t.exit.Proxy.Rotation() != nil || !t.IsListed() {
 		return nil
 	}
 	return t.m.evidence.NewRotationCheck(&t.subject, sign, t.m.view.Describe(t.exit).GroupSize, now)
 }
 
-// judge takes the rejection of t, which is still registered.
-func (t *Try) judge(rejection *blocks.Rejection, now time.Time) (checks []*Check) {
-	m := t.m
-	t.suspicion = suspicion{rejection: rejection, rotation: t.newRotationCheck(rejection.Sign, now)}
-	if t.suspicion.rotation.MayTest() { // the test begins with a control request
+// judge records the rejection. Its try is still registered.
+func (s *suspicion) judge(now time.Time) (checks []*Check) {
+	m, t, rejection := s.t.m, s.t, s.rejection
+	s.rotation = newRotationCheck(t, rejection.Sign, now)
+	if s.rotation.MayTest() { // the test begins with a control request
 		rejection.Guesses = 0
 	}
 	m.recordClass(t, &site.Summary{Sign: rejection.Sign, RetryAfter: rejection.RetryAfter}, now)
@@ -46,13 +47,13 @@ func (t *Try) judge(rejection *blocks.Rejection, now time.Time) (checks []*Check
 	rejection.Request = t.described()
 	isRefusedAsNewGroup := rejection.Sign.Outcome == site.Refused && !m.evidence.Assess(&t.subject).Group.HasWorked
 	if isRefusedAsNewGroup {
-		t.suspicion.overlapping = t.overlapping()
+		s.overlapping = overlapping(t)
 	}
 	if t.exit.Vendor != nil {
-		t.recordIDRejection(now)
+		s.recordForID(now)
 	}
 	switch {
-	case t.wasBannedMeanwhile(now), t.isOutdated():
+	case wasBannedMeanwhile(t, now), t.isOutdated():
 		rejection.Verdict = blocks.ExitRefused
 	case t.earlier.forbiddenBelow && isRefusedAsNewGroup: // the response is no evidence against this group
 		m.inventory.Vendor.GiveUp(t.exit.Vendor)
@@ -64,7 +65,7 @@ func (t *Try) judge(rejection *blocks.Rejection, now time.Time) (checks []*Check
 }
 
 // overlapping returns the open inspected tries with the exit and the host of t, including t. It returns nil if the proxy has no other try.
-func (t *Try) overlapping() []*Try {
+func overlapping(t *Try) []*Try {
 	if t.exit.Proxy.Load() <= 1 || len(t.m.tries) > maxSearched {
 		return nil
 	}
@@ -73,15 +74,16 @@ func (t *Try) overlapping() []*Try {
 	})
 }
 
-func (t *Try) recordIDRejection(now time.Time) {
+func (s *suspicion) recordForID(now time.Time) {
+	t := s.t
 	renewal, effects := t.m.evidence.Performance.RejectedID(&t.subject, evidence.IDRejection{
-		Rejection: t.suspicion.rejection, Escaped: t.earlier.renewal.Escapes, KeepsExit: t.request().keepsExit(), Load: t.exit.Proxy.Load(),
+		Rejection: s.rejection, Escaped: t.earlier.renewal.Escapes, KeepsExit: t.request().keepsExit(), Load: t.exit.Proxy.Load(),
 	}, now)
 	t.earlier.renewal = renewal
 	t.m.carryOut(t, effects, now)
 }
 
-func (t *Try) wasBannedMeanwhile(now time.Time) bool {
+func wasBannedMeanwhile(t *Try, now time.Time) bool {
 	isGivenUp := t.exit.Vendor != nil && !t.exit.Vendor.IsUsable()
 	return isGivenUp || t.m.view.CooldownOf(t.exit.Proxy, t.subject.Host, now).Banned
 }
@@ -116,7 +118,7 @@ const (
 // deadline passes, ctx ends or the client leaves first.
 func (t *Try) AwaitVerdict(ctx context.Context, need *Need, deadline time.Time) (Explanation, Assessment) {
 	for waits := true; ; {
-		found, assessment, changed := t.readVerdict(need, waits)
+		found, assessment, changed := t.suspicion.readVerdict(need, waits)
 		if changed == nil {
 			return found, assessment
 		}
@@ -125,33 +127,33 @@ func (t *Try) AwaitVerdict(ctx context.Context, need *Need, deadline time.Time) 
 }
 
 // readVerdict returns only a channel if there is no verdict yet and the request waits. The channel is closed when there may be a verdict.
-func (t *Try) readVerdict(need *Need, waits bool) (Explanation, Assessment, <-chan struct{}) {
-	m, rejection := t.m, t.suspicion.rejection
+func (s *suspicion) readVerdict(need *Need, waits bool) (Explanation, Assessment, <-chan struct{}) {
+	m, t, rejection := s.t.m, s.t, s.rejection
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.o.Clock.Now()
 	var found Explanation
 	if waits {
-		found.Judgement, found.Basis = t.judgement(need, now)
+		found.Judgement, found.Basis = s.judgement(need, now)
 	}
 	if waits && found.Verdict == blocks.Undecided {
 		return Explanation{}, Assessment{}, m.waiting.changed
 	}
 	found.Rejections = append(slices.Clip(t.earlier.rejections), rejection)
 	found.LacksControl = rejection.LacksControl()
-	found.MayRotate = t.suspicion.rotation.IsOnlyEntry()
-	return found, t.assess(need, now), nil
+	found.MayRotate = s.rotation.IsOnlyEntry()
+	return found, assess(t, need, now), nil
 }
 
-func (t *Try) judgement(need *Need, now time.Time) (blocks.Judgement, Basis) {
-	m, rejection, overlapping := t.m, t.suspicion.rejection, t.suspicion.overlapping
+func (s *suspicion) judgement(need *Need, now time.Time) (blocks.Judgement, Basis) {
+	m, t, rejection := s.t.m, s.t, s.rejection
 	mayAwaitPages := now.Before(timing.Earliest(t.request().Page.Deadline, t.sent.Add(m.o.Patience)))
 	switch {
 	case t.isOutdated():
 		return blocks.Judgement{Verdict: blocks.ExitRefused}, OwnRejection
-	case overlapping != nil && m.evidence.Assess(&t.subject).Group.HasWorked:
+	case s.overlapping != nil && m.evidence.Assess(&t.subject).Group.HasWorked:
 		return blocks.Judgement{Verdict: blocks.Paused}, ConcurrentPage
-	case mayAwaitPages && slices.ContainsFunc(overlapping, m.tries.has):
+	case mayAwaitPages && slices.ContainsFunc(s.overlapping, m.tries.has):
 		return blocks.Judgement{}, OwnRejection
 	case rejection.Verdict == blocks.Unknown && rejection.LacksControl() && t.search.candidatesLocked(need, now).passedExitIsAtFault():
 		return blocks.Judgement{Verdict: blocks.Paused}, EarlierExit

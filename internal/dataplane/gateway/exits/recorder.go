@@ -1,0 +1,168 @@
+package exits
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+)
+
+// recorder passes the outcome of one try to package evidence, and collects the findings.
+type recorder struct {
+	m       *Manager
+	t       *Try
+	outcome Outcome
+	now     time.Time
+	found   Findings
+}
+
+func (r *recorder) record() {
+	if r.outcome.FromSite {
+		r.settleSuspects()
+	}
+	switch r.outcome.Kind {
+	case Relayed:
+	case Opened:
+		r.recordTunnel()
+	case Inspected:
+		r.recordResponse()
+	case Failed:
+		r.recordFailure()
+	case Lost:
+		r.recordLoss()
+	case BrokeOff:
+		if !r.t.WasCut() {
+			r.m.evidence.Performance.BrokeOff(&r.t.subject, r.now)
+		}
+	}
+}
+
+// recordTunnel makes the try the client's tunnel from now on, unless it is a tunnel test. The session then leaves its ID.
+func (r *recorder) recordTunnel() {
+	r.settleSetbacks()
+	r.m.evidence.Performance.Opened(&r.t.subject, r.outcome.Timing, r.now)
+	if need := r.outcome.Earlier; need.TunnelTest {
+		r.m.inventory.Vendor.GiveUp(need.Leaving.exit.Vendor)
+		return
+	}
+	r.t.Moved(0, 0) // the tunnel is not quiet before the client could use it
+	r.t.activity.reach.Store(openTunnel)
+}
+
+func (r *recorder) recordResponse() {
+	o := &r.outcome
+	if o.MayBeChance && r.recordSetback() {
+		r.found.Assessment = assess(r.t, o.Earlier, r.now)
+		return
+	}
+	if !o.MayBeErrorPage {
+		r.settleSetbacks()
+		r.recordSpeed()
+	}
+	r.recordVersion()
+	switch o.Summary.Outcome {
+	case site.Normal:
+		r.recordServed()
+	case site.Unwelcome:
+		r.m.record(r.t, blocks.Unwelcome{Sign: o.Summary.Sign}, r.now)
+	default:
+		r.found.Assessment = assess(r.t, o.Earlier, r.now)
+		if newRotationCheck(r.t, o.Summary.Sign, r.now) != nil {
+			r.found.Pool = transport.RejectedPool
+		}
+	}
+}
+
+func (r *recorder) recordVersion() {
+	if r.outcome.NeedsHTTP2 {
+		r.m.record(r.t, blocks.Unwelcome{Sign: site.OnlyHTTP2}, r.now)
+	}
+}
+
+func (r *recorder) recordSpeed() {
+	t, req, s := r.t, r.t.request(), r.outcome.Summary
+	if id := t.exit.Vendor; id != nil && s.Outcome == site.Normal {
+		mayLogIn := req.Page.IsPost && !t.Site().RepeatsPost(req.Page.Path)
+		if req.keepsExit() || mayLogIn || s.Grade == site.Redirected {
+			id.KeepForReturn(r.now)
+		}
+	}
+	response := evidence.Response{Timing: r.outcome.Timing, Summary: s, Verified: req.Page.ServerName != "", Renewal: t.earlier.renewal}
+	r.m.carryOut(t, r.m.evidence.Performance.Responded(&t.subject, &response, r.now), r.now)
+}
+
+// recordServed finds the checks that can now show whether the site refuses other exits.
+func (r *recorder) recordServed() {
+	m, t, req, s := r.m, r.t, r.t.request(), r.outcome.Summary
+	if s.Grade == site.Erred || t.isOutdated() {
+		return
+	}
+	if t.lease != nil {
+		t.lease.Served = true
+	}
+	m.recordClass(t, s, r.now)
+	served := blocks.Served{Request: t.described(), Grade: s.Grade, Static: s.Static, Large: s.Large, Has: s.Has}
+	r.found.Checks = m.carryOut(t, m.evidence.RecordServed(&t.subject, &served, r.now), r.now)
+	req.crawled.Connected(t.spec.Name)
+	if s.Grade == site.Served && !req.isRobots() { // many hosts refuse everything but their robots.txt
+		req.crawled.Served(r.now)
+	}
+	if !req.Page.staysInTier() {
+		m.evidence.Breadth.AddWork(t.client.Principal, t.Site().Key, r.now)
+	}
+	r.settleUnproven()
+}
+
+func (r *recorder) recordFailure() {
+	r.found.Assessment = assess(r.t, r.outcome.Earlier, r.now)
+	if r.outcome.MayBeChance {
+		r.recordSetback()
+	}
+	r.recordVersion()
+}
+
+// recordSetback counts the failure of an inspected try. It reports whether that failure is ordinary, and so says nothing about the site.
+func (r *recorder) recordSetback() (ordinary bool) {
+	t, o, performance := r.t, &r.outcome, &r.m.evidence.Performance
+	switch known := t.known(); {
+	case o.Step == quality.Receiving:
+	case !known.Overview().Reached && !t.search.candidatesLocked(o.Earlier, r.now).hasDearer(t.spec.Tier):
+		// Most hosts that have never responded are dead. They are worth further tries only if those tries can save money.
+		return false
+	case t.admission.isTest && !performance.Group(&t.subject, r.now).IsFlaky(), known.LimitsWith(o.Sign, r.now):
+		// The site is expected to do this.
+		return false
+	}
+	ordinary = performance.Failed(&t.subject, o.Step, r.now)
+	if ordinary || o.Step == quality.Receiving { // package blocks judges the other steps
+		r.found.Setback = Setback{Try: t, Step: o.Step, Ordinary: ordinary}
+	}
+	return ordinary
+}
+
+// recordLoss takes a loss as no evidence about the site. But a firewall that drops the packets of one exit would then never be noticed, so
+// an exit that loses unusually often is checked.
+func (r *recorder) recordLoss() {
+	m, t, req := r.m, r.t, r.t.request()
+	lost := Setback{Try: t, Step: r.outcome.Step}
+	if t.purpose == forInspection {
+		lost.Ordinary = m.evidence.Performance.Failed(&t.subject, lost.Step, r.now)
+		if t.WasCut() {
+			m.evidence.Performance.Overtaken(&t.subject, r.now.Sub(t.sent), r.now)
+		}
+	}
+	r.found.Setback = lost
+	switch {
+	case t.exit.Vendor != nil && !req.keepsExit():
+		m.inventory.Vendor.Renew(t.exit.Vendor, r.now)
+	case t.exit.Vendor != nil, lost.Ordinary, lost.Step == quality.Receiving:
+	case t.purpose == forRelay: // the proxy may be frozen
+		m.evidence.Health.Avoid(&t.subject, r.now)
+	case t.Site().MaxTries() > 1 && !req.Page.BestEffort && t.known().Overview().Reached:
+		t.link.silenced.Store(true)
+		r.found.Checks = m.checkSilence(t, r.now)
+	}
+}
