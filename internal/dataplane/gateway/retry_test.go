@@ -242,8 +242,10 @@ func TestWait_EndsAsAFailureWhenTheClientHasLeft(t *testing.T) {
 	leave := g.abandon(",wait=30")
 	eventually.True(t, "the request waits", func() bool { return r.ledger.Waiting() == 1 })
 	leave()
-	clock.Step(time.Second)
-	eventually.True(t, "it has left the queue", func() bool { return g.server.Connections() == 0 && r.ledger.Waiting() == 0 })
+	eventually.True(t, "it has left the queue", func() bool {
+		clock.Step(50 * time.Millisecond) // the gateway may set its timer only after the first step
+		return g.server.Connections() == 0 && r.ledger.Waiting() == 0
+	})
 	if n := r.ledger.Live(); n != 0 {
 		t.Errorf("%d leases are live", n)
 	}
