@@ -57,7 +57,7 @@ func (all openTries) review(v *inventory.View, now time.Time) (unsettled bool) {
 	return unsettled
 }
 
-// closeQuiet closes the quiet tunnels whose exit is still in cooldown for their host. It also closes those on which the client keeps
+// closeQuiet closes the quiet tunnels whose exit is still in cooldown for their host. It also closes the tunnels on which the client keeps
 // sending, because a fast crawler never lets its tunnel become quiet.
 func (all openTries) closeQuiet(v *inventory.View, now time.Time) {
 	for t, limitedAt := range all {

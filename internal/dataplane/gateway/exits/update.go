@@ -65,7 +65,7 @@ func limitsRate(u *gatewayapi.Update) bool {
 
 // acknowledgements says which updates a report may acknowledge.
 type acknowledgements struct {
-	// version is that of the last update. unsettled has, for each update whose tunnels may still have to be closed, the version before
+	// version is the version of the last update. unsettled has, for each update whose tunnels may still have to be closed, the version before
 	// it. The oldest comes first.
 	version   uint64
 	unsettled []uint64

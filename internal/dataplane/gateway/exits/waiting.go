@@ -72,7 +72,7 @@ func (w *waitingRequests) remove(s *Search) {
 func (w *waitingRequests) nextJitter() time.Duration {
 	const step = maxJitter * 618_034 / 1_000_000
 	w.pauses++
-	return time.Duration(w.pauses * uint64(step) % uint64(maxJitter)) //nolint:gosec // the result is below maxJitter
+	return time.Duration(w.pauses * uint64(step) % uint64(maxJitter))
 }
 
 // report sums the requests up. With several principals, each gets its share of the room.

@@ -154,7 +154,7 @@ func (s *State) afterUnreachable(e *Event) Action {
 	return a
 }
 
-// remedy can correct the blame of t.
+// remedy says what could help after t. It can correct the blame of t.
 func (s *State) remedy(t *failedTry) remedy {
 	f := &s.failures
 	switch {
@@ -195,7 +195,7 @@ func (s *State) remedy(t *failedTry) remedy {
 	return noRemedy
 }
 
-// add counts t, and says whether the next try waits for an exit.
+// add counts t, and notes whether the next try waits for an exit.
 func (f *failures) add(t *failedTry, help remedy, wait exits.Wait) {
 	f.wait = wait
 	f.again = help == otherExit && t.isWorthRepeating()

@@ -35,7 +35,8 @@ func (s *State) afterRejection(e *Event) Action {
 	return a
 }
 
-// suspicion spares control requests, but not on the last try of a request that is awaited. An image has too little time for further tries.
+// suspicion returns the rejection that package blocks judges. It spares control requests, except on the last try of a request that waits for
+// its verdict, and for an image that has too little time for further tries.
 func (s *State) suspicion(e *Event, awaited bool) *blocks.Rejection {
 	b := &s.blocked
 	b.sign = e.Sign

@@ -22,7 +22,7 @@ type race struct {
 	o     *Runner
 	plan  Plan
 	first Try
-	// ctx is that of the request. firstCtx is that of the first try, and ends with ctx until unwatch is called.
+	// ctx is the context of the request. firstCtx is the context of the first try, and ends with ctx until unwatch is called.
 	ctx, firstCtx context.Context //nolint:containedctx // a race lasts as long as its request
 	cancelFirst   context.CancelFunc
 	unwatch       func() bool
@@ -38,7 +38,7 @@ type race struct {
 	// running has the tries that have not ended, the oldest first. The newest may still be waiting for its exit.
 	running []*Try
 	result  Result
-	// duplicates counts the tries that have sent the request after another, and rejections those among them that the site has rejected.
+	// duplicates counts the tries that have sent the request after another try, and rejections counts the duplicates that the site has rejected.
 	duplicates, rejections int
 	// notBefore is the earliest time for another try.
 	notBefore time.Time
@@ -73,7 +73,7 @@ func (r *race) holds(t *Try, body *responsebody.Held) {
 	t.held = body
 }
 
-// enterLocked moves t to its next step, and returns how long the last one has taken.
+// enterLocked moves t to its next step, and returns how long the last step has taken.
 func (r *race) enterLocked(t *Try, step quality.Step) time.Duration {
 	t.entered[step] = r.o.Clock.Now()
 	took := t.entered[step].Sub(t.entered[t.Step])

@@ -54,13 +54,13 @@ type Plan struct {
 	Races      bool
 	Duplicates int
 	Overlap    ownership.Overlap
-	// MayGiveUp allows cutting a try that stays silent although all of those have ended.
+	// MayGiveUp allows cutting a try that stays silent although all second tries have ended.
 	MayGiveUp bool
 }
 
 // ExitSource is safe for one call at a time, from any goroutine.
 type ExitSource interface {
-	// AcquireSecond returns the exit for a try beside those that are under way, or nil. It can block for a turn. losses are those of the race so far.
+	// AcquireSecond returns the exit for a try beside the running tries, or nil. It can block for a turn. losses has the race's losses so far.
 	AcquireSecond(ctx context.Context, beside []*exits.Try, losses []Loss) *exits.Try
 }
 
@@ -75,7 +75,7 @@ type Loss struct {
 type Result struct {
 	// Try has the response or the fault that counts. Its receiver must close it, and give its exit back.
 	Try *Try
-	// Others have ended already. Losses is about those among them that have failed or were overtaken.
+	// Others have ended already. Losses is about the tries among them that have failed or were overtaken.
 	Others []*Try
 	Losses []Loss
 }
@@ -109,7 +109,7 @@ func (o *Runner) Run(ctx context.Context, plan *Plan) Result {
 	return r.result
 }
 
-// newRace reuses a race whose first try was quick, with its timer and its context. Those would take a tenth of the CPU time of a small page.
+// newRace reuses a race whose first try was quick, with its timer and its context. Making both again would take a tenth of the CPU time of a small page.
 func (o *Runner) newRace(ctx context.Context, plan *Plan) *race {
 	r, _ := o.unused.Get().(*race)
 	if r == nil {

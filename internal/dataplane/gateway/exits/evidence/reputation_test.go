@@ -69,19 +69,19 @@ func TestHealth_AvoidsAProxyEverywhereAfterThreeHostsInARow(t *testing.T) {
 func TestHealth_AvoidsAFailingProxyTwiceAsLongEachTimeUntilItResponds(t *testing.T) {
 	s, try, now := newStore(), tryOf(&evidence.Proxy{}, "shop.test"), start
 	reputation := &try.Proxy.Reputation
-	fail := func(seconds time.Duration) {
+	fail := func(seconds int) {
 		t.Helper()
 		s.Health.Avoid(try, now)
 		s.Health.Avoid(try, now) // tries that fail together count once
 		if got := reputation.KeepsFailing(try.Host, now); got != (seconds > 1) {
 			t.Errorf("with a backoff of %d seconds, the proxy keeps failing: %t", seconds, got)
 		}
-		now = now.Add(seconds * time.Second)
+		now = now.Add(time.Duration(seconds) * time.Second)
 		if !reputation.IsAvoidedEverywhere(now.Add(-time.Millisecond)) || reputation.IsAvoidedEverywhere(now) {
 			t.Errorf("the backoff does not last %d seconds", seconds)
 		}
 	}
-	for _, seconds := range []time.Duration{1, 2, 4, 8, 16, 32, 32} {
+	for _, seconds := range []int{1, 2, 4, 8, 16, 32, 32} {
 		fail(seconds)
 	}
 	s.Health.Responded(try, now)
