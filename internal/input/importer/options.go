@@ -82,7 +82,7 @@ func (o *options) registerReading(f *pflag.FlagSet) {
 	f.Int32Var(&o.settings.MaxLeases, "max-concurrent-leases", 0, "maximum `NUMBER` of concurrent leases on each Proxy (default: no limit)")
 	f.BoolVar(&o.settings.Rotating, "rotating", false, "state that each new connection through a proxy gets a new address; it then serves no sessions, and is probed every 5m by default")
 	o.settings.Pricing.Register(f)
-	f.StringVar(&o.settings.ProbeURL, "probe-url", "", "`URL` that health checks fetch through each Proxy (default "+v1alpha1.DefaultProbeURL+")")
+	f.StringVar(&o.settings.ProbeURL, "probe-url", "", "`URL` that health checks fetch through each entry of a list (default "+v1alpha1.DefaultProbeURL+")")
 	f.DurationVar(&o.settings.ProbeInterval, "probe-interval", 0, "time between health checks, from 1s to 24h (default 30s)")
 	f.BoolVar(&o.settings.ObserveExit, "observe-exit", false, "learn each exit address from --probe-url, which must return the caller's address")
 }
