@@ -163,7 +163,10 @@ func TestTiers_AForbiddenRobotsFileSendsNoPageToTheVendor(t *testing.T) {
 		"for the pool": func(v visit) int { return forbidIf(v.URL.Path == "/robots.txt" && !v.paid()) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, _ := newTiers(t, status)
+			w := newWeb(t, func(rw http.ResponseWriter, v visit) { rw.WriteHeader(status(v)) })
+			// The first request meets the whole pool. Later requests repeat the URL, which keeps it from being a control anyway.
+			w.addExits("a", "b")
+			w.addVendor(sticky(), dear)
 			c := w.startInspector().crawler("")
 			for range 3 {
 				c.get("/robots.txt")
