@@ -26,3 +26,22 @@ func TestClient_ReportsTheTrafficOfAnIdleConnectionAtOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestClient_TakesNoFurtherRequestIfAResponseIsOverdueOnASilentConnection(t *testing.T) {
+	for name, siteIsAlive := range map[string]bool{"a silent connection": false, "only a slow page": true} {
+		simulate(t, name, func(t *testing.T) {
+			s := newSite(t, 1<<16)
+			call := s.client.Reserve()
+			response := s.send(t.Context(), call)
+			if siteIsAlive {
+				s.WritePing(false, [8]byte{})
+				synctest.Wait()
+			}
+			call.Overdue()
+			want(t, "the connection takes further requests", s.client.Usable(), siteIsAlive)
+
+			s.headers(1, true, ":status", "200")
+			want(t, "the size of the late body", (<-response).read(), "0")
+		})
+	}
+}

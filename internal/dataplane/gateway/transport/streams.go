@@ -10,6 +10,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
+// The user of a stream only finds out at run time whether it is shared.
+var _ SharedStream = (*http2.Call)(nil)
+
 // maxRefusedStreams is how often a request is sent to a site that does not process it. Servers refuse those that cross their GOAWAY,
 // or that exceed a limit which was not known yet. Neither can happen the last time, when the request has a connection to itself.
 const maxRefusedStreams = 4
