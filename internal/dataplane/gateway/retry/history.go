@@ -3,9 +3,11 @@ package retry
 import (
 	"slices"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
 
@@ -130,6 +132,18 @@ func (h *history) addLosses(losses []tries.Loss) {
 		}
 	}
 }
+
+// continues prepares the first try of a request that asks for the rest of the body of t, which is in that tier. If t is still open, the
+// request is a second try.
+func (h *history) continues(t *exits.Try, tier policy.Tier, isOpen bool) {
+	h.doubts.addSetback(exits.Setback{Try: t, Step: quality.Receiving})
+	if isOpen {
+		h.tiers.stayAtOrBelow(tier)
+	}
+}
+
+// mayBeMisrouted reports whether the request has not failed through IPv6 yet, so that one try through IPv4 is worth it.
+func (h *history) mayBeMisrouted() bool { return h.misrouted == nil }
 
 // sessionMove is about a session whose exit cannot reach the site. The fields are as in exits.Need.
 type sessionMove struct{ leaving, successor *exits.Try }

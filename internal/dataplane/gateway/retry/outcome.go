@@ -52,7 +52,9 @@ func (r *run) peerMayHelp(page *message.Head) bool {
 }
 
 // mayLackRoute reports whether the last try was the request's first through IPv6, and its tier has an exit with another address family.
-func (r *run) mayLackRoute() bool { return r.state.mayBeMisrouted() && r.current.HasPeerWithIPv4() }
+func (r *run) mayLackRoute() bool {
+	return r.state.history.mayBeMisrouted() && r.current.HasPeerWithIPv4()
+}
 
 // inspect reports an inspected response.
 func (r *run) inspect(ctx context.Context, fromSite bool) Event {

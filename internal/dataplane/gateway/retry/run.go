@@ -44,7 +44,7 @@ func newRun(o *Options, req *pipeline.Request) *run {
 		Received: req.Record.Arrived,
 	})
 	if t := req.Continues; t != nil {
-		r.state.continues(t, t.Proxy().Tier, t.Supersede())
+		r.state.history.continues(t, t.Proxy().Tier, t.Supersede())
 	}
 	return r
 }

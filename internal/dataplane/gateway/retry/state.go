@@ -8,7 +8,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 )
@@ -156,18 +155,6 @@ func (s *State) needBeside(tier policy.Tier, losses []tries.Loss) exits.Need {
 	need.Tiers.Dearer = policy.Above(tier)
 	return need
 }
-
-// continues prepares the first try of a request that asks for the rest of the body of t, which is in that tier. If t is still open, the
-// request is a second try.
-func (s *State) continues(t *exits.Try, tier policy.Tier, isOpen bool) {
-	s.history.doubts.addSetback(exits.Setback{Try: t, Step: quality.Receiving})
-	if isOpen {
-		s.history.tiers.stayAtOrBelow(tier)
-	}
-}
-
-// mayBeMisrouted reports whether the request has not failed through IPv6 yet, so that one try through IPv4 is worth it.
-func (s *State) mayBeMisrouted() bool { return s.history.misrouted == nil }
 
 // attempt returns the limits of the try that begins now, without its route. The time for all tries counts from the first one that fails.
 func (s *State) attempt(now time.Time) transport.Attempt {
