@@ -100,7 +100,7 @@ func (v *View) CooldownFor(c *Client, e Exit, host string, now time.Time) policy
 	return applying.Of(e, now)
 }
 
-// CooldownOf returns the sum of the cooldowns of p for host, whoever asks.
+// CooldownOf returns the sum of the cooldowns of p for host. Unlike CooldownFor, it makes no exception for a pinned client.
 func (v *View) CooldownOf(p *Proxy, host string, now time.Time) policy.Cooldown {
 	applying := v.cooldowns.forHost(host)
 	return applying.Of(Exit{Proxy: p}, now)
