@@ -20,6 +20,8 @@ type Terms struct {
 	Total, PerExit, CrawlDelay time.Duration
 	// Secrets are the texts that are credentials, in whatever field or URL they stand.
 	Secrets []string
+	// IDLifetime is for how long a vendor keeps the address of an ID. It is 0 if no exit expires.
+	IDLifetime time.Duration
 	// FlawlessProxies says that the proxies neither fail nor delay.
 	FlawlessProxies bool
 	// Slack is how long a request or the end of a connection can be on its way from the gateway to the site. It is 0 in simulated time.
@@ -36,12 +38,17 @@ type crawl struct {
 	unclear []*Visit
 	// byURL has the requests in the order in which they were made.
 	byURL map[location][]*Request
+	// failures and ends are as in Log.
+	failures map[string][]time.Time
+	ends     map[string]time.Time
 }
 
 type location struct{ host, url string }
 
 func newCrawl(l *Log, terms Terms) *crawl {
 	c := &crawl{Terms: terms, requests: l.requests, visits: slices.Clone(l.visits), byURL: map[location][]*Request{}}
+	c.failures = l.failures
+	c.ends = l.ends
 	slices.SortStableFunc(c.visits, func(a, b *Visit) int { return a.Sent.Compare(b.Sent) })
 	for _, r := range c.requests {
 		r.tries = nil

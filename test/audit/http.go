@@ -30,6 +30,9 @@ func (c *client) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	c.log.Answer(number, resp.StatusCode, resp.Header.Get(VisitField))
+	if resp.Header.Get(MovedField) != "" {
+		c.log.Told(number)
+	}
 	return resp, nil
 }
 

@@ -1,9 +1,9 @@
-// Package audit checks a crawl against the gateway's promises, which are R55 to R59 of docs/reference/guarantees.md. It sees what the
+// Package audit checks a crawl against the gateway's promises, which are R55 to R60 of docs/reference/guarantees.md. It sees what the
 // clients have sent and got, what the sites have got, and the gateway's counts. It imports nothing of the gateway, so that a mistake in
 // a rule cannot hide itself.
 //
 // A Log (log.go) records a crawl, in real or simulated time. http.go connects it to net/http. Log.Check finds out which request of a client
-// each visit belongs to (crawl.go), and then checks each promise (promises.go).
+// each visit belongs to (crawl.go), and then checks each promise (promises.go and sessions.go).
 package audit
 
 import (
@@ -18,6 +18,9 @@ const (
 	RequestField = "X-Audit-Request"
 	VisitField   = "X-Audit-Visit"
 )
+
+// MovedField is how the gateway tells a client that its session has moved.
+const MovedField = "X-Egress-Moved"
 
 // Message is a request as its client sends it, or as a site gets it.
 type Message struct {
@@ -37,6 +40,8 @@ type Request struct {
 	// status is 0 without a response. answer is the visit whose response the client got, or nil.
 	status int
 	answer *Visit
+	// told says that the response has said that the session has moved.
+	told bool
 	// tries are the visits that were made for the request, the earliest first.
 	tries []*Visit
 }
@@ -61,6 +66,9 @@ type Log struct {
 	requests []*Request
 	visits   []*Visit
 	closed   bool
+	// failures has when connections through each exit have failed, and ends when each exit stops working.
+	failures map[string][]time.Time
+	ends     map[string]time.Time
 }
 
 // Close makes the Log ignore later visits. A gateway that still runs can send more, so close the Log before reading the Counts.
@@ -87,6 +95,33 @@ func (l *Log) Answer(request string, status int, visit string) {
 	r.answered = time.Now()
 	r.status = status
 	r.answer = numbered(l.visits, visit)
+}
+
+// Told records that the response to a request has the MovedField.
+func (l *Log) Told(request string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	numbered(l.requests, request).told = true
+}
+
+// ConnectionFailed records that a new connection through an exit is refused or hangs now, whatever its destination.
+func (l *Log) ConnectionFailed(exit string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.failures == nil {
+		l.failures = map[string][]time.Time{}
+	}
+	l.failures[exit] = append(l.failures[exit], time.Now())
+}
+
+// ExitEnds records when an exit stops working or is taken away. The time can be in the future.
+func (l *Log) ExitEnds(exit string, at time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ends == nil {
+		l.ends = map[string]time.Time{}
+	}
+	l.ends[exit] = at
 }
 
 // Arrive records that a site gets v now. It returns the value for VisitField.

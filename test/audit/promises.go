@@ -34,7 +34,7 @@ func (l *Log) Check(terms Terms, counts Counts) error {
 	return errors.Join(l.CheckVisits(terms), CheckCounts(terms, counts, l))
 }
 
-// CheckVisits is the part of Check that needs no counts, which is R55 to R58.
+// CheckVisits is the part of Check that needs no counts, which is every promise but R59.
 func (l *Log) CheckVisits(terms Terms) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -44,6 +44,7 @@ func (l *Log) CheckVisits(terms Terms) error {
 		check("R56", c.ownRequestsAreNobodys),
 		check("R57", c.triesOverlapOnlyIfHarmless, c.errorsBeatNoRunningTry),
 		check("R58", c.ratesBind, c.maxTriesBinds),
+		check("R60", c.sessionsKeepTheirExits, c.movesAreTold),
 	)
 }
 

@@ -183,6 +183,8 @@ type LeaseRequest struct {
 	// which the gateway has tested that proxy, if it needed one, and which it gives back.
 	MoveTo   string `json:"moveTo,omitzero"`
 	Replaces string `json:"replaces,omitzero"`
+	// PassOver names proxies that a session gets only if their tier has no other. Unlike Avoid, it moves no session.
+	PassOver []string `json:"passOver,omitempty"`
 }
 
 // Refusal says why there is no lease.
@@ -209,6 +211,9 @@ type LeaseResponse struct {
 	Exit *VendorExit `json:"exit,omitzero"`
 	// Valid counts from the arrival of the request.
 	Valid Millis `json:"valid,omitzero"`
+	// Target is the site that the session is for, and Resumed says that the session had this lease already. Older operators leave both out.
+	Target  string `json:"target,omitzero"`
+	Resumed bool   `json:"resumed,omitzero"`
 }
 
 // Report is what a gateway sends regularly.
@@ -298,6 +303,8 @@ type Usage struct {
 	ServerErrors int64 `json:"serverErrors,omitzero"`
 	// UnmirroredRefusals counts the refused tries for which the site has seen the gateway's own TLS handshake.
 	UnmirroredRefusals int64 `json:"unmirroredRefusals,omitzero"`
+	// SessionMoves counts the sessions that have moved away from Proxy during a request for Target.
+	SessionMoves map[MoveCause]int64 `json:"sessionMoves,omitempty"`
 	// Refused counts the requests that a Site or a token does not allow. They are not among the Connections.
 	Refused int64 `json:"refused,omitzero"`
 }

@@ -55,6 +55,8 @@ type RecentRequest struct {
 	Took      Millis `json:"took"`
 	Principal string `json:"principal"`
 	Session   string `json:"session,omitzero"`
+	// Moved is set if the session has moved during the request.
+	Moved MoveCause `json:"moved,omitzero"`
 	// Method is CONNECT for a tunnel that was relayed, which has no Path.
 	Method string `json:"method"`
 	Host   string `json:"host"`

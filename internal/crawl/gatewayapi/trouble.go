@@ -70,6 +70,9 @@ const (
 	NeverServed Conclusion = "never_served"
 	// ClientsLeave means that the principal's clients leave while they are queued for Host. It has no Sign.
 	ClientsLeave Conclusion = "clients_leave"
+	// NeedsSession means that a browser of the principal has no session, and that a cookie of Host has gone through more than one exit. It
+	// has no Sign.
+	NeedsSession Conclusion = "needs_session"
 	// UnknownPage means that many URLs get one page or redirect which no rule knows, and so does a URL that had another page before.
 	UnknownPage Conclusion = "unknown_page"
 	// RuleMatchesAll means that the Site's rule in Sign has rejected responses, and that no page has passed since the Site was changed.

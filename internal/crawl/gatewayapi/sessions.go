@@ -1,0 +1,30 @@
+package gatewayapi
+
+// MovedField is the header field that tells a client that its session has moved. Its value is a MoveCause.
+const MovedField = "X-Egress-Moved"
+
+// MoveCause says why a session has left its exit.
+type MoveCause string
+
+// The causes.
+const (
+	// MovedBroken means that the exit has failed its health check, or has repeatedly failed to connect.
+	MovedBroken MoveCause = "broken"
+	// MovedGone means that the proxy was deleted or replaced, and MovedDraining that it is about to be.
+	MovedGone     MoveCause = "gone"
+	MovedDraining MoveCause = "draining"
+	// MovedExpired means that the vendor no longer keeps the address.
+	MovedExpired MoveCause = "expired"
+	// MovedRejected means that the site has rejected the exit, and MovedCooldown that the exit is in cooldown for the site.
+	MovedRejected MoveCause = "rejected"
+	MovedCooldown MoveCause = "cooldown"
+	// MovedBudget means that a Budget which covers the proxy is spent.
+	MovedBudget MoveCause = "budget"
+	// MovedOther is for any other cause, such as a changed token, and for a move whose cause only another gateway knows.
+	MovedOther MoveCause = "other"
+)
+
+// MoveCauses returns all causes.
+func MoveCauses() []MoveCause {
+	return []MoveCause{MovedBroken, MovedGone, MovedDraining, MovedExpired, MovedRejected, MovedCooldown, MovedBudget, MovedOther}
+}
