@@ -224,6 +224,8 @@ func TestCheck_TriesMeetOnlyIfThatIsHarmless(t *testing.T) {
 		"a request of a session is alone": func(c *crawl, bad bool) {
 			m := message("/1")
 			number := c.Ask(audit.Request{Message: m, Session: pick(bad, "cart", "")})
+			c.ExitEnds("a", time.Now()) // the second try may move the session
+			c.Told(number)
 			request{&c.Log, m, number}.race(time.Minute, http.StatusOK)
 		},
 		"a request with a cookie is alone for ten seconds": func(c *crawl, bad bool) {

@@ -36,6 +36,9 @@ func (w *world) ask(req *message.Request, principal, session string) (answer fun
 			return
 		}
 		w.sites.log.Answer(number, resp.Status, valueOf(resp, audit.VisitField))
+		if resp.Find(audit.MovedField) != nil {
+			w.sites.log.Told(number)
+		}
 	}
 }
 
@@ -54,6 +57,9 @@ func (w *world) audit() {
 		return
 	}
 	terms := audit.Terms{Host: mainHost, Secrets: []string{apiKey}, FlawlessProxies: w.flaky == nil && !w.sites.turnedAway}
+	if w.vendor {
+		terms.IDLifetime = idLifetime
+	}
 	if w.site != nil {
 		terms.ControlPath = w.site.ControlPath
 		terms.MaxTries = w.site.MaxTries

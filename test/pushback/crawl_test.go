@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -137,6 +138,7 @@ func (w *world) fetch(client, page int) fetchResult {
 func (w *world) send(ctx context.Context, client, page int, peer message.Client) fetchResult {
 	req, login := w.request(client, page), w.logins[client%len(w.logins)]
 	req.Client = peer
+	req.Memo = &w.connections[client]
 	user, session := login.Username+",inspect"+w.parameters, w.sessionOf(client, req)
 	if session != "" {
 		user += ",session=" + session
@@ -182,6 +184,8 @@ func (s *setup) sessionOf(client int, req *message.Request) string {
 	switch {
 	case s.sessionPerHost:
 		return req.Authority
+	case s.sessionPerPage:
+		return strings.ReplaceAll(req.Path, "/", "-")
 	case s.sessions:
 		return fmt.Sprint("s", client)
 	}

@@ -149,6 +149,9 @@ func (n *flakyNetwork) RoundTrip(ctx context.Context, req *message.Request, a *t
 
 func (n *flakyNetwork) connect(ctx context.Context, c connection, a *transport.Attempt) *transport.Fault {
 	fault := c.NextConnection()
+	if fault != (flakyproxy.ConnectFault{}) {
+		n.sites.log.ConnectionFailed(c.address)
+	}
 	takes := c.RoundTrip * 5 / 2
 	if fault.Hangs {
 		takes = n.Silence

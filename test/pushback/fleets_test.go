@@ -100,8 +100,8 @@ func crawlFleets(t *testing.T, generate func(seed int) *fleetWorld) fleetFigures
 		if c.free && c.result.vendorPages > 0 {
 			paidInVain++
 		}
-		line := fmt.Sprintf("seed %d: %v; may lose %d and buy %d; may use a vendor: %t, sessions: %t, gateways: %d; %s",
-			*firstSeed+i, c.result, c.lost, c.bought, !c.free, c.sessions, c.gateways, c.about)
+		line := fmt.Sprintf("seed %d: %v %v; may lose %d and buy %d; may use a vendor: %t, sessions: %t, gateways: %d; %s",
+			*firstSeed+i, c.result, c.result.failures, c.lost, c.bought, !c.free, c.sessions, c.gateways, c.about)
 		if incomplete+boughtInVain+paidInVain > before {
 			fmt.Println("falls short:", line)
 		} else if printsEveryWorld() {

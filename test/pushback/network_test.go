@@ -181,7 +181,10 @@ func (s *sites) arrive(address string, req *message.Request) (*visit, *rejection
 		v.url = string(body.Content)
 	}
 	r := s.judgeLocked(v)
-	s.turnedAway = s.turnedAway || r != nil && r.turnsAway()
+	if r != nil && r.turnsAway() {
+		s.turnedAway = true
+		s.log.ConnectionFailed(address)
+	}
 	return v, r
 }
 

@@ -11,6 +11,7 @@ import (
 	"os"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,6 +36,9 @@ import (
 const apiToken, teamToken, gatewayToken = "token-of-the-default-principal", "token-of-a-team", "token-of-the-gateways"
 
 const vendorName = "vendor"
+
+// idLifetime is the default for how long a vendor keeps an address.
+const idLifetime = 10 * time.Minute
 
 // mainHost has the pages unless a case says otherwise.
 const mainHost = "shop.test"
@@ -74,9 +78,9 @@ type setup struct {
 	// parameters are added to the user name. With sessions, each client has its own.
 	parameters string
 	sessions   bool
-	// sessionPerHost gives each host its own session instead.
-	sessionPerHost bool
-	cookies        bool
+	// sessionPerHost and sessionPerPage give each host or each page its own session instead.
+	sessionPerHost, sessionPerPage bool
+	cookies                        bool
 	// cookieEvery and otherHostEvery, unless they are 0, give each page whose number they divide a cookie, or a second host.
 	cookieEvery, otherHostEvery int
 	// afterwards is the time between the crawl and the look at the findings.
@@ -202,6 +206,8 @@ type world struct {
 	// next is the first page that no client has taken. The pages in requeued follow the last one.
 	next     int
 	requeued []int
+	// connections has the one connection of each client.
+	connections []atomic.Value
 	// lastBatch is the one that each client has got from its cursor.
 	lastBatch map[int]int
 }
@@ -234,6 +240,7 @@ func (w *world) stop() {
 func newWorld(t *testing.T, s setup) *world {
 	w := &world{T: t, setup: s, fleet: fleet.NewStore(), result: result{setup: s, failures: map[string]int{}, deliveredAt: map[int]time.Duration{}}}
 	w.lastBatch = map[int]int{}
+	w.connections = make([]atomic.Value, s.clients)
 	w.sites = newSites(&s)
 	api := w.startOperator()
 	entries := s.members
@@ -372,6 +379,7 @@ func (w *world) replaceBanned(ctx context.Context) {
 			successors.Go(func() {
 				if sleep(ctx, w.newExit) {
 					w.addMember(successor)
+					w.sites.log.ExitEnds(c.Proxy.UID, time.Now())
 					w.fleet.Remove(c.Proxy.Key, c.Proxy.UID)
 				}
 			})

@@ -5,6 +5,9 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"sync/atomic"
+
+	"golang.org/x/net/publicsuffix"
 )
 
 // RoundTripper sends a request and returns the head of its response. Exactly one of the results is nil. It blocks until then, and
@@ -23,6 +26,8 @@ type Request struct {
 	// Body is nil if there is none. Only a *Buffer or a Rewinder can be sent twice.
 	Body   Body
 	Client Client
+	// Memo is the same for all requests on one connection of a client, and a RoundTripper may keep something in it. It is nil without a client.
+	Memo *atomic.Value
 	// Inform, unless it is nil, passes an interim response on to the client.
 	Inform func(*Head) error
 	// Window is nil unless the client has flow control for the response.
@@ -144,4 +149,15 @@ func CanonicalHost(host string) string {
 		}
 	}
 	return strings.ToLower(strings.TrimSuffix(host, "."))
+}
+
+// RegisteredDomain returns the widest domain that host can set a cookie for.
+func RegisteredDomain(host string) string {
+	if _, err := netip.ParseAddr(host); err == nil {
+		return host
+	}
+	if domain, err := publicsuffix.EffectiveTLDPlusOne(host); err == nil {
+		return domain
+	}
+	return host
 }

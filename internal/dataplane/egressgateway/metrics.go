@@ -63,6 +63,12 @@ func newMetrics(g *gateway.Gateway, connections func() int) *metrics {
 				"Those inside uninspected tunnels are not seen.",
 		}, func() float64 { return float64(g.Stats().Sent[reason]) }))
 	}
+	for _, cause := range gatewayapi.MoveCauses() {
+		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Namespace: namespace, Name: "session_moves_total", ConstLabels: prometheus.Labels{"cause": string(cause)},
+			Help: "Moves of sessions to another exit, by cause: broken, gone, draining, expired, rejected, cooldown, budget or other.",
+		}, func() float64 { return float64(g.Stats().SessionMoves[cause]) }))
+	}
 	for call := range g.Stats().FailedCalls {
 		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Namespace: namespace, Name: "operator_call_failures_total", ConstLabels: prometheus.Labels{"call": call},

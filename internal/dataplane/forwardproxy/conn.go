@@ -33,6 +33,8 @@ type conn struct {
 	// awaitsInTLS says that the proxy ends the client's TLS, and that the current request has no body.
 	awaitsInTLS atomic.Bool
 	idle        idleWatch
+	// memo is message.Request.Memo.
+	memo atomic.Value
 
 	// ctx ends with abort.
 	ctx    context.Context //nolint:containedctx // it lasts as long as the connection
@@ -187,6 +189,7 @@ func (c *conn) setDeadline(d time.Duration) bool {
 // roundTrip passes req to the route, which bounds the time until it sends the request. finish closes the response.
 func (c *conn) roundTrip(req *message.Request) (*message.Response, *message.Failure) {
 	req.Client = c
+	req.Memo = &c.memo
 	c.awaitsInTLS.Store(c.Conn != c.socket && req.Length == 0)
 	c.Suspend()
 	c.server.cfg.OnEvent(BeganRequest)

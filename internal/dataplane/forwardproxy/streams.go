@@ -44,6 +44,7 @@ func (c *conn) setBusy(busy bool) {
 type stream struct {
 	cfg      *Config
 	exchange *http2.Exchange
+	memo     *atomic.Value
 	request  message.Request
 	rec      record
 	idle     idleWatch
@@ -51,7 +52,7 @@ type stream struct {
 }
 
 func (c *conn) serveStream(x *http2.Exchange) {
-	s := &stream{cfg: &c.server.cfg, exchange: x}
+	s := &stream{cfg: &c.server.cfg, exchange: x, memo: &c.memo}
 	defer func() {
 		if v := recover(); v != nil {
 			logPanic(s.cfg, v)
@@ -87,7 +88,7 @@ func (s *stream) forward(route Route, to message.Destination) {
 	x := s.exchange
 	s.request = message.Request{
 		Head: x.Head, Style: x.Style, Destination: to, Authority: to.Address, Path: x.Head.Target, Body: s.requestBody(),
-		Client: s, Inform: x.Inform, Window: x,
+		Client: s, Memo: s.memo, Inform: x.Inform, Window: x,
 	}
 	s.Suspend()
 	s.cfg.OnEvent(BeganRequest)

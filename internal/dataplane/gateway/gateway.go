@@ -13,7 +13,7 @@
 //     handshake.
 //  2. gateway adds who the client is, asks ownership whose the request is, waits until memory has room for it, and passes it to the first
 //     pipeline.Stage.
-//  3. filter and robots reject what the client may not fetch, and affinity ties a redirect or a login to its exit.
+//  3. filter and robots reject what the client may not fetch, and affinity ties a redirect, a login or a signed link to its exit.
 //  4. retry begins its loop, and asks exits for a try. Only retry keeps the history of the request's tries.
 //  5. exits picks an exit from its inventory or asks the operator, and waits in pacing if the site is paced.
 //  6. send, which everything passes that goes to a site, checks and counts the request. transport sends it over an idle, shared or new
@@ -201,11 +201,13 @@ func New(o Options) *Gateway {
 		DialTimeout: o.DialTimeout, Patience: patience, Clock: o.Clock,
 	})
 	resuming := resume.New(runner.Bodies, o.Clock, o.Log, retries)
-	polite := robots.New(robots.Options{Cache: robotsFiles, NamespacesOf: g.exits.NamespacesOf, Clock: o.Clock}, affinity.New(o.Clock, resuming))
+	affinities := affinity.New(o.Clock, resuming)
+	polite := robots.New(robots.Options{Cache: robotsFiles, NamespacesOf: g.exits.NamespacesOf, Clock: o.Clock}, affinities)
 	g.pages = pagewatch.New(pagewatch.Options{Sites: &g.sites, Usage: g.usage, Memory: g.memory.NewCache(), Shared: g.Shared, Clock: o.Clock, Log: o.Log}, polite)
 	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal, HostsOf: g.exits.HostsOf, Sites: &g.sites, NamespacesOf: g.exits.NamespacesOf}, g.pages)
 	g.reporter = &reporter{
-		operator: g.operator, exits: g.exits, pacing: g.pacing, pages: g.pages, history: g.history, usage: g.usage, budgets: g.budgets, due: reportDue, clock: o.Clock,
+		operator: g.operator, exits: g.exits, pacing: g.pacing, pages: g.pages, affinity: affinities, history: g.history,
+		usage: g.usage, budgets: g.budgets, due: reportDue, clock: o.Clock,
 	}
 	return g
 }

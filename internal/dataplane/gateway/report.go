@@ -8,6 +8,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/affinity"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
@@ -27,6 +28,7 @@ type reporter struct {
 	exits    *exits.Manager
 	pacing   *pacing.Queue
 	pages    *pagewatch.Stage
+	affinity *affinity.Stage
 	history  *ownership.History
 	usage    *accounting.Usage
 	budgets  *accounting.Budgets
@@ -96,6 +98,7 @@ func (r *reporter) compose(kind exits.ReportKind, now time.Time) *gatewayapi.Rep
 		r.pacing.AddDemand(report.Unleased)
 		r.pacing.AddFindings(report)
 		r.pages.AddFindings(report)
+		r.affinity.AddFindings(report)
 	}
 	report.Spending = r.budgets.Spending(kind == exits.Prompt, now)
 	return report

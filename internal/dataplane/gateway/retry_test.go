@@ -123,7 +123,11 @@ func TestRetry_AProxyThatRejectsASiteLosesItsTunnelsAndSessions(t *testing.T) {
 						r.want("without a session", g.via("shop.test", ""), "good")
 					}
 					r.want("for another site", g.via("news.test", ""), "good")
-					r.want("requests to the bad proxy, one per session and one for the other site", fmt.Sprint(requests.Load()), "3")
+					perSession := 1
+					if status >= http.StatusInternalServerError { // such a refusal can be chance
+						perSession = 4
+					}
+					r.want("requests to the bad proxy, for two sessions and the other site", fmt.Sprint(requests.Load()), fmt.Sprint(2*perSession+1))
 				}
 			})
 		}

@@ -3,6 +3,7 @@ package gateway
 import (
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 )
@@ -20,6 +21,8 @@ type Stats struct {
 	MirrorFallbacks int64
 	// Sent counts the requests that were sent towards sites, by their reason. It has every reason.
 	Sent map[string]int64
+	// SessionMoves counts the moves that this gateway has made, by their cause.
+	SessionMoves map[gatewayapi.MoveCause]int64
 	// FailedCalls counts the requests to the operator that have failed, by their kind. It has every kind.
 	FailedCalls map[string]int64
 }
@@ -28,6 +31,7 @@ type Stats struct {
 func (g *Gateway) Stats() Stats {
 	s := Stats{Stats: g.exits.Stats(), Totals: g.usage.Totals(), FailedCalls: g.operator.FailedCalls(), Sent: g.sender.Sent()}
 	s.Queued, s.TotalWait = g.pacing.Stats()
+	s.SessionMoves = g.usage.SessionMoves()
 	s.MemoryUsed = g.memory.Used()
 	s.WaitingForMemory = g.memory.Requests.Waiting()
 	s.MirrorFallbacks = g.transport.MirrorFallbacks()

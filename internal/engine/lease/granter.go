@@ -138,11 +138,16 @@ func (g *granter) pick(c *claim, now time.Time) (*seat, picker.Refusal) {
 	return g.pickAmong(c.query(), c, now)
 }
 
-// pickAmong picks among the proxies of q. After EndSession, it prefers another proxy than the session had, within a tier.
+// pickAmong picks among the proxies of q. Within a tier, it prefers those that are not passed over. After EndSession, it passes over the
+// proxy that the session had.
 func (g *granter) pickAmong(q picker.Query, c *claim, now time.Time) (*seat, picker.Refusal) {
-	var other *seat
+	passOver := c.PassOver
 	if left, ended := g.sessions.leftProxy(c.keyName()); ended {
-		other, _ = g.pickExcept(q, c, append(slices.Clip(c.Avoid), left), now)
+		passOver = []types.NamespacedName{left}
+	}
+	var other *seat
+	if len(passOver) > 0 {
+		other, _ = g.pickExcept(q, c, slices.Concat(c.Avoid, passOver), now)
 	}
 	return unlessDearer(other, func() (*seat, picker.Refusal) { return g.pickExcept(q, c, c.Avoid, now) })
 }

@@ -60,7 +60,9 @@ func (g *granter) resumeSession(c *claim, now time.Time) (_ outcome, decided boo
 	}
 	g.leases.setTTL(r, c.TTL, now)
 	r.heldBy(c.Gateway, now)
-	return outcome{lease: r.lease(p)}, true
+	resumed := r.lease(p)
+	resumed.Resumed = true
+	return outcome{lease: resumed}, true
 }
 
 // canStay reports whether c can use its session's lease r, which is on p.

@@ -88,6 +88,8 @@ type Request struct {
 	Gateway string
 	// Avoid are proxies that must not be leased.
 	Avoid []types.NamespacedName
+	// PassOver are proxies that a new lease gets only if no other of their tier is free.
+	PassOver []types.NamespacedName
 	// Bars exclude proxies because of what they cost, including the one that the session is on. The ledger adds those of the target's Sites.
 	Bars policy.Bars
 }
@@ -136,6 +138,8 @@ type Lease struct {
 	Principal string
 	// Session is the ID of the session that the lease belongs to, if any.
 	Session string
+	// Resumed says that the session had the lease before the call.
+	Resumed bool
 	// Start is when it was granted, ExpiresAt the first instant at which it is no longer live.
 	Start     time.Time
 	ExpiresAt time.Time

@@ -30,6 +30,10 @@ func (g *gatewayProtocol) acquireLease(x *exchange, r *http.Request, gateway str
 		key, _ := object(name)
 		req.Avoid = append(req.Avoid, key)
 	}
+	for _, name := range in.PassOver {
+		key, _ := object(name)
+		req.PassOver = append(req.PassOver, key)
+	}
 	req.Session.MoveTo, _ = object(in.MoveTo)
 	if in.Session != "" {
 		previous, _ := object(in.Previous)
@@ -61,7 +65,7 @@ func (g *gatewayProtocol) answerAcquire(x *exchange, granted lease.Lease, err er
 		outcome = OutcomeGranted
 		out = gatewayapi.LeaseResponse{
 			Epoch: g.o.Ledger.Epoch(), ID: granted.ID, Proxy: granted.Key.ID(), Name: granted.Proxy.Key.String(),
-			Valid: gatewayapi.MillisOf(granted.GatewayUntil.Sub(x.began)),
+			Valid: gatewayapi.MillisOf(granted.GatewayUntil.Sub(x.began)), Target: granted.Target, Resumed: granted.Resumed,
 		}
 		if e := granted.Exit; e != nil {
 			out.Exit = &gatewayapi.VendorExit{Exit: e.Exit, Left: gatewayapi.MillisOf(e.Expires.Sub(g.o.Clock.Now()))}

@@ -4,6 +4,7 @@ package accounting
 
 import (
 	"cmp"
+	"maps"
 	"sync"
 	"time"
 
@@ -42,11 +43,12 @@ type Usage struct {
 	confirmed uint64
 	till      money.Till
 	totals    Totals
+	moves     map[gatewayapi.MoveCause]int64
 }
 
 // NewUsage returns an empty Usage. shared must not block.
 func NewUsage(shared func() bool) *Usage {
-	return &Usage{shared: shared, rows: map[Key]*gatewayapi.Usage{}}
+	return &Usage{shared: shared, rows: map[Key]*gatewayapi.Usage{}, moves: map[gatewayapi.MoveCause]int64{}}
 }
 
 // rowLocked returns the row for key. If its principal has too many, it is one that several targets or proxies share.
@@ -106,6 +108,25 @@ func (u *Usage) AddRefusal(principal, target string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.rowLocked(Key{Principal: principal, Target: target}).Refused++
+}
+
+// AddSessionMove counts a session that has left the proxy of key.
+func (u *Usage) AddSessionMove(key Key, cause gatewayapi.MoveCause) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	row := u.rowLocked(key)
+	if row.SessionMoves == nil {
+		row.SessionMoves = map[gatewayapi.MoveCause]int64{}
+	}
+	row.SessionMoves[cause]++
+	u.moves[cause]++
+}
+
+// SessionMoves returns the moves since the gateway began. A cause without any is missing.
+func (u *Usage) SessionMoves() map[gatewayapi.MoveCause]int64 {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return maps.Clone(u.moves)
 }
 
 // AddTry counts an inspected try, whether or not the client gets its response. responded is false if it has none.

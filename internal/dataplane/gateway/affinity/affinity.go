@@ -1,21 +1,27 @@
 // Package affinity keeps the inspected requests that belong together on one exit, as one connection through a tunnel would: a redirect
-// with the request that follows it, and a login with the requests that carry its cookies. All other requests rotate.
+// with the request that follows it, a login with the requests that carry its cookies, and the requests of a connection whose links are
+// tied to an address (connection.go). All other requests rotate. It also tells a session of its moves (moves.go), and notices a browser
+// that needs a session (browsers.go).
 //
 // Repeatable POSTs, subresources and the known cookies of load balancers and CDNs, such as AWSALB, start no login. A replica remembers the last
 // 65,536 URLs and cookies, and forgets them at a restart.
 package affinity
 
 import (
+	"cmp"
 	"context"
+	"hash/maphash"
 	"net/http"
 	"time"
 
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 )
 
 const (
@@ -31,29 +37,56 @@ type Stage struct {
 	clock     clock.PassiveClock
 	redirects *table
 	cookies   *table
+	browsers  browsers
 }
 
 // New returns the stage.
 func New(c clock.PassiveClock, next pipeline.Stage) *Stage {
-	return &Stage{next: next, clock: c, redirects: newTable(maxEntries, redirectTime, fromCreation), cookies: newTable(maxEntries, loginTime, fromLastUse)}
+	return &Stage{
+		next: next, clock: c, redirects: newTable(maxEntries, redirectTime, fromCreation), cookies: newTable(maxEntries, loginTime, fromLastUse),
+		browsers: browsers{salt: maphash.MakeSeed()},
+	}
 }
 
 // RoundTrip implements pipeline.Stage.
 func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.Response, *message.Failure) {
-	if !req.Inspected || req.From.Session != "" || req.From.Pin != "" {
+	switch {
+	case req.From.Session != "":
+		return s.inSession(ctx, req)
+	case !req.Inspected, req.From.Pin != "":
 		return s.next.RoundTrip(ctx, req)
 	}
-	login, redirect := s.findLogin(req), s.findRedirect(req)
-	req.Affinity = redirect
-	if login.affinity != nil {
-		req.Affinity = login.affinity
+	login, redirect, conn := s.findLogin(req), s.findRedirect(req), connectionOf(req)
+	req.Affinity = cmp.Or(login.affinity, redirect)
+	if conn != nil && req.Affinity == nil {
+		conn.direct(req, req.Record.Arrived)
 	}
 	resp, failed := s.next.RoundTrip(ctx, req)
-	if failed == nil && req.Classification.Result == site.OK {
-		s.learn(req, &resp.Head, login, redirect.IsLogin())
+	if failed != nil {
+		return nil, failed
+	}
+	s.browsers.observe(req, &resp.Head, req.Record.Arrived)
+	if req.Classification.Result != site.OK {
+		return resp, nil
+	}
+	s.learn(req, &resp.Head, login, redirect.IsLogin())
+	if conn != nil {
+		conn.served(req)
+	}
+	return resp, nil
+}
+
+func (s *Stage) inSession(ctx context.Context, req *pipeline.Request) (*message.Response, *message.Failure) {
+	isClients := req.Reason == send.First // a later stage can change the reason
+	resp, failed := s.next.RoundTrip(ctx, req)
+	if failed == nil && isClients {
+		tellMove(req, resp)
 	}
 	return resp, failed
 }
+
+// AddFindings adds the browsers that need a session to r.
+func (s *Stage) AddFindings(r *gatewayapi.Report) { s.browsers.report(r, s.clock.Now()) }
 
 // learn remembers where the response leads, and the cookies of a login. afterPost says that redirects have led from a POST to req.
 func (s *Stage) learn(req *pipeline.Request, resp *message.Head, login login, afterPost bool) {
@@ -66,11 +99,11 @@ func (s *Stage) learn(req *pipeline.Request, resp *message.Head, login login, af
 	var leadsTo *exits.Affinity
 	switch {
 	case !logsIn:
-		leadsTo = t.Affinity(now.Add(redirectTime))
+		leadsTo = t.Ref().Affinity(now.Add(redirectTime))
 	case req.Affinity.IsLogin():
 		leadsTo = req.Affinity
 	default:
-		leadsTo = t.Affinity(time.Time{})
+		leadsTo = t.Ref().Affinity(time.Time{})
 	}
 	if location != nil {
 		s.addRedirect(req, location.Value, leadsTo, now)

@@ -2,12 +2,9 @@ package affinity
 
 import (
 	"iter"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
-
-	"golang.org/x/net/publicsuffix"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
@@ -24,13 +21,14 @@ type login struct {
 	names []string
 }
 
-// findLogin prefers a cookie that only one login has got. Many sites also set one such as logged_in=yes.
+// findLogin prefers a cookie that only one login has got. Many sites also set one such as logged_in=yes. A login is often on a host of
+// its own, so a cookie counts for its whole registered domain.
 func (s *Stage) findLogin(req *pipeline.Request) (found login) {
 	now := req.Record.Arrived
 	if s.cookies.isEmpty(now) || req.Find("Cookie") == nil {
 		return found
 	}
-	domain, best := registeredDomain(req.SiteHost), unknown
+	domain, best := message.RegisteredDomain(req.SiteHost), unknown
 	for name, value := range cookies(&req.Head, "Cookie") {
 		a, quality := s.cookies.get(s.cookies.key(req.From, domain, name, value), now)
 		if quality > unknown {
@@ -47,7 +45,7 @@ func (s *Stage) findLogin(req *pipeline.Request) (found login) {
 // addCookies binds the cookies that resp sets to a, except those of load balancers and CDNs. Unless only is nil, it binds none with
 // another name.
 func (s *Stage) addCookies(req *pipeline.Request, resp *message.Head, a *exits.Affinity, only []string, now time.Time) {
-	domain := registeredDomain(req.SiteHost)
+	domain := message.RegisteredDomain(req.SiteHost)
 	for name, value := range cookies(resp, "Set-Cookie") {
 		if value != "" && !isInfrastructureCookie(name) && (only == nil || slices.Contains(only, name)) {
 			s.cookies.put(req.From.Principal, s.cookies.key(req.From, domain, name, value), a, now)
@@ -76,15 +74,4 @@ func cookies(h *message.Head, field string) iter.Seq2[string, string] {
 			}
 		}
 	}
-}
-
-// registeredDomain returns the widest domain that host can set a cookie for, because a login is often on a host of its own.
-func registeredDomain(host string) string {
-	if _, err := netip.ParseAddr(host); err == nil {
-		return host
-	}
-	if domain, err := publicsuffix.EffectiveTLDPlusOne(host); err == nil {
-		return domain
-	}
-	return host
 }

@@ -41,7 +41,7 @@ func (j judge) approachFor(r *Rejection, x *exit, g *group) approach {
 	case r.NeedsProof && !x.incident.isProven():
 		// Without a control, the request would be given back although its exit may be the cause.
 		return insist
-	case j.losesExitAtOnce(r.Sign, x):
+	case j.losesExitAtOnce(r.Sign, x), r.OldCookies:
 		// No later test could correct a mistake.
 		return ask
 	case saysLimit && r.RetryAfter >= longEnd && j.site.history.nextEndTest.After(j.now) && !mayBeLogin:

@@ -55,6 +55,8 @@ type Served struct {
 	Grade         site.Grade
 	Static, Large bool
 	Has           site.TextsID
+	// MayBeTied says that the URL may work only through this exit, so that its earlier rejections show no limit.
+	MayBeTied bool
 }
 
 // Rejection is a try that was limited or refused, has failed or has found the site unreachable.
@@ -67,6 +69,9 @@ type Rejection struct {
 	Last    bool
 	// NeedsProof says that the request will be sent again only if the exit is shown to be the cause.
 	NeedsProof bool
+	// OldCookies says that the cookies of the request may belong to another address. Unless the exit turns out to be the cause, the
+	// verdict is final, and shows nothing about the site.
+	OldCookies bool
 	// Judgement is set by Observe, either at once or when a control request has ended. The effect Wake follows.
 	Judgement
 

@@ -74,6 +74,9 @@ func (r *Rejection) isSuspect() bool {
 // blame completes the judgement of a rejection of which the exit is not the cause. Many such URLs pause their login.
 func (j judge) blame(r *Rejection, found Judgement) Judgement {
 	r.blamed = true
+	if r.OldCookies {
+		return found
+	}
 	canLimitLogin := r.Sign.Temporary || traitsOf(r.Sign).lastingAfter > 0 // no server limits a login with 500 or 502
 	if r.Login != 0 && canLimitLogin && j.site.Logins.rejected(r, j.moment) {
 		j.note(gatewayapi.Limits, r.Sign)
@@ -121,6 +124,9 @@ func (j judge) withEarlierTries(r *Rejection, found Judgement) Judgement {
 	if found.Verdict == Occasional && r.blamed && r.isSuspect() && j.retriesAreInVain(r) {
 		found.Final = true
 	}
+	if r.OldCookies && found.Verdict >= Forbidden {
+		found.Final = true
+	}
 	most := excusedSometimes
 	if r.Sign.Outcome == site.Failed { // repeating an error provokes no ban
 		most *= 2
@@ -165,7 +171,7 @@ func (j judge) frequency(sign site.Sign) frequency {
 // givenBack follows a request that has failed for good. If its URL was to blame, a limiter has counted its tries like any others.
 func (j judge) givenBack(rejections []*Rejection) {
 	s, last := j.site, rejections[len(rejections)-1]
-	if last.Verdict < Forbidden {
+	if last.Verdict < Forbidden || last.OldCookies {
 		return
 	}
 	if i := last.incident; last.LacksControl() && !last.blamed && i != nil && i.reopened.IsZero() {

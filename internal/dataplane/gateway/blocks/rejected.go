@@ -21,7 +21,7 @@ func (o *observation) rejected(r *Rejection) {
 	if r.Sign.NamesEnd && s.history.endVaries(r) {
 		o.learn(endsByItself, r.Sign)
 	}
-	if x.phase != paused && !r.isSuspect() {
+	if x.phase != paused && !r.isSuspect() && !r.OldCookies {
 		s.history.rejections.mark(1)
 	}
 	how := o.judge.approachFor(r, x, g)

@@ -41,7 +41,7 @@ func (o *observation) urlWorks(r *Rejection, e *Served) {
 	announced := r.Sign.NamesEnd && r.Sign.Outcome == site.Limited
 	mayBeLogin := r.blamed || r.Verdict == Guessed || announced
 	onLogin := r.Login != 0 && mayBeLogin && !o.knows(meansLimit, r.Sign)
-	if r.incident == nil || onLogin {
+	if r.incident == nil || onLogin || e.MayBeTied {
 		return
 	}
 	if mayBeUnusable := r.Unproven && r.incident.unserved; !mayBeUnusable {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
@@ -14,6 +15,14 @@ type Affinity struct {
 	until time.Time
 	// exit is guarded by the Manager's mutex. If the exit stops working, the next exit that a request gets replaces it.
 	exit exitName
+	// cookiesInDoubt is guarded likewise. It says that exit has been replaced, and that no request with cookies has got a page since.
+	cookiesInDoubt bool
+}
+
+// Ref refers to an exit without keeping it in memory. Equal values are the same exit, and the zero value is none.
+type Ref struct {
+	name exitName
+	Tier policy.Tier
 }
 
 // exitName identifies an exit without keeping it in memory.
@@ -23,10 +32,13 @@ func nameOf(e inventory.Exit) exitName {
 	return exitName{e.Proxy.Spec.Name, e.Proxy.Spec.ID, e.VendorName()}
 }
 
-// Affinity returns an Affinity for the exit of t. Its requests wait for that exit at most until then, or like a session if until is zero.
-func (t *Try) Affinity(until time.Time) *Affinity {
-	return &Affinity{until: until, exit: exitName{proxy: t.spec.Name, proxyID: t.spec.ID, vendor: t.ExitName()}}
+// Ref returns the exit of t.
+func (t *Try) Ref() Ref {
+	return Ref{name: exitName{proxy: t.spec.Name, proxyID: t.spec.ID, vendor: t.ExitName()}, Tier: t.spec.Tier}
 }
+
+// Affinity returns an Affinity for r. Its requests wait for that exit at most until then, or like a session if until is zero.
+func (r Ref) Affinity(until time.Time) *Affinity { return &Affinity{until: until, exit: r.name} }
 
 // IsLogin reports whether a, which can be nil, is for a login.
 func (a *Affinity) IsLogin() bool { return a != nil && a.until.IsZero() }
@@ -49,9 +61,16 @@ func (c *chooser) find(name exitName) (e inventory.Exit, found bool) {
 	return e, e.Proxy != nil && !hasLostID && e.IsCurrent()
 }
 
-// follow uses the exit of the request's Affinity, or waits for that exit. If it decides nothing, any exit will do.
-func (c *chooser) follow() (_ choice, decided bool) {
-	a := c.request.Affinity
+// affinity returns what the next try must follow, or nil.
+func (c *chooser) affinity() *Affinity {
+	if c.need.Returns {
+		return c.request.LastExit.Affinity(c.now)
+	}
+	return c.request.Affinity
+}
+
+// follow uses the exit of a, or waits for that exit. If it decides nothing, any exit will do.
+func (c *chooser) follow(a *Affinity) (_ choice, decided bool) {
 	c.following = following{}
 	e, found := c.find(a.exit)
 	if !found || !c.isEligible(e, forReturn) {
@@ -105,6 +124,7 @@ func (c *chooser) lose(a *Affinity) {
 // moveAffinity makes e the exit of the request's Affinity if that has lost its own exit, unless another request has been quicker.
 func (c *chooser) moveAffinity(e inventory.Exit) {
 	if a := c.request.Affinity; a != nil && a.exit == c.following.lost {
+		a.cookiesInDoubt = a.cookiesInDoubt || a.exit != nameOf(e)
 		a.exit = nameOf(e)
 		c.following = following{exit: e}
 	}

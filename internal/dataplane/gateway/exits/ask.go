@@ -56,6 +56,10 @@ func (c *chooser) prepareCall(login *gatewayapi.Principal, avoid []string) *leas
 	if p := c.following.exit.Proxy; p != nil {
 		req.MoveTo = p.Spec.Name
 	}
+	if c.inSession() {
+		c.noteReasonToLeave()
+		req.PassOver = c.poorExits()
+	}
 	if t := c.need.Successor; t != nil && c.inSession() {
 		req.MoveTo = t.spec.Name
 		if t.lease != nil {
@@ -134,7 +138,10 @@ func (c *chooser) settle(call *leaseCall, resp *gatewayapi.LeaseResponse, err er
 
 func (c *chooser) granted(call *leaseCall, resp *gatewayapi.LeaseResponse) choice {
 	leases, followed := c.m.inventory.Leases, c.following.exit.Proxy
-	switch l := leases.Accept(call.LeaseCall, resp, c.now); {
+	c.noteReasonToLeave()
+	l, move := leases.Accept(call.LeaseCall, resp, c.now)
+	c.countMove(move, resp)
+	switch {
 	case l == nil:
 	case !c.mayUseLease(l), followed != nil && followed != l.Exit.Proxy: // in the second case, the proxy that the request follows is full
 		leases.DropIfUnused(l)

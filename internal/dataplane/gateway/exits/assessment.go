@@ -28,6 +28,8 @@ type Assessment struct {
 	HasDearer bool
 	// CanExplore says that the site has served no exit of the group, and that the tier has an exit that the site has not rejected yet.
 	CanExplore bool
+	// OutsideSession says that the try is for a session, and that its host is not the session's own.
+	OutsideSession bool
 	// SessionIsNew says that neither the request's session nor the site has got anything through the exit, so that a move costs nothing.
 	SessionIsNew bool
 	// SessionHasBetterExit and SessionHasDearerExit say where such a session could move: within its tier, or to a higher tier.
@@ -41,7 +43,7 @@ func assess(t *Try, need *Need, now time.Time) Assessment {
 	a := Assessment{
 		Watched: known.Reached && !isSessionOnID, GroupHasWorked: known.Group.HasWorked, Unpromising: known.Group.Unpromising,
 		Flaky: t.m.evidence.Performance.Group(&t.subject, now).IsFlaky(), Effort: c.effort(t.spec.Namespace),
-		Unexplained: countUnexplained(t), Renewal: t.earlier.renewal,
+		Unexplained: countUnexplained(t), Renewal: t.earlier.renewal, OutsideSession: isOutsideSession(t),
 		HasDearer: c.hasDearer(t.spec.Tier), CanExplore: isUnexplored(t, known) && c.hasBetterExit(t), SessionIsNew: isOfNewSession(t, known),
 	}
 	if a.Effort == breadth.Brief {

@@ -39,6 +39,10 @@ func (c *chooser) begin(p *inventory.Proxy, l *inventory.Lease) *Try {
 	t := m.newTry(c.client, r.Host, e, e.CurrentSpec())
 	t.search = c.search
 	t.lease = l
+	if l != nil && c.inSession() {
+		t.session = l.Session
+		t.session.Stays()
+	}
 	t.subject.Crawled = r.crawled
 	t.subject.Site = m.view.SiteOf(t.spec.Namespace, r.Host)
 	t.subject.Scope = m.evidence.Sites.ScopeOf(t.subject.SiteKey(), r.class)

@@ -171,8 +171,8 @@ func (c *chooser) pinned() choice {
 // unbound chooses for a request without a session. Unless the request follows an earlier one, it uses the best uncapped proxy, or waits
 // for a cheaper proxy.
 func (c *chooser) unbound() choice {
-	if c.request.Affinity != nil {
-		if followed, decided := c.follow(); decided {
+	if a := c.affinity(); a != nil {
+		if followed, decided := c.follow(a); decided {
 			return followed
 		}
 	}

@@ -13,7 +13,7 @@
 //
 // One function, candidates.eligible (eligible.go), says whether a request may use an exit. choose.go has the order in which an exit is looked for:
 //
-//  1. A session resumes its lease (session.go), and a redirect or a login returns to its exit (affinity.go).
+//  1. A session resumes its lease (session.go) or moves for a cause (moves.go), and a redirect or a login returns to its exit (affinity.go).
 //  2. Any other request gets the best uncapped proxy (preference.go) of the lowest tier that is worth it (tiers.go), without asking.
 //  3. If the site holds exits back, a survey of them (survey.go) says what to wait for (held_back.go).
 //  4. Otherwise the operator is asked for a lease (ask.go), so that all replicas agree on sessions and caps.

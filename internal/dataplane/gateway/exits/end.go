@@ -96,7 +96,7 @@ func (b Blame) holdAgainstID(t *Try, now time.Time) {
 			vendor.Renew(id, now)
 		}
 	case BlameID, BlameAllIDs:
-		vendor.GiveUp(id)
+		vendor.GiveUpAsBroken(id)
 	case BlameUnclear, BlameSuspected, BlameCertificate:
 		// Single exits of a vendor often fail. A session keeps its exit until another exit has reached the site.
 		if t.client.Session == "" {

@@ -27,6 +27,8 @@ type Need struct {
 	Misrouted *Try
 	// Leaving is the last failed try of the session, or nil. Successor is nil unless another proxy has reached the site since, in a tunnel test.
 	Leaving, Successor *Try
+	// Returns asks for Query.LastExit, if that exit still works.
+	Returns bool
 	// Escapes asks for a new ID, as in evidence.Renewal. RejectedNew is the last try that the site has rejected on a new ID, or nil.
 	Escapes     bool
 	RejectedNew *Try

@@ -3,6 +3,7 @@ package exits
 import (
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
@@ -29,6 +30,8 @@ type Query struct {
 	Received time.Time
 	// Affinity is nil for most requests, and for all that have a session or that a client has pinned.
 	Affinity *Affinity
+	// LastExit is the exit for Need.Returns.
+	LastExit Ref
 	// Barred has the namespaces whose exits must not be used. Undelayed says that no Crawl-delay applies.
 	Barred    []string
 	Undelayed bool
@@ -43,6 +46,8 @@ type Page struct {
 	Use     ownership.Refetch
 	OwnExit bool
 	Login   uint64
+	// HasCookies says that the request has a Cookie field.
+	HasCookies bool
 	// IsPost says that the request may begin a login.
 	IsPost bool
 	// HasBody says that the URL does not tell the request from others. JustWorked is as in ownership.Traits, for a request without a body.
@@ -58,7 +63,7 @@ type Page struct {
 
 func (p *Page) staysInTier() bool { return p.BestEffort || p.Decoration }
 
-// request is a Query, with what follows from it. None of that depends on how its tries go.
+// request is a Query, with what follows from it. None of that bears on the choice of a later try.
 type request struct {
 	Query
 	// class is zero unless the request is inspected.
@@ -69,6 +74,8 @@ type request struct {
 	isFirstURL bool
 	// id is blocks.Request.ID.
 	id uint64
+	// moved is the cause of the last move that the session has made for the request.
+	moved gatewayapi.MoveCause
 }
 
 // isControl reports whether a Check has made the request.

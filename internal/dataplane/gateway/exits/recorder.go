@@ -45,7 +45,7 @@ func (r *recorder) recordTunnel() {
 	r.settleSetbacks()
 	r.m.evidence.Performance.Opened(&r.t.subject, r.outcome.Timing, r.now)
 	if need := r.outcome.Earlier; need.TunnelTest {
-		r.m.inventory.Vendor.GiveUp(need.Leaving.exit.Vendor)
+		r.m.inventory.Vendor.GiveUpAsBroken(need.Leaving.exit.Vendor)
 		return
 	}
 	r.t.Moved(0, 0) // the tunnel is not quiet before the client could use it
@@ -103,8 +103,10 @@ func (r *recorder) recordServed() {
 	if t.lease != nil {
 		t.lease.Served = true
 	}
+	noteServed(t, s)
 	m.recordClass(t, s, r.now)
-	served := blocks.Served{Request: t.described(), Grade: s.Grade, Static: s.Static, Large: s.Large, Has: s.Has}
+	mayBeTied := r.outcome.Earlier.Returns && t.Ref() == req.LastExit
+	served := blocks.Served{Request: t.described(), Grade: s.Grade, Static: s.Static, Large: s.Large, Has: s.Has, MayBeTied: mayBeTied}
 	r.found.Checks = m.carryOut(t, m.evidence.RecordServed(&t.subject, &served, r.now), r.now)
 	req.crawled.Connected(t.spec.Name)
 	if s.Grade == site.Served && !req.isRobots() { // many hosts refuse everything but their robots.txt
@@ -113,7 +115,9 @@ func (r *recorder) recordServed() {
 	if !req.Page.staysInTier() {
 		m.evidence.Breadth.AddWork(t.client.Principal, t.Site().Key, r.now)
 	}
-	r.settleUnproven()
+	if !mayBeTied {
+		r.settleUnproven()
+	}
 }
 
 func (r *recorder) recordFailure() {

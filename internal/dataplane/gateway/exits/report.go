@@ -101,4 +101,5 @@ func (m *Manager) Sweep() {
 	now := m.o.Clock.Now()
 	m.evidence.Sweep(now)
 	m.inventory.Vendor.Sweep(now)
+	m.inventory.Leases.Sweep(now)
 }

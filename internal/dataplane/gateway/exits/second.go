@@ -36,14 +36,21 @@ func (s *Search) searchBeside(beside []*Try) *Search {
 	return second
 }
 
-// sameExit chooses for a second try of a request that must keep its exit. A capped proxy would need another lease, which moves a session.
+// sameExit chooses for a second try of a request that must keep its exit. On a capped proxy, only the lease of a session has room for it.
 func (c *chooser) sameExit() choice {
 	first := c.beside[0]
-	if !c.m.tries.has(first) || !first.exit.IsCurrent() || !c.isEligible(first.exit, forUseWithoutLease) {
+	if !c.m.tries.has(first) || !first.exit.IsCurrent() || !c.mayJoin(first) {
 		return rejectWith(because(NothingFree))
 	}
 	c.following = following{exit: first.exit}
 	return useTry(c.begin(first.exit.Proxy, first.lease))
+}
+
+func (c *candidates) mayJoin(first *Try) bool {
+	if first.session == nil {
+		return c.isEligible(first.exit, forUseWithoutLease)
+	}
+	return c.mayUseLease(first.lease) && c.isEligible(first.exit, heldBack)
 }
 
 // SharesExit reports whether t and other go through the same exit.

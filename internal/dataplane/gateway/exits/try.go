@@ -30,6 +30,8 @@ type Try struct {
 	spec *inventory.Spec
 	// lease is the lease under which the proxy is used, or nil.
 	lease *inventory.Lease
+	// session is nil unless the try is for one.
+	session *inventory.Session
 	// subject describes the try to package evidence.
 	subject evidence.Try
 	// generation is evidence.Proxy.Generation when the try began.

@@ -45,6 +45,10 @@ func (s *suspicion) judge(now time.Time) (checks []*Check) {
 		t.earlier.rejections = slices.DeleteFunc(slices.Clone(t.earlier.rejections), func(r *blocks.Rejection) bool { return r.Origin.Site != scope.Key })
 	}
 	rejection.Request = t.described()
+	if mayRefuseOldCookies(t, rejection.Sign) && !t.known().LimitsWith(rejection.Sign, now) {
+		rejection.OldCookies = true
+		rejection.Login = 0 // the refusal is no evidence of a limit on the login
+	}
 	isRefusedAsNewGroup := rejection.Sign.Outcome == site.Refused && !m.evidence.Assess(&t.subject).Group.HasWorked
 	if isRefusedAsNewGroup {
 		s.overlapping = overlapping(t)

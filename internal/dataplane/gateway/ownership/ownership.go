@@ -93,6 +93,12 @@ func contains(req *message.Request, field, text string) bool {
 	return f != nil && strings.Contains(f.Value, text)
 }
 
+// HasCookies reports whether the request has a Cookie field.
+func (t *Traits) HasCookies() bool { return t.hasCookies }
+
+// MayBeSigned reports whether a site may have made the URL for one address.
+func (t *Traits) MayBeSigned() bool { return t.url.isRandom || t.url.hasCredentials }
+
 // Overlap says whether a second try may be at the site beside a silent one.
 type Overlap uint8
 

@@ -33,7 +33,7 @@ type exit struct {
 }
 
 func exitOf(req *pipeline.Request) exit {
-	return exit{req.LastTry.Proxy().Name, req.LastTry.Affinity(req.Record.Arrived)}
+	return exit{req.LastTry.Proxy().Name, req.LastTry.Ref().Affinity(req.Record.Arrived)}
 }
 
 // bodyOf returns the beginning of the body, if that has arrived. It does not block.

@@ -33,6 +33,8 @@ type Request struct {
 	Traits ownership.Traits
 	// Affinity, unless it is nil, keeps the request on the exit of an earlier one.
 	Affinity *exits.Affinity
+	// LastExit, unless it is zero, is where a refused request is tried next, because its URL may be signed for that exit.
+	LastExit exits.Ref
 	// Barred has the namespaces whose exits a Site has taken from the request, and BarredBy the response that says why.
 	Barred   []string
 	BarredBy *message.Failure
@@ -84,6 +86,8 @@ type Progress struct {
 	Record requestlog.Record
 	// LastTry is nil if the request has had none.
 	LastTry *exits.Try
+	// Returned says that the last try has asked for LastExit.
+	Returned bool
 	// FailedTries counts those since the last response.
 	FailedTries int
 	// Spent counts the tries before the relayed response that have counted against the Site's maxTries.

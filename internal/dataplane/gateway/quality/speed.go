@@ -109,8 +109,16 @@ func (s *Speeds) Used(exit string, now time.Time) {
 
 // Slowness returns how many times as long a slow exit takes as the better ones. It is 0 for any other exit, and for one that is due for a test.
 func (s *Speeds) Slowness(exit string, now time.Time) float64 {
+	if x := s.byExit[exit]; x == nil || !x.retest.After(now) {
+		return 0
+	}
+	return s.KnownSlowness(exit)
+}
+
+// KnownSlowness is Slowness without the tests, for a choice that lasts longer than one request.
+func (s *Speeds) KnownSlowness(exit string) float64 {
 	x := s.byExit[exit]
-	if x == nil || !x.retest.After(now) || !s.exceeds(x, s.reference, errorsToPassOver) {
+	if x == nil || !s.exceeds(x, s.reference, errorsToPassOver) {
 		return 0
 	}
 	return math.Exp(x.time.value - s.reference)

@@ -40,6 +40,7 @@ type entry struct {
 	// The texts are copies, because the originals would keep the whole head of the request in memory.
 	method, host, path, session []byte
 	ending                      gatewayapi.Ending
+	moved                       gatewayapi.MoveCause
 	tries                       []try
 	omitted                     int
 }
@@ -67,7 +68,8 @@ func (l *Log) Add(principal, session, host string, r *Record, now time.Time) {
 		l.byPrincipal[principal] = own
 	}
 	kept := &own.troubled
-	if result := r.Ending.Result; len(r.tries) == 1 && (result == gatewayapi.OK || result == gatewayapi.Relayed) {
+	hasSucceeded := r.Ending.Result == gatewayapi.OK || r.Ending.Result == gatewayapi.Relayed
+	if hasSucceeded && len(r.tries) == 1 && r.Moved == "" {
 		kept = &own.smooth
 	}
 	l.last++
@@ -80,6 +82,7 @@ func (l *Log) Add(principal, session, host string, r *Record, now time.Time) {
 	e.path = append(e.path[:0], r.path...)
 	e.session = append(e.session[:0], session...)
 	e.ending = r.Ending
+	e.moved = r.Moved
 	e.tries = append(e.tries[:0], r.tries...)
 	e.omitted = r.omitted
 }
@@ -105,7 +108,7 @@ func (e *entry) describe(principal string, now time.Time) gatewayapi.RecentReque
 	text := func(b []byte) string { return strings.ToValidUTF8(string(b), "\uFFFD") }
 	out := gatewayapi.RecentRequest{
 		Age: gatewayapi.MillisOf(now.Sub(e.ended)), Took: gatewayapi.MillisOf(e.ended.Sub(e.arrived)), Principal: principal, Session: string(e.session),
-		Method: text(e.method), Host: text(e.host), Path: text(e.path), Ending: e.ending, Omitted: e.omitted,
+		Method: text(e.method), Host: text(e.host), Path: text(e.path), Ending: e.ending, Omitted: e.omitted, Moved: e.moved,
 	}
 	for _, t := range e.tries {
 		out.Tries = append(out.Tries, gatewayapi.RecentTry{

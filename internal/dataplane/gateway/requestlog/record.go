@@ -2,6 +2,7 @@
 package requestlog
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -20,6 +21,8 @@ type Record struct {
 	omitted int
 	// Ending is what the client has got.
 	Ending gatewayapi.Ending
+	// Moved is set if the session has moved for the request.
+	Moved gatewayapi.MoveCause
 }
 
 // try is one that has failed or got a response.
@@ -64,6 +67,7 @@ func (r *Record) AddResumed(rest *Record) {
 		r.add(t)
 	}
 	r.omitted += rest.omitted
+	r.Moved = cmp.Or(rest.Moved, r.Moved)
 }
 
 // FailBody notes that the body of the last successful try was not read to its end, for the reason that code names.

@@ -89,7 +89,7 @@ func mayComplete(req *pipeline.Request, resp *message.Response) bool {
 
 func mayRepeat(req *pipeline.Request) bool {
 	governing := req.LastTry.Site()
-	return req.Classification.Result == site.OK && req.From.Pin == "" && !req.IsThirdParty() && governing.MaxTries() > 1 && !governing.Streams()
+	return req.Classification.Result == site.OK && req.From.Pin == "" && governing.MaxTries() > 1 && !governing.Streams()
 }
 
 // requestFor returns req for the bytes of a part from start on.

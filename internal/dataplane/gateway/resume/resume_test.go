@@ -173,9 +173,6 @@ func TestStage_SendsNothingAgainThatMustReachTheSiteOnce(t *testing.T) {
 		"a POST":                    {change: func(req *pipeline.Request) { req.Method = http.MethodPost }},
 		"a pinned request":          {change: func(req *pipeline.Request) { req.From.Pin = "ns/a" }},
 		"a request without inspect": {change: func(req *pipeline.Request) { req.Inspected = false }},
-		"a file for another site": {change: func(req *pipeline.Request) {
-			req.Fields = []message.Field{{Name: "Sec-Fetch-Site", Value: "cross-site"}}
-		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// maxOrdinary bounds the failures in a row that are put down to chance. maxOrdinaryBound is for a request that returns to the same exit.
-const maxOrdinary, maxOrdinaryBound = 8, 2
+// maxOrdinary bounds the failures in a row that are put down to chance.
+const maxOrdinary = 8
 
 // mayBeChance reports whether e is a failure that working proxies have now and then. A timeout is none, because second tries have had their
 // chance by then.
@@ -26,7 +26,7 @@ func (s *State) mayBlameChance(step quality.Step, progress transport.Progress, m
 	switch {
 	case !s.inspected(), s.Binding == Pinned, s.BestEffort:
 		return false
-	case s.failures.ordinary >= maxOrdinary, s.Binding != Unbound && s.failures.ordinary >= maxOrdinaryBound:
+	case s.failures.ordinary >= maxOrdinary:
 		return false
 	case progress < transport.Sent:
 		return true

@@ -30,8 +30,8 @@ const (
 	maxFree, quickFree, quickEnds = 32, 8, 4
 )
 
-// Decide says what follows e for a request in the state s. The rules for failures are in decide_failures.go and chance.go, and the rules for
-// rejections are in decide_rejections.go. effort.go shortens or extends both, and stated_tries.go has the last word. history.go then works
+// Decide says what follows e for a request in the state s. The rules for failures are in decide_failures.go, chance.go and same_exit.go,
+// and the rules for rejections are in decide_rejections.go and tied_link.go. effort.go shortens or extends both, and stated_tries.go has the last word. history.go then works
 // out which exits the next try may use.
 func Decide(s State, e Event) (State, Action) {
 	was := s.nextTry()
@@ -42,6 +42,7 @@ func Decide(s State, e Event) (State, Action) {
 	} else {
 		s.waitsAfterAll = false
 		a = s.applyRules(&e)
+		a = s.history.link.steer(&e, s.blocked.sign, a)
 	}
 	s.history.follow(&e, &a, was)
 	if was.tunnelTest && !s.testsTunnel() { // the test may have gone up the tiers, and its session has not

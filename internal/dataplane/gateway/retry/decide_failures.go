@@ -53,6 +53,9 @@ func (s *State) afterFailure(e *Event) Action {
 	if e.Setback.Ordinary {
 		return s.afterOrdinary(e)
 	}
+	if t := s.assess(e); s.repeatsConnection(&t) {
+		return s.repeatConnection(&t)
+	}
 	if e.Kind == Failed && e.Sign.Outcome == site.Unreachable && e.Watched && !s.phase.isLast() && !s.BestEffort {
 		return s.afterUnreachable(e)
 	}
@@ -162,7 +165,7 @@ func (s *State) remedy(t *failedTry) remedy {
 	// Another try is not wanted, not allowed, or would fail in the same way.
 	case t.blame == exits.BlameNobody:
 		// The connection was stale, or the gateway has cut it.
-		if f.cuts+1 < maxFailedExits {
+		if f.mayCutAgain() {
 			return sameExit
 		}
 	case t.blame == exits.BlameID && f.unserved+1 < maxUnserved && !t.late:
@@ -185,10 +188,11 @@ func (s *State) remedy(t *failedTry) remedy {
 		return otherExit
 	case f.exits+1 >= maxFailedExits, t.late, s.Binding == StrictSession:
 		// The request has no exit or no time left.
-	case s.BestEffort && s.inSession() && t.blame != exits.BlameProxy: // the exit may still work for the page itself
+	case t.OutsideSession && !t.showsBrokenProxy():
+		// The exit may still work for the session's own site.
 	case !s.inSession(), t.blame.Certain():
 		return otherExit
-	case s.Mode == Tunnel, s.Mode == InspectedInTunnel, t.blame == exits.BlameRoute:
+	case !t.sent, t.blame == exits.BlameRoute:
 		// A site that is down must move no session.
 		return testTunnelFirst
 	}

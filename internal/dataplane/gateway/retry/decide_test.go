@@ -33,12 +33,19 @@ func (e played) with(change func(*played)) played {
 	return e
 }
 
-func (e played) dearer() played { return e.with(func(e *played) { e.HasDearer = true }) }
-func (e played) left() played   { return e.with(func(e *played) { e.ClientLeft = true }) }
-func (e played) large() played  { return e.with(func(e *played) { e.tooLarge = true }) }
+func (e played) dearer() played    { return e.with(func(e *played) { e.HasDearer = true }) }
+func (e played) left() played      { return e.with(func(e *played) { e.ClientLeft = true }) }
+func (e played) large() played     { return e.with(func(e *played) { e.tooLarge = true }) }
+func (e played) outside() played   { return e.with(func(e *played) { e.OutsideSession = true }) }
+func (e played) mayReturn() played { return e.with(func(e *played) { e.MayReturn = true }) }
 func (e played) after(d time.Duration) played {
 	return e.with(func(e *played) { e.Now = start.Add(d) })
 }
+
+// thrice is what a session does after the first three events of fourTimes.
+const thrice = "retry (chance), retry (chance), retry (chance), "
+
+func fourTimes(e played, then ...played) []played { return append([]played{e, e, e, e}, then...) }
 
 func fault(cause transport.Cause, progress transport.Progress) played {
 	return played{Event: Event{Kind: Failed, Fault: transport.Fault{Cause: cause, Progress: progress}}}
@@ -100,6 +107,7 @@ func play(r Request, maxTries int, events []played) string {
 		add(a.next == higherTier, "higher")
 		add(a.next == lowerTier, "lower")
 		add(a.Step == Retry && s.Need().TunnelTest, "testing")
+		add(a.Step == Retry && s.Need().Returns, "returning")
 		add(a.Step == Retry && s.Need().Wait == exits.NoWait, "if free")
 		add(a.Cause != nil, "(", blameNames[a.Blame], ")")
 		steps = append(steps, words)
@@ -134,6 +142,7 @@ func TestDecide(t *testing.T) {
 		brief                   = func(e played) played { return e.with(func(e *played) { e.Effort = breadth.Brief }) }
 		single                  = func(e played) played { return e.with(func(e *played) { e.Effort = breadth.Single }) }
 		reached                 = func(e played) played { return e.with(func(e *played) { e.Watched = true }) }
+		forbiddenHost           = fault(transport.TunnelRefused, transport.Connected).with(func(e *played) { e.Fault.Status = 403 })
 		newSession              = func(e played) played {
 			return e.with(func(e *played) { e.Assessment = exits.Assessment{SessionHasDearerExit: true, Unpromising: true} })
 		}
@@ -150,21 +159,29 @@ func TestDecide(t *testing.T) {
 		events   []played
 		want     string
 	}{
-		"a tunnel that opens":                 {tunnel, 4, []played{opened}, "relay"},
-		"no exit":                             {tunnel, 4, []played{noExit}, "fail no_match"},
-		"three dead proxies":                  {tunnel, 4, []played{dead, dead, dead}, "retry if free (proxy), retry if free (proxy), fail upstream_failed (proxy)"},
-		"a failure outranks a shortage":       {tunnel, 4, []played{dead, noExit}, "retry if free (proxy), fail upstream_failed"},
-		"a Budget outranks a failure":         {get, 4, []played{cut, noMoney}, "retry if free (nobody), fail budget_exhausted"},
-		"no time for another try":             {tunnel, 4, []played{dead.after(26 * time.Second)}, "fail upstream_failed (proxy)"},
-		"the client has left":                 {tunnel, 4, []played{dead.left()}, "fail upstream_failed (proxy)"},
-		"two failures move up":                {tunnel, 4, []played{unreachable.dearer(), unreachable.dearer()}, "retry if free (unclear), retry higher if free (unclear)"},
-		"a pinned request":                    {bound(tunnel, Pinned), 4, []played{dead}, "fail upstream_failed (proxy)"},
-		"a strict session":                    {bound(tunnel, StrictSession), 4, []played{dead}, "fail upstream_failed (proxy)"},
-		"a session leaves a dead proxy":       {bound(tunnel, Session), 4, []played{dead, opened}, "retry if free (proxy), relay"},
-		"a session moves after a tunnel test": {bound(tunnel, Session), 4, []played{unreachable, opened, opened}, "retry testing if free (unclear), retry if free, relay"},
-		"a tunnel test fails too":             {bound(tunnel, Session), 4, []played{unreachable, dead, noExit}, "retry testing if free (unclear), retry testing if free (proxy), fail destination_unavailable"},
-		"five IDs without an exit":            {bound(tunnel, StrictSession), 4, []played{noID, noID, noID, noID, noID}, "retry (ID), retry (ID), retry (ID), retry (ID), fail no_exit (all IDs)"},
-		"a site that the vendor prohibits":    {tunnel, 4, []played{vendor(proxyspec.SiteProhibited)}, "retry if free (prohibition)"},
+		"a tunnel that opens":                        {tunnel, 4, []played{opened}, "relay"},
+		"no exit":                                    {tunnel, 4, []played{noExit}, "fail no_match"},
+		"three dead proxies":                         {tunnel, 4, []played{dead, dead, dead}, "retry if free (proxy), retry if free (proxy), fail upstream_failed (proxy)"},
+		"a failure outranks a shortage":              {tunnel, 4, []played{dead, noExit}, "retry if free (proxy), fail upstream_failed"},
+		"a Budget outranks a failure":                {get, 4, []played{cut, noMoney}, "retry if free (nobody), fail budget_exhausted"},
+		"no time for another try":                    {tunnel, 4, []played{dead.after(26 * time.Second)}, "fail upstream_failed (proxy)"},
+		"the client has left":                        {tunnel, 4, []played{dead.left()}, "fail upstream_failed (proxy)"},
+		"two failures move up":                       {tunnel, 4, []played{unreachable.dearer(), unreachable.dearer()}, "retry if free (unclear), retry higher if free (unclear)"},
+		"a pinned request":                           {bound(tunnel, Pinned), 4, []played{dead}, "fail upstream_failed (proxy)"},
+		"a strict session":                           {bound(tunnel, StrictSession), 4, fourTimes(dead), thrice + "fail upstream_failed (proxy)"},
+		"a session repeats a refused connection":     {bound(tunnel, Session), 4, []played{unreachable, dead, opened}, "retry (chance), retry (chance), relay"},
+		"but not a forbidden one":                    {bound(tunnel, Session), 4, []played{forbiddenHost}, "retry testing if free (unclear)"},
+		"nor one that has taken long":                {bound(tunnel, Session), 4, []played{unreachable, unreachable.after(16 * time.Second)}, "retry (chance), retry testing if free (unclear)"},
+		"a session leaves a dead proxy":              {bound(tunnel, Session), 4, fourTimes(dead, opened), thrice + "retry if free (proxy), relay"},
+		"a session moves after a tunnel test":        {bound(tunnel, Session), 4, fourTimes(unreachable, opened, opened), thrice + "retry testing if free (unclear), retry if free, relay"},
+		"a tunnel test fails too":                    {bound(tunnel, Session), 4, fourTimes(unreachable, dead, noExit), thrice + "retry testing if free (unclear), retry testing if free (proxy), fail destination_unavailable"},
+		"another site moves no session":              {bound(tunnel, Session), 4, slices.Repeat([]played{unreachable.outside()}, 3), "retry (chance), retry (chance), fail destination_unavailable (unclear)"},
+		"unless the proxy is dead":                   {bound(tunnel, Session), 4, slices.Repeat([]played{dead.outside()}, 3), "retry (chance), retry (chance), retry if free (proxy)"},
+		"a plain session tests a refused tunnel too": {bound(get, Session), 4, []played{forbiddenHost}, "retry testing if free (unclear)"},
+		"a refused link returns once":                {page, 4, []played{blocked, forbidden.mayReturn().dearer(), blocked, forbidden.mayReturn()}, "verdict, retry returning if free, verdict, replay"},
+		"but not if its exit is the cause":           {page, 4, []played{blocked, held.mayReturn()}, "verdict, retry"},
+		"five IDs without an exit":                   {bound(tunnel, StrictSession), 4, []played{noID, noID, noID, noID, noID}, "retry (ID), retry (ID), retry (ID), retry (ID), fail no_exit (all IDs)"},
+		"a site that the vendor prohibits":           {tunnel, 4, []played{vendor(proxyspec.SiteProhibited)}, "retry if free (prohibition)"},
 
 		"a GET without a response":       {get, 4, []played{reset, normal}, "retry if free (suspected), relay"},
 		"a POST without a response":      {post, 4, []played{reset}, "fail upstream_failed (suspected)"},
@@ -220,7 +237,7 @@ func TestDecide(t *testing.T) {
 		"but not for an error that is never a ban":  {page, 2, []played{serverError, untried, serverError, untried}, "verdict, retry in 250ms, verdict, replay"},
 		"nor after a move up from exits that work":  {page, 2, []played{blocked, reached(unknown).dearer(), blocked, untried.with(func(e *played) { e.Tier = 1 })}, "verdict, retry higher if free, verdict, replay"},
 		"a new session tries a higher tier once":    {bound(page, Session), 2, slices.Repeat([]played{blocked, newSession(unknown).with(func(e *played) { e.Tier = 1 })}, 4), "verdict, retry in 250ms, verdict, retry higher if free, verdict, retry lower if free, verdict, replay"},
-		"and returns after a failure there":         {bound(page, Session), 2, []played{blocked, newSession(unknown), blocked, newSession(unknown), deadHost.with(func(e *played) { e.Tier = 1 }), noExit}, "verdict, retry in 250ms, verdict, retry higher if free, retry testing if free (unclear), retry lower if free"},
+		"and returns after a failure there":         {bound(page, Session), 2, []played{blocked, newSession(unknown), blocked, newSession(unknown), forbiddenHost.with(func(e *played) { e.Tier = 1 }), noExit}, "verdict, retry in 250ms, verdict, retry higher if free, retry testing if free (unclear), retry lower if free"},
 		"but not for a URL that is forbidden":       {bound(page, Session), 2, []played{blocked, newSession(unknown), blocked, newSession(forbidden)}, "verdict, retry in 250ms, verdict, replay"},
 		"a brief effort relays the last refusal":    {page, 4, slices.Repeat([]played{brief(blocked)}, 4), "first page, retry if free, retry if free, retry if free, relay"},
 		"sooner if other URLs have failed too":      {page, 4, slices.Repeat([]played{brief(blocked).with(func(e *played) { e.HostRejections = 3 })}, 2), "first page, retry if free, relay"},

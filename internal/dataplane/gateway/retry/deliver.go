@@ -20,7 +20,7 @@ const (
 
 // isOwnField keeps a site from speaking for the gateway.
 func isOwnField(f message.Field) bool {
-	return f.Is(fieldProxy) || f.Is(fieldExit) || f.Is(fieldTries) || f.Is(fieldResult) || f.Is(fieldRule)
+	return f.Is(fieldProxy) || f.Is(fieldExit) || f.Is(fieldTries) || f.Is(fieldResult) || f.Is(fieldRule) || f.Is(gatewayapi.MovedField)
 }
 
 // withheld is a whole response in memory, with the try that has got it.

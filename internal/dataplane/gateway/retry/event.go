@@ -30,6 +30,8 @@ type Event struct {
 	Tier           policy.Tier
 	// Listed says that the proxy is an entry of a list, Rotating that it has many exits, and IPv6 that its exit has such an address.
 	Listed, Rotating, IPv6 bool
+	// MayReturn says that the URL may be signed for another exit, which has last served the client's connection and costs no more.
+	MayReturn bool
 	// MadeRoom is as in transport.Attempt.
 	MadeRoom bool
 

@@ -22,6 +22,7 @@ type history struct {
 	doubts     doubts
 	session    sessionMove
 	renewal    idRenewal
+	link       tiedLink
 	rejections []*blocks.Rejection
 	// misrouted is as in exits.Need.
 	misrouted *exits.Try
@@ -40,6 +41,7 @@ func (h *history) fill(need *exits.Need) {
 	need.Misrouted = h.misrouted
 	need.Leaving = h.session.leaving
 	need.Successor = h.session.successor
+	need.Returns = h.link == linkReturning
 	need.Escapes = h.renewal.escapes
 	need.RejectedNew = h.renewal.rejectedNew
 }
@@ -118,6 +120,9 @@ func (h *history) addFailure(e *Event, blame exits.Blame, was tryKind) {
 	}
 	if blame == exits.BlameRoute || blame == exits.BlameUnclear && e.IPv6 { // many sites have no IPv6 address
 		h.misrouted = e.Try
+	}
+	if blame == exits.BlameChance && e.Setback.Try == nil { // a repeated connection counts against its proxy once the site is known to work
+		h.doubts.addSetback(exits.Setback{Try: e.Try, Step: quality.Connecting})
 	}
 	h.doubts.addFailure(e.Try, blame)
 	h.exclusions.addFailure(e, blame, was)

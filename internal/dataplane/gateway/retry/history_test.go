@@ -58,6 +58,16 @@ func fails(exit string, f transport.Fault, changes ...func(*Event)) step {
 	}
 }
 
+// keepsFailing fails for as long as the request repeats its connection through the exit.
+func keepsFailing(exit string, f transport.Fault) step {
+	return func(s *script) {
+		for range maxRepeats + 1 {
+			fails(exit, f)(s)
+		}
+		s.state.history.doubts.Setbacks = nil // they would only lengthen each description
+	}
+}
+
 func opens(exit string) step {
 	return func(s *script) {
 		e := s.through(exit)
@@ -197,10 +207,11 @@ func TestHistory_ExcludesTheExitsThatHaveNotHelped(t *testing.T) {
 
 func TestHistory_MovesASessionOnlyWhenThatCanHelp(t *testing.T) {
 	checkHistories(t, map[string]historyCase{
-		"a dead proxy is left":                       {aSessionTunnel, []step{fails("a0", deadProxy)}, "not a0, if free"},
-		"an unreachable site is tested elsewhere":    {aSessionTunnel, []step{fails("a0", noRoute)}, "not a0, suspect a0, test for a0, if free"},
-		"a failed test does not change what is left": {aSessionTunnel, []step{fails("a0", noRoute), fails("b0", deadProxy)}, "not a0, not b0, suspect a0, test for a0, if free"},
-		"a passed test names the successor":          {aSessionTunnel, []step{fails("a0", noRoute), opens("b0")}, "not a0, suspect a0, move to b0, if free"},
+		"one refusal excludes nothing":               {aSessionTunnel, []step{fails("a0", noRoute)}, "setback a0"},
+		"a dead proxy is left":                       {aSessionTunnel, []step{keepsFailing("a0", deadProxy)}, "not a0, if free"},
+		"an unreachable site is tested elsewhere":    {aSessionTunnel, []step{keepsFailing("a0", noRoute)}, "not a0, suspect a0, test for a0, if free"},
+		"a failed test does not change what is left": {aSessionTunnel, []step{keepsFailing("a0", noRoute), fails("b0", deadProxy)}, "not a0, not b0, suspect a0, test for a0, if free"},
+		"a passed test names the successor":          {aSessionTunnel, []step{keepsFailing("a0", noRoute), opens("b0")}, "not a0, suspect a0, move to b0, if free"},
 		"a session stays for a forbidden URL":        {aSessionPage, []step{refuses("a0", blocks.Forbidden, ofNewSession)}, ""},
 		"and for an unknown cause":                   {aSessionPage, []step{refuses("a0", blocks.Unknown)}, ""},
 		"a new session leaves for an unknown cause":  {aSessionPage, []step{refuses("a0", blocks.Unknown, ofNewSession)}, "not a0 until it is served, if free"},
@@ -219,7 +230,7 @@ func TestHistory_MovesBetweenTiers(t *testing.T) {
 		"unless there is no higher tier":    {aTunnel, []step{fails("a0", deadProxy), fails("b0", deadProxy)}, "not a0, not b0, if free"},
 		"a long queue moves up":             {aPage, []step{findsNone(exits.HigherTier, 1)}, "from tier 2"},
 		"a limit on the login moves down":   {aPage, []step{findsNone(exits.HigherTier, 0), refuses("a1", blocks.Paused, func(e *Event) { e.OnLogin = true })}, ""},
-		"a tunnel test moves up alone":      {aSessionTunnel, []step{fails("a0", noRoute), fails("b0", deadProxy, withDearer), opens("c1")}, "not a0, not b0, suspect a0, move to c1, if free"},
+		"a tunnel test moves up alone":      {aSessionTunnel, []step{keepsFailing("a0", noRoute), fails("b0", deadProxy, withDearer), opens("c1")}, "not a0, not b0, suspect a0, move to c1, if free"},
 		"a new session tries a higher tier": {aSessionPage, fourRefusals, "from tier 1, if free"},
 		"and returns for good":              {aSessionPage, with(fourRefusals, refuses("b1", blocks.Unknown)), "up to tier 0, if free"},
 	})

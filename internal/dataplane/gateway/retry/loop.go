@@ -81,7 +81,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 
 // endTry gives the exit of the last try back, if an event of that kind has left it open. cause explains a failure.
 func (r *run) endTry(kind Kind, cause *message.Failure, c exits.Conclusion) {
-	r.req.FailedTries = r.state.failures.counted() + r.state.failures.ordinary
+	r.req.FailedTries = r.state.failures.counted() + r.state.failures.ordinary + r.state.failures.repeats
 	switch kind {
 	case Failed, BrokenOff:
 		r.last.Close()

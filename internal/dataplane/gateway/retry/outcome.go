@@ -27,7 +27,7 @@ func (r *run) responded(ctx context.Context) Event {
 	t, req, head := r.last, r.req.Request, &r.last.Response.Head
 	outcome := exits.Outcome{Kind: exits.Relayed, FromSite: t.Attempt.IsSurelySites(req, head)}
 	switch {
-	case t.Attempt.IsProxysError(req, head) && r.state.mayAskPeer(head.Status) && r.peerMayHelp(head):
+	case t.Attempt.IsProxysError(req, head) && r.anotherTryMayHelp(head):
 		outcome.Kind = exits.Failed
 		return r.failedWithErrorPage(ctx, r.report(outcome))
 	case !r.req.Inspected:
@@ -40,6 +40,15 @@ func (r *run) responded(ctx context.Context) Event {
 		return Event{Kind: Normal}
 	}
 	return r.inspect(ctx, outcome.FromSite)
+}
+
+// anotherTryMayHelp reports whether a proxy's own error page is kept from the client.
+func (r *run) anotherTryMayHelp(page *message.Head) bool {
+	s := &r.state
+	if s.Mode == Plain && s.Repeat == Always && s.hasRepeatsLeft(maxBriefRepeats) {
+		return page.Status != http.StatusGatewayTimeout
+	}
+	return s.mayAskPeer(page.Status) && r.peerMayHelp(page)
 }
 
 // peerMayHelp reports whether the proxy's error page may have a cause that is the exit's own: its address family or its resolver.
@@ -146,9 +155,10 @@ func (r *run) explain(ctx context.Context, kind Kind) Event {
 
 // event returns an event that describes the current try.
 func (r *run) event(ctx context.Context, kind Kind) Event {
-	t := r.current
+	t, last := r.current, r.req.LastExit
 	return Event{
 		Kind: kind, Now: r.o.Clock.Now(), ClientLeft: r.clientLeft(ctx), Try: t, MaxTries: r.maxTries(t), StatesMaxTries: t.Site().StatesMaxTries(),
 		Tier: t.Proxy().Tier, Listed: t.IsListed(), Rotating: t.ExitName() != "", IPv6: t.UsesIPv6(), MadeRoom: r.last.Attempt.MadeRoom,
+		MayReturn: last != exits.Ref{} && last != t.Ref() && last.Tier <= t.Proxy().Tier,
 	}
 }

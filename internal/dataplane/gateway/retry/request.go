@@ -12,7 +12,7 @@ type Request struct {
 	Binding Binding
 	// Repeat is for the current try.
 	Repeat Repeat
-	// Page is zero unless the request is inspected. With BestEffort, the request gets the first response, and its failures are treated like a tunnel's.
+	// Page is zero unless the request is inspected. With BestEffort, the request gets the first whole response, and its failures are treated like a tunnel's.
 	exits.Page
 	// DialTimeout bounds one try to open a tunnel.
 	DialTimeout time.Duration

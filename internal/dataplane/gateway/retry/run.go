@@ -41,7 +41,7 @@ func newRun(o *Options, req *pipeline.Request) *run {
 	r.state = NewState(Request{Mode: modeOf(req), Binding: bindingOf(req), Repeat: repeatOf(req.Request), Page: page, DialTimeout: o.DialTimeout})
 	r.search.Begin(o.Exits, exits.Query{
 		Client: req.From, Host: req.SiteHost, Page: page, Peer: req.Client, Affinity: req.Affinity, Barred: req.Barred, Undelayed: req.Undelayed,
-		Received: req.Record.Arrived,
+		Received: req.Record.Arrived, LastExit: req.LastExit,
 	})
 	if t := req.Continues; t != nil {
 		r.state.history.continues(t, t.Proxy().Tier, t.Supersede())
@@ -62,7 +62,7 @@ func pageOf(req *pipeline.Request) exits.Page {
 	page := exits.Page{
 		Address: req.Address, ServerName: req.ServerName, Path: req.Path, Use: req.Traits.Refetch(), OwnExit: req.BelongsToExit(),
 		IsPost: req.Method == http.MethodPost, HasBody: req.Length != 0, JustWorked: req.Traits.JustWorked && req.Length == 0,
-		BestEffort: req.IsThirdParty(), Decoration: isDecoration(req.Request), Deadline: req.Record.Arrived.Add(req.From.Wait),
+		HasCookies: req.Traits.HasCookies(), BestEffort: req.IsThirdParty(), Decoration: isDecoration(req.Request), Deadline: req.Record.Arrived.Add(req.From.Wait),
 	}
 	if page.Decoration {
 		page.Deadline = req.Record.Arrived.Add(min(req.From.Wait, decorationWait))

@@ -63,6 +63,8 @@ type failures struct {
 	again bool
 	// ordinary counts the failures that were put down to chance. They do not count among exits.
 	ordinary int
+	// repeats counts the other failures after which the request has kept its exit. They do not count among exits either.
+	repeats int
 	// stale says that an idle connection has turned out to be closed, so that the next try opens a new connection.
 	stale bool
 	// deadline is when the tries must be over.
@@ -72,6 +74,9 @@ type failures struct {
 }
 
 func (f *failures) counted() int { return f.exits + f.unserved + f.unroutable }
+
+// mayCutAgain reports whether the request is still sent again after one more try that the gateway ends.
+func (f *failures) mayCutAgain() bool { return f.cuts+1 < maxFailedExits }
 
 // blockedTries is about the tries that have reached the site.
 type blockedTries struct {
@@ -151,6 +156,7 @@ func (s *State) needBeside(tier policy.Tier, losses []tries.Loss) exits.Need {
 	need := racing.Need()
 	need.Wait = exits.NoWait
 	need.Responded = true
+	need.Returns = false
 	need.Tiers.Floor = tier
 	need.Tiers.Dearer = policy.Above(tier)
 	return need
@@ -158,7 +164,7 @@ func (s *State) needBeside(tier policy.Tier, losses []tries.Loss) exits.Need {
 
 // attempt returns the limits of the try that begins now, without its route. The time for all tries counts from the first one that fails.
 func (s *State) attempt(now time.Time) transport.Attempt {
-	f, first := &s.failures, s.failures.counted() == 0
+	f, first := &s.failures, s.failures.counted()+s.failures.repeats == 0
 	if first {
 		f.deadline = now.Add(connectTimeouts * s.DialTimeout)
 	}
@@ -176,10 +182,13 @@ func (s *State) mayAskPeer(status int) bool {
 	return s.Binding == Unbound && s.Repeat == Always && s.failures.exits == 0 && status != http.StatusGatewayTimeout
 }
 
-// mayRepeat reports whether a response may be kept from the client.
-func (s *State) mayRepeat(maxTries int) bool {
-	return s.Repeat == Always && !s.BestEffort && !s.phase.isLast() && maxTries > 1
+// mayResend reports whether the request may be sent again if it gets no whole response.
+func (s *State) mayResend(maxTries int) bool {
+	return s.Repeat == Always && !s.phase.isLast() && maxTries > 1
 }
+
+// mayRepeat reports whether a rejection may be kept from the client.
+func (s *State) mayRepeat(maxTries int) bool { return s.mayResend(maxTries) && !s.BestEffort }
 
 // withheld notes that a response was kept from the client, and whether all of it is in memory.
 func (s *State) withheld(whole bool) {

@@ -16,6 +16,8 @@ import (
 // try gets an exit, sends the request through it, and says what has come of that.
 func (r *run) try(ctx context.Context) Event {
 	t, refusal := r.search.Acquire(ctx, r.currentNeed())
+	r.req.Record.Moved = cmp.Or(r.search.Moved(), r.req.Record.Moved)
+	r.req.Returned = r.need.Returns
 	if refusal != nil {
 		return r.refused(ctx, refusal)
 	}
@@ -66,7 +68,7 @@ func (r *run) plan(t *exits.Try) tries.Plan {
 	s, maxTries := &r.state, r.maxTries(t)
 	p := tries.Plan{
 		Request: r.req.Request, Principal: r.req.From.Principal, Reason: r.reason, Arrived: r.req.Record.Arrived, Exits: r, Exit: t,
-		Attempt: s.attempt(r.o.Clock.Now()), Inspected: s.inspected(), Repeatable: s.mayRepeat(maxTries),
+		Attempt: s.attempt(r.o.Clock.Now()), Inspected: s.inspected(), Repeatable: s.mayResend(maxTries),
 	}
 	if s.checksSilence(maxTries) {
 		p.Patience = r.o.Patience
@@ -100,7 +102,8 @@ func (r *run) planSecondTries(p *tries.Plan, maxTries int, isStated bool) {
 	}
 	// Under a stated maxTries, the second tries may leave none for the request to be sent again.
 	hasTryLeft := !isStated || further > p.Duplicates
-	p.MayGiveUp = p.Overlap != ownership.Never && r.state.failures.cuts == 0 && hasTryLeft
+	p.MayGiveUp = p.Overlap != ownership.Never && r.state.failures.mayCutAgain() && hasTryLeft
+	p.WasCut = r.state.failures.cuts > 0
 }
 
 // maxTries returns the limit for the request while it uses t.

@@ -31,7 +31,7 @@ func (s *Stage) trial(ctx context.Context, req *pipeline.Request, files []key) (
 	if i := indexOf(files, req.LastTry.Proxy().Namespace); i >= 0 {
 		served := &file{state: pageServed}
 		if req.From.Session == "" { // a vendor's exit belongs to its session
-			served.working = req.LastTry.Affinity(s.o.Clock.Now().Add(fetchTime))
+			served.working = req.LastTry.Ref().Affinity(s.o.Clock.Now().Add(fetchTime))
 		}
 		s.o.Cache.put(files[i], served)
 	}

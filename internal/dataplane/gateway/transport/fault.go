@@ -26,6 +26,8 @@ type Fault struct {
 	SOCKS bool
 	// Unmirrored is as in Attempt.
 	Unmirrored bool
+	// Busy says that the proxy has Rejected the connection because of its load.
+	Busy bool
 	// Status is set for TunnelRefused, and Vendor for Explained.
 	Status int
 	Vendor *proxyspec.VendorError
@@ -118,6 +120,7 @@ func (a *Attempt) fault(err error) *Fault {
 		f.Cause = HandshakeFailed
 	case errors.Is(err, upstream.ErrAuth), errors.Is(err, http1.ErrProxyRejected), isRefused && refused.Busy:
 		f.Cause = Rejected
+		f.Busy = isRefused && refused.Busy
 	case isRefused && refused.Unroutable:
 		f.Cause = Unroutable
 	case isRefused:

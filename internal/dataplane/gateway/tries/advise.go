@@ -120,8 +120,7 @@ func (s *situation) isHopeless(p progress) bool {
 	return p.inStep >= hopelessAfter
 }
 
-// mayCutBody reports whether a body that has fallen silent is given up rather than released. If the request gets no second try, only a
-// flaky proxy is a likelier cause than a page that pauses by itself.
+// mayCutBody reports whether a body that has fallen silent is given up rather than released.
 func (s *situation) mayCutBody() bool {
 	if !s.mayGiveUp || len(s.running) > 1 {
 		return false
@@ -129,7 +128,17 @@ func (s *situation) mayCutBody() bool {
 	if s.overlap.Allowed() {
 		return !s.isTooEarly()
 	}
-	return s.Flaky && !s.clientsLeaveEarly()
+	mayBePoll := s.overlap == ownership.CutIfFlaky && !s.Flaky
+	return !mayBePoll && !s.clientsLeaveEarly()
+}
+
+// stallToCut returns how long a body that gets no second try must have been silent to be cut. Through reliable proxies, the page is
+// more likely to pause by itself.
+func (s *situation) stallToCut() time.Duration {
+	if s.Flaky {
+		return ownership.LatePatience
+	}
+	return longestStall
 }
 
 // clientsLeaveEarly reports whether the principal's clients have been seen to leave while their bodies were held.
@@ -161,7 +170,7 @@ func (s *situation) bodyToRelease() (position int, due bool) {
 			return s.furthestBody(i), true
 		case s.pausesByItself(p):
 			return i, true
-		case !s.overlap.Allowed() && s.mayCutBody() && p.body.Quiet < ownership.LatePatience:
+		case !s.overlap.Allowed() && s.mayCutBody() && p.body.Quiet < s.stallToCut():
 		// It is too early to cut the body.
 		case s.count(s.isStalled) == len(s.running) && !s.mayDuplicate, p.body.Quiet >= longestStall:
 			// No other try will replace it.

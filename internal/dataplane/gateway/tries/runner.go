@@ -56,6 +56,8 @@ type Plan struct {
 	Overlap    ownership.Overlap
 	// MayGiveUp allows cutting a try that stays silent although all second tries have ended.
 	MayGiveUp bool
+	// WasCut says that an earlier try has been cut. Only a flaky proxy is then still a likelier cause than the page.
+	WasCut bool
 }
 
 // ExitSource is safe for one call at a time, from any goroutine.

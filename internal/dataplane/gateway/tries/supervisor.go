@@ -74,6 +74,9 @@ func (s *supervisor) situationLocked(live []*Try, now time.Time) situation {
 		waited: now.Sub(s.plan.Arrived), mayConnect: mayConnect, mayDuplicate: mayConnect && s.duplicates < s.plan.Duplicates, mayGiveUp: s.plan.MayGiveUp,
 		overlap: s.plan.Overlap, patience: s.plan.Patience,
 	}
+	if s.plan.WasCut && !found.Flaky {
+		found.mayGiveUp = false
+	}
 	for _, t := range live {
 		p := progress{step: t.Step, age: now.Sub(t.entered[quality.Connecting]), inStep: now.Sub(t.entered[t.Step]), checked: t.checked, held: t.held != nil}
 		if p.held {

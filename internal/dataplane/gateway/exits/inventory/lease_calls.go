@@ -11,6 +11,8 @@ type LeaseCall struct {
 	Request gatewayapi.LeaseRequest
 	Sent    time.Time
 	client  *Client
+	// session is nil unless the call continues one.
+	session *Session
 	// notices is VendorExits.notices at the time of the call.
 	notices uint64
 }
@@ -20,6 +22,7 @@ func (all *Leases) BeginCall(c *Client, req *gatewayapi.LeaseRequest, now time.T
 	call := &LeaseCall{Request: *req, Sent: now, client: c, notices: all.vendor.notices}
 	call.Request.TTL = gatewayapi.MillisOf(connectionTTL)
 	if c.Session != "" {
+		call.session = all.SessionOf(c, now)
 		all.addSession(c, &call.Request, now)
 		all.binding[c.sessionKey()] = make(chan struct{})
 	}
@@ -53,14 +56,15 @@ func (all *Leases) EndCall(call *LeaseCall) {
 }
 
 // Accept records the lease that was granted for call. It returns nil if the lease has been retired, or if the view does not have its proxy.
-func (all *Leases) Accept(call *LeaseCall, resp *gatewayapi.LeaseResponse, now time.Time) *Lease {
+// The Move is zero unless the lease has given a session another exit.
+func (all *Leases) Accept(call *LeaseCall, resp *gatewayapi.LeaseResponse, now time.Time) (_ *Lease, move Move) {
 	c, p, l := call.client, all.view.Instance(resp.Name, resp.Proxy), all.byID[resp.ID]
 	_, retired := all.retired[resp.ID]
 	if retired || resp.Epoch != all.view.epoch || p == nil {
 		if l == nil && (retired || c.Session == "") {
 			all.release(resp.ID)
 		}
-		return nil
+		return nil, Move{}
 	}
 	if l == nil {
 		l = &Lease{ID: resp.ID}
@@ -73,8 +77,9 @@ func (all *Leases) Accept(call *LeaseCall, resp *gatewayapi.LeaseResponse, now t
 	// The notice that the exit is spent can have overtaken the response.
 	l.doubted = l.Exit.Vendor != nil && call.notices != all.vendor.notices
 	if c.Session != "" {
+		move = all.continueSession(l, call, resp.Target)
 		all.joinSession(l, c, now)
 	}
 	all.grant(l, call.Sent, call.Request.TTL, resp.Valid, now)
-	return l
+	return l, move
 }

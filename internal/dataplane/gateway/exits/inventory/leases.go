@@ -34,6 +34,8 @@ type Lease struct {
 	ID string
 	// Exit has a vendor's exit only for a session.
 	Exit Exit
+	// Session is nil unless the lease was granted to one.
+	Session *Session
 	// Selector is the selector with which the session was started.
 	Selector string
 	// Served says that the lease has carried something other than rejections. The user of the lease keeps it.
@@ -83,6 +85,7 @@ type Leases struct {
 
 	byID     map[string]*Lease
 	sessions map[sessionKey]*Lease
+	unleased unleasedSessions
 	// perPrincipal counts the sessions of each principal.
 	perPrincipal map[string]int
 	// binding has the sessions for which the operator is being asked. A channel is closed when the operator has responded.
@@ -197,6 +200,8 @@ func (all *Leases) retire(r gatewayapi.Retired, now time.Time) {
 	}
 	if r.Cut {
 		all.cutUsers(l)
+	} else if l.session.id != "" { // the session has not been ended, so it has moved or is about to
+		all.unleased.add(l.session, l.Session, now.Add(l.ttl))
 	}
 	all.disown(l)
 }

@@ -29,7 +29,8 @@ func granted(id, proxy string) *gatewayapi.LeaseResponse {
 func (r *rig) accept(c *inventory.Client, resp *gatewayapi.LeaseResponse) *inventory.Lease {
 	call := r.Leases.BeginCall(c, &gatewayapi.LeaseRequest{}, r.now())
 	defer r.Leases.EndCall(call)
-	return r.Leases.Accept(call, resp, r.now())
+	l, _ := r.Leases.Accept(call, resp, r.now())
+	return l
 }
 
 // use returns the lease l with one try.

@@ -35,6 +35,8 @@ type VendorExit struct {
 	// users counts the tries and leases that have the exit.
 	users int
 	state vendorExitState
+	// loss says why the exit was taken out of use while it still had users.
+	loss exitLoss
 	// neededUntil is until when a redirect or a login may return to the exit.
 	neededUntil time.Time
 	// reuse is zero if no other request may have the exit.
@@ -51,6 +53,21 @@ const (
 	spent
 	banned
 )
+
+type exitLoss uint8
+
+const (
+	notLost exitLoss = iota
+	// givenUp is for any reason but broken.
+	givenUp
+	broken
+)
+
+// IsBroken reports whether e was given up because its connections have failed.
+func (e *VendorExit) IsBroken() bool { return e.loss == broken }
+
+// WasGivenUp reports whether e was given up because of a rejection or a report.
+func (e *VendorExit) WasGivenUp() bool { return e.loss == givenUp }
 
 // IsUsable reports whether neither the gateway nor the operator has given e up.
 func (e *VendorExit) IsUsable() bool { return e.state == usable }
@@ -210,6 +227,14 @@ func (all *VendorExits) GiveUp(e *VendorExit) {
 	}
 }
 
+// GiveUpAsBroken is GiveUp for an exit whose connections fail.
+func (all *VendorExits) GiveUpAsBroken(e *VendorExit) {
+	if e != nil && e.IsUsable() {
+		all.GiveUp(e)
+		e.loss = broken
+	}
+}
+
 // Renew gives up e, which can be nil, unless a request may have to return to it. A new exit costs only a handshake.
 func (all *VendorExits) Renew(e *VendorExit, now time.Time) {
 	if e != nil && !e.neededUntil.After(now) {
@@ -244,6 +269,7 @@ func (all *VendorExits) KeepGivenUp(exits []gatewayapi.SpentExit) {
 
 func (all *VendorExits) retire(e *VendorExit, state vendorExitState) {
 	e.state = max(e.state, state)
+	e.loss = max(e.loss, givenUp)
 	if all.idle.Get(e) {
 		all.forget(e)
 	}

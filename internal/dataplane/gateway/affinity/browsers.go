@@ -1,0 +1,138 @@
+package affinity
+
+import (
+	"hash/maphash"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+)
+
+const (
+	// maxBrowserCookies and maxBrowserFindings are for one principal.
+	maxBrowserCookies, maxBrowserFindings = 4096, 16
+	// findingTime is how long a finding outlasts the last request that has shown it.
+	findingTime = 5 * time.Minute
+)
+
+// browsers notices the browsers without a session whose cookies go through several exits. It ties nothing to an exit, because one
+// tracking cookie would then put a whole crawl on that exit. It is safe for concurrent use.
+type browsers struct {
+	salt maphash.Seed
+
+	mu sync.Mutex
+	// firstExits has the exit through which each cookie was first seen.
+	firstExits fair.LRU[key, exits.Ref]
+	findings   fair.LRU[browsedSite, *browserFinding]
+}
+
+// browsedSite is a registered domain, because the hosts of one page share its cookies.
+type browsedSite struct{ principal, domain string }
+
+type browserFinding struct {
+	namespace, host string
+	first, last     time.Time
+}
+
+// observe follows the response to a request without a session.
+func (b *browsers) observe(req *pipeline.Request, resp *message.Head, now time.Time) {
+	browser := browserEvidence(req.Request)
+	if browser == noBrowser || req.IsThirdParty() {
+		return
+	}
+	site := browsedSite{req.From.Principal, message.RegisteredDomain(req.SiteHost)}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	hasChangedExit := b.addCookiesLocked(site, req.LastTry.Ref(), &req.Head, "Cookie")
+	b.addCookiesLocked(site, req.LastTry.Ref(), resp, "Set-Cookie")
+	// A login keeps its exit, although its older cookies have seen others.
+	if hasChangedExit && browser == surelyBrowser && !req.Affinity.IsLogin() {
+		b.noteLocked(site, req, now)
+	}
+}
+
+// addCookiesLocked remembers the new cookies in a field of h, and reports whether another one was first seen through another exit.
+func (b *browsers) addCookiesLocked(site browsedSite, exit exits.Ref, h *message.Head, field string) (hasChangedExit bool) {
+	for name, value := range cookies(h, field) {
+		if isInfrastructureCookie(name) {
+			continue
+		}
+		cookie := key(maphash.Comparable(b.salt, [...]string{site.principal, site.domain, name, value}))
+		if first := b.firstExits.Get(cookie); first != (exits.Ref{}) {
+			hasChangedExit = hasChangedExit || first != exit
+			continue
+		}
+		b.firstExits.Put(site.principal, cookie, exit, 1)
+		b.firstExits.Trim(site.principal, maxBrowserCookies)
+	}
+	return hasChangedExit
+}
+
+func (b *browsers) noteLocked(site browsedSite, req *pipeline.Request, now time.Time) {
+	if known := b.findings.Get(site); known != nil {
+		known.last = now
+		return
+	}
+	site.domain = strings.Clone(site.domain) // it is a part of the request's head
+	found := &browserFinding{namespace: req.LastTry.Proxy().Namespace, host: strings.Clone(req.SiteHost), first: now, last: now}
+	b.findings.Put(site.principal, site, found, 1)
+	b.findings.Trim(site.principal, maxBrowserFindings)
+}
+
+func (b *browsers) report(r *gatewayapi.Report, now time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for site, f := range b.findings.All() {
+		switch {
+		case now.Sub(f.last) > findingTime:
+			b.findings.Delete(site)
+		case len(r.Findings) < gatewayapi.MaxFindings:
+			r.Findings = append(r.Findings, gatewayapi.Finding{
+				Namespace: f.namespace, Host: f.host, Principal: site.principal, Conclusion: gatewayapi.NeedsSession, For: gatewayapi.MillisOf(now.Sub(f.first)),
+			})
+		}
+	}
+}
+
+// evidence says how sure it is that a browser has sent a request.
+type evidence uint8
+
+const (
+	noBrowser evidence = iota
+	// maybeBrowser is for a page whose address was given to the client. Many scripts copy the fields of such a request.
+	maybeBrowser
+	// surelyBrowser is for a request that a browser makes by itself.
+	surelyBrowser
+)
+
+func browserEvidence(req *message.Request) evidence {
+	if req.Inside != message.TLSTunnel {
+		return plainBrowserEvidence(req)
+	}
+	switch from := req.Find("Sec-Fetch-Site"); {
+	case isPartOfPage(req):
+		return surelyBrowser
+	case from == nil:
+		return noBrowser
+	case from.Value == "none":
+		return maybeBrowser
+	}
+	return surelyBrowser
+}
+
+// plainBrowserEvidence is for plain HTTP, where browsers send no Sec-Fetch fields.
+func plainBrowserEvidence(req *message.Request) evidence {
+	agent, accept := req.Find("User-Agent"), req.Find("Accept")
+	switch {
+	case agent == nil, accept == nil, !strings.HasPrefix(agent.Value, "Mozilla/"):
+		return noBrowser
+	case strings.HasPrefix(accept.Value, "image/"), strings.HasPrefix(accept.Value, "text/css"):
+		return surelyBrowser
+	}
+	return maybeBrowser
+}

@@ -1,0 +1,34 @@
+package affinity
+
+import (
+	"net/http"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+)
+
+// tellMove says in resp that the session of req has moved. Inspected responses say so until one has reached the client's own code. Any
+// other response says so only if the session has moved for it.
+func tellMove(req *pipeline.Request, resp *message.Response) {
+	cause := req.Record.Moved
+	if req.Inspected {
+		cause = exits.TellMove(req.LastTry, reachesScript(req, &resp.Head))
+	}
+	if cause != "" {
+		resp.Fields = append(resp.Fields, message.Field{Name: gatewayapi.MovedField, Value: string(cause)})
+	}
+}
+
+// reachesScript is false for a redirect and for a part of a browser's page, because clients handle those by themselves.
+func reachesScript(req *pipeline.Request, resp *message.Head) bool {
+	isRedirect := resp.Status >= http.StatusMultipleChoices && resp.Status < http.StatusBadRequest && resp.Find("Location") != nil
+	return !isRedirect && !isPartOfPage(req.Request)
+}
+
+// isPartOfPage reports whether a browser has sent req for a page that it has loaded.
+func isPartOfPage(req *message.Request) bool {
+	purpose := req.Find("Sec-Fetch-Dest")
+	return purpose != nil && purpose.Value != "document"
+}

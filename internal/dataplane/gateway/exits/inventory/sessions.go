@@ -1,0 +1,120 @@
+package inventory
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+)
+
+// maxUnleased bounds the sessions of one principal that are remembered without a lease.
+const maxUnleased = 4096
+
+// Session is what a gateway knows about a session across its leases.
+type Session struct {
+	// Site is the host that the session is for.
+	Site string
+	// Exit is the exit of its latest lease.
+	Exit Exit
+	// leaving is the first reason for leaving Exit that was seen since the session last used it. A replacement can take minutes, and
+	// a banned proxy is then simply gone.
+	leaving gatewayapi.MoveCause
+	// untold is the cause of the last move, until the client has been told of it.
+	untold gatewayapi.MoveCause
+	// served says that a site has served the session, and cookiesInDoubt that it has moved since its cookies last got a page.
+	served, cookiesInDoubt bool
+	// ends is set while the session has no lease.
+	ends time.Time
+}
+
+// Move is a session's change of its exit.
+type Move struct {
+	From  Exit
+	Cause gatewayapi.MoveCause
+}
+
+// Leaves notes a reason for leaving the exit, which can be empty.
+func (s *Session) Leaves(cause gatewayapi.MoveCause) { s.leaving = cmp.Or(s.leaving, cause) }
+
+// Stays undoes Leaves.
+func (s *Session) Stays() { s.leaving = "" }
+
+// arriveAt makes e the exit of the session. The result is zero if that is no move.
+func (s *Session) arriveAt(e Exit) Move {
+	move := Move{From: s.Exit, Cause: cmp.Or(s.leaving, gatewayapi.MovedOther)}
+	s.Exit = e
+	s.Stays()
+	if move.From.Proxy == nil || move.From.ID() == e.ID() {
+		return Move{}
+	}
+	s.untold = move.Cause
+	s.cookiesInDoubt = s.served
+	return move
+}
+
+// Untold returns the cause of a move that the client has not been told of, or "".
+func (s *Session) Untold() gatewayapi.MoveCause { return s.untold }
+
+// Told notes that the client knows of the last move.
+func (s *Session) Told() { s.untold = "" }
+
+// Served notes a normal response through e. provesCookies says that it was a page for a request with cookies.
+func (s *Session) Served(e Exit, provesCookies bool) {
+	s.served = true
+	if provesCookies && e.ID() == s.Exit.ID() {
+		s.cookiesInDoubt = false
+	}
+}
+
+// HasCookiesInDoubt reports whether the session's cookies may belong to an address that it has left.
+func (s *Session) HasCookiesInDoubt() bool { return s.cookiesInDoubt }
+
+// unleasedSessions has the sessions whose leases the operator has retired, so that their next lease is known to be a move.
+type unleasedSessions struct {
+	byKey fair.LRU[sessionKey, *Session]
+}
+
+func (all *unleasedSessions) add(key sessionKey, s *Session, ends time.Time) {
+	s.ends = ends
+	all.byKey.Put(key.principal, key, s, 1)
+	all.byKey.Trim(key.principal, maxUnleased)
+}
+
+// get returns nil for a session that has ended.
+func (all *unleasedSessions) get(key sessionKey, now time.Time) *Session {
+	if s := all.byKey.Get(key); s != nil && s.ends.After(now) {
+		return s
+	}
+	return nil
+}
+
+func (all *unleasedSessions) sweep(now time.Time) {
+	for key, s := range all.byKey.All() {
+		if !s.ends.After(now) {
+			all.byKey.Delete(key)
+		}
+	}
+}
+
+// SessionOf returns the session of c, or nil if it has ended or has not had a lease at this gateway.
+func (all *Leases) SessionOf(c *Client, now time.Time) *Session {
+	if l := all.OfSession(c); l != nil && l.IsAlive(now) {
+		return l.Session
+	}
+	return all.unleased.get(c.sessionKey(), now)
+}
+
+// continueSession passes the session of call on to l, or begins it. site is empty if the operator has not named it.
+func (all *Leases) continueSession(l *Lease, call *LeaseCall, site string) Move {
+	l.Session = call.session
+	if l.Session == nil {
+		l.Session = &Session{Site: strings.Clone(cmp.Or(site, call.client.Target, call.Request.Host))}
+	}
+	all.unleased.byKey.Delete(call.client.sessionKey())
+	return l.Session.arriveAt(l.Exit)
+}
+
+// Sweep forgets the sessions without a lease that have ended.
+func (all *Leases) Sweep(now time.Time) { all.unleased.sweep(now) }

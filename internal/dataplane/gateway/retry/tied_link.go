@@ -1,0 +1,43 @@
+package retry
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+)
+
+// tiedLink is about a random URL, which a site may have signed for the address that has got the page with the link.
+//
+//	linkUntested ── the first refusal is not the exit's fault ──> linkReturning ── another rejection ──> linkTested
+//	linkUntested ── any other verdict ──> linkTested
+type tiedLink uint8
+
+const (
+	linkUntested tiedLink = iota
+	// linkReturning tries the exit that has last served the client's connection.
+	linkReturning
+	linkTested
+)
+
+// steer sends the first retry of a refused link to the exit that has last served the client's connection. It adds no try.
+func (l *tiedLink) steer(e *Event, sign site.Sign, a Action) Action {
+	switch {
+	case e.Kind == Rejected && *l == linkReturning:
+		*l = linkTested
+	case e.Kind != Judged, *l != linkUntested, sign.Outcome == site.Unreachable:
+	case a.Step == Retry && e.MayReturn && mayBeAboutLink(sign, e.Verdict):
+		*l = linkReturning
+		a.next = anyExit
+		a.NotBefore = time.Time{}
+	default:
+		*l = linkTested
+	}
+	return a
+}
+
+func mayBeAboutLink(sign site.Sign, v blocks.Verdict) bool {
+	isPlainRefusal := sign.Outcome == site.Refused && !sign.NamesEnd && !sign.Final
+	exitWorks := v == blocks.Forbidden || v == blocks.Occasional || v == blocks.Unknown
+	return isPlainRefusal && exitWorks
+}

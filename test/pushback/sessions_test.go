@@ -1,0 +1,62 @@
+package pushback_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
+)
+
+func TestSessions_StayOnTheirExitsThroughRefusedConnections(t *testing.T) {
+	simulate(t, func(s *setup) check {
+		profile := flakyproxy.Datacenter()
+		profile.Refused = 0.1
+		s.flaky = &flakyExits{profile, uint64(s.seed)}
+		s.sessionPerPage = true // each page needs a new connection
+		s.pages = 100
+		s.vendor = true
+		s.model = func(*visit) *rejection { return nil }
+		return func(r *result) error {
+			if r.delivered < r.pages || r.vendorPages > 1 {
+				return errors.New("want every page, and hardly any through the vendor")
+			}
+			return nil
+		}
+	})
+}
+
+func TestSessions_NewOnesPassOverSlowExitsButUseHalfOfAll(t *testing.T) {
+	for slow, wantUsed := range map[int]int{2: 6, 5: 4} {
+		t.Run(fmt.Sprint(slow, " of 8 are slow"), func(t *testing.T) {
+			simulate(t, func(s *setup) check {
+				const warmUp = 160
+				used := map[string]bool{}
+				s.members = 8
+				s.pages = 240
+				s.sessionPerPage = true
+				s.model = func(v *visit) *rejection {
+					var page int
+					if fmt.Sscanf(v.url, "/page/%d", &page); page >= warmUp && !strings.Contains(v.url, "?") {
+						used[v.address] = true
+					}
+					return nil
+				}
+				s.delay = func(v *visit) time.Duration {
+					if v.address < member(slow) {
+						return 1200 * time.Millisecond
+					}
+					return 0
+				}
+				return func(*result) error {
+					if len(used) != wantUsed {
+						return fmt.Errorf("the last sessions have used %v, want %d exits", used, wantUsed)
+					}
+					return nil
+				}
+			})
+		})
+	}
+}
