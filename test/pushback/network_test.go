@@ -132,7 +132,7 @@ func (s *sites) respond(ctx context.Context, v *visit, r *rejection, seen audit.
 		return r
 	}
 	number := ""
-	if ctx.Err() == nil { // a try that is cut as it connects sends nothing
+	if ctx.Err() == nil && seen.Method != http.MethodConnect { // neither a tunnel test nor a try that is cut as it connects sends anything
 		number = s.log.Arrive(seen)
 		defer s.log.Leave(number, r != nil && r.isTrouble())
 	}

@@ -45,7 +45,7 @@ func (r *PaceResponse) Answers(request *PaceRequest) bool {
 // SiteDemand has what waits for one site in one namespace.
 type SiteDemand struct {
 	Namespace string `json:"namespace"`
-	// Site is a site.Site.Key, a site.CrawlDelayKey or a site.SectionKey, and Host one of its hosts.
+	// Site is a site.Site.Key or one of the keys that take its place, and Host one of its hosts.
 	Site      string         `json:"site"`
 	Host      string         `json:"host"`
 	RateLimit site.RateLimit `json:"rateLimit,omitzero"`

@@ -20,3 +20,8 @@ const maxRuleText = 120
 func IsRuleText(text string) bool {
 	return len([]rune(text)) <= maxRuleText && ruleText.MatchString(text)
 }
+
+var headerText = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9-]{0,39}(:[A-Za-z0-9][A-Za-z0-9 ./_-]{0,39})?$`)
+
+// IsHeaderText reports whether text can be a Finding.Header. Like a RuleText, it is safe within quotes.
+func IsHeaderText(text string) bool { return headerText.MatchString(text) }

@@ -29,7 +29,9 @@ type Finding struct {
 	// Section is set if the finding is about a part of the site. "/" is the whole of Host, when a Site covers several hosts, and "/search"
 	// is a first path segment. A segment that could be a secret is replaced by a hash, as in "/#1a2b3c4d".
 	Section string `json:"section,omitzero"`
-	// Hosts counts the hosts of NeverServed, for as long as the crawl lasts.
+	// Platform is set if the finding is about all hosts of a platform, of which Host is an example. It is as in site.Index.PlatformOf.
+	Platform string `json:"platform,omitzero"`
+	// Hosts counts the hosts of NeverServed, for as long as the crawl lasts. It also counts those of a Platform or of SharedLimit.
 	Hosts int `json:"hosts,omitzero"`
 	// Timeout is the clients' timeout that was seen for ClientsLeave. EnoughTimeout, or else EnoughConnections, would work.
 	Timeout           Millis `json:"timeout,omitzero"`
@@ -38,6 +40,8 @@ type Finding struct {
 	// Responses counts those of UnknownPage or RuleMatchesAll.
 	Responses int  `json:"responses,omitzero"`
 	Page      Page `json:"page,omitzero"`
+	// Header is set for SharedLimit. It is the name of a header field, or the name, a colon and the value. See IsHeaderText.
+	Header string `json:"header,omitzero"`
 }
 
 // Conclusion is what a site does.
@@ -73,6 +77,9 @@ const (
 	// NeedsSession means that a browser of the principal has no session, and that a cookie of Host has gone through more than one exit. It
 	// has no Sign.
 	NeedsSession Conclusion = "needs_session"
+	// SharedLimit means that many hosts of no known platform have rejected an exit together, and that their pages have the field Header. A
+	// principal has one such finding in a namespace, whose Host is an example.
+	SharedLimit Conclusion = "shared_limit"
 	// UnknownPage means that many URLs get one page or redirect which no rule knows, and so does a URL that had another page before.
 	UnknownPage Conclusion = "unknown_page"
 	// RuleMatchesAll means that the Site's rule in Sign has rejected responses, and that no page has passed since the Site was changed.
@@ -111,9 +118,12 @@ const (
 // so the other gateways must do the same. The first to report a pause keeps it for as long as its counted reports have it.
 type Pause struct {
 	Namespace string `json:"namespace"`
-	// Site is a site.Site.Key or a site.SectionKey, and Exit the ID of a proxy.
+	// Site is a site.Site.Key or one of the keys that take its place, and Exit the ID of a proxy.
 	Site string `json:"site"`
 	Exit string `json:"exit"`
+	// Principal has met the rejection. The pause does not bind the other principals of another gateway, which cannot test whether it covers
+	// them. Older gateways leave it out.
+	Principal string `json:"principal,omitzero"`
 }
 
 // TrialInterval is the least time between two bans of one pool that have Ban.Trial.

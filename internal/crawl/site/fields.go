@@ -9,6 +9,7 @@ import (
 // newerFields are the fields of a Site that a released gateway ignores, by their names in the resource. Each reports whether a Site uses it.
 var newerFields = map[string]func(*Spec) bool{
 	"expect":             func(s *Spec) bool { return len(s.Expect) > 0 },
+	"hostsWithHeader":    func(s *Spec) bool { return s.HostsWithHeader != nil },
 	"insecureSkipVerify": func(s *Spec) bool { return len(s.UnverifiedHosts) > 0 },
 	"mirror":             func(s *Spec) bool { return s.Mirror },
 	"refuse":             func(s *Spec) bool { return len(s.Refuse) > 0 },

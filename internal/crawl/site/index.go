@@ -14,6 +14,8 @@ type Index struct {
 	winners map[scopedHost]Site
 	// Each of these lists the namespaces that have a Site with Passthrough, Mirror, BarredTiers, Refuse or Robots.
 	passthrough, mirroring, barring, refusing, obeying []string
+	// platforms has the Sites with HostsWithHeader.
+	platforms []*Spec
 }
 
 type scopedHost struct{ namespace, host string }
@@ -55,6 +57,9 @@ func (x *Index) add(spec *Spec) {
 		if host != AnyHost {
 			*named.shared = append(*named.shared, host)
 		}
+	}
+	if spec.HostsWithHeader != nil {
+		x.platforms = append(x.platforms, spec)
 	}
 	list := func(namespaces *[]string, has bool) {
 		if n := len(*namespaces); has && (n == 0 || (*namespaces)[n-1] != spec.Namespace) {

@@ -7,7 +7,6 @@ import (
 	"math/big"
 	"regexp"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -58,25 +57,6 @@ func RateOfDelay(delay time.Duration) Rate {
 	}
 	rate := big.NewRat(1000, max(int64((delay+time.Millisecond-1)/time.Millisecond), 1))
 	return Rate{Count: rate.Num().Int64(), Seconds: rate.Denom().Int64()}
-}
-
-// CrawlDelayKey takes the place of Site.Key for the turns that the robots.txt of a host allows. No Site and no host has that key.
-func CrawlDelayKey(host string) string { return "crawl-delay " + host }
-
-const sectionKeyPrefix = "section "
-
-// SectionKey takes the place of Site.Key for a section of a host that has a learned rate of its own. The section is "/" for the whole
-// host, or a first path segment such as "/search". No Site and no host has that key.
-func SectionKey(host, section string) string { return sectionKeyPrefix + host + section }
-
-// ParseSectionKey returns the host and the section of a SectionKey. ok is false for any other key.
-func ParseSectionKey(key string) (host, section string, ok bool) {
-	rest, ok := strings.CutPrefix(key, sectionKeyPrefix)
-	slash := strings.IndexByte(rest, '/')
-	if !ok || slash < 0 {
-		return "", "", false
-	}
-	return rest[:slash], rest[slash:], true
 }
 
 // ObeysRobots reports whether the Site asks for the robots.txt of its hosts to be obeyed.

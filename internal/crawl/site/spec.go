@@ -24,6 +24,8 @@ const AnyHost = "*"
 type Spec struct {
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
+	// HostsWithHeader, unless it is nil, makes the hosts whose responses have that field a platform. Such a Site has no other field.
+	HostsWithHeader *HeaderMatch `json:"hostsWithHeader,omitzero"`
 	// Hosts are canonical host names or addresses, or AnyHost.
 	Hosts  []string       `json:"hosts"`
 	Rules  []Rule         `json:"rules,omitempty"`

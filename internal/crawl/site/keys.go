@@ -1,0 +1,48 @@
+package site
+
+import "strings"
+
+// The keys in this file take the place of Site.Key for something that has its own pauses or its own turns. No Site and no host has such a key.
+const (
+	sectionKeyPrefix  = "section "
+	ownerKeyPrefix    = "owner "
+	platformKeyPrefix = "platform "
+)
+
+// CrawlDelayKey is for the turns that the robots.txt of a host allows.
+func CrawlDelayKey(host string) string { return "crawl-delay " + host }
+
+// SectionKey is for a section of a host. The section is "/" for the whole host, or a slash and the first segment of a path.
+func SectionKey(host, section string) string { return sectionKeyPrefix + host + section }
+
+// ParseSectionKey returns the host and the section of a SectionKey. ok is false for any other key.
+func ParseSectionKey(key string) (host, section string, ok bool) {
+	rest, ok := strings.CutPrefix(key, sectionKeyPrefix)
+	slash := strings.IndexByte(rest, '/')
+	if !ok || slash < 0 {
+		return "", "", false
+	}
+	return rest[:slash], rest[slash:], true
+}
+
+// OwnerKey is for the requests of one principal, or of one of its credentials, at the site with that key. owner has no secret.
+func OwnerKey(siteKey, owner string) string { return ownerKeyPrefix + siteKey + " " + owner }
+
+// ParseOwnerKey returns the site's key within an OwnerKey. ok is false for any other key.
+func ParseOwnerKey(key string) (siteKey string, ok bool) {
+	rest, ok := strings.CutPrefix(key, ownerKeyPrefix)
+	siteKey, _, _ = strings.Cut(rest, " ")
+	return siteKey, ok
+}
+
+// PlatformKey is for the requests of one principal to the hosts of a platform.
+func PlatformKey(platform, principal string) string {
+	return platformKeyPrefix + platform + " " + principal
+}
+
+// ParsePlatformKey returns the platform of a PlatformKey. ok is false for any other key.
+func ParsePlatformKey(key string) (platform string, ok bool) {
+	rest, ok := strings.CutPrefix(key, platformKeyPrefix)
+	platform, _, _ = strings.Cut(rest, " ")
+	return platform, ok
+}
