@@ -54,7 +54,7 @@ type comparison struct {
 func (r row) compare(ctx context.Context) (c comparison, err error) {
 	measuring, stop := context.WithCancel(ctx)
 	lateness := make(chan time.Duration)
-	go func() { lateness <- meanLateness(measuring) }()
+	go func() { lateness <- harness.MeanLateness(measuring) }()
 	var both errgroup.Group
 	if r.alone {
 		both.SetLimit(1)
@@ -99,10 +99,10 @@ func (r row) crawlWithPeer(ctx context.Context) (result, error) {
 		return w.crawl(ctx, newRetryLoop(w).fetch), nil
 	}
 	var proxies []*url.URL
-	for _, address := range w.pool.All {
-		proxies = append(proxies, w.proxyURL(address))
+	for _, address := range w.upstream.Pool.All {
+		proxies = append(proxies, w.upstream.URL(address))
 	}
-	return w.crawlThrough(ctx, w.authorities, proxies...)
+	return w.crawlThrough(ctx, w.upstream.Authorities, proxies...)
 }
 
 func (r row) crawlRepeatedly(ctx context.Context) (sum result, err error) {
@@ -134,7 +134,11 @@ func (r row) crawlWithGateway(ctx context.Context) (got result, err error) {
 		return got, err
 	}
 	err = harness.InSandbox(func(s *harness.Sandbox) error {
-		g, err := startGateway(ctx, s, w)
+		mode := "--inspect"
+		if w.mirror {
+			mode = "--mirror"
+		}
+		g, err := epx.Run(ctx, s, w.upstream, mode)
 		if err != nil {
 			return err
 		}
@@ -142,16 +146,16 @@ func (r row) crawlWithGateway(ctx context.Context) (got result, err error) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			got, crawlErr = w.crawlThrough(ctx, g.authority, g.url)
+			got, crawlErr = w.crawlThrough(ctx, g.Authority, g.URL)
 			harness.Wait(ctx, reportDelay)
 		}()
-		seen, watchErr := w.watch(ctx, g.api, done)
+		seen, watchErr := w.watch(ctx, g.API, done)
 		<-done
 		got.diagnosis = seen
-		got.peakMiB = harness.Process(g.cmd.Process.Pid).PeakMiB()
+		got.peakMiB = g.PeakMiB()
 		w.log.Close()
-		counts, countErr := harness.SentRequests(ctx, g.metrics)
-		got.summary, err = g.stop()
+		counts, countErr := harness.SentRequests(ctx, g.Metrics)
+		got.summary, err = g.Stop()
 		got.breaches = w.log.Check(r.terms(), counts)
 		return errors.Join(crawlErr, watchErr, countErr, err)
 	})
@@ -212,7 +216,7 @@ func (w *world) crawl(ctx context.Context, fetch fetchFunc) (r result) {
 	r.took = time.Since(began)
 	r.lost = w.pages - r.delivered
 	r.requests = w.origin.requestCount()
-	r.proxyBytes = w.pool.SiteBytes()
+	r.proxyBytes = w.upstream.Pool.SiteBytes()
 	return r
 }
 

@@ -31,13 +31,13 @@ type loopExit struct {
 }
 
 func newRetryLoop(w *world) *retryLoop {
-	addresses := w.pool.Living
+	addresses := w.upstream.Pool.Living
 	if w.profile.Rotating {
 		addresses = slices.Repeat(addresses, w.clients)
 	}
 	l := &retryLoop{world: w}
 	for _, address := range addresses {
-		l.exits = append(l.exits, &loopExit{transport: w.newTransport(w.proxyURL(address), w.authorities)})
+		l.exits = append(l.exits, &loopExit{transport: w.newTransport(w.upstream.URL(address), w.upstream.Authorities)})
 	}
 	return l
 }

@@ -31,6 +31,9 @@ var (
 	program = flag.String("epx", "", "the path of an epx to measure, instead of building one")
 )
 
+// epx is the program that all rows measure.
+var epx harness.Epx
+
 func main() {
 	flag.Parse()
 	harness.Main(func(ctx context.Context) error {
@@ -47,12 +50,8 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 	if err != nil {
 		return err
 	}
-	if *program == "" {
-		harness.Note("building epx")
-		*program = s.File("epx")
-		if err := s.Build(ctx, "./cmd/epx"); err != nil {
-			return err
-		}
+	if epx, err = harness.FindEpx(ctx, s, *program); err != nil {
+		return err
 	}
 	problems := make([]error, len(chosen))
 	var running sync.WaitGroup

@@ -44,8 +44,8 @@ func (r row) crawlWithServe(ctx context.Context) (got result, err error) {
 		if err != nil {
 			return err
 		}
-		authority, caErr := epx(ctx, s, "ca").Output()
-		address, urlErr := epx(ctx, s, "url", "--inspect").Output()
+		authority, caErr := epx.Command(ctx, s, "ca").Output()
+		address, urlErr := epx.Command(ctx, s, "url", "--inspect").Output()
 		proxy, err := url.Parse(strings.TrimSpace(string(address)))
 		if err := errors.Join(caErr, urlErr, err); err != nil {
 			return fmt.Errorf("asking epx for its CA and URL: %w", err)
@@ -66,17 +66,17 @@ func (r row) crawlWithServe(ctx context.Context) (got result, err error) {
 
 // startServe blocks until a proxy is ready. The program ends with the sandbox.
 func startServe(ctx context.Context, s *harness.Sandbox, w *world, more ...string) (*harness.Program, error) {
-	flags, err := worldFlags(ctx, s, w)
+	flags, err := epx.Flags(ctx, s, w.upstream)
 	if err != nil {
 		return nil, err
 	}
 	args := []string{"serve", "--listen=127.0.0.1:0", "--api-listen=127.0.0.1:0", "--console-listen=127.0.0.1:0"}
-	server, err := s.Launch(ctx, *program, []string{"HOME=" + s.Dir}, slices.Concat(args, more, flags)...)
+	server, err := s.Launch(ctx, string(epx), []string{"HOME=" + s.Dir}, slices.Concat(args, more, flags)...)
 	if err != nil {
 		return nil, err
 	}
 	return server, server.Await(ctx, time.Minute, func() error {
-		list, err := epx(ctx, s, "get", "proxies").CombinedOutput()
+		list, err := epx.Command(ctx, s, "get", "proxies").CombinedOutput()
 		if err != nil || !strings.Contains(string(list), " Ready ") {
 			return fmt.Errorf("no proxy is ready: %s", list)
 		}
