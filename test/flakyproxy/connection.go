@@ -77,11 +77,18 @@ func (c *connection) connect(ctx context.Context, e entry) int {
 	if other && o.OtherHosts == nil {
 		return http.StatusForbidden
 	}
+	if c.destination != o.Probe {
+		c.pool.connections.Add(1)
+	}
 	fault := c.exit.NextConnection()
 	address := c.destination
 	if other {
 		address = o.Site
 		fault = cmp.Or(fault, o.OtherHosts(c.destination))
+	}
+	fails := fault.Hangs || fault.Refused
+	if fails && o.Observer != nil {
+		o.Observer.ConnectionFailed(c.pool.ExitName(c.exit.address.String()))
 	}
 	if fault.Hangs {
 		c.hang()
@@ -169,7 +176,7 @@ func (c *connection) send(ctx context.Context, data []byte, due time.Time) (time
 		if _, err := c.client.Write(part); err != nil {
 			return due, err
 		}
-		if c.destination == c.pool.o.Site {
+		if c.destination != c.pool.o.Probe {
 			c.pool.received.Add(int64(len(part)))
 		}
 	}

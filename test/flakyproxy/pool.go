@@ -1,6 +1,7 @@
 package flakyproxy
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"math/rand/v2"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // IDMarker precedes the ID in a user name. A rotating endpoint keeps the exit of an ID for as long as that exit lives.
@@ -28,6 +30,16 @@ type Options struct {
 	AccountLimit int64
 	// Dial connects an exit to a host:port. By default, the connection comes from the address of the exit, which needs Linux.
 	Dial func(ctx context.Context, exit net.IP, address string) (net.Conn, error)
+	// Observer can be nil.
+	Observer Observer
+}
+
+// Observer learns what a site cannot see of the exits, which it gets by the names of Pool.ExitName. It must be safe for concurrent use.
+type Observer interface {
+	// ConnectionFailed is called when a new connection to any destination is refused or begins to hang.
+	ConnectionFailed(exit string)
+	// ExitEnds is called once for each name, with the time at which its first address stops working.
+	ExitEnds(exit string, at time.Time)
 }
 
 // Pool is the proxies of one list. Each speaks HTTP and SOCKS5 on a loopback port, and accepts any credentials. Its exits have addresses
@@ -36,11 +48,13 @@ type Pool struct {
 	// All has the host:port of each entry, and Living leaves out the entries that are dead from the start.
 	All, Living []string
 
-	o                     Options
-	exits, open, received atomic.Int64
+	o                                  Options
+	exits, open, received, connections atomic.Int64
 
 	mu   sync.Mutex
 	byID map[string]*boundExit
+	// names has the name of each address that has replaced an earlier one behind an ID.
+	names map[string]string
 }
 
 // boundExit is an exit with the address that sites see.
@@ -63,7 +77,7 @@ func Start(ctx context.Context, o Options) (*Pool, error) {
 	if o.Dial == nil {
 		o.Dial = dialFrom
 	}
-	p := &Pool{o: o, byID: map[string]*boundExit{}}
+	p := &Pool{o: o, byID: map[string]*boundExit{}, names: map[string]string{}}
 	for _, rank := range rand.New(rand.NewPCG(o.Seed, 0)).Perm(o.Entries) {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -85,8 +99,19 @@ func dialFrom(ctx context.Context, exit net.IP, address string) (net.Conn, error
 	return dialer.DialContext(ctx, "tcp", address)
 }
 
-// SiteBytes returns how many bytes the proxies have passed from the site to their clients.
+// SiteBytes returns how many bytes the proxies have passed to their clients, apart from those of health checks.
 func (p *Pool) SiteBytes() int64 { return p.received.Load() }
+
+// SiteConnections returns how many connections the exits have been asked for, apart from those of health checks.
+func (p *Pool) SiteConnections() int64 { return p.connections.Load() }
+
+// ExitName returns the name of the exit that has an address. All addresses of one ID have the first as their name, because a client of the
+// proxy cannot tell them apart.
+func (p *Pool) ExitName(address string) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return cmp.Or(p.names[address], address)
+}
 
 // newEntry assigns the traits by rank, so that every seed has exactly the profile's shares.
 func (p *Pool) newEntry(rank int) entry {
@@ -103,7 +128,16 @@ func (p *Pool) newEntry(rank int) entry {
 
 func share(total int, part float64) int { return int(math.Round(float64(total) * part)) }
 
+// newExit returns an exit with a new name.
 func (p *Pool) newExit(degraded bool) *boundExit {
+	x := p.drawExit(degraded)
+	if p.o.Observer != nil {
+		p.o.Observer.ExitEnds(x.address.String(), x.Ends)
+	}
+	return x
+}
+
+func (p *Pool) drawExit(degraded bool) *boundExit {
 	n := p.exits.Add(1)
 	return &boundExit{p.o.NewExit(p.o.Seed, uint64(n), degraded), net.IPv4(127, 96, byte(n>>8), byte(n))}
 }
@@ -118,8 +152,12 @@ func (p *Pool) exitFor(e entry, username string) *boundExit {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.byID[id] == nil || p.byID[id].Ended() {
+	switch last := p.byID[id]; {
+	case last == nil:
 		p.byID[id] = p.newExit(false)
+	case last.Ended():
+		p.byID[id] = p.drawExit(false)
+		p.names[p.byID[id].address.String()] = cmp.Or(p.names[last.address.String()], last.address.String())
 	}
 	return p.byID[id]
 }
