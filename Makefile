@@ -289,17 +289,20 @@ bench-gateway: ## Compare the gateway's CPU time and memory with those of Squid,
 	tools=$$(hack/python-env mitmproxy); GOGC=100 $(GO) run ./hack/bench/gateway -mitmdump "$${tools:+$$tools/bin/}mitmdump" $(GATEWAYFLAGS)
 
 # The rows whose names begin with "flaky", and those of the family "crawlers", have their own program, which needs no control plane.
+# The same holds for the rows whose names begin with "sessions".
 comma := ,
-CRAWL_ROWS = $(subst $(comma), ,$(or $(ROW),blocks flaky crawlers))
+CRAWL_ROWS = $(subst $(comma), ,$(or $(ROW),blocks flaky crawlers sessions))
 CRAWLER_ROWS = $(filter crawlers broad% short_timeout one_page,$(CRAWL_ROWS))
-BLOCK_ROWS = $(filter-out flaky% $(CRAWLER_ROWS),$(CRAWL_ROWS))
+BLOCK_ROWS = $(filter-out flaky% sessions% $(CRAWLER_ROWS),$(CRAWL_ROWS))
 FLAKY_ROWS = $(filter flaky%,$(CRAWL_ROWS))
+SESSION_ROWS = $(filter sessions%,$(CRAWL_ROWS))
 
 .PHONY: bench-crawl
-bench-crawl: $(if $(BLOCK_ROWS),controlplane) ## Crawl sites that block (ROW=blocks), through flaky proxies (ROW=flaky, with SEED and a built EPX) and with other crawlers (ROW=crawlers, likewise), and fail on a missed bound; ROW=a,b selects rows.
+bench-crawl: $(if $(BLOCK_ROWS),controlplane) ## Crawl sites that block (ROW=blocks), through flaky proxies (ROW=flaky, with SEED and a built EPX), with other crawlers (ROW=crawlers, likewise) and with logins and Chromium (ROW=sessions, likewise), and fail on a missed bound; ROW=a,b selects rows.
 	$(if $(BLOCK_ROWS),$(GO) run ./hack/bench/crawl -row '$(BLOCK_ROWS)')
 	$(if $(FLAKY_ROWS),$(GO) run ./hack/bench/flaky -row '$(FLAKY_ROWS)' -seed $(or $(SEED),0) -epx '$(EPX)')
 	$(if $(CRAWLER_ROWS),tools=$$(hack/python-env); $(GO) run ./hack/bench/flaky -family crawlers -row '$(CRAWLER_ROWS)' -seed $(or $(SEED),0) -epx '$(EPX)' -python "$${tools:+$$tools/bin/}python3")
+	$(if $(SESSION_ROWS),$(GO) run ./hack/bench/sessions -row '$(SESSION_ROWS)' -seed $(or $(SEED),0) -epx '$(EPX)')
 
 .PHONY: bench-real
 bench-real: controlplane ## Crawl nginx, HAProxy and other real servers beside a retry loop, and fail on a missed bound; ROW=a,b selects rows (needs root and hack/install servers).

@@ -1,0 +1,126 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
+)
+
+// timeout bounds one try of a page. It is the default of goto in Playwright and Puppeteer.
+const timeout = 30 * time.Second
+
+// route is how the clients of one side reach the sites.
+type route struct {
+	// proxyOf returns the proxy of the session with a number, which counts from 1.
+	proxyOf func(number int) *url.URL
+	// gatewayCA is in PEM form. It is empty for the peer.
+	gatewayCA []byte
+	sessions  atomic.Int64
+}
+
+// session is an ID, and the proxy that keeps one exit for it.
+type session struct {
+	id    string
+	proxy *url.URL
+}
+
+func sessionID(number int) string { return fmt.Sprint("s", number) }
+
+func (r *route) newSession() session {
+	number := int(r.sessions.Add(1))
+	return session{sessionID(number), r.proxyOf(number)}
+}
+
+// withSuffix returns the proxy with a longer user name.
+func withSuffix(proxy url.URL, suffix string) *url.URL {
+	password, _ := proxy.User.Password()
+	proxy.User = url.UserPassword(proxy.User.Username()+suffix, password)
+	return &proxy
+}
+
+type comparison struct {
+	ours, peer *result
+	lateness   time.Duration
+}
+
+func (r row) compare(ctx context.Context, epx harness.Epx) (c comparison, err error) {
+	measuring, stop := context.WithCancel(ctx)
+	lateness := make(chan time.Duration)
+	go func() { lateness <- harness.MeanLateness(measuring) }()
+	var both errgroup.Group
+	both.Go(func() (err error) {
+		c.ours, err = r.runWithGateway(measuring, epx)
+		return err
+	})
+	both.Go(func() (err error) {
+		c.peer, err = r.runPeer(measuring)
+		return err
+	})
+	err = errors.Join(both.Wait(), ctx.Err())
+	stop() // This also ends both worlds.
+	c.lateness = <-lateness
+	return c, err
+}
+
+// runPeer takes the living entries in turn. Only a rotating endpoint reads the ID.
+func (r row) runPeer(ctx context.Context) (*result, error) {
+	w, err := startWorld(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	living := w.upstream.Pool.Living
+	return w.runClients(ctx, &route{proxyOf: func(number int) *url.URL {
+		return withSuffix(*w.upstream.URL(living[number%len(living)]), flakyproxy.IDMarker+sessionID(number))
+	}})
+}
+
+func (r row) runWithGateway(ctx context.Context, epx harness.Epx) (got *result, err error) {
+	w, err := startWorld(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	err = harness.InSandbox(func(s *harness.Sandbox) error {
+		g, err := epx.Run(ctx, s, w.upstream, r.kind.flags()...)
+		if err != nil {
+			return err
+		}
+		var runErr error
+		got, runErr = w.runClients(ctx, &route{gatewayCA: g.Authority, proxyOf: func(number int) *url.URL {
+			return withSuffix(*g.URL, ",session="+sessionID(number))
+		}})
+		w.log.Close()
+		counts, countErr := harness.SentRequests(ctx, g.Metrics)
+		got.summary, err = g.Stop()
+		if r.kind == tunnels { // The gateway cannot count the requests in a tunnel.
+			got.breaches = w.log.CheckVisits(w.terms())
+		} else {
+			got.breaches = w.log.Check(w.terms(), counts)
+		}
+		return errors.Join(runErr, countErr, err)
+	})
+	return got, err
+}
+
+// runClients returns a result even with an error. A page that fails is no error.
+func (w *world) runClients(ctx context.Context, via *route) (*result, error) {
+	got := &result{}
+	run := w.runLogins
+	if w.kind == browser {
+		run = w.runBrowser
+	}
+	began := time.Now()
+	err := run(ctx, via, got)
+	got.took = time.Since(began)
+	got.sessions = via.sessions.Load()
+	got.bytes = w.upstream.Pool.SiteBytes()
+	got.connections = w.upstream.Pool.SiteConnections()
+	return got, err
+}

@@ -1,0 +1,71 @@
+// Command sessions runs scripted logins and Chromium through flaky proxies with epx run, beside a peer that has one proxy for each session
+// and no gateway. It prints each figure as "bench <name> <value>" and exits with 1 if a bound is missed. It needs Linux and Chromium.
+//
+// Both sides have the same client, which repeats a failure once and then starts a new session. Each gets its own site and proxies from the
+// same seed, and they run at the same time, so that both meet the same load on the CPU. The seed fixes the exits and each exit's sequence
+// of faults, but not which session gets an exit.
+//
+// Both sides are recorded, so that they do equal work, and package audit checks the one through the gateway.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+)
+
+// stagger separates the starts of two rows, because a start takes the most CPU time.
+const stagger = 5 * time.Second
+
+var (
+	only    = flag.String("row", "", "run only the rows with these comma-separated names")
+	seed    = flag.Uint64("seed", 0, "the seed of the exits and their faults")
+	program = flag.String("epx", "", "the path of an epx to measure, instead of building one")
+	samples = flag.Int("samples", 0, "the number of logins or loads in each row, instead of the row's own")
+)
+
+func main() {
+	flag.Parse()
+	harness.Main(func(ctx context.Context) error {
+		return harness.InSandbox(func(s *harness.Sandbox) error { return run(ctx, s) })
+	})
+}
+
+func run(ctx context.Context, s *harness.Sandbox) error {
+	if *samples < 0 {
+		return errors.New("-samples must not be negative")
+	}
+	chosen, err := harness.SelectRows(rows(), func(r row) string { return r.name }, "sessions", *only)
+	if err != nil {
+		return err
+	}
+	epx, err := harness.FindEpx(ctx, s, *program)
+	if err != nil {
+		return err
+	}
+	problems := make([]error, len(chosen))
+	var running sync.WaitGroup
+	var printing sync.Mutex
+	for i, r := range chosen {
+		running.Go(func() {
+			c, err := r.compare(ctx, epx)
+			if err != nil {
+				problems[i] = fmt.Errorf("%s: %w", r.name, err)
+				return
+			}
+			printing.Lock()
+			defer printing.Unlock()
+			problems[i] = r.report(c)
+		})
+		if !harness.Wait(ctx, stagger) {
+			break
+		}
+	}
+	running.Wait()
+	return errors.Join(errors.Join(problems...), ctx.Err())
+}

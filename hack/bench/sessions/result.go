@@ -1,0 +1,115 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+)
+
+const (
+	// mostPointsBelow is by how many percentage points the gateway's share may be below the peer's.
+	mostPointsBelow = 5
+	// mostLateness is the mean delay of this process's timers above which the times say more about the CPU than about the network.
+	mostLateness = 10 * time.Millisecond
+)
+
+// page is how one URL has fared, over all its tries.
+type page struct {
+	tries int
+	whole bool
+	// took is the sum over the tries.
+	took time.Duration
+}
+
+// result is what the clients and the proxies have seen of one side of a row.
+type result struct {
+	mu sync.Mutex
+	// firstTries counts the pages that were whole at their first try, and lost those that never were.
+	pages, firstTries, lost int
+	// pageTime is the sum over all pages, and firstTryTime over those of firstTries.
+	pageTime, firstTryTime time.Duration
+	logins, lastingLogins  int
+
+	took                         time.Duration
+	sessions, bytes, connections int64
+	// summary and breaches are set only for the side with the gateway.
+	summary  string
+	breaches error
+}
+
+func (r *result) addPage(p page) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.pages++
+	r.pageTime += p.took
+	switch {
+	case !p.whole:
+		r.lost++
+	case p.tries == 1:
+		r.firstTries++
+		r.firstTryTime += p.took
+	}
+}
+
+func (r *result) addLogin(lasted bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.logins++
+	if lasted {
+		r.lastingLogins++
+	}
+}
+
+func percent(part, all int) float64 { return 100 * float64(part) / float64(all) }
+
+// loadSeconds includes the failed tries, because a mean of the whole loads alone would favour a side that loses its slow ones.
+func (r *result) loadSeconds() float64 { return r.pageTime.Seconds() / float64(r.pages) }
+
+func (r *result) printFigures(name string) {
+	if r.logins > 0 {
+		harness.Print(name+"_lasting_percent", percent(r.lastingLogins, r.logins))
+	}
+	harness.Print(name+"_whole_percent", percent(r.firstTries, r.pages))
+	harness.Print(name+"_lost", float64(r.lost))
+	harness.Print(name+"_load_seconds", r.loadSeconds())
+	harness.Print(name+"_whole_load_seconds", r.firstTryTime.Seconds()/float64(r.firstTries))
+	harness.Print(name+"_sessions", float64(r.sessions))
+	harness.Print(name+"_megabytes", float64(r.bytes)/1e6)
+	harness.Print(name+"_connections", float64(r.connections))
+	harness.Print(name+"_seconds", r.took.Seconds())
+}
+
+// report prints the figures of both sides, and returns an error for each bound that the gateway has missed.
+func (r row) report(c comparison) error {
+	for line := range strings.Lines(c.ours.summary) {
+		harness.Note("%s: %s", r.name, strings.TrimSpace(line))
+	}
+	c.ours.printFigures(r.name)
+	c.peer.printFigures(r.name + "_peer")
+	harness.Print(r.name+"_timer_lateness_ms", 1000*c.lateness.Seconds())
+	if c.lateness > mostLateness {
+		harness.Note("%s: the CPU was too busy for reliable times; run fewer rows at once", r.name)
+	}
+	var missed error
+	if c.peer.lost == c.peer.pages {
+		missed = fmt.Errorf("%s: the peer has got no page, so the row compares nothing", r.name)
+	}
+	bound := func(name string, value, most float64, what string) {
+		name = r.name + "_" + name
+		missed = errors.Join(missed, harness.Figures{name: {value}}.Report(harness.AtMost(name, most, what)))
+	}
+	// Both sides have the same number of samples. Subtracting counts keeps a difference of exactly five points free of rounding.
+	if r.kind == browser {
+		bound("whole_below_peer", percent(c.peer.firstTries-c.ours.firstTries, r.samples), mostPointsBelow,
+			"points by which the share of loads that are whole at the first try is below the peer's")
+		bound("time_vs_peer", c.ours.loadSeconds()/c.peer.loadSeconds(), 1, "mean time of a load with its repetitions ÷ the peer's")
+	} else {
+		bound("lasting_below_peer", percent(c.peer.lastingLogins-c.ours.lastingLogins, r.samples), mostPointsBelow,
+			"points by which the share of lasting logins is below the peer's")
+	}
+	return errors.Join(missed, harness.ReportBreaches(r.name, c.ours.breaches))
+}
