@@ -166,6 +166,35 @@ func TestTopAndStatus_NameSectionsAndShortTimeouts(t *testing.T) {
 	})
 }
 
+func TestTopAndStatus_NameMovedAndMissingSessionsWithoutAskingForAttention(t *testing.T) {
+	tunnels := func(host string, moves map[gatewayapi.MoveCause]int64) gatewayapi.Usage {
+		return gatewayapi.Usage{Proxy: "default/p", Principal: "default", Target: host, Connections: 3, SessionMoves: moves}
+	}
+	blocked := pagesFrom("bank.example")
+	blocked.Results = gatewayapi.Results{OK: 3, Tries: 4, BlockedTries: 1}
+	serveReport(t, gatewayapi.Report{
+		Usage: []gatewayapi.Usage{
+			tunnels("shop.example", map[gatewayapi.MoveCause]int64{gatewayapi.MovedBroken: 1, gatewayapi.MovedCooldown: 2}),
+			tunnels("news.example", map[gatewayapi.MoveCause]int64{gatewayapi.MovedGone: 1}),
+			blocked,
+		},
+		Findings: []gatewayapi.Finding{{Namespace: "default", Host: "bank.example", Principal: "default", Conclusion: gatewayapi.NeedsSession}},
+	})
+	const (
+		several = `sessions have moved to another exit 3 times \(2 cooldown, 1 broken\), which can end their logins\n`
+		one     = `a session has moved to another exit \(gone\), which can end its login\n`
+		missing = `25% of the tries are blocked.*; a browser's cookie has gone through several exits, .* --session \(or session=ID in the user name\)\n`
+	)
+	wantOutputs(t, map[string][]string{
+		"status":         {`  shop.example: ` + several, `  news.example: ` + one, `  bank.example: ` + missing},
+		"top":            {several, one, `--session`},
+		"status -o json": {`"problems": \[\]`, `"cooldown": 2`},
+	})
+	if out, notes, code := epx("status --check"); code != 0 {
+		t.Errorf("epx status --check exits with %d:\n%s%s", code, out, notes)
+	}
+}
+
 func TestStatus_WarnsOfMisjudgedPages(t *testing.T) {
 	unknown := func(host string, page gatewayapi.Page) gatewayapi.Finding {
 		return gatewayapi.Finding{

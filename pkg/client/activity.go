@@ -66,6 +66,9 @@ type ActivityRow struct {
 	// Rejections counts abnormal responses by symptom, the most frequent first. Beyond eight symptoms, the rarest are combined as
 	// "(other)".
 	Rejections []Rejection `json:"rejections,omitempty"`
+	// SessionMoves counts how often a session has moved to another exit, by the causes of RecentRequest.Moved. A move counts for the host
+	// of its request, and for the exit that the session has left.
+	SessionMoves map[string]int64 `json:"sessionMoves,omitempty"`
 
 	// Pacing, BlockedGroups, Findings, Waiting and BannedGroups are set only for a site. Findings with the conclusion never_served
 	// are in Activity.Total instead.

@@ -14,7 +14,8 @@ type SiteFinding struct {
 	// limits, bans, firewalls, forbids, errs, no_control, rejects_client and clients_leave describe what happened in the last few
 	// minutes. The value never_served stands for all hosts that were given up in one principal's broad crawl, and Target is an example.
 	// The value unknown_page warns of a probable block that counts as a page, and rule_matches_all of a Site's rule that lets no page
-	// pass. Later releases may add values.
+	// pass. The value needs_session says that a cookie of a browser without a session has gone through several exits. Later releases
+	// may add values.
 	Conclusion string `json:"conclusion"`
 	// Sign is the symptom that led to the conclusion, such as an HTTP status. See Rejection.Sign.
 	Sign string `json:"sign,omitempty"`
@@ -78,6 +79,8 @@ type SiteStatus struct {
 	// ProxyFindings covers the proxies that the token can access, including those that only other principals have used. It is sorted by
 	// trait, namespace and name.
 	ProxyFindings []ProxyFinding `json:"proxyFindings"`
+	// SessionMoves counts how often a session has moved to another exit since the operator started, by the causes of RecentRequest.Moved.
+	SessionMoves map[string]int64 `json:"sessionMoves,omitempty"`
 }
 
 // SiteStatus returns the findings and the waiting requests. Both are empty if the operator or the gateways are too old. Data of other

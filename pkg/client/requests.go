@@ -45,6 +45,9 @@ type RecentRequest struct {
 	Gateway   string `json:"gateway"`
 	Principal string `json:"principal"`
 	Session   string `json:"session,omitempty"`
+	// Moved is set if the session has moved to another exit during the request. It is the cause: broken, gone, draining, expired,
+	// rejected, cooldown, budget or other. Later releases may add values.
+	Moved string `json:"moved,omitempty"`
 	// Method is CONNECT for a tunnel that was not inspected, which has no Path. A Path has no query.
 	Method string `json:"method"`
 	Host   string `json:"host"`

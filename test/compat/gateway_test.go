@@ -77,6 +77,8 @@ func gatewayProtocol(*testing.T) (out []string) {
 		gatewayapi.NeverServed, gatewayapi.ClientsLeave, gatewayapi.UnknownPage, gatewayapi.RuleMatchesAll,
 		gatewayapi.Slow, gatewayapi.Flaky, gatewayapi.Forging, gatewayapi.Rotating, gatewayapi.SecondTry, gatewayapi.ResumedTry,
 		gatewayapi.CodeClientLeft, gatewayapi.CodeIncomplete, gatewayapi.CodeOvertaken,
+		gatewayapi.NeedsSession, gatewayapi.MovedBroken, gatewayapi.MovedGone, gatewayapi.MovedDraining, gatewayapi.MovedExpired,
+		gatewayapi.MovedRejected, gatewayapi.MovedCooldown, gatewayapi.MovedBudget, gatewayapi.MovedOther,
 	} {
 		out = append(out, fmt.Sprint("constant ", value))
 	}

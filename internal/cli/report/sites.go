@@ -19,8 +19,8 @@ const sampledSites = 1000
 // mostSites bounds the sites whose behaviour a command prints.
 const mostSites = 10
 
-// TroubledSites are those with a finding, with requests that wait for more than their turn, or with a group that is used up. Those that
-// need attention come first, and then the busiest.
+// TroubledSites are those with a finding, with requests that wait for more than their turn, with a group that is used up, or with a
+// session that has moved. Those that need attention come first, and then the busiest.
 type TroubledSites []diagnosis.Site
 
 // ReadTroubledSites reads the recent activity, and finds no sites if the operator is too old. It leaves out what concerns only other
@@ -109,5 +109,6 @@ func readSiteStatus(ctx context.Context, c *client.Client, namespace string) (cl
 		Findings:      append([]client.SiteFinding{}, findings...),
 		Waiting:       append([]client.WaitingRequests{}, s.Waiting...),
 		ProxyFindings: append([]client.ProxyFinding{}, proxies...),
+		SessionMoves:  s.SessionMoves,
 	}, err
 }

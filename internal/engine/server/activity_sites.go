@@ -113,7 +113,8 @@ func (h *siteStates) describe(rows []*activityView, index *site.Index, cooldowns
 
 // aboutOneHost reports whether f says nothing about the other hosts of its Site.
 func (f *siteFindingView) aboutOneHost() bool {
-	return f.Section != "" || f.Conclusion == string(gatewayapi.ClientsLeave) || gatewayapi.Conclusion(f.Conclusion).IsWarning()
+	c := gatewayapi.Conclusion(f.Conclusion)
+	return f.Section != "" || c == gatewayapi.ClientsLeave || c == gatewayapi.NeedsSession || c.IsWarning()
 }
 
 // bySite returns a function that finds the entries for a host. An entry names one host, and holds for all hosts of its Site.

@@ -29,6 +29,7 @@ type activityView struct {
 	ExitsInCooldown int                `json:"exitsInCooldown,omitzero"`
 	CooldownUntil   time.Time          `json:"cooldownUntil,omitzero"`
 	Rejections      []rejectionView    `json:"rejections,omitempty"`
+	SessionMoves    usage.SessionMoves `json:"sessionMoves,omitempty"`
 	Findings        []siteFindingView  `json:"findings,omitempty"`
 	Waiting         []waitingView      `json:"waiting,omitempty"`
 	BannedGroups    []string           `json:"bannedGroups,omitempty"`
@@ -72,7 +73,7 @@ func activityViewOf(row *usage.ActivityRow, window time.Duration) *activityView 
 	view := &activityView{
 		Key: row.Key, Requests: row.Connections, Failures: row.Failures, Refused: row.Refused, PerSecond: ratio(max(served, 0), window.Seconds()),
 		BytesUp: row.BytesUp, BytesDown: row.BytesDown, Bans: row.Bans, CostPerHour: row.CostPerHour, Inspected: inspectedViewOf(&row.Recent),
-		OnlyProxy: row.OnlyProxy(),
+		OnlyProxy: row.OnlyProxy(), SessionMoves: row.SessionMoves,
 	}
 	for _, use := range row.Groups[:min(len(row.Groups), maxRowGroups)] {
 		view.Groups = append(view.Groups, groupUseView{Group: use.Group, Tier: int(use.Tier), Rotating: use.Rotating, Requests: use.Requests})

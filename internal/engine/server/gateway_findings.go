@@ -87,11 +87,12 @@ func (t *findingTable) record(gateway string, r *gatewayapi.Report, now time.Tim
 	if !replacesState(r) {
 		return
 	}
-	// Findings about proxies, pages and given-up hosts stay true when their gateway leaves, and the summary of epx run reads them after that.
+	// Findings about proxies, pages, browsers and given-up hosts stay true when their gateway leaves, and the summary of epx run reads
+	// them after that.
 	reported := reportedFindings{at: now, proxies: proxyFindingsOf(r), findings: findingsOf(r)}
 	if r.Leaving {
 		reported.findings = slices.DeleteFunc(reported.findings, func(f gatewayapi.Finding) bool {
-			return f.Conclusion != gatewayapi.NeverServed && !f.Conclusion.IsWarning()
+			return f.Conclusion != gatewayapi.NeverServed && f.Conclusion != gatewayapi.NeedsSession && !f.Conclusion.IsWarning()
 		})
 	} else {
 		reported.waiting = waitingOf(r)

@@ -38,7 +38,7 @@ func (g *gatewayProtocol) countActivity(u *gatewayapi.Usage, group string, f usa
 		Recent: usage.Recent{
 			Figures: f, RateLimitedTries: u.RateLimitedTries, Rule: u.Rule,
 			Rejections: usage.RejectionsOf(u.Rejections), Controls: u.Controls, Forbidden: u.Forbidden, ServerErrors: u.ServerErrors,
-			UnmirroredRefusals: u.UnmirroredRefusals,
+			UnmirroredRefusals: u.UnmirroredRefusals, SessionMoves: usage.SessionMovesOf(u.SessionMoves),
 		},
 	})
 }

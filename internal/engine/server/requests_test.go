@@ -124,9 +124,10 @@ func TestRequests_BoundsWhatAGatewaySends(t *testing.T) {
 	long := pageOf("team", "/"+strings.Repeat("é", 500), 0)
 	long.Tries = slices.Repeat([]gatewayapi.RecentTry{{Proxy: strings.Repeat("p", 5000), Ending: long.Ending, Kind: gatewayapi.SecondTry}}, 20)
 	long.Omitted = 1
+	long.Moved = gatewayapi.MoveCause(strings.Repeat("m", 5000))
 	f.scriptedGateway(t, "a", having(pageOf("team", "/dropped", 2), pageOf("team", "/a?secret", 1), long))
 	got := f.wantPaths(t, testToken, "limit=2", "/a /"+strings.Repeat("é", 127)).Requests[1]
-	if len(got.Tries) != 16 || got.OmittedTries != 5 || len(got.Tries[0].Proxy) != maxNameBytes || got.Tries[0].Kind != "second" {
+	if len(got.Tries) != 16 || got.OmittedTries != 5 || len(got.Tries[0].Proxy) != maxNameBytes || got.Tries[0].Kind != "second" || got.Moved != "other" {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
 
 // Bounds of the texts that a gateway sends. A longer one is cut, so that one odd request cannot hide the others.
@@ -22,6 +23,7 @@ type requestView struct {
 	Gateway        string `json:"gateway"`
 	Principal      string `json:"principal"`
 	Session        string `json:"session,omitzero"`
+	Moved          string `json:"moved,omitzero"`
 	Method         string `json:"method"`
 	Host           string `json:"host"`
 	Path           string `json:"path,omitzero"`
@@ -57,6 +59,9 @@ func viewOfRequest(r *gatewayapi.RecentRequest, from *recentReply) *requestView 
 		Principal: clipped(r.Principal, maxNameBytes), Session: clipped(r.Session, maxWordBytes),
 		Method: clipped(r.Method, maxWordBytes), Host: clipped(r.Host, maxNameBytes), Path: clipped(path, gatewayapi.MaxRecentPath),
 		endingView: viewOfEnding(r.Ending), OmittedTries: max(r.Omitted, 0) + len(r.Tries) - len(tries),
+	}
+	if r.Moved != "" {
+		v.Moved = string(usage.KnownMoveCause(r.Moved))
 	}
 	for _, t := range tries {
 		v.Tries = append(v.Tries, tryView{

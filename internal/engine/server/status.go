@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
 
 type statusView struct {
@@ -12,6 +14,7 @@ type statusView struct {
 	Findings      []siteFindingView  `json:"findings,omitempty"`
 	Waiting       []waitingView      `json:"waiting,omitempty"`
 	ProxyFindings []proxyFindingView `json:"proxyFindings,omitempty"`
+	SessionMoves  usage.SessionMoves `json:"sessionMoves,omitempty"`
 }
 
 type blockedGroupView struct {
@@ -37,5 +40,6 @@ func (s *trafficRoutes) getStatus(x *exchange, _ *http.Request) {
 	view.Findings = firstOf(slices.Concat(states.neverServed, states.findings), maxLimit)
 	view.Waiting = firstOf(states.waiting, maxLimit)
 	view.ProxyFindings = firstOf(s.findings.aboutProxies(s.o.Fleet, &x.principal, states.now), maxLimit)
+	view.SessionMoves = s.o.Activity.SessionMoves(x.principal.observed())
 	x.json(http.StatusOK, view)
 }

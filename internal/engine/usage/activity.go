@@ -38,6 +38,7 @@ type Activity struct {
 	steps  []*step
 	banned recentBans
 	pages  pageTable
+	moves  moveTotals
 }
 
 type step struct {
@@ -79,6 +80,7 @@ type Recent struct {
 	// Rejections and the counts after it are as in gatewayapi.Usage.
 	Rejections                                            Rejections
 	Controls, Forbidden, ServerErrors, UnmirroredRefusals int64
+	SessionMoves                                          SessionMoves
 }
 
 func (r *Recent) add(more *Recent) {
@@ -90,6 +92,7 @@ func (r *Recent) add(more *Recent) {
 	r.Forbidden = plus(r.Forbidden, more.Forbidden)
 	r.ServerErrors = plus(r.ServerErrors, more.ServerErrors)
 	r.UnmirroredRefusals = plus(r.UnmirroredRefusals, more.UnmirroredRefusals)
+	r.SessionMoves = r.SessionMoves.plus(more.SessionMoves)
 }
 
 // cells is one table of a step. The zero value is empty.
@@ -115,7 +118,7 @@ type Traffic struct {
 
 // NewActivity returns an empty Activity.
 func NewActivity(c clock.PassiveClock) *Activity {
-	return &Activity{clock: c, banned: recentBans{}, pages: newPageTable()}
+	return &Activity{clock: c, banned: recentBans{}, pages: newPageTable(), moves: moveTotals{}}
 }
 
 // Add records t at the current time.
@@ -152,6 +155,7 @@ func (a *Activity) Add(t *Traffic) {
 	s.exits.add(&exit, maxExitCells)
 	a.pages.add(c.principal, &exit, now)
 	a.pages.add("", &exit, now)
+	a.moves.add(c.principal, c.SessionMoves)
 	if t.Bans > 0 {
 		a.banned.add(c.principal, c.host, now)
 	}

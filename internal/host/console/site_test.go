@@ -54,7 +54,7 @@ func TestSite_ShowsWhyItsCrawlIsBlockedSlowAndExpensive(t *testing.T) {
 	}}})
 	refused, ok := gatewayapi.Ending{Result: gatewayapi.Banned, Status: 403, Rule: "status 403"}, gatewayapi.Ending{Result: gatewayapi.OK, Status: 200}
 	x.remember(gatewayapi.RecentRequest{
-		Age: 1000, Took: 250, Principal: "default", Session: "cart", Method: "GET", Host: "shop.example", Path: "/shoes", Ending: ok,
+		Age: 1000, Took: 250, Principal: "default", Session: "cart", Moved: gatewayapi.MovedRejected, Method: "GET", Host: "shop.example", Path: "/shoes", Ending: ok,
 		Tries: []gatewayapi.RecentTry{
 			{Proxy: "crawl/own-2", Ending: gatewayapi.Ending{Result: gatewayapi.Banned, Status: 200, Rule: "captcha"}},
 			{Proxy: "crawl/own-1", Ending: refused, Verdict: "refused"}, {Proxy: "crawl/gate", Exit: "1234", Ending: ok},
@@ -67,7 +67,7 @@ func TestSite_ShowsWhyItsCrawlIsBlockedSlowAndExpensive(t *testing.T) {
 		"Blocked responses 40% 1.50 tries a request 20 requests ended blocked", "Usable exits 1 of 3", "Cost today 0.8200 10.2500 per 1,000 pages",
 		"OK 80, Rate limited 5, Banned or forbidden 15", "Blocked 60, Normal 90", "Pace in the namespace crawl Rate limit – none is set",
 		"own pool Blocked trial in 5h 0% 0 of 2 0 – acme source Available 100% – 1 4 per GB", "gate 100 40% 250 ms",
-		"GET /shoes OK 200 own-2 200 captcha own-1 403 exit refused gate 1234 200 250 ms default cart", "CONNECT shop.example Failed 503 budget_exhausted No proxy")
+		"GET /shoes OK 200 own-2 200 captcha own-1 403 exit refused gate 1234 200 250 ms default cart moved: rejected", "CONNECT shop.example Failed 503 budget_exhausted No proxy")
 	if strings.Index(page, "CONNECT") > strings.Index(page, "/shoes") {
 		t.Error("the newest request is not the first")
 	}
@@ -210,13 +210,14 @@ func TestSites_ShowSectionsShortTimeoutsAndGivenUpHosts(t *testing.T) {
 		resp, err := x.asGateway(http.MethodPost, gatewayapi.ReportPath, gatewayapi.Report{Findings: []gatewayapi.Finding{
 			{Namespace: "crawl", Host: "dead.example", Principal: "default", Conclusion: gatewayapi.NeverServed, Hosts: 19},
 			{Namespace: "crawl", Host: "shop.example", Principal: "default", Conclusion: gatewayapi.ClientsLeave, Timeout: 10_000, EnoughConnections: 27},
+			{Namespace: "crawl", Host: "bank.example", Principal: "default", Conclusion: gatewayapi.NeedsSession},
 		}})
 		if err == nil {
 			resp.Body.Close()
 		}
 	}, time.Second, x.Context().Done())
 	x.open(nil)
-	x.shows("/sites", "19 hosts, such as dead.example, have served no page", "per exit, learned for /<b>")
+	x.shows("/sites", "19 hosts, such as dead.example, have served no page", "per exit, learned for /<b>", "so use --session")
 	x.shows("/sites/shop.example", "Pace of /<b> in the namespace crawl Learned rate")
 	x.shows("/", "Clients time out in the queue for shop.example", "so use at most 27 connections")
 }

@@ -28,12 +28,16 @@ type Site struct {
 
 	// waits is the clause of Effects about waiting requests.
 	waits string
+	// sessions has the clauses about moved and missing sessions, which follow Effects.
+	sessions string
 }
 
 // AfterCrawl leaves out what holds only while the crawl and its gateway run. The gateway's last report can be older than the last page.
+// It also leaves out the sessions, because SessionMoves and NeedsSession describe those of the whole crawl.
 func (s Site) AfterCrawl() Site {
 	clauses := strings.Split(strings.ReplaceAll(s.Effects, seeFailedRequests, ""), "; ")
 	s.Effects = join(slices.DeleteFunc(clauses, func(clause string) bool { return clause == s.waits })...)
+	s.sessions = ""
 	return s
 }
 
@@ -52,7 +56,10 @@ func (s Site) NeedsAttention() bool { return s.Stalled || s.ClientsLeave || len(
 
 // Describe takes a row of the activity by site. shorten drops a namespace that needs no mention from NAMESPACE/NAME.
 func Describe(row *client.ActivityRow, shorten func(string) string) Site {
-	d := describer{row: row, shorten: shorten}
+	// A missing session explains no rejection, so it must not replace the clauses that apply to a site without a finding.
+	ofSite := *row
+	ofSite.Findings = slices.DeleteFunc(slices.Clone(row.Findings), isNeedsSession)
+	d := describer{row: &ofSite, shorten: shorten}
 	if row.Inspected != nil {
 		d.seen = *row.Inspected
 	}
@@ -61,11 +68,12 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 		Behaviour:    join(append(d.conclusions(), d.deadHost(), d.blockedGroups(), d.bannedGroups(), d.banRate())...),
 		Effects:      join(d.bans(), d.blockedRequests(), d.refusals(), d.cooldowns(), d.pace(), d.oneExit(), d.tier(), d.unserved(), d.noWholePage(), d.waits(), d.handshake()),
 		Evidence:     Evidence(row),
-		Conclusions:  d.conclusionNames(),
+		Conclusions:  describer{row: row}.conclusionNames(),
 		Stalled:      d.standsStill() || d.longestWait() >= longWait,
 		ClientsLeave: d.concluded(gatewayapi.ClientsLeave),
 		Warnings:     Warnings(row.Findings),
 		waits:        d.waits(),
+		sessions:     sessions(row),
 	}
 	if d.concluded(gatewayapi.RuleMatchesAll) { // The other conclusions rest on that rule.
 		s.Behaviour = ""
@@ -74,13 +82,13 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 	return s
 }
 
-// Summary joins the warnings, the behaviour and the effects. It is empty if nothing slows the crawl down or makes it expensive.
+// Summary joins the warnings, the behaviour, the effects and the clauses about sessions. It is empty if nothing troubles the crawl.
 func (s Site) Summary() string {
 	var clauses []string
 	for _, w := range s.Warnings {
 		clauses = append(clauses, w.Behaviour())
 	}
-	return join(append(clauses, s.Behaviour, s.Effects)...)
+	return join(append(clauses, s.Behaviour, s.Effects, s.sessions)...)
 }
 
 // Sentence is Summary with the host as its subject, and without a full stop.
@@ -88,8 +96,8 @@ func (s Site) Sentence() string {
 	switch {
 	case s.Behaviour != "", len(s.Warnings) > 0:
 		return s.Host + " " + s.Summary()
-	case s.Effects != "":
-		return s.Host + ": " + s.Effects
+	case s.Effects != "", s.sessions != "":
+		return s.Host + ": " + s.Summary()
 	}
 	return ""
 }
@@ -111,12 +119,13 @@ func Evidence(row *client.ActivityRow) string {
 }
 
 // InTrouble reports whether a site has a finding, requests that wait for more than their turn, or a group that it has banned.
-// So is one that may refuse the gateway's handshake. A host that a broad crawl has given up is not, because NeverServed covers it.
+// So is one that may refuse the gateway's handshake, or for which a session has moved. A host that a broad crawl has given up is not,
+// because NeverServed covers it.
 func InTrouble(row *client.ActivityRow) bool {
 	if row.NeverServed {
 		return false
 	}
-	return len(row.Findings)+len(row.Waiting)+len(row.BannedGroups) > 0 || mayRefuseHandshake(row)
+	return len(row.Findings)+len(row.Waiting)+len(row.BannedGroups)+len(row.SessionMoves) > 0 || mayRefuseHandshake(row)
 }
 
 // InNamespace returns row without the findings and groups of other namespaces. An empty namespace selects all.

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -41,8 +42,8 @@ func failingProxies(f embedded.Failures) []string {
 // A local port has said already if it was not used.
 func (o *Options) summarize(ctx context.Context, in *factory.Installation, instance *embedded.Instance, w *watch, since time.Time) error {
 	c := instance.Client
-	// A gateway takes its requests and its findings about sites with it. Its usage and its findings about proxies, pages and given-up hosts
-	// are complete only once it has stopped.
+	// A gateway takes its requests and its findings about sites with it. Its usage, its moves of sessions and its findings about proxies,
+	// pages, browsers and given-up hosts are complete only once it has stopped.
 	recent := summary.ReadTrouble(ctx, c)
 	sites, err := report.ReadTroubledSites(ctx, c, "", in.Shorten)
 	if err != nil {
@@ -59,8 +60,11 @@ func (o *Options) summarize(ctx context.Context, in *factory.Installation, insta
 		return err
 	}
 	trouble := recent.Lines(found.ProxyFindings)
-	if line := diagnosis.NeverServed(found.Findings); line != "" {
-		trouble = append(trouble, line)
+	needsSession := cmp.Or(w.monitor.SessionAdvice(), diagnosis.NeedsSession(found.Findings)) // The finding of a long run may have expired.
+	for _, line := range []string{diagnosis.NeverServed(found.Findings), diagnosis.SessionMoves(found.SessionMoves), needsSession} {
+		if line != "" {
+			trouble = append(trouble, line)
+		}
 	}
 	var total summary.Totals
 	for _, u := range used.Usage {
@@ -84,16 +88,25 @@ func (o *Options) summarize(ctx context.Context, in *factory.Installation, insta
 		fmt.Fprintln(o.Notes, "epx:", output.Printable(line, ""))
 	}
 	summarizeWarnings(o.Notes, diagnosis.Warnings(found.Findings))
-	for _, site := range sites[:min(len(sites), mostSummarizedSites)] {
+	summarizeSites(o.Notes, sites)
+	return summarizeBudgets(ctx, in, c, o.Notes)
+}
+
+// summarizeSites leaves out the sites about which other lines of the summary say everything.
+func summarizeSites(w io.Writer, sites report.TroubledSites) {
+	var sentences []string
+	for _, site := range sites {
 		site.Warnings = nil
 		if sentence := site.AfterCrawl().Sentence(); sentence != "" {
-			fmt.Fprintln(o.Notes, "epx:", output.Printable(sentence, ""))
+			sentences = append(sentences, sentence)
 		}
 	}
-	if more := len(sites) - mostSummarizedSites; more > 0 {
-		fmt.Fprintln(o.Notes, "epx:", output.Counted(more, "more site has", "more sites have"), "limited, banned or failed")
+	for _, sentence := range sentences[:min(len(sentences), mostSummarizedSites)] {
+		fmt.Fprintln(w, "epx:", output.Printable(sentence, ""))
 	}
-	return summarizeBudgets(ctx, in, c, o.Notes)
+	if more := len(sentences) - mostSummarizedSites; more > 0 {
+		fmt.Fprintln(w, "epx:", output.Counted(more, "more site has", "more sites have"), "limited, banned or failed")
+	}
 }
 
 func summarizeWarnings(w io.Writer, warnings []diagnosis.Warning) {

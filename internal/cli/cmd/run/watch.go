@@ -57,6 +57,10 @@ func (w *watch) start(ctx context.Context, o *Options, in *factory.Installation,
 			activity, _ := instance.Client.Activity(ctx, client.ActivityQuery{}) // Without it, the line only counts the requests.
 			return diagnosis.WhyWaiting(activity.Rows, in.Shorten)
 		},
+		NeedsSession: func(ctx context.Context) string {
+			status, _ := instance.Client.SiteStatus(ctx) // The summary asks again.
+			return diagnosis.NeedsSession(status.Findings)
+		},
 		Say: func(line string) { fmt.Fprintln(o.Notes, "epx:", output.Printable(line, "")) },
 	})
 	stopOutages := instance.ReportOutages(ctx, o.route.Attributes)

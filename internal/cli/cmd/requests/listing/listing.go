@@ -137,6 +137,9 @@ func requestPhrases(r client.RecentRequest) (phrases []string) {
 	if r.Session != "" {
 		phrases = append(phrases, "session "+r.Session)
 	}
+	if r.Moved != "" {
+		phrases = append(phrases, diagnosis.Move(r.Moved))
+	}
 	if n := len(r.Tries); n == 0 || r.Tries[n-1].Rule != r.Rule || r.Tries[n-1].Error != r.Error {
 		phrases = append(phrases, causePhrases(r.RequestEnding)...)
 	}

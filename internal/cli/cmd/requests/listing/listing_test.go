@@ -19,7 +19,7 @@ func TestRequests_Text(t *testing.T) {
 			RequestEnding: client.RequestEnding{Result: "failed", Status: 503, Error: "no_proxy"},
 		},
 		{
-			Time: now, DurationMillis: 87, Principal: "team", Session: "cart", Method: "GET", Host: "shop.example", Path: "/é\x1b[2J\u009b\u202e",
+			Time: now, DurationMillis: 87, Principal: "team", Session: "cart", Moved: "rejected", Method: "GET", Host: "shop.example", Path: "/é\x1b[2J\u009b\u202e",
 			RequestEnding: ok, OmittedTries: 1,
 			Tries: []client.RecentTry{
 				{Proxy: "default/own-x7k2p", RequestEnding: client.RequestEnding{Result: "banned", Status: 200, Rule: "default/shop\x1b#1"}, Verdict: "refused"},
@@ -41,7 +41,8 @@ func TestRequests_Text(t *testing.T) {
   error no_proxy
 2030-01-02
 03:04:05  ok 200             87ms  GET shop.example/é%1B[2J%C2%9B%E2%80%AE
-  principal team, session cart, 1 earlier try not kept
+  principal team, session cart, moved to another exit (rejected),
+  1 earlier try not kept
   2. default/own-x7k2p: banned 200, rule default/shop #1,
      the site refuses this exit
   3. default/acme exit k3j2 (tier 1): ok 200

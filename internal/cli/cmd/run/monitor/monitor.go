@@ -21,6 +21,8 @@ type Options struct {
 	CountProxies                func() (all, working, unchecked int)
 	// WhyWaiting returns "" if the gateway holds no request back.
 	WhyWaiting func(context.Context) string
+	// NeedsSession returns "" unless the gateway has found that a browser needs a session.
+	NeedsSession func(context.Context) string
 	// Say prints a line.
 	Say func(string)
 }
@@ -32,6 +34,7 @@ type Monitor struct {
 	o        Options
 	mistakes mistakes
 	stall    stall
+	sessions sessionAdvice
 	// checking says that the user has not been told the final number of working proxies.
 	checking bool
 }
@@ -95,6 +98,7 @@ func (m *Monitor) poll(ctx context.Context) {
 		m.reportProxies()
 	}
 	if !m.o.Quiet {
+		m.sessions.poll(ctx, c, &m.o)
 		m.reportStall(ctx, c)
 	}
 }

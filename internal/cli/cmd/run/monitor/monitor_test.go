@@ -24,6 +24,7 @@ func linesOf(t *testing.T, o Options, steps []step) string {
 		began := time.Now()
 		o.Say = func(line string) { lines = append(lines, line) }
 		o.WhyWaiting = func(context.Context) string { return "" }
+		o.NeedsSession = func(context.Context) string { return "" }
 		o.CountProxies = func() (all, working, unchecked int) {
 			if time.Since(began) < 3*time.Second {
 				return 4, 2, 2
@@ -43,6 +44,43 @@ func linesOf(t *testing.T, o Options, steps []step) string {
 		m.Finish()
 	})
 	return strings.Join(lines, "\n")
+}
+
+func TestMonitor_AdvisesASessionOnceAndAsksOnlyAfterTraffic(t *testing.T) {
+	for quiet, want := range map[bool]string{false: "use a session", true: ""} {
+		synctest.Test(t, func(t *testing.T) {
+			var m Monitor
+			var said string
+			asked := 0
+			stop := m.Start(t.Context(), Options{
+				Quiet:        quiet,
+				CountProxies: func() (all, working, unchecked int) { return 1, 1, 0 },
+				NeedsSession: func(context.Context) string {
+					asked++
+					if asked <= pollsAfterTraffic {
+						return ""
+					}
+					return "use a session"
+				},
+				Say: func(line string) { said += strings.TrimPrefix(line, "1 of 1 proxy passed the health check") },
+			})
+			<-time.After(pollInterval / 2)
+			m.Observe(forwardproxy.GotPage)
+			<-time.After(time.Minute)
+			synctest.Wait()
+			if asked > pollsAfterTraffic {
+				t.Errorf("the monitor has asked %d times for an idle client", asked)
+			}
+			for range 2 {
+				m.Observe(forwardproxy.GotPage)
+				<-time.After(time.Minute)
+			}
+			stop()
+			if said != want || m.SessionAdvice() != want {
+				t.Errorf("with quiet=%t, the monitor has said %q and remembers %q", quiet, said, m.SessionAdvice())
+			}
+		})
+	}
 }
 
 func TestMonitor(t *testing.T) {
