@@ -25,8 +25,9 @@ type crawledHost struct {
 	served      bool
 	longestWait time.Duration
 	// lacksExit says that a request waits for something other than a pause.
-	lacksExit    bool
-	clientsLeave bool
+	lacksExit bool
+	// hasAdvice says that a finding tells the clients what to change.
+	hasAdvice bool
 }
 
 // crawlsOf returns the crawls that viewer may see.
@@ -58,7 +59,7 @@ func (c *crawls) addReport(r reportedFindings, principal string) {
 			continue
 		}
 		host := c.add(f.Principal, f.Host)
-		host.clientsLeave = host.clientsLeave || f.Conclusion == gatewayapi.ClientsLeave
+		host.hasAdvice = host.hasAdvice || f.Conclusion == gatewayapi.ClientsLeave || f.Conclusion == gatewayapi.NeedsSession
 		if f.Conclusion == gatewayapi.NeverServed {
 			c.broad[f.Principal] = true
 		}
@@ -102,7 +103,7 @@ func (c *crawls) neverServed(name string, lastPage time.Time) bool {
 		return false
 	}
 	hasServed := host.served || !lastPage.IsZero()
-	stillTried := host.requests > givenUpRequests || host.longestWait > givenUpWait || host.clientsLeave
+	stillTried := host.requests > givenUpRequests || host.longestWait > givenUpWait || host.hasAdvice
 	// If no host gets an exit, the cause is in the proxies, a Budget or the operator.
 	crawlLacksExits := host.lacksExit && !c.othersServe(name)
 	return !hasServed && !stillTried && !crawlLacksExits

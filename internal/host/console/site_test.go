@@ -217,7 +217,8 @@ func TestSites_ShowSectionsShortTimeoutsAndGivenUpHosts(t *testing.T) {
 		}
 	}, time.Second, x.Context().Done())
 	x.open(nil)
-	x.shows("/sites", "19 hosts, such as dead.example, have served no page", "per exit, learned for /<b>", "so use --session")
+	x.shows("/sites", "19 hosts, such as dead.example, have served no page", "per exit, learned for /<b>")
 	x.shows("/sites/shop.example", "Pace of /<b> in the namespace crawl Learned rate")
+	x.shows("/sites/bank.example", "so use --session")
 	x.shows("/", "Clients time out in the queue for shop.example", "so use at most 27 connections")
 }
