@@ -1,6 +1,7 @@
 package v1alpha1_test
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 
@@ -29,6 +30,8 @@ func TestSite_AcceptsValidSpecs(t *testing.T) {
 		`cooldown: 30m, maxTries: 1, controlPath: "/?page=1", passthrough: true, insecureSkipVerify: true, rules: []`,
 		`refuse: [image, font, media, style, script, all], robots: {userAgent: MJ12bot}, passthrough: true`,
 		`refuse: [], robots: {userAgent: archive.org_bot}`,
+		`hosts: null, hostsWithHeader: {name: X-Shop}`,
+		`hosts: null, hostsWithHeader: {name: Server, contains: "Shop front"}`,
 		`rateLimit: {total: 999999/999h, perExit: 7/2s}`,
 		`rules: [{match: {status: [200, 999], header: {name: X-A, contains: "b c"}, bodyContains: "Zugriff für Sie"}, result: rate_limited}]`,
 		`hosts: [` + strings.Repeat(strings.Repeat(long[:62]+".", 4)+"a,", 64) + `], rules: [` + strings.Repeat(largestRule, 32) + `]`,
@@ -61,6 +64,7 @@ func TestSite_RejectsBadValuesWithTheFieldName(t *testing.T) {
 	rule := func(match string) string { return `rules: [{result: banned, match: {` + match + `}}]` }
 	for _, c := range []struct{ fields, field, want string }{
 		{`hosts: []`, "hosts", "at least 1"},
+		{`hosts: null, hostsWithHeader: {name: "Server:"}`, "hostsWithHeader.name", "without a colon"},
 		{`cooldown: 1d`, "cooldown", "must be a duration"},
 		{`cooldown: 0s`, "cooldown", "between 1s and 720h"},
 		{`maxTries: 0`, "maxTries", "greater than or equal to 1"},
@@ -100,5 +104,27 @@ func TestSite_RejectsBadValuesWithTheFieldName(t *testing.T) {
 		if _, err := create(t, ns, site(t, fields)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.100s: got %v, want %q", fields, err, want)
 		}
+	}
+}
+
+func TestSite_HostsWithHeaderAllowsNoOtherField(t *testing.T) {
+	ns := newNamespace(t)
+	values := map[string]string{
+		"hosts": "[a.example]", "rules": "[]", "expect": "[{text: a}]", "cooldown": "1m", "maxTries": "1", "controlPath": "/", "repeatablePosts": "[/]",
+		"mirror": "true", "streaming": "true", "passthrough": "true", "insecureSkipVerify": "true", "refuse": "[all]", "robots": "{userAgent: a}",
+		"rateLimit": "{total: 1/s}", "maxTier": "0",
+	}
+	// The fields come from the type, so that the rule cannot miss a new one.
+	for field := range reflect.TypeFor[v1alpha1.SiteSpec]().Fields() {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if name == "hostsWithHeader" {
+			continue
+		}
+		fields := "hostsWithHeader: {name: X-Shop}, " + name + ": " + values[name]
+		if name != "hosts" {
+			fields += ", hosts: null"
+		}
+		_, err := create(t, ns, site(t, fields))
+		wantRejected(t, err, "spec.hostsWithHeader", "cannot be combined with "+name+";", fields)
 	}
 }

@@ -5,7 +5,7 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // KindSite is the kind of a Site.
 const KindSite = "Site"
 
-// Reasons of the Ready condition of a Site, which is True if the Site governs at least one of its hosts.
+// Reasons of the Ready condition of a Site, which is True unless other Sites govern all of its hosts.
 const (
 	SiteReasonInUse          = "InUse"
 	SiteReasonPartlyShadowed = "PartlyShadowed"
@@ -35,6 +35,7 @@ const (
 // +kubebuilder:printcolumn:name="Waiting",type=integer,JSONPath=`.status.pacing.waiting`
 // +kubebuilder:printcolumn:name="Status",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].reason`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
+// +kubebuilder:printcolumn:name="Header",type=string,JSONPath=`.spec.hostsWithHeader.name`,priority=1
 type Site struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
@@ -58,15 +59,23 @@ type SiteList struct {
 
 // SiteSpec describes a crawled site.
 // +kubebuilder:validation:XValidation:rule="!(has(self.mirror) && self.mirror && has(self.passthrough) && self.passthrough)",message="mirror cannot be combined with passthrough, which turns inspection off",fieldPath=".mirror"
+// +kubebuilder:validation:XValidation:rule="has(self.hosts) || has(self.hostsWithHeader)",message="a Site needs hosts or hostsWithHeader",fieldPath=".hosts",reason=FieldValueRequired
+// +kubebuilder:validation:XValidation:rule="!has(self.hostsWithHeader) || !(has(self.hosts) || has(self.rules) || has(self.expect) || has(self.cooldown) || has(self.maxTries) || has(self.controlPath) || has(self.repeatablePosts) || has(self.mirror) || has(self.streaming) || has(self.passthrough) || has(self.insecureSkipVerify) || has(self.refuse) || has(self.robots) || has(self.rateLimit) || has(self.maxTier))",messageExpression="'cannot be combined with ' + (has(self.hosts) ? 'hosts' : has(self.rules) ? 'rules' : has(self.expect) ? 'expect' : has(self.cooldown) ? 'cooldown' : has(self.maxTries) ? 'maxTries' : has(self.controlPath) ? 'controlPath' : has(self.repeatablePosts) ? 'repeatablePosts' : has(self.mirror) ? 'mirror' : has(self.streaming) ? 'streaming' : has(self.passthrough) ? 'passthrough' : has(self.insecureSkipVerify) ? 'insecureSkipVerify' : has(self.refuse) ? 'refuse' : has(self.robots) ? 'robots' : has(self.rateLimit) ? 'rateLimit' : 'maxTier') + '; put that in a separate Site, for the hosts by name or for *'",fieldPath=".hostsWithHeader",reason=FieldValueForbidden
 type SiteSpec struct {
 	// hosts are host names, each with its subdomains, or IP addresses. They share cooldowns. "*" stands for every host that no
 	// Site of the namespace names, and each of those is counted separately. If several Sites match a host, the one with the longest
-	// matching host governs it, and then the one whose name sorts first.
+	// matching host governs it, and then the one whose name sorts first. A Site needs either hosts or hostsWithHeader.
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=64
-	// +required
-	Hosts []SiteHost `json:"hosts"`
+	// +optional
+	Hosts []SiteHost `json:"hosts,omitempty"`
+	// hostsWithHeader takes the place of hosts, and names a platform: the hosts whose inspected responses have this header field. Once
+	// several of them reject the same exit, they share pauses and learned rates. Shopify is built in. Such a Site can have no other
+	// field, because a host's platform is unknown until it has responded, and any host can forge a header field. Other settings come
+	// from the host's own Site, or from the one for "*".
+	// +optional
+	HostsWithHeader *HeaderMatch `json:"hostsWithHeader,omitempty"`
 	// rules classify the responses to inspected requests. The first rule that matches decides, and the built-in rules follow.
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=32

@@ -1446,6 +1446,11 @@ func (in *SiteSpec) DeepCopyInto(out *SiteSpec) {
 		*out = make([]SiteHost, len(*in))
 		copy(*out, *in)
 	}
+	if in.HostsWithHeader != nil {
+		in, out := &in.HostsWithHeader, &out.HostsWithHeader
+		*out = new(HeaderMatch)
+		**out = **in
+	}
 	if in.Rules != nil {
 		in, out := &in.Rules, &out.Rules
 		*out = make([]SiteRule, len(*in))

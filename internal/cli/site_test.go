@@ -58,3 +58,27 @@ func TestCreateSite_SetsStreaming(t *testing.T) {
 		t.Errorf("exit code %d: %s%s", code, stdout, stderr)
 	}
 }
+
+func TestCreateSite_NamesHostsByAHeader(t *testing.T) {
+	for value, want := range map[string]string{
+		"X-Shop":         `"spec":{"hostsWithHeader":{"name":"X-Shop"}}`,
+		"Server: a:shop": `"spec":{"hostsWithHeader":{"name":"Server","contains":"a:shop"}}`,
+	} {
+		code, stdout, stderr := offline(t, "", "create", "site", "shops.example", "--hosts-with-header", value, "--dry-run", "-o", "json")
+		if got := strings.Join(strings.Fields(stdout), ""); code != 0 || !strings.Contains(got, want) {
+			t.Errorf("%s: exit code %d and %s%s, want %s", value, code, got, stderr, want)
+		}
+	}
+	for flags, want := range map[string]string{
+		"A --host a.example":      "cannot be combined",
+		"A --rate 1/s":            "cannot be combined",
+		"A --max-tries 2":         "cannot be combined",
+		"A --hosts-with-header B": "takes one header",
+		":shop":                   "name of a header",
+	} {
+		code, _, stderr := offline(t, "", strings.Fields("create site shops --dry-run --hosts-with-header "+flags)...)
+		if code != exit.Invalid || !strings.Contains(stderr, want) {
+			t.Errorf("%s: exit code %d: %s", flags, code, stderr)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -101,12 +102,13 @@ func TestSites_AreListedWithEveryFieldToThoseWhoUseTheirNamespace(t *testing.T) 
   repeatablePosts: [/q], mirror: true, streaming: true, insecureSkipVerify: true, refuse: [image], robots: {userAgent: bot}, rateLimit: {total: 5/s, perExit: 30/m},
   rules: [{result: banned, match: {status: [418], pathPrefix: /p, bodyContains: x, header: {name: Server, contains: z}}}]}}`,
 		"{metadata: {namespace: a, name: late}, spec: {hosts: [shop.example], passthrough: true}}", "{metadata: {namespace: b, name: other}, spec: {hosts: [b.example]}}")
+	sites = slices.Insert(sites, 2, parse[v1alpha1.Site](t, "{metadata: {namespace: a, name: shops}, spec: {hostsWithHeader: {name: Server, contains: z}}}")...)
 	loader.SetSites(sites)
-	if got := names(list(t, api, "admin", "sites")); got != "a/all a/late b/other" {
+	if got := names(list(t, api, "admin", "sites")); got != "a/all a/late a/shops b/other" {
 		t.Errorf("the administrator sees %s", got)
 	}
 	seen := list(t, api, teamToken, "sites")
-	if names(seen) != "a/all a/late" || !strings.Contains(string(seen[1].Status), `"reason":"Shadowed"`) {
+	if names(seen) != "a/all a/late a/shops" || !strings.Contains(string(seen[1].Status), `"reason":"Shadowed"`) {
 		t.Fatalf("the team sees %s", seen)
 	}
 	for i, o := range seen {

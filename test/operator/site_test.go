@@ -157,3 +157,16 @@ func TestSite_ShowsItsRatesAndQueueInTheStatus(t *testing.T) {
 		return nil
 	})
 }
+
+func TestSite_APlatformIsInUseAndNamesAnOlderGateway(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	shops := w.addSite("shops", `{hostsWithHeader: {name: Server, contains: shop}}`)
+	operator := w.start(gatewayURL)
+	w.awaitSite(shops, "True InUse []")
+	operator.eventually(t, "/v1/proxies", http.StatusOK)
+	w.awaitSitesForGateways(operator, `{"namespace":"ns","name":"shops","hostsWithHeader":{"name":"Server","contains":"shop"},"hosts":[]}`)
+	_, disconnect := w.watchAsGateway(operator, "older", []string{"expect", "streaming"})
+	w.awaitCondition(shops, v1alpha1.ConditionApplied, "False OlderGateway: a connected gateway ignores spec.hostsWithHeader")
+	fatal(t, disconnect())
+}

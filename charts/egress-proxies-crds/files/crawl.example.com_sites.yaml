@@ -38,6 +38,10 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - jsonPath: .spec.hostsWithHeader.name
+      name: Header
+      priority: 1
+      type: string
     name: v1alpha1
     schema:
       openAPIV3Schema:
@@ -121,7 +125,7 @@ spec:
                 description: |-
                   hosts are host names, each with its subdomains, or IP addresses. They share cooldowns. "*" stands for every host that no
                   Site of the namespace names, and each of those is counted separately. If several Sites match a host, the one with the longest
-                  matching host governs it, and then the one whose name sorts first.
+                  matching host governs it, and then the one whose name sorts first. A Site needs either hosts or hostsWithHeader.
                 items:
                   description: SiteHost is a host name or an IP address in the form
                     of a lease's target, or "*".
@@ -138,6 +142,29 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: atomic
+              hostsWithHeader:
+                description: |-
+                  hostsWithHeader takes the place of hosts, and names a platform: the hosts whose inspected responses have this header field. Once
+                  several of them reject the same exit, they share pauses and learned rates. Shopify is built in. Such a Site can have no other
+                  field, because a host's platform is unknown until it has responded, and any host can forge a header field. Other settings come
+                  from the host's own Site, or from the one for "*".
+                properties:
+                  contains:
+                    description: contains is a text that the field's value must contain,
+                      in any case. Without it, every value matches.
+                    maxLength: 256
+                    type: string
+                  name:
+                    description: name is the field's name, in any case.
+                    maxLength: 128
+                    type: string
+                    x-kubernetes-validations:
+                    - message: name must be the name of a header field, without a
+                        colon
+                      rule: self.matches('^[A-Za-z0-9_.-]+$')
+                required:
+                - name
+                type: object
               insecureSkipVerify:
                 description: |-
                   insecureSkipVerify makes inspection accept any certificate for these hosts, so that a proxy can read and forge their traffic.
@@ -326,8 +353,6 @@ spec:
                   streaming makes inspection pass each body on as it arrives, after at most a second for the rules that read it. The gateway then
                   holds no body back until it is complete, resumes none with Range, and starts no second try beside a silent one.
                 type: boolean
-            required:
-            - hosts
             type: object
             x-kubernetes-validations:
             - fieldPath: .mirror
@@ -335,6 +360,27 @@ spec:
                 off
               rule: '!(has(self.mirror) && self.mirror && has(self.passthrough) &&
                 self.passthrough)'
+            - fieldPath: .hosts
+              message: a Site needs hosts or hostsWithHeader
+              reason: FieldValueRequired
+              rule: has(self.hosts) || has(self.hostsWithHeader)
+            - fieldPath: .hostsWithHeader
+              messageExpression: '''cannot be combined with '' + (has(self.hosts)
+                ? ''hosts'' : has(self.rules) ? ''rules'' : has(self.expect) ? ''expect''
+                : has(self.cooldown) ? ''cooldown'' : has(self.maxTries) ? ''maxTries''
+                : has(self.controlPath) ? ''controlPath'' : has(self.repeatablePosts)
+                ? ''repeatablePosts'' : has(self.mirror) ? ''mirror'' : has(self.streaming)
+                ? ''streaming'' : has(self.passthrough) ? ''passthrough'' : has(self.insecureSkipVerify)
+                ? ''insecureSkipVerify'' : has(self.refuse) ? ''refuse'' : has(self.robots)
+                ? ''robots'' : has(self.rateLimit) ? ''rateLimit'' : ''maxTier'')
+                + ''; put that in a separate Site, for the hosts by name or for *'''
+              reason: FieldValueForbidden
+              rule: '!has(self.hostsWithHeader) || !(has(self.hosts) || has(self.rules)
+                || has(self.expect) || has(self.cooldown) || has(self.maxTries) ||
+                has(self.controlPath) || has(self.repeatablePosts) || has(self.mirror)
+                || has(self.streaming) || has(self.passthrough) || has(self.insecureSkipVerify)
+                || has(self.refuse) || has(self.robots) || has(self.rateLimit) ||
+                has(self.maxTier))'
           status:
             default:
               observedGeneration: 0

@@ -49,6 +49,11 @@ func wildcardWarnings(s *v1alpha1.Site) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("site %s: the path %q is a plain prefix, in which * matches only itself", s.Name, prefix))
 		}
 	}
+	checkText := func(text string) {
+		if strings.Trim(text, "*") != text || strings.Contains(text, ".*") {
+			warnings = append(warnings, fmt.Sprintf("site %s: %q is plain text, in which * matches only itself", s.Name, text))
+		}
+	}
 	for _, e := range s.Spec.Expect {
 		checkPrefix(string(e.PathPrefix))
 	}
@@ -58,11 +63,9 @@ func wildcardWarnings(s *v1alpha1.Site) (warnings []string) {
 	for _, rule := range s.Spec.Rules {
 		m := rule.Match
 		checkPrefix(m.PathPrefix)
-		for _, text := range []string{m.BodyContains, ptr.Deref(m.Header, v1alpha1.HeaderMatch{}).Contains} {
-			if strings.Trim(text, "*") != text || strings.Contains(text, ".*") {
-				warnings = append(warnings, fmt.Sprintf("site %s: %q is plain text, in which * matches only itself", s.Name, text))
-			}
-		}
+		checkText(m.BodyContains)
+		checkText(ptr.Deref(m.Header, v1alpha1.HeaderMatch{}).Contains)
 	}
+	checkText(ptr.Deref(s.Spec.HostsWithHeader, v1alpha1.HeaderMatch{}).Contains)
 	return warnings
 }

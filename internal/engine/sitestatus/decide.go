@@ -42,12 +42,15 @@ func Decide(s Site, index *site.Index, paced map[types.NamespacedName]usage.Paci
 		Type: v1alpha1.ConditionReady, Status: metav1.ConditionTrue, ObservedGeneration: s.Generation, LastTransitionTime: metav1.NewTime(now),
 		Reason: v1alpha1.SiteReasonInUse, Message: "the Site governs all of its hosts",
 	}
+	if s.Spec.HostsWithHeader != nil {
+		ready.Message = "the hosts with this header field are a platform"
+	}
 	if len(status.Shadowed) > 0 {
 		ready.Reason = v1alpha1.SiteReasonPartlyShadowed
 		ready.Message = shadowMessage(status.Shadowed)
 	}
 	state := progress.Done()
-	if len(status.Shadowed) == len(hosts) {
+	if len(hosts) > 0 && len(status.Shadowed) == len(hosts) {
 		ready.Status = metav1.ConditionFalse
 		ready.Reason = v1alpha1.SiteReasonShadowed
 		state = progress.Stalled(&ready)

@@ -57,6 +57,7 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
   epx create site books.example --expect 'class="price"' --expect-path /book/
   epx create site news.example --rate 20/s --rate-per-exit 30/m
   epx create site everywhere --host '*' --robots examplebot --refuse image,font,media
+  epx create site storefronts --hosts-with-header 'X-Powered-By:Storefront'
   epx create site shop --host shop.example --host shop-cdn.example --forbidden-path /account/ --cooldown 30m`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -69,6 +70,7 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 	o.waiting.Register(cmd)
 	flags := cmd.Flags()
 	flags.StringSliceVar(&o.hosts, "host", nil, "`HOST` with its subdomains, an address, or * for every other host; can be repeated (default: NAME, if it has a dot)")
+	flags.Func("hosts-with-header", "instead of --host: the hosts that send this header, as `NAME[:TEXT]`, may share one limit; allows no other setting", o.setHostsWithHeader)
 	registerRuleFlags(flags, &o.spec.Rules)
 	flags.StringArrayVar(&o.expect, "expect", nil, "`TEXT` that every good HTML page has; a page without it is retried and marked; can be repeated")
 	flags.StringArrayVar(&o.expectPaths, "expect-path", nil, "path `PREFIX` of the pages to which --expect applies (default: every page)")

@@ -56,6 +56,17 @@ func runGet(ctx context.Context, o *GetOptions) error {
 	return output.List(o.Streams, sites, "There are no sites, so the built-in rules apply. Add one with epx create site.", header, row)
 }
 
+func hostsCell(spec *v1alpha1.SiteSpec) string {
+	if h := spec.HostsWithHeader; h != nil {
+		return "header=" + strings.TrimSuffix(h.Name+":"+h.Contains, ":")
+	}
+	var hosts []string
+	for _, host := range spec.Hosts {
+		hosts = append(hosts, string(host))
+	}
+	return strings.Join(hosts, ",")
+}
+
 func maxTierCell(s v1alpha1.Site) (cells []any, set bool) {
 	if s.Spec.MaxTier == nil {
 		return []any{""}, false
@@ -79,10 +90,6 @@ func robotsCell(s v1alpha1.Site) (cells []any, set bool) {
 }
 
 func (o *GetOptions) siteRow(s v1alpha1.Site) []any {
-	var hosts []string
-	for _, host := range s.Spec.Hosts {
-		hosts = append(hosts, string(host))
-	}
 	cooldown := ""
 	if s.Spec.Cooldown != nil {
 		cooldown = duration.HumanDuration(s.Spec.Cooldown.Duration.Duration)
@@ -117,7 +124,7 @@ func (o *GetOptions) siteRow(s v1alpha1.Site) []any {
 		waiting = report.QueueText(p.Waiting, float64(p.WaitSeconds))
 	}
 	return []any{
-		o.Installation.DisplayName(s.Namespace, s.Name), strings.Join(hosts, ","), len(s.Spec.Rules) + len(s.Spec.Expect), cooldown,
+		o.Installation.DisplayName(s.Namespace, s.Name), hostsCell(&s.Spec), len(s.Spec.Rules) + len(s.Spec.Expect), cooldown,
 		string(s.Spec.RateLimit.Total), string(s.Spec.RateLimit.PerExit), learned, waiting, state, output.Pairs(shadowedBy), age,
 	}
 }

@@ -71,8 +71,13 @@ func matchStatus(codes string) (v1alpha1.ResponseMatch, error) {
 }
 
 func matchHeader(field string) (v1alpha1.ResponseMatch, error) {
+	return v1alpha1.ResponseMatch{Header: parseHeader(field)}, nil
+}
+
+// parseHeader takes NAME or NAME:TEXT.
+func parseHeader(field string) *v1alpha1.HeaderMatch {
 	name, text, _ := strings.Cut(field, ":")
-	return v1alpha1.ResponseMatch{Header: &v1alpha1.HeaderMatch{Name: strings.TrimSpace(name), Contains: strings.TrimSpace(text)}}, nil
+	return &v1alpha1.HeaderMatch{Name: strings.TrimSpace(name), Contains: strings.TrimSpace(text)}
 }
 
 func matchForbiddenPath(prefix string) v1alpha1.ResponseMatch {

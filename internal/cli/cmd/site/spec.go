@@ -1,6 +1,8 @@
 package site
 
 import (
+	"errors"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -29,7 +31,7 @@ func (o *CreateOptions) site() (*v1alpha1.Site, error) {
 	}
 	object.Spec.Expect = expected
 	hosts := o.hosts
-	if len(hosts) == 0 {
+	if len(hosts) == 0 && o.spec.HostsWithHeader == nil {
 		if !strings.Contains(o.name, ".") {
 			return nil, exit.Usagef("--host is required unless NAME is a host name, such as shop.example")
 		}
@@ -48,7 +50,29 @@ func (o *CreateOptions) site() (*v1alpha1.Site, error) {
 	if o.given("max-tries") {
 		object.Spec.MaxTries = &o.maxTries
 	}
+	if err := checkPlatform(object.Spec); err != nil {
+		return nil, err
+	}
 	return printableSite(object), nil
+}
+
+func (o *CreateOptions) setHostsWithHeader(field string) error {
+	if o.spec.HostsWithHeader != nil {
+		return errors.New("a Site takes one header; create another Site for the second")
+	}
+	o.spec.HostsWithHeader = parseHeader(field)
+	if o.spec.HostsWithHeader.Name == "" {
+		return errors.New("it must be the name of a header, or the name, a colon and a part of its value")
+	}
+	return nil
+}
+
+// checkPlatform rejects other settings beside hostsWithHeader, so that --dry-run prints no Site that is certain to be rejected.
+func checkPlatform(spec v1alpha1.SiteSpec) error {
+	if spec.HostsWithHeader == nil || reflect.DeepEqual(spec, v1alpha1.SiteSpec{HostsWithHeader: spec.HostsWithHeader}) {
+		return nil
+	}
+	return exit.Usagef("--hosts-with-header cannot be combined with --host or any other setting; put those in a separate Site, for the hosts by name or for *")
 }
 
 func (o *CreateOptions) expectedTexts() (all []v1alpha1.ExpectedText, _ error) {

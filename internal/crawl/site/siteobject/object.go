@@ -16,6 +16,7 @@ func Object(spec *site.Spec) v1alpha1.Site {
 		RateLimit:          v1alpha1.SiteRateLimit{Total: v1alpha1.Rate(spec.RateLimit.Total.String()), PerExit: v1alpha1.Rate(spec.RateLimit.PerExit.String())},
 		InsecureSkipVerify: len(spec.UnverifiedHosts) > 0,
 		Streaming:          spec.Streaming,
+		HostsWithHeader:    headerMatchOf(spec.HostsWithHeader),
 	}
 	for _, rule := range spec.Rules {
 		out.Rules = append(out.Rules, v1alpha1.SiteRule{Match: responseMatchOf(rule.Match), Result: v1alpha1.SiteResult(rule.Result)})
@@ -41,14 +42,18 @@ func Object(spec *site.Spec) v1alpha1.Site {
 }
 
 func responseMatchOf(m site.Match) v1alpha1.ResponseMatch {
-	match := v1alpha1.ResponseMatch{PathPrefix: m.PathPrefix, BodyContains: m.BodyContains}
+	match := v1alpha1.ResponseMatch{PathPrefix: m.PathPrefix, BodyContains: m.BodyContains, Header: headerMatchOf(m.Header)}
 	for _, status := range m.Status {
 		match.Status = append(match.Status, int32(status)) //nolint:gosec // it has come from that type
 	}
-	if m.Header != nil {
-		match.Header = &v1alpha1.HeaderMatch{Name: m.Header.Name, Contains: m.Header.Contains}
-	}
 	return match
+}
+
+func headerMatchOf(h *site.HeaderMatch) *v1alpha1.HeaderMatch {
+	if h == nil {
+		return nil
+	}
+	return &v1alpha1.HeaderMatch{Name: h.Name, Contains: h.Contains}
 }
 
 func convert[To, From ~string](from []From) (to []To) {

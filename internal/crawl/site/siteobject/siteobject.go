@@ -12,7 +12,7 @@ import (
 // Spec returns the form in which gateways apply s. The API server must have admitted s.
 func Spec(s *v1alpha1.Site) *site.Spec {
 	spec := &site.Spec{
-		Namespace: s.Namespace, Name: s.Name, ControlPath: s.Spec.ControlPath,
+		Namespace: s.Namespace, Name: s.Name, ControlPath: s.Spec.ControlPath, HostsWithHeader: headerOf(s.Spec.HostsWithHeader),
 		Passthrough: s.Spec.Passthrough, Mirror: s.Spec.Mirror, Streaming: s.Spec.Streaming,
 	}
 	for _, host := range s.Spec.Hosts {
@@ -49,12 +49,16 @@ func Spec(s *v1alpha1.Site) *site.Spec {
 }
 
 func matchOf(m v1alpha1.ResponseMatch) site.Match {
-	match := site.Match{PathPrefix: m.PathPrefix, BodyContains: m.BodyContains}
+	match := site.Match{PathPrefix: m.PathPrefix, BodyContains: m.BodyContains, Header: headerOf(m.Header)}
 	for _, status := range m.Status {
 		match.Status = append(match.Status, int(status))
 	}
-	if m.Header != nil {
-		match.Header = &site.HeaderMatch{Name: m.Header.Name, Contains: m.Header.Contains}
-	}
 	return match
+}
+
+func headerOf(h *v1alpha1.HeaderMatch) *site.HeaderMatch {
+	if h == nil {
+		return nil
+	}
+	return &site.HeaderMatch{Name: h.Name, Contains: h.Contains}
 }
