@@ -31,7 +31,8 @@ type ActivityQuery struct {
 type Activity struct {
 	// WindowSeconds is the time that the counts cover. It is shorter just after traffic has started.
 	WindowSeconds float64 `json:"windowSeconds"`
-	// Rows is sorted with the busiest row first. Omitted counts the rows beyond the limit. Total includes the omitted rows.
+	// Rows is sorted with the busiest row first, after the hosts that stand for a platform.
+	// Omitted counts the rows beyond the limit. Total includes the omitted rows.
 	Rows    []ActivityRow `json:"activity"`
 	Omitted int           `json:"omitted"`
 	Total   ActivityRow   `json:"total"`
@@ -70,7 +71,7 @@ type ActivityRow struct {
 	// of its request, and for the exit that the session has left.
 	SessionMoves map[string]int64 `json:"sessionMoves,omitempty"`
 
-	// Pacing, BlockedGroups, Findings, Waiting and BannedGroups are set only for a site. Findings with the conclusion never_served
+	// Pacing, BlockedGroups, Findings, Waiting and BannedGroups are set only for a site. Findings with the conclusion never_served or shared_limit
 	// are in Activity.Total instead.
 	Pacing        []PacedTarget     `json:"pacing,omitempty"`
 	BlockedGroups []BlockedGroup    `json:"blockedGroups,omitempty"`

@@ -14,7 +14,8 @@ type SiteFinding struct {
 	// limits, bans, firewalls, forbids, errs, no_control, rejects_client and clients_leave describe what happened in the last few
 	// minutes. The value never_served stands for all hosts that were given up in one principal's broad crawl, and Target is an example.
 	// The value unknown_page warns of a probable block that counts as a page, and rule_matches_all of a Site's rule that lets no page
-	// pass. The value needs_session says that a cookie of a browser without a session has gone through several exits. Later releases
+	// pass. The value needs_session says that a cookie of a browser without a session has gone through several exits. The value
+	// shared_limit says that many hosts of no known platform have rejected an exit together, and Target is an example. Later releases
 	// may add values.
 	Conclusion string `json:"conclusion"`
 	// Sign is the symptom that led to the conclusion, such as an HTTP status. See Rejection.Sign.
@@ -30,7 +31,12 @@ type SiteFinding struct {
 	Site string `json:"site,omitempty"`
 	// Section is set if the finding applies only to a part of the site. See PacedTarget.Section.
 	Section string `json:"section,omitempty"`
-	// Hosts counts the hosts of never_served. With several gateways, it is the highest count of one gateway.
+	// Platform is set if the finding applies to all hosts of a platform, of which Target is an example. It is Shopify, or the name of a
+	// Site resource with hostsWithHeader.
+	Platform string `json:"platform,omitempty"`
+	// Header is a header field that the pages of shared_limit have, as NAME or NAME:VALUE. A crawled site has written it.
+	Header string `json:"header,omitempty"`
+	// Hosts counts the hosts of never_served, of shared_limit or of a Platform. With several gateways, it is the highest count of one gateway.
 	Hosts int `json:"hosts,omitempty"`
 	// TimeoutSeconds is the time after which the clients of clients_leave have left the queue. Either a timeout of EnoughTimeoutSeconds
 	// or at most EnoughConnections connections would work. Each is 0 if it is unknown.
@@ -73,7 +79,7 @@ type ProxyFinding struct {
 // SiteStatus is the gateways' report on sites that are failing or blocking requests, and on unusual proxies. Each list has
 // at most 1,000 entries.
 type SiteStatus struct {
-	// Findings has never_served first and is then sorted by target. Waiting has the longest wait first.
+	// Findings has never_served and shared_limit first, and is then sorted by target. Waiting has the longest wait first.
 	Findings []SiteFinding     `json:"findings"`
 	Waiting  []WaitingRequests `json:"waiting"`
 	// ProxyFindings covers the proxies that the token can access, including those that only other principals have used. It is sorted by

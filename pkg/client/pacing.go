@@ -6,7 +6,7 @@ import (
 )
 
 // PacedTarget describes the gateways' rate limits and request queue for one host in one namespace. All hosts of one Site resource share
-// these limits and the queue, unless Section is set.
+// these limits and the queue, unless Section or Platform is set.
 type PacedTarget struct {
 	Target    string `json:"target"`
 	Namespace string `json:"namespace"`
@@ -27,6 +27,8 @@ type PacedTarget struct {
 	// segment such as "/search". A segment that could be a secret is replaced by a hash, as in "/#1a2b3c4d". Configured limits are in the
 	// entry without a Section.
 	Section string `json:"section,omitempty"`
+	// Platform is set if LearnedPerExit and the queue apply to all hosts of a platform. See SiteFinding.Platform.
+	Platform string `json:"platform,omitempty"`
 }
 
 // PacedTargets returns the targets of the last hour that have a learned rate limit or have had requests paced in the last minute,

@@ -38,6 +38,7 @@ func PrintStatus(in *factory.Installation, w io.Writer, s *Status) {
 	if line := diagnosis.NeverServed(s.Findings); line != "" {
 		fmt.Fprintln(w, "\n"+output.Printable(line, "")+".")
 	}
+	WriteSharedLimits(w, "\n", s.Findings, s.installation)
 	if lines := diagnosis.Proxies(s.ProxyFindings, in.Shorten); len(lines) > 0 {
 		fmt.Fprintln(w, "\nProxies:")
 		for _, line := range lines {

@@ -53,7 +53,7 @@ func (sites TroubledSites) Problems() (problems []attention.Item) {
 			text := site.WithoutPageText().Sentence() + "; epx status shows the remedy under Sites"
 			problems = append(problems, aboutSite(site.Host, "the warning about the pages of "+site.Host, text)...)
 		case site.Stalled:
-			problems = append(problems, aboutSite(site.Host, "the stalled crawl of "+site.Host+", which has resumed or has no more requests", site.Sentence())...)
+			problems = append(problems, aboutSite(site.Host, "the stalled crawl of "+site.Name()+", which has resumed or has no more requests", site.Sentence())...)
 		case site.ClientsLeave:
 			problems = append(problems, aboutSite(site.Host, "the clients that timed out in the queue for "+site.Host, site.Sentence())...)
 		}
@@ -86,6 +86,16 @@ func WriteRemedy(w io.Writer, indent string, r diagnosis.Remedy) {
 	fmt.Fprintln(w, indent+output.Printable(r.Text, ""))
 	if r.Command != "" {
 		fmt.Fprintln(w, indent+"  "+output.Printable(r.Command, ""))
+	}
+}
+
+// WriteSharedLimits suggests a Site for each of the first few findings with that conclusion. Each sentence follows prefix, and its remedy is
+// indented further.
+func WriteSharedLimits(w io.Writer, prefix string, findings []client.SiteFinding, in diagnosis.Installation) {
+	limits := diagnosis.SharedLimits(findings)
+	for _, limit := range limits[:min(len(limits), mostNamed)] {
+		fmt.Fprintln(w, prefix+output.Printable(limit.Sentence(), ""))
+		WriteRemedy(w, "     ", limit.Remedy(in))
 	}
 }
 

@@ -79,6 +79,7 @@ func (s *trafficRoutes) summarize(r *http.Request, principal *Principal, q usage
 		states = s.siteStatesOf(principal)
 		states.paced = s.pacedSitesOf(principal)
 		q.Waiting = states.hosts(q.Host)
+		q.First = states.platformHosts(q.Host)
 	case q.By == usage.ByExit && q.Host != "":
 		q.Waiting = s.exitsInCooldown(principal, q.Host)
 	}
@@ -97,7 +98,7 @@ func (s *trafficRoutes) summarize(r *http.Request, principal *Principal, q usage
 	}
 	total := activityViewOf(&summary.Total, summary.Window)
 	if q.Host == "" {
-		total.Findings = firstOf(states.neverServed, maxRowFindings)
+		total.Findings = firstOf(states.aboutCrawls, maxRowFindings)
 	}
 	return summaryView{rows: rows, total: total, omitted: summary.Omitted, window: summary.Window}, true
 }

@@ -28,6 +28,8 @@ type crawledHost struct {
 	lacksExit bool
 	// hasAdvice says that a finding tells the clients what to change.
 	hasAdvice bool
+	// isExample says that the host stands for a platform.
+	isExample bool
 }
 
 // crawlsOf returns the crawls that viewer may see.
@@ -60,6 +62,7 @@ func (c *crawls) addReport(r reportedFindings, principal string) {
 		}
 		host := c.add(f.Principal, f.Host)
 		host.hasAdvice = host.hasAdvice || f.Conclusion == gatewayapi.ClientsLeave || f.Conclusion == gatewayapi.NeedsSession
+		host.isExample = host.isExample || f.Platform != ""
 		if f.Conclusion == gatewayapi.NeverServed {
 			c.broad[f.Principal] = true
 		}
@@ -103,7 +106,7 @@ func (c *crawls) neverServed(name string, lastPage time.Time) bool {
 		return false
 	}
 	hasServed := host.served || !lastPage.IsZero()
-	stillTried := host.requests > givenUpRequests || host.longestWait > givenUpWait || host.hasAdvice
+	stillTried := host.requests > givenUpRequests || host.longestWait > givenUpWait || host.hasAdvice || host.isExample
 	// If no host gets an exit, the cause is in the proxies, a Budget or the operator.
 	crawlLacksExits := host.lacksExit && !c.othersServe(name)
 	return !hasServed && !stillTried && !crawlLacksExits

@@ -21,8 +21,8 @@ type siteStates struct {
 	pages    func(host string) usage.SitePages
 	crawls   func() *crawls
 	now      time.Time
-	// neverServed has the findings with that conclusion, which are about a crawl and not about one site.
-	neverServed []siteFindingView
+	// aboutCrawls has the findings that belong to no site.
+	aboutCrawls []siteFindingView
 }
 
 // siteStatesOf returns everything but the paced sites.
@@ -34,12 +34,12 @@ func (s *trafficRoutes) siteStatesOf(principal *Principal) siteStates {
 	lastPage := func(host string) time.Time { return states.pages(host).Last }
 	states.crawls = sync.OnceValue(func() *crawls { return s.crawlsOf(principal, now) })
 	for _, f := range correctDown(s.findings.findings(principal.observed(), visible, now), lastPage, now) {
-		if f.Conclusion == string(gatewayapi.NeverServed) {
-			states.neverServed = append(states.neverServed, f)
+		if isAboutCrawl(gatewayapi.Conclusion(f.Conclusion)) {
+			states.aboutCrawls = append(states.aboutCrawls, f)
 			continue
 		}
 		// A rule in the Site for every other host would apply to all of them, so that Site is not named.
-		if spec := s.o.Sites.Index().Find(f.Namespace, f.Target).Spec; spec != nil && !slices.Contains(spec.Hosts, site.AnyHost) {
+		if spec := s.o.Sites.Index().Find(f.Namespace, f.Target).Spec; spec != nil && f.Platform == "" && !slices.Contains(spec.Hosts, site.AnyHost) {
 			f.Site = spec.Name
 		}
 		states.findings = append(states.findings, f)
@@ -81,6 +81,16 @@ func (h *siteStates) hosts(only string) map[string]int {
 	return waiting
 }
 
+// platformHosts returns the hosts that stand for a platform, or only the given one if it does.
+func (h *siteStates) platformHosts(only string) (hosts []string) {
+	for _, f := range h.findings {
+		if wanted := only == "" || f.Target == only; wanted && f.Platform != "" {
+			hosts = append(hosts, f.Target)
+		}
+	}
+	return hosts
+}
+
 // describe adds the states to the rows of sites. cooldowns has an entry for each row.
 func (h *siteStates) describe(rows []*activityView, index *site.Index, cooldowns []lease.HostCooldowns) {
 	blocks := bySite(index, h.blocks, func(b blockedGroupView) (string, string) { return b.Namespace, b.Target })
@@ -114,7 +124,7 @@ func (h *siteStates) describe(rows []*activityView, index *site.Index, cooldowns
 // aboutOneHost reports whether f says nothing about the other hosts of its Site.
 func (f *siteFindingView) aboutOneHost() bool {
 	c := gatewayapi.Conclusion(f.Conclusion)
-	return f.Section != "" || c == gatewayapi.ClientsLeave || c == gatewayapi.NeedsSession || c.IsWarning()
+	return f.Section != "" || f.Platform != "" || c == gatewayapi.ClientsLeave || c == gatewayapi.NeedsSession || c.IsWarning()
 }
 
 // bySite returns a function that finds the entries for a host. An entry names one host, and holds for all hosts of its Site.

@@ -117,12 +117,14 @@ func (s *cooldownRoutes) clearTarget(x *exchange, r *http.Request) {
 	x.doneOnceApplied(r, s.o.Ledger, s.o.Ledger.ClearTarget(r.Context(), host, keep))
 }
 
-// forgetRates drops what was learned about the site of host and its sections in those namespaces.
+// forgetRates drops what was learned about the site of host, its sections and its owners in those namespaces.
 func (s *cooldownRoutes) forgetRates(host string, namespaces map[string]bool) {
 	index := s.o.Sites.Index()
 	s.o.Pace.Forget(func(key pace.Key, _ string) bool {
 		if sectionHost, _, ok := site.ParseSectionKey(key.Site); ok {
 			key.Site = index.Find(key.Namespace, sectionHost).Key
+		} else if siteKey, ok := site.ParseOwnerKey(key.Site); ok {
+			key.Site = siteKey
 		}
 		return namespaces[key.Namespace] && key.Site == index.Find(key.Namespace, host).Key
 	})

@@ -32,6 +32,8 @@ type siteFindingView struct {
 	Site          string  `json:"site,omitzero"`
 	Section       string  `json:"section,omitzero"`
 	Hosts         int     `json:"hosts,omitzero"`
+	Platform      string  `json:"platform,omitzero"`
+	Header        string  `json:"header,omitzero"`
 
 	TimeoutSeconds       float64 `json:"timeoutSeconds,omitzero"`
 	EnoughTimeoutSeconds float64 `json:"enoughTimeoutSeconds,omitzero"`
@@ -46,6 +48,7 @@ func findingViewOf(f *gatewayapi.Finding, age time.Duration) siteFindingView {
 	return siteFindingView{
 		Namespace: f.Namespace, Target: f.Host, Section: f.Section, Conclusion: string(f.Conclusion), Sign: f.Sign, Login: f.Login,
 		Seconds: f.For.Duration().Seconds(), PausedExits: f.Exits, Hosts: f.Hosts, Responses: f.Responses, Page: f.Page,
+		Platform: f.Platform, Header: f.Header,
 		EndsInSeconds:        max(f.EndsIn.Duration()-age, 0).Round(time.Millisecond).Seconds(),
 		TimeoutSeconds:       f.Timeout.Duration().Seconds(),
 		EnoughTimeoutSeconds: f.EnoughTimeout.Duration().Seconds(),
@@ -55,8 +58,13 @@ func findingViewOf(f *gatewayapi.Finding, age time.Duration) siteFindingView {
 
 // mergeKey returns the fields of f that are equal in the findings that are shown as one.
 func mergeKey(f *gatewayapi.Finding) gatewayapi.Finding {
-	if f.Conclusion == gatewayapi.NeverServed { // Each gateway has its own example.
+	switch { // In each of these cases, every gateway has its own example in Host.
+	case f.Conclusion == gatewayapi.NeverServed:
 		return gatewayapi.Finding{Principal: f.Principal, Conclusion: f.Conclusion}
+	case f.Conclusion == gatewayapi.SharedLimit:
+		return gatewayapi.Finding{Namespace: f.Namespace, Header: f.Header, Conclusion: f.Conclusion}
+	case f.Platform != "":
+		return gatewayapi.Finding{Namespace: f.Namespace, Platform: f.Platform, Conclusion: f.Conclusion}
 	}
 	return gatewayapi.Finding{Namespace: f.Namespace, Host: f.Host, Section: f.Section, Conclusion: f.Conclusion, Login: f.Login}
 }
@@ -87,12 +95,12 @@ func (t *findingTable) record(gateway string, r *gatewayapi.Report, now time.Tim
 	if !replacesState(r) {
 		return
 	}
-	// Findings about proxies, pages, browsers and given-up hosts stay true when their gateway leaves, and the summary of epx run reads
+	// Findings about proxies, pages, browsers and whole crawls stay true when their gateway leaves, and the summary of epx run reads
 	// them after that.
 	reported := reportedFindings{at: now, proxies: proxyFindingsOf(r), findings: findingsOf(r)}
 	if r.Leaving {
 		reported.findings = slices.DeleteFunc(reported.findings, func(f gatewayapi.Finding) bool {
-			return f.Conclusion != gatewayapi.NeverServed && f.Conclusion != gatewayapi.NeedsSession && !f.Conclusion.IsWarning()
+			return !isAboutCrawl(f.Conclusion) && f.Conclusion != gatewayapi.NeedsSession && !f.Conclusion.IsWarning()
 		})
 	} else {
 		reported.waiting = waitingOf(r)
@@ -107,6 +115,11 @@ func (t *findingTable) record(gateway string, r *gatewayapi.Report, now time.Tim
 		t.byGateway = map[string]reportedFindings{}
 	}
 	t.byGateway[gateway] = reported
+}
+
+// isAboutCrawl reports whether c is about many hosts of a crawl, and so belongs to no site.
+func isAboutCrawl(c gatewayapi.Conclusion) bool {
+	return c == gatewayapi.NeverServed || c == gatewayapi.SharedLimit
 }
 
 func (r reportedFindings) stale(now time.Time) bool { return now.Sub(r.at) > lease.GatewaySilence }
@@ -128,11 +141,14 @@ func (t *findingTable) current(now time.Time) (reports []reportedFindings) {
 func (t *findingTable) findings(principal string, visible func() map[string]bool, now time.Time) []siteFindingView {
 	namespaces := sync.OnceValue(visible)
 	merged := map[gatewayapi.Finding]siteFindingView{}
-	for _, r := range t.current(now) {
+	reports := t.current(now)
+	examples := examplesOf(reports, principal)
+	for _, r := range reports {
 		for _, f := range r.findings {
-			if principal != "" && f.Principal != principal || !namespaces()[f.Namespace] {
+			if !isOwn(principal, f.Principal) || !namespaces()[f.Namespace] {
 				continue
 			}
+			f.Host = cmp.Or(examples[platformID{f.Namespace, f.Platform}], f.Host)
 			key := mergeKey(&f)
 			view := findingViewOf(&f, now.Sub(r.at))
 			if other, known := merged[key]; known {
@@ -143,7 +159,8 @@ func (t *findingTable) findings(principal string, visible func() map[string]bool
 	}
 	return slices.SortedFunc(maps.Values(merged), func(a, b siteFindingView) int {
 		return cmp.Or(cmp.Compare(a.Target, b.Target), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Conclusion, b.Conclusion),
-			cmp.Compare(a.Section, b.Section), cmp.Compare(a.Sign, b.Sign), cmp.Compare(a.Hosts, b.Hosts))
+			cmp.Compare(a.Section, b.Section), cmp.Compare(a.Sign, b.Sign), cmp.Compare(a.Hosts, b.Hosts),
+			cmp.Compare(a.Platform, b.Platform), cmp.Compare(a.Header, b.Header))
 	})
 }
 
@@ -172,12 +189,15 @@ func leastKnown[N int | float64](a, b N) N { return cmp.Or(min(a, b), a, b) }
 // waiting adds up the waiting requests of principal, or of all if it is empty, by target and cause. The longest wait comes first.
 func (t *findingTable) waiting(principal string, now time.Time) []waitingView {
 	merged := map[waitingView]waitingView{}
-	for _, r := range t.current(now) {
+	reports := t.current(now)
+	examples := examplesOf(reports, principal)
+	for _, r := range reports {
+		replaced := examples.replacements(r.findings)
 		for _, w := range r.waiting {
-			if principal != "" && w.Principal != principal {
+			if !isOwn(principal, w.Principal) {
 				continue
 			}
-			key := waitingView{Target: w.Host, Cause: string(w.Cause)}
+			key := waitingView{Target: cmp.Or(replaced[ownHost{w.Principal, w.Host}], w.Host), Cause: string(w.Cause)}
 			sum := cmp.Or(merged[key], key)
 			sum.Requests += w.Count
 			sum.WaitSeconds = max(sum.WaitSeconds, w.Longest.Duration().Seconds())
@@ -196,6 +216,14 @@ func findingsOf(r *gatewayapi.Report) (findings []gatewayapi.Finding) {
 			continue
 		}
 		if f.Section != "" && !isSection(f.Section) {
+			continue
+		}
+		if f.Platform != "" && !platformName.MatchString(f.Platform) {
+			continue
+		}
+		if f.Conclusion != gatewayapi.SharedLimit {
+			f.Header = ""
+		} else if !gatewayapi.IsHeaderText(f.Header) { // A site has written it, and epx puts it into a command.
 			continue
 		}
 		f.Sign = clipped(f.Sign, maxWordBytes)

@@ -62,7 +62,7 @@ func pausesOf(r *gatewayapi.Report) map[gatewayapi.Pause]bool {
 	}
 	pauses := map[gatewayapi.Pause]bool{}
 	for _, p := range firstOf(r.Pauses, gatewayapi.MaxPauses) {
-		if p.Site != "" && p.Exit != "" && max(len(p.Namespace), len(p.Site), len(p.Exit)) <= maxPauseBytes {
+		if p.Site != "" && p.Exit != "" && max(len(p.Namespace), len(p.Site), len(p.Exit), len(p.Principal)) <= maxPauseBytes {
 			pauses[p] = true
 		}
 	}

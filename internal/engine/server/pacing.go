@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
 
-// maxHostSections bounds the sections that are listed for one host.
+// maxHostSections bounds the sections that are listed for one host, and also its platforms.
 const maxHostSections = 16
 
 type pacingView struct {
@@ -25,6 +25,7 @@ type pacingView struct {
 	Waiting           int     `json:"waiting"`
 	WaitSeconds       float64 `json:"waitSeconds"`
 	Section           string  `json:"section,omitzero"`
+	Platform          string  `json:"platform,omitzero"`
 }
 
 // pacedSites are the paced sites of the namespaces in which a principal sees a proxy. The zero value has none.
@@ -36,6 +37,10 @@ type pacedSites struct {
 	namespaces []string
 	// sections has the paced sections of each host.
 	sections map[string][]pacingView
+	// owned has the limits on one principal or one of its credentials, by the key of their site.
+	owned map[pace.Key][]pace.Status
+	// platforms has the paced platforms, by the host that stands for each.
+	platforms map[string][]pacingView
 }
 
 func (s *trafficRoutes) pacedSitesOf(principal *Principal) pacedSites {
@@ -45,6 +50,8 @@ func (s *trafficRoutes) pacedSitesOf(principal *Principal) pacedSites {
 	}
 	p := pacedSites{principal: principal.observed(), index: s.o.Sites.Index(), statuses: map[pace.Key]pace.Status{}}
 	p.sections = map[string][]pacingView{}
+	p.owned = map[pace.Key][]pace.Status{}
+	byPlatform := map[platformID][]pace.Status{}
 	visible, used := namespacesWith(s.o.Fleet, principal.sees), map[string]bool{}
 	for _, status := range all {
 		if !visible[status.Namespace] {
@@ -54,19 +61,57 @@ func (s *trafficRoutes) pacedSitesOf(principal *Principal) pacedSites {
 			p.addSection(host, section, status)
 			continue
 		}
+		if name, ok := site.ParsePlatformKey(status.Site); ok {
+			if p.principal == "" || status.Site == site.PlatformKey(name, p.principal) {
+				id := platformID{status.Namespace, name}
+				byPlatform[id] = append(byPlatform[id], status)
+			}
+			continue
+		}
+		if siteKey, ok := site.ParseOwnerKey(status.Site); ok {
+			if !p.hasAskedFor(status) {
+				continue
+			}
+			key := pace.Key{Namespace: status.Namespace, Site: siteKey}
+			p.owned[key] = append(p.owned[key], status)
+		}
 		p.statuses[status.Key] = status
 		used[status.Namespace] = true
 	}
 	p.namespaces = slices.Sorted(maps.Keys(used))
+	p.addPlatforms(byPlatform, examplesOf(s.findings.current(s.o.Clock.Now()), p.principal))
 	return p
+}
+
+// hasAskedFor reports whether the principal has recently asked for a turn under that status, or is an observer.
+func (p *pacedSites) hasAskedFor(status pace.Status) bool {
+	_, asked := status.Queues[p.principal]
+	return asked || p.principal == ""
+}
+
+// addPlatforms lists each platform under the host that its finding names, or else under the host of a last request.
+func (p *pacedSites) addPlatforms(byPlatform map[platformID][]pace.Status, examples platformExamples) {
+	p.platforms = map[string][]pacingView{}
+	for id, statuses := range byPlatform {
+		last := slices.MinFunc(statuses, func(a, b pace.Status) int { return cmp.Compare(a.Host, b.Host) })
+		host := cmp.Or(examples[id], last.Host)
+		if !hostlist.IsCanonical(host) || !platformName.MatchString(id.name) {
+			continue
+		}
+		var sum usage.Pacing
+		for _, status := range statuses {
+			sum.Add(status, p.principal)
+		}
+		p.platforms[host] = append(p.platforms[host], pacingView{
+			Namespace: id.namespace, Platform: id.name, LearnedPerExit: site.RateOf(sum.Learned).String(),
+			Waiting: sum.Waiting, WaitSeconds: sum.Wait.Seconds(),
+		})
+	}
 }
 
 // addSection leaves out a section that the principal has not asked for, because its name is a part of another principal's URLs.
 func (p *pacedSites) addSection(host, section string, status pace.Status) {
-	if _, asked := status.Queues[p.principal]; p.principal != "" && !asked {
-		return
-	}
-	if !hostlist.IsCanonical(host) || !isSection(section) {
+	if !p.hasAskedFor(status) || !hostlist.IsCanonical(host) || !isSection(section) {
 		return
 	}
 	var sum usage.Pacing
@@ -84,9 +129,11 @@ func (p *pacedSites) addSection(host, section string, status pace.Status) {
 // addTargets adds the hosts whose requests all still wait, and so have no totals yet. A status names the host of the last request, so it
 // is left out if that may be another principal's.
 func (p *pacedSites) addTargets(sums map[string]usage.Totals) {
-	for host := range p.sections {
-		if _, listed := sums[host]; !listed {
-			sums[host] = usage.Totals{}
+	for _, byHost := range []map[string][]pacingView{p.sections, p.platforms} {
+		for host := range byHost {
+			if _, listed := sums[host]; !listed {
+				sums[host] = usage.Totals{}
+			}
 		}
 	}
 	for _, status := range p.statuses {
@@ -99,19 +146,23 @@ func (p *pacedSites) addTargets(sums map[string]usage.Totals) {
 	}
 }
 
-// views returns the entries for the whole site, and then the sections of host with the longest queue first.
+// views returns the entries for the whole site, and then the platforms and sections of host with the longest queue first.
 func (p *pacedSites) views(host string) []pacingView {
 	var views []pacingView
 	for _, namespace := range p.namespaces {
 		governing := p.index.Find(namespace, host)
 		status, paced := p.statuses[pace.Key{Namespace: namespace, Site: governing.Key}]
 		delay, delayed := p.statuses[pace.Key{Namespace: namespace, Site: site.CrawlDelayKey(host)}]
-		if !paced && !delayed {
+		owned := p.owned[pace.Key{Namespace: namespace, Site: governing.Key}]
+		if !paced && !delayed && len(owned) == 0 {
 			continue
 		}
 		var sum usage.Pacing
 		sum.Add(status, p.principal)
 		sum.Add(delay, p.principal)
+		for _, status := range owned {
+			sum.Add(status, p.principal)
+		}
 		stated := governing.RateLimit()
 		view := pacingView{
 			Namespace: namespace, Total: stated.Total.String(), PerExit: stated.PerExit.String(), LearnedPerExit: site.RateOf(sum.Learned).String(),
@@ -125,10 +176,15 @@ func (p *pacedSites) views(host string) []pacingView {
 		}
 		views = append(views, view)
 	}
-	sections := slices.SortedFunc(slices.Values(p.sections[host]), func(a, b pacingView) int {
-		return cmp.Or(cmp.Compare(b.Waiting, a.Waiting), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Section, b.Section))
+	return slices.Concat(views, longestQueues(p.platforms[host]), longestQueues(p.sections[host]))
+}
+
+func longestQueues(views []pacingView) []pacingView {
+	sorted := slices.SortedFunc(slices.Values(views), func(a, b pacingView) int {
+		return cmp.Or(cmp.Compare(b.Waiting, a.Waiting), cmp.Compare(a.Namespace, b.Namespace),
+			cmp.Compare(a.Section, b.Section), cmp.Compare(a.Platform, b.Platform))
 	})
-	return append(views, firstOf(sections, maxHostSections)...)
+	return firstOf(sorted, maxHostSections)
 }
 
 // namespacesWith returns the namespaces that have a proxy which keep selects.

@@ -37,7 +37,7 @@ func (s *trafficRoutes) getStatus(x *exchange, _ *http.Request) {
 	}
 	states := s.siteStatesOf(&x.principal)
 	view.BlockedGroups = firstOf(states.blocks, maxLimit)
-	view.Findings = firstOf(slices.Concat(states.neverServed, states.findings), maxLimit)
+	view.Findings = firstOf(slices.Concat(states.aboutCrawls, states.findings), maxLimit)
 	view.Waiting = firstOf(states.waiting, maxLimit)
 	view.ProxyFindings = firstOf(s.findings.aboutProxies(s.o.Fleet, &x.principal, states.now), maxLimit)
 	view.SessionMoves = s.o.Activity.SessionMoves(x.principal.observed())

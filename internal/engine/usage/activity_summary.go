@@ -3,6 +3,7 @@ package usage
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -25,6 +26,8 @@ type ActivityQuery struct {
 	Limit           int
 	// Waiting names keys to list even if none of their requests has ended, and counts those that wait.
 	Waiting map[string]int
+	// First names keys to list before the busiest.
+	First []string
 	// PerHour has the hourly price of each group.
 	PerHour map[string]money.Amount
 }
@@ -92,6 +95,9 @@ func (a *Activity) Summary(q ActivityQuery) Summary {
 
 	s := Summary{Window: window, Omitted: max(0, len(busy)-q.Limit)}
 	listed := map[string]*ActivityRow{}
+	for _, key := range q.First {
+		busy[key] = math.MaxInt64
+	}
 	for _, key := range busiest(busy, q.Limit) {
 		listed[key] = &ActivityRow{Key: key}
 		s.Rows = append(s.Rows, listed[key])

@@ -34,18 +34,24 @@ func (p *Pacing) Add(s pace.Status, principal string) {
 }
 
 // PacingBySite sums up statuses by the Site that governs them. The hosts of a namespace that have no Site share the name "". The queues
-// for the Crawl-delay and the sections of a host count for its Site. The learned rate of a section does not.
+// for the Crawl-delay, the sections and the owners of a host count for its Site, and those of a platform for the Site that names it. Their
+// learned rates do not.
 func PacingBySite(statuses []pace.Status, index *site.Index) map[types.NamespacedName]Pacing {
 	sums := map[types.NamespacedName]Pacing{}
 	for _, s := range statuses {
 		governing := index.Find(s.Namespace, s.Host)
 		isDelay := governing.ObeysRobots() && s.Site == site.CrawlDelayKey(s.Host)
 		_, _, isSection := site.ParseSectionKey(s.Site)
-		if governing.Key != s.Site && !isDelay && !isSection { // the Sites have changed since the last request
-			continue
-		}
-		if isSection {
+		_, isOwner := site.ParseOwnerKey(s.Site)
+		platform, isPlatform := site.ParsePlatformKey(s.Site)
+		switch {
+		case isPlatform:
+			governing = platformSite(index, s.Namespace, platform)
 			s.Learned = 0
+		case isSection, isOwner:
+			s.Learned = 0
+		case governing.Key != s.Site && !isDelay: // the Sites have changed since the last request
+			continue
 		}
 		name := types.NamespacedName{Namespace: s.Namespace}
 		if governing.Spec != nil {
@@ -57,4 +63,14 @@ func PacingBySite(statuses []pace.Status, index *site.Index) map[types.Namespace
 		sums[name] = sum
 	}
 	return sums
+}
+
+// platformSite has no Spec for a built-in platform.
+func platformSite(index *site.Index, namespace, platform string) site.Site {
+	for _, spec := range index.Specs() {
+		if spec.HostsWithHeader != nil && spec.Namespace == namespace && spec.Name == platform {
+			return site.Site{Spec: spec}
+		}
+	}
+	return site.Site{}
 }

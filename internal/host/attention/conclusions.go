@@ -10,7 +10,7 @@ import (
 // repeatAfter is how often a conclusion is logged while it lasts. The later entries have the rate at which a crawl has settled.
 const repeatAfter = 15 * time.Minute
 
-type conclusion struct{ host, kind string }
+type conclusion struct{ site, kind string }
 
 // Conclusions remembers which conclusions about sites have been logged lately. The zero value is ready.
 type Conclusions struct{ logged map[conclusion]time.Time }
@@ -24,14 +24,14 @@ func (c *Conclusions) Update(now time.Time, sites []diagnosis.Site) (events []Ev
 	for _, site := range sites {
 		due := false
 		for _, kind := range site.Conclusions {
-			_, logged := c.logged[conclusion{site.Host, kind}]
+			_, logged := c.logged[conclusion{site.Name(), kind}]
 			due = due || !logged
 		}
 		if !due {
 			continue
 		}
 		for _, kind := range site.Conclusions {
-			c.logged[conclusion{site.Host, kind}] = now
+			c.logged[conclusion{site.Name(), kind}] = now
 		}
 		events = append(events, Event{At: now, Host: site.Host, Text: site.Sentence()})
 	}

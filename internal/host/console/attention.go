@@ -40,7 +40,7 @@ func needsAttention(v *view, proxies []client.Proxy, pools []poolRow, sites []*s
 		case len(t.Warnings) > 0:
 			found = append(found, finding{"bad", "Check the pages of " + s.Key, t.Sentence() + ".", v.To("/sites/" + s.Key)})
 		case t.Stalled:
-			found = append(found, finding{"bad", "The crawl of " + s.Key + " has stalled", t.Sentence() + ".", v.To("/sites/" + s.Key)})
+			found = append(found, finding{"bad", "The crawl of " + t.Name() + " has stalled", t.Sentence() + ".", v.To("/sites/" + s.Key)})
 		case t.ClientsLeave:
 			found = append(found, finding{"warn", "Clients time out in the queue for " + s.Key, t.Sentence() + ".", v.To("/sites/" + s.Key)})
 		}
@@ -79,7 +79,7 @@ func (s *siteRow) findings(v *view) (found []finding) {
 	}
 	if q := s.Queue(); q != nil && q.WaitSeconds >= longWait {
 		cause := fmt.Sprintf("The queue has %s, and the first has waited for %.0f seconds.", plural(int(q.Waiting), "request", "requests"), q.WaitSeconds)
-		note("warn", "Requests to "+s.Key+q.Section+" wait for its rate limit", cause)
+		note("warn", "Requests to "+cmp.Or(q.Platform, s.Key)+q.Section+" wait for its rate limit", cause)
 	}
 	return found
 }

@@ -197,12 +197,16 @@ func TestSite_ShowsSecondTriesAndBrokenBodies(t *testing.T) {
 	x.shows("/sites", "8 100% 0% 2.00")
 }
 
-func TestSites_ShowSectionsShortTimeoutsAndGivenUpHosts(t *testing.T) {
+func TestSites_ShowSectionsPlatformsShortTimeoutsAndGivenUpHosts(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
 	x.put("a", "")
 	x.post(gatewayapi.PacePath, gatewayapi.PaceRequest{Sites: []gatewayapi.SiteDemand{{
 		Namespace: "crawl", Site: site.SectionKey("shop.example", "/<b>"), Host: "shop.example",
+		Limits: []gatewayapi.Limit{{Accepted: 10, Span: 1000, Pause: 9000, Announced: true}},
+		Lines:  []gatewayapi.Line{{Principal: "default", Waiting: 3, Inspected: true}},
+	}, {
+		Namespace: "crawl", Site: site.PlatformKey(site.Shopify, "default"), Host: "store.example",
 		Limits: []gatewayapi.Limit{{Accepted: 10, Span: 1000, Pause: 9000, Announced: true}},
 		Lines:  []gatewayapi.Line{{Principal: "default", Waiting: 3, Inspected: true}},
 	}}})
@@ -211,6 +215,7 @@ func TestSites_ShowSectionsShortTimeoutsAndGivenUpHosts(t *testing.T) {
 			{Namespace: "crawl", Host: "dead.example", Principal: "default", Conclusion: gatewayapi.NeverServed, Hosts: 19},
 			{Namespace: "crawl", Host: "shop.example", Principal: "default", Conclusion: gatewayapi.ClientsLeave, Timeout: 10_000, EnoughConnections: 27},
 			{Namespace: "crawl", Host: "bank.example", Principal: "default", Conclusion: gatewayapi.NeedsSession},
+			{Namespace: "crawl", Host: "store.example", Principal: "default", Conclusion: gatewayapi.Limits, Platform: site.Shopify, Hosts: 150},
 		}})
 		if err == nil {
 			resp.Body.Close()
@@ -219,6 +224,8 @@ func TestSites_ShowSectionsShortTimeoutsAndGivenUpHosts(t *testing.T) {
 	x.open(nil)
 	x.shows("/sites", "19 hosts, such as dead.example, have served no page", "per exit, learned for /<b>")
 	x.shows("/sites/shop.example", "Pace of /<b> in the namespace crawl Learned rate")
+	x.shows("/sites", "Shopify (150 hosts, such as store.example) limits the rate for all of them together", "per exit, learned for Shopify")
+	x.shows("/sites/store.example", "Pace of Shopify in the namespace crawl Learned rate")
 	x.shows("/sites/bank.example", "so use --session")
 	x.shows("/", "Clients time out in the queue for shop.example", "so use at most 27 connections")
 }

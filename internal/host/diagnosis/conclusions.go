@@ -27,7 +27,7 @@ func (d describer) conclusions() (clauses []string) {
 	}
 	said := map[kind]bool{}
 	for _, f := range findings {
-		if k := (kind{f.Conclusion, f.Section, f.Login}); !said[k] && !d.outdated(f) {
+		if k := (kind{f.Conclusion, f.Section, f.Login}); !said[k] && !d.outdated(f) && !isAboutPlatform(f) {
 			said[k] = true
 			clauses = append(clauses, d.conclusion(f))
 		}
@@ -39,7 +39,7 @@ func (d describer) conclusions() (clauses []string) {
 func (d describer) conclusionNames() (names []string) {
 	for _, f := range d.row.Findings {
 		if f.Conclusion != string(gatewayapi.Testing) {
-			names = append(names, f.Conclusion+f.Section)
+			names = append(names, f.Conclusion+f.Section+f.Platform)
 		}
 	}
 	for _, g := range d.row.BlockedGroups {

@@ -3,6 +3,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,6 +15,8 @@ import (
 // Site describes the recent traffic of one host.
 type Site struct {
 	Host string
+	// Platform is set if Host is the example that stands for a platform.
+	Platform string
 	// Behaviour says what the site does, without a subject, such as "limits the rate (503)". Effects says what that means for the crawl,
 	// and Evidence what the site has responded with. Each can be empty.
 	Behaviour, Effects, Evidence string
@@ -26,11 +29,16 @@ type Site struct {
 	// Warnings are not a part of Behaviour.
 	Warnings []Warning
 
+	// ofPlatform has the clauses about Platform, which come before all others.
+	ofPlatform string
 	// waits is the clause of Effects about waiting requests.
 	waits string
 	// sessions has the clauses about moved and missing sessions, which follow Effects.
 	sessions string
 }
+
+// Name identifies the site over time, which the example host of a platform does not.
+func (s Site) Name() string { return cmp.Or(s.Platform, s.Host) }
 
 // AfterCrawl leaves out what holds only while the crawl and its gateway run. The gateway's last report can be older than the last page.
 // It also leaves out the sessions, because SessionMoves and NeedsSession describe those of the whole crawl.
@@ -74,6 +82,11 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 		Warnings:     Warnings(row.Findings),
 		waits:        d.waits(),
 		sessions:     sessions(row),
+		Platform:     d.platform(),
+		ofPlatform:   join(d.platformClauses()...),
+	}
+	if s.Platform != "" && s.Behaviour == "" { // The other figures are those of one host.
+		s.Effects = join(d.pace(), d.waits())
 	}
 	if d.concluded(gatewayapi.RuleMatchesAll) { // The other conclusions rest on that rule.
 		s.Behaviour = ""
@@ -88,12 +101,18 @@ func (s Site) Summary() string {
 	for _, w := range s.Warnings {
 		clauses = append(clauses, w.Behaviour())
 	}
-	return join(append(clauses, s.Behaviour, s.Effects, s.sessions)...)
+	ofHost := join(append(clauses, s.Behaviour)...)
+	if s.ofPlatform != "" && ofHost != "" {
+		ofHost = s.Host + " " + ofHost
+	}
+	return join(s.ofPlatform, ofHost, s.Effects, s.sessions)
 }
 
-// Sentence is Summary with the host as its subject, and without a full stop.
+// Sentence is Summary with the host or its platform as its subject, and without a full stop.
 func (s Site) Sentence() string {
 	switch {
+	case s.ofPlatform != "":
+		return s.Summary()
 	case s.Behaviour != "", len(s.Warnings) > 0:
 		return s.Host + " " + s.Summary()
 	case s.Effects != "", s.sessions != "":

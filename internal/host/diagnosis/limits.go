@@ -14,6 +14,9 @@ func (d describer) limit(f client.SiteFinding) string {
 	if f.EndsInSeconds > 0 {
 		end = " and says that the limit ends in " + span(f.EndsInSeconds)
 	}
+	if isAboutPlatform(f) {
+		return "limits the rate" + note(f.Sign) + " for all of them together" + end
+	}
 	if f.Login {
 		return "limits the rate of a login" + forSection(f.Section) + note(f.Sign) + end + ", so more exits do not help"
 	}

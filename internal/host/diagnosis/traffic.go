@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -163,7 +164,7 @@ func (d describer) pace() string {
 			rates = append(rates, "a stated "+p.PerExit+" per exit")
 		}
 		if learned := LearnedRate(p); learned != "" {
-			rates = append(rates, "a learned "+learned+" per exit"+forSection(p.Section)+sectionQueue(p))
+			rates = append(rates, "a learned "+learned+" per exit"+forSection(cmp.Or(p.Platform, p.Section))+ownQueue(p))
 		}
 	}
 	switch {
@@ -175,8 +176,9 @@ func (d describer) pace() string {
 	return ""
 }
 
-func sectionQueue(p client.PacedTarget) string {
-	if p.Section == "" || p.Waiting == 0 {
+// ownQueue counts the queue of a section or a platform.
+func ownQueue(p client.PacedTarget) string {
+	if p.Section+p.Platform == "" || p.Waiting == 0 {
 		return ""
 	}
 	return fmt.Sprintf(" (%d queued)", p.Waiting)

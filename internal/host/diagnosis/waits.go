@@ -33,7 +33,8 @@ func WhyWaiting(sites []client.ActivityRow, shorten func(string) string) string 
 	}
 	row := slices.MaxFunc(queued, func(a, b client.ActivityRow) int { return cmp.Compare(Waiting(&a), Waiting(&b)) })
 	d := describer{row: &row, shorten: shorten}
-	site := Site{Host: row.Key, Behaviour: Describe(&row, shorten).Behaviour, Effects: join(d.cooldowns(), d.pace(), d.queues())}
+	whole := Describe(&row, shorten)
+	site := Site{Host: row.Key, ofPlatform: whole.ofPlatform, Behaviour: whole.Behaviour, Effects: join(d.cooldowns(), d.pace(), d.queues())}
 	if len(queued) == 1 {
 		return site.Sentence()
 	}
@@ -64,6 +65,9 @@ func (d describer) longestWait() (seconds float64) {
 // standsStill reports whether the crawl asks this host for pages and gets none, because the gateway has nothing to send them through.
 func (d describer) standsStill() bool {
 	if d.row.PerSecond > 0 {
+		return false
+	}
+	if d.row.OthersServe && d.platform() != "" { // The crawl may just have finished with the example host.
 		return false
 	}
 	// A request that has waited in vain fails, and the wait of the next one starts at zero.

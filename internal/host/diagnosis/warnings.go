@@ -62,7 +62,7 @@ func InstallationOf(hasKube bool) Installation {
 	return Files
 }
 
-// Remedy says what to do about a Warning. Text ends with a colon if there is a Command, which is quoted for the shell.
+// Remedy says what to do about a Warning or a SharedLimit. Text ends with a colon if there is a Command, which is quoted for the shell.
 type Remedy struct{ Text, Command string }
 
 // Remedy returns the remedy for that installation.
@@ -99,11 +99,16 @@ func (w Warning) Remedy(in Installation) Remedy {
 	command += " " + flag
 	// The crawl would otherwise lose that Site's rate and robots.txt without notice.
 	condition = "A new Site replaces any Site for * at this host, so copy that one's settings. " + condition
+	return creation(in, condition, command, w.Namespace, name)
+}
+
+// creation completes a command that creates the Site with that name, and the sentence that condition begins.
+func creation(in Installation, condition, command, namespace, name string) Remedy {
 	if in == Files {
 		file := "site-" + name + ".yaml"
 		return Remedy{condition + "run this, and add -f " + file + " to epx run or epx serve:", command + " --dry-run > " + file}
 	}
-	return Remedy{condition + "run:", command + " --namespace " + w.Namespace}
+	return Remedy{condition + "run:", command + " --namespace " + namespace}
 }
 
 var notInName = regexp.MustCompile(`[^a-z0-9.-]`)
@@ -118,7 +123,7 @@ func (w Warning) editSite(in Installation, change string) Remedy {
 	return Remedy{change + " with:", "epx edit site " + w.Site + " --namespace " + w.Namespace}
 }
 
-// quoted needs no escapes, because of gatewayapi.IsRuleText.
+// quoted needs no escapes, because of gatewayapi.IsRuleText and IsHeaderText.
 func quoted(text string) string {
 	if runtime.GOOS == "windows" {
 		return `"` + text + `"`

@@ -43,7 +43,7 @@ func failingProxies(f embedded.Failures) []string {
 func (o *Options) summarize(ctx context.Context, in *factory.Installation, instance *embedded.Instance, w *watch, since time.Time) error {
 	c := instance.Client
 	// A gateway takes its requests and its findings about sites with it. Its usage, its moves of sessions and its findings about proxies,
-	// pages, browsers and given-up hosts are complete only once it has stopped.
+	// pages, browsers, shared limits and given-up hosts are complete only once it has stopped.
 	recent := summary.ReadTrouble(ctx, c)
 	sites, err := report.ReadTroubledSites(ctx, c, "", in.Shorten)
 	if err != nil {
@@ -89,6 +89,7 @@ func (o *Options) summarize(ctx context.Context, in *factory.Installation, insta
 	}
 	summarizeWarnings(o.Notes, diagnosis.Warnings(found.Findings))
 	summarizeSites(o.Notes, sites)
+	report.WriteSharedLimits(o.Notes, "epx: ", found.Findings, diagnosis.Files)
 	return summarizeBudgets(ctx, in, c, o.Notes)
 }
 

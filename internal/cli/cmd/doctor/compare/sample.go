@@ -106,7 +106,7 @@ func (f Fleet) group(key groupKey, proxies []client.Proxy, banned map[proxyKey]b
 		return b.Namespace == key.namespace && b.Group == key.id && f.Sites.Find(b.Namespace, b.Target).Key == governing.Key
 	})
 	for _, p := range f.Paced {
-		if p.Section == "" && p.Namespace == key.namespace && f.Sites.Find(p.Namespace, p.Target).Key == governing.Key {
+		if p.Section == "" && p.Platform == "" && p.Namespace == key.namespace && f.Sites.Find(p.Namespace, p.Target).Key == governing.Key {
 			g.LearnedRate = p.LearnedPerExit
 		}
 	}
