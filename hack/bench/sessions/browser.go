@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"net"
+	"os"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,8 @@ import (
 // triesPerLoad ends a load that two sessions have failed, so that a row ends in time.
 const triesPerLoad = 2 * triesPerSession
 
+const chromiumLog = "chromium.log"
+
 // costlyFeatures start processes or frames for the controls of each window and for each navigation, which takes most of the CPU time.
 const costlyFeatures = "InitialWebUI,WebUIReloadButton,WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,PreloadTopChromeWebUI," +
 	"SpareRendererForSitePerProcess,BackForwardCache,RenderDocument,ProactivelySwapBrowsingInstance,Translate,OptimizationHints,MediaRouter"
@@ -32,7 +35,7 @@ func (w *world) runBrowser(ctx context.Context, via *route, got *result) error {
 			return err
 		}
 		var loads atomic.Int64
-		return harness.Each(ctx, w.clients, w.clients, func(int) error {
+		err = harness.Each(ctx, w.clients, w.clients, func(int) error {
 			v := &visitor{world: w, via: via}
 			defer v.endSession()
 			for number := loads.Add(1); number <= int64(w.samples); number = loads.Add(1) {
@@ -44,7 +47,17 @@ func (w *world) runBrowser(ctx context.Context, via *route, got *result) error {
 			}
 			return nil
 		})
+		if err != nil && ctx.Err() == nil {
+			return fmt.Errorf("%w; the log of Chromium ends with:\n%s", err, endOfFile(s.File(chromiumLog)))
+		}
+		return err
 	})
+}
+
+func endOfFile(name string) []byte {
+	const size = 2000
+	text, _ := os.ReadFile(name) // It only explains an error.
+	return text[max(0, len(text)-size):]
 }
 
 // startChromium returns the context of a browser that ends with the sandbox. It resolves no name, and chromedp turns off its background
@@ -62,6 +75,7 @@ func (w *world) startChromium(ctx context.Context, s *harness.Sandbox, via *rout
 		chromedp.DisableGPU, chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true),
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"), chromedp.WindowSize(200, 200),
 		chromedp.Flag("disable-features", costlyFeatures), chromedp.Flag("disable-site-isolation-trials", true),
+		chromedp.Flag("enable-logging", true), chromedp.Flag("log-file", s.File(chromiumLog)),
 		chromedp.StartTimeout(time.Minute), chromedp.Env("XDG_CONFIG_HOME="+s.Dir))
 	for arg := range strings.FieldsSeq(through.ChromiumArgs("direct://", trusted)) {
 		name, value, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
@@ -124,7 +138,11 @@ func (w *world) openTab(chromium context.Context, s session) (*tab, error) {
 	dial := func(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", s.proxy.Host)
 	}
-	port, err := through.OpenPort(portCtx, dial, s.proxy.User, func(err error) { harness.Note("%s: the port of a session: %v", w.name, err) })
+	port, err := through.OpenPort(portCtx, dial, s.proxy.User, func(err error) {
+		if portCtx.Err() == nil {
+			harness.Note("%s: the port of a session: %v", w.name, err)
+		}
+	})
 	if err != nil {
 		closePort()
 		return nil, err

@@ -55,17 +55,17 @@ func (r row) compare(ctx context.Context, epx harness.Epx) (c comparison, err er
 	measuring, stop := context.WithCancel(ctx)
 	lateness := make(chan time.Duration)
 	go func() { lateness <- harness.MeanLateness(measuring) }()
-	var both errgroup.Group
+	both, running := errgroup.WithContext(ctx)
 	both.Go(func() (err error) {
-		c.ours, err = r.runWithGateway(measuring, epx)
+		c.ours, err = r.runWithGateway(running, epx)
 		return err
 	})
 	both.Go(func() (err error) {
-		c.peer, err = r.runPeer(measuring)
+		c.peer, err = r.runPeer(running)
 		return err
 	})
 	err = errors.Join(both.Wait(), ctx.Err())
-	stop() // This also ends both worlds.
+	stop()
 	c.lateness = <-lateness
 	return c, err
 }

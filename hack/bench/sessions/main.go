@@ -19,8 +19,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// stagger separates the starts of two rows, because a start takes the most CPU time.
-const stagger = 5 * time.Second
+// stagger separates the starts of two rows, so that most scripts have ended when the last browsers start.
+const stagger = 10 * time.Second
 
 var (
 	only    = flag.String("row", "", "run only the rows with these comma-separated names")

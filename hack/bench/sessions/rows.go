@@ -27,18 +27,19 @@ type row struct {
 	samples, clients int
 }
 
-// rows begins with the rows that take longest.
+// rows begins with the rows that take longest, and ends with those whose times a busy CPU would distort most.
 func rows() []row {
-	// Logins cost little CPU time, so there can be enough of them to keep chance small beside the bound.
+	// Logins cost less CPU time than loads, so there can be more of them to reduce the part of chance.
 	const logins, scripts, loads = 120, 24, 60
-	all := []row{
-		// Many of the peer's loads through poor proxies wait for their timeout, so that row needs more contexts to end in time.
-		{kind: browser, profile: flakyproxy.Poor(), samples: loads, clients: 10},
-		{kind: browser, profile: flakyproxy.Shared(), samples: loads, clients: 3},
-		{kind: browser, profile: flakyproxy.Residential(), samples: loads, clients: 3},
+	// Many loads through poor proxies wait for their timeout, so that row needs more contexts to end in time.
+	all := []row{{kind: browser, profile: flakyproxy.Poor(), samples: loads, clients: 10}}
+	for _, k := range []kind{tunnels, inspected} {
+		for _, p := range []flakyproxy.Profile{flakyproxy.Poor(), flakyproxy.Shared(), flakyproxy.Residential()} {
+			all = append(all, row{kind: k, profile: p, samples: logins, clients: scripts})
+		}
 	}
-	for _, p := range []flakyproxy.Profile{flakyproxy.Poor(), flakyproxy.Shared(), flakyproxy.Residential()} {
-		all = append(all, row{kind: tunnels, profile: p, samples: logins, clients: scripts}, row{kind: inspected, profile: p, samples: logins, clients: scripts})
+	for _, p := range []flakyproxy.Profile{flakyproxy.Shared(), flakyproxy.Residential()} {
+		all = append(all, row{kind: browser, profile: p, samples: loads, clients: 3})
 	}
 	for i, r := range all {
 		all[i].name = "sessions_" + string(r.kind) + "_" + r.profile.Name
