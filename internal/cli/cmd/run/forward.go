@@ -3,23 +3,31 @@ package run
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
+	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 )
 
+// endSessionTimeout is short because the gateway of epx run may have ended with the script. A session that is left ends at its TTL.
+const endSessionTimeout = 2 * time.Second
+
 // ForwardOptions are the inputs of epx forward.
 type ForwardOptions struct {
 	*factory.Factory
-	route  route.Flags
-	listen cmdline.Address
+	route     route.Flags
+	listen    cmdline.Address
+	ephemeral bool
 }
 
 // NewForward returns the command epx forward.
@@ -32,7 +40,11 @@ func NewForward(f *factory.Factory) *cobra.Command {
 		Long: `Open an HTTP proxy port on loopback that adds the gateway's credentials, for
 clients such as Selenium that cannot send them. It prints its URL and runs until
 you stop it. Every user of this host can use the port. While the gateway
-restarts, a new connection waits for up to eight seconds.`,
+restarts, a new connection waits for up to eight seconds.
+
+With --ephemeral, it also stops when its standard input closes, so it does not
+outlive a script that has started it with a pipe. When it stops, it ends its
+session, which frees the session's slot on a capped proxy.`,
 		Example: `  epx forward --listen 127.0.0.1:8118 --session cart &
   chromium --proxy-server=http://127.0.0.1:8118`,
 		Args: cobra.NoArgs,
@@ -40,6 +52,7 @@ restarts, a new connection waits for up to eight seconds.`,
 	}
 	o.route.Register(f, cmd)
 	cmd.Flags().Var(&o.listen, "listen", "loopback address of the port; port 0 picks one")
+	cmd.Flags().BoolVar(&o.ephemeral, "ephemeral", false, "stop when standard input closes, and end the session when stopping")
 	return cmd
 }
 
@@ -59,6 +72,29 @@ func runForward(ctx context.Context, o *ForwardOptions) error {
 	if err != nil {
 		return fmt.Errorf("--listen: %w", err)
 	}
+	if o.ephemeral {
+		defer o.endSession(ctx, g)
+		var stop context.CancelFunc
+		ctx, stop = context.WithCancel(ctx)
+		defer stop()
+		go func() {
+			_, _ = io.Copy(io.Discard, o.In)
+			stop()
+		}()
+	}
+	dial = through.SharingUse(through.AwaitRestart(dial, g.Access.Credentials), os.Getenv("EGRESS_GATEWAY"))
 	fmt.Fprintf(o.Out, "http://%s\n", l.Addr())
-	return through.Forward(ctx, l, through.AwaitRestart(dial, g.Access.Credentials), g.URL.User, noteUnreachable(o.Notes))
+	return through.Forward(ctx, l, dial, g.URL.User, noteUnreachable(o.Notes))
+}
+
+// endSession ends the session of --session, if there is one, even after ctx has ended.
+func (o *ForwardOptions) endSession(ctx context.Context, g *route.Gateway) {
+	if o.route.Session == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endSessionTimeout)
+	defer cancel()
+	if err := g.API.EndSession(ctx, o.route.Session); err != nil {
+		fmt.Fprintf(o.Notes, "epx: could not end the session %s: %s\n", o.route.Session, output.Printable(err.Error(), ""))
+	}
 }
