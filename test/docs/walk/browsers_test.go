@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"maps"
+	"net"
 	"net/http"
 	"net/netip"
 	"os"
@@ -58,7 +59,7 @@ func (w browserWalk) take(t *testing.T, heading string) []step {
 	return steps
 }
 
-// TestBrowserGuide follows the guide, and measures what its Playwright example costs at a vendor.
+// TestBrowserGuide follows the guide, and runs its examples against a site that bans addresses and tells contexts apart.
 func TestBrowserGuide(t *testing.T) {
 	root, env := reader(t)
 	require(t, "chromium", "chromedriver", "node", "npm", "ps", python, "/usr/lib/python3/dist-packages/selenium/__init__.py")
@@ -72,52 +73,125 @@ func TestBrowserGuide(t *testing.T) {
 	w.run(t, step{command: clients.use})
 	w.run(t, w.take(t, "Start the demo")...)
 	w.run(t, step{command: onlyLocalSites})
-	playwright, saveBytes := w.take(t, "Playwright"), w.take(t, "Save bytes")
-	save, crawl := playwright[0], playwright[1]
-	w.run(t, save)
-	t.Run("Playwright", func(t *testing.T) { w.run(t, crawl) })
-	for _, heading := range []string{"Puppeteer", "Selenium", "Crawlee"} {
+	w.run(t, w.take(t, "A session for each context")...)
+	for _, heading := range []string{"Playwright", "Puppeteer", "Selenium", "Crawlee"} {
 		steps := w.take(t, heading)
-		t.Run(heading, func(t *testing.T) { w.run(t, steps...) })
+		w.run(t, steps[0]) // This saves the script, which later tests need too.
+		t.Run(heading, func(t *testing.T) { w.run(t, steps[1:]...) })
+	}
+	for name, end := range map[string]string{"IsKilled": `process.kill(process.pid, "SIGKILL")`, "Throws": `throw new Error("a bug")`} {
+		t.Run("NothingOutlivesAScriptThat"+name, func(t *testing.T) {
+			w.run(t, step{command: fmt.Sprintf(abandonSession, end), want: []string{"…", "leases: 1", "…"}})
+			w.run(t, noSessions)
+		})
 	}
 
 	site, vendor := w.meteredSite(t)
-	crawl.command = strings.Replace(crawl.command, " --session playwright ", " --session metered --attr source=metered ", 1)
-	t.Run("OneTabFetchesSharedFilesOnce", func(t *testing.T) {
-		before := vendor.Bytes()
-		w.run(t, crawl)
-		spent, served := vendor.Bytes()-before, site.take()
-		fmt.Printf("measured: 50 pages that share 1 MB cost %d bytes at the vendor in one tab; requests: %v\n", spent, served)
-		if spent < sharedBytes || spent > 3_000_000 {
-			t.Errorf("the vendor counted %d bytes, want 1 to 3 MB", spent)
-		}
-		for file := range sharedFiles {
-			if served[file] == 0 {
-				t.Errorf("the browser has not asked for %s", file)
-			}
-		}
+	t.Run("ABanReplacesAContextWithTheGatewayOfTheRun", func(t *testing.T) {
+		// A new context gets one of the three capped proxies only if the session of the old context has ended.
+		const own = `--proxies "$ORIGIN/vendor.txt" --max-concurrent-leases 1 --probe-url "$ORIGIN/" --allow-destinations 127.0.0.0/8 ` +
+			`--site-ca-file "$SITE_CA" -f chromium.yaml -f site.yaml`
+		w.crawl(t, own, "puppeteer")
+		checkContexts(t, site.take())
 	})
+	w.run(t, step{command: `sed -i "s/'--mirror', /&'--attr', 'source=metered', /" session.mjs`})
+	for _, library := range []string{"Playwright", "Puppeteer", "Crawlee"} {
+		t.Run("ABanReplacesAContextOf"+library, func(t *testing.T) {
+			before := vendor.Bytes()
+			w.crawl(t, "", strings.ToLower(library))
+			spent, seen := vendor.Bytes()-before, site.take()
+			fmt.Printf("measured: %d pages that share 1 MB cost %d bytes at the vendor in %d contexts of %s\n", crawledPages, spent, len(seen), library)
+			checkContexts(t, seen)
+			if most := len(seen) * sharedBytes * 3 / 2; int(spent) > most {
+				t.Errorf("the vendor counted %d bytes, want at most %d", spent, most)
+			}
+			w.run(t, noSessions)
+		})
+	}
+	saveBytes := w.take(t, "Save bytes")
 	t.Run("RefusedFilesDoNotReachTheVendor", func(t *testing.T) {
 		w.run(t, saveBytes...)
-		// Browser.newPage makes a context for the page, and closes it with the page.
-		w.run(t, step{command: `sed -i -e '/^const page = /d' -e 's/^for .*/& const page = await browser.newPage();/' -e 's/pages++;/& await page.close();/' with-playwright.mjs`})
 		w.run(t, step{command: untilRefused})
 		site.take()
-		before := vendor.Bytes()
-		w.run(t, crawl)
-		spent, served := vendor.Bytes()-before, site.take()
-		fmt.Printf("measured: with a context for each page and refuse, they cost %d bytes; requests: %v\n", spent, served)
-		if want := map[string]int{"page": 50, "app.js": 50, "style.css": 50}; !maps.Equal(served, want) {
-			t.Errorf("the site has served %v, want %v", served, want)
+		w.run(t, step{command: onePage})
+		seen := site.take()
+		if want := map[string]int{"app.js": 1, "style.css": 1}; len(seen) != 1 || !maps.Equal(seen[0].files, want) {
+			t.Errorf("the site has seen %+v, want one context with the files %v", seen, want)
 		}
 	})
 	t.Run("AnotherBadCertificateIsRejected", func(t *testing.T) {
 		w.run(t, step{command: `epx create site demo --host "$HTTPS_ORIGIN" --passthrough --dry-run >site.yaml`}, step{command: untilPassedThrough},
-			step{command: "! " + crawl.command, want: []string{"…", "…net::ERR_CERT_AUTHORITY_INVALID…", "…"}})
+			step{command: "! " + onePage, want: []string{"…", "…net::ERR_CERT_AUTHORITY_INVALID…", "…"}})
 	})
 	w.run(t, w.take(t, "Clean up")...)
 	if len(w.sections) > 0 {
 		t.Errorf("these sections of %s were not run: %q", browserGuide, slices.Sorted(maps.Keys(w.sections)))
+	}
+}
+
+// abandonSession uses a session, and ends with the given statement. epx forward shares the pipe, so cat ends only after it has ended.
+const abandonSession = `! epx run --forward --mirror -- node --input-type=module -e '
+  import { execSync } from "node:child_process";
+  import { openSession } from "./session.mjs";
+  const { proxy } = await openSession();
+  execSync("curl -sf --noproxy none.invalid -x " + proxy + " $HTTPS_ORIGIN");
+  console.log("leases:", execSync("epx get leases").toString().match(/^.*\b[0-9a-f]{8}-[0-9a-f]{4}-/gm).length);
+  %s' 2>&1 | cat`
+
+// noSessions fails if a session of the helper, whose ID is a UUID, still has a lease.
+var noSessions = step{command: `leases=$(epx get leases) && ! grep -E '\b[0-9a-f]{8}-[0-9a-f]{4}-' <<<"$leases"`}
+
+const onePage = `epx run --forward --mirror -- node with-playwright.mjs "$HTTPS_ORIGIN/shop/1"`
+
+const (
+	// pagesBeforeBan is lower than at the demo, to keep the test short.
+	pagesBeforeBan = 5
+	// crawledPages is more than two exits can get. The demo's third exit gets the rest.
+	crawledPages = 2*pagesBeforeBan + 2
+)
+
+// crawl runs the example of a library with further flags for epx run, and checks that it gets every page without a warning.
+func (w browserWalk) crawl(t *testing.T, flags, library string) {
+	t.Helper()
+	command := fmt.Sprintf(`CRAWLEE_LOG_LEVEL=ERROR epx run --forward --mirror %s -- node with-%s.mjs "$HTTPS_ORIGIN"/shop/{1..%d} 2>&1 | cat`,
+		flags, library, crawledPages)
+	lines, err := w.sh.runFor(t.Context(), command, patience)
+	out := strings.Join(lines, "\n")
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", command, err, out)
+	}
+	for n := 1; n <= crawledPages; n++ {
+		if !strings.Contains(out, fmt.Sprintf("/shop/%d A product", n)) {
+			t.Errorf("page %d is missing:\n%s", n, out)
+		}
+	}
+	if !strings.Contains(out, "moved: rejected") {
+		t.Errorf("the script has seen no move:\n%s", out)
+	}
+	if strings.Contains(out, "without using the gateway") {
+		t.Errorf("epx run has not noticed the ports of the contexts:\n%s", out)
+	}
+}
+
+// checkContexts checks that a crawl has begun with two exits, has replaced each context that moved, and has used the cache.
+func checkContexts(t *testing.T, seen []*browserContext) {
+	t.Helper()
+	if len(seen) < 3 {
+		t.Fatalf("the site has seen %d contexts, want two and a replacement: %+v", len(seen), seen)
+	}
+	if seen[0].exit == seen[1].exit {
+		t.Errorf("the first two contexts share the exit %s", seen[0].exit)
+	}
+	for _, c := range seen {
+		if c.exit == "127.0.0.1" {
+			t.Errorf("a context has bypassed its proxy: %v", c)
+		}
+		if len(c.pagesAfterMove) > 1 {
+			t.Errorf("a context has gone on after its move: %v", c)
+		}
+		if c.files["app.js"] != 1 || c.files["photo.svg"] != 1 {
+			t.Errorf("a context has not fetched the shared files exactly once: %v", c)
+		}
 	}
 }
 
@@ -130,7 +204,8 @@ const (
 // meteredSite makes a site with shared files the shell's HTTPS_ORIGIN, and adds a vendor that counts bytes as source=metered.
 func (w browserWalk) meteredSite(t *testing.T) (*sharingSite, *demovendor.Vendor) {
 	t.Helper()
-	site := &sharingSite{served: map[string]int{}}
+	site := &sharingSite{}
+	site.take()
 	server, err := demosite.ServeHTTPS(t.Context(), netip.MustParseAddr("127.0.81.201"), site)
 	if err != nil {
 		t.Fatal(err)
@@ -146,8 +221,8 @@ func (w browserWalk) meteredSite(t *testing.T) (*sharingSite, *demovendor.Vendor
 	}
 	t.Cleanup(vendor.Close)
 	w.run(t,
-		step{command: "export HTTPS_ORIGIN=" + server.URL},
-		step{command: `epx create site demo --host "$HTTPS_ORIGIN" --dry-run >site.yaml`},
+		step{command: fmt.Sprintf("export HTTPS_ORIGIN=%s SITE_CA='%s'", server.URL, ca)},
+		step{command: `epx create site demo --host "$HTTPS_ORIGIN" --banned-text 'is banned' --dry-run >site.yaml`},
 		step{command: fmt.Sprintf("echo %s:%s | epx create vendor metered --preset %s --endpoint %s --credentials-file - --ca-file '%s' "+
 			`--probe-url "$ORIGIN/" --dry-run --show-secrets >vendor.yaml`,
 			demovendor.Username, demovendor.Password, demovendor.Preset, vendor.Address, ca)},
@@ -178,22 +253,40 @@ var sharedFiles = map[string]struct {
 const sharingPage = `<!doctype html><link rel="icon" href="data:,"><link rel="stylesheet" href="/style.css"><script src="/app.js"></script>
 <p>A product</p><img src="/photo.svg"><img src="/banner"><audio src="/sound.mp3" preload="auto"></audio>`
 
-// sharingSite counts the requests for its pages and for each shared file.
-type sharingSite struct {
-	mu     sync.Mutex
-	served map[string]int
+// browserContext is what the site has seen with one cookie.
+type browserContext struct {
+	// exit has got the cookie, and pagesAfterMove are the paths that other exits have asked for with it.
+	exit           string
+	pagesAfterMove []string
+	files          map[string]int
 }
+
+func (c *browserContext) String() string { return fmt.Sprintf("%+v", *c) }
+
+// sharingSite serves pages with shared files. It bans an address after pagesBeforeBan pages, and ties a cookie to its first address.
+type sharingSite struct {
+	mu sync.Mutex
+	// pages is by address, and contexts is by cookie.
+	pages    map[string]int
+	contexts map[string]*browserContext
+	// browsers are the contexts that have fetched a file, in that order. The gateway's own requests fetch none.
+	browsers []*browserContext
+}
+
+const contextCookie = "context"
 
 func (s *sharingSite) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := path.Base(r.URL.Path)
-	file, shared := sharedFiles[name]
-	if !shared {
-		s.count("page")
-		w.Header().Set("Content-Type", "text/html")
-		fmt.Fprint(w, sharingPage)
+	if name == "favicon.ico" { // Chromium asks for it after an error page, which names no icon.
+		http.NotFound(w, r)
 		return
 	}
-	s.count(name)
+	file, shared := sharedFiles[name]
+	if !shared {
+		s.servePage(w, r)
+		return
+	}
+	s.countFile(r, name)
 	var filling strings.Builder
 	for filling.Len() < file.size {
 		filling.WriteString(rand.Text())
@@ -203,17 +296,59 @@ func (s *sharingSite) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, "", time.Unix(1, 0), strings.NewReader(file.start+filling.String()+file.end))
 }
 
-func (s *sharingSite) count(name string) {
+func (s *sharingSite) servePage(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.served[name]++
+	exit, _, _ := net.SplitHostPort(r.RemoteAddr)
+	c := s.contextOf(r)
+	if c != nil && c.exit != exit {
+		c.pagesAfterMove = append(c.pagesAfterMove, r.URL.Path)
+		http.Error(w, "This cookie belongs to another address.", http.StatusForbidden)
+		return
+	}
+	if s.pages[exit] >= pagesBeforeBan {
+		http.Error(w, "This address is banned.", http.StatusForbidden)
+		return
+	}
+	if r.URL.RawQuery == "" { // The gateway's control requests have a query, and their number varies.
+		s.pages[exit]++
+	}
+	if c == nil {
+		id := rand.Text()
+		s.contexts[id] = &browserContext{exit: exit, files: map[string]int{}}
+		http.SetCookie(w, &http.Cookie{Name: contextCookie, Value: id, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteLaxMode})
+	}
+	w.Header().Set("Content-Type", "text/html")
+	fmt.Fprint(w, sharingPage)
 }
 
-// take returns the counts, and resets them.
-func (s *sharingSite) take() map[string]int {
+func (s *sharingSite) countFile(r *http.Request, name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	served := s.served
-	s.served = map[string]int{}
-	return served
+	c := s.contextOf(r)
+	if c == nil {
+		return
+	}
+	if len(c.files) == 0 {
+		s.browsers = append(s.browsers, c)
+	}
+	c.files[name]++
+}
+
+// contextOf returns nil for a request without a known cookie. The caller holds the lock.
+func (s *sharingSite) contextOf(r *http.Request) *browserContext {
+	cookie, err := r.Cookie(contextCookie)
+	if err != nil {
+		return nil
+	}
+	return s.contexts[cookie.Value]
+}
+
+// take returns the contexts of browsers, and makes the site forget them and its bans.
+func (s *sharingSite) take() []*browserContext {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	browsers := s.browsers
+	s.pages, s.contexts, s.browsers = map[string]int{}, map[string]*browserContext{}, nil
+	return browsers
 }
