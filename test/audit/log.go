@@ -1,9 +1,9 @@
-// Package audit checks a crawl against the gateway's promises, which are R55 to R60 of docs/reference/guarantees.md. It sees what the
+// Package audit checks a crawl against the gateway's promises, which are R55 to R61 of docs/reference/guarantees.md. It sees what the
 // clients have sent and got, what the sites have got, and the gateway's counts. It imports nothing of the gateway, so that a mistake in
 // a rule cannot hide itself.
 //
 // A Log (log.go) records a crawl, in real or simulated time. http.go connects it to net/http. Log.Check finds out which request of a client
-// each visit belongs to (crawl.go), and then checks each promise (promises.go and sessions.go).
+// each visit belongs to (crawl.go), and then checks each promise (promises.go, sessions.go and principals.go).
 package audit
 
 import (

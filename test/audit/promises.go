@@ -45,6 +45,7 @@ func (l *Log) CheckVisits(terms Terms) error {
 		check("R57", c.triesOverlapOnlyIfHarmless, c.errorsBeatNoRunningTry),
 		check("R58", c.ratesBind, c.maxTriesBinds),
 		check("R60", c.sessionsKeepTheirExits, c.movesAreTold),
+		check("R61", c.limitsStayWithTheirPrincipals, c.failingURLsStayWithTheirPrincipals),
 	)
 }
 
@@ -97,7 +98,6 @@ func (c *crawl) healthySitesGetLittleElse(breach report) {
 		return
 	}
 	troubled := c.troubledHosts()
-	type account struct{ host, principal string }
 	asked, own := map[account]int{}, map[account]int{}
 	for _, r := range c.requests {
 		asked[account{r.Host, r.Principal}]++

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
 // drawCrawler gives each trait its own random numbers, so that a seed keeps its site and its other traits when one changes.
@@ -97,6 +100,12 @@ func (g *traits) drawOtherHosts(random *rand.Rand) {
 			return host, fmt.Sprint("/page/", page)
 		}
 		return onMainHost(page)
+	}
+	g.pageFields = func(v *visit) []message.Field {
+		if strings.HasSuffix(v.host, "1.test") || strings.HasSuffix(v.host, "2.test") { // a fifth of the hosts are shops of a platform
+			return []message.Field{shopifysField}
+		}
+		return nil
 	}
 	g.model = func(v *visit) *rejection {
 		if v.host == mainHost {

@@ -2,6 +2,7 @@ package pushback_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"math/rand/v2"
@@ -25,9 +26,10 @@ type sites struct {
 	robots              string
 	roundTrip, pageTime time.Duration
 	// jitter is the part by which the time for a page varies.
-	jitter float64
-	delay  func(v *visit) time.Duration
-	log    audit.Log
+	jitter     float64
+	delay      func(v *visit) time.Duration
+	pageFields func(v *visit) []message.Field
+	log        audit.Log
 
 	mu sync.Mutex
 	// busy counts by address and by cookie.
@@ -44,7 +46,7 @@ type sites struct {
 func newSites(s *setup) *sites {
 	return &sites{
 		model: s.model, robotsModel: s.robotsModel, robots: s.robots, roundTrip: s.roundTrip, pageTime: s.pageTime, jitter: s.jitter, delay: s.delay,
-		busy: map[string]int{}, batches: map[string]int{},
+		pageFields: s.pageFields, busy: map[string]int{}, batches: map[string]int{},
 	}
 }
 
@@ -147,6 +149,9 @@ func (s *sites) render(ctx context.Context, v *visit) *rejection {
 	if v.url == "/robots.txt" {
 		return page
 	}
+	if s.pageFields != nil {
+		page.fields = s.pageFields(v)
+	}
 	defer s.leave(v)
 	sleep(ctx, v.delay+seconds(s.pageTime.Seconds()*(1+s.jitter*(2*rand.Float64()-1))))
 	if v.batch > 0 {
@@ -177,6 +182,9 @@ func (s *sites) arrive(address string, req *message.Request) (*visit, *rejection
 	defer s.mu.Unlock()
 	cookie := cookieOf(req)
 	v := &visit{address: address, host: req.Authority, url: req.Path, now: time.Now(), cookie: cookie, busy: s.busy[address], allBusy: s.allBusy, cookieBusy: s.busy[cookie]}
+	if key := cmp.Or(req.Find("X-Api-Key"), req.Find("User-Agent")); key != nil {
+		v.key = key.Value
+	}
 	if body, posted := req.Body.(*message.Buffer); posted {
 		v.url = string(body.Content)
 	}

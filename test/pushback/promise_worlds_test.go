@@ -120,7 +120,7 @@ func generateDemanding(seed int) *personalWorld {
 			p.personalize = together(p.personalize, ownCookie)
 			p.model = either(tiesCookies(), p.model)
 		}},
-		{"two principals", func(*rand.Rand) { p.twoPrincipals = true }},
+		{"two principals", func(*rand.Rand) { p.principals = 2 }},
 		{"two gateways", func(*rand.Rand) { p.gateways = 2 }},
 		{"a timeout", func(random *rand.Rand) { p.timeout = seconds(pick(random, 10.0, 30)) }},
 	} {

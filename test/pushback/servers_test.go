@@ -17,8 +17,8 @@ type visit struct {
 	// address is the exit, and url has the query. For a POST it is the body, which names the page.
 	address, host, url string
 	now                time.Time
-	// cookie is empty for a request without one.
-	cookie string
+	// cookie is empty for a request without one. key is its X-Api-Key, or else its User-Agent.
+	cookie, key string
 	// busy counts the pages that are being served to the address, allBusy those for everybody, and cookieBusy those for the cookie.
 	busy, allBusy, cookieBusy int
 	// batch and delay are set for a visit that is served. batch is 0 unless the page is that of a cursor.

@@ -99,8 +99,10 @@ type setup struct {
 	personalize func(client int, req *message.Request)
 	// delay, unless it is nil, returns what the site takes for a page in addition to pageTime.
 	delay func(v *visit) time.Duration
-	// twoPrincipals gives every other client the token of another principal.
-	twoPrincipals bool
+	// The clients take turns with the tokens of so many principals. 0 means one.
+	principals int
+	// pageFields, unless it is nil, returns further header fields of a page.
+	pageFields func(v *visit) []message.Field
 	// perGB is the price of the traffic.
 	perGB money.Amount
 }
@@ -189,10 +191,11 @@ type world struct {
 	fleet  *fleet.Store
 	ledger *lease.Ledger
 	client *client.Client
-	// logins has one for each principal.
-	logins  []client.Access
-	replica []*gateway.Gateway
-	began   time.Time
+	// logins and apiClients have one for each principal.
+	apiClients []*client.Client
+	logins     []client.Access
+	replica    []*gateway.Gateway
+	began      time.Time
 
 	running sync.WaitGroup
 	// sending has the requests that can outlast their clients. Their context is open, which ends before the gateways do.
@@ -298,8 +301,8 @@ func (w *world) startOperator() http.RoundTripper {
 	ca, err := authority.Parse(certificate, key)
 	w.must(err)
 	tokens := furtherTokens{}
-	if w.twoPrincipals {
-		tokens[sha256.Sum256([]byte(teamToken))] = server.Principal{Name: "team"}
+	for n := 1; n < w.principals; n++ {
+		tokens[sha256.Sum256(fmt.Append(nil, teamToken, n))] = server.Principal{Name: fmt.Sprint("team-", n)}
 	}
 	api, err := server.New(server.Options{
 		Token: apiToken, Tokens: tokens, Fleet: w.fleet, Ledger: w.ledger, Clock: clock.RealClock{}, Sites: holder, Budgets: budgets,
@@ -312,8 +315,8 @@ func (w *world) startOperator() http.RoundTripper {
 	w.must(err)
 	transport := inMemory{api, &w.running}
 	w.client = w.logIn(transport, apiToken)
-	if w.twoPrincipals {
-		w.logIn(transport, teamToken)
+	for n := 1; n < w.principals; n++ {
+		w.logIn(transport, fmt.Sprint(teamToken, n))
 	}
 	return transport
 }
@@ -325,6 +328,7 @@ func (w *world) logIn(api http.RoundTripper, token string) *client.Client {
 	access, err := c.Access(w.Context())
 	w.must(err)
 	w.logins = append(w.logins, access)
+	w.apiClients = append(w.apiClients, c)
 	return c
 }
 

@@ -31,6 +31,9 @@ func OwnerKey(siteKey, owner string) string { return ownerKeyPrefix + siteKey + 
 // ParseOwnerKey returns the site's key within an OwnerKey. ok is false for any other key.
 func ParseOwnerKey(key string) (siteKey string, ok bool) {
 	rest, ok := strings.CutPrefix(key, ownerKeyPrefix)
+	if !ok {
+		return "", false
+	}
 	siteKey, _, _ = strings.Cut(rest, " ")
 	return siteKey, ok
 }
@@ -43,6 +46,9 @@ func PlatformKey(platform, principal string) string {
 // ParsePlatformKey returns the platform of a PlatformKey. ok is false for any other key.
 func ParsePlatformKey(key string) (platform string, ok bool) {
 	rest, ok := strings.CutPrefix(key, platformKeyPrefix)
+	if !ok {
+		return "", false
+	}
 	platform, _, _ = strings.Cut(rest, " ")
 	return platform, ok
 }

@@ -32,8 +32,8 @@ func (j judge) approachFor(r *Rejection, x *exit, g *group) approach {
 	mayBeLogin := r.Login != 0 && !knownLimit
 	oftenPasses := knownLimit || saysLimit || t.oftenChance
 	switch {
-	case r.BestEffort, r.Origin.NoControls && r.Sign.NamesEnd:
-		// The request must cause no control, but a limit still binds its exit.
+	case r.BestEffort, r.Origin.NoControls && r.Sign.NamesEnd, r.Corroborated:
+		// The request needs or must cause no control, but a limit still binds its exit.
 		return neverAsk
 	case j.mayNeverWork(r.Sign):
 		// No page is known that could be the control. A pause would make each URL of a dead host use up its whole wait.

@@ -34,7 +34,9 @@ func TestTheCheapestApproachIsChosenThatIsSafe(t *testing.T) {
 	}
 	longEnd := func(s scene) { s.rejection.RetryAfter = time.Minute }
 	newID := func(s scene) { *s.exit = exit{Exit: Exit{Disposable: true}} }
-	inVain := func(s scene) { s.site.badURLs.inVain = map[site.Sign]int{s.rejection.Sign: urlsToDoubtRetries} }
+	inVain := func(s scene) {
+		s.site.badURLs.inVain = map[principalSign]int{s.rejection.principalSign(): urlsToDoubtRetries}
+	}
 	for _, c := range []struct {
 		name  string
 		sign  site.Sign

@@ -17,9 +17,16 @@ const (
 // badURLs is what the URLs have shown that kept failing through exits that work.
 type badURLs struct {
 	recent []badURL
-	// inVain counts them by their sign, since a retry has last helped against that sign.
-	inVain map[site.Sign]int
+	// inVain counts them, since a retry has last helped their principal against their sign.
+	inVain map[principalSign]int
 }
+
+type principalSign struct {
+	principal string
+	sign      site.Sign
+}
+
+func (r *Rejection) principalSign() principalSign { return principalSign{r.Origin.Principal, r.Sign} }
 
 type badURL struct {
 	principal   string
@@ -38,9 +45,9 @@ func (b *badURLs) add(r *Rejection) {
 	b.recent = append(b.recent, badURLOf(&r.Request, r.Sign))
 	b.recent = slices.Delete(b.recent, 0, max(len(b.recent)-maxBadURLs, 0))
 	if b.inVain == nil {
-		b.inVain = map[site.Sign]int{}
+		b.inVain = map[principalSign]int{}
 	}
-	b.inVain[r.Sign]++
+	b.inVain[r.principalSign()]++
 }
 
 func (b *badURLs) has(r *Rejection) bool {
@@ -55,7 +62,7 @@ func (b *badURLs) served(r *Request) {
 	served := badURLOf(r, site.Sign{})
 	b.recent = slices.DeleteFunc(b.recent, func(bad badURL) bool {
 		if bad.hash == served.hash {
-			delete(b.inVain, bad.sign)
+			delete(b.inVain, principalSign{bad.principal, bad.sign})
 		}
 		return bad.hash == served.hash
 	})
@@ -75,5 +82,5 @@ func (j judge) retriesAreInVain(r *Rejection) bool {
 		return false
 	}
 	// A limit that has just begun shows in the number of rejections, before any retry could succeed.
-	return j.site.badURLs.inVain[r.Sign] >= urlsToDoubtRetries && j.site.history.rejections.count() < frequentAtSite
+	return j.site.badURLs.inVain[r.principalSign()] >= urlsToDoubtRetries && j.site.history.rejections.count() < frequentAtSite
 }

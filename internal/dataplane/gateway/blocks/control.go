@@ -8,7 +8,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
@@ -33,7 +33,7 @@ type Audience struct {
 	// exit is set for a control that only this exit may use, because it has a query or belongs to a session or a login.
 	exit string
 	// class is set for a control that belongs to it.
-	class sections.Class
+	class scopes.Class
 	// texts is set for a control that has had them.
 	texts site.TextsID
 	// lastChoice is set for a control with the source LastChoice.
@@ -48,7 +48,7 @@ type Origin struct {
 	ControlPath string
 	NoControls  bool
 	// Class is that of the request if its host has several, and otherwise zero.
-	Class sections.Class
+	Class scopes.Class
 }
 
 // Control is a URL for a control request.
@@ -240,7 +240,7 @@ func (o *Origin) lastChoiceOf(e Exit) Audience {
 func (b *controlBook) learnPage(origin *Origin, e Exit, offer Control, now time.Time) {
 	b.learn(origin.Audience, e, offer, now)
 	b.learnTexts(origin, e, offer, now)
-	if origin.Class != (sections.Class{}) {
+	if origin.Class != (scopes.Class{}) {
 		b.learn(origin.inClass(), e, offer, now)
 	}
 }
@@ -280,7 +280,7 @@ func (b *controlBook) wantsPage(origin *Origin, offer Control, now time.Time) bo
 	if b.wantsCheck(origin.withTexts(offer.Had), offer, now) {
 		return true
 	}
-	if origin.Class == (sections.Class{}) || b.classDebt > maxClassDebt || !b.wantsCheck(origin.inClass(), offer, now) {
+	if origin.Class == (scopes.Class{}) || b.classDebt > maxClassDebt || !b.wantsCheck(origin.inClass(), offer, now) {
 		return false
 	}
 	b.classDebt += pagesPerClassCheck
@@ -349,7 +349,7 @@ func (m moment) controlFor(r *Rejection) Control {
 	narrow.Audience = r.Origin.inClass()
 	control := m.site.controls.find(narrow, r.Exit, m.now)
 	// A URL with a query may work only once, and would then be refused too.
-	mayBeUsedUp := hasQuery(control.Path) && r.Sign.Outcome == site.Refused && m.site.Section == ""
+	mayBeUsedUp := hasQuery(control.Path) && r.Sign.Outcome == site.Refused && m.site.Scope.Section == ""
 	if control.Source > FrontPage && !control.Static && !mayBeUsedUp && MayBeLimit(r.Sign) && r.Sign.Lacks == 0 {
 		return control
 	}

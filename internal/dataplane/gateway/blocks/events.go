@@ -69,6 +69,8 @@ type Rejection struct {
 	Last    bool
 	// NeedsProof says that the request will be sent again only if the exit is shown to be the cause.
 	NeedsProof bool
+	// Corroborated says that other hosts of the platform have rejected the exit too, which shows as much as a control.
+	Corroborated bool
 	// OldCookies says that the cookies of the request may belong to another address. Unless the exit turns out to be the cause, the
 	// verdict is final, and shows nothing about the site.
 	OldCookies bool
@@ -176,8 +178,10 @@ type Exclusion struct {
 
 // SharedPause says until when another gateway has an exit paused, and tests it.
 type SharedPause struct {
-	ID    string
-	Until time.Time
+	ID string
+	// Principal is as in gatewayapi.Pause.
+	Principal string
+	Until     time.Time
 }
 
 // Unban clears the exits with those IDs and the groups with those names.

@@ -127,7 +127,7 @@ type exitFacts struct {
 	mayTry bool
 	// buysInVain says that a ban would buy an exit although the site needs none.
 	buysInVain bool
-	// banOnlyHarms says that the exit is rejected in a section, and that nothing would replace it.
+	// banOnlyHarms says that the exit is rejected only within a scope, for which no other address is to be had or would help.
 	banOnlyHarms bool
 	// flaky is as in Exit.
 	flaky bool

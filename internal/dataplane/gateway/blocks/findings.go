@@ -91,11 +91,12 @@ func findingsOf(s *Site, now time.Time) (all []gatewayapi.Finding) {
 	add := func(c gatewayapi.Conclusion, sign site.Sign, since time.Time, exits int) {
 		f := gatewayapi.Finding{
 			Namespace: s.key.Namespace, Host: s.Host, Principal: s.principal, Conclusion: c, Sign: sign.Name, For: gatewayapi.MillisOf(now.Sub(since)), Exits: exits,
-			Section: s.Section,
+			Section: s.Scope.Section,
 		}
+		f.Platform, _ = site.ParsePlatformKey(s.key.Site)
 		if c == gatewayapi.Limits {
 			loginEnd, onLogin := s.Logins.statedEnd(sign)
-			f.Login = onLogin
+			f.Login = onLogin || s.Scope.IsCredentials
 			f.EndsIn = gatewayapi.MillisOf(policy.Later(policy.Later(p.end, loginEnd), now).Sub(now))
 		}
 		all = append(all, f)
@@ -150,7 +151,7 @@ func (t *Table) Report(r *gatewayapi.Report, shared bool, now time.Time) {
 			// needs its own to tell a firewall from an outage.
 			worthSharing := x.longPause() && !cannotConnect(x.streak.sign) && outOfUse(s, x, now) && !x.shared.After(now)
 			if worthSharing && paused.Take(s.principal, gatewayapi.MaxPauses, shared) {
-				r.Pauses = append(r.Pauses, gatewayapi.Pause{Namespace: s.key.Namespace, Site: s.key.Site, Exit: id})
+				r.Pauses = append(r.Pauses, gatewayapi.Pause{Namespace: s.key.Namespace, Site: s.key.Site, Exit: id, Principal: x.rejectedFor})
 			}
 		}
 		if !busy && len(found) == 0 && len(s.notes) == 0 {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
@@ -267,8 +267,8 @@ func (all *Logins) statedEnd(sign site.Sign) (end time.Time, limited bool) {
 	return end, limited
 }
 
-// handOver copies the logins to a section, and frees those that its limit has held back.
-func (all *Logins) handOver(section *Logins, e *sections.Separation) {
+// handOver copies the logins to a scope, and frees those that its limit has held back.
+func (all *Logins) handOver(section *Logins, e *scopes.Separation) {
 	for key, l := range all.byKey.All() {
 		copied := *l
 		copied.inARow = slices.Clone(l.inARow)

@@ -16,10 +16,21 @@ type moment struct {
 	now  time.Time
 }
 
-func (m moment) knows(f fact, sign site.Sign) bool { return m.site.facts.hold(f, sign, m.now) }
+func (m moment) knows(f fact, sign site.Sign) bool {
+	return m.site.facts[m.keyOf(f, sign)].After(m.now)
+}
 
 func (m moment) learn(f fact, sign site.Sign) {
-	m.site.facts[factKey{f, sign}] = m.now.Add(f.lifetime())
+	m.site.facts[m.keyOf(f, sign)] = m.now.Add(f.lifetime())
+}
+
+// keyOf keeps a fact about URLs to the principal of the event, because other principals ask for other URLs.
+func (m moment) keyOf(f fact, sign site.Sign) factKey {
+	key := factKey{fact: f, sign: sign}
+	if f == meansBadURL {
+		key.principal = m.site.principal
+	}
+	return key
 }
 
 // note remembers something for the operator.
@@ -184,6 +195,7 @@ func (o *observation) share(e SharedPause) {
 		x = o.exit(Exit{ID: e.ID})
 	}
 	x.shared = e.Until
+	x.sharedFor = e.Principal
 	if e.Until.After(o.now) && x.phase == paused { // only the other gateway knows when the pause ends, and whether the exit has worked meanwhile
 		x.check = nil
 		x.reschedule(exitEvent{kind: testedElsewhere, now: o.now})

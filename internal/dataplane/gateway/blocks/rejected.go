@@ -54,7 +54,7 @@ func (o *observation) rejected(r *Rejection) {
 	default:
 		o.decide(r, Judgement{Verdict: x.verdict()})
 	}
-	if effect == beginPause && !r.BestEffort {
+	if effect == beginPause && !r.BestEffort && !r.Corroborated {
 		o.scheduleTests(x, newCheck(whyRejected, r.Exit, r.Origin, o.controlFor(r)), r.Last)
 	}
 }
@@ -82,9 +82,11 @@ func (o *observation) count(r *Rejection, x *exit, g *group, before exitState) {
 	if before.phase < confirming {
 		s.history.trouble.since = cmp.Or(s.history.trouble.since, o.now)
 	}
+	x.rejectedFor = r.Origin.Principal
 	r.incident = x.incident
 	x.incident.add(r.Sign, r.RetryAfter, o.now)
-	if r.Last && r.Sign.Outcome == site.Limited { // its success cannot be waited for
+	cannotAwaitSuccess := r.Last && r.Sign.Outcome == site.Limited
+	if cannotAwaitSuccess || r.Corroborated {
 		x.incident.prove(r.Sign)
 	}
 	if r.Sign.Outcome != site.Unreachable {

@@ -36,7 +36,7 @@ func (o *observation) urlWorks(r *Rejection, e *Served) {
 	if x, _ := s.records(r.Exit); r.blamed || x.phase == working {
 		o.learn(meansChance, r.Sign)
 		s.history.falseRejections.mark(1)
-		delete(s.badURLs.inVain, r.Sign)
+		delete(s.badURLs.inVain, r.principalSign())
 	}
 	announced := r.Sign.NamesEnd && r.Sign.Outcome == site.Limited
 	mayBeLogin := r.blamed || r.Verdict == Guessed || announced

@@ -83,13 +83,15 @@ var otherLifetimes = map[fact]time.Duration{meansChance: time.Minute, addressIsK
 type factKey struct {
 	fact fact
 	sign site.Sign
+	// principal is empty for a fact about the whole site.
+	principal string
 }
 
 // facts has when each fact expires. It is bounded, because a sign never contains text of a response.
 type facts map[factKey]time.Time
 
 func (all facts) hold(f fact, sign site.Sign, now time.Time) bool {
-	return all[factKey{f, sign}].After(now)
+	return all[factKey{fact: f, sign: sign}].After(now)
 }
 
 // haveEnded reports whether rejections with that sign have ended by themselves.
@@ -97,7 +99,7 @@ func (all facts) haveEnded(sign site.Sign, now time.Time) bool {
 	return all.hold(meansLimit, sign, now) || all.hold(endsByItself, sign, now)
 }
 
-func (all facts) forget(f fact, sign site.Sign) { delete(all, factKey{f, sign}) }
+func (all facts) forget(f fact, sign site.Sign) { delete(all, factKey{fact: f, sign: sign}) }
 
 // MayBeBan reports whether some sites ban an address with that sign.
 func MayBeBan(sign site.Sign) bool { return traitsOf(sign).lastingAfter > 0 }

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
 // Exit is a proxy as it matters here.
@@ -34,9 +34,9 @@ type Site struct {
 	// NeedsNoExit says that a new exit would get no page, because the crawl has left the site, or because the section may be forbidden to
 	// everybody. The caller of Observe keeps it current.
 	NeedsNoExit bool
-	// Section is the name of the section that the record is for. It is empty for a whole site, with which its Sections are kept.
-	Section  string
-	Sections sections.Tracker
+	// Scope says which requests the record is for. It is zero for a whole site, with which its Scopes are kept, and for a platform.
+	Scope  scopes.Scope
+	Scopes scopes.Tracker
 
 	exits  map[string]*exit
 	groups map[string]*group
@@ -67,6 +67,8 @@ type exit struct {
 	check *Check
 	// tested is until when a request tests the exit, and shared until when another gateway has it paused.
 	tested, shared time.Time
+	// rejectedFor is the principal of the last request that was rejected, and sharedFor that of the other gateway's pause.
+	rejectedFor, sharedFor string
 	// role is that of the try that the exit has under way in a blocked group.
 	role role
 	// incident is that of the streak, or nil.

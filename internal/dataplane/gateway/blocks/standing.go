@@ -55,6 +55,17 @@ type Standing struct {
 	Unreliable, Unusable bool
 	// OnlyRejected says that the exit has had tries, of which none was served.
 	OnlyRejected bool
+	// OnlyFor, unless it is empty, is the only principal that the exit is held back for. Another gateway has paused it.
+	OnlyFor string
+}
+
+// For returns st as it applies to a principal.
+func (st Standing) For(principal string) Standing {
+	if st.OnlyFor != "" && st.OnlyFor != principal {
+		st.Access = Open
+		st.Until = time.Time{}
+	}
+	return st
 }
 
 var (
@@ -101,6 +112,9 @@ func (s *Site) Standing(e Exit, now time.Time) Standing {
 		st.Access = AwaitsTest
 		st.Until = policy.Later(policy.Later(resume, x.until), now)
 		st.Stated = x.streak.end.After(now)
+		if x.phase != paused && x.shared.After(now) {
+			st.OnlyFor = x.sharedFor
+		}
 	}
 	return st
 }

@@ -79,7 +79,7 @@ func (t *Table) addRecent(key Key, principal string) {
 
 // estimate includes the first entries, which follow every Open of a new site.
 func (s *Site) estimate() int {
-	return unit*(17+3*len(s.exits)+len(s.groups)+len(s.notes)+len(s.facts)+len(s.badURLs.recent)/4+2*s.Logins.byKey.Size()) + s.controls.byAudience.Size() + s.Sections.Bytes()
+	return unit*(17+3*len(s.exits)+len(s.groups)+len(s.notes)+len(s.facts)+len(s.badURLs.recent)/4+2*s.Logins.byKey.Size()) + s.controls.byAudience.Size() + s.Scopes.Bytes()
 }
 
 func (t *Table) remove(s *Site) {

@@ -30,7 +30,7 @@ func (m moment) factsAbout(x *exit, g *group, e exitEvent) exitFacts {
 		groupStopped: e.kind != groupServed && g.served.Sub(k.since) < min(s.history.slowest+pauses[0], justBefore),
 		mayTry:       x.Replaceable && poolMayTry && g.phase != blocked && !g.nextPurchase.After(m.now),
 		buysInVain:   x.Replaceable && s.NeedsNoExit,
-		banOnlyHarms: !x.Replaceable && s.Section != "",
+		banOnlyHarms: s.banOnlyHarms(x, k.sign),
 		meansBadURL:  m.knows(meansBadURL, k.sign),
 		flaky:        x.Flaky,
 		reopened:     s.history.reopened,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/platforms"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
@@ -59,6 +60,8 @@ type Host struct {
 	connected string
 	// Pending counts the tries of brief efforts that are under way, and Rejected those that were. The caller keeps both.
 	Pending, Rejected int
+	// Membership is kept by the caller too.
+	Membership platforms.Host
 }
 
 // Request counts a URL, and returns its host.
@@ -128,12 +131,20 @@ const (
 // Effort returns the effort that a URL of h is worth.
 func (h *Host) Effort(now time.Time) Effort {
 	switch {
-	case !h.IsSmall(now), !h.served.IsZero():
+	case !h.IsSmall(now), !h.served.IsZero(), h.Membership.IsGuest():
 		return Full
 	case h.exhausted:
 		return Single
 	}
 	return Brief
+}
+
+// Platform returns the platform whose pauses apply to h, or nil.
+func (h *Host) Platform() *platforms.Platform {
+	if h == nil {
+		return nil
+	}
+	return h.Membership.Platform()
 }
 
 // IsNew reports whether h has had only one URL.

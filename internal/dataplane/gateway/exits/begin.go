@@ -8,6 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
 // admission says under which conditions an inspected try may be sent.
@@ -16,13 +17,17 @@ type admission struct {
 	isTest bool
 	// isTrial says that the try goes through a group that is blocked for the site.
 	isTrial bool
-	// testsScope says that the try ignores a limit which only another class of requests has met.
-	testsScope bool
+	// scopeTest is set if the try ignores a limit which only another class of requests has met, in that dimension.
+	scopeTest scopes.Dimension
+	// testsPlatform says that the exit is paused for the platform of the host.
+	testsPlatform bool
 	// loginLimited says that the site limits the request's credentials.
 	loginLimited bool
 	// unpaced says that no learned rate applies, because the ID is dropped before it meets the limit.
 	unpaced bool
 }
+
+func (a *admission) testsScope() bool { return a.scopeTest != scopes.NoDimension }
 
 // earlierTries is the part of its Need on which the meaning of a try's response depends.
 type earlierTries struct {
@@ -45,7 +50,7 @@ func (c *chooser) begin(p *inventory.Proxy, l *inventory.Lease) *Try {
 	}
 	t.subject.Crawled = r.crawled
 	t.subject.Site = m.view.SiteOf(t.spec.Namespace, r.Host)
-	t.subject.Scope = m.evidence.Sites.ScopeOf(t.subject.SiteKey(), r.class)
+	t.subject.Scope = m.evidence.Sites.ScopeOf(t.subject.SiteKey(), r.classes)
 	t.earlier = earlierTries{rejections: c.need.Rejections, forbiddenBelow: c.need.Tiers.Extra.Has(p.Tier)}
 	t.earlier.renewal = evidence.Renewal{Escapes: c.escapes, RejectedNew: c.need.RejectedNew != nil && c.need.RejectedNew.exit.Proxy == p}
 	if c.inspected() {
@@ -67,6 +72,7 @@ func (c *chooser) beginInspection(t *Try) {
 	t.purpose = forInspection
 	r.crawled.Tried(c.now)
 	t.Effort = c.effort(t.spec.Namespace)
+	t.platform = t.subject.PlatformKey()
 	t.admission = c.admissionOf(t.exit, t.known())
 	c.moveAffinity(t.exit)
 	if id := t.subject.VendorID; id != nil {
@@ -79,11 +85,17 @@ func (c *chooser) beginInspection(t *Try) {
 func (c *chooser) admissionOf(e inventory.Exit, known *blocks.Site) (a admission) {
 	page, standing := &c.request.Page, known.Standing(c.m.view.Describe(e), c.now)
 	if !c.need.LastResort {
-		a.isTest = (standing.Test || standing.Trial) && !page.BestEffort
+		a.testsPlatform = c.platformStanding(e).Test
+		isHeldBack := standing.Test || standing.Trial || a.testsPlatform
+		a.isTest = isHeldBack && !page.BestEffort
 		a.loginLimited = page.Login != 0 && known != nil && known.Logins.Limited(c.client.Principal, page.Login)
 	}
-	if isHeld := standing.Access == blocks.AwaitsTest || a.loginLimited; isHeld && c.mayTestScope(e) {
-		return admission{isTest: true, testsScope: true}
+	test := c.scopeTest(e, standing)
+	if a.loginLimited && c.mayTestPath(e) {
+		test.by = scopes.ByPath
+	}
+	if test.by != scopes.NoDimension {
+		return admission{isTest: true, scopeTest: test.by}
 	}
 	return a
 }
@@ -94,11 +106,15 @@ func (t *Try) beginTest() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now, e := m.o.Clock.Now(), m.view.Describe(t.exit)
-	standing := t.known().Standing(e, now)
-	if t.admission.testsScope && m.evidence.Sites.Sections(t.subject.SiteKey()).BeginTest(new(t.request().inClass(t.exit, now))) {
+	standing := t.known().Standing(e, now).For(t.client.Principal)
+	if t.admission.testsScope() && m.evidence.Sites.Scopes(t.subject.SiteKey()).BeginTest(new(t.request().inClass(t.exit, now)), t.admission.scopeTest) {
 		return true
 	}
-	if t.admission.testsScope || standing.Access != blocks.Open {
+	isOpen := !t.admission.testsScope() && standing.Access == blocks.Open
+	if isOpen && t.admission.testsPlatform {
+		isOpen = m.evidence.BeginPlatformTest(&t.subject, e, now)
+	}
+	if !isOpen {
 		m.unregister(t, now)
 		return false
 	}

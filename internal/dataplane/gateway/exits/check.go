@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
@@ -235,13 +235,13 @@ func (c *Check) recordLocked(got ControlResult, now time.Time) []*Check {
 	return m.record(t, result, now)
 }
 
-// recordClassLocked records the response to a control request for the sections of the site. A page that no client wants is no reason to
+// recordClassLocked records the response to a control request for the scopes of the site. A page that no client wants is no reason to
 // separate a section.
 func (c *Check) recordClassLocked(s *site.Summary, now time.Time) {
 	t, sites := c.try, c.m.evidence.Sites
-	control := sections.Request{Class: sections.ClassOf(t.subject.Host, c.sent.Path), Exit: t.subject.ExitID, Sent: t.sent}
-	if sites.Sections(t.subject.SiteKey()).Knows(control.Class) {
-		response := evidence.ClassResponse{Response: sections.Response{Request: control, Path: c.sent.Path}, Summary: s}
+	control := scopes.Request{Classes: scopes.Classes{Path: scopes.ClassOf(t.subject.Host, c.sent.Path)}, Exit: t.subject.ExitID, Sent: t.sent}
+	if sites.Scopes(t.subject.SiteKey()).Knows(control.Path) {
+		response := evidence.ClassResponse{Response: scopes.Response{Request: control, URL: c.sent.Path}, Summary: s}
 		c.m.carryOut(t, sites.RecordClass(&t.subject, &response, now), now)
 	}
 }
@@ -285,7 +285,7 @@ func (c *Check) acquire(ctx context.Context, client *Client, deadline time.Time)
 		return nil
 	}
 	t.subject.Crawled = origin.Crawled
-	if t.subject.SiteKey() == origin.SiteKey() { // the control may belong to another section
+	if t.subject.SiteKey() == origin.SiteKey() { // the control may belong to another scope
 		t.subject.Scope = origin.Scope
 	}
 	return t

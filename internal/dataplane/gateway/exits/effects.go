@@ -6,7 +6,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
 // record passes an event of t to package evidence, and carries out the effects. Its result is as in carryOut.
@@ -63,8 +63,8 @@ func (t *Try) described() blocks.Request {
 		Audience:    blocks.Audience{Principal: t.client.Principal, Group: t.spec.Group, Address: page.Address, ServerName: page.ServerName, Host: page.Authority},
 		ControlPath: governing.ControlPath(), NoControls: governing.MaxTries() == 1,
 	}
-	if t.m.evidence.Sites.Sections(t.subject.SiteKey()).MayBeSection(r.class) {
-		origin.Class = r.class
+	if t.m.evidence.Sites.Scopes(t.subject.SiteKey()).MayBeSection(r.classes.Path) {
+		origin.Class = r.classes.Path
 	}
 	return blocks.Request{
 		Exit: t.m.view.Describe(t.exit), Origin: origin, Sent: t.sent, Path: page.Path, Use: page.Use, OwnExit: page.OwnExit, ID: r.id, Login: page.Login,
@@ -72,15 +72,15 @@ func (t *Try) described() blocks.Request {
 	}
 }
 
-// recordClass records the response to a client's try for the sections of its site. It moves t to its section if that has been separated meanwhile.
+// recordClass records the response to a client's try for the scopes of its site. It moves t to its scope if that has been separated meanwhile.
 func (m *Manager) recordClass(t *Try, s *site.Summary, now time.Time) {
 	r := t.request()
 	response := evidence.ClassResponse{
-		Response: sections.Response{Request: r.inClass(t.exit, t.sent), Path: r.Page.Path, WasRejected: len(t.earlier.rejections) > 0},
-		Summary:  s, IsTest: t.admission.testsScope,
+		Response: scopes.Response{Request: r.inClass(t.exit, t.sent), URL: r.Page.Path, WasRejected: len(t.earlier.rejections) > 0},
+		Summary:  s, Tests: t.admission.scopeTest,
 	}
 	m.carryOut(t, m.evidence.Sites.RecordClass(&t.subject, &response, now), now)
 	if !t.admission.isTrial { // a trial must end in the scope in which it has begun
-		t.subject.Scope = m.evidence.Sites.ScopeOf(t.subject.SiteKey(), r.class)
+		t.subject.Scope = m.evidence.Sites.ScopeOf(t.subject.SiteKey(), r.classes)
 	}
 }

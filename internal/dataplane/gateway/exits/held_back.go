@@ -1,6 +1,7 @@
 package exits
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
@@ -64,14 +65,15 @@ type pause struct {
 	// until is the end of the pause, and stated says that the site has named that time.
 	until  time.Time
 	stated bool
-	// site is a site.Site.Key, and down is blocks.Overview.DownSince.
+	// site is a site.Site.Key or a site.PlatformKey, and down is blocks.Overview.DownSince.
 	site string
 	down time.Time
 }
 
 func (c *candidates) pauseOf(p *inventory.Proxy, s blocks.Standing) pause {
 	namespace := p.Spec.Namespace
-	return pause{until: s.Until, stated: s.Stated, site: c.siteKey(namespace).Site, down: c.known(namespace).Overview().DownSince}
+	site := cmp.Or(c.request.crawled.Platform().KeyIn(namespace), c.siteKey(namespace).Site)
+	return pause{until: s.Until, stated: s.Stated, site: site, down: c.known(namespace).Overview().DownSince}
 }
 
 // forPause returns how long the request may wait for p. A site that is down, and has not said for how long, holds its clients only once.

@@ -8,7 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
 // MaxWait bounds Client.Wait.
@@ -46,6 +46,8 @@ type Page struct {
 	Use     ownership.Refetch
 	OwnExit bool
 	Login   uint64
+	// Key is as in ownership.Traits.
+	Key uint64
 	// HasCookies says that the request has a Cookie field.
 	HasCookies bool
 	// IsPost says that the request may begin a login.
@@ -66,8 +68,8 @@ func (p *Page) staysInTier() bool { return p.BestEffort || p.Decoration }
 // request is a Query, with what follows from it. None of that bears on the choice of a later try.
 type request struct {
 	Query
-	// class is zero unless the request is inspected.
-	class sections.Class
+	// classes is zero unless the request is inspected.
+	classes scopes.Classes
 	// crawled is the record of the host. It is nil unless the request is a part of a crawl.
 	crawled *breadth.Host
 	// isFirstURL says that the host has had no other URL.
@@ -86,6 +88,6 @@ func (r *request) keepsExit() bool { return r.Client.Session != "" || r.Affinity
 
 func (r *request) isRobots() bool { return blocks.IsRobots(r.Page.Path) }
 
-func (r *request) inClass(e inventory.Exit, sent time.Time) sections.Request {
-	return sections.Request{Class: r.class, Exit: e.ID(), Sent: sent, HasLogin: r.Page.Login != 0}
+func (r *request) inClass(e inventory.Exit, sent time.Time) scopes.Request {
+	return scopes.Request{Classes: r.classes, Exit: e.ID(), Sent: sent, HasLogin: r.Page.Login != 0}
 }

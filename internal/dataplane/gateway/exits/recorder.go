@@ -1,6 +1,7 @@
 package exits
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
@@ -69,11 +70,16 @@ func (r *recorder) recordResponse() {
 	case site.Unwelcome:
 		r.m.record(r.t, blocks.Unwelcome{Sign: o.Summary.Sign}, r.now)
 	default:
+		r.t.corroborated = r.m.evidence.PlatformRejected(&r.t.subject, r.platformResponse(), r.now)
 		r.found.Assessment = assess(r.t, o.Earlier, r.now)
 		if newRotationCheck(r.t, o.Summary.Sign, r.now) != nil {
 			r.found.Pool = transport.RejectedPool
 		}
 	}
+}
+
+func (r *recorder) platformResponse() evidence.PlatformResponse {
+	return evidence.PlatformResponse{Head: r.outcome.Head, Summary: r.outcome.Summary, Sites: r.m.o.Sites.Index(), Sent: r.t.sent}
 }
 
 func (r *recorder) recordVersion() {
@@ -108,12 +114,13 @@ func (r *recorder) recordServed() {
 	mayBeTied := r.outcome.Earlier.Returns && t.Ref() == req.LastExit
 	served := blocks.Served{Request: t.described(), Grade: s.Grade, Static: s.Static, Large: s.Large, Has: s.Has, MayBeTied: mayBeTied}
 	r.found.Checks = m.carryOut(t, m.evidence.RecordServed(&t.subject, &served, r.now), r.now)
+	m.carryOut(t, m.evidence.PlatformServed(&t.subject, r.platformResponse(), &served, r.now), r.now)
 	req.crawled.Connected(t.spec.Name)
 	if s.Grade == site.Served && !req.isRobots() { // many hosts refuse everything but their robots.txt
 		req.crawled.Served(r.now)
 	}
 	if !req.Page.staysInTier() {
-		m.evidence.Breadth.AddWork(t.client.Principal, t.Site().Key, r.now)
+		m.evidence.Breadth.AddWork(t.client.Principal, cmp.Or(t.subject.PlatformKey().Site, t.Site().Key), r.now)
 	}
 	if !mayBeTied {
 		r.settleUnproven()

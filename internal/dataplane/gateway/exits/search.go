@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
@@ -22,7 +22,7 @@ type Search struct {
 func (s *Search) Begin(m *Manager, q Query) {
 	r := request{Query: q}
 	if q.Page.Address != "" {
-		r.class = sections.ClassOf(q.Host, q.Page.Path)
+		r.classes = scopes.Classes{Path: scopes.ClassOf(q.Host, q.Page.Path), Owner: scopes.OwnerOf(q.Client.Principal, q.Page.Key)}
 	}
 	s.begin(m, &r)
 }
@@ -122,5 +122,8 @@ func (s *Search) countURLLocked() {
 	if isCrawled && r.crawled == nil {
 		r.crawled = s.m.evidence.Breadth.Request(r.Client.Principal, r.Host, c.now)
 		r.isFirstURL = r.crawled.IsNew()
+		if r.isFirstURL {
+			s.m.evidence.Platforms.Meet(r.Client.Principal, &r.crawled.Membership, c.now)
+		}
 	}
 }

@@ -4,42 +4,28 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
 func (c *candidates) siteKey(namespace string) blocks.Key {
 	return blocks.Key{Namespace: namespace, Site: c.m.view.SiteOf(namespace, c.request.Host).Key}
 }
 
-// known returns what is known about the exits of a namespace for the site or the section of the request. The result can be nil.
+// known returns what is known about the exits of a namespace for the site or the scope of the request. The result can be nil.
 func (c *candidates) known(namespace string) *blocks.Site {
-	return c.m.evidence.Sites.ForClass(c.siteKey(namespace), c.request.class)
+	return c.m.evidence.Sites.ForClasses(c.siteKey(namespace), c.request.classes)
 }
 
-// standing says whether the evidence about the site lets the request go through e.
+// standing says whether the evidence about the site and its platform lets the request go through e.
 func (c *candidates) standing(e inventory.Exit) blocks.Standing {
 	if !c.inspected() || c.need.LastResort {
 		return blocks.Standing{}
 	}
-	p := e.Proxy
-	known := c.known(p.Spec.Namespace)
-	if known == nil || c.effort(p.Spec.Namespace) != breadth.Full {
-		return blocks.Standing{}
-	}
-	standing, bestEffort := known.Standing(c.m.view.Describe(e), c.now), c.request.Page.BestEffort
-	hasNoOther := c.inStrictSession() || bestEffort && c.inSession()
-	// A control must show that the site works, and the rejection of a second try would not count.
-	needsWorkingExit := c.request.isControl() || len(c.beside) > 0
-	switch {
-	case hasNoOther && isRefused(standing), bestEffort && standing.Access == blocks.AwaitsControl:
-		return blocks.Standing{}
-	case standing.Access == blocks.AwaitsTest && c.mayTestScope(e):
-		return blocks.Standing{}
-	case c.inSession() && !hasNoOther && standing.Unusable && standing.Access == blocks.AwaitsTest: // the session has nothing to lose by moving
-		standing.Access = blocks.Excluded
-	case standing.Access == blocks.Open && e.Vendor == nil && !bestEffort && !p.Record.HasRoom(p.Load(), c.now):
-		standing.Access = blocks.AwaitsControl
-	case needsWorkingExit && (standing.Test || standing.Trial || standing.Unusable):
-		standing.Access = blocks.Excluded
+	standing := c.siteStanding(e)
+	if standing.Access == blocks.Open {
+		if shared := c.platformStanding(e); shared.Access != blocks.Open {
+			standing = blocks.Standing{Access: shared.Access, Until: shared.Until, Stated: shared.Stated}
+		}
 	}
 	if standing.Access != blocks.Open {
 		c.hindered = true
@@ -47,15 +33,39 @@ func (c *candidates) standing(e inventory.Exit) blocks.Standing {
 	return standing
 }
 
-func isRefused(s blocks.Standing) bool {
-	return s.Access == blocks.Excluded || s.Access == blocks.GroupBlocked
+func (c *candidates) platformStanding(e inventory.Exit) blocks.Standing {
+	return c.m.evidence.Sites.OfPlatform(c.request.crawled.Platform(), e.Proxy.Spec.Namespace).Standing(c.m.view.Describe(e), c.now)
 }
 
-// mayTestScope reports whether the request may use e although a limit holds e back, because only another class has met that limit.
-func (c *candidates) mayTestScope(e inventory.Exit) bool {
-	r := c.request
-	isFirstTry := r.crawled != nil && len(c.need.Rejections) == 0 && len(c.beside) == 0 && !r.Page.Decoration
-	return isFirstTry && c.m.evidence.Sites.Sections(c.siteKey(e.Proxy.Spec.Namespace)).MayTest(new(r.inClass(e, c.now)))
+func (c *candidates) siteStanding(e inventory.Exit) blocks.Standing {
+	p := e.Proxy
+	known := c.known(p.Spec.Namespace)
+	if known == nil || c.effort(p.Spec.Namespace) != breadth.Full {
+		return blocks.Standing{}
+	}
+	standing, bestEffort := known.Standing(c.m.view.Describe(e), c.now).For(c.client.Principal), c.request.Page.BestEffort
+	hasNoOther := c.inStrictSession() || bestEffort && c.inSession()
+	// A control must show that the site works, and the rejection of a second try would not count.
+	needsWorkingExit := c.request.isControl() || len(c.beside) > 0
+	switch test := c.scopeTest(e, standing); {
+	case hasNoOther && isRefused(standing), bestEffort && standing.Access == blocks.AwaitsControl:
+		return blocks.Standing{}
+	case test.by != scopes.NoDimension:
+		return blocks.Standing{}
+	case !test.due.IsZero():
+		return blocks.Standing{Access: blocks.AwaitsTest, Until: test.due}
+	case c.inSession() && !hasNoOther && standing.Unusable && standing.Access == blocks.AwaitsTest: // the session has nothing to lose by moving
+		standing.Access = blocks.Excluded
+	case standing.Access == blocks.Open && e.Vendor == nil && !bestEffort && !p.Record.HasRoom(p.Load(), c.now):
+		standing.Access = blocks.AwaitsControl
+	case needsWorkingExit && (standing.Test || standing.Trial || standing.Unusable):
+		standing.Access = blocks.Excluded
+	}
+	return standing
+}
+
+func isRefused(s blocks.Standing) bool {
+	return s.Access == blocks.Excluded || s.Access == blocks.GroupBlocked
 }
 
 // effort returns how hard the request is tried through the exits of a namespace.

@@ -9,7 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
@@ -49,7 +49,7 @@ type surveyKey struct {
 	selector, host      string
 	session, bestEffort bool
 	tiers               policy.Tiers
-	class               sections.Class
+	classes             scopes.Classes
 }
 
 // surveyKey reports false if no other request would get the same survey.
@@ -59,19 +59,19 @@ func (c *candidates) surveyKey(tiers policy.Tiers) (_ surveyKey, isCommon bool) 
 	hasOwnStanding := c.need.LastResort || c.inStrictSession() || r.isControl() || len(c.beside) > 0
 	return surveyKey{
 		login: c.client.Password, selector: c.client.Selector, host: r.Host, session: c.inSession(), bestEffort: r.Page.BestEffort, tiers: tiers,
-		class: c.surveyClass(),
+		classes: scopes.Classes{Path: c.surveyClass(), Owner: r.classes.Owner},
 	}, !excludesProxies && !hasOwnStanding
 }
 
 // surveyClass returns the class of the request if any of its sites keeps a record of that class. All other requests for the host can share
 // one survey.
-func (c *candidates) surveyClass() sections.Class {
+func (c *candidates) surveyClass() scopes.Class {
 	for k := range c.m.view.Kinds(c.client) {
-		if c.m.evidence.Sites.Sections(c.siteKey(k.Namespace)).Knows(c.request.class) {
-			return c.request.class
+		if c.m.evidence.Sites.Scopes(c.siteKey(k.Namespace)).Knows(c.request.classes.Path) {
+			return c.request.classes.Path
 		}
 	}
-	return sections.Class{}
+	return scopes.Class{}
 }
 
 // recentSurvey returns the survey that a similar request has just taken, if that has found no open exit, and otherwise nil.

@@ -44,7 +44,7 @@ func (s *Search) newTicket(t *Try, keep bool) *ticket {
 		k.Deadline = s.request.Page.Deadline
 	}
 	isBound := t.lease != nil || t.exit.Vendor != nil || c.client.Pin != "" || c.following.exit == t.exit
-	if keep || isBound || t.admission.testsScope {
+	if keep || isBound || t.admission.testsScope() {
 		k.keepExit()
 		return k
 	}
@@ -72,7 +72,7 @@ func (c *candidates) obstaclesAsText(scope evidence.Scope) string {
 	if len(c.request.Barred) > 0 {
 		text += ";" + strings.Join(c.request.Barred, " ")
 	}
-	if scope.Section != "" { // a section has its own paused exits
+	if scope.Separate != nil { // such a scope has its own paused exits
 		text += "!" + scope.Key.Site
 	}
 	return text
@@ -120,7 +120,9 @@ func (k *ticket) keptExit() inventory.Exit {
 // in moves k to q. A Crawl-delay is for one host of the Site.
 func (k *ticket) in(q queue) *ticket {
 	switch t := k.t; q {
-	case ofSection:
+	case ofPlatform:
+		k.Site = t.platform
+	case ofScope:
 		k.Site = t.subject.Scope.Key
 	case ofCrawlDelay:
 		k.Site = blocks.Key{Namespace: t.spec.Namespace, Site: site.CrawlDelayKey(t.subject.Host)}

@@ -10,6 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/platforms"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
 )
@@ -34,6 +35,10 @@ type Try struct {
 	session *inventory.Session
 	// subject describes the try to package evidence.
 	subject evidence.Try
+	// platform is the key of the host's platform when the try began, or zero.
+	platform blocks.Key
+	// corroborated is nil unless the platform of the host has rejected the try.
+	corroborated *platforms.Rejection
 	// generation is evidence.Proxy.Generation when the try began.
 	generation int
 	// stock and failing are as in transport.Route.
@@ -97,7 +102,7 @@ func (t *Try) UsesIPv6() bool { return t.spec.IPv6 }
 // Site returns what governs the host for this exit.
 func (t *Try) Site() site.Site { return t.subject.Site }
 
-// known returns what is known about the site or the section of t, which can be nil.
+// known returns what is known about the site or the scope of t, which can be nil.
 func (t *Try) known() *blocks.Site { return t.m.evidence.Sites.Of(&t.subject) }
 
 // isOutdated reports whether the proxy of t was found to rotate, or to be fixed after all, since t has begun. What t shows is then about

@@ -22,10 +22,11 @@ type turnState struct {
 // queue is a queue in which a try must get a turn.
 type queue uint8
 
-// The queues, in their order. A stated rate follows a section's learned rate, and a Crawl-delay comes last, so that nothing moves two
+// The queues, in their order. A stated rate follows the learned rates of a platform and of a scope, and a Crawl-delay comes last, so that nothing moves two
 // requests together again.
 const (
-	ofSection queue = iota
+	ofPlatform queue = iota
+	ofScope
 	ofSite
 	ofCrawlDelay
 	queues
@@ -33,18 +34,20 @@ const (
 
 // waitsIn reports whether t needs a turn in q. The queue calls back into the Manager, so its mutex must not be held.
 func (t *Try) waitsIn(q queue) bool {
-	switch inSection := t.subject.Scope.Section != ""; q {
-	case ofSection:
-		return inSection && t.m.o.Pacing.Applies(t.subject.Scope.Key, site.RateLimit{}, t.obeysLearnedRate())
+	switch isSeparate := t.subject.Scope.Separate != nil; q {
+	case ofPlatform:
+		return t.platform != blocks.Key{} && t.m.o.Pacing.Applies(t.platform, site.RateLimit{}, t.obeysLearnedRate())
+	case ofScope:
+		return isSeparate && t.m.o.Pacing.Applies(t.subject.Scope.Key, site.RateLimit{}, t.obeysLearnedRate())
 	case ofSite:
-		return t.m.o.Pacing.Applies(t.subject.SiteKey(), t.Site().RateLimit(), t.obeysLearnedRate() && !inSection)
+		return t.m.o.Pacing.Applies(t.subject.SiteKey(), t.Site().RateLimit(), t.obeysLearnedRate() && !isSeparate)
 	default:
 		return t.crawlDelay() > 0
 	}
 }
 
 func (t *Try) obeysLearnedRate() bool {
-	if t.admission.unpaced || t.admission.testsScope {
+	if t.admission.unpaced || t.admission.testsScope() {
 		return false
 	}
 	return t.purpose == forCheck || t.purpose == forInspection && !t.request().Page.BestEffort

@@ -36,12 +36,17 @@ func newRotationCheck(t *Try, sign site.Sign, now time.Time) *evidence.RotationC
 // judge records the rejection. Its try is still registered.
 func (s *suspicion) judge(now time.Time) (checks []*Check) {
 	m, t, rejection := s.t.m, s.t, s.rejection
+	if t.corroborated != nil && !t.isOutdated() {
+		rejection.Request = t.described()
+		return m.carryOut(t, m.evidence.RecordOnPlatform(&t.subject, rejection, t.corroborated, now), now)
+	}
+	rejection.Sign = t.subject.Crawled.Platform().Interpret(rejection.Sign)
 	s.rotation = newRotationCheck(t, rejection.Sign, now)
 	if s.rotation.MayTest() { // the test begins with a control request
 		rejection.Guesses = 0
 	}
 	m.recordClass(t, &site.Summary{Sign: rejection.Sign, RetryAfter: rejection.RetryAfter}, now)
-	if scope := t.subject.Scope; scope.Section != "" { // the separation of the section explains what the request has met before
+	if scope := t.subject.Scope; scope.Separate != nil { // the separation explains what the request has met before
 		t.earlier.rejections = slices.DeleteFunc(slices.Clone(t.earlier.rejections), func(r *blocks.Rejection) bool { return r.Origin.Site != scope.Key })
 	}
 	rejection.Request = t.described()
@@ -167,6 +172,7 @@ func (s *suspicion) judgement(need *Need, now time.Time) (blocks.Judgement, Basi
 
 // GiveBack says that the request ends without a page after those rejections. last is its last try.
 func (s *Search) GiveBack(last *Try, rejections []*blocks.Rejection) {
+	rejections = slices.DeleteFunc(slices.Clone(rejections), func(r *blocks.Rejection) bool { return r.Corroborated }) // those are proven already
 	if len(rejections) == 0 {
 		return
 	}

@@ -81,6 +81,9 @@ func (w *waitingRequests) report(shared bool, now time.Time) (rows []gatewayapi.
 	index := map[gatewayapi.Waiting]int{}
 	for s := range w.all {
 		key := gatewayapi.Waiting{Principal: s.request.Client.Principal, Host: s.request.Host, Cause: s.waiting.cause}
+		if platform := s.request.crawled.Platform(); platform.IsLimiting(now) { // users get one line for all of its hosts
+			key.Host = platform.Example
+		}
 		i, known := index[key]
 		if !known {
 			if !counts.Take(key.Principal, gatewayapi.MaxWaiting, shared) {

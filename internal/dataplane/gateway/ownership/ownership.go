@@ -18,6 +18,8 @@ import (
 type Traits struct {
 	// Login is a hash that is equal for the requests of one user, or 0 if the request names none.
 	Login uint64
+	// Key is the same without the cookies, which many sites change with each response.
+	Key uint64
 	// Repeated says that the principal has asked for the URL again within a minute of getting it, as with a cursor or polling.
 	// JustWorked says that the last of those responses is still that recent.
 	Repeated, JustWorked bool
@@ -43,7 +45,7 @@ const (
 
 func traitsOf(req *message.Request) Traits {
 	t := Traits{purpose: purposeOf(req), mayAct: req.Method != http.MethodGet || req.Length != 0, url: traitsOfURL(req.Path)}
-	var login, key uint64
+	var login uint64
 	for i := range req.Fields {
 		switch f := &req.Fields[i]; {
 		case f.Is("Cookie"):
@@ -52,14 +54,15 @@ func traitsOf(req *message.Request) Traits {
 		case f.Is("Authorization"):
 			t.hasCredentials = true
 			login = addToHash(login, f.Value)
+			t.Key = addToHash(t.Key, f.Value)
 		case f.Kind == message.EndToEnd && namesCredentials(f.Name):
 			t.hasCredentials = true
 			if !mayChangeWithEachRequest(f.Name) {
-				key = addToHash(key, f.Value)
+				t.Key = addToHash(t.Key, f.Value)
 			}
 		}
 	}
-	t.Login = cmp.Or(login, key)
+	t.Login = cmp.Or(login, t.Key)
 	return t
 }
 

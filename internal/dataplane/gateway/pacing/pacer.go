@@ -107,6 +107,9 @@ func (p *pacer) addSiteLocked(r *round, s *pacedSite, now time.Time) int {
 	p.q.sites.sort(lines, now)
 	s.askAt = now.Add(pace.MaxSilence)
 	stated := p.q.o.Sites.Index().Find(s.key.Namespace, s.host).RateLimit()
+	if _, isPlatform := site.ParsePlatformKey(s.key.Site); isPlatform { // a stated rate is for each of its hosts
+		stated = site.RateLimit{}
+	}
 	if s.rate != (site.Rate{}) {
 		stated = site.RateLimit{Total: s.rate}
 	}

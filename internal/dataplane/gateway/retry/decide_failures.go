@@ -53,13 +53,13 @@ func (s *State) afterFailure(e *Event) Action {
 	if e.Setback.Ordinary {
 		return s.afterOrdinary(e)
 	}
-	if t := s.assess(e); s.repeatsConnection(&t) {
-		return s.repeatConnection(&t)
-	}
 	if e.Kind == Failed && e.Sign.Outcome == site.Unreachable && e.Watched && !s.phase.isLast() && !s.BestEffort {
 		return s.afterUnreachable(e)
 	}
-	if t := s.assess(e); s.exploresAfter(&t) {
+	switch t := s.assess(e); {
+	case s.repeatsConnection(&t):
+		return s.repeatConnection(&t)
+	case s.exploresAfter(&t):
 		return s.exploreAfter(&t)
 	}
 	t := s.describe(e)

@@ -70,7 +70,7 @@ func (r *run) inspect(ctx context.Context, fromSite bool) Event {
 	t, summary := r.last, &r.last.Summary
 	isNormal, mayBeErrorPage := summary.Outcome == site.Normal, r.mayBeErrorPage(t)
 	found := r.report(exits.Outcome{
-		Kind: exits.Inspected, FromSite: fromSite, Timing: t.Timing, Summary: summary, MayBeErrorPage: mayBeErrorPage,
+		Kind: exits.Inspected, FromSite: fromSite, Timing: t.Timing, Summary: summary, Head: &t.Response.Head, MayBeErrorPage: mayBeErrorPage,
 		MayBeChance: !isNormal && mayBeErrorPage && r.mayBlameChance(quality.Connecting, transport.Sent), Step: quality.Connecting, Sign: summary.Sign,
 		NeedsHTTP2: isNormal && t.Response.Status == http.StatusHTTPVersionNotSupported && summary.Unmirrored,
 	})

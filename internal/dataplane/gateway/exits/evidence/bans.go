@@ -86,7 +86,7 @@ func (b *Bans) Delivered(r *gatewayapi.Report, pauses []gatewayapi.Pause, now ti
 // pauseUntil leaves out the sites for which this gateway has no requests.
 func (b *Bans) pauseUntil(pauses []gatewayapi.Pause, until, now time.Time) {
 	for _, p := range pauses {
-		b.known.Get(blocks.Key{Namespace: p.Namespace, Site: p.Site}).Observe(blocks.SharedPause{ID: p.Exit, Until: until}, now)
+		b.known.Get(blocks.Key{Namespace: p.Namespace, Site: p.Site}).Observe(blocks.SharedPause{ID: p.Exit, Principal: p.Principal, Until: until}, now)
 	}
 }
 

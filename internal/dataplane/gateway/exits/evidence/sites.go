@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
 // Sites has what inspected responses have shown about each site and its exits. Package blocks draws the conclusions.
@@ -16,14 +16,14 @@ func (s Sites) Get(key blocks.Key) *blocks.Site { return s.known.Get(key) }
 // Of is Get for the scope of t.
 func (s Sites) Of(t *Try) *blocks.Site { return s.known.Get(t.Scope.Key) }
 
-// ForClass is Get for the section that has a class of requests, or else for the whole site.
-func (s Sites) ForClass(key blocks.Key, class sections.Class) *blocks.Site {
+// ForClasses is Get for the scope of a request with those classes.
+func (s Sites) ForClasses(key blocks.Key, classes scopes.Classes) *blocks.Site {
 	whole := s.known.Get(key)
 	if whole == nil {
 		return nil
 	}
-	if section := whole.Sections.SectionOf(class); section != nil {
-		return s.known.Get(blocks.Key{Namespace: key.Namespace, Site: section.Key})
+	if separate := whole.Scopes.ScopeOf(classes); separate != nil {
+		return s.known.Get(blocks.Key{Namespace: key.Namespace, Site: separate.Key})
 	}
 	return whole
 }
@@ -31,7 +31,9 @@ func (s Sites) ForClass(key blocks.Key, class sections.Class) *blocks.Site {
 // Open is Of, but adds the record if it is new.
 func (s Sites) Open(t *Try, now time.Time) *blocks.Site {
 	known := s.known.Open(t.Scope.Key, t.Host, t.Principal, now)
-	known.Section = t.Scope.Section
+	if t.Scope.Separate != nil {
+		known.Scope = *t.Scope.Separate
+	}
 	return known
 }
 

@@ -3,11 +3,11 @@
 //
 // A Store has one part for each kind of knowledge:
 //
-//   - Sites (sites.go) has the table of package blocks, and says which section of a site a request belongs to (sections.go).
+//   - Sites (sites.go) has the table of package blocks, and says which scope of a site a request belongs to (scopes.go).
 //   - Bans (bans.go) exchanges bans and pauses with the operator.
 //   - Performance (performance.go) has the table of package quality. It also says when an ID of a vendor should be renewed (vendor_ids.go).
 //   - Health (reputation.go) has the proxies to avoid and to probe.
-//   - Breadth is the table of package breadth.
+//   - Breadth is the table of package breadth, and Platforms that of package platforms (platforms.go).
 //
 // What is known about one proxy is in a Proxy (proxy.go), which its caller keeps beside the proxy so that a pick needs no lookup. A
 // RotationCheck (rotation.go) finds out whether an entry of a list rotates.
@@ -20,6 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/platforms"
 )
 
 // Options configure a Store. All are required.
@@ -39,6 +40,7 @@ type Store struct {
 	Performance Performance
 	Health      Health
 	Breadth     breadth.Table
+	Platforms   platforms.Table
 
 	o Options
 }
@@ -90,7 +92,7 @@ func (s *Store) RecordServed(t *Try, served *blocks.Served, now time.Time) Effec
 
 func (s *Store) open(t *Try, now time.Time) *blocks.Site {
 	known := s.Sites.Open(t, now)
-	known.NeedsNoExit = t.Scope.Unproven || !t.Crawled.IsStillCrawled(s.o.Waiting(t.Host), now)
+	known.NeedsNoExit = t.Scope.mayBeForbidden() || t.isLimitedWithPlatform(now) || !t.Crawled.IsStillCrawled(s.o.Waiting(t.Host), now)
 	return known
 }
 
@@ -137,6 +139,7 @@ func (s *Store) Assess(t *Try) Assessment {
 func (s *Store) Report(r *gatewayapi.Report, shared bool, now time.Time) {
 	r.Findings = append(r.Findings, s.Breadth.Findings(now)...)
 	s.Sites.known.Report(r, shared, now)
+	r.Findings = s.Platforms.Complete(r.Findings, s.platformHost, now)
 	r.Findings = r.Findings[:min(len(r.Findings), gatewayapi.MaxFindings)]
 	r.ProxyFindings = s.Performance.findings(s.o.IsGone, now)
 }
@@ -146,4 +149,5 @@ func (s *Store) Sweep(now time.Time) {
 	s.Sites.known.Sweep(now, func(e blocks.Exit) bool { return s.o.IsGone(e.Name, cmp.Or(e.Vendor, e.ID)) })
 	s.Performance.table.Sweep(now)
 	s.Breadth.Sweep(now)
+	s.Platforms.Sweep(now)
 }

@@ -27,7 +27,7 @@ type Try struct {
 	VendorID *VendorID
 }
 
-// SiteKey returns the key of the whole site, even if the try belongs to a section.
+// SiteKey returns the key of the whole site, even if the try belongs to a narrower scope.
 func (t *Try) SiteKey() blocks.Key { return blocks.Key{Namespace: t.Spec.Namespace, Site: t.Site.Key} }
 
 func (t *Try) qualityKey() quality.Key {

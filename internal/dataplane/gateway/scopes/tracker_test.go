@@ -1,4 +1,4 @@
-package sections
+package scopes
 
 import (
 	"fmt"
@@ -19,9 +19,9 @@ func play(sign site.Sign, script string) (*Tracker, time.Time) {
 			now = now.Add(19 * time.Second)
 			continue
 		}
-		r := Response{Host: "shop.test", Path: "/product/1", Static: step == 'i'}
+		r := Response{Host: "shop.test", URL: "/product/1", Static: step == 'i'}
 		if strings.ContainsRune("sSE", step) {
-			r.Path = "/search?q=1"
+			r.URL = "/search?q=1"
 		}
 		if strings.ContainsRune("SPE", step) {
 			r.Sign = sign
@@ -29,7 +29,7 @@ func play(sign site.Sign, script string) (*Tracker, time.Time) {
 		if step == 'E' {
 			r.RetryAfter = 2 * time.Minute
 		}
-		r.Request = Request{Class: ClassOf(r.Host, r.Path), Exit: "a", Sent: now}
+		r.Request = Request{Classes: Classes{Path: ClassOf(r.Host, r.URL)}, Exit: "a", Sent: now}
 		t.Observe(&r, now)
 	}
 	return t, now
@@ -58,7 +58,7 @@ func TestAClassIsSeparateOnlyOnEvidence(t *testing.T) {
 		{"unless the section has worked since", forbidden, "ssSppSppSsS.S.S.S.S", true},
 	} {
 		tracker, _ := play(c.sign, c.script)
-		if got := tracker.SectionOf(ClassOf("shop.test", "/search/2")) != nil; got != c.want {
+		if got := tracker.ScopeOf(Classes{Path: ClassOf("shop.test", "/search/2")}) != nil; got != c.want {
 			t.Errorf("%s: separate is %t", c.name, got)
 		}
 	}
@@ -67,7 +67,7 @@ func TestAClassIsSeparateOnlyOnEvidence(t *testing.T) {
 func TestOnlyOneRequestOfAnotherClassTestsAStatedEnd(t *testing.T) {
 	tracker, now := play(tooMany, "ssE")
 	begins := func(path string, after time.Duration) bool {
-		return tracker.BeginTest(&Request{Class: ClassOf("shop.test", path), Exit: "a", Sent: now.Add(after)})
+		return tracker.BeginTest(&Request{Classes: Classes{Path: ClassOf("shop.test", path)}, Exit: "a", Sent: now.Add(after)}, ByPath)
 	}
 	if got := fmt.Sprint(begins("/search", 0), begins("/product", 0), begins("/about", 90*time.Second)); got != "false true false" {
 		t.Error(got)
@@ -76,13 +76,13 @@ func TestOnlyOneRequestOfAnotherClassTestsAStatedEnd(t *testing.T) {
 
 func TestEverNewSegmentsTakeNoMemoryAndDisplaceNoSection(t *testing.T) {
 	tracker, now := play(tooMany, "ssEpp")
-	r := Response{Host: "shop.test", Request: Request{Class: ClassOf("shop.test", "/"), Exit: "b", Sent: now}}
+	r := Response{Host: "shop.test", Request: Request{Classes: Classes{Path: ClassOf("shop.test", "/")}, Exit: "b", Sent: now}}
 	for n := range uint64(30_000) {
-		r.Class.segment = n/3 + 1
+		r.Path.narrow = n/3 + 1
 		r.Sign = []site.Sign{{}, {}, forbidden}[n%3]
 		tracker.Observe(&r, now)
 	}
-	if tracker.Bytes() > 100<<10 || tracker.SectionOf(ClassOf("shop.test", "/search")) == nil {
+	if tracker.Bytes() > 100<<10 || tracker.ScopeOf(Classes{Path: ClassOf("shop.test", "/search")}) == nil {
 		t.Errorf("the tracker takes %d bytes, or has lost its section", tracker.Bytes())
 	}
 }

@@ -1,10 +1,11 @@
-package sections
+package scopes
 
 import (
 	"cmp"
 	"maps"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
@@ -19,6 +20,8 @@ const (
 	clearlyEarly = 2 * time.Second
 	// A closure without a stated end is evidence for closureLifetime. maxClosures bounds the closures of one class.
 	closureLifetime, maxClosures = 30 * time.Second, 64
+	// briefClosure is how long an owner rather waits for the limit of another than test it.
+	briefClosure = 2 * time.Second
 	// brokenAfter outlasts the usual limits per minute.
 	brokenAfter = 75 * time.Second
 )
@@ -33,16 +36,17 @@ type phase uint8
 const (
 	suspected phase = iota
 	separate
-	// broken is for a class that is forbidden or out of order. It stays with its site, whose control requests show that no exit is to blame.
+	// broken is for a path that is forbidden or out of order. It stays with its site, whose control requests show that no exit is to blame.
 	broken
 )
 
 // limit is the evidence that the rejections of a class do not apply to the requests beside it.
 type limit struct {
-	Section
+	Scope
 	sign site.Sign
-	// rejected is when the class last got the sign.
-	rejected time.Time
+	// rejected is when the class last got the sign, for a request of the class lastPath. servedBeside is when another class last got a page.
+	rejected, servedBeside time.Time
+	lastPath               Class
 	// failingSince is when the class was first rejected after its last page, or zero.
 	failingSince time.Time
 	// hadLogin says that the first rejected request had cookies or authorization. A request without them would also get past a limit on the login.
@@ -59,12 +63,12 @@ type limit struct {
 // tally counts pages, and rejections with one sign.
 type tally struct{ pages, rejected float64 }
 
-func (t *tally) add(r *Response, sign site.Sign) {
+func (t *tally) add(r *Response, l *limit) {
 	const decay = 0.99
 	switch {
-	case r.isPage():
+	case l.isPage(r):
 		*t = tally{decay*t.pages + 1, decay * t.rejected}
-	case r.Sign.Name == sign.Name:
+	case r.Sign.Name == l.sign.Name:
 		*t = tally{decay * t.pages, decay*t.rejected + 1}
 	}
 }
@@ -78,10 +82,37 @@ type closure struct {
 
 	// pagesBeside counts the pages of other classes since then.
 	pagesBeside int
+	// lifetime counts from since.
+	lifetime time.Duration
 }
 
 func (c *closure) holds(now time.Time) bool {
-	return now.Before(c.end) || now.Sub(c.since) < closureLifetime
+	return now.Before(c.end) || now.Sub(c.since) < c.lifetime
+}
+
+func (c *closure) isWorthATest(now time.Time) bool {
+	return policy.Later(c.end, now).Sub(c.began) >= briefClosure
+}
+
+// isPage reports whether r shows that the limit does not cover its request. An owner that gets only files must not wait for another either.
+func (l *limit) isPage(r *Response) bool {
+	if l.Dimension == ByOwner {
+		return r.Sign.Outcome == site.Normal
+	}
+	return r.isPage()
+}
+
+func (l *limit) isOld(now time.Time) bool {
+	switch quiet := now.Sub(l.rejected); {
+	case l.Dimension == ByOwner && l.phase == separate && now.Sub(l.servedBeside) > ownerLifetime:
+		return true
+	case l.phase == separate, l.sign.NamesEnd:
+		return quiet > sectionLifetime
+	case l.Dimension == ByOwner:
+		return quiet > ownerLifetime
+	default:
+		return quiet > doubtLifetime
+	}
 }
 
 // closureFor returns the closure that r has met, or nil.
@@ -98,12 +129,13 @@ func (l *limit) add(points int) { l.score = min(max(l.score+points, 0), highestS
 
 // takeOwn takes a response to a request of the class.
 func (l *limit) takeOwn(r *Response, now time.Time) {
-	l.own.add(r, l.sign)
+	l.own.add(r, l)
 	switch {
 	case r.Sign.Outcome == site.Normal:
 		l.served(r)
 	case r.Sign.Name == l.sign.Name:
 		l.rejected = now
+		l.lastPath = r.Path
 		l.failingSince = cmp.Or(l.failingSince, now)
 		if earlier := l.closureFor(&r.Request); earlier != nil { // other classes were served between two rejections
 			l.add(min(earlier.pagesBeside, 2))
@@ -131,6 +163,9 @@ func (l *limit) served(r *Response) {
 		return
 	}
 	delete(l.closures, r.Exit)
+	if l.Dimension == ByOwner && r.Path != l.lastPath && c.end.Sub(r.Sent) >= clearlyEarly { // the limit is on a path that only this owner wants
+		l.score = 0
+	}
 	mayHaveReopenedForAll := l.beside.rejected > 0 && c.pagesBeside < pagesOutweighChance
 	if mayBeURL := !l.Proven; l.phase == suspected && (mayHaveReopenedForAll || mayBeURL) {
 		l.add(-1)
@@ -145,7 +180,10 @@ func (l *limit) close(r *Response, now time.Time) {
 	if earlier == nil && len(l.closures) >= maxClosures {
 		return
 	}
-	c := &closure{began: now, since: now}
+	c := &closure{began: now, since: now, lifetime: closureLifetime}
+	if l.Dimension == ByOwner {
+		c.lifetime = ownerLifetime
+	}
 	if earlier != nil && earlier.holds(r.Sent) {
 		c.began = earlier.began
 	}
@@ -157,15 +195,18 @@ func (l *limit) close(r *Response, now time.Time) {
 
 // takeBeside takes a response to a request of another class.
 func (l *limit) takeBeside(r *Response, now time.Time) {
-	l.beside.add(r, l.sign)
-	if r.isPage() && r.HasLogin == l.hadLogin {
+	l.beside.add(r, l)
+	if l.isPage(r) {
+		l.servedBeside = now
+	}
+	if l.isPage(r) && r.HasLogin == l.hadLogin {
 		l.lead++
 	}
 	switch c := l.closureFor(&r.Request); {
 	case c == nil:
-	case r.isPage() && r.Sent.Before(c.since): // a page takes longer than the next rejection
+	case l.isPage(r) && r.Sent.Before(c.since): // a page takes longer than the next rejection
 		l.add(1)
-	case r.isPage():
+	case l.isPage(r):
 		c.pagesBeside++
 		if c.pagesBeside <= pagesOutweighChance && c.end.Sub(now) >= clearlyEarly {
 			l.add(2)
@@ -177,8 +218,9 @@ func (l *limit) takeBeside(r *Response, now time.Time) {
 
 // nextPhase returns the phase that the evidence calls for.
 func (l *limit) nextPhase(now time.Time) phase {
+	hasFailedForLong := !l.Proven && !l.failingSince.IsZero() && now.Sub(l.failingSince) > brokenAfter
 	switch {
-	case !l.Proven && !l.failingSince.IsZero() && now.Sub(l.failingSince) > brokenAfter && l.phase != suspected:
+	case hasFailedForLong && l.phase != suspected && l.Dimension == ByPath:
 		return broken
 	case l.score >= scoreToSeparate && l.own.share() > rejectedMoreOften*l.beside.share(), l.score > 0 && l.phase == separate:
 		return separate

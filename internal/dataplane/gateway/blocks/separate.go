@@ -7,17 +7,17 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/sections"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
-// Separate gives a section a record of its own, to which it moves what the section's limit has left in s. It returns the effects for s.
-func (s *Site) Separate(e sections.Separation, now time.Time) []Effect {
+// Separate gives a scope a record of its own, to which it moves what the scope's limit has left in s. It returns the effects for s.
+func (s *Site) Separate(e scopes.Separation, now time.Time) []Effect {
 	key := Key{Namespace: s.key.Namespace, Site: e.Key}
 	if outdated := s.table.Get(key); outdated != nil {
 		s.table.remove(outdated)
 	}
-	part := s.table.Open(key, e.Host, s.principal, now)
-	part.Section = e.Name
+	part := s.table.Open(key, e.Host, e.Principal, now)
+	part.Scope = e.Scope
 	part.inherit(s, e.Share)
 	s.Logins.handOver(&part.Logins, &e)
 	if e.Proven {
@@ -32,7 +32,7 @@ func (s *Site) Separate(e sections.Separation, now time.Time) []Effect {
 	return o.effects
 }
 
-// inherit copies what is known about the whole site. The section has had that share of its pages.
+// inherit copies what is known about the whole site. The scope has had that share of its pages.
 func (s *Site) inherit(whole *Site, share float64) {
 	s.controls = whole.controls
 	s.guardsStatic = whole.guardsStatic
@@ -56,9 +56,10 @@ func (r run) part(share float64) run {
 	return r
 }
 
-// handOver copies x to part. If the section's limit has held x back, that goes on only there.
-func (o *observation) handOver(x *exit, part *Site, e *sections.Separation) {
+// handOver copies x to part. If the scope's limit has held x back, that goes on only there.
+func (o *observation) handOver(x *exit, part *Site, e *scopes.Separation) {
 	copied := &exit{Exit: x.Exit, seen: x.seen, served: x.served, servedPage: x.servedPage, meter: x.meter}
+	copied.rejectedFor = x.rejectedFor
 	copied.meter.run = x.meter.run.part(e.Share)
 	copied.exitState, _ = x.next(exitEvent{kind: unexplained, sent: o.now, now: o.now}, exitFacts{}) // no check continues there
 	part.exits[x.ID] = copied
@@ -66,7 +67,9 @@ func (o *observation) handOver(x *exit, part *Site, e *sections.Separation) {
 		part.paused[x.ID] = copied
 	}
 	x.meter.recent = 0
-	if !x.served || x.streak.sign.Name != e.Sign.Name {
+	// An exit that has never been served may be unusable for all paths, but only this owner has tried it.
+	mayBeUnusable := !x.served && e.Dimension == scopes.ByPath
+	if mayBeUnusable || x.streak.sign.Name != e.Sign.Name {
 		return
 	}
 	if x.incident != nil {
@@ -91,6 +94,14 @@ func (o *observation) forgetLimit(sign site.Sign) {
 	s.rates.recent = 0
 	s.history.trouble = trouble{}
 	o.emit(Wake{})
+}
+
+// banOnlyHarms reports whether a ban of x for that sign would take the exit from the rest of the site, and gain the scope of s nothing.
+func (s *Site) banOnlyHarms(x *exit, sign site.Sign) bool {
+	if s.Scope.Dimension == scopes.ByOwner {
+		return sign.Name == s.Scope.Sign
+	}
+	return s.Scope.Dimension == scopes.ByPath && !x.Replaceable
 }
 
 // MayBeLimit reports whether servers show a limit on requests or connections by that sign.

@@ -1,0 +1,80 @@
+package evidence
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
+)
+
+// Scope says under which key the evidence and the learned rate of a request are kept.
+type Scope struct {
+	Key blocks.Key
+	// Separate is nil for a whole site.
+	Separate *scopes.Scope
+}
+
+// mayBeForbidden reports whether s is a section that may be forbidden to everybody.
+func (s Scope) mayBeForbidden() bool {
+	return s.Separate != nil && s.Separate.Dimension == scopes.ByPath && !s.Separate.Proven
+}
+
+// ScopeOf returns the scope of a request with those classes at the site with that key.
+func (s Sites) ScopeOf(key blocks.Key, classes scopes.Classes) Scope {
+	separate := s.Scopes(key).ScopeOf(classes)
+	if separate == nil {
+		return Scope{Key: key}
+	}
+	return Scope{Key: blocks.Key{Namespace: key.Namespace, Site: separate.Key}, Separate: separate}
+}
+
+// Scopes returns the scopes of the site with that key, or nil if nothing is known about the site.
+func (s Sites) Scopes(key blocks.Key) *scopes.Tracker {
+	if whole := s.known.Get(key); whole != nil {
+		return &whole.Scopes
+	}
+	return nil
+}
+
+// ClassResponse is a response as it matters to the scopes of a site.
+type ClassResponse struct {
+	scopes.Response
+	Summary *site.Summary
+	// Tests is set if the request has ignored a limit which only another class of that dimension has met.
+	Tests scopes.Dimension
+}
+
+// RecordClass passes the response to t to package scopes, and separates the scopes that turn out to have a limit of their own.
+func (s Sites) RecordClass(t *Try, r *ClassResponse, now time.Time) (effects Effects) {
+	isNormal := r.Summary.Outcome == site.Normal
+	switch {
+	case isNormal:
+		r.Static = r.Summary.Static || r.Summary.Grade != site.Served
+	case blocks.MayBeLimit(r.Summary.Sign):
+		r.Sign = r.Summary.Sign
+		r.RetryAfter = r.Summary.RetryAfter
+	default:
+		return effects
+	}
+	r.Site = t.Site.Key
+	r.Host = t.Host
+	r.Principal = t.Principal
+	tracker := &s.known.Open(t.SiteKey(), t.Host, t.Principal, now).Scopes
+	if r.Tests != scopes.NoDimension && isNormal {
+		tracker.TestServed(r.Tests)
+		effects.Wake = true
+	}
+	for _, separation := range tracker.Observe(&r.Response, now) {
+		// The record of a scope must not pass to the principal whose page has caused the separation, because it names a path.
+		from := blocks.Key{Namespace: t.Spec.Namespace, Site: cmp.Or(separation.From, t.Site.Key)}
+		for _, effect := range s.known.Open(from, separation.Host, separation.Principal, now).Separate(separation, now) {
+			if revoked, isRate := effect.(blocks.LearnRate); isRate {
+				effects.Rates = append(effects.Rates, Rate{Key: from, Limit: revoked.Limit})
+			}
+		}
+		effects.Wake = true
+	}
+	return effects
+}

@@ -1,0 +1,45 @@
+package exits
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
+)
+
+// scopeTest says whether a request may use an exit that is held back, because only another class of requests has met the limit.
+type scopeTest struct {
+	// by is set if it may do so now. Otherwise due is when it may, or zero if that is no sooner than the end of the pause.
+	by  scopes.Dimension
+	due time.Time
+}
+
+func (c *candidates) scopeTest(e inventory.Exit, standing blocks.Standing) scopeTest {
+	if standing.Access < blocks.AwaitsTest || c.request.crawled == nil || len(c.beside) > 0 {
+		return scopeTest{}
+	}
+	at, mayTestOwner := c.nextTest(e, scopes.ByOwner)
+	switch {
+	case mayTestOwner && !at.After(c.now):
+		return scopeTest{by: scopes.ByOwner}
+	case standing.Access == blocks.AwaitsTest && c.mayTestPath(e):
+		return scopeTest{by: scopes.ByPath}
+	case mayTestOwner && at.Before(standing.Until), mayTestOwner && standing.Access == blocks.Excluded:
+		return scopeTest{due: at}
+	}
+	return scopeTest{}
+}
+
+func (c *candidates) mayTestPath(e inventory.Exit) bool {
+	r := c.request
+	if r.crawled == nil || len(c.need.Rejections) > 0 || len(c.beside) > 0 || r.Page.Decoration {
+		return false
+	}
+	at, may := c.nextTest(e, scopes.ByPath)
+	return may && !at.After(c.now)
+}
+
+func (c *candidates) nextTest(e inventory.Exit, by scopes.Dimension) (at time.Time, may bool) {
+	return c.m.evidence.Sites.Scopes(c.siteKey(e.Proxy.Spec.Namespace)).NextTest(new(c.request.inClass(e, c.now)), by)
+}

@@ -1,0 +1,275 @@
+// Package platforms finds out when the hosts of a platform reject an exit together, because they share one limit for each address. Such
+// rejections go to one record of package blocks for the whole platform, whose pauses and learned rate then apply to all of its hosts.
+//
+// A host is a member once a page has had the platform's header field. Any host can forge that, and a shop can have rules of its own, so a
+// rejection counts for the platform only if other hosts have just rejected the same exit (exit.go). A rejection may lack the field, so a
+// new host that joins in waits with the platform as a guest. If hosts of no known platform reject together, the package only names the field that
+// their pages have in common (suggestion.go).
+//
+// Each principal has its own records. The package does no I/O and is given the time. Nothing in it is safe for concurrent use.
+package platforms
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+)
+
+const (
+	// memory is how long something is known without new evidence.
+	memory = 10 * time.Minute
+	// maxExits bounds the exits of one crawl that are watched.
+	maxExits = 4096
+	// runToPresume is how many new hosts in a row must be members of a platform that limits for the next to be taken for one. Their first
+	// requests would otherwise ignore its pauses and its rate.
+	runToPresume = 8
+)
+
+// Platform is what one principal has seen of one platform through the exits of one namespace.
+type Platform struct {
+	// Example is the first host that has served a page.
+	Example string
+
+	name, namespace, key string
+	members              int
+	// sign and limited are those of the last rejection that has counted for the platform.
+	sign    string
+	limited time.Time
+}
+
+// KeyIn returns the site.PlatformKey of p. It returns "" if p is nil, or is about another namespace.
+func (p *Platform) KeyIn(namespace string) string {
+	if p == nil || p.namespace != namespace {
+		return ""
+	}
+	return p.key
+}
+
+// IsLimiting reports whether the hosts of p, which can be nil, have recently rejected an exit together.
+func (p *Platform) IsLimiting(now time.Time) bool { return p != nil && now.Sub(p.limited) < memory }
+
+// Interpret returns what the sign of one host of p means. p can be nil. In a crawl of many of its hosts, 430 is a limit and no refusal,
+// so that the first host to meet the limit is not given up.
+func (p *Platform) Interpret(sign site.Sign) site.Sign {
+	if p != nil && p.members >= manyMembers && saysLimit(sign) {
+		sign.Outcome = site.Limited
+	}
+	return sign
+}
+
+// Host is what is known about one host. The zero value knows nothing.
+type Host struct {
+	// platform is that of a member once the host has served a page, and that of a guest before. isPresumed says that the host has not
+	// responded yet.
+	platform           *Platform
+	served, isPresumed bool
+	// refuted counts the rejections of a guest after which the platform has served the exit, without other hosts having rejected it.
+	refuted int
+	// fields are those of the first page that could name a platform.
+	fields []string
+}
+
+// Platform returns the platform of which h is a member or a guest, or is presumed to be a member. It returns nil if there is none.
+func (h *Host) Platform() *Platform { return h.platform }
+
+// IsGuest reports whether h has served no page, and has responded like a host of its platform.
+func (h *Host) IsGuest() bool { return h.platform != nil && !h.served && !h.isPresumed }
+
+// Table has the crawls. The zero value is empty.
+type Table struct {
+	crawls map[crawlKey]*crawl
+	// runs has the last new hosts of each principal, if they were members of one platform.
+	runs map[string]run
+}
+
+type run struct {
+	platform *Platform
+	hosts    int
+}
+
+// Meet takes a host of principal before its first request.
+func (t *Table) Meet(principal string, h *Host, now time.Time) {
+	if last := t.runs[principal]; last.hosts >= runToPresume && last.platform.IsLimiting(now) {
+		h.platform = last.platform
+		h.isPresumed = true
+	}
+}
+
+// extendRun follows the first page of a host of p, which can be nil.
+func (t *Table) extendRun(principal string, p *Platform) {
+	switch last := t.runs[principal]; p {
+	case nil:
+		delete(t.runs, principal)
+	case last.platform:
+		t.runs[principal] = run{p, last.hosts + 1}
+	default:
+		t.runs[principal] = run{p, 1}
+	}
+}
+
+type crawlKey struct{ principal, namespace string }
+
+type crawl struct {
+	platforms map[string]*Platform
+	exits     map[string]*exit
+	suggester suggester
+	seen      time.Time
+}
+
+// Response is the response of a host through a fixed exit.
+type Response struct {
+	Principal, Namespace, Exit string
+	// Host is the record of the host with that Name.
+	Host *Host
+	Name string
+	// Named is the platform whose field Head has, or "".
+	Named string
+	Head  *message.Head
+	// Sign and RetryAfter are set for a rejection.
+	Sign       site.Sign
+	RetryAfter time.Duration
+	Sent       time.Time
+}
+
+func (t *Table) open(r *Response, now time.Time) (*crawl, *exit) {
+	key := crawlKey{r.Principal, r.Namespace}
+	c := t.crawls[key]
+	if c == nil {
+		c = &crawl{platforms: map[string]*Platform{}, exits: map[string]*exit{}}
+		if t.crawls == nil {
+			t.crawls = map[crawlKey]*crawl{}
+			t.runs = map[string]run{}
+		}
+		t.crawls[key] = c
+	}
+	c.seen = now
+	x := c.exits[r.Exit]
+	if x == nil {
+		x = &exit{}
+		if len(c.exits) < maxExits {
+			c.exits[r.Exit] = x
+		}
+	}
+	x.seen = now
+	return c, x
+}
+
+// named returns the platform that r names, or nil.
+func (c *crawl) named(r *Response) *Platform {
+	if r.Named != "" && c.platforms[r.Named] == nil {
+		c.platforms[r.Named] = &Platform{name: r.Named, namespace: r.Namespace, key: site.PlatformKey(r.Named, r.Principal), Example: strings.Clone(r.Name)}
+	}
+	return c.platforms[r.Named]
+}
+
+// Served takes a normal response. isPage says that it is neither a redirect nor an error, which often come from another server.
+func (t *Table) Served(r *Response, isPage bool, now time.Time) {
+	h := r.Host
+	isFirstPage := isPage && !h.served
+	if !isFirstPage && h.platform == nil && r.Named == "" { // most responses end here
+		return
+	}
+	c, x := t.open(r, now)
+	switch named := c.named(r); {
+	case named != nil && isFirstPage, named != nil && h.served && named != h.platform:
+		h.platform = named
+		named.members++
+	case named != nil:
+		h.platform = named
+	case isFirstPage:
+		h.platform = nil
+		h.fields = telltaleFields(r.Head)
+		c.suggester.served(h)
+	}
+	if isFirstPage {
+		t.extendRun(r.Principal, h.platform)
+	}
+	h.served = h.served || isPage
+	x.served(h.platform, r.Sent)
+}
+
+// Rejection is a rejection that counts for a platform.
+type Rejection struct {
+	// RetryAfter is the nearest end that the hosts have stated, so that one host cannot pause the others for long. It is 0 unless each has
+	// stated one.
+	RetryAfter time.Duration
+}
+
+// Rejected takes a rejection that may be a limit. It returns nil unless that counts for the platform of its host.
+func (t *Table) Rejected(r *Response, now time.Time) *Rejection {
+	c, x := t.open(r, now)
+	h := r.Host
+	p := x.attribute(r, c.named(r), now)
+	x.add(r, p, now)
+	if p == nil {
+		c.suggester.rejected(r, x, now)
+	}
+	shared := x.corroborate(r, p, now)
+	h.isPresumed = false
+	switch {
+	case shared != nil:
+		p.sign = r.Sign.Name
+		p.limited = now
+		h.platform = p
+	case h.served:
+	case saysLimit(r.Sign) && h.refuted < refutationsToLeave:
+		h.platform = p
+	default:
+		h.platform = nil
+	}
+	return shared
+}
+
+// saysLimit reports whether a sign is so rare on the open web that a limit is a likelier cause than a host which rejects everybody.
+func saysLimit(sign site.Sign) bool {
+	return sign.Outcome == site.Limited || sign.Name == "430"
+}
+
+// Complete gives the findings about platforms their hosts, drops those about single hosts that they cover, and adds the suggestions.
+// hostOf returns the record of the host of a finding, or nil.
+func (t *Table) Complete(findings []gatewayapi.Finding, hostOf func(*gatewayapi.Finding) *Host, now time.Time) []gatewayapi.Finding {
+	findings = slices.DeleteFunc(findings, func(f gatewayapi.Finding) bool {
+		if f.Platform != "" {
+			return f.Conclusion != gatewayapi.Limits
+		}
+		h := hostOf(&f)
+		return h != nil && h.isCovered(&f, now)
+	})
+	for i := range findings {
+		f := &findings[i]
+		if c := t.crawls[crawlKey{f.Principal, f.Namespace}]; c != nil && c.platforms[f.Platform] != nil {
+			f.Host = c.platforms[f.Platform].Example
+			f.Hosts = c.platforms[f.Platform].members
+		}
+	}
+	for key, c := range t.crawls {
+		if f, found := c.suggester.finding(now); found {
+			f.Principal = key.principal
+			f.Namespace = key.namespace
+			findings = append(findings, f)
+		}
+	}
+	return findings
+}
+
+// isCovered reports whether the finding about the platform of h, or that about the hosts which have never served, says all that f does.
+func (h *Host) isCovered(f *gatewayapi.Finding, now time.Time) bool {
+	if !h.served && h.refuted >= refutationsToLeave {
+		return f.Conclusion != gatewayapi.NeverServed
+	}
+	return h.platform.IsLimiting(now) && h.platform.sign == f.Sign
+}
+
+// Sweep forgets the crawls and the exits that have not been used for a long time.
+func (t *Table) Sweep(now time.Time) {
+	maps.DeleteFunc(t.runs, func(principal string, r run) bool { return t.crawls[crawlKey{principal, r.platform.namespace}] == nil })
+	maps.DeleteFunc(t.crawls, func(_ crawlKey, c *crawl) bool {
+		maps.DeleteFunc(c.exits, func(_ string, x *exit) bool { return now.Sub(x.seen) > memory })
+		return now.Sub(c.seen) > memory
+	})
+}

@@ -1,0 +1,112 @@
+package scopes
+
+import (
+	"fmt"
+	"hash/crc32"
+	"hash/maphash"
+	"regexp"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+)
+
+// Dimension is a way in which a site can tell requests apart, other than by their address.
+type Dimension uint8
+
+// The dimensions. In each, a request belongs to a wide class and perhaps to a narrow one within it.
+const (
+	NoDimension Dimension = iota
+	// ByPath has a wide class for each host, and a narrow one for each first path segment.
+	ByPath
+	// ByOwner has a wide class for each principal, and a narrow one for each of its keys or tokens.
+	ByOwner
+	dimensions
+)
+
+// Class stands for the requests that a limit may cover. It has only hashes, because a path can be long or secret. The zero value is no class.
+type Class struct {
+	dimension Dimension
+	// narrow is 0 for a wide class.
+	wide, narrow uint64
+}
+
+// Classes has the narrowest classes of one request. Owner is zero for a request of the gateway's own.
+type Classes struct{ Path, Owner Class }
+
+var seed = maphash.MakeSeed()
+
+// ClassOf returns the narrowest class of a request by its path.
+func ClassOf(host, path string) Class {
+	return Class{dimension: ByPath, wide: maphash.String(seed, host), narrow: maphash.String(seed, firstSegment(path)) | 1}
+}
+
+// OwnerOf returns the narrowest class of a request by its owner. key is a hash of its credentials, or 0 if it has none.
+func OwnerOf(principal string, key uint64) Class {
+	return Class{dimension: ByOwner, wide: maphash.String(seed, principal), narrow: key}
+}
+
+func firstSegment(path string) string {
+	path = strings.TrimPrefix(path, "/")
+	if end := strings.IndexAny(path, "/?;"); end >= 0 {
+		return path[:end]
+	}
+	return path
+}
+
+// in returns the request's narrowest class in the dimension of c.
+func (r *Classes) in(c Class) Class {
+	if c.dimension == ByOwner {
+		return r.Owner
+	}
+	return r.Path
+}
+
+func (c Class) widened() Class { return Class{dimension: c.dimension, wide: c.wide} }
+
+func (c Class) isWide() bool { return c.narrow == 0 }
+
+// contains reports whether a request of the narrowest class request belongs to c.
+func (c Class) contains(request Class) bool { return c == request || c == request.widened() }
+
+// isBeside reports whether such a request can show that a limit ends at c. For a narrow class, it must be of another one within the same
+// wide class.
+func (c Class) isBeside(request Class) bool {
+	switch {
+	case request.dimension != c.dimension:
+		return false
+	case c.isWide():
+		return request.wide != c.wide
+	}
+	return request.wide == c.wide && request != c && !request.isWide()
+}
+
+// scope returns what c, to which r belongs, is called once it is separate.
+func (c Class) scope(r *Response) Scope {
+	s := Scope{Dimension: c.dimension, Host: strings.Clone(r.Host), Principal: r.Principal, Sign: r.Sign.Name, Proven: r.Sign.Outcome == site.Limited}
+	switch {
+	case c.dimension == ByPath:
+		s.Section = c.name(r.URL)
+		s.Key = site.SectionKey(r.Host, s.Section)
+	case c.isWide():
+		s.Key = site.OwnerKey(r.Site, r.Principal)
+	default:
+		s.Key = site.OwnerKey(r.Site, fmt.Sprintf("%s %x", r.Principal, c.narrow))
+		s.IsCredentials = true
+	}
+	return s
+}
+
+// plainWord matches the segments that users are shown. Some APIs have their token in the path.
+var plainWord = regexp.MustCompile(`^[A-Za-z_][a-z._-]{0,19}[0-9]{0,2}$`)
+
+// name returns gatewayapi.Finding.Section for c, to which path belongs. It is the same in every gateway.
+func (c Class) name(path string) string {
+	switch segment := firstSegment(path); {
+	case c.isWide():
+		return "/"
+	case plainWord.MatchString(segment):
+		return "/" + segment
+	default:
+		return fmt.Sprintf("/#%08x", crc32.ChecksumIEEE([]byte(segment)))
+	}
+}
