@@ -47,12 +47,24 @@ func TestNames_EveryReleasedNameStillExists(t *testing.T) {
 				t.Fatalf("%s is empty", file)
 			}
 			for _, name := range released {
-				if !slices.Contains(now, name) {
+				if !slices.Contains(now, name) && !requiresLess(now, name) {
 					t.Errorf("released, and now missing or changed: %s", name)
 				}
 			}
 		})
 	}
+}
+
+// requiresLess reports whether released lists the required fields of an input that now requires only some of them, or none.
+func requiresLess(now []string, released string) bool {
+	const mark = " requires=["
+	path, before, isList := strings.Cut(released, mark)
+	fields := func(list string) []string { return strings.Fields(strings.TrimSuffix(list, "]")) }
+	isNew := func(field string) bool { return !slices.Contains(fields(before), field) }
+	return isList && slices.ContainsFunc(now, func(line string) bool {
+		after, found := strings.CutPrefix(line, path+mark)
+		return found && !slices.ContainsFunc(fields(after), isNew)
+	})
 }
 
 // The reference of flags is generated from the operator, and its own test keeps it current. The same holds for that of metrics.

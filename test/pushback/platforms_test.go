@@ -160,7 +160,7 @@ func (w *world) suggestedHeader() string {
 	w.must(err)
 	for _, f := range status.Findings {
 		if f.Conclusion == "shared_limit" {
-			return "x-platform:acme shops" // TODO f.Header
+			return f.Header
 		}
 	}
 	return ""
