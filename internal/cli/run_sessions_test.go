@@ -69,7 +69,7 @@ func keepEnvironment(t *testing.T) {
 		os.Clearenv()
 		for _, variable := range before {
 			name, value, _ := strings.Cut(variable, "=")
-			os.Setenv(name, value)
+			os.Setenv(name, value) //nolint:usetesting // t.Setenv would undo this again
 		}
 	})
 }

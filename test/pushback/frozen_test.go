@@ -50,6 +50,33 @@ func freezeOneExit(t *testing.T, personalize func(int, *message.Request)) {
 	})
 }
 
+// Second tries overtake each request that tests such an exit, so that no request shows what has become of it.
+func TestAnExitThatFreezesDuringItsPauseIsNoticed(t *testing.T) {
+	simulate(t, func(s *setup) check {
+		s.listed = true
+		s.pages = 600
+		limit := bucket(3, 1, status(429))
+		frozen := false
+		s.model = func(v *visit) *rejection {
+			if v.address != member(0) {
+				return limit(v)
+			}
+			if frozen {
+				return dropped
+			}
+			r := limit(v)
+			frozen = r != nil && v.page() >= 50
+			return r
+		}
+		return func(r *result) error {
+			if !slices.Contains(r.findings, "firewalls") {
+				return errors.New("the frozen exit was not noticed")
+			}
+			return bounds{rejected: 100}.check(r)
+		}
+	})
+}
+
 func TestWaitingForAFrozenExitIsNoOutageOfTheSite(t *testing.T) {
 	simulate(t, func(s *setup) check {
 		s.listed = true

@@ -44,7 +44,10 @@ func (s *Site) liftsBan(x *exit, c *ControlResult) bool {
 func (o *observation) silenceChecked(x *exit, q *Check, c *ControlResult) {
 	h := &o.site.history
 	q.step.Kind = Stop
-	if c.Sent.IsZero() || c.Outcome != site.Unreachable || h.first.IsZero() || x.phase >= confirming {
+	// A request that tests a paused exit shows nothing if a second try overtakes it, so this control takes its place.
+	endsTest := x.phase == paused && x.check == nil && !c.Sent.Before(x.until)
+	isJudgedOtherwise := x.phase >= confirming && !endsTest
+	if c.Sent.IsZero() || c.Outcome != site.Unreachable || h.first.IsZero() || isJudgedOtherwise {
 		return
 	}
 	h.trouble.since = cmp.Or(h.trouble.since, o.now)
