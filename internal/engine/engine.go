@@ -105,6 +105,7 @@ func (e *Engine) completeLease(o lease.Options, log logr.Logger) lease.Options {
 	o.OnCooldown = bans.observe
 	o.OnUse = e.Health.Used
 	o.OnShortage = e.Health.Wanted
+	o.OnWait = e.Health.Awaited
 	o.MayGrant = e.leading
 	if o.Store != nil { // it must be loaded after the fleet, and the health checks start after the fleet too
 		o.MayGrant = func() bool { return e.leading() && e.Health.Synced() }
@@ -132,6 +133,7 @@ func (e *Engine) API(o server.Options) (*server.API, error) {
 	o.Leading = e.Ready
 	o.Clock = e.clock
 	o.Gateway.Probe = e.Health.ProbeSoon
+	o.Gateway.Doubt = e.Health.Doubt
 	o.Gateway.Working = e.Health.Working
 	o.Gateway.SiteSupport = &e.SiteSupport
 	return server.New(o)

@@ -233,7 +233,9 @@ type Report struct {
 	Working []string `json:"working,omitempty"`
 	// Probe names proxies that have failed.
 	Probe []string `json:"probe,omitempty"`
-	Usage []Usage  `json:"usage,omitempty"`
+	// Doubted names proxies that have not reached sites, which may be down. An older operator ignores them.
+	Doubted []string `json:"doubted,omitempty"`
+	Usage   []Usage  `json:"usage,omitempty"`
 	// FirstUsage is the number of the first row of Usage. A gateway numbers its rows from 1, and repeats them until it gets a response.
 	// Older gateways leave it out.
 	FirstUsage uint64 `json:"firstUsage,omitzero"`

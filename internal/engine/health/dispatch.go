@@ -46,6 +46,7 @@ func (e *Engine) finishProbe(ctx context.Context, j *job, r Result, rotated bool
 				st.targetChanged = false
 				told = append(told, j.proxy.Key)
 			}
+			e.settleDoubt(st, r)
 			e.scheduleNext(st)
 		} else {
 			e.schedule(st, e.now()+e.opts.Tick)

@@ -12,7 +12,8 @@
 // A probe result can arrive after an address has been reassigned, so the subject has the UID, attempt, endpoint and credential revision. A
 // timeout occupies a worker for seconds, so slow proxies have their own pool of probe workers.
 //
-// Vendors bill the traffic of probes, so the entries of a list that nobody uses are probed rarely (idle.go).
+// Vendors bill the traffic of probes, so the entries of a list that nobody uses are probed rarely (idle.go). Probes are brought
+// forward while requests wait and no proxy works (awaited.go), and when a gateway cannot tell whether a proxy or a site fails (doubt.go).
 //
 // # Guarantees
 //

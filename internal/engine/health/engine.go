@@ -36,6 +36,7 @@ type Engine struct {
 	// suspensions are the Proxies that are not probed because their credentials are missing.
 	suspensions suspensions
 	lists       lists
+	awaited     awaited
 	// blocked: the last look left due probes waiting for a slot in the worker pool.
 	blocked [poolCount]bool
 	// nextLook is when the loop will look again by itself.
@@ -57,6 +58,7 @@ func New(o Options) (*Engine, error) {
 
 		suspensions: suspensions{},
 		lists:       lists{},
+		awaited:     awaited{byText: map[string]*awaitedFilter{}},
 	}
 	for pool := range e.due {
 		e.due[pool] = &queue{current: func(q entry) bool { return q.at == q.st.next }}

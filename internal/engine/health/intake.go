@@ -23,6 +23,7 @@ type state struct {
 	exit  exitTracker
 	// traffic is what real requests show about the proxy.
 	traffic traffic
+	doubt   doubt
 	// next is when the next probe is due, never while one is under way or once the state is dropped.
 	next time.Duration
 	// began is when the last probe began, never before the first.

@@ -49,6 +49,9 @@ func (e *Engine) delay(st *state) time.Duration {
 	if st.proxy.Next != nil && e.now()-st.rotatedAt < rotationTime {
 		d = min(d, rotationProbe)
 	}
+	if st.doubt.open && st.judge.fails > 0 {
+		d = min(d, doubtInterval)
+	}
 	if st.traffic.awaitsReport() && st.judge.fails >= e.rulesFor(st.proxy).failureThreshold {
 		d = min(d, st.traffic.firstFailure+reportWait-st.began)
 	}
@@ -101,6 +104,9 @@ func (e *Engine) look(ctx context.Context) (wait time.Duration) {
 	told := e.endLapsed(now)
 	e.workers.age(now)
 	next := now + e.opts.Tick
+	if round := e.probeAwaited(now); round != never {
+		next = min(next, round)
+	}
 	for pool, q := range e.due {
 		e.blocked[pool] = false
 		for {

@@ -30,7 +30,9 @@ func (l *Ledger) Acquire(ctx context.Context, req Request) (Lease, error) {
 		l.o.OnShortage(policy.Filter{Namespaces: req.Namespaces, Selector: req.Selector})
 	}
 	if a.waiter != nil {
+		done := l.o.OnWait(policy.Filter{Namespaces: req.Namespaces, Selector: req.Selector})
 		result = a.await(ctx)
+		done()
 	}
 	if l.writer != nil {
 		result = a.acknowledge(ctx, result)

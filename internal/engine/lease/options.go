@@ -81,6 +81,8 @@ type Options struct {
 	// request that finds no free proxy, before the request waits. Both are called without the lock, must not block, and can be nil.
 	OnUse      func(*fleet.Proxy)
 	OnShortage func(policy.Filter)
+	// OnWait is told of each request that begins to wait, and done of the end of that wait. They are called like OnShortage.
+	OnWait func(policy.Filter) (done func())
 }
 
 // Cooldown is a rest that a report was the cause of.
@@ -122,6 +124,9 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	if o.OnUse == nil {
 		o.OnUse = func(*fleet.Proxy) {}
+	}
+	if o.OnWait == nil {
+		o.OnWait = func(policy.Filter) func() { return func() {} }
 	}
 	if o.OnShortage == nil {
 		o.OnShortage = func(policy.Filter) {}

@@ -32,6 +32,8 @@ type GatewayOptions struct {
 	ExternalAllow []netip.Prefix
 	// Probe asks for an early probe of a proxy. It must not block, and can be nil.
 	Probe func(types.NamespacedName)
+	// Doubt is like Probe, for a proxy that may only have met sites that are down.
+	Doubt func(types.NamespacedName)
 	// Working is told of a proxy through which a site has just sent data, according to a gateway or to the holder of a lease. It must not
 	// block, and can be nil.
 	Working func(types.NamespacedName)

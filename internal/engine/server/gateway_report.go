@@ -45,6 +45,11 @@ func (g *gatewayProtocol) takeReport(x *exchange, r *http.Request, gateway strin
 			g.o.Gateway.Probe(key)
 		}
 	}
+	for _, name := range in.Doubted {
+		if key, ok := object(name); ok && g.o.Gateway.Doubt != nil {
+			g.o.Gateway.Doubt(key)
+		}
+	}
 	for _, name := range in.Working {
 		if key, ok := object(name); ok {
 			g.o.Gateway.Working(key)

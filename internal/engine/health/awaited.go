@@ -1,0 +1,129 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+)
+
+const (
+	// roundInterval is the time between two rounds of probes for waiting requests, and probesPerRound bounds a round for the whole fleet.
+	roundInterval, probesPerRound = time.Second, 5
+	// filtersPerRound bounds how often a round goes through the fleet while the lock is held.
+	filtersPerRound = 8
+	// restartTime is for how long after it has become Unhealthy a proxy may just be restarting.
+	restartTime = time.Minute
+	// costlyInterval is the least time between the probes of a proxy after that, if they cost money or may lock an account.
+	costlyInterval = 15 * time.Second
+)
+
+// awaited has the filters of the requests that wait for a proxy. Engine.mu guards it.
+type awaited struct {
+	byText    map[string]*awaitedFilter
+	nextRound time.Duration
+}
+
+type awaitedFilter struct {
+	policy.Filter
+	requests int
+}
+
+// Awaited records that a request with the filter f waits for a proxy, until done is called. While no proxy that f selects is available, the
+// failing ones are probed about every second. Neither call blocks.
+func (e *Engine) Awaited(f policy.Filter) (done func()) {
+	text := fmt.Sprintf("%q %q", f.Namespaces, f.Selector)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	filter := e.awaited.byText[text]
+	if filter == nil {
+		filter = &awaitedFilter{Filter: f}
+		e.awaited.byText[text] = filter
+		e.wakeFor(e.awaited.nextRound)
+	}
+	filter.requests++
+	return func() {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		filter.requests--
+		if filter.requests == 0 {
+			delete(e.awaited.byText, text)
+		}
+	}
+}
+
+// probeAwaited makes the probes of a round due if it is time for one, and returns when the next round is, or never.
+func (e *Engine) probeAwaited(now time.Duration) (next time.Duration) {
+	a := &e.awaited
+	if len(a.byText) == 0 {
+		return never
+	}
+	if now < a.nextRound {
+		return a.nextRound
+	}
+	a.nextRound = now + roundInterval
+	var round []*state
+	filters := 0
+	for _, f := range a.byText { // The random order of a map gives each filter its turn.
+		round = e.addAwaited(round, f.Filter, now)
+		filters++
+		if filters == filtersPerRound {
+			break
+		}
+	}
+	for _, st := range round {
+		e.schedule(st, now)
+	}
+	return a.nextRound
+}
+
+// addAwaited returns the most urgent probes among round and the proxies that f selects. It returns round if such a proxy is available.
+func (e *Engine) addAwaited(round []*state, f policy.Filter, now time.Duration) []*state {
+	chosen := slices.Clone(round)
+	for _, st := range e.states {
+		switch p := st.proxy; {
+		case p.Cordoned, p.Draining, p.Deleting, !p.Passes(f):
+		case st.judge.verdict.Health == fleet.Healthy:
+			return round
+		case st.mayProbeForWaiter(now) && !slices.Contains(chosen, st):
+			at, _ := slices.BinarySearchFunc(chosen, st, func(a, b *state) int { return compareUrgency(a, b, now) })
+			chosen = slices.Insert(chosen, at, st)
+			chosen = chosen[:min(len(chosen), probesPerRound)]
+		}
+	}
+	return chosen
+}
+
+// mayProbeForWaiter reports whether the next probe of st may be brought forward. A proxy without a verdict may be booting, and quick
+// failures would make it Unhealthy.
+func (st *state) mayProbeForWaiter(now time.Duration) bool {
+	v := &st.judge.verdict
+	if v.Health != fleet.Unhealthy || st.running != nil || st.paused || st.next <= now {
+		return false
+	}
+	isPaid := st.proxy.Price.PerGB > 0 || st.proxy.Rotating != nil
+	isCostly := isPaid || v.Reason == v1alpha1.ReasonProxyAuthFailed
+	if isCostly && !st.mayBeRestarting(now) {
+		return now-st.began >= costlyInterval
+	}
+	return now-st.began >= roundInterval/2
+}
+
+func (st *state) mayBeRestarting(now time.Duration) bool {
+	return st.fellAt != never && now-st.fellAt < restartTime
+}
+
+// compareUrgency puts a proxy that has just worked before the entries of a list that are long dead, and otherwise lets all take turns.
+func compareUrgency(a, b *state, now time.Duration) int {
+	switch restarting := a.mayBeRestarting(now); {
+	case restarting == b.mayBeRestarting(now):
+		return cmp.Compare(a.began, b.began)
+	case restarting:
+		return -1
+	}
+	return 1
+}

@@ -1,0 +1,48 @@
+package health
+
+import (
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+)
+
+const (
+	// doubtsPerInterval bounds the doubts about a working proxy that get a probe. A site can be down for hours.
+	doubtsPerInterval = 3
+	// doubtInterval is the time between the failed probes of a doubted proxy, for whose verdict requests wait.
+	doubtInterval = time.Second
+)
+
+// doubt is a gateway's question whether a proxy or a site is at fault.
+type doubt struct {
+	// open says that no probe has answered it yet, and notBefore is the earliest time at which a probe begins for the next doubt.
+	open      bool
+	notBefore time.Duration
+}
+
+// Doubt records that the Proxy under key says that it cannot reach sites, which may be down. It is probed early, and then every second until
+// it passes or is Unhealthy. Doubt does not block.
+func (e *Engine) Doubt(key types.NamespacedName) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	st := e.states[key]
+	// Probes that fail anyway cannot answer the question.
+	if st == nil || st.judge.verdict.Health != fleet.Healthy || st.judge.fails >= e.rulesFor(st.proxy).failureThreshold {
+		return
+	}
+	st.doubt.open = true
+	if at := max(e.now(), st.began+doubtInterval, st.doubt.notBefore); st.running == nil && at < st.next {
+		e.schedule(st, at)
+		e.wakeFor(at)
+	}
+}
+
+// settleDoubt follows a result of st.
+func (e *Engine) settleDoubt(st *state, r Result) {
+	isAnswered := r.OK || st.judge.verdict.Health != fleet.Healthy || st.judge.fails >= e.rulesFor(st.proxy).failureThreshold
+	if st.doubt.open && isAnswered {
+		st.doubt = doubt{notBefore: e.now() + interval(st.proxy)/doubtsPerInterval}
+	}
+}
