@@ -60,6 +60,8 @@ func builtIn(path string, response *message.Head, body func() []byte) (Classific
 	switch {
 	case byStatus[status] != Normal:
 		return ofStatus(byStatus[status], status)
+	case status >= 590 && status <= 599: // proxies use these for their own errors, also in front of a site
+		return ofStatus(Failed, status)
 	case status/100 == 3:
 		if page := blockPageOf(path, response); page != "" {
 			return Classification{Result: Banned, Rule: "redirect to " + page}, Sign{Outcome: Refused, Name: "redirect to " + page}

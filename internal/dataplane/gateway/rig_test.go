@@ -58,6 +58,7 @@ type rig struct {
 	// slow ends the requests for /slow when it is closed.
 	slow            chan struct{}
 	probed, working sync.Map
+	doubted         sync.Map
 	ca              atomic.Pointer[authority.Authority]
 	trusted         *x509.CertPool
 	sites           site.Holder
@@ -153,6 +154,7 @@ func (r *rig) startOperator(change ...func(*lease.Options)) {
 		Gateway: server.GatewayOptions{
 			Token: gatewayToken, ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
 			Probe:   func(key types.NamespacedName) { r.probed.Store(key.Name, true) },
+			Doubt:   func(key types.NamespacedName) { r.doubted.Store(key.Name, true) },
 			Working: func(key types.NamespacedName) { r.working.Store(key.Name, true) },
 		},
 	})

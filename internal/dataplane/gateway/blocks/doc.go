@@ -43,7 +43,7 @@
 // # Rules and thresholds
 //
 // A failed connection gets here only if package quality cannot put it down to its proxy. The rejections of a small host that has never served
-// a broad crawl do not get here at all (package breadth).
+// a broad crawl do not get here at all (package breadth). The errors of a proxy that then fails its probes are excused (unhealthy.go).
 //
 // Is it the URL? If in doubt, the gateway sends a control through the same exit, without cookies and credentials. It fetches the Site's
 // controlPath as it is written. Without one, it fetches a recent page of the same principal or /, with a random parameter _ to bypass caches.

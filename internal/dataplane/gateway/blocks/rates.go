@@ -54,7 +54,7 @@ func (r rateLearner) isEvidence(i *incident) bool {
 // limitIn returns the limit that i shows, if that is complete and shows one.
 func (r rateLearner) limitIn(i *incident) (_ Limit, found bool) {
 	s, x, sign := r.site, i.exit, i.sign
-	if i.used || i.proven == i.marked || i.reopened.IsZero() {
+	if i.used || i.isExcused() || i.proven == i.marked || i.reopened.IsZero() {
 		return Limit{}, false
 	}
 	isNew, marks := i.marked == 0, min(i.proven, 2)-min(i.marked, 2)

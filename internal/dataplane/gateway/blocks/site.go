@@ -69,6 +69,8 @@ type exit struct {
 	tested, shared time.Time
 	// rejectedFor is the principal of the last request that was rejected, and sharedFor that of the other gateway's pause.
 	rejectedFor, sharedFor string
+	// excused is when the proxy was last found to fail its probes.
+	excused time.Time
 	// role is that of the try that the exit has under way in a blocked group.
 	role role
 	// incident is that of the streak, or nil.

@@ -26,6 +26,10 @@ type Outcome struct {
 	MayBeChance bool
 	Step        quality.Step
 	Sign        site.Sign
+	// MayBeDeadLink says that the failure or the response may be how the proxy reports a host that is down.
+	MayBeDeadLink bool
+	// MayBeUnknownName says that a normal response may be how the proxy reports a name that it cannot resolve.
+	MayBeUnknownName bool
 	// NeedsHTTP2 says that the site has refused the request because it was sent with HTTP/1.1.
 	NeedsHTTP2 bool
 }
@@ -55,6 +59,10 @@ type Findings struct {
 	Setback Setback
 	// SuspectsSettled says that the suspects and the untrusted tries of Need.Doubts have been counted. SetbacksSettled says so of its setbacks.
 	SuspectsSettled, SetbacksSettled bool
+	// ServesOthers is set for Outcome.MayBeDeadLink. It says that sites have recently responded through the group of the proxy.
+	ServesOthers bool
+	// Unconfirmed is set for Outcome.MayBeUnknownName. It says that the host has never worked, and that the response does not change that.
+	Unconfirmed bool
 	// Pool is where the connection of a rejected try belongs if that try is suspected.
 	Pool transport.Pool
 	// Checks must be carried out.

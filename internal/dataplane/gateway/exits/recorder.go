@@ -39,6 +39,18 @@ func (r *recorder) record() {
 			r.m.evidence.Performance.BrokeOff(&r.t.subject, r.now)
 		}
 	}
+	if r.outcome.MayBeDeadLink && !r.found.Setback.Ordinary {
+		r.recordUnreached()
+	}
+}
+
+// recordUnreached has the proxy probed, unless a dead link is the likely cause. Only inspection shows that a host has never worked.
+func (r *recorder) recordUnreached() {
+	health, t := &r.m.evidence.Health, r.t
+	r.found.ServesOthers = health.Unreached(&t.subject, r.now)
+	if !r.found.ServesOthers || t.purpose != forInspection || t.known().Overview().Reached {
+		health.Doubt(&t.subject)
+	}
 }
 
 // recordTunnel makes the try the client's tunnel from now on, unless it is a tunnel test. The session then leaves its ID.
@@ -66,7 +78,10 @@ func (r *recorder) recordResponse() {
 	r.recordVersion()
 	switch o.Summary.Outcome {
 	case site.Normal:
-		r.recordServed()
+		r.found.Unconfirmed = o.MayBeUnknownName && !r.t.known().Overview().Reached
+		if !r.found.Unconfirmed {
+			r.recordServed()
+		}
 	case site.Unwelcome:
 		r.m.record(r.t, blocks.Unwelcome{Sign: o.Summary.Sign}, r.now)
 	default:

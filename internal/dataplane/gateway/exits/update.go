@@ -23,6 +23,7 @@ func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 		m.o.Transport.AllowExternal(u.Settings.ExternalAllow)
 	}
 	m.unbanLocked(u.Unbans, now)
+	m.evidence.ExcuseUnhealthy(u.Proxies, now)
 	cooling := slices.ContainsFunc(u.Cooldowns, func(c gatewayapi.Cooldown) bool { return c.Left > 0 })
 	if changes.InUse || cooling || u.Settings != nil || len(u.Spent) > 0 {
 		if unsettled := m.tries.review(m.view, now); unsettled && limitsRate(u) {

@@ -16,9 +16,8 @@ func mayBeChance(e *Event) bool {
 	if e.Cut || e.Aborted != nil || e.ClientLeft {
 		return false
 	}
-	closedByProxy := e.Fault.Cause == transport.Closed && e.Fault.Progress == transport.Connected && !e.Fault.Reused
 	gaveUp := e.Fault.Cause == transport.TunnelRefused && e.Sign == site.Timeout
-	return e.Kind == BrokenOff || e.Sign == site.NoConnection || e.Sign == site.Reset || closedByProxy || gaveUp
+	return e.Kind == BrokenOff || e.Sign == site.NoConnection || e.Sign == site.Reset || closedTunnel(&e.Fault) || gaveUp
 }
 
 // mayBlameChance reports whether the request can simply be tried again after a try that has got so far.

@@ -30,10 +30,13 @@ const (
 	maxFree, quickFree, quickEnds = 32, 8, 4
 )
 
-// Decide says what follows e for a request in the state s. The rules for failures are in decide_failures.go, chance.go and same_exit.go,
-// and the rules for rejections are in decide_rejections.go and tied_link.go. effort.go shortens or extends both, and stated_tries.go has the last word. history.go then works
+// Decide says what follows e for a request in the state s. The rules for failures are in decide_failures.go, chance.go, dead_link.go and
+// same_exit.go, and the rules for rejections are in decide_rejections.go and tied_link.go. effort.go shortens or extends both, and stated_tries.go has the last word. history.go then works
 // out which exits the next try may use.
 func Decide(s State, e Event) (State, Action) {
+	if isFirstError(&e) && s.mayRepeat(e.MaxTries) {
+		return decideOnErrorPage(s, e)
+	}
 	was := s.nextTry()
 	s.history.learn(&e, was)
 	var a Action
@@ -79,6 +82,11 @@ func (s *State) applyRules(e *Event) Action {
 	}
 	if !e.Watched && e.Verdict != blocks.Forbidden && e.Verdict != blocks.Unknown {
 		s.blocked.early += s.blocked.spent - spent
+	}
+	if s.probeWait.outlasts(e, &a, &s.Request) {
+		s.failures.wait = exits.WaitForAny
+		s.blocked.wait = exits.WaitForAny
+		a = Action{Step: Retry, next: sameExits, NotBefore: e.Now.Add(probePause), Cause: a.Cause, Blame: a.Blame}
 	}
 	return s.withinStatedTries(e, a)
 }

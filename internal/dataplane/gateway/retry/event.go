@@ -41,6 +41,8 @@ type Event struct {
 	Aborted *message.Failure
 	// Sign is set for Rejected, and for a failure of an inspected request that the site may have caused.
 	Sign site.Sign
+	// NeedsProbe says that only a probe can tell whether the proxy has failed, or a host that has never worked.
+	NeedsProbe bool
 	// RetryAfter is set for Rejected.
 	RetryAfter time.Duration
 	// Explanation is set for Judged. Its verdict is blocks.Undecided if there was no verdict in time.

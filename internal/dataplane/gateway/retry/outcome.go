@@ -8,6 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
@@ -69,15 +71,25 @@ func (r *run) mayLackRoute() bool {
 func (r *run) inspect(ctx context.Context, fromSite bool) Event {
 	t, summary := r.last, &r.last.Summary
 	isNormal, mayBeErrorPage := summary.Outcome == site.Normal, r.mayBeErrorPage(t)
+	isUnmarkedError := !fromSite && summary.Outcome == site.Failed && summary.Result == site.OK
+	mayBeDeadLink := isUnmarkedError || summary.Outcome == site.Unreachable
 	found := r.report(exits.Outcome{
 		Kind: exits.Inspected, FromSite: fromSite, Timing: t.Timing, Summary: summary, Head: &t.Response.Head, MayBeErrorPage: mayBeErrorPage,
 		MayBeChance: !isNormal && mayBeErrorPage && r.mayBlameChance(quality.Connecting, transport.Sent), Step: quality.Connecting, Sign: summary.Sign,
-		NeedsHTTP2: isNormal && t.Response.Status == http.StatusHTTPVersionNotSupported && summary.Unmirrored,
+		NeedsHTTP2: isNormal && t.Response.Status == http.StatusHTTPVersionNotSupported && summary.Unmirrored, MayBeDeadLink: mayBeDeadLink,
+		MayBeUnknownName: !fromSite && t.Response.Status == http.StatusNotFound,
 	})
 	if found.Setback.Ordinary {
 		return r.failedWithErrorPage(ctx, found)
 	}
+	// Most proxies do not mark their own error page.
+	if isUnmarkedError && found.Effort == breadth.Full && !hasWorked(&found.Assessment) {
+		summary.Sign = site.NoConnection
+	}
 	r.takeInspected()
+	if found.Unconfirmed && !blocks.IsRobots(r.state.Path) { // many sites have no robots.txt
+		r.req.Record.Ending.Result = gatewayapi.Failed
+	}
 	if isNormal || summary.Outcome == site.Unwelcome {
 		return Event{Kind: Normal}
 	}
@@ -128,8 +140,9 @@ func (r *run) failed(ctx context.Context) Event {
 	event := r.explain(ctx, kind)
 	event.Findings = r.report(exits.Outcome{
 		Kind: exits.Failed, MayBeChance: mayBeChance(&event) && r.mayBlameChance(t.Step, t.Fault.Progress), Step: t.Step, Sign: event.Sign,
-		NeedsHTTP2: t.Fault.Cause == transport.NeedsHTTP2 && t.Fault.Unmirrored && r.state.Binding != Pinned,
+		NeedsHTTP2: t.Fault.Cause == transport.NeedsHTTP2 && t.Fault.Unmirrored && r.state.Binding != Pinned, MayBeDeadLink: mayBeDeadLink(&event),
 	})
+	readAsDeadLink(&event, r.state.inspected())
 	return r.countFailure(event)
 }
 

@@ -357,10 +357,16 @@ func (x *exchange) explain(conn *wire.Conn, response *message.Head) error {
 	return err
 }
 
+// No standard assigns the statuses in this range, and proxies use them for their own errors.
+const firstProxyStatus, lastProxyStatus = 590, 599
+
 // IsProxysError reports whether an HTTP proxy has marked the response to a plain request as its own, because it could not reach the site.
 func (r *Route) IsProxysError(req *message.Request, response *message.Head) bool {
 	if r.IsSurelySites(req, response) || response.Status < http.StatusInternalServerError {
 		return false
+	}
+	if response.Status >= firstProxyStatus && response.Status <= lastProxyStatus {
+		return true
 	}
 	status := response.Find("Proxy-Status")
 	return status != nil && strings.Contains(status.Value, "error=") || response.Find("X-Squid-Error") != nil

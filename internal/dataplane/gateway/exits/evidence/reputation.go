@@ -54,8 +54,11 @@ func (r *Reputation) AvoidFor(host string, now time.Time) {
 	backoff.Fail(now)
 }
 
-// Health has the names of the proxies that have failed or worked since the last report.
-type Health struct{ failing, working map[string]struct{} }
+// Health has the names of the proxies that have failed or worked since the last report, or are in doubt (reach.go).
+type Health struct {
+	failing, working, doubted map[string]struct{}
+	byGroup                   map[string]*groupReach
+}
 
 // Avoid avoids the proxy of t for every host, and asks the operator to probe it.
 func (h *Health) Avoid(t *Try, now time.Time) {
@@ -79,6 +82,7 @@ func (h *Health) Strike(t *Try, now time.Time) {
 func (h *Health) Responded(t *Try, now time.Time) {
 	r := &t.Proxy.Reputation
 	r.strikes = 0
+	h.noteResponse(t, now)
 	r.everywhere.Succeed(now)
 	if backoff := r.byHost[t.Host]; backoff != nil && !backoff.Active(now) {
 		delete(r.byHost, t.Host)
@@ -97,6 +101,8 @@ func (h *Health) Works(t *Try, now time.Time) {
 func (h *Health) Report(r *gatewayapi.Report) {
 	r.Probe = slices.Collect(maps.Keys(h.failing))
 	r.Working = slices.Collect(maps.Keys(h.working))
+	r.Doubted = slices.Collect(maps.Keys(h.doubted))
+	clear(h.doubted)
 	clear(h.failing)
 	clear(h.working)
 }

@@ -51,7 +51,7 @@ func New(o Options) *Store {
 	return &Store{
 		o: o, Sites: Sites{known: known}, Bans: Bans{known: known},
 		Performance: Performance{noticed: map[*Proxy]*gatewayapi.Proxy{}},
-		Health:      Health{failing: map[string]struct{}{}, working: map[string]struct{}{}},
+		Health:      Health{failing: map[string]struct{}{}, working: map[string]struct{}{}, doubted: map[string]struct{}{}, byGroup: map[string]*groupReach{}},
 	}
 }
 
@@ -146,6 +146,7 @@ func (s *Store) Report(r *gatewayapi.Report, shared bool, now time.Time) {
 
 // Sweep forgets what has not been used for a long time. It takes time in proportion to the whole Store.
 func (s *Store) Sweep(now time.Time) {
+	s.Health.sweep(now)
 	s.Sites.known.Sweep(now, func(e blocks.Exit) bool { return s.o.IsGone(e.Name, cmp.Or(e.Vendor, e.ID)) })
 	s.Performance.table.Sweep(now)
 	s.Breadth.Sweep(now)

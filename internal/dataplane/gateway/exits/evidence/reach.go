@@ -1,0 +1,67 @@
+package evidence
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+)
+
+const (
+	// vouchTime is for how long a response shows that a group of proxies serves hosts.
+	vouchTime = time.Minute
+	// maxUnreached is how many hosts in a row a group must fail to reach before its proxies are a likelier cause than dead links.
+	maxUnreached = 4
+)
+
+// groupReach says whether a group of proxies reaches sites. A vendor's proxies usually fail together.
+type groupReach struct {
+	// responded is when a site last responded, and unreached has the hosts that have failed since then.
+	responded time.Time
+	unreached []string
+}
+
+func (h *Health) noteResponse(t *Try, now time.Time) {
+	g := h.byGroup[t.GroupKey]
+	if g == nil {
+		g = &groupReach{}
+		h.byGroup[t.GroupKey] = g
+	}
+	*g = groupReach{responded: now}
+	delete(h.doubted, t.Spec.Name)
+}
+
+// Unreached notes that the proxy of t has failed in a way that can also mean that the host is down. It reports whether the proxy's group
+// serves other hosts.
+func (h *Health) Unreached(t *Try, now time.Time) (servesOthers bool) {
+	g := h.byGroup[t.GroupKey]
+	if g == nil {
+		return false
+	}
+	if len(g.unreached) < maxUnreached && !slices.Contains(g.unreached, t.Host) {
+		g.unreached = append(g.unreached, strings.Clone(t.Host))
+	}
+	return len(g.unreached) < maxUnreached && now.Sub(g.responded) < vouchTime
+}
+
+// Doubt asks the operator whether the proxy of t still works, unless a site responds through it before the next report.
+func (h *Health) Doubt(t *Try) { h.doubted[t.Spec.Name] = struct{}{} }
+
+func (h *Health) sweep(now time.Time) {
+	maps.DeleteFunc(h.byGroup, func(_ string, g *groupReach) bool { return now.Sub(g.responded) >= vouchTime })
+}
+
+// ExcuseUnhealthy keeps the failures of the unhealthy proxies in an update from counting against sites.
+func (s *Store) ExcuseUnhealthy(proxies []gatewayapi.Proxy, now time.Time) {
+	unhealthy := map[string]bool{}
+	for i := range proxies {
+		if proxies[i].Unhealthy {
+			unhealthy[proxies[i].ID] = true
+		}
+	}
+	if len(unhealthy) > 0 {
+		s.Sites.known.Excuse(unhealthy, now)
+	}
+}
