@@ -110,11 +110,16 @@ func (e Epx) Run(ctx context.Context, s *Sandbox, u Upstream, more ...string) (*
 	if err != nil {
 		return nil, err
 	}
+	return e.Start(ctx, s, slices.Concat(more, flags)...)
+}
+
+// Start is Run with any proxies, which the flags must name.
+func (e Epx) Start(ctx context.Context, s *Sandbox, flags ...string) (*Gateway, error) {
 	metrics, err := s.Address()
 	if err != nil {
 		return nil, err
 	}
-	args := slices.Concat([]string{"run", "--metrics-listen=" + metrics}, more, flags, []string{"--", "/bin/sh", "-c", script})
+	args := slices.Concat([]string{"run", "--metrics-listen=" + metrics}, flags, []string{"--", "/bin/sh", "-c", script})
 	g := &Gateway{Metrics: metrics, cmd: e.Command(ctx, s, args...)}
 	g.cmd.Stderr = &g.stderr
 	if g.input, err = g.cmd.StdinPipe(); err != nil {

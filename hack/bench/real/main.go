@@ -16,7 +16,7 @@
 //   - With bans: true, the pool may replace only exits that the server has rejected.
 //   - With search, further connections crawl /search, and both paths must reach two thirds of their possible speed. No retry loop runs.
 //   - With varnish or express, Varnish or express-rate-limit runs behind the web server. The benchmark installs the packages in
-//     hack/bench/real/express with npm ci.
+//     hack/bench/real/npm with npm ci.
 //
 // A plain retry loop crawls its own copy of each row's server at the same time, except in the rows that have a real client or no server. It has
 // as many exits and concurrent requests as the gateway's crawl, but connects directly from the exits' addresses and replaces none of them. It
@@ -30,6 +30,14 @@
 // In the rows that use mirror, HAProxy learns the client's ciphers, extensions and curves from one page through a plain tunnel. It then accepts
 // only those, only over HTTP/2, and bans each address after 30 requests. The client must get all 300 pages with mirror, and none in 45 seconds
 // with inspect.
+//
+// The rows of proxy_rows.go run first, and put real proxies between the gateway and a site. ROW=proxies selects all of them. Each has one
+// epx run --inspect for HTTP and one for HTTPS, whose only proxy it is. REALFLAGS='-epx FILE' measures another epx in these rows.
+//
+//   - A link to a host that is down, and one to an unknown name, must fail within six seconds, both before and after the first page.
+//   - The summary must count only the site's pages as pages, and must not blame the site that works.
+//   - A restart of the proxy may lose no page, and stop the crawl for at most three seconds more than it lasts. In proxy_privoxy_parent,
+//     the proxy's parent restarts instead.
 package main
 
 import (
@@ -55,9 +63,9 @@ const kind isolation.Kind = "bench-real"
 
 // options are the flags, which each stage parses again.
 type options struct {
-	rows, file, logs string
-	tunnels          bool
-	watch            time.Duration
+	rows, file, logs, epx string
+	tunnels               bool
+	watch                 time.Duration
 }
 
 // plan names the directories that the first stage has made.
@@ -68,6 +76,7 @@ func main() {
 	flag.StringVar(&o.rows, "row", "", "run only the rows with these `names`, separated by commas")
 	flag.StringVar(&o.file, "file", "", "read the rows from this `file` instead of rows.yaml")
 	flag.StringVar(&o.logs, "logs", "", "keep the logs of the servers, the crawler and epx up in a new directory below this `directory`")
+	flag.StringVar(&o.epx, "epx", "", "measure the epx at this absolute `path` in the rows with real proxies")
 	flag.BoolVar(&o.tunnels, "tunnels", true, "also crawl through plain tunnels")
 	flag.DurationVar(&o.watch, "watch", 0, "print epx top for each row and epx status at this `interval`, and at the end")
 	flag.Parse()
@@ -81,7 +90,7 @@ func main() {
 		case stage == isolation.StageInit:
 			code, err = enter(p)
 		case stage == isolation.StageInside:
-			err = measure(ctx, o, p)
+			err = measureAll(ctx, o, p)
 		default:
 			code, err = isolate(ctx, o)
 		}
@@ -92,11 +101,11 @@ func main() {
 
 // isolate builds the programs, runs the other stages in new namespaces, and returns their exit code.
 func isolate(ctx context.Context, o options) (code int, err error) {
-	rows, err := loadRows(o.file, o.rows)
+	rows, err := selectRows(o)
 	if err != nil {
 		return 0, err
 	}
-	if lack := cmp.Or(needs.Room(), needs.Missing(needed(rows), "hack/install servers")); lack != "" {
+	if lack := cmp.Or(needs.Room(), needs.Missing(rows.needed(), "hack/install servers")); lack != "" {
 		return 0, errors.New(lack)
 	}
 	if err := isolation.EndWithGoRun(); err != nil {
@@ -123,7 +132,7 @@ func isolate(ctx context.Context, o options) (code int, err error) {
 }
 
 // prepareRoom does what needs the host's network, and returns the environment of the next stage.
-func prepareRoom(ctx context.Context, o options, rows []row, dir string) (env []string, err error) {
+func prepareRoom(ctx context.Context, o options, rows selection, dir string) (env []string, err error) {
 	p := plan{Dir: dir, Logs: filepath.Join(dir, "logs")}
 	if o.logs != "" {
 		if p.Logs, err = filepath.Abs(filepath.Join(o.logs, time.Now().Format("20060102-150405"))); err != nil {
@@ -131,18 +140,22 @@ func prepareRoom(ctx context.Context, o options, rows []row, dir string) (env []
 		}
 		harness.Note("the logs are in %s", p.Logs)
 	}
-	controlPlane, err := assets.Ensure(ctx, os.Stderr)
-	if err != nil {
-		return nil, err
-	}
-	if slices.ContainsFunc(rows, func(r row) bool { return r.Express != "" }) {
-		if err := installExpress(ctx, dir); err != nil {
+	var controlPlane string
+	if len(rows.servers) > 0 {
+		if controlPlane, err = assets.Ensure(ctx, os.Stderr); err != nil {
 			return nil, err
 		}
 	}
-	harness.Note("building the programs")
-	if err := (&harness.Sandbox{Dir: dir}).Build(ctx, "./cmd/..."); err != nil {
-		return nil, err
+	if slices.Contains(rows.needed(), npm()) {
+		if err := installPackages(ctx, dir); err != nil {
+			return nil, err
+		}
+	}
+	if programs := rows.programs(o); programs != "" {
+		harness.Note("building the programs")
+		if err := (&harness.Sandbox{Dir: dir}).Build(ctx, programs); err != nil {
+			return nil, err
+		}
 	}
 	env, err = isolation.Environment(isolation.StageInit, p)
 	return append(env, assets.EnvDir+"="+controlPlane), err

@@ -29,11 +29,25 @@ const (
 	spacing = 750 * time.Millisecond
 )
 
-// measure runs inside the namespaces. It stops nothing, because every process ends with them.
-func measure(ctx context.Context, o options, p plan) error {
+// measureAll runs inside the namespaces. It stops nothing, because every process ends with them.
+func measureAll(ctx context.Context, o options, p plan) error {
+	rows, err := selectRows(o)
+	if err != nil {
+		return err
+	}
+	if len(rows.proxies) > 0 {
+		err = measureProxies(ctx, o, p, rows.proxies)
+	}
+	if len(rows.servers) > 0 && ctx.Err() == nil {
+		err = errors.Join(err, measureServers(ctx, o, p, rows.servers))
+	}
+	return err
+}
+
+func measureServers(ctx context.Context, o options, p plan, rows []row) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, longestRun, errors.New("the benchmark has taken too long"))
 	defer cancel()
-	crawls, err := newCrawls(o, p)
+	crawls, err := newCrawls(o, p, rows)
 	if err != nil {
 		return err
 	}
@@ -57,11 +71,7 @@ func measure(ctx context.Context, o options, p plan) error {
 }
 
 // newCrawls also makes the sites' host names resolve.
-func newCrawls(o options, p plan) (crawls []*crawl, err error) {
-	rows, err := loadRows(o.file, o.rows)
-	if err != nil {
-		return nil, err
-	}
+func newCrawls(o options, p plan, rows []row) (crawls []*crawl, err error) {
 	hosts := []byte("127.0.0.1 localhost\n")
 	sites := 0
 	addSite := func(r row, suffix string) (*site, error) {
@@ -90,11 +100,15 @@ func newCrawls(o options, p plan) (crawls []*crawl, err error) {
 			crawls = append(crawls, c)
 		}
 	}
-	file := filepath.Join(p.Dir, "hosts")
-	if err := os.WriteFile(file, hosts, 0o644); err != nil {
-		return nil, err
+	return crawls, replaceFile("/etc/hosts", filepath.Join(p.Dir, "hosts"), hosts)
+}
+
+// replaceFile writes text to file, and shows that file in place of target inside the namespaces.
+func replaceFile(target, file string, text []byte) error {
+	if err := os.WriteFile(file, text, 0o644); err != nil {
+		return err
 	}
-	return crawls, isolation.Bind(file, "/etc/hosts")
+	return isolation.Bind(file, target)
 }
 
 func (r row) variants(o options) []variant {

@@ -12,7 +12,7 @@ import (
 )
 
 func TestTheInstallerHasWhatTheRowsNeed(t *testing.T) {
-	rows, err := loadRows("", "")
+	rows, err := selectRows(options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,7 +20,7 @@ func TestTheInstallerHasWhatTheRowsNeed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if unknown := needs.Unknown(string(script), needed(rows)); len(unknown) > 0 {
+	if unknown := needs.Unknown(string(script), rows.needed()); len(unknown) > 0 {
 		t.Errorf("hack/install lacks %v", unknown)
 	}
 }
@@ -97,6 +97,25 @@ func TestTheRetryLoopAndTheBansSetBounds(t *testing.T) {
 		got.loop = &loopResult{progress: progress{pages: 200, finished: true, seconds: 20}, firewalled: 1}
 		change(&got)
 		if missed := strings.Join(rows[0].missed(got), "; "); missed != want {
+			t.Errorf("got %q, want %q", missed, want)
+		}
+	}
+}
+
+func TestEachBoundOfAProxyCanBeMissed(t *testing.T) {
+	for want, change := range map[string]func(*proxyResult){
+		"":                           func(*proxyResult) {},
+		"dead_host_seconds 7 > 6":    func(r *proxyResult) { r.deadHost = 7 },
+		"unknown_name_seconds 7 > 6": func(r *proxyResult) { r.unknownName = 7 },
+		"restart_cost_seconds 4 > 3": func(r *proxyResult) { r.longestGap = 8 },
+		"lost 1 > 0":                 func(r *proxyResult) { r.lost = 1 },
+		"false_pages 2 > 0":          func(r *proxyResult) { r.pages = 48 },
+		"false_pages -51 < 0":        func(r *proxyResult) { r.summary = "" },
+		"site_blamed 1 > 0":          func(r *proxyResult) { r.summary += "epx: shop.test has been down for 4 s (503)\n" },
+	} {
+		got := proxyResult{restart: 4, longestGap: 5, pages: 50, summary: "epx: 50 pages, 0 blocked, 4 failed\n"}
+		change(&got)
+		if missed := strings.Join(outOfBounds(got.figures()), "; "); missed != want {
 			t.Errorf("got %q, want %q", missed, want)
 		}
 	}

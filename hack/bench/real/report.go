@@ -111,9 +111,9 @@ func (r row) figures(got result) []figure {
 	return all
 }
 
-// missed describes each bound that a crawl with inspection has missed.
-func (r row) missed(got result) (missed []string) {
-	for _, f := range r.figures(got) {
+// outOfBounds describes each figure that misses a bound.
+func outOfBounds(figures []figure) (missed []string) {
+	for _, f := range figures {
 		if f.value < f.least {
 			missed = append(missed, fmt.Sprintf("%s %.4g < %.4g", f.name, f.value, f.least))
 		}
@@ -121,6 +121,12 @@ func (r row) missed(got result) (missed []string) {
 			missed = append(missed, fmt.Sprintf("%s %.4g > %.4g", f.name, f.value, f.most))
 		}
 	}
+	return missed
+}
+
+// missed describes each bound that a crawl with inspection has missed.
+func (r row) missed(got result) []string {
+	missed := outOfBounds(r.figures(got))
 	if len(r.servers()) > 0 && !r.Outage.Stop && got.rejected.total()+len(got.firewalled) == 0 {
 		missed = append(missed, "the server rejected nothing, so the row tests nothing")
 	}

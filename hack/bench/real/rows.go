@@ -99,7 +99,7 @@ func loadRows(file, names string) (rows []row, err error) {
 	wanted := strings.Split(names, ",")
 	for _, name := range wanted {
 		if !slices.Contains(known, name) {
-			return nil, fmt.Errorf("there is no row %q; the rows are %s", name, strings.Join(known, ", "))
+			return nil, fmt.Errorf("there is no row %q; the rows are %s", name, strings.Join(append(known, proxyRowNames()...), ", "))
 		}
 	}
 	return slices.DeleteFunc(rows, func(r row) bool { return !slices.Contains(wanted, r.Name) }), nil

@@ -19,6 +19,9 @@ import (
 //go:embed configs.tmpl
 var configs string
 
+//go:embed proxies.tmpl
+var proxyConfigs string
+
 // server is a program, and how to run it in the foreground.
 type server struct {
 	needs.Need
@@ -59,6 +62,8 @@ func fail2ban() server {
 	return server{needs.Need{Program: "fail2ban-server", Package: "fail2ban"}, []string{"fail2ban.conf", "jail.conf"}, "-f -c {{.Dir}} start", fail2banLog}
 }
 
+func npm() needs.Need { return needs.Need{Program: "npm", Package: "npm"} }
+
 // needed returns the programs and files without which the rows cannot run.
 func needed(rows []row) []needs.Need {
 	all := []needs.Need{{Program: "ip", Package: "iproute2"}}
@@ -77,7 +82,7 @@ func needed(rows []row) []needs.Need {
 			add(s.Need)
 		}
 		if r.Express != "" {
-			add(needs.Need{Program: "npm", Package: "npm"})
+			add(npm())
 		}
 		for _, module := range modules {
 			if strings.Contains(r.Apache, module.Program) {
@@ -97,24 +102,29 @@ func needed(rows []row) []needs.Need {
 
 // launch writes the server's files for a site, and starts it.
 func (v server) launch(ctx context.Context, s *site) (*harness.Program, error) {
+	return v.launchIn(ctx, s.Dir, s.Logs, s)
+}
+
+// launchIn is launch for any data of the templates.
+func (v server) launchIn(ctx context.Context, dir, logs string, data any) (*harness.Program, error) {
 	for _, name := range v.files {
-		text, err := s.expand(`{{template "` + name + `" .}}`)
+		text, err := expand(`{{template "`+name+`" .}}`, data)
 		if err != nil {
 			return nil, err
 		}
-		if err := os.WriteFile(filepath.Join(s.Dir, name), []byte(text), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 			return nil, err
 		}
 	}
-	args, err := s.expand(v.args)
+	args, err := expand(v.args, data)
 	if err != nil {
 		return nil, err
 	}
-	output, err := os.OpenFile(filepath.Join(s.Logs, v.output), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	output, err := os.OpenFile(filepath.Join(logs, v.output), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
 		return nil, err
 	}
-	sandbox := harness.Sandbox{Dir: s.Dir, Output: output}
+	sandbox := harness.Sandbox{Dir: dir, Output: output}
 	program, err := sandbox.Launch(ctx, v.Program, []string{"PATH=" + os.Getenv("PATH")}, strings.Fields(args)...)
 	return program, errors.Join(err, output.Close())
 }
@@ -130,9 +140,10 @@ func awaitListener(ctx context.Context, program *harness.Program, address string
 	})
 }
 
-// expand executes a template for the site.
-func (s *site) expand(text string) (string, error) {
-	t, err := template.New("configs").Funcs(template.FuncMap{"expand": s.expand}).Parse(configs)
+// expand executes a template, which can use those of configs.tmpl and proxies.tmpl.
+func expand(text string, data any) (string, error) {
+	nested := func(text string) (string, error) { return expand(text, data) }
+	t, err := template.New("configs").Funcs(template.FuncMap{"expand": nested}).Parse(configs + proxyConfigs)
 	if err != nil {
 		return "", err
 	}
@@ -140,6 +151,6 @@ func (s *site) expand(text string) (string, error) {
 		return "", err
 	}
 	var out strings.Builder
-	err = t.Execute(&out, s)
+	err = t.Execute(&out, data)
 	return out.String(), err
 }

@@ -11,12 +11,12 @@ import (
 	"os/exec"
 )
 
-//go:embed express/package.json express/package-lock.json
-var expressPackages embed.FS
+//go:embed npm/package.json npm/package-lock.json
+var npmPackages embed.FS
 
-// installExpress installs the pinned npm packages into a parent of the sites' directories, where Node.js looks for them.
-func installExpress(ctx context.Context, dir string) error {
-	files, err := fs.Sub(expressPackages, "express")
+// installPackages installs the pinned npm packages into a parent of the sites' directories, where Node.js looks for them.
+func installPackages(ctx context.Context, dir string) error {
+	files, err := fs.Sub(npmPackages, "npm")
 	if err != nil {
 		return err
 	}
@@ -26,7 +26,7 @@ func installExpress(ctx context.Context, dir string) error {
 	npm := exec.CommandContext(ctx, "npm", "ci", "--engine-strict", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund", "--no-update-notifier")
 	npm.Dir = dir
 	if out, err := npm.CombinedOutput(); err != nil {
-		return fmt.Errorf("npm ci, which needs Node.js 18 or newer: %w\n%s", err, out)
+		return fmt.Errorf("npm ci, which needs Node.js 20.11 or newer: %w\n%s", err, out)
 	}
 	return nil
 }
