@@ -105,13 +105,15 @@ func (st *state) mayProbeForWaiter(now time.Duration) bool {
 	if v.Health != fleet.Unhealthy || st.running != nil || st.paused || st.next <= now {
 		return false
 	}
-	isPaid := st.proxy.Price.PerGB > 0 || st.proxy.Rotating != nil
-	isCostly := isPaid || v.Reason == v1alpha1.ReasonProxyAuthFailed
+	isCostly := isPaid(st.proxy) || v.Reason == v1alpha1.ReasonProxyAuthFailed
 	if isCostly && !st.mayBeRestarting(now) {
 		return now-st.began >= costlyInterval
 	}
 	return now-st.began >= roundInterval/2
 }
+
+// isPaid reports whether the vendor of p probably bills the traffic of probes.
+func isPaid(p *fleet.Proxy) bool { return p.Price.PerGB > 0 || p.Rotating != nil }
 
 func (st *state) mayBeRestarting(now time.Duration) bool {
 	return st.fellAt != never && now-st.fellAt < restartTime

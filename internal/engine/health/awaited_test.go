@@ -124,3 +124,24 @@ func TestDoubt_AWorkingProxyGetsAtMostThreeProbesInItsInterval(t *testing.T) {
 		}
 	})
 }
+
+func TestDoubt_AProxyThatHasCarriedTrafficSinceIsProbedAgainUnlessItIsPaid(t *testing.T) {
+	for probes, price := range map[int]func(*fleet.Proxy){1: func(*fleet.Proxy) {}, 0: func(p *fleet.Proxy) { p.Price.PerGB = 1 }} {
+		underTest(t, nil, func(r *rig) {
+			r.store.Apply(proxy("a", probedRarely, price))
+			r.letWork("a")
+			r.start()
+			r.engine.Doubt(keyOf("a"))
+			r.pass(3 * time.Second)
+			r.engine.Working(keyOf("a"))
+			r.wantProbes(time.Second, 0, 0)
+			r.engine.Doubt(keyOf("a"))
+			r.pass(2 * time.Second)
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			if len(r.probes) != probes {
+				t.Errorf("the second doubt has got %d probes, want %d", len(r.probes), probes)
+			}
+		})
+	}
+}

@@ -17,9 +17,9 @@ const (
 
 // doubt is a gateway's question whether a proxy or a site is at fault.
 type doubt struct {
-	// open says that no probe has answered it yet, and notBefore is the earliest time at which a probe begins for the next doubt.
-	open      bool
-	notBefore time.Duration
+	// open says that no probe has answered it yet, and answeredAt is when one last did, or 0.
+	open       bool
+	answeredAt time.Duration
 }
 
 // Doubt records that the Proxy under key says that it cannot reach sites, which may be down. It is probed early, and then every second until
@@ -33,9 +33,22 @@ func (e *Engine) Doubt(key types.NamespacedName) {
 		return
 	}
 	st.doubt.open = true
-	if at := max(e.now(), st.began+doubtInterval, st.doubt.notBefore); st.running == nil && at < st.next {
+	if at := max(e.now(), st.began+doubtInterval, st.nextDoubtProbe()); st.running == nil && at < st.next {
 		e.schedule(st, at)
 		e.wakeFor(at)
+	}
+}
+
+// nextDoubtProbe returns the earliest time of a probe for a doubt. Traffic since the last answer shows that the doubt has a new cause, which
+// is worth a probe unless that costs money.
+func (st *state) nextDoubtProbe() time.Duration {
+	switch answered := st.doubt.answeredAt; {
+	case answered == 0:
+		return 0
+	case st.traffic.workedAt > answered && !isPaid(st.proxy):
+		return answered + doubtInterval
+	default:
+		return answered + interval(st.proxy)/doubtsPerInterval
 	}
 }
 
@@ -43,6 +56,6 @@ func (e *Engine) Doubt(key types.NamespacedName) {
 func (e *Engine) settleDoubt(st *state, r Result) {
 	isAnswered := r.OK || st.judge.verdict.Health != fleet.Healthy || st.judge.fails >= e.rulesFor(st.proxy).failureThreshold
 	if st.doubt.open && isAnswered {
-		st.doubt = doubt{notBefore: e.now() + interval(st.proxy)/doubtsPerInterval}
+		st.doubt = doubt{answeredAt: e.now()}
 	}
 }

@@ -1,6 +1,7 @@
 package retry
 
 import (
+	"cmp"
 	"net/http"
 	"time"
 
@@ -11,11 +12,13 @@ import (
 )
 
 // Proxies report a host that is down in many ways, and some of those are also how a proxy or a site fails. For a host that has never worked,
-// this file takes them all to mean that the host cannot be reached.
+// this file takes them to mean that the host cannot be reached.
 
 const (
 	// probeTime is enough for the operator to fail a proxy on three probes, and probePause spaces the tries meanwhile.
 	probeTime, probePause = 3500 * time.Millisecond, 400 * time.Millisecond
+	// firstPageTime lets a site that limits with 503 serve its first page to another request, which shows that it works.
+	firstPageTime = 3 * time.Second
 )
 
 // closedTunnel reports whether the proxy has accepted a connection, and has closed it instead of opening a tunnel.
@@ -75,18 +78,26 @@ func (w *probeWait) outlasts(e *Event, a *Action, r *Request) bool {
 	return true
 }
 
-// isFirstError reports whether e is a response that may be the proxy's own, for a host that has never worked. A brief effort has few tries anyway.
-func isFirstError(e *Event) bool {
-	return e.Kind == Rejected && e.Sign == site.NoConnection && e.Effort == breadth.Full && !hasWorked(&e.Assessment)
+// errorPages counts the responses in a row that may be a proxy's own error page, for a host that has never worked. They are judged like
+// the site's, because some sites send 503 to some addresses. But they do not get the further tries that outlast a limit.
+type errorPages struct {
+	count int
+	since time.Time
 }
 
-// decideOnErrorPage treats such a response like a refused connection, but ends with the response because it may be the site's.
-func decideOnErrorPage(s State, e Event) (State, Action) {
-	e.Kind = Failed
-	e.Fault = transport.Fault{Cause: transport.TunnelRefused, Progress: transport.Sent, Status: http.StatusBadGateway}
-	s, a := Decide(s, e)
-	if a.Step == Fail || a.Step == Replay {
-		a.Step = Relay
+func (p *errorPages) update(e *Event) {
+	switch {
+	case e.Kind != Rejected:
+	case e.MayBeErrorPage:
+		p.count++
+		p.since = cmp.Or(p.since, e.Now)
+	default:
+		*p = errorPages{}
 	}
-	return s, a
+}
+
+// showDeadLink reports whether the request has had enough of them, at the verdict e. A higher tier gets its chance first.
+func (p *errorPages) showDeadLink(e *Event) bool {
+	hasHadEnough := p.count >= e.MaxTries && e.Now.Sub(p.since) >= firstPageTime
+	return hasHadEnough && !hasWorked(&e.Assessment) && !e.HasDearer
 }

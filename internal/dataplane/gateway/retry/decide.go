@@ -34,9 +34,6 @@ const (
 // same_exit.go, and the rules for rejections are in decide_rejections.go and tied_link.go. effort.go shortens or extends both, and stated_tries.go has the last word. history.go then works
 // out which exits the next try may use.
 func Decide(s State, e Event) (State, Action) {
-	if isFirstError(&e) && s.mayRepeat(e.MaxTries) {
-		return decideOnErrorPage(s, e)
-	}
 	was := s.nextTry()
 	s.history.learn(&e, was)
 	var a Action
@@ -61,6 +58,7 @@ func (s *State) applyRules(e *Event) Action {
 	}
 	spent := s.blocked.spent
 	s.stated.update(e)
+	s.errorPages.update(e)
 	var a Action
 	switch e.Kind {
 	case NoExit:

@@ -79,10 +79,6 @@ func (s *State) afterFailure(e *Event) Action {
 		if t.cause == failure.SiteReset && s.blocked.spent > 1 && !e.Watched {
 			a.NotBefore = s.resumeAfter(forLimit.after(s.blocked.spent-1), e.Now) // the site may limit by closing connections
 		}
-		if t.isErrorPage() && t.blame == exits.BlameChance {
-			a.NotBefore = s.resumeAfter(forRecovery.after(s.blocked.spent), e.Now)
-			s.failures.wait = exits.WaitForAny
-		}
 	case otherExit:
 		if s.failures.exits >= triesPerTier && e.HasDearer && t.blame != exits.BlameCertificate {
 			a.next = higherTier
@@ -116,9 +112,6 @@ func (s *State) waitAfter(t *failedTry) exits.Wait {
 
 // mayCountAtSite reports whether the site may have got the request, or may have turned its connection away.
 func (t *failedTry) mayCountAtSite() bool { return t.sent || t.unreachable }
-
-// isErrorPage reports whether the proxy has refused a plain request with a response.
-func (t *failedTry) isErrorPage() bool { return t.Fault.Cause == transport.TunnelRefused && t.sent }
 
 // isFinal reports whether the site may have a request that it must not get again.
 func (t *failedTry) isFinal() bool { return t.sent && !t.repeatable }
@@ -184,10 +177,6 @@ func (s *State) remedy(t *failedTry) remedy {
 	case t.cause == failure.SiteReset && s.inSession() && !t.spent:
 		// A new connection through the same exit shows whether the proxy has died, and then moves the session.
 		t.blame = exits.BlameNobody
-		return sameExit
-	case t.isErrorPage() && s.inspected() && s.inSession() && !t.spent:
-		// The site may be restarting, which must move no session.
-		t.blame = exits.BlameChance
 		return sameExit
 	case s.inspected() && t.mayCountAtSite() && !t.blame.Certain():
 		// The site may be the cause, so its maxTries applies.

@@ -57,6 +57,8 @@ func (s *State) afterVerdict(e *Event) Action {
 		return s.abandon(e)
 	case v == blocks.Undecided, e.Final, v == blocks.ExitRefused && s.Binding == StrictSession && s.blocked.sign.Outcome == site.Refused:
 		return s.abandon(e)
+	case s.errorPages.showDeadLink(e) && v != blocks.ExitRefused && !s.explores(e):
+		return s.abandon(e)
 	case v == blocks.ExitRefused, v == blocks.Paused, v == blocks.Presumed, v == blocks.Guessed:
 		return s.afterExitsFault(e)
 	case s.explores(e):

@@ -43,8 +43,9 @@ type Event struct {
 	Sign site.Sign
 	// NeedsProbe says that only a probe can tell whether the proxy has failed, or a host that has never worked.
 	NeedsProbe bool
-	// RetryAfter is set for Rejected.
-	RetryAfter time.Duration
+	// RetryAfter and MayBeErrorPage are set for Rejected. The second says that the response may be the proxy's own.
+	RetryAfter     time.Duration
+	MayBeErrorPage bool
 	// Explanation is set for Judged. Its verdict is blocks.Undecided if there was no verdict in time.
 	exits.Explanation
 	// Took is set for Judged. It is how long the try and its verdict have taken.

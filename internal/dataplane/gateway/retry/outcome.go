@@ -9,7 +9,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
@@ -82,10 +81,6 @@ func (r *run) inspect(ctx context.Context, fromSite bool) Event {
 	if found.Setback.Ordinary {
 		return r.failedWithErrorPage(ctx, found)
 	}
-	// Most proxies do not mark their own error page.
-	if isUnmarkedError && found.Effort == breadth.Full && !hasWorked(&found.Assessment) {
-		summary.Sign = site.NoConnection
-	}
 	r.takeInspected()
 	if found.Unconfirmed && !blocks.IsRobots(r.state.Path) { // many sites have no robots.txt
 		r.req.Record.Ending.Result = gatewayapi.Failed
@@ -97,6 +92,7 @@ func (r *run) inspect(ctx context.Context, fromSite bool) Event {
 	event.Findings = found
 	event.Sign = summary.Sign
 	event.RetryAfter = summary.RetryAfter
+	event.MayBeErrorPage = mayBeDeadLink
 	return event
 }
 

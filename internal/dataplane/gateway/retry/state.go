@@ -23,6 +23,7 @@ type State struct {
 	brief       briefEffort
 	sessionTier sessionTier
 	probeWait   probeWait
+	errorPages  errorPages
 	// kept says that a withheld response is in memory.
 	kept bool
 	// slow says that a try has got no response in time. Later tries may take longer, because the page may just be slow.
