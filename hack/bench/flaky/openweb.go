@@ -29,13 +29,16 @@ type hostKind struct {
 	// rejection is the status of every response, unless it is 0.
 	rejection                      int
 	redirects, challenges, expired bool
+	// shop makes the host one of a platform, whose hosts share a limit for each address.
+	shop bool
 }
 
 // hostKinds returns the mix. The totals of dead and of blocking hosts follow a published scan of ten million domains, and the other shares
 // are estimates.
 func hostKinds() []hostKind {
 	return []hostKind{
-		{name: "pages", percent: 49},
+		{name: "pages", percent: 43},
+		{name: "shop", percent: 6, shop: true},
 		{name: "redirect", percent: 20, redirects: true},
 		{name: "nodns", percent: 11, fault: flakyproxy.ConnectFault{Refused: true, Status: http.StatusServiceUnavailable}},
 		{name: "refused", percent: 1, fault: flakyproxy.ConnectFault{Refused: true, Status: http.StatusBadGateway}},
@@ -69,14 +72,20 @@ func hostName(number int) string {
 
 // openWeb is all hosts of a broad crawl, in one server.
 type openWeb struct {
-	pages       *site
-	urlsPerHost int
-	authority   *harness.Authority
+	pages, shops *site
+	urlsPerHost  int
+	authority    *harness.Authority
 
 	mu       sync.Mutex
 	requests int
 	// costs counts the requests for each hopeless host and for each of its URLs. A host's count includes failed connections.
 	costs map[string]float64
+}
+
+func newOpenWeb(pages *site, urlsPerHost int, authority *harness.Authority) *openWeb {
+	shops := &site{siteOptions: pages.siteOptions, visitors: map[string]*visitor{}}
+	shops.rule = limitPerAddress(20, 10*time.Second)
+	return &openWeb{pages: pages, shops: shops, urlsPerHost: urlsPerHost, authority: authority, costs: map[string]float64{}}
 }
 
 // url leads through a hundred hosts in turn until each has had its URLs, and then through the next hundred.
@@ -117,6 +126,9 @@ func (o *openWeb) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		fmt.Fprint(w, rejectionPage(req.Host))
 	case kind.redirects && !strings.HasPrefix(req.Host, "www."):
 		http.Redirect(w, req, "https://www."+req.Host+req.URL.Path, http.StatusMovedPermanently)
+	case kind.shop:
+		w.Header().Set("Powered-By", "Shopify")
+		o.shops.ServeHTTP(w, req)
 	default:
 		o.pages.ServeHTTP(w, req)
 	}

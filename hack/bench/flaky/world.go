@@ -60,7 +60,7 @@ func (w *world) serveSite(ctx context.Context) (*url.URL, []byte, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	w.web = &openWeb{pages: w.origin, urlsPerHost: w.urlsPerHost, authority: authority, costs: map[string]float64{}}
+	w.web = newOpenWeb(w.origin, w.urlsPerHost, authority)
 	// The idle timeout is Apache's default. Without it, this process would run out of sockets.
 	server := &http.Server{Handler: w.log.Site(w.web, harness.ExitOf), IdleTimeout: 5 * time.Second}
 	address, err := harness.Listen(ctx, siteHost, server, &tls.Config{GetCertificate: w.web.certificate})

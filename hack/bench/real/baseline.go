@@ -52,7 +52,7 @@ func (b *baseline) begin(ctx context.Context) error {
 		exits = append(exits, &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: config, MaxIdleConnsPerHost: clients})
 	}
 	b.loop = newRetryLoop(len(exits), b.Pages, b.Pages-int(min(b.Bounds.Lost, float64(b.Pages))), func(ctx context.Context, exit, page int) (bool, time.Duration) {
-		return b.fetch(ctx, exits[exit], paths[page])
+		return b.fetch(ctx, exits[exit], b.host(page), paths[page])
 	})
 	crawling, stop := context.WithTimeout(ctx, longestLoop)
 	b.stop = stop
@@ -69,11 +69,11 @@ func (b *baseline) begin(ctx context.Context) error {
 	return nil
 }
 
-func (b *baseline) fetch(ctx context.Context, exit http.RoundTripper, path string) (arrived bool, retryAfter time.Duration) {
+func (b *baseline) fetch(ctx context.Context, exit http.RoundTripper, host, path string) (arrived bool, retryAfter time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, longestBackoff)
 	defer cancel()
 	// The empty body keeps net/http from repeating a request whose connection the server has closed.
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+b.Host+path, io.NopCloser(strings.NewReader("")))
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+host+path, io.NopCloser(strings.NewReader("")))
 	if err != nil {
 		return false, 0
 	}

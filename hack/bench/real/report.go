@@ -105,6 +105,10 @@ func (r row) figures(got result) []figure {
 	if r.Fail2ban != "" || r.Bans {
 		all = append(all, figure{"replaced_in_vain", float64(got.replacedInVain(banned)), 0, 0})
 	}
+	if r.LoopSpeed > 0 && got.loop.pages > 0 {
+		loopRate := float64(got.loop.pages) / got.loop.seconds
+		all = append(all, figure{"speed_vs_loop", got.pageRate / loopRate, r.LoopSpeed, none})
+	}
 	if got.loop != nil && got.loop.finished {
 		all = append(all, figure{"loop_seconds", got.loop.seconds, 0, none}, figure{"loop_rejected", float64(got.loop.rejected), 0, none})
 	}
@@ -130,7 +134,7 @@ func (r row) missed(got result) []string {
 	if len(r.servers()) > 0 && !r.Outage.Stop && got.rejected.total()+len(got.firewalled) == 0 {
 		missed = append(missed, "the server rejected nothing, so the row tests nothing")
 	}
-	if r.KeepUp && got.loop.pages == 0 {
+	if isCompared := r.KeepUp || r.LoopSpeed > 0; isCompared && got.loop.pages == 0 {
 		missed = append(missed, "the retry loop got no page, so it sets no bound")
 	}
 	if r.KeepUp && r.Fail2ban != "" && got.loop.firewalled+len(got.firewalled) == 0 {

@@ -69,6 +69,8 @@ type row struct {
 	Bans bool
 	// KeepUp lowers Bounds.Seconds to 1.5 times the retry loop's time plus 30 seconds, if the loop finishes.
 	KeepUp bool `yaml:"keepUp"`
+	// LoopSpeed is the least share of the retry loop's pages a second that the crawl must get.
+	LoopSpeed float64 `yaml:"loopSpeed"`
 	// Bounds are upper limits, and .inf turns one off. Lost counts the pages that can never be had, and Slowest is the seconds of one request.
 	Bounds struct{ Lost, Rejected, Bought, Seconds, Slowest float64 }
 }
@@ -146,14 +148,16 @@ func (r row) validate(earlier []row) error {
 		return errors.New("search needs seconds, and no client")
 	case r.KeepUp && !r.hasBaseline():
 		return errors.New("keepUp needs a server, and no client or search")
+	case r.LoopSpeed > 0 && !r.hasBaseline():
+		return errors.New("loopSpeed needs a server, and no client or search")
 	case r.Cookie != "" && r.Client != "":
 		return errors.New("only one of cookie and client can be set")
 	case r.Client != "" && (r.HAProxy == "" || r.Client != chromium && r.Client != curlCFFI):
 		return errors.New("client must be chromium or curl_cffi, and needs haproxy")
 	case r.Pages < 1 || r.Hosts < 1:
 		return errors.New("pages and hosts must be at least 1")
-	case r.Hosts > 1 && len(r.servers()) > 0:
-		return errors.New("only a row without a server can have several hosts")
+	case r.Hosts > 1 && r.Client != "":
+		return errors.New("a row with a client can have only one host")
 	case r.Bounds.Seconds <= 0 || r.Bounds.Seconds > longestCrawl.Seconds():
 		return fmt.Errorf("bounds.seconds must be above 0 and at most %g", longestCrawl.Seconds())
 	}

@@ -188,6 +188,25 @@ pages: 100
 hosts: 100
 bounds: {lost: 100, rejected: .inf, slowest: 5}
 ---
+# All hosts share one zone. nginx adds the platform's field to pages, but not to rejections.
+name: platform_429
+hosts: 150
+pages: 900
+nginx:
+  http: limit_req_zone $binary_remote_addr zone=shops:1m rate=4r/s;
+  location: limit_req zone=shops burst=10 nodelay; limit_req_status 429; add_header Powered-By Shopify;
+loopSpeed: 0.8
+bounds: {lost: 18, rejected: 150}
+---
+name: platform_430
+hosts: 150
+pages: 900
+nginx:
+  http: limit_req_zone $binary_remote_addr zone=shops:1m rate=4r/s;
+  location: limit_req zone=shops burst=10 nodelay; limit_req_status 430; add_header Powered-By Shopify;
+loopSpeed: 0.8
+bounds: {lost: 18, rejected: 150}
+---
 name: most_exits_503
 listed: 20
 pages: 1000

@@ -72,7 +72,11 @@ func newSite(r row, object string, n int, p plan) (*site, error) {
 }
 
 func (s *site) issueCertificate() error {
-	leaf, authority, err := harness.Issue(s.Host)
+	name := s.Host
+	if s.Hosts > 1 {
+		name = "*.test"
+	}
+	leaf, authority, err := harness.Issue(name)
 	if err != nil {
 		return err
 	}
