@@ -74,6 +74,8 @@ func TestCreateSite_NamesHostsByAHeader(t *testing.T) {
 		"A --rate 1/s":            "cannot be combined",
 		"A --max-tries 2":         "cannot be combined",
 		"A --hosts-with-header B": "takes one header",
+		"Ü:x":                     "must be the name of a header",
+		"A:\x01":                  "must be the name of a header",
 		":shop":                   "name of a header",
 	} {
 		code, _, stderr := offline(t, "", strings.Fields("create site shops --dry-run --hosts-with-header "+flags)...)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/net/http/httpguts"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
@@ -61,7 +62,7 @@ func (o *CreateOptions) setHostsWithHeader(field string) error {
 		return errors.New("a Site takes one header; create another Site for the second")
 	}
 	o.spec.HostsWithHeader = parseHeader(field)
-	if o.spec.HostsWithHeader.Name == "" {
+	if !httpguts.ValidHeaderFieldName(o.spec.HostsWithHeader.Name) || !httpguts.ValidHeaderFieldValue(o.spec.HostsWithHeader.Contains) {
 		return errors.New("it must be the name of a header, or the name, a colon and a part of its value")
 	}
 	return nil
