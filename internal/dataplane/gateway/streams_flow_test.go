@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -19,7 +20,9 @@ import (
 	framing "golang.org/x/net/http2"
 	clocktesting "k8s.io/utils/clock/testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
@@ -251,6 +254,56 @@ func TestStreams_OnlyABrowserIsKeptToSixConnectionsWithHTTP11(t *testing.T) {
 		}
 		w.want("a response, once all requests have arrived", c.next(), "200 ")
 	})
+}
+
+func TestStreams_RequestsConnectTogetherToASiteThatHasOnlyHTTP11(t *testing.T) {
+	const images = 3
+	w := newRawWeb(t, func(r rawRequest) bool {
+		io.WriteString(r.conn, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
+		return false
+	})
+	await := together(t, images)
+	w.intercept("a", func(n int, _ net.Conn) bool {
+		if n > 1 {
+			await()
+		}
+		return false
+	})
+	g, _ := w.startStoppedInspector(func(o *gateway.Options) { o.DialTimeout = time.Hour })
+	browser := g.crawler(",mirror")
+	browser.getAtOnce(1, "https://"+rawHost)
+	browser.getAtOnce(images, "https://"+rawHost)
+}
+
+// Together, the browsers have more connections than a proxy keeps of those that a broad crawl has used once.
+func TestStreams_BrowsersKeepTheirConnectionsForTheNextPage(t *testing.T) {
+	const browsers, images = 20, 6
+	var await atomic.Pointer[func()]
+	w := newRawWeb(t, func(r rawRequest) bool {
+		if strings.HasPrefix(r.head, "GET /image ") {
+			(*await.Load())()
+		}
+		return r.reply("")
+	})
+	w.setSite(site.Spec{Hosts: []string{rawHost}, MaxTries: 1}) // so that the gateway sends no request of its own
+	g, _ := w.startStoppedInspector()
+	var all []*crawler
+	for n := range browsers {
+		browser := g.crawler(fmt.Sprint(",mirror,session=s", n))
+		browser.do(http.MethodHead, "https://"+rawHost, nil) // so that the client uses one connection
+		browser.header.Set("Sec-Fetch-Dest", "image")
+		all = append(all, browser)
+	}
+	loadPages := func() int32 {
+		for _, browser := range all {
+			await.Store(new(together(t, images)))
+			browser.getAtOnce(images, "https://"+rawHost+"/image")
+		}
+		return w.connections.Load()
+	}
+	if first, second := loadPages(), loadPages(); second != first {
+		t.Errorf("the second pages have opened %d connections", second-first)
+	}
 }
 
 func (c *crawler) getAtOnce(n int, address string) {

@@ -29,11 +29,12 @@ func afterLastRefusal(err error) error {
 func (a *Attempt) mayMultiplex() bool { return a.mirror != nil && a.mirror.FirstStream != 0 }
 
 // acquireShared is acquire for a request that may share a connection. Requests that arrive together wait for the first one's handshake,
-// because a vendor charges for each, and the site would see more connections than the client opens.
+// because a vendor charges for each, and the site would see more connections than the client opens. They do not wait at a site that
+// is known to have only HTTP/1.1, where each needs a connection of its own.
 func (t *Transport) acquireShared(ctx context.Context, req *message.Request, a *Attempt) (conn connection, _ error) {
 	key := &sharedKey{a.key, clientOf(req)}
 	found := t.shared.take(key)
-	if found.awaited != nil {
+	if found.awaited != nil && !t.versions.hasOnlyHTTP1(&a.key) {
 		waiting, cancel := context.WithTimeout(ctx, a.ConnectTimeout/3)
 		defer cancel()
 		for worthwhile := true; worthwhile && found.awaited != nil; found = t.shared.take(key) {
@@ -47,7 +48,9 @@ func (t *Transport) acquireShared(ctx context.Context, req *message.Request, a *
 	if found.awaited == nil {
 		defer func() { t.shared.opened(key, conn.shared != nil) }()
 	}
-	return t.acquireNew(ctx, req, a, true)
+	conn, err := t.acquireNew(ctx, req, a, true)
+	t.versions.note(&a.key, conn)
+	return conn, err
 }
 
 // multiplex starts HTTP/2 on a new connection. All its requests count for the same exit, principal and host, so it does not matter which of

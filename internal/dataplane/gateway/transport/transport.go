@@ -70,6 +70,7 @@ type Transport struct {
 	room      *room
 	verifier  *sitecert.Verifier
 	fallbacks *fallbacks
+	versions  siteVersions
 }
 
 // New returns a transport that connects to no External proxy in an internal network.
@@ -77,6 +78,7 @@ func New(o Options) *Transport {
 	t := &Transport{o: o, idle: newIdleConnections(cmp.Or(o.IdleTime, idleTime))}
 	t.verifier = sitecert.New(o.SiteRoots, o.Clock)
 	t.fallbacks = newFallbacks(o.Clock)
+	t.versions = newSiteVersions()
 	t.dialer.Policy = func(a netip.Addr) error { return (*t.external.Load())(a) }
 	t.shared = newSharedConnections(t.idle)
 	t.browsers = &browserLimits{byKey: map[browserKey]*browserLimit{}}
@@ -337,7 +339,9 @@ func (x *exchange) Moved(int) { x.User.Received() }
 // Keep implements http1.Keeper.
 func (x *exchange) Keep(conn *wire.Conn) {
 	x.key.pool = x.KeepIn
-	if !x.User.Detach(func() { x.idle.put(&x.key, conn, !x.Reused) }) {
+	// A browser opens several connections for the files of one page, and needs them again for the next.
+	usedOnce := !x.Reused && x.slot == nil
+	if !x.User.Detach(func() { x.idle.put(&x.key, conn, usedOnce) }) {
 		conn.Cut()
 	}
 }
