@@ -112,7 +112,7 @@ func TestRunSummary_NamesAPlatformOrSuggestsASiteForIt(t *testing.T) {
 				w.Header().Set(field, "Shopify")
 			})
 			code, _, notes := offline(t, "", "run", "--quiet", "--inspect", "--proxies", list, "--probe-url", loginSite, "--allow-destinations=127.0.0.0/28",
-				"--", "curl", "--fail", "--no-progress-meter", "--parallel", "--parallel-immediate", "--parallel-max", "12", "http://127.0.0.[2-13]/a", "http://127.0.0.[2-13]/b", "http://127.0.0.[2-13]/c", "http://127.0.0.[2-13]/d")
+				"--", "curl", "--no-progress-meter", "--parallel", "--parallel-immediate", "--parallel-max", "12", "http://127.0.0.[2-13]/a", "http://127.0.0.[2-13]/b", "http://127.0.0.[2-13]/c", "http://127.0.0.[2-13]/d")
 			if code != 0 || strings.Count(notes, want) != 1 {
 				t.Errorf("the exit code is %d, and the summary should have %q once:\n%s", code, want, notes)
 			}

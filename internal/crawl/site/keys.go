@@ -1,6 +1,10 @@
 package site
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+)
 
 // The keys in this file take the place of Site.Key for something that has its own pauses or its own turns. No Site and no host has such a key.
 const (
@@ -51,4 +55,9 @@ func ParsePlatformKey(key string) (platform string, ok bool) {
 	}
 	platform, _, _ = strings.Cut(rest, " ")
 	return platform, ok
+}
+
+// CanShareCookies reports whether one host can set a cookie that the other gets.
+func CanShareCookies(host, other string) bool {
+	return message.RegisteredDomain(host) == message.RegisteredDomain(other)
 }

@@ -98,7 +98,7 @@ func (s scene) play(t *testing.T) (o outcome) {
 		})
 
 		served := fleet.Try(t, "", "/known")
-		served.Report(&exits.Outcome{Kind: exits.Inspected, Earlier: &exits.Need{}, Head: &message.Head{}, Summary: &site.Summary{Grade: site.Served, Large: s.largePage}})
+		served.Report(&exits.Outcome{Kind: exits.Inspected, Earlier: &exits.Need{}, Summary: &site.Summary{Grade: site.Served, Large: s.largePage}})
 		served.End(exits.Conclusion{})
 		rejection := &blocks.Rejection{Sign: site.Sign{Outcome: site.Refused, Name: "403"}}
 		sender.Start(fleet.Try(t, "", "/secret").End(exits.Conclusion{Suspect: rejection}), &message.Request{

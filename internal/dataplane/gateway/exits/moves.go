@@ -2,7 +2,6 @@ package exits
 
 import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
@@ -88,7 +87,7 @@ func isOutsideSession(t *Try) bool {
 	case t.purpose == forInspection:
 		return t.request().Page.BestEffort
 	default:
-		return message.RegisteredDomain(t.subject.Host) != message.RegisteredDomain(s.Site)
+		return !site.CanShareCookies(t.subject.Host, s.Site)
 	}
 }
 

@@ -1,8 +1,8 @@
 package exits
 
 import (
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/platforms"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
@@ -16,9 +16,9 @@ type Outcome struct {
 	FromSite bool
 	// Timing is set for Opened and Inspected.
 	Timing quality.Timing
-	// Summary and Head are set for Inspected. MayBeErrorPage says that the response may be how the proxy refuses a connection.
+	// Summary and Fields are set for Inspected. MayBeErrorPage says that the response may be how the proxy refuses a connection.
 	Summary        *site.Summary
-	Head           *message.Head
+	Fields         platforms.Fields
 	MayBeErrorPage bool
 
 	// MayBeChance says that the request could simply be sent again if such proxies often fail like this. Step is how far the try has got,

@@ -94,7 +94,7 @@ func (r *recorder) recordResponse() {
 }
 
 func (r *recorder) platformResponse() evidence.PlatformResponse {
-	return evidence.PlatformResponse{Head: r.outcome.Head, Summary: r.outcome.Summary, Sites: r.m.o.Sites.Index(), Sent: r.t.sent}
+	return evidence.PlatformResponse{Fields: r.outcome.Fields, Summary: r.outcome.Summary, Sites: r.m.o.Sites.Index(), Sent: r.t.sent}
 }
 
 func (r *recorder) recordVersion() {

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
@@ -127,9 +126,9 @@ type Response struct {
 	// Host is the record of the host with that Name.
 	Host *Host
 	Name string
-	// Named is the platform whose field Head has, or "".
-	Named string
-	Head  *message.Head
+	// Named is the platform that Fields name, or "".
+	Named  string
+	Fields Fields
 	// Sign and RetryAfter are set for a rejection.
 	Sign       site.Sign
 	RetryAfter time.Duration
@@ -183,7 +182,7 @@ func (t *Table) Served(r *Response, isPage bool, now time.Time) {
 		h.platform = named
 	case isFirstPage:
 		h.platform = nil
-		h.fields = telltaleFields(r.Head)
+		h.fields = r.Fields.telltale()
 		c.suggester.served(h)
 	}
 	if isFirstPage {

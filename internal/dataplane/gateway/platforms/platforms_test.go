@@ -30,13 +30,13 @@ func (s *scene) response(name string) *Response {
 		s.hosts[name] = &Host{}
 		s.Meet("crawler", s.hosts[name], s.now)
 	}
-	return &Response{Principal: "crawler", Namespace: "ns", Exit: "a", Host: s.hosts[name], Name: name, Head: &message.Head{}, Sent: s.now}
+	return &Response{Principal: "crawler", Namespace: "ns", Exit: "a", Host: s.hosts[name], Name: name, Sent: s.now}
 }
 
 func (s *scene) serve(name, platform string, fields ...message.Field) {
 	r := s.response(name)
 	r.Named = platform
-	r.Head.Fields = fields
+	r.Fields = Fields{fields}
 	s.Served(r, true, s.now)
 }
 
@@ -160,7 +160,7 @@ func TestComplete_SuggestsOnlyAFieldThatTellsTheHostsFromOthers(t *testing.T) {
 func TestTable_EverNewHostsAndExitsCostBoundedMemory(t *testing.T) {
 	s := newScene()
 	for n := range 50_000 {
-		r := &Response{Principal: "crawler", Exit: fmt.Sprint(n % 2 * n), Host: &Host{}, Name: fmt.Sprint(n), Head: &message.Head{}, Sign: tooMany}
+		r := &Response{Principal: "crawler", Exit: fmt.Sprint(n % 2 * n), Host: &Host{}, Name: fmt.Sprint(n), Sign: tooMany}
 		s.Rejected(r, s.now)
 		r.Named = []string{"", site.Shopify, ""}[n%3]
 		s.Served(r, true, s.now)
@@ -181,7 +181,7 @@ func FuzzTelltaleFields(f *testing.F) {
 	f.Add("X-Platform", "Acme")
 	f.Add("X-\xff'", "$(id)")
 	f.Fuzz(func(t *testing.T, name, value string) {
-		for _, field := range telltaleFields(&message.Head{Fields: []message.Field{{Name: name, Value: value}}}) {
+		for _, field := range (Fields{[]message.Field{{Name: name, Value: value}}}).telltale() {
 			if !gatewayapi.IsHeaderText(field) {
 				t.Errorf("%q is unfit for a command", field)
 			}

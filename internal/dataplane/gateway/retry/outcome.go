@@ -10,6 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/platforms"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
@@ -73,7 +74,7 @@ func (r *run) inspect(ctx context.Context, fromSite bool) Event {
 	isUnmarkedError := !fromSite && summary.Outcome == site.Failed && summary.Result == site.OK
 	mayBeDeadLink := isUnmarkedError || summary.Outcome == site.Unreachable
 	found := r.report(exits.Outcome{
-		Kind: exits.Inspected, FromSite: fromSite, Timing: t.Timing, Summary: summary, Head: &t.Response.Head, MayBeErrorPage: mayBeErrorPage,
+		Kind: exits.Inspected, FromSite: fromSite, Timing: t.Timing, Summary: summary, Fields: platforms.FieldsOf(&t.Response.Head), MayBeErrorPage: mayBeErrorPage,
 		MayBeChance: !isNormal && mayBeErrorPage && r.mayBlameChance(quality.Connecting, transport.Sent), Step: quality.Connecting, Sign: summary.Sign,
 		NeedsHTTP2: isNormal && t.Response.Status == http.StatusHTTPVersionNotSupported && summary.Unmirrored, MayBeDeadLink: mayBeDeadLink,
 		MayBeUnknownName: !fromSite && t.Response.Status == http.StatusNotFound,

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/platforms"
@@ -12,7 +11,7 @@ import (
 
 // PlatformResponse is an inspected response as it matters to package platforms.
 type PlatformResponse struct {
-	Head    *message.Head
+	Fields  platforms.Fields
 	Summary *site.Summary
 	Sites   *site.Index
 	Sent    time.Time
@@ -25,7 +24,7 @@ func (r *PlatformResponse) describe(t *Try) (_ platforms.Response, concerns bool
 	}
 	return platforms.Response{
 		Principal: t.Principal, Namespace: t.Spec.Namespace, Exit: t.ExitID, Host: &t.Crawled.Membership, Name: t.Host,
-		Named: r.Sites.PlatformOf(t.Spec.Namespace, r.Head), Head: r.Head, Sign: r.Summary.Sign, RetryAfter: r.Summary.RetryAfter, Sent: r.Sent,
+		Named: r.Fields.Platform(r.Sites, t.Spec.Namespace), Fields: r.Fields, Sign: r.Summary.Sign, RetryAfter: r.Summary.RetryAfter, Sent: r.Sent,
 	}, true
 }
 

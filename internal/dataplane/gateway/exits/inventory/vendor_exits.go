@@ -54,12 +54,12 @@ const (
 	banned
 )
 
+// exitLoss is zero for an exit that has not been given up.
 type exitLoss uint8
 
 const (
-	notLost exitLoss = iota
 	// givenUp is for any reason but broken.
-	givenUp
+	givenUp exitLoss = iota + 1
 	broken
 )
 
