@@ -146,6 +146,7 @@ func TestSession_IsToldOfEachMoveWithItsCause(t *testing.T) {
 }
 
 func TestSession_IsToldOfAMoveForABrokenProxyOrARejection(t *testing.T) {
+	t.Parallel()
 	t.Run("a dead proxy", func(t *testing.T) {
 		r := newRig(t)
 		kill := r.addProxy("a")
