@@ -294,6 +294,7 @@ func TestSession_IsNotPutOnAProxyThatHasJustFailed(t *testing.T) {
 }
 
 func TestSession_ASilentConnectionCostsNoStyleSheetAndNoPage(t *testing.T) {
+	const part = 128<<10 + 1 // its last byte takes another block of the gateway's memory
 	styleOf := func(site string) http.Header {
 		return http.Header{"Sec-Fetch-Dest": {"style"}, "Sec-Fetch-Site": {site}}
 	}
@@ -313,6 +314,7 @@ func TestSession_ASilentConnectionCostsNoStyleSheetAndNoPage(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var fellSilent atomic.Bool
+			mayBegin := make(chan struct{})
 			w := newWeb(t, func(rw http.ResponseWriter, v visit) {
 				rw.Header().Set("Content-Type", "text/html")
 				if v.URL.Path != "/wanted" || fellSilent.Swap(true) {
@@ -320,7 +322,8 @@ func TestSession_ASilentConnectionCostsNoStyleSheetAndNoPage(t *testing.T) {
 					return
 				}
 				if c.begun {
-					sendPart(rw, longPage(1)[:100_000])
+					<-mayBegin
+					sendPart(rw, longPage(1)[:part])
 				}
 				<-v.Context().Done()
 			})
@@ -332,6 +335,11 @@ func TestSession_ASilentConnectionCostsNoStyleSheetAndNoPage(t *testing.T) {
 			browser.header = c.header
 			result := inBackground(func() fetched { return browser.fetch(t.Context(), "https://shop.test/wanted") })
 			eventually.True(t, "the site has the request", fellSilent.Load)
+			if c.begun { // a body that is still arriving at the end of its hold is passed on
+				before := g.Stats().MemoryUsed
+				close(mayBegin)
+				eventually.True(t, "the gateway holds the part", func() bool { return g.Stats().MemoryUsed >= before+part })
+			}
 			began := clock.Now()
 			w.advanceUntil(clock, c.within/2, "the request is sent again", func() bool { return w.count("/wanted") >= 2 })
 			if waited := clock.Since(began); waited > c.within {
