@@ -133,5 +133,6 @@ func firstAnsweredThrough(exit string, requests []*Request) (first *Request) {
 func (c *crawl) mayHaveTold(r *Request, m move, first *Request) bool {
 	hasLeft := r.status == 0 && slices.ContainsFunc(r.tries, func(v *Visit) bool { return v.Exit == m.to.Exit })
 	isInTime := !r.answered.Before(m.from.Sent) && r.answered.Sub(first.answered) <= c.Slack
-	return hasLeft || r.told && isInTime
+	toldInTime := r.told && isInTime
+	return hasLeft || toldInTime
 }

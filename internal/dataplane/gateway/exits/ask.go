@@ -58,7 +58,7 @@ func (c *chooser) prepareCall(login *gatewayapi.Principal, avoid []string) *leas
 	}
 	if c.inSession() {
 		c.noteReasonToLeave()
-		req.PassOver = c.poorExits()
+		req.PassOver = poorExits(&c.candidates)
 	}
 	if t := c.need.Successor; t != nil && c.inSession() {
 		req.MoveTo = t.spec.Name

@@ -1,0 +1,54 @@
+package exits
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+)
+
+// maxCompared bounds the proxies of a tier that a new session looks through for slow ones.
+const maxCompared = 512
+
+// poorExits returns the proxies that a session should not be put on, because they are slow at its site or have just failed. A site sees
+// more of the exits that remain, so the result has at most half of each tier.
+func poorExits(c *candidates) (names []string) {
+	for tier := range c.m.view.ClassOf(c.client).ByTier(c.need.Tiers.Allowed()) {
+		names = append(names, poorExitsIn(c, tier)...)
+	}
+	return names
+}
+
+func poorExitsIn(c *candidates, tier policy.Tier) (names []string) {
+	type rated struct {
+		name     string
+		slowness float64
+	}
+	var all []rated
+	for p := range c.m.view.ClassOf(c.client).Members(policy.Only(tier)) {
+		all = append(all, rated{p.Spec.Name, slownessOf(c, p)})
+		if len(all) == maxCompared {
+			break
+		}
+	}
+	slices.SortStableFunc(all, func(a, b rated) int { return cmp.Compare(b.slowness, a.slowness) })
+	for _, p := range all[:len(all)/2] {
+		if p.slowness > 0 {
+			names = append(names, p.name)
+		}
+	}
+	return names
+}
+
+// slownessOf is as in quality.Speeds, and infinite for a proxy that has just failed.
+func slownessOf(c *candidates, p *inventory.Proxy) float64 {
+	if c.isAvoided(p) {
+		return math.Inf(1)
+	}
+	if speeds := c.m.evidence.Performance.Speeds(c.siteKey(p.Spec.Namespace), p.Tier); speeds != nil {
+		return speeds.KnownSlowness(p.Spec.ID)
+	}
+	return 0
+}
