@@ -68,7 +68,7 @@ func (e *Engine) probeAwaited(now time.Duration) (next time.Duration) {
 	a.nextRound = now + roundInterval
 	var round []*state
 	filters := 0
-	for _, f := range a.byText { // The random order of a map gives each filter its turn.
+	for _, f := range a.byText { // The order of a map is random, so that no filter always comes last.
 		round = e.addAwaited(round, f.Filter, now)
 		filters++
 		if filters == filtersPerRound {
