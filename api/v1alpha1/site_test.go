@@ -112,7 +112,7 @@ func TestSite_HostsWithHeaderAllowsNoOtherField(t *testing.T) {
 	values := map[string]string{
 		"hosts": "[a.example]", "rules": "[]", "expect": "[{text: a}]", "cooldown": "1m", "maxTries": "1", "controlPath": "/", "repeatablePosts": "[/]",
 		"mirror": "true", "streaming": "true", "passthrough": "true", "insecureSkipVerify": "true", "refuse": "[all]", "robots": "{userAgent: a}",
-		"rateLimit": "{total: 1/s}", "maxTier": "0",
+		"rateLimit": "{total: 1/s}", "maxTier": "0", "learning": "Disabled",
 	}
 	// The fields come from the type, so that the rule cannot miss a new one.
 	for field := range reflect.TypeFor[v1alpha1.SiteSpec]().Fields() {

@@ -60,7 +60,7 @@ type SiteList struct {
 // SiteSpec describes a crawled site.
 // +kubebuilder:validation:XValidation:rule="!(has(self.mirror) && self.mirror && has(self.passthrough) && self.passthrough)",message="mirror cannot be combined with passthrough, which turns inspection off",fieldPath=".mirror"
 // +kubebuilder:validation:XValidation:rule="has(self.hosts) || has(self.hostsWithHeader)",message="a Site needs hosts or hostsWithHeader",fieldPath=".hosts",reason=FieldValueRequired
-// +kubebuilder:validation:XValidation:rule="!has(self.hostsWithHeader) || !(has(self.hosts) || has(self.rules) || has(self.expect) || has(self.cooldown) || has(self.maxTries) || has(self.controlPath) || has(self.repeatablePosts) || has(self.mirror) || has(self.streaming) || has(self.passthrough) || has(self.insecureSkipVerify) || has(self.refuse) || has(self.robots) || has(self.rateLimit) || has(self.maxTier))",messageExpression="'cannot be combined with ' + (has(self.hosts) ? 'hosts' : has(self.rules) ? 'rules' : has(self.expect) ? 'expect' : has(self.cooldown) ? 'cooldown' : has(self.maxTries) ? 'maxTries' : has(self.controlPath) ? 'controlPath' : has(self.repeatablePosts) ? 'repeatablePosts' : has(self.mirror) ? 'mirror' : has(self.streaming) ? 'streaming' : has(self.passthrough) ? 'passthrough' : has(self.insecureSkipVerify) ? 'insecureSkipVerify' : has(self.refuse) ? 'refuse' : has(self.robots) ? 'robots' : has(self.rateLimit) ? 'rateLimit' : 'maxTier') + '; put that in a separate Site, for the hosts by name or for *'",fieldPath=".hostsWithHeader",reason=FieldValueForbidden
+// +kubebuilder:validation:XValidation:rule="!has(self.hostsWithHeader) || !(has(self.hosts) || has(self.rules) || has(self.expect) || has(self.cooldown) || has(self.maxTries) || has(self.controlPath) || has(self.repeatablePosts) || has(self.mirror) || has(self.streaming) || has(self.passthrough) || has(self.insecureSkipVerify) || has(self.refuse) || has(self.robots) || has(self.rateLimit) || has(self.learning) || has(self.maxTier))",messageExpression="'cannot be combined with ' + (has(self.hosts) ? 'hosts' : has(self.rules) ? 'rules' : has(self.expect) ? 'expect' : has(self.cooldown) ? 'cooldown' : has(self.maxTries) ? 'maxTries' : has(self.controlPath) ? 'controlPath' : has(self.repeatablePosts) ? 'repeatablePosts' : has(self.mirror) ? 'mirror' : has(self.streaming) ? 'streaming' : has(self.passthrough) ? 'passthrough' : has(self.insecureSkipVerify) ? 'insecureSkipVerify' : has(self.refuse) ? 'refuse' : has(self.robots) ? 'robots' : has(self.rateLimit) ? 'rateLimit' : has(self.learning) ? 'learning' : 'maxTier') + '; put that in a separate Site, for the hosts by name or for *'",fieldPath=".hostsWithHeader",reason=FieldValueForbidden
 type SiteSpec struct {
 	// hosts are host names, each with its subdomains, or IP addresses. They share cooldowns. "*" stands for every host that no
 	// Site of the namespace names, and each of those is counted separately. If several Sites match a host, the one with the longest
@@ -142,6 +142,11 @@ type SiteSpec struct {
 	// direct leases are not paced. A lower rate that is learned from rate_limited responses applies as well.
 	// +optional
 	RateLimit SiteRateLimit `json:"rateLimit,omitempty,omitzero"`
+	// learning says whether the gateway draws conclusions from rejections. With Disabled, it still retries, and keeps to rateLimit,
+	// Crawl-delay and stated ends such as Retry-After. But it learns no rate, pauses and bans no exit on its own, and drops what it
+	// has learned. Defaults to Enabled.
+	// +optional
+	Learning Learning `json:"learning,omitempty"`
 	// maxTier is the highest tier of the proxies that these hosts may use, through the gateway and with a lease. If unset, every
 	// tier may be used.
 	// +kubebuilder:validation:Minimum=0
@@ -149,6 +154,16 @@ type SiteSpec struct {
 	// +optional
 	MaxTier *int32 `json:"maxTier,omitempty"`
 }
+
+// Learning says whether the gateway draws conclusions from rejections. The values are not On and Off, which YAML reads as booleans.
+// +kubebuilder:validation:Enum=Enabled;Disabled
+type Learning string
+
+// The values of Learning.
+const (
+	LearningEnabled  Learning = "Enabled"
+	LearningDisabled Learning = "Disabled"
+)
 
 // ExpectedText is a text that good HTML pages have.
 type ExpectedText struct {

@@ -52,6 +52,13 @@ func TestCreateSite_RejectsAnUnusableExpectation(t *testing.T) {
 	}
 }
 
+func TestCreateSite_TurnsLearningOff(t *testing.T) {
+	code, stdout, stderr := offline(t, "", "create", "site", "shop.example", "--no-learning", "--dry-run")
+	if code != 0 || !strings.Contains(stdout, "learning: Disabled") {
+		t.Errorf("epx exited with %d and printed %s%s", code, stdout, stderr)
+	}
+}
+
 func TestCreateSite_SetsStreaming(t *testing.T) {
 	code, stdout, stderr := offline(t, "", "create", "site", "shop.example", "--streaming", "--dry-run")
 	if code != 0 || !strings.Contains(stdout, "streaming: true") {

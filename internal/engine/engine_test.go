@@ -99,7 +99,7 @@ func TestSites_AreListedWithEveryFieldToThoseWhoUseTheirNamespace(t *testing.T) 
 	loader, api := start(t)
 	sites := parse[v1alpha1.Site](t, `{metadata: {namespace: a, name: all}, spec: {hosts: [shop.example], cooldown: 1h, maxTries: 3, controlPath: /c, maxTier: 0,
   expect: [{text: price, pathPrefix: /p}],
-  repeatablePosts: [/q], mirror: true, streaming: true, insecureSkipVerify: true, refuse: [image], robots: {userAgent: bot}, rateLimit: {total: 5/s, perExit: 30/m},
+  repeatablePosts: [/q], mirror: true, streaming: true, learning: Disabled, insecureSkipVerify: true, refuse: [image], robots: {userAgent: bot}, rateLimit: {total: 5/s, perExit: 30/m},
   rules: [{result: banned, match: {status: [418], pathPrefix: /p, bodyContains: x, header: {name: Server, contains: z}}}]}}`,
 		"{metadata: {namespace: a, name: late}, spec: {hosts: [shop.example], passthrough: true}}", "{metadata: {namespace: b, name: other}, spec: {hosts: [b.example]}}")
 	sites = slices.Insert(sites, 2, parse[v1alpha1.Site](t, "{metadata: {namespace: a, name: shops}, spec: {hostsWithHeader: {name: Server, contains: z}}}")...)

@@ -146,8 +146,7 @@ type check func(*result) error
 // simulate judges one crawl for each seed. prepare completes the setup.
 func simulate(t *testing.T, prepare func(*setup) check) {
 	t.Helper()
-	seeds, _ := strconv.Atoi(os.Getenv("PUSHBACK_SEEDS"))
-	for seed := range cmp.Or(seeds, 2) {
+	for seed := range seedCount() {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			s := newSetup(seed)
 			if err := crawlOnce(t, s, prepare(s)); err != nil {
@@ -155,6 +154,11 @@ func simulate(t *testing.T, prepare func(*setup) check) {
 			}
 		})
 	}
+}
+
+func seedCount() int {
+	seeds, _ := strconv.Atoi(os.Getenv("PUSHBACK_SEEDS"))
+	return cmp.Or(seeds, 2)
 }
 
 // newSetup gives odd seeds a distant site and slow new exits.
@@ -190,6 +194,8 @@ type world struct {
 	sites  *sites
 	fleet  *fleet.Store
 	ledger *lease.Ledger
+	// specs has the operator's Sites.
+	specs  *site.Holder
 	client *client.Client
 	// logins and apiClients have one for each principal.
 	apiClients []*client.Client
@@ -277,6 +283,7 @@ func newWorld(t *testing.T, s setup) *world {
 
 func (w *world) startOperator() http.RoundTripper {
 	holder, budgets := &site.Holder{}, &budget.Book{}
+	w.specs = holder
 	spec := &site.Spec{Namespace: "ns", Name: "shop", Hosts: []string{mainHost}}
 	if w.site != nil {
 		spec = new(*w.site)

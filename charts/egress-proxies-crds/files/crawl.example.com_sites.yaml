@@ -170,6 +170,15 @@ spec:
                   insecureSkipVerify makes inspection accept any certificate for these hosts, so that a proxy can read and forge their traffic.
                   It needs the operator's --inspect-allow-tenant-trust, and never applies to "*" or a public suffix such as co.uk.
                 type: boolean
+              learning:
+                description: |-
+                  learning says whether the gateway draws conclusions from rejections. With Disabled, it still retries, and keeps to rateLimit,
+                  Crawl-delay and stated ends such as Retry-After. But it learns no rate, pauses and bans no exit on its own, and drops what it
+                  has learned. Defaults to Enabled.
+                enum:
+                - Enabled
+                - Disabled
+                type: string
               maxTier:
                 description: |-
                   maxTier is the highest tier of the proxies that these hosts may use, through the gateway and with a lease. If unset, every
@@ -372,15 +381,16 @@ spec:
                 ? ''repeatablePosts'' : has(self.mirror) ? ''mirror'' : has(self.streaming)
                 ? ''streaming'' : has(self.passthrough) ? ''passthrough'' : has(self.insecureSkipVerify)
                 ? ''insecureSkipVerify'' : has(self.refuse) ? ''refuse'' : has(self.robots)
-                ? ''robots'' : has(self.rateLimit) ? ''rateLimit'' : ''maxTier'')
-                + ''; put that in a separate Site, for the hosts by name or for *'''
+                ? ''robots'' : has(self.rateLimit) ? ''rateLimit'' : has(self.learning)
+                ? ''learning'' : ''maxTier'') + ''; put that in a separate Site, for
+                the hosts by name or for *'''
               reason: FieldValueForbidden
               rule: '!has(self.hostsWithHeader) || !(has(self.hosts) || has(self.rules)
                 || has(self.expect) || has(self.cooldown) || has(self.maxTries) ||
                 has(self.controlPath) || has(self.repeatablePosts) || has(self.mirror)
                 || has(self.streaming) || has(self.passthrough) || has(self.insecureSkipVerify)
                 || has(self.refuse) || has(self.robots) || has(self.rateLimit) ||
-                has(self.maxTier))'
+                has(self.learning) || has(self.maxTier))'
           status:
             default:
               observedGeneration: 0

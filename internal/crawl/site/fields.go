@@ -11,6 +11,7 @@ var newerFields = map[string]func(*Spec) bool{
 	"expect":             func(s *Spec) bool { return len(s.Expect) > 0 },
 	"hostsWithHeader":    func(s *Spec) bool { return s.HostsWithHeader != nil },
 	"insecureSkipVerify": func(s *Spec) bool { return len(s.UnverifiedHosts) > 0 },
+	"learning":           func(s *Spec) bool { return s.NoLearning },
 	"mirror":             func(s *Spec) bool { return s.Mirror },
 	"refuse":             func(s *Spec) bool { return len(s.Refuse) > 0 },
 	"robots":             func(s *Spec) bool { return s.Robots != "" },

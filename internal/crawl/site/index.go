@@ -195,3 +195,6 @@ func (s Site) SharedHosts() []string {
 
 // Streams reports whether the Site has turned off holding bodies back, resuming them and second tries.
 func (s Site) Streams() bool { return s.Spec != nil && s.Spec.Streaming }
+
+// Learns reports whether the gateway may learn rates for the site, and pause or ban exits on its own.
+func (s Site) Learns() bool { return s.Spec == nil || !s.Spec.NoLearning }

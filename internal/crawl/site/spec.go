@@ -47,6 +47,8 @@ type Spec struct {
 	Robots string `json:"robots,omitzero"`
 	// Streaming says that no body is held back until it is complete or resumed, and that no second try is started.
 	Streaming bool `json:"streaming,omitzero"`
+	// NoLearning says that a rejection leads only to a retry, and to a pause until an end that it states.
+	NoLearning bool `json:"noLearning,omitzero"`
 	// UnverifiedHosts are those of Hosts to which insecureSkipVerify applies.
 	UnverifiedHosts []string `json:"unverifiedHosts,omitempty"`
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 // grantTurns gives a gateway the next turns for the paced sites at which its requests wait.
@@ -24,4 +25,12 @@ func (g *gatewayProtocol) grantTurns(x *exchange, r *http.Request, gateway strin
 	}
 	g.o.OnPace()
 	x.json(http.StatusOK, out)
+}
+
+// forgetOverruledRates drops the learned rates of the sites whose Sites have turned learning off. A platform keeps its rate for its other hosts.
+func (g *gatewayProtocol) forgetOverruledRates(sites *site.Index) {
+	g.o.Pace.Forget(func(key pace.Key, host string) bool {
+		_, isPlatform := site.ParsePlatformKey(key.Site)
+		return !isPlatform && !sites.Find(key.Namespace, host).Learns()
+	})
 }

@@ -62,6 +62,7 @@ func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
 		if sites != sentSites {
 			update.Sites = &gatewayapi.Sites{All: sites.Specs()}
 			sentSites = sites
+			g.forgetOverruledRates(sites)
 		}
 		budgets, budgetsChanged := g.o.Budgets.Watch()
 		if budgets != sentBudgets {

@@ -37,6 +37,7 @@ type CreateOptions struct {
 	expectPaths []string
 	cooldown    time.Duration
 	maxTries    int32
+	noLearning  bool
 	dryRun      bool
 }
 
@@ -103,6 +104,7 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 	flags.BoolVar(&o.spec.InsecureSkipVerify, "insecure-skip-verify", false, "accept any certificate of the site under inspection, if the operator allows that")
 	flags.Func("rate", "highest `RATE` of requests through all exits together, such as 20/s, 30/m, 100/h or 7/2s", setRate(&o.spec.RateLimit.Total))
 	flags.Func("rate-per-exit", "highest `RATE` of requests through each exit", setRate(&o.spec.RateLimit.PerExit))
+	flags.BoolVar(&o.noLearning, "no-learning", false, "learn no rate, and pause or ban no exit on suspicion; retries, stated rates and Retry-After still apply")
 	flags.Func("max-tier", "highest `TIER` of the proxies that the site may use, from 0 to 9 (default: every tier)", pricing.SetTier(&o.spec.MaxTier))
 	flags.BoolVar(&o.dryRun, "dry-run", false, "print the Site instead of creating it; epx apply --dry-run checks it")
 	return cmd

@@ -107,6 +107,9 @@ func (o *GetOptions) siteRow(s v1alpha1.Site) []any {
 	if s.Spec.Streaming {
 		state += ",Streaming"
 	}
+	if s.Spec.Learning == v1alpha1.LearningDisabled {
+		state += ",NoLearning"
+	}
 	if s.Spec.Passthrough {
 		state += ",Passthrough"
 	}

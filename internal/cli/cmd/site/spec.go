@@ -51,6 +51,9 @@ func (o *CreateOptions) site() (*v1alpha1.Site, error) {
 	if o.given("max-tries") {
 		object.Spec.MaxTries = &o.maxTries
 	}
+	if o.noLearning {
+		object.Spec.Learning = v1alpha1.LearningDisabled
+	}
 	if err := checkPlatform(object.Spec); err != nil {
 		return nil, err
 	}

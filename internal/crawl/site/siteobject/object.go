@@ -30,6 +30,9 @@ func Object(spec *site.Spec) v1alpha1.Site {
 	if spec.CooldownSeconds > 0 {
 		out.Cooldown = v1alpha1.NewDuration(spec.Cooldown())
 	}
+	if spec.NoLearning {
+		out.Learning = v1alpha1.LearningDisabled
+	}
 	if spec.MaxTries > 0 {
 		out.MaxTries = new(int32(spec.MaxTries)) //nolint:gosec // it has come from that type
 	}

@@ -13,7 +13,7 @@ import (
 func Spec(s *v1alpha1.Site) *site.Spec {
 	spec := &site.Spec{
 		Namespace: s.Namespace, Name: s.Name, ControlPath: s.Spec.ControlPath, HostsWithHeader: headerOf(s.Spec.HostsWithHeader),
-		Passthrough: s.Spec.Passthrough, Mirror: s.Spec.Mirror, Streaming: s.Spec.Streaming,
+		Passthrough: s.Spec.Passthrough, Mirror: s.Spec.Mirror, Streaming: s.Spec.Streaming, NoLearning: s.Spec.Learning == v1alpha1.LearningDisabled,
 	}
 	for _, host := range s.Spec.Hosts {
 		spec.Hosts = append(spec.Hosts, string(host))

@@ -47,6 +47,8 @@ type Origin struct {
 	// ControlPath is that of the Site, if it has one. NoControls says that the Site allows only one try.
 	ControlPath string
 	NoControls  bool
+	// NoLearning says that the Site has turned learning off.
+	NoLearning bool
 	// Class is that of the request if its host has several, and otherwise zero.
 	Class scopes.Class
 }

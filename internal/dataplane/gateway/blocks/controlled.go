@@ -47,7 +47,7 @@ func (o *observation) silenceChecked(x *exit, q *Check, c *ControlResult) {
 	// A request that tests a paused exit shows nothing if a second try overtakes it, so this control takes its place.
 	endsTest := x.phase == paused && x.check == nil && !c.Sent.Before(x.until)
 	isJudgedOtherwise := x.phase >= confirming && !endsTest
-	if c.Sent.IsZero() || c.Outcome != site.Unreachable || h.first.IsZero() || isJudgedOtherwise {
+	if c.Sent.IsZero() || c.Outcome != site.Unreachable || h.first.IsZero() || isJudgedOtherwise || q.Origin.NoLearning {
 		return
 	}
 	h.trouble.since = cmp.Or(h.trouble.since, o.now)

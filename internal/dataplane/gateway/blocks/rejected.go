@@ -9,6 +9,10 @@ import (
 )
 
 func (o *observation) rejected(r *Rejection) {
+	if r.Origin.NoLearning {
+		takeAtFaceValue(o, r)
+		return
+	}
 	s, x, g := o.site, o.exit(r.Exit), o.group(r.Exit.Group)
 	if o.judge.isClientsRetry(r, x) {
 		r.blamed = true

@@ -76,6 +76,8 @@ type exit struct {
 	// incident is that of the streak, or nil.
 	incident *incident
 	meter    exitMeter
+	// ends is nil unless learning is off.
+	ends statedEnds
 }
 
 func (x *exit) hasWorked(guardsStatic bool) bool {

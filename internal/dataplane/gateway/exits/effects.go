@@ -61,7 +61,7 @@ func (t *Try) described() blocks.Request {
 	origin := blocks.Origin{
 		Site:        t.subject.Scope.Key,
 		Audience:    blocks.Audience{Principal: t.client.Principal, Group: t.spec.Group, Address: page.Address, ServerName: page.ServerName, Host: page.Authority},
-		ControlPath: governing.ControlPath(), NoControls: governing.MaxTries() == 1,
+		ControlPath: governing.ControlPath(), NoControls: governing.MaxTries() == 1, NoLearning: !governing.Learns(),
 	}
 	if t.m.evidence.Sites.Scopes(t.subject.SiteKey()).MayBeSection(r.classes.Path) {
 		origin.Class = r.classes.Path

@@ -34,7 +34,12 @@ func (c *candidates) standing(e inventory.Exit) blocks.Standing {
 }
 
 func (c *candidates) platformStanding(e inventory.Exit) blocks.Standing {
-	return c.m.evidence.Sites.OfPlatform(c.request.crawled.Platform(), e.Proxy.Spec.Namespace).Standing(c.m.view.Describe(e), c.now)
+	namespace := e.Proxy.Spec.Namespace
+	shared := c.m.evidence.Sites.OfPlatform(c.request.crawled.Platform(), namespace)
+	if shared == nil || !c.m.view.SiteOf(namespace, c.request.Host).Learns() {
+		return blocks.Standing{}
+	}
+	return shared.Standing(c.m.view.Describe(e), c.now)
 }
 
 func (c *candidates) siteStanding(e inventory.Exit) blocks.Standing {
@@ -43,7 +48,11 @@ func (c *candidates) siteStanding(e inventory.Exit) blocks.Standing {
 	if known == nil || c.effort(p.Spec.Namespace) != breadth.Full {
 		return blocks.Standing{}
 	}
-	standing, bestEffort := known.Standing(c.m.view.Describe(e), c.now).For(c.client.Principal), c.request.Page.BestEffort
+	described := c.m.view.Describe(e)
+	if end := known.StatedEnd(c.client.Principal, described.ID); end.After(c.now) {
+		return blocks.Standing{Access: blocks.AwaitsTest, Until: end, Stated: true}
+	}
+	standing, bestEffort := known.Standing(described, c.now).For(c.client.Principal), c.request.Page.BestEffort
 	hasNoOther := c.inStrictSession() || bestEffort && c.inSession()
 	// A control must show that the site works, and the rejection of a second try would not count.
 	needsWorkingExit := c.request.isControl() || len(c.beside) > 0

@@ -47,7 +47,7 @@ func (t *Try) waitsIn(q queue) bool {
 }
 
 func (t *Try) obeysLearnedRate() bool {
-	if t.admission.unpaced || t.admission.testsScope() {
+	if t.admission.unpaced || t.admission.testsScope() || !t.Site().Learns() {
 		return false
 	}
 	return t.purpose == forCheck || t.purpose == forInspection && !t.request().Page.BestEffort

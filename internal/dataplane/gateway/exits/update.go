@@ -22,6 +22,9 @@ func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 		m.tries.cut((*Try).breaksHostList)
 		m.o.Transport.AllowExternal(u.Settings.ExternalAllow)
 	}
+	if u.Sites != nil {
+		m.evidence.Bans.Unlearn(m.o.Sites.Index(), now)
+	}
 	m.unbanLocked(u.Unbans, now)
 	m.evidence.ExcuseUnhealthy(u.Proxies, now)
 	cooling := slices.ContainsFunc(u.Cooldowns, func(c gatewayapi.Cooldown) bool { return c.Left > 0 })

@@ -36,6 +36,9 @@ func newRotationCheck(t *Try, sign site.Sign, now time.Time) *evidence.RotationC
 // judge records the rejection. Its try is still registered.
 func (s *suspicion) judge(now time.Time) (checks []*Check) {
 	m, t, rejection := s.t.m, s.t, s.rejection
+	if !m.view.SiteOf(t.spec.Namespace, t.subject.Host).Learns() {
+		return s.judgeWithoutLearning(now)
+	}
 	if t.corroborated != nil && !t.isOutdated() {
 		rejection.Request = t.described()
 		return m.carryOut(t, m.evidence.RecordOnPlatform(&t.subject, rejection, t.corroborated, now), now)
@@ -71,6 +74,17 @@ func (s *suspicion) judge(now time.Time) (checks []*Check) {
 		checks = m.record(t, rejection, now)
 	}
 	return checks
+}
+
+// judgeWithoutLearning keeps the rejection from the evidence about scopes, platforms and rotation. A vendor's next ID costs no time.
+func (s *suspicion) judgeWithoutLearning(now time.Time) []*Check {
+	t := s.t
+	s.rejection.Request = t.described()
+	s.rejection.Origin.NoLearning = true // the Site may have changed during the try
+	if !t.request().keepsExit() {
+		t.m.inventory.Vendor.Renew(t.exit.Vendor, now)
+	}
+	return t.m.record(t, s.rejection, now)
 }
 
 // overlapping returns the open inspected tries with the exit and the host of t, including t. It returns nil if the proxy has no other try.

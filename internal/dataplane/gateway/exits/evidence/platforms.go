@@ -19,7 +19,7 @@ type PlatformResponse struct {
 
 // describe reports false for a try that platforms do not concern. The ID of a vendor is used for only one site.
 func (r *PlatformResponse) describe(t *Try) (_ platforms.Response, concerns bool) {
-	if t.Crawled == nil || t.VendorID != nil {
+	if t.Crawled == nil || t.VendorID != nil || !t.Site.Learns() {
 		return platforms.Response{}, false
 	}
 	return platforms.Response{

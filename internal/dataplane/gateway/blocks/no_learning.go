@@ -1,0 +1,76 @@
+package blocks
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
+)
+
+// This file has the rules for a site whose Site has turned learning off. No rejection reaches the state machines there, so no exit is
+// paused or banned, and no rate is learned.
+
+// statedEnds has the ends that such a site has stated to one exit, by principal. No control shows whether a limit is on the address or on
+// credentials, so an end binds only the principal that was told it.
+type statedEnds map[string]time.Time
+
+// StatedEnd returns until when a site without learning has told the principal not to use the exit with that ID. It can be zero, or past.
+func (s *Site) StatedEnd(principal, id string) time.Time {
+	if s == nil || s.exits[id] == nil {
+		return time.Time{}
+	}
+	return s.exits[id].ends[principal]
+}
+
+func (x *exit) keepEnd(principal string, end time.Time) {
+	if x.ends == nil {
+		x.ends = statedEnds{}
+	}
+	x.ends[principal] = policy.Later(x.ends[principal], end)
+}
+
+// takeAtFaceValue judges r by its response alone: a stated end is a limit, and anything else is chance.
+func takeAtFaceValue(o *observation, r *Rejection) {
+	x := o.exit(r.Exit)
+	if len(r.Earlier) == 0 { // the more URLs are rejected, the more tries each gets
+		o.site.history.rejections.mark(1)
+	}
+	if r.RetryAfter <= 0 {
+		o.note(gatewayapi.Errs, r.Sign)
+		o.decide(r, Judgement{Verdict: Occasional})
+		return
+	}
+	x.keepEnd(r.Origin.Principal, o.now.Add(min(r.RetryAfter, longestEnd)))
+	o.note(gatewayapi.Limits, r.Sign)
+	o.decide(r, Judgement{Verdict: Paused})
+}
+
+// Principal returns the principal of the last request.
+func (s *Site) Principal() string { return s.principal }
+
+// Unlearn drops what s holds against its exits, groups, logins and scopes, except for stated ends. It returns the bans that this lifts.
+// The checks that are under way end with their next control request.
+func (s *Site) Unlearn(now time.Time) (lifted []Exit) {
+	for _, x := range s.exits {
+		if x.phase == banned && !x.Disposable {
+			lifted = append(lifted, x.Exit)
+		}
+		if x.streak.end.After(now) {
+			x.keepEnd(x.rejectedFor, x.streak.end)
+		}
+		*x = exit{Exit: x.Exit, seen: x.seen, served: x.served, servedPage: x.servedPage, ends: x.ends}
+	}
+	for name, g := range s.groups {
+		delete(s.table.blocked, g)
+		*g = group{name: name, seen: g.seen, served: g.served, setAside: map[string]struct{}{}}
+	}
+	clear(s.paused)
+	clear(s.facts)
+	clear(s.notes)
+	s.history.trouble = trouble{}
+	s.badURLs = badURLs{}
+	s.Logins = Logins{}
+	s.Scopes = scopes.Tracker{}
+	return lifted
+}
