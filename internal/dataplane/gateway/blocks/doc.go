@@ -65,7 +65,7 @@
 // until it has twice proved false, and one request for the site tests it every five minutes.
 //
 // Is it the address? A lasting rejection bans the exit if others are served meanwhile. A refusal or a firewall is lasting after 15 seconds,
-// and 429 or 503 after 90. After a recent limit, a rejection must last at least a minute.
+// and 429 or 503 after 90, but never before the first pause. After a recent limit, a rejection must last at least a minute.
 // An exit that may only have been unlucky under a limit on all exits must also fail three tests while others are served.
 // That count starts again when another such exit gets its first page.
 //

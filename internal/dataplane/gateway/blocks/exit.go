@@ -292,7 +292,10 @@ func (k *streak) add(e exitEvent, f exitFacts) {
 	mayBeURL := k.pauses <= len(pauses) || f.meansBadURL
 	crowded := e.kind == confirmed && !rested && f.endsByItself && mayBeURL
 	stillLasting := k.lasting && !crowded
-	hasLasted := f.lastingAfter > 0 && e.now.Sub(k.since) >= f.lastingAfter && rested
+	// A timeout and its control take long by themselves, and a flaky proxy causes both by chance. Only a test after a pause shows that waiting
+	// has not helped.
+	hasWaited := k.pauses > 0 && rested
+	hasLasted := f.lastingAfter > 0 && e.now.Sub(k.since) >= f.lastingAfter && hasWaited
 	k.lasting = stillLasting || hasLasted
 	if f.reopened.After(k.last) {
 		k.singledOut = 0

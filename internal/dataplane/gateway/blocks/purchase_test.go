@@ -67,7 +67,7 @@ func TestPurchase_OneUnluckyTestBuysNoExitWhereTheSiteClosesForAll(t *testing.T)
 	for name, f := range map[string]exitFacts{"a limit": {endsByItself: true}, "an outage": {hasWorked: true, reopened: at(30)}} {
 		f.groupServed = true
 		f.lastingAfter = slowBanAfter
-		k := streak{since: epoch, last: epoch, sign: sign}
+		k := streak{since: epoch, last: epoch, sign: sign, pauses: 1}
 		now := epoch
 		for i, step := range []struct {
 			othersServed bool
@@ -92,11 +92,21 @@ func TestPurchase_TheFirstPageOfAnUnluckyExitExcusesTheTestsOfOthers(t *testing.
 		s.exits[lucky.ID].streak.singledOut = singledOut
 		s.ObserveServed(&Served{Request: Request{Exit: lucky, Sent: at(120)}}, at(120))
 
-		other := streak{since: epoch, last: at(100), sign: sign, singledOut: testsToRuleOutLuck - 1}
+		other := streak{since: epoch, last: at(100), sign: sign, pauses: 1, singledOut: testsToRuleOutLuck - 1}
 		f := exitFacts{endsByItself: true, groupServed: true, othersServed: true, lastingAfter: slowBanAfter, reopened: s.history.reopened}
 		other.add(exitEvent{kind: confirmed, sign: sign, sent: at(121), now: at(121)}, f)
 		if got := purchase(other, f, at(121)); got != want {
 			t.Errorf("after the page of an exit that was singled out %d times, the effect is %d, want %d", singledOut, got, want)
 		}
+	}
+}
+
+func TestPurchase_ATimeoutAndItsControlBuyNoExitUntilATestFailsToo(t *testing.T) {
+	f := exitFacts{hasWorked: true, groupHasWorked: true, groupServed: true, othersServed: true, lastingAfter: banAfter}
+	x := exitState{phase: confirming, streak: streak{since: epoch, last: at(12), sign: site.Timeout}}
+	x, afterControl := x.next(exitEvent{kind: confirmed, sign: site.Timeout, sent: at(12), now: at(22)}, f)
+	_, afterTest := x.next(exitEvent{kind: confirmed, sign: site.Timeout, sent: at(23), now: at(33)}, f)
+	if afterControl != beginPause || afterTest != banExit {
+		t.Errorf("the effects are %d and %d, want a pause and then a ban", afterControl, afterTest)
 	}
 }
