@@ -3,6 +3,7 @@ package pushback_test
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -59,4 +60,28 @@ func TestSessions_NewOnesPassOverSlowExitsButUseHalfOfAll(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The auditor checks that the next response tells of a move whose own response has come too late for its client.
+func TestSessions_AreToldOfAMoveForARequestThatTheirClientHasGivenUp(t *testing.T) {
+	simulate(t, func(s *setup) check {
+		s.sessions = true
+		s.members = 20
+		s.clients = 16
+		s.pages = 60
+		s.timeout = 10 * time.Second
+		s.robots = "User-agent: *\nCrawl-delay: 1\n"
+		s.model = func(v *visit) *rejection {
+			if v.address < member(3) {
+				return status(http.StatusTooManyRequests)
+			}
+			return nil
+		}
+		return func(r *result) error {
+			if r.failures["timeout"] == 0 {
+				return errors.New("want some requests that their clients give up")
+			}
+			return nil
+		}
+	})
 }

@@ -21,10 +21,11 @@ func tellMove(req *pipeline.Request, resp *message.Response) {
 	}
 }
 
-// reachesScript is false for a redirect and for a part of a browser's page, because clients handle those by themselves.
+// reachesScript is false for a redirect and for a part of a browser's page, because clients handle those by themselves. It is also false if
+// the client has given up on the request.
 func reachesScript(req *pipeline.Request, resp *message.Head) bool {
 	isRedirect := resp.Status >= http.StatusMultipleChoices && resp.Status < http.StatusBadRequest && resp.Find("Location") != nil
-	return !isRedirect && !isPartOfPage(req.Request)
+	return !isRedirect && !isPartOfPage(req.Request) && !req.Client.Left()
 }
 
 // isPartOfPage reports whether a browser has sent req for a page that it has loaded.
