@@ -104,7 +104,8 @@ func (l *Log) Told(request string) {
 	numbered(l.requests, request).told = true
 }
 
-// ConnectionFailed records that a new connection through an exit is refused or hangs now, whatever its destination.
+// ConnectionFailed records that a connection through an exit is refused or begins to hang now, whatever its destination. An open connection
+// hangs if the proxy passes on nothing of a response.
 func (l *Log) ConnectionFailed(exit string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

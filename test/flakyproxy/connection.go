@@ -86,9 +86,8 @@ func (c *connection) connect(ctx context.Context, e entry) int {
 		address = o.Site
 		fault = cmp.Or(fault, o.OtherHosts(c.destination))
 	}
-	fails := fault.Hangs || fault.Refused
-	if fails && o.Observer != nil {
-		o.Observer.ConnectionFailed(c.pool.ExitName(c.exit.address.String()))
+	if fault.Hangs || fault.Refused {
+		c.tellFailure()
 	}
 	if fault.Hangs {
 		c.hang()
@@ -146,7 +145,7 @@ func (c *connection) relayResponses(ctx context.Context) {
 		}
 		if c.asked.Swap(false) {
 			if !handshaking {
-				fault = c.exit.NextResponse()
+				fault = c.nextResponse()
 			}
 			handshaking = false
 			due = time.Now().Add(c.exit.RoundTrip + fault.Delay)
@@ -162,6 +161,21 @@ func (c *connection) relayResponses(ctx context.Context) {
 	}
 	if fault.Silent {
 		wait(ctx, c.pool.o.Silence)
+	}
+}
+
+// nextResponse draws the fault of a response, and tells the Observer if nothing of that response will arrive.
+func (c *connection) nextResponse() ResponseFault {
+	fault := c.exit.NextResponse()
+	if fault.Limit == 0 {
+		c.tellFailure()
+	}
+	return fault
+}
+
+func (c *connection) tellFailure() {
+	if observer := c.pool.o.Observer; observer != nil {
+		observer.ConnectionFailed(c.pool.ExitName(c.exit.address.String()))
 	}
 }
 

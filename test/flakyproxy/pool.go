@@ -36,7 +36,7 @@ type Options struct {
 
 // Observer learns what a site cannot see of the exits, which it gets by the names of Pool.ExitName. It must be safe for concurrent use.
 type Observer interface {
-	// ConnectionFailed is called when a new connection to any destination is refused or begins to hang.
+	// ConnectionFailed is called when a connection to any destination is refused, or begins to hang before a response.
 	ConnectionFailed(exit string)
 	// ExitEnds is called once for each name, with the time at which its first address stops working.
 	ExitEnds(exit string, at time.Time)

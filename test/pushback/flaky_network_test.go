@@ -174,6 +174,9 @@ func (n *flakyNetwork) exchange(ctx context.Context, c connection, req *message.
 	if !sleep(ctx, c.RoundTrip/2) {
 		return closed
 	}
+	if fault.Limit == 0 {
+		n.sites.log.ConnectionFailed(c.address)
+	}
 	v, r := n.sites.arrive(c.address, req)
 	r = n.sites.respond(ctx, v, r, seen)
 	if r.drops && c.idleSince.IsZero() {
