@@ -109,8 +109,9 @@ func (r *Rejection) hasNoGuessLeft() bool {
 // approachForTest is approachFor if r has tested a paused exit. If every client holds a URL that never works, only a control can clear the exit.
 func (j judge) approachForTest(r *Rejection, x *exit) approach {
 	doubts, _ := r.doubts()
+	isNewSign := r.Sign.Outcome != x.streak.sign.Outcome || r.Sign.Name != x.streak.sign.Name
 	switch {
-	case r.Sign.Outcome != x.streak.sign.Outcome, r.isDueForControl(), r.isSuspect() && doubts > 1:
+	case isNewSign, r.isDueForControl(), r.isSuspect() && doubts > 1:
 		// The sign is new, or the URL keeps failing.
 		return ask
 	case r.Sign.NamesEnd:

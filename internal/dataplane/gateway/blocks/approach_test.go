@@ -59,6 +59,7 @@ func TestTheCheapestApproachIsChosenThatIsSafe(t *testing.T) {
 		{"at a host that has never worked", badGateway, given{in(suspected), func(s scene) { s.site.history = history{} }}, guess},
 		{"while all exits fail", badGateway, given{func(s scene) { s.group.phase = open }}, presume},
 		{"a failed test", unavailable, given{in(paused)}, presume},
+		{"with another server error than before", unavailable, given{in(paused), func(s scene) { s.rejection.Sign = badGateway }}, ask},
 		{"whose URL may be bad", unavailable, given{in(paused), known(meansBadURL)}, ask},
 		{"a sign that only bad URLs have had", tooMany, given{known(meansBadURL), inVain}, guess},
 		{"its second try", tooMany, given{known(meansBadURL), inVain, rejectedBefore}, ask},
