@@ -60,6 +60,8 @@ type streak struct {
 	singledOut int
 	// confirmed says that the exit was shown to be the cause, and lasting that waiting has not helped.
 	confirmed, lasting bool
+	// unexplained says that a check has not shown the exit to be the cause, for example because it got / but no page could be a control.
+	unexplained bool
 }
 
 // namesEnd reports whether the site has stated an end that is still believed.
@@ -251,10 +253,11 @@ func (x exitState) afterConfirmed(e exitEvent, f exitFacts) (exitState, exitEffe
 
 // afterUnexplained still pauses an exit that was told to slow down.
 func (x exitState) afterUnexplained(e exitEvent, f exitFacts) (exitState, exitEffect) {
-	switch {
-	case x.phase != confirming:
+	if x.phase != confirming {
 		return x, noEffect
-	case x.streak.confirmed, x.streak.sign.Outcome == site.Limited:
+	}
+	if x.streak.confirmed || x.streak.sign.Outcome == site.Limited {
+		x.streak.unexplained = true
 		return x.pause(e, f), beginPause
 	}
 	x.phase = suspected
@@ -288,8 +291,8 @@ func (k *streak) add(e exitEvent, f exitFacts) {
 	// A test that cannot connect does not extend a block, so it need not follow a quiet time.
 	rested := e.sent.Sub(k.last) >= quietPause || cannotConnect(e.sign)
 	// Under a limit, the last request may have used up what its control needed, although only its URL was rejected. Many tests rule that out,
-	// unless the site has URLs that always get this sign, because every client may be holding one.
-	mayBeURL := k.pauses <= len(pauses) || f.meansBadURL
+	// unless the site has URLs that always get this sign, because every client may be holding one, or unless a check has found nothing.
+	mayBeURL := k.pauses <= len(pauses) || f.meansBadURL || k.unexplained
 	crowded := e.kind == confirmed && !rested && f.endsByItself && mayBeURL
 	stillLasting := k.lasting && !crowded
 	// A timeout and its control take long by themselves, and a flaky proxy causes both by chance. Only a test after a pause shows that waiting

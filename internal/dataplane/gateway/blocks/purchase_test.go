@@ -110,3 +110,18 @@ func TestPurchase_ATimeoutAndItsControlBuyNoExitUntilATestFailsToo(t *testing.T)
 		t.Errorf("the effects are %d and %d, want a pause and then a ban", afterControl, afterTest)
 	}
 }
+
+func TestPurchase_AControlThatMeetsALimitRightAfterItsRequestBuysNoExitIfAnEarlierOneWasServed(t *testing.T) {
+	f := exitFacts{hasWorked: true, groupServed: true, othersServed: true, endsByItself: true, lastingAfter: slowBanAfter}
+	for wasServed, want := range map[bool]exitEffect{true: beginPause, false: banExit} {
+		x := exitState{phase: confirming, streak: streak{since: epoch, last: at(200), sign: tooMany, pauses: 10, confirmed: true, lasting: true}}
+		if wasServed {
+			x, _ = x.next(exitEvent{kind: unexplained, now: at(201)}, f)
+			x, _ = x.next(exitEvent{kind: requestRejected, sign: tooMany, sent: at(300), now: at(300)}, f)
+		}
+		control := x.streak.last.Add(time.Second)
+		if _, got := x.next(exitEvent{kind: confirmed, sign: tooMany, sent: control, now: control}, f); got != want {
+			t.Errorf("with an earlier control that was served: %t, the effect is %d, want %d", wasServed, got, want)
+		}
+	}
+}
