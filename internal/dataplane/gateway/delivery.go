@@ -1,10 +1,13 @@
 package gateway
 
 import (
+	"net/http"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
@@ -17,6 +20,7 @@ const largeBody = 1 << 20
 type delivery struct {
 	message.Body
 	message.Sink
+	g   *Gateway
 	req *pipeline.Request
 	// length is that of the response's head, and pending says that the sink has not flushed the head or some content yet.
 	length  int64
@@ -25,9 +29,9 @@ type delivery struct {
 	problem string
 }
 
-// watchDelivery makes req end as failed unless its client gets the whole body of resp.
-func watchDelivery(req *pipeline.Request, resp *message.Response) {
-	resp.Body = &delivery{Body: resp.Body, req: req, length: resp.Length, pending: true, problem: gatewayapi.CodeClientLeft}
+// watchDelivery makes req end as failed unless its client gets the whole body of resp, or as much as it wants.
+func (g *Gateway) watchDelivery(req *pipeline.Request, resp *message.Response) {
+	resp.Body = &delivery{Body: resp.Body, g: g, req: req, length: resp.Length, pending: true, problem: gatewayapi.CodeClientLeft}
 }
 
 // Stream implements message.Body.
@@ -37,6 +41,8 @@ func (d *delivery) Stream(sink message.Sink) error {
 		d.Sink = sink
 		sink = d
 	}
+	mayWantPart := d.length > largeBody || d.req.Record.Ending.Status == http.StatusPartialContent
+	getsPart := mayWantPart && !d.req.Client.Left()
 	err := d.Body.Stream(sink)
 	switch {
 	case err == nil:
@@ -48,7 +54,16 @@ func (d *delivery) Stream(sink message.Sink) error {
 			d.req.LastTry.Report(&exits.Outcome{Kind: exits.BrokeOff})
 		}
 	}
+	if d.problem == gatewayapi.CodeClientLeft && getsPart && d.leftOnPurpose() {
+		d.problem = ""
+	}
 	return err
+}
+
+// leftOnPurpose reports whether a client that has closed a file early has all that it wants of the response. A download manager such as
+// aria2 closes a response where its next range begins. Any other client has hardly met a timeout so soon.
+func (d *delivery) leftOnPurpose() bool {
+	return d.g.ranged.has(d.req) || d.g.o.Clock.Since(d.req.Record.Arrived) < quality.LeastSilence
 }
 
 // Append implements message.Sink.

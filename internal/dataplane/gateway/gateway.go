@@ -56,6 +56,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"hash/maphash"
 	"net/http"
 	"sync"
 	"time"
@@ -71,6 +72,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/filter"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
@@ -96,7 +98,8 @@ const (
 	maxRecentQueries = 64
 )
 
-// Options configure a Gateway. All but TLS, SiteRoots, Destinations, Memory, Place, Clock, Log, IdleTime, ClientStopping and Network are required.
+// Options configure a Gateway. All but TLS, SiteRoots, Destinations, Memory, Place, Clock, Log, IdleTime, ClientStopping, Losses and Network
+// are required.
 type Options struct {
 	// API is the operator's URL, Token is GATEWAY_TOKEN, and TLS applies to an https URL.
 	API, Token string
@@ -124,6 +127,8 @@ type Options struct {
 	IdleTime time.Duration
 	// ClientStopping is as in exits.Options.
 	ClientStopping func() bool
+	// Losses is told of every request, unless it is nil.
+	Losses *losses.Ledger
 	// Network is zero outside a simulation.
 	Network Network
 }
@@ -147,6 +152,7 @@ type Gateway struct {
 	admission *admission
 	memory    *memory.Budget
 	history   *ownership.History
+	ranged    rangedURLs
 	// filters is the first stage of the pipeline.
 	filters   *filter.Stage
 	pages     *pagewatch.Stage
@@ -183,6 +189,7 @@ func New(o Options) *Gateway {
 	})
 	g.pacing = pacing.New(pacing.Options{Ask: g.operator.Pace, Sites: &g.sites, Shared: g.Shared, Clock: o.Clock})
 	g.history = ownership.NewHistory()
+	g.ranged.seed = maphash.MakeSeed()
 	robotsFiles := robots.NewCache(&g.sites)
 	g.exits = exits.New(exits.Options{
 		Lease: g.operator.Lease, Transport: g.transport, Pacing: g.pacing, Usage: g.usage, Budgets: g.budgets, Sites: &g.sites, CrawlDelay: robotsFiles.CrawlDelay,

@@ -2,10 +2,15 @@ package gateway_test
 
 import (
 	"crypto/tls"
+	"fmt"
 	"io"
+	"net/http"
 	"testing"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
@@ -23,6 +28,49 @@ func TestLeaving_AClientThatClosesOnlyItsTLSGetsNoTurnAndNoPage(t *testing.T) {
 			eventually.True(t, "the request waits", func() bool { return g.Stats().Queued == 1 })
 			w.must(client.Conn.(*tls.Conn).CloseWrite())
 			w.want("the request", w.history("/late"), ": client_left")
+		})
+	}
+}
+
+func TestLeaving_AClientThatClosesAFileHasFailedOnlyIfItMayHaveTimedOut(t *testing.T) {
+	for name, c := range map[string]struct {
+		after        time.Duration
+		asksForRange bool
+		fails        bool
+	}{
+		"at once":                  {after: 0},
+		"where a range has begun":  {after: 5 * time.Second, asksForRange: true},
+		"late and without a range": {after: 5 * time.Second, fails: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			chunk := make([]byte, 64<<10)
+			w := newWeb(t, func(w http.ResponseWriter, v visit) {
+				if v.Header.Get("Range") != "" {
+					w.WriteHeader(http.StatusPartialContent)
+					return
+				}
+				w.Header().Set("Content-Length", "1000000000000")
+				for err := error(nil); err == nil; {
+					_, err = w.Write(chunk)
+				}
+			})
+			w.addExit("a")
+			ledger := losses.NewLedger()
+			g, stopped := w.startStoppedInspector(func(o *gateway.Options) { o.Losses = ledger })
+			shop := g.openShop()
+			shop.ask("GET", "/file", "Host: shop.test\r\n")
+			want := losses.Progress{Pages: 1}
+			if c.fails {
+				want = losses.Progress{Failures: 1}
+			}
+			if c.asksForRange {
+				text(g.openShop().ask("GET", "/file", "Host: shop.test\r\nRange: bytes=5000000-\r\n"))
+				want.Pages++
+			}
+			stopped.Step(c.after)
+			shop.Conn.Close()
+			eventually.True(t, "the requests end", func() bool { return ledger.Progress().Receiving == 0 })
+			w.want("the progress", fmt.Sprint(ledger.Progress()), fmt.Sprint(want))
 		})
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/filter"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/issuer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/mirrortls"
@@ -36,6 +37,8 @@ type route struct {
 	reserved bool
 	// req has no message before RoundTrip.
 	req pipeline.Request
+	// tracked is nil unless the gateway keeps a ledger of losses.
+	tracked *losses.Request
 }
 
 // Admit implements forwardproxy.Backend.
@@ -62,13 +65,20 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 	r.req = r.newRequest(m)
 	record := &r.req.Record
 	record.Begin(m.Method, m.Path, r.g.o.Clock.Now())
+	r.track()
+	if m.Find("Range") != nil {
+		r.g.ranged.add(&r.req)
+	}
 	resp, failed := r.pass(ctx)
+	if failed == nil && r.tracked != nil {
+		r.tracked.Respond(record.Ending)
+	}
 	switch {
 	case failed == nil && m.IsTunnel(): // it can stay open for long
 		r.opened = true
 		r.count()
 	case failed == nil && resp.Tunnel == nil:
-		watchDelivery(&r.req, resp)
+		r.g.watchDelivery(&r.req, resp)
 	case failed == nil:
 	case record.Ending.Error == gatewayapi.CodeClientLeft:
 	case failed.Status == http.StatusServiceUnavailable && m.Client.Left():
@@ -77,6 +87,13 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 		record.Ending = failure.Ending(failed)
 	}
 	return resp, failed
+}
+
+// track enters the request in the ledger of losses, if there is one.
+func (r *route) track() {
+	if r.g.o.Losses != nil && r.req.SiteHost != gatewayapi.CheckHost {
+		r.tracked = r.g.o.Losses.Begin(r.req.Request)
+	}
 }
 
 // pass sends the request through the pipeline. If it is inspected, the stages are told whose it is. Such a request also waits for its memory
@@ -142,6 +159,9 @@ func (r *route) Close() {
 		r.g.admission.dismiss(r.client)
 	}
 	req := &r.req
+	if r.tracked != nil {
+		r.tracked.End(req.Record.Ending)
+	}
 	if req.Request == nil || req.LastTry == nil && req.SiteHost == gatewayapi.CheckHost { // an inspected tunnel has no record of its own
 		return
 	}
@@ -184,6 +204,7 @@ func (r *route) refuse(req *pipeline.Request, why *message.Failure) *message.Fai
 	r.req = *req
 	r.req.Record.Begin(req.Method, req.Path, r.g.o.Clock.Now())
 	r.req.Record.Ending = failure.Ending(why)
+	r.track()
 	return why
 }
 

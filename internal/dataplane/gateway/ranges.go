@@ -1,0 +1,31 @@
+package gateway
+
+import (
+	"hash/maphash"
+	"sync/atomic"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+)
+
+// rangedSlots is far more than the downloads that run at once. A URL that loses its slot only has an early close counted as a failure.
+const rangedSlots = 4096
+
+// rangedURLs remembers, as hashes, the URLs of which a principal has recently asked for a range. It is safe for concurrent use.
+type rangedURLs struct {
+	seed  maphash.Seed
+	slots [rangedSlots]atomic.Uint64
+}
+
+func (r *rangedURLs) hash(req *pipeline.Request) uint64 {
+	return maphash.Comparable(r.seed, [...]string{req.From.Principal, req.Address, req.Path})
+}
+
+func (r *rangedURLs) add(req *pipeline.Request) {
+	url := r.hash(req)
+	r.slots[url%rangedSlots].Store(url)
+}
+
+func (r *rangedURLs) has(req *pipeline.Request) bool {
+	url := r.hash(req)
+	return r.slots[url%rangedSlots].Load() == url
+}
