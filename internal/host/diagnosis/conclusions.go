@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
@@ -70,7 +71,7 @@ func (d describer) conclusion(f client.SiteFinding) string {
 	case gatewayapi.Failing:
 		return "has kept failing through " + exits + " for " + span(f.Seconds) + sign + ", which the gateway pauses"
 	case gatewayapi.Testing:
-		return "has refused " + exits + " for " + span(f.Seconds) + sign + ", and the gateway tests whether that lasts"
+		return "has refused " + exits + " for " + span(f.Seconds) + sign + outlook(f.Seconds)
 	case gatewayapi.Recovered:
 		return "came back " + span(f.Seconds) + " ago, after rejecting every exit" + sign
 	case gatewayapi.Limits:
@@ -100,6 +101,14 @@ func (d describer) conclusion(f client.SiteFinding) string {
 		return "challenges the crawler itself" + sign + ", so other exits do not help"
 	}
 	return "has the finding " + f.Conclusion + sign
+}
+
+// outlook says what a refusal that has lasted so long means. Most limits end within a minute.
+func outlook(seconds float64) string {
+	if seconds >= time.Minute.Seconds() {
+		return ", so it has probably banned those addresses"
+	}
+	return ", and the gateway tests whether that lasts"
 }
 
 // concluded reports whether a gateway has come to one of those conclusions.

@@ -122,6 +122,10 @@ func TestDescribe_SaysWhatTheGatewayHasConcluded(t *testing.T) {
 		},
 		{row: row{Findings: found("testing", "403")}, want: " has refused 2 exits for 40 s (403), and the gateway tests whether that lasts"},
 		{
+			row:  row{Findings: []client.SiteFinding{{Conclusion: "testing", Sign: "403", Seconds: 72, PausedExits: 2}}},
+			want: " has refused 2 exits for 72 s (403), so it has probably banned those addresses",
+		},
+		{
 			row:  row{Requests: 1, Failures: 1, Groups: []client.GroupActivity{{Requests: 1}}, Rejections: []client.Rejection{{Sign: "no connection", Tries: 4}}},
 			want: " fails every request (no connection)",
 		},
