@@ -262,7 +262,7 @@ monitoring: controlplane-for-tests ## Test the dashboards, alerts and runbooks a
 	$(GO) -C hack/monitoring/schema test ./...
 
 .PHONY: test-docs
-test-docs: build controlplane ## Run the commands of the quickstart and the Kubernetes, gateway, inspection, browser, Java, pool, vendor, cost, free-exit, diagnosis and Scrapy guides as written (needs hack/install docs).
+test-docs: build controlplane ## Run the commands of the quickstart and the Kubernetes, gateway, inspection, browser, Java, pool, vendor, cost, free-exit, diagnosis, Scrapy and cron guides as written (needs hack/install docs).
 	WALK=1 $(GO) test -count=1 -v -timeout 40m ./test/docs/walk
 
 .PHONY: test-console

@@ -76,7 +76,7 @@ func execute(ctx context.Context, f *factory.Factory) int {
 
 // rejectEmptyFlags keeps an unset shell variable from silently widening what a command applies to.
 func rejectEmptyFlags(cmd *cobra.Command) error {
-	for _, name := range []string{"session", "pool", "target", "data-dir", "context", "as", importer.ProxiesFlag} {
+	for _, name := range []string{"session", "pool", "target", "data-dir", "context", "as", "summary-file", importer.ProxiesFlag} {
 		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
 			return exit.Usagef("--%s is empty", name)
 		}

@@ -24,7 +24,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/check"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/doctor/cloudcheck"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/doctor/compare"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
@@ -146,7 +149,7 @@ func epxOutput(t *testing.T) (out []string) {
 func epxReports(t *testing.T) (out []string) {
 	for command, printed := range map[string]any{
 		"top": api.Activity{}, "requests": []api.RecentRequest{}, "doctor --compare": compare.Report{}, "doctor --provider": cloudcheck.Report{},
-		"check": []check.Item{}, "status": struct {
+		"run": summary.Document{}, "check": []check.Item{}, "status": struct {
 			Probes report.ProbeTraffic `json:"probes"`
 		}{},
 	} {
@@ -158,6 +161,14 @@ func epxReports(t *testing.T) (out []string) {
 	} {
 		out = append(out, fmt.Sprint("epx doctor --compare prints the value ", value))
 	}
+	for _, value := range []any{
+		summary.NotStarted, summary.GaveUp, summary.Interrupted, summary.Failed, summary.TooManyLost, summary.Succeeded,
+		losses.Banned, losses.RateLimited, losses.ServerError, losses.Failed,
+	} {
+		out = append(out, fmt.Sprint("epx run prints the value ", value))
+	}
+	out = append(out, fmt.Sprint("epx run prints the version ", summary.Version),
+		fmt.Sprint("epx run --max-lost: exits with ", exit.TooManyLost), fmt.Sprint("epx run --give-up-after: exits with ", exit.GaveUp))
 	// The results of an entry and of its site are not exported.
 	for _, m := range matches(t, "internal/cli/cmd/check/*.go", `(?m)^\t\w+ +(?:state|treatment) += "(\w+)"`) {
 		out = append(out, "epx check prints the value "+m[1])

@@ -12,6 +12,9 @@ const (
 	Invalid     = 2
 	Unreachable = 3
 	NotFound    = 4
+	// TooManyLost and GaveUp are for --max-lost and --give-up-after of epx run.
+	TooManyLost = 5
+	GaveUp      = 6
 	Interrupted = 130
 )
 

@@ -35,6 +35,7 @@ var pages = []struct {
 	{"docs/guides/agents.md", []string{"curl"}, nil},
 	{"docs/guides/costs.md", []string{"curl"}, nil},
 	{"docs/guides/diagnose.md", []string{"curl"}, nil},
+	{"docs/guides/unattended.md", []string{"jq", "scrapy"}, nil},
 	{"docs/guides/java.md", []string{"java", "javac"}, nil},
 	{"docs/guides/scrapy.md", []string{"jq", "scrapy", python, "/usr/lib/python3/dist-packages/wheel/__init__.py"}, nil},
 }

@@ -8,10 +8,12 @@ import (
 	"io"
 	"net/netip"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/child"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
@@ -38,11 +40,20 @@ func runEmbedded(ctx context.Context, o *Options) error {
 	if err := o.inputs.List.CheckProxyArgument(o.Notes); err != nil {
 		return err
 	}
+	if err := o.checkJobFlags(); err != nil {
+		return err
+	}
+	// A run that cannot start has a summary too, so that a script does not take that of an earlier run for it.
+	d := summary.NewDocument(time.Now(), o.route.Inspected())
+	return o.publish(ctx, d, o.crawl(ctx, d))
+}
+
+// crawl runs the gateway and the command, and fills d. It returns an error only if the command could not be started.
+func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	if err := child.Find(o.command[0]); err != nil {
 		return err
 	}
-	began := time.Now()
-	var w watch
+	w := newWatch(o)
 	instance, in, err := o.startEmbedded(ctx, w.hooks())
 	if err != nil {
 		return err
@@ -51,7 +62,7 @@ func runEmbedded(ctx context.Context, o *Options) error {
 	if err := explainWait(instance.AwaitProxies(ctx, o.route.Attributes), &o.route); err != nil {
 		return err
 	}
-	l := launch{Options: o, stays: true}
+	l := launch{Options: o, stays: true, orders: w.orders}
 	if l.trustDir, err = os.MkdirTemp("", "epx-"); err != nil {
 		return fmt.Errorf("storing the CA bundle: %w", err)
 	}
@@ -59,13 +70,19 @@ func runEmbedded(ctx context.Context, o *Options) error {
 	stopWatching := w.start(ctx, o, in, instance)
 	err = l.start(ctx, in)
 	stopWatching()
-	// A silent error is only the command's exit code.
-	if err == nil || exit.IsSilent(err) {
-		if failure := o.summarize(context.WithoutCancel(ctx), in, instance, &w, began); failure != nil {
-			fmt.Fprintln(o.Notes, "epx: the summary is incomplete:", output.Printable(failure.Error(), ""))
-		}
+	if err != nil && !exit.IsSilent(err) { // A silent error is only the command's exit code.
+		return err
 	}
-	return err
+	var notes strings.Builder
+	if failure := o.summarize(context.WithoutCancel(ctx), &notes, d, in, instance, w); failure != nil {
+		fmt.Fprintln(&notes, "epx: the summary is incomplete:", output.Printable(failure.Error(), ""))
+	}
+	o.judge(ctx, &notes, d, w, err)
+	d.AddMessages(notes.String())
+	if !o.printsDocument() {
+		fmt.Fprint(o.Notes, notes.String())
+	}
+	return nil
 }
 
 // startEmbedded starts a gateway that keeps nothing, and directs the command's variables to it.

@@ -24,6 +24,8 @@ type launch struct {
 	trustDir string
 	// stays says that this process must outlive the command.
 	stays bool
+	// orders has signals for a command that this process outlives. It can be nil.
+	orders <-chan os.Signal
 }
 
 const unusedGateway = "epx: the command ended without using the gateway; if it made requests, they went out directly"
@@ -55,7 +57,10 @@ func (l launch) run(ctx context.Context) error {
 		if err := l.setVariables(); err != nil {
 			return err
 		}
-		return child.Run(l.Streams, l.command, l.stays)
+		if l.stays {
+			return child.Supervise(l.Streams, l.command, l.orders)
+		}
+		return child.Run(l.Streams, l.command, false)
 	}
 	// The command may need the proxy while it handles a signal.
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -76,7 +81,7 @@ func (l launch) run(ctx context.Context) error {
 			return err
 		}
 	}
-	err = child.Run(l.Streams, l.command, true)
+	err = child.Supervise(l.Streams, l.command, l.orders)
 	failedToStart := exit.HasCode(err) && !exit.IsSilent(err)
 	if !port.Used() && !failedToStart {
 		fmt.Fprintln(l.Notes, unusedGateway)

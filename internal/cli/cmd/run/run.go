@@ -4,6 +4,7 @@ package run
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -25,6 +26,7 @@ type Options struct {
 	inputs  listflags.Flags
 	forward bool
 	quiet   bool
+	job     jobFlags
 	// metricsListen is the address of the embedded gateway's metrics, if any.
 	metricsListen cmdline.Address
 }
@@ -37,6 +39,7 @@ var flagGroups = []cmdline.FlagGroup{
 	{Title: "Health checks", Flags: []string{"probe-url", "probe-interval", "observe-exit"}},
 	{Title: "Prices and limits", Flags: []string{"price-per-gb", "price-per-hour", "tier", "max-concurrent-leases"}},
 	{Title: "Gateway and access", Flags: []string{"allow-destinations", "site-ca-file", "gateway-arg", "metrics-listen", "as", "inspect-allow-http"}},
+	{Title: "Unattended jobs", Flags: []string{"summary-file", "max-lost", "give-up-after"}},
 	{Title: "Output", Flags: []string{"quiet", "help"}},
 }
 
@@ -57,6 +60,12 @@ cheapest proxies work. After three seconds, one is enough, and with none after 2
 epx exits with 3. The command gets EGRESS_API and DISCOVERY_TOKEN, and no variable
 that begins with EGRESS_LIST_. After ten seconds without a page, epx says what
 the crawl waits for.
+
+Such a run can also report to a script. -o json prints the summary as the last
+line of standard error, and --summary-file writes it, both with each lost URL. A
+URL is lost if it has ended with a block, a 5xx or an error, and the command has
+not got it later. --max-lost and --give-up-after need --inspect or --mirror, and
+replace the command's exit code with 5 and 6.
 
 With --as, it removes DISCOVERY_TOKEN, GATEWAY_TOKEN, KUBECONFIG and EPX_DATA_DIR.
 That is no sandbox: the command can still read your files and connect directly.
@@ -80,6 +89,7 @@ set the proxy and, with inspection, the CA. epx then also says if the command
 ends without using the gateway.`,
 		Example: `  epx run --proxies list.txt --inspect -- scrapy crawl shop
   epx run --proxy env --rotating --inspect -- scrapy crawl shop
+  epx run --proxies list.txt --inspect --max-lost 1% --give-up-after 5m -- scrapy crawl shop
   epx run --attr country=de -- scrapy crawl shop
   epx run --inspect -- curl https://shop.example/
   epx run --forward --mirror --session cart -- node browser.mjs`,
@@ -102,6 +112,7 @@ ends without using the gateway.`,
 	cmd.Flags().BoolVar(&o.forward, "forward", false, "run the command behind a local port that needs no password, for browsers and Java")
 	cmd.Flags().BoolVarP(&o.quiet, "quiet", "q", false, "do not say how many proxies work or what the crawl waits for; warnings and the summary stay")
 	cmd.Flags().Var(&o.metricsListen, "metrics-listen", "address for /metrics, without authentication")
+	o.job.register(cmd.Flags())
 	cmdline.GroupFlags(cmd, flagGroups)
 	return cmd
 }
@@ -115,6 +126,12 @@ func run(ctx context.Context, o *Options) error {
 	}
 	if o.metricsListen.IsValid() {
 		return exit.Usagef("--metrics-listen needs --proxies, --proxy or -f; otherwise give it to epx serve or epx up")
+	}
+	if err := o.rejectJobFlags(); err != nil {
+		return err
+	}
+	if o.printsDocument() && !o.quiet {
+		fmt.Fprintln(o.Notes, "epx: -o has no effect, because only a run with --proxies, --proxy or -f has a summary")
 	}
 	return launch{Options: o}.start(ctx, o.Installation)
 }

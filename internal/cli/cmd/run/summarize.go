@@ -39,19 +39,20 @@ func failingProxies(f embedded.Failures) []string {
 }
 
 // summarize stops the gateway, and prints the pages, the failures, the cost, the failing or unusual proxies and what troubled sites have done.
-// A local port has said already if it was not used.
-func (o *Options) summarize(ctx context.Context, in *factory.Installation, instance *embedded.Instance, w *watch, since time.Time) error {
+// It puts the figures and the findings into d. A local port has said already if it was not used.
+func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Document, in *factory.Installation, instance *embedded.Instance, w *watch) error {
 	c := instance.Client
 	// A gateway takes its requests and its findings about sites with it. Its usage, its moves of sessions and its findings about proxies,
 	// pages, browsers, shared limits and given-up hosts are complete only once it has stopped.
 	recent := summary.ReadTrouble(ctx, c)
 	sites, err := report.ReadTroubledSites(ctx, c, "", in.Shorten)
-	if err != nil {
+	running, statusErr := c.SiteStatus(ctx)
+	instance.StopGateway()
+	if err := cmp.Or(err, statusErr); err != nil {
 		return err
 	}
-	instance.StopGateway()
 	mistaken := w.monitor.Finish()
-	used, err := c.UsageReport(ctx, client.UsageByPrincipal, since, time.Time{})
+	used, err := c.UsageReport(ctx, client.UsageByPrincipal, d.StartedAt, time.Time{})
 	if err != nil {
 		return err
 	}
@@ -70,27 +71,29 @@ func (o *Options) summarize(ctx context.Context, in *factory.Installation, insta
 	for _, u := range used.Usage {
 		total.Add(u)
 	}
+	d.SetTotals(&total)
+	d.SetFindings(&running, &found)
 	if total.Connections+total.Refused == 0 && len(trouble) == 0 {
 		if !o.forward && !mistaken && !w.stopping() {
-			fmt.Fprintln(o.Notes, unusedGateway)
+			fmt.Fprintln(notes, unusedGateway)
 		}
 		return nil
 	}
-	fmt.Fprintln(o.Notes, "epx:", total.String())
+	fmt.Fprintln(notes, "epx:", total.String())
 	if total.Connections > 0 && total.Results.Tries == 0 && !o.route.Inspected() && !mistaken {
-		fmt.Fprintln(o.Notes, "epx: without --inspect, blocked pages are neither counted nor retried")
+		fmt.Fprintln(notes, "epx: without --inspect, blocked pages are neither counted nor retried")
 	}
 	if total.Failures > 0 && w.stopping() {
-		fmt.Fprintln(o.Notes, "epx: any request that stayed queued after the signal has failed, so that the command could stop")
+		fmt.Fprintln(notes, "epx: any request that stayed queued after the signal has failed, so that the command could stop")
 	}
 	failing := failingProxies(instance.Failures(o.route.Attributes))
 	for _, line := range slices.Concat(failing, diagnosis.Proxies(found.ProxyFindings, in.Shorten), trouble) {
-		fmt.Fprintln(o.Notes, "epx:", output.Printable(line, ""))
+		fmt.Fprintln(notes, "epx:", output.Printable(line, ""))
 	}
-	summarizeWarnings(o.Notes, diagnosis.Warnings(found.Findings))
-	summarizeSites(o.Notes, sites)
-	report.WriteSharedLimits(o.Notes, "epx: ", found.Findings, diagnosis.Files)
-	return summarizeBudgets(ctx, in, c, o.Notes)
+	summarizeWarnings(notes, diagnosis.Warnings(found.Findings))
+	summarizeSites(notes, sites)
+	report.WriteSharedLimits(notes, "epx: ", found.Findings, diagnosis.Files)
+	return summarizeBudgets(ctx, in, c, notes)
 }
 
 // summarizeSites leaves out the sites about which other lines of the summary say everything.

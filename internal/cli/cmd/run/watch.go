@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -27,10 +28,23 @@ type watch struct {
 	monitor monitor.Monitor
 	// signaled is when the command was last told to stop, or nil.
 	signaled atomic.Pointer[time.Time]
+	// losses is nil unless a flag needs it.
+	losses *losses.Ledger
+	// orders has the signals with which the command is given up.
+	orders chan os.Signal
+	gaveUp atomic.Bool
+}
+
+func newWatch(o *Options) *watch {
+	w := &watch{orders: make(chan os.Signal)}
+	if o.tracksLosses() {
+		w.losses = losses.NewLedger()
+	}
+	return w
 }
 
 func (w *watch) hooks() egressgateway.Hooks {
-	return egressgateway.Hooks{OnEvent: w.monitor.Observe, ClientStopping: w.stopping}
+	return egressgateway.Hooks{OnEvent: w.monitor.Observe, ClientStopping: w.stopping, Losses: w.losses}
 }
 
 // stopping begins only once the command has the signal, because a crawler would otherwise spend its retries on the failing requests.
@@ -51,7 +65,7 @@ func (w *watch) start(ctx context.Context, o *Options, in *factory.Installation,
 	stopMonitor := w.monitor.Start(ctx, monitor.Options{
 		Inspected:    o.route.Inspected(),
 		Forwarded:    o.forward,
-		Quiet:        o.quiet,
+		Quiet:        o.quiet || o.printsDocument(),
 		CountProxies: func() (all, working, unchecked int) { return instance.CountProxies(o.route.Attributes) },
 		WhyWaiting: func(ctx context.Context) string {
 			activity, _ := instance.Client.Activity(ctx, client.ActivityQuery{}) // Without it, the line only counts the requests.
@@ -61,13 +75,39 @@ func (w *watch) start(ctx context.Context, o *Options, in *factory.Installation,
 			status, _ := instance.Client.SiteStatus(ctx) // The summary asks again.
 			return diagnosis.NeedsSession(status.Findings)
 		},
-		Say: func(line string) { fmt.Fprintln(o.Notes, "epx:", output.Printable(line, "")) },
+		Obstacles: func(ctx context.Context) monitor.Obstacles {
+			activity, _ := instance.Client.Activity(ctx, client.ActivityQuery{}) // The next poll asks again.
+			return monitor.ObstaclesOf(activity.Rows)
+		},
+		GiveUp: monitor.GiveUp{After: o.job.giveUpAfter, Progress: w.losses.Progress, Stop: func() { go w.giveUp(ctx) }},
+		Say:    func(line string) { fmt.Fprintln(o.Notes, "epx:", output.Printable(line, "")) },
 	})
 	stopOutages := instance.ReportOutages(ctx, o.route.Attributes)
 	return func() {
 		cancel()
 		stopOutages()
 		stopMonitor()
+	}
+}
+
+// giveUp ends the command with SIGTERM, and kills it if it has not ended after stoppingTime. It returns early when ctx ends.
+func (w *watch) giveUp(ctx context.Context) {
+	send := func(s os.Signal) {
+		w.gaveUp.Store(true)
+		select {
+		case <-ctx.Done():
+		case w.orders <- s:
+		}
+	}
+	// Many crawlers lose their output on a second signal.
+	if signaled := w.signaled.Load(); signaled == nil || time.Since(*signaled) >= stoppingTime {
+		w.signaled.Store(new(time.Now()))
+		send(syscall.SIGTERM)
+	}
+	select {
+	case <-ctx.Done():
+	case <-time.After(stoppingTime):
+		send(os.Kill)
 	}
 }
 

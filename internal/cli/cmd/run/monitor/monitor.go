@@ -1,4 +1,5 @@
 // Package monitor tells the user during a run how many proxies work, what the crawl waits for, and what is wrong with the client's setup.
+// It also decides when a crawl is given up.
 package monitor
 
 import (
@@ -16,13 +17,15 @@ const pollInterval = time.Second
 
 // Options describe a run.
 type Options struct {
-	// Inspected, Forwarded and Quiet say which flags it has. Quiet leaves only the lines about mistakes.
+	// Inspected, Forwarded and Quiet say which flags it has. Quiet leaves only the lines about mistakes, bans and giving up.
 	Inspected, Forwarded, Quiet bool
 	CountProxies                func() (all, working, unchecked int)
 	// WhyWaiting returns "" if the gateway holds no request back.
 	WhyWaiting func(context.Context) string
 	// NeedsSession returns "" unless the gateway has found that a browser needs a session.
 	NeedsSession func(context.Context) string
+	Obstacles    func(context.Context) Obstacles
+	GiveUp       GiveUp
 	// Say prints a line.
 	Say func(string)
 }
@@ -35,6 +38,8 @@ type Monitor struct {
 	mistakes mistakes
 	stall    stall
 	sessions sessionAdvice
+	bans     banAdvice
+	hopeless hopeless
 	// checking says that the user has not been told the final number of working proxies.
 	checking bool
 }
@@ -97,10 +102,15 @@ func (m *Monitor) poll(ctx context.Context) {
 	if m.checking {
 		m.reportProxies()
 	}
+	news, waited := m.stall.advance(c)
 	if !m.o.Quiet {
 		m.sessions.poll(ctx, c, &m.o)
-		m.reportStall(ctx, c)
+		m.reportStall(ctx, c, news, waited)
 	}
+	if m.o.Inspected {
+		m.bans.poll(ctx, m.stall.waited, &m.o)
+	}
+	m.hopeless.poll(ctx, &m.o)
 }
 
 // reportProxies prints the first count and the final one.
@@ -116,8 +126,8 @@ func (m *Monitor) reportProxies() {
 	m.checking = unchecked > 0
 }
 
-func (m *Monitor) reportStall(ctx context.Context, c *counts) {
-	switch news, waited := m.stall.advance(c); news {
+func (m *Monitor) reportStall(ctx context.Context, c *counts, news news, waited time.Duration) {
+	switch news {
 	case noNews:
 	case resumed:
 		m.o.Say(fmt.Sprintf("the crawl goes on after %s", waited))

@@ -24,6 +24,7 @@ func linesOf(t *testing.T, o Options, steps []step) string {
 		began := time.Now()
 		o.Say = func(line string) { lines = append(lines, line) }
 		o.WhyWaiting = func(context.Context) string { return "" }
+		o.Obstacles = func(context.Context) Obstacles { return Obstacles{} }
 		o.NeedsSession = func(context.Context) string { return "" }
 		o.CountProxies = func() (all, working, unchecked int) {
 			if time.Since(began) < 3*time.Second {

@@ -1,4 +1,4 @@
-// Package summary puts the traffic and the commonest failures of a finished crawl into words.
+// Package summary puts the traffic and the commonest failures of a finished crawl into words, and into a document for scripts.
 package summary
 
 import (

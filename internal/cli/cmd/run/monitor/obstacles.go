@@ -1,0 +1,75 @@
+package monitor
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// banNotice is how long a site must have refused every request before its refusals are called a probable ban. Most limits are shorter.
+const banNotice = time.Minute
+
+// Obstacles are the gateway's reasons for a crawl without pages.
+type Obstacles struct {
+	// HoldsBack says that requests wait for a pause, an exit or a Budget, and not only for their turn or for the site.
+	HoldsBack bool
+	// StatedPause is how long it is until the last end that a site has stated for its limit. It is 0 if no site has stated one.
+	StatedPause time.Duration
+	// BanningHost is a host that seems to have banned the addresses, or "".
+	BanningHost string
+}
+
+// ObstaclesOf takes the recent activity by site.
+func ObstaclesOf(sites []client.ActivityRow) (o Obstacles) {
+	for i := range sites {
+		row := &sites[i]
+		o.HoldsBack = o.HoldsBack || len(row.Waiting) > 0
+		for _, f := range row.Findings {
+			o.StatedPause = max(o.StatedPause, time.Duration(math.Ceil(f.EndsInSeconds))*time.Second)
+		}
+		if o.BanningHost == "" && seemsToBan(row) {
+			o.BanningHost = row.Key
+		}
+	}
+	return o
+}
+
+// seemsToBan reports whether requests wait for a site that refuses their exits, and no finding has another explanation.
+func seemsToBan(row *client.ActivityRow) bool {
+	has := func(conclusions ...gatewayapi.Conclusion) bool {
+		return slices.ContainsFunc(row.Findings, func(f client.SiteFinding) bool {
+			return slices.Contains(conclusions, gatewayapi.Conclusion(f.Conclusion))
+		})
+	}
+	statesEnd := slices.ContainsFunc(row.Findings, func(f client.SiteFinding) bool { return f.EndsInSeconds > 0 })
+	if len(row.Waiting) == 0 || statesEnd || has(gatewayapi.Down, gatewayapi.RejectsClient, gatewayapi.RuleMatchesAll) {
+		return false
+	}
+	return len(row.BannedGroups) > 0 || has(gatewayapi.Testing)
+}
+
+// banAdvice says once in a run that the addresses are probably banned.
+type banAdvice struct{ given bool }
+
+// poll takes for how long requests have been pending since the last page.
+func (b *banAdvice) poll(ctx context.Context, waited time.Duration, o *Options) {
+	if b.given || waited < banNotice {
+		return
+	}
+	host := o.Obstacles(ctx).BanningHost
+	if host == "" {
+		return
+	}
+	b.given = true
+	line := host + " still refuses requests after a minute without a page, so it has probably banned these addresses. " +
+		"Other addresses would help, and a lower rate (epx create site --rate-per-exit) may keep them from being banned. " +
+		"If it refuses new addresses too, it rejects the client, and --mirror or a browser may help"
+	if o.GiveUp.After == 0 {
+		line += ". --give-up-after ends such a run"
+	}
+	o.Say(line)
+}

@@ -1,0 +1,96 @@
+package summary
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// Version changes only if a script that was written for an earlier version would misread a Document. New fields do not change it.
+const Version = 1
+
+// Outcome says how a run has ended.
+type Outcome string
+
+// The outcomes. Of several that apply, the first counts.
+const (
+	NotStarted  Outcome = "not_started"
+	GaveUp      Outcome = "gave_up"
+	Interrupted Outcome = "interrupted"
+	Failed      Outcome = "failed"
+	TooManyLost Outcome = "too_many_lost"
+	Succeeded   Outcome = "succeeded"
+)
+
+// Document is the summary for scripts. docs/guides/unattended.md describes its fields.
+type Document struct {
+	Version  int     `json:"version"`
+	Outcome  Outcome `json:"outcome"`
+	ExitCode int     `json:"exitCode"`
+	// CommandExitCode is nil if the command has not started.
+	CommandExitCode *int      `json:"commandExitCode,omitempty"`
+	StartedAt       time.Time `json:"startedAt"`
+	EndedAt         time.Time `json:"endedAt"`
+	Inspected       bool      `json:"inspected"`
+	Counts          Counts    `json:"counts"`
+	// Cost is an exact decimal number.
+	Cost          string                `json:"cost"`
+	Findings      []client.SiteFinding  `json:"findings"`
+	ProxyFindings []client.ProxyFinding `json:"proxyFindings"`
+	// Messages are the lines of the summary for people.
+	Messages []string      `json:"messages"`
+	Lost     losses.Report `json:"lost"`
+}
+
+// Counts are the figures of the summary's first line. They count each of the client's own retries as a request.
+type Counts struct {
+	Requests     int64 `json:"requests"`
+	Pages        int64 `json:"pages"`
+	Blocked      int64 `json:"blocked"`
+	Failed       int64 `json:"failed"`
+	Refused      int64 `json:"refused"`
+	Tries        int64 `json:"tries"`
+	BlockedTries int64 `json:"blockedTries"`
+	BytesUp      int64 `json:"bytesUp"`
+	BytesDown    int64 `json:"bytesDown"`
+}
+
+// NewDocument returns the summary of a run that has not started its command. Its lists are not nil, so that they are [] in JSON.
+func NewDocument(began time.Time, inspected bool) *Document {
+	return &Document{
+		Version: Version, Outcome: NotStarted, StartedAt: began.UTC(), Inspected: inspected, Cost: "0",
+		Findings: []client.SiteFinding{}, ProxyFindings: []client.ProxyFinding{}, Messages: []string{}, Lost: losses.Report{URLs: []losses.Loss{}},
+	}
+}
+
+// SetTotals sets the counts and the cost.
+func (d *Document) SetTotals(t *Totals) {
+	d.Cost = t.cost.String()
+	d.Counts = Counts{
+		Requests: t.Connections, Pages: t.Results.OK, Blocked: t.Results.Blocked(), Failed: t.Failures, Refused: t.Refused,
+		Tries: t.Results.Tries, BlockedTries: t.Results.BlockedTries, BytesUp: t.BytesUp, BytesDown: t.BytesDown,
+	}
+}
+
+// SetFindings takes the status from before and after the gateway has stopped, because each has findings that the other lacks.
+func (d *Document) SetFindings(before, after *client.SiteStatus) {
+	compare := func(a, b client.SiteFinding) int {
+		return cmp.Or(cmp.Compare(a.Target, b.Target), cmp.Compare(a.Conclusion, b.Conclusion), cmp.Compare(a.Namespace, b.Namespace),
+			cmp.Compare(a.Section, b.Section), cmp.Compare(a.Sign, b.Sign))
+	}
+	all := slices.Concat(after.Findings, before.Findings)
+	slices.SortStableFunc(all, compare)
+	d.Findings = append(d.Findings, slices.CompactFunc(all, func(a, b client.SiteFinding) bool { return compare(a, b) == 0 })...)
+	d.ProxyFindings = append(d.ProxyFindings, after.ProxyFindings...)
+}
+
+// AddMessages adds each line of text without the program's name.
+func (d *Document) AddMessages(text string) {
+	for line := range strings.Lines(text) {
+		d.Messages = append(d.Messages, strings.TrimSpace(strings.TrimPrefix(line, "epx: ")))
+	}
+}

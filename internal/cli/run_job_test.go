@@ -1,0 +1,142 @@
+//go:build unix
+
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
+)
+
+// terminated is the exit code of a command that has died of SIGTERM.
+const terminated = 128 + 15
+
+// runJob runs epx with flags and a command against a site that responds with status, and returns the summary's file too.
+func runJob(t *testing.T, status func(*http.Request) int, args ...string) (code int, notes string, d summary.Document) {
+	keepEnvironment(t)
+	list := listOfOwnSites(t, func(_ *httptest.Server, w http.ResponseWriter, r *http.Request) { w.WriteHeader(status(r)) })
+	file := filepath.Join(t.TempDir(), "summary.json")
+	if err := os.WriteFile(file, []byte("of last night"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	run := []string{"run", "--inspect", "--proxies", list, "--probe-url", "http://127.0.0.3", "--allow-destinations=127.0.0.2/31", "--summary-file", file}
+	code, _, notes = offline(t, "", append(run, args...)...)
+	data, err := os.ReadFile(file)
+	if err != nil || json.Unmarshal(data, &d) != nil {
+		t.Fatalf("the summary is %q (%v), and the notes are\n%s", data, err, notes)
+	}
+	if info, err := os.Stat(file); err != nil || info.Mode() != 0o600 || d.ExitCode != code || d.Version != 1 {
+		t.Errorf("the file is %v (%v), and has %s for the exit code %d", info, err, data, code)
+	}
+	return code, notes, d
+}
+
+// withBadLinks has one broken page, one missing page, and one that works for a client that asks again with a header field.
+func withBadLinks(r *http.Request) int {
+	failsOnce := r.URL.Path == "/retried" && r.Header.Get("X-Again") == ""
+	switch {
+	case r.URL.Path == "/broken", failsOnce:
+		return http.StatusNotImplemented
+	case r.URL.Path == "/missing":
+		return http.StatusNotFound
+	}
+	return http.StatusOK
+}
+
+func TestRunJob_ListsLostURLsAndFailsAboveTheLimit(t *testing.T) {
+	const crawl = "curl -s '" + loginSite + "/{page,missing,retried,broken?key=zzz}'; curl -s -H 'X-Again: 1' " + loginSite + "/retried; exit "
+	for _, c := range []struct {
+		limit, commandCode string
+		want               int
+		outcome            summary.Outcome
+	}{
+		{"0", "0", exit.TooManyLost, summary.TooManyLost},
+		{"25%", "0", 0, summary.Succeeded},
+		{"0", "7", 7, summary.Failed},
+	} {
+		t.Run(string(c.outcome), func(t *testing.T) {
+			code, notes, d := runJob(t, withBadLinks, "--max-lost", c.limit, "--", "sh", "-c", crawl+c.commandCode)
+			if code != c.want || d.Outcome != c.outcome || fmt.Sprint(*d.CommandExitCode) != c.commandCode || d.Counts.Requests != 5 {
+				t.Errorf("the exit code is %d, and the summary is %+v", code, d)
+			}
+			if got := fmt.Sprint(d.Lost); got != "{1 25 0 [{"+loginSite+"/broken?key=zzz GET server_error 501 }]}" {
+				t.Errorf("the losses are %s", got)
+			}
+			if !strings.Contains(notes, "epx: 1 URL is lost (25.0%)") || strings.Contains(notes, "zzz") {
+				t.Errorf("the notes should count the loss without its query:\n%s", notes)
+			}
+		})
+	}
+}
+
+func TestRunJob_PrintsOnlyJSONAlsoIfTheCommandCannotStart(t *testing.T) {
+	for outcome, command := range map[summary.Outcome][]string{summary.TooManyLost: {"curl", "-s", loginSite + "/broken"}, summary.NotStarted: {"no-such-crawler"}} {
+		t.Run(string(outcome), func(t *testing.T) {
+			code, notes, stored := runJob(t, withBadLinks, slices.Concat([]string{"-o", "json", "--max-lost=0", "--"}, command)...)
+			var printed summary.Document
+			if err := json.Unmarshal([]byte(notes), &printed); err != nil || code == 0 || printed.Outcome != outcome || !slices.Equal(printed.Messages, stored.Messages) {
+				t.Errorf("the exit code is %d, and the notes are (%v)\n%s", code, err, notes)
+			}
+		})
+	}
+}
+
+func TestRunJob_WritesTheSummaryAfterASignal(t *testing.T) {
+	// The command's parent is this test, which is also epx.
+	_, notes, d := runJob(t, withBadLinks, "--", "sh", "-c", "curl -s "+loginSite+"/broken; kill -s TERM $PPID; exec sleep 60")
+	if d.Outcome != summary.Interrupted || d.ExitCode != terminated || d.Lost.Count != 1 {
+		t.Errorf("the summary is %+v, and the notes are\n%s", d, notes)
+	}
+}
+
+func TestRunJob_GivesUpWithASignalWhenEveryAddressIsBanned(t *testing.T) {
+	var pages atomic.Int64
+	banning := func(r *http.Request) int {
+		if r.Host == "127.0.0.2" && pages.Add(1) > 4 {
+			return http.StatusForbidden
+		}
+		return http.StatusOK
+	}
+	code, notes, d := runJob(t, banning, "--give-up-after=1s", "--", "curl", "-s", loginSite+"/[1-100000]")
+	if code != exit.GaveUp || d.Outcome != summary.GaveUp || *d.CommandExitCode != terminated || d.Lost.Count == 0 || len(d.Findings) == 0 {
+		t.Errorf("the exit code is %d, the summary is %+v, and the notes are\n%s", code, d, notes)
+	}
+}
+
+func TestRunJob_RefusesBadFlagsBeforeAnythingStarts(t *testing.T) {
+	serveReport(t, gatewayapi.Report{}, func(o *server.Options) { o.Gateway.URL = "http://127.0.0.1:3128" })
+	dir := t.TempDir()
+	if err := os.Symlink("other.json", dir+"/link"); err != nil {
+		t.Fatal(err)
+	}
+	const own = "run --proxies missing.txt "
+	runSteps(t, nil, []step{
+		{"run --summary-file " + dir + "/s.json false", exit.Invalid, `--summary-file needs --proxies.*one run's requests`},
+		{"run --inspect --max-lost 0 false", exit.Invalid, `--max-lost needs --proxies`},
+		{"run --inspect --give-up-after 5m false", exit.Invalid, `--give-up-after needs --proxies`},
+		{"run -o json no-such-crawler", 127, `-o has no effect`},
+		{own + "--max-lost 0 false", exit.Invalid, `--max-lost needs --inspect`},
+		{own + "--give-up-after 5m false", exit.Invalid, `--give-up-after needs --inspect`},
+		{own + "--give-up-after 0s false", exit.Invalid, `at least 1s`},
+		{own + "--max-lost -1 false", exit.Invalid, `a number of URLs`},
+		{own + "--max-lost 0.5 false", exit.Invalid, `a number of URLs`},
+		{own + "--max-lost 101% false", exit.Invalid, `a number of URLs`},
+		{own + "--max-lost NaN% false", exit.Invalid, `a number of URLs`},
+		{own + "--summary-file= false", exit.Invalid, `--summary-file is empty`},
+		{own + "--summary-file " + dir + " false", exit.Invalid, `must be a regular file`},
+		{own + "--summary-file " + dir + "/link false", exit.Invalid, `must be a regular file`},
+		{own + "--summary-file " + dir + "/none/s.json false", exit.Invalid, `cannot create a file in`},
+	})
+}
