@@ -67,6 +67,27 @@ func TestCheck_PrintsCausesAndWritesTheWorkingEntries(t *testing.T) {
 	}
 }
 
+func TestCheck_TakesOneProxyInPlaceOfAList(t *testing.T) {
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Proxy-Authorization") == "" {
+			w.WriteHeader(http.StatusProxyAuthRequired)
+		}
+	}))
+	t.Cleanup(proxy.Close)
+	address := proxy.Listener.Addr().String()
+	t.Setenv("EGRESS_LIST_PROXY", "http://user:zzz@"+address)
+	const check = "check --timeout=5m --probe-url=http://probe.test/ --proxy "
+	runSteps(t, nil, []step{
+		{check + "env", 0, `^[^z]*\n1 +127.0.0.1:\d+ +Working [^z]*$`},
+		{check + "env http://shop.test/ -o json", 0, `"status": 200`},
+		{check + "http://user:zzz@" + address, 0, `^Warning: ps shows the credentials[^z]*$`},
+		{check + address, exit.Failed, `no entry works`},
+		{check + "socks4://user:zzz@" + address, exit.Invalid, `^[^z]*scheme[^z]*$`},
+		{check + "env list.txt", exit.Invalid, `takes the place of the list`},
+		{check + "env --proxy env", exit.Invalid, `takes one proxy`},
+	})
+}
+
 func TestCheck_SaysHowASiteTreatsEachEntry(t *testing.T) {
 	var requests atomic.Int32
 	check := checkCommand(t, "good limited banned challenged broken cut", func(w http.ResponseWriter, host, user string) {

@@ -33,9 +33,9 @@ func TestTopAndStatus_ShowAPlatformAsOneLine(t *testing.T) {
 		Lines:  []gatewayapi.Line{{Principal: "default", Waiting: 3, Inspected: true}},
 	}, time.Date(2020, 1, 2, 12, 0, 0, 0, time.UTC))
 	const line = "Shopify (150 hosts, such as shop.example) limits the rate (429) for all of them together; " +
-		"paced at a learned 52/m per exit for Shopify (3 queued); 4 requests have waited up to 6 s for a pause to end\n"
+		"paced at a learned 0.87/s per exit for Shopify (3 queued); 4 requests have waited up to 6 s for a pause to end\n"
 	wantOutputs(t, map[string][]string{
-		"status":         {`\nShopify +- +- +52/m +3 `, regexp.QuoteMeta("Sites:\n  " + line + "\n")},
+		"status":         {`\nShopify +- +- +0.87/s +3 `, regexp.QuoteMeta("Sites:\n  " + line + "\n")},
 		"top":            {strings.ReplaceAll(regexp.QuoteMeta(line), " ", `\s+`)},
 		"status -o json": {`"problems": \[\]`, `"platform": "Shopify"`},
 	})

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 
@@ -11,6 +12,15 @@ import (
 func TestRequests_SaysThatNoGatewayIsConnected(t *testing.T) {
 	serveReport(t, gatewayapi.Report{})
 	runSteps(t, nil, []step{{"requests -o json", 0, `^No gateway is connected.*\n\[\]\n$`}})
+}
+
+func TestRequests_NamesListedProxiesByAddress(t *testing.T) {
+	serveJSON(t, func(*http.Request) string {
+		return `{"gateways":1,"continue":"a","requests":[{"time":"2030-01-01T00:00:00Z","principal":"default","result":"ok","tries":[
+			{"proxy":"ns/list-1a","address":"192.0.2.1:80","result":"banned"}, {"proxy":"ns/list-2b","address":"gate.example:80","result":"banned"},
+			{"proxy":"ns/list-3c","address":"gate.example:80","result":"banned"}, {"proxy":"ns/own","result":"ok"}]}]}`
+	})
+	runSteps(t, nil, []step{{"requests", 0, `1. 192.0.2.1:80: banned\n  2. gate.example:80 \(ns/list-2b\): banned\n.*\n  4. ns/own: ok`}})
 }
 
 func TestRequestsAndLogs_NameTheInvalidInput(t *testing.T) {

@@ -157,11 +157,11 @@ func TestTopAndStatus_NameSectionsAndShortTimeouts(t *testing.T) {
 		}, o.Clock.Now())
 	})
 	const (
-		section = `limits the rate for /search \(429\); paced at a learned 52/m per exit for /search \(4 queued\)`
+		section = `limits the rate for /search \(429\); paced at a learned 0.87/s per exit for /search \(4 queued\)`
 		timeout = `has a queue that outlasts the clients' timeout of about 10 s, so raise the timeout to 25 s or use at most 27 connections`
 	)
 	wantOutputs(t, map[string][]string{
-		"status": {`shop.example/search .* 52/m +4 `, `Sites:\n  shop.example ` + section, `Needs attention:\n  news.example ` + timeout},
+		"status": {`shop.example/search .* 0.87/s +4 `, `Sites:\n  shop.example ` + section, `Needs attention:\n  news.example ` + timeout},
 		"top":    {`shop.example [^~\n]*\n  ` + section, timeout},
 	})
 }

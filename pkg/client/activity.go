@@ -43,6 +43,8 @@ type ActivityRow struct {
 	// Key is a host, a proxy as namespace/name, or a principal. The key "(other)" combines the traffic of keys that exceeded the
 	// server's limit on tracked keys. With ActivityByExit, the key "(none)" has the requests that got no proxy.
 	Key string `json:"key"`
+	// Address is set with ActivityByExit, as in RecentTry.
+	Address string `json:"address,omitempty"`
 	// Requests counts inspected requests (whose TLS the gateway terminated) and uninspected tunnels. Failures counts the requests for
 	// which the gateway returned an error or an inspected site returned a server error, and inspected requests whose body broke off or
 	// whose client left. PerSecond is the rate of requests that neither failed nor ended with a ban or rate limit.
@@ -105,7 +107,8 @@ type InspectedActivity struct {
 	Tries            int64   `json:"tries"`
 	BannedShare      float64 `json:"bannedShare"`
 	RateLimitedShare float64 `json:"rateLimitedShare"`
-	// TriesPerRequest and LatencyMillis are means, and 0 if no request has ended. The latency includes queues and retries.
+	// TriesPerRequest and LatencyMillis are means, and 0 if no request has ended. The latency includes queues, retries and failed
+	// requests.
 	TriesPerRequest float64 `json:"triesPerRequest"`
 	LatencyMillis   int64   `json:"latencyMillis"`
 	// Rule names a classification rule that has recently identified a response as a ban.

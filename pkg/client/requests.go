@@ -82,6 +82,8 @@ type RecentTry struct {
 	Group string `json:"group"`
 	Exit  string `json:"exit,omitempty"`
 	Tier  int    `json:"tier"`
+	// Address is the host and port of a proxy that was imported from a list. It is empty for other proxies, and once the proxy is gone.
+	Address string `json:"address,omitempty"`
 	RequestEnding
 	// Verdict is the gateway's diagnosis of a try that got an abnormal response. refused and paused blame the exit address, forbidden
 	// blames the URL, occasional blames the URL or chance, and unknown is undecided. It is empty if the request did not wait for a

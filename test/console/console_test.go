@@ -78,6 +78,10 @@ func (b *browser) visitEveryPage() {
 		}
 		b.sees("#events tbody", "ago")
 	}
+	b.do(chromedp.EmulateViewport(1360, 900))
+	b.visit("/proxies")
+	b.sees("#proxies", member.ExitAddress)
+	b.yields("(table => table.scrollWidth <= table.clientWidth)(document.querySelector('#proxies .scroll'))", "true")
 	b.do(chromedp.EmulateViewport(1440, 900))
 	const background = "getComputedStyle(document.body).backgroundColor"
 	b.yields(background, "rgb(245, 246, 250)")

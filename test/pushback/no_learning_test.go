@@ -142,6 +142,9 @@ func TestNoLearning_WhatWasLearnedBeforeSlowsNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := prepare()
+			if s.site == nil && s.url == nil { // evidence is kept by Site, so a new Site would start without any
+				s.site = &site.Spec{Namespace: "ns", Name: "shop", Hosts: []string{mainHost}}
+			}
 			s.listed = true
 			s.pages = 1000
 			s.crawlTime = time.Minute

@@ -41,7 +41,7 @@ func printPacedSites(in *factory.Installation, w io.Writer, paced []client.Paced
 	fmt.Fprintln(w)
 	shown := paced[:min(len(paced), mostPaced)]
 	row := func(p client.PacedTarget) []any {
-		return []any{in.DisplayName(p.Namespace, cmp.Or(p.Platform, p.Target)) + p.Section, p.Total, p.PerExit, p.LearnedPerExit, QueueText(p.Waiting, p.WaitSeconds)}
+		return []any{in.DisplayName(p.Namespace, cmp.Or(p.Platform, p.Target)) + p.Section, p.Total, p.PerExit, diagnosis.PerSecond(p.LearnedPerExit), QueueText(p.Waiting, p.WaitSeconds)}
 	}
 	header, row := output.WithColumns(shown, "PACED RATE PER-EXIT LEARNED WAITING", row, "CRAWL-DELAY", func(p client.PacedTarget) ([]any, bool) {
 		return []any{diagnosis.CrawlDelay(p)}, p.CrawlDelaySeconds > 0

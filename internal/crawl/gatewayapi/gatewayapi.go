@@ -292,6 +292,9 @@ type Usage struct {
 	Cost money.Amount `json:"cost,omitzero"`
 	// Latency adds up how long the inspected requests in Results took until their client got a response.
 	Latency Millis `json:"latency,omitzero"`
+	// InspectedFailures is the inspected part of Failures, and FailureLatency is Latency for those requests.
+	InspectedFailures int64  `json:"inspectedFailures,omitzero"`
+	FailureLatency    Millis `json:"failureLatency,omitzero"`
 	// RateLimitedTries is the part of Results.BlockedTries that was rate limited. Rule names the rule of the latest one that was banned.
 	RateLimitedTries int64  `json:"rateLimitedTries,omitzero"`
 	Rule             string `json:"rule,omitzero"`

@@ -119,14 +119,20 @@ func (r *route) pass(ctx context.Context) (*message.Response, *message.Failure) 
 // is meant to explain. One without a try counts only if a rule has refused it, or if it has failed for want of a proxy.
 func (r *route) count() {
 	req, ending := &r.req, r.req.Record.Ending
+	counted := accounting.Request{Ending: ending, Took: req.Took, Inspected: req.Inspected}
+	if req.Inspected && req.Took == 0 { // the client has got no response of the site
+		counted.Took = r.g.o.Clock.Since(req.Record.Arrived)
+	}
 	switch t := req.LastTry; {
 	case r.client.Pin != "":
 	case gatewayapi.IsRefusal(ending.Error):
 		r.g.usage.AddRefusal(r.client.Principal, req.SiteHost)
 	case t != nil:
-		r.g.usage.AddRequest(t.UsageKey(), accounting.Request{Ending: ending, Took: req.Took, Blamed: t.Blamed(), Forbidden: req.Record.Forbidden()})
+		counted.Blamed = t.Blamed()
+		counted.Forbidden = req.Record.Forbidden()
+		r.g.usage.AddRequest(t.UsageKey(), counted)
 	case ending.Status == http.StatusServiceUnavailable || ending.Error == gatewayapi.CodeClientLeft:
-		r.g.usage.AddRequest(accounting.Key{Principal: r.client.Principal, Target: req.SiteHost}, accounting.Request{Ending: ending})
+		r.g.usage.AddRequest(accounting.Key{Principal: r.client.Principal, Target: req.SiteHost}, counted)
 	}
 }
 

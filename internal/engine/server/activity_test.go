@@ -105,6 +105,42 @@ func TestActivity_SumsUpWhatGatewaysReport(t *testing.T) {
 	}
 }
 
+func TestActivity_TheLatencyIncludesFailedRequests(t *testing.T) {
+	f := newFixture(t, withGateways)
+	failures := gatewayapi.Usage{Principal: "a", Target: "down.example", Connections: 1, Failures: 1, InspectedFailures: 1, FailureLatency: 9700}
+	mixed := failures
+	mixed.Target = "slow.example"
+	mixed.Connections = 4
+	mixed.Results = gatewayapi.Results{OK: 3, Tries: 3}
+	mixed.Latency = 300
+	f.reportUsage(t, failures, mixed)
+	for site, want := range map[string]int64{"down.example": 9700, "slow.example": 2500} {
+		if got := f.activityOf(t, testToken, client.ActivityQuery{Site: site}).Total.Inspected; got == nil || got.LatencyMillis != want {
+			t.Errorf("%s has %+v, want a latency of %d ms", site, got, want)
+		}
+	}
+}
+
+func TestActivityAndRequests_GiveTheAddressOfAListedProxyOnlyToThoseWhoSeeIt(t *testing.T) {
+	f := newFixture(t, withGateways, func(o *Options) { o.Tokens = tokens{"token-of-team": {Name: "team", Namespaces: []string{"other"}}} })
+	f.server.gateways.recent.timeout = time.Minute
+	f.put("list-1a", func(p *fleet.Proxy) {
+		p.Source = "list"
+		p.Endpoint = fleet.Endpoint{Scheme: "http", Host: "192.0.2.1", Port: 80}
+	})
+	f.reportUsage(t, gatewayapi.Usage{Proxy: "ns/list-1a", Principal: "team", Target: "shop.example", Connections: 1})
+	page := pageOf("team", "/1", 0)
+	page.Tries = []gatewayapi.RecentTry{{Proxy: "ns/list-1a", Ending: page.Ending}}
+	f.scriptedGateway(t, "a", having(page))
+	for token, want := range map[string]string{testToken: "192.0.2.1:80", "token-of-team": ""} {
+		row := f.activityOf(t, token, client.ActivityQuery{By: client.ActivityByExit}).Rows[0]
+		try := f.wantPaths(t, token, "", "/1").Requests[0].Tries[0]
+		if row.Address != want || try.Address != want {
+			t.Errorf("the addresses are %q and %q, want %q", row.Address, try.Address, want)
+		}
+	}
+}
+
 func TestActivity_ListsStalledSitesOnlyToTheirPrincipal(t *testing.T) {
 	f := newPacedFixture(t)
 	f.askForTurns(t, "ns", "news.example", map[string]int{"b": 4})

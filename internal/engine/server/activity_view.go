@@ -13,6 +13,7 @@ const maxRowGroups, maxRowFindings = 8, 16
 
 type activityView struct {
 	Key             string             `json:"key"`
+	Address         string             `json:"address,omitzero"`
 	Requests        int64              `json:"requests"`
 	Failures        int64              `json:"failures"`
 	Refused         int64              `json:"refused,omitzero"`
@@ -86,7 +87,7 @@ func activityViewOf(row *usage.ActivityRow, window time.Duration) *activityView 
 
 func inspectedViewOf(recent *usage.Recent) *inspectedView {
 	r := recent.Results
-	if r == (usage.Results{}) && recent.ServerErrors == 0 && recent.Controls == 0 {
+	if r == (usage.Results{}) && recent.ServerErrors == 0 && recent.Controls == 0 && recent.InspectedFailures == 0 {
 		return nil
 	}
 	ended := float64(r.OK) + float64(r.Banned) + float64(r.RateLimited)
@@ -105,8 +106,9 @@ func inspectedViewOf(recent *usage.Recent) *inspectedView {
 
 		UnmirroredRefusals: recent.UnmirroredRefusals,
 	}
-	if ended > 0 {
-		view.LatencyMillis = recent.LatencyMillis / int64(min(ended, math.MaxInt32))
+	if timed := ended + float64(recent.InspectedFailures); timed > 0 {
+		total := float64(recent.LatencyMillis) + float64(recent.FailureLatencyMillis)
+		view.LatencyMillis = int64(min(total/timed, math.MaxInt32))
 	}
 	return view
 }

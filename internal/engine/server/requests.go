@@ -26,8 +26,24 @@ func (s *trafficRoutes) listRequests(x *exchange, r *http.Request) {
 		x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "too many queries for recent requests are in progress; retry later"})
 		return
 	}
+	for _, request := range page.requests {
+		for i := range request.Tries {
+			request.Tries[i].Address = s.listedAddress(&x.principal, request.Tries[i].Proxy)
+		}
+	}
 	gateways := fmt.Sprintf(`"gateways":%d,"silentGateways":%d`, page.connected, page.connected-page.responded)
 	s.lists.write(x, r, "requests", len(page.requests), func(i int) any { return page.requests[i] }, page.cursor.token(), gateways)
+}
+
+// listedAddress returns the host and port of a proxy that was imported from a list, because its name is only a hash. It returns "" for
+// other proxies, and for one that is gone or that the principal may not see.
+func (s *trafficRoutes) listedAddress(principal *Principal, proxy string) string {
+	key, _ := object(proxy)
+	p := s.o.Fleet.Get(key)
+	if p == nil || p.Source == "" || p.Endpoint.Host == "" || !principal.sees(p) {
+		return ""
+	}
+	return p.Endpoint.Address()
 }
 
 // collect fills page, or returns false if too many other queries are in progress.

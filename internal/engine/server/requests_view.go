@@ -40,10 +40,11 @@ type endingView struct {
 }
 
 type tryView struct {
-	Proxy string      `json:"proxy"`
-	Group string      `json:"group"`
-	Exit  string      `json:"exit,omitzero"`
-	Tier  policy.Tier `json:"tier"`
+	Proxy   string      `json:"proxy"`
+	Address string      `json:"address,omitzero"`
+	Group   string      `json:"group"`
+	Exit    string      `json:"exit,omitzero"`
+	Tier    policy.Tier `json:"tier"`
 	endingView
 	Verdict string `json:"verdict,omitzero"`
 	Kind    string `json:"kind,omitzero"`

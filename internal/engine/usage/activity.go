@@ -80,6 +80,7 @@ type Recent struct {
 	// Rejections and the counts after it are as in gatewayapi.Usage.
 	Rejections                                            Rejections
 	Controls, Forbidden, ServerErrors, UnmirroredRefusals int64
+	InspectedFailures, FailureLatencyMillis               int64
 	SessionMoves                                          SessionMoves
 }
 
@@ -92,6 +93,8 @@ func (r *Recent) add(more *Recent) {
 	r.Forbidden = plus(r.Forbidden, more.Forbidden)
 	r.ServerErrors = plus(r.ServerErrors, more.ServerErrors)
 	r.UnmirroredRefusals = plus(r.UnmirroredRefusals, more.UnmirroredRefusals)
+	r.InspectedFailures = plus(r.InspectedFailures, more.InspectedFailures)
+	r.FailureLatencyMillis = plus(r.FailureLatencyMillis, more.FailureLatencyMillis)
 	r.SessionMoves = r.SessionMoves.plus(more.SessionMoves)
 }
 

@@ -64,12 +64,16 @@ func (s *siteRow) findings(v *view) (found []finding) {
 	for _, g := range s.Blocked {
 		note("bad", s.Key+" blocks "+groupInWords(g.Group), "It has refused several of these exits in a row, so requests use other proxies if there are any.")
 	}
-	if s.Exits > 0 && s.Tone() != "ok" && len(s.Blocked) == 0 {
+	if s.Exits > 0 && s.toneOfExits() != "ok" && len(s.Blocked) == 0 {
 		cause := fmt.Sprintf("%s of %s are in cooldown after bans or rate limits.", count(float64(s.Exits-s.Usable)), plural(s.Exits, "exit", "exits"))
-		note(s.Tone(), s.Key+" has "+plural(s.Usable, "usable exit", "usable exits"), cause)
+		note(s.toneOfExits(), s.Key+" has "+plural(s.Usable, "usable exit", "usable exits"), cause)
 	}
 	responded := diagnosis.Responded(s.Results, s.Failures)
-	if r := s.Results; r.Blocked() >= minTrouble && r.Blocked()*troubleShare >= responded {
+	switch r := s.Results; {
+	case s.RefusesAll():
+		cause := fmt.Sprintf("The site is reachable, but %s ended banned, forbidden or rate limited.", plural(int(r.Blocked()), "request", "requests"))
+		note("bad", s.Key+" has served no page", cause)
+	case r.Blocked() >= minTrouble && r.Blocked()*troubleShare >= responded:
 		cause := fmt.Sprintf("Of %s inspected requests, %s ended banned or forbidden, and %s rate limited.", count(float64(responded)), count(float64(r.Banned)), count(float64(r.RateLimited)))
 		note("warn", s.Key+" blocks "+percent(float64(r.Blocked()), float64(responded))+" of the requests", cause)
 	}

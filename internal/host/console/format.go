@@ -30,6 +30,7 @@ func functions() template.FuncMap {
 		"ago":       func(t time.Time) string { return duration.HumanDuration(max(0, time.Since(t))) + " ago" },
 		"left":      left,
 		"span":      duration.HumanDuration,
+		"perSecond": diagnosis.PerSecond,
 		"latency":   latency,
 		"millis":    func(n any) string { return latency(max(1, time.Duration(number(n))*time.Millisecond)) },
 		"decimal":   count,

@@ -18,10 +18,10 @@ type series struct {
 func (t timeline) Results() chart {
 	return t.stacked("Requests", []series{
 		{resultBadge("ok"), func(u client.Usage) int64 { return u.Results.OK }},
-		{badge{"Not inspected", "accent"}, func(u client.Usage) int64 { return max(0, u.Connections-u.Failures-u.Results.Requests()) }},
+		{badge{"Not inspected", "idle"}, func(u client.Usage) int64 { return max(0, u.Connections-u.Failures-u.Results.Requests()) }},
 		{resultBadge("rate_limited"), func(u client.Usage) int64 { return u.Results.RateLimited }},
 		{badge{"Banned or forbidden", "bad"}, func(u client.Usage) int64 { return u.Results.Banned }},
-		{badge{"Failed", "idle"}, func(u client.Usage) int64 { return u.Failures }},
+		{resultBadge("failed"), func(u client.Usage) int64 { return u.Failures }},
 	})
 }
 
@@ -29,7 +29,7 @@ func (t timeline) Results() chart {
 func (t timeline) Tries() chart {
 	return t.stacked("Responses", []series{
 		{badge{"Blocked", "bad"}, func(u client.Usage) int64 { return u.Results.BlockedTries }},
-		{badge{"Normal", "idle"}, func(u client.Usage) int64 { return max(0, u.Results.Tries-u.Results.BlockedTries) }},
+		{badge{"Normal", "ok"}, func(u client.Usage) int64 { return max(0, u.Results.Tries-u.Results.BlockedTries) }},
 	})
 }
 

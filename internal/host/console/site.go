@@ -81,7 +81,7 @@ func (c *Console) listRequests(ctx context.Context, q client.RequestsQuery) (cli
 // resultBadge describes how a request or a try has ended.
 func resultBadge(result string) badge {
 	known := map[string]badge{
-		"ok": {"OK", "ok"}, "banned": {"Banned", "bad"}, "rate_limited": {"Rate limited", "warn"}, "relayed": {"Relayed", "idle"}, "failed": {"Failed", "bad"},
+		"ok": {"OK", "ok"}, "banned": {"Banned", "bad"}, "rate_limited": {"Rate limited", "warn"}, "relayed": {"Relayed", "idle"}, "failed": {"Failed", "failed"},
 		diagnosis.Forbidden: {"Forbidden", "warn"},
 	}
 	return cmp.Or(known[result], badge{result, "idle"})

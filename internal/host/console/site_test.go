@@ -44,6 +44,20 @@ func (x *rig) putBudget(name, reason string, spec v1alpha1.BudgetSpec, status v1
 	x.must(x.kube.Create(x.Context(), &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: "crawl", Name: name}, Spec: spec, Status: status}))
 }
 
+func TestOverview_IsNotGreenForASiteThatHasRefusedEveryRequest(t *testing.T) {
+	t.Parallel()
+	x := newRig(t)
+	x.put("a", "192.0.2.1")
+	x.carry(gatewayapi.Usage{
+		Proxy: "crawl/a", Principal: "default", Target: "shop.example", Connections: 5, Results: gatewayapi.Results{Banned: 5, Tries: 10, BlockedTries: 10},
+	})
+	x.open(nil)
+	page := x.shows("/", "100% blocked", "shop.example No page", "shop.example has served no page")
+	if _, row, _ := strings.Cut(page, `id="site:shop.example"`); !strings.Contains(row, `meter bad`) {
+		t.Errorf("the site's meter is not red: %.500s", row)
+	}
+}
+
 func TestSite_ShowsWhyItsCrawlIsBlockedSlowAndExpensive(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
@@ -84,7 +98,7 @@ func TestSite_NeedsAttentionOnlyForRealTrouble(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
 	x.put("a", "")
-	x.usage.Add("default", "crawl/a", "few.example", usage.Totals{Connections: 18, Failures: 9, Results: usage.Results{Banned: 9}})
+	x.usage.Add("default", "crawl/a", "few.example", usage.Totals{Connections: 19, Failures: 9, Results: usage.Results{OK: 1, Banned: 9}})
 	x.usage.Add("default", "crawl/a", "rare.example", usage.Totals{Connections: 120, Failures: 20, Results: usage.Results{OK: 81, Banned: 19}})
 	x.usage.Add("default", "crawl/a", gatewayapi.Other, usage.Totals{Connections: 50, Failures: 50})
 	x.open(nil)
@@ -126,7 +140,7 @@ func TestOverview_NamesItsBudgetAndCountsRequests(t *testing.T) {
 	x.putBudget("all", v1alpha1.BudgetReasonAvailable, v1alpha1.BudgetSpec{Period: "Month", MaxCost: "100"}, v1alpha1.BudgetStatus{SpentCost: "12"})
 	x.putBudget("team", v1alpha1.BudgetReasonSpent, v1alpha1.BudgetSpec{Principals: []string{"reader"}, Period: "Day", MaxBytes: "1k"}, v1alpha1.BudgetStatus{SpentBytes: 1000})
 	x.open(nil)
-	x.shows("/", "Requests 140 7.1% failed 0 open connections", "Cost today 0.8200 Budget all: 12.0000 of 100 a month", "All of today’s budget team is spent")
+	x.shows("/", "Requests 140 7.1% failed · 14.3% blocked 0 open connections", "Cost today 0.8200 Budget all: 12.0000 of 100 a month", "All of today’s budget team is spent")
 	for _, path := range []string{"/", "/sites", "/principals", "/proxies/crawl/gate"} {
 		if strings.Contains(x.shows(path, "Requests"), "Connections") {
 			t.Errorf("%s calls requests connections", path)

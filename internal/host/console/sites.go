@@ -37,8 +37,22 @@ func (s *siteRow) Queue() *client.PacedTarget {
 	return new(slices.MaxFunc(s.Pacing, func(a, b client.PacedTarget) int { return cmp.Compare(a.WaitSeconds, b.WaitSeconds) }))
 }
 
-// Tone says how bad the loss of exits is.
+// RefusesAll reports whether the site has rejected every request that has not failed. Its exits need not be in cooldown then.
+func (s *siteRow) RefusesAll() bool {
+	blocked := s.Results.Blocked()
+	return blocked > 0 && blocked >= s.Connections-s.Failures
+}
+
+// Tone says how well the site can be crawled through its exits.
 func (s *siteRow) Tone() string {
+	if s.RefusesAll() {
+		return "bad"
+	}
+	return s.toneOfExits()
+}
+
+// toneOfExits says how bad the loss of exits is.
+func (s *siteRow) toneOfExits() string {
 	switch {
 	case s.Usable == 0:
 		return "bad"

@@ -210,7 +210,7 @@ func (d describer) refusals() string {
 	return counted(d.row.Refused, "request was", "requests were") + " refused by a Site, robots.txt or a token's hosts"
 }
 
-// LearnedRate returns a rate such as 4.6/s or 30/m. It is empty if there is none, or if it has grown beyond a stated one, which then limits
+// LearnedRate returns a rate as PerSecond does. It is empty if there is none, or if it has grown beyond a stated one, which then limits
 // the site.
 func LearnedRate(p client.PacedTarget) string {
 	learned, err := site.ParseRate(p.LearnedPerExit)
@@ -222,10 +222,7 @@ func LearnedRate(p client.PacedTarget) string {
 			return ""
 		}
 	}
-	if learned.PerSecond() < 1 {
-		return p.LearnedPerExit
-	}
-	return strings.TrimSuffix(fmt.Sprintf("%.1f", learned.PerSecond()), ".0") + "/s"
+	return PerSecond(p.LearnedPerExit)
 }
 
 // tier names the busiest group of the highest tier in use, if the site has moved up to it or it is a vendor.

@@ -34,3 +34,18 @@ func (r *Reader) Read(ctx context.Context, stdin io.Reader, stderr io.Writer, lo
 	c, err := o.read(ctx, stdin, stderr)
 	return c.entries, c.skipped, err
 }
+
+// ReadProxy is Read for a list of one entry, which is like a value of ProxyFlag.
+func (r *Reader) ReadProxy(stderr io.Writer, value string) ([]proxylist.Entry, error) {
+	o := &r.o
+	if err := o.complete(true); err != nil {
+		return nil, err
+	}
+	proxy, err := ReadProxyArgument(ProxyFlag, value, stderr)
+	if err != nil {
+		return nil, err
+	}
+	proxy.Number = 1
+	o.proxy = &proxy
+	return o.singleEntry()
+}

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,6 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/listflags"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxylist"
 )
 
 const (
@@ -30,12 +32,14 @@ type Options struct {
 	*factory.Factory
 	// location names the list. siteURL can be empty.
 	location, siteURL string
-	list              importer.Reader
-	sites             listflags.Flags
-	probe             v1alpha1.Probe
-	concurrency       int
-	rate              string
-	workingFile       string
+	// proxies has the values of --proxy, which takes the place of the list.
+	proxies     []string
+	list        importer.Reader
+	sites       listflags.Flags
+	probe       v1alpha1.Probe
+	concurrency int
+	rate        string
+	workingFile string
 }
 
 // New returns the command epx check.
@@ -47,30 +51,24 @@ func New(f *factory.Factory) *cobra.Command {
 		Long: `Probe each entry of a list, and print its line, address, result, latency and
 the cause of a failure. This needs nothing running, and prints no credentials.
 LIST is a file, a URL, - for standard input, or env for the URL in
-` + importer.EnvURL + `. Invalid entries are named and skipped.
+` + importer.EnvURL + `. Invalid entries are named and skipped. To check one proxy,
+give --proxy in place of LIST.
 
 With URL, each entry that passes its probe also requests that page, and
 --write-working keeps it only if the site serves it. The exit code is 1 if no
 entry works, or if the site serves none.`,
 		Example: `  epx check list.txt
   epx check list.txt https://shop.example/ --write-working good.txt
+  epx check --proxy 192.0.2.10:8080 https://shop.example/
   epx check list.txt --observe-exit --probe-url https://www.cloudflare.com/cdn-cgi/trace`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) < 1 || len(args) > 2 {
-				return errors.New("give one list, and optionally the URL of a site, as in epx check list.txt https://shop.example/")
-			}
-			return nil
-		},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			o.location = args[0]
-			if len(args) == 2 {
-				o.siteURL = args[1]
-			}
+		Args: func(_ *cobra.Command, args []string) error { return o.takeArguments(args) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			return run(cmd.Context(), o)
 		},
 	}
 	flags := cmd.Flags()
 	o.list.Register(flags)
+	flags.StringArrayVar(&o.proxies, importer.ProxyFlag, nil, "check the one proxy with this `URL` in place of a list, or env for the URL in "+importer.EnvProxy)
 	o.sites.RegisterSites(flags)
 	listflags.RegisterCompletions(cmd)
 	flags.StringVar(&o.probe.URL, "probe-url", v1alpha1.DefaultProbeURL, "`URL` that is fetched through each entry")
@@ -80,6 +78,33 @@ entry works, or if the site serves none.`,
 	flags.StringVar(&o.rate, "rate", "", "`RATE` of the requests to URL over all entries, such as 30/m (default: the Site's total rate, or "+defaultRate+")")
 	flags.StringVar(&o.workingFile, "write-working", "", "write the working entries with their passwords to `FILE`, with mode 0600; a name that ends in .json also keeps their attributes")
 	return cmd
+}
+
+func (o *Options) takeArguments(args []string) error {
+	switch {
+	case len(o.proxies) > 1:
+		return errors.New("--proxy takes one proxy; put several into a list")
+	case len(o.proxies) == 1 && len(args) > 1, len(o.proxies) == 1 && len(args) == 1 && !strings.Contains(args[0], "://"):
+		return errors.New("--proxy takes the place of the list, so give at most the URL of a site")
+	case len(o.proxies) == 1:
+	case len(args) < 1 || len(args) > 2:
+		return errors.New("give one list or --proxy, and optionally the URL of a site, as in epx check list.txt https://shop.example/")
+	default:
+		o.location = args[0]
+		args = args[1:]
+	}
+	if len(args) == 1 {
+		o.siteURL = args[0]
+	}
+	return nil
+}
+
+func (o *Options) readEntries(ctx context.Context) ([]proxylist.Entry, proxylist.Problems, error) {
+	if len(o.proxies) == 0 {
+		return o.list.Read(ctx, o.In, o.Notes, o.location)
+	}
+	entries, err := o.list.ReadProxy(o.Notes, o.proxies[0])
+	return entries, nil, err
 }
 
 func (o *Options) validate() error {
@@ -117,7 +142,7 @@ func run(ctx context.Context, o *Options) error {
 			return err
 		}
 	}
-	listed, invalid, err := o.list.Read(ctx, o.In, o.Notes, o.location)
+	listed, invalid, err := o.readEntries(ctx)
 	if err != nil {
 		return err
 	}

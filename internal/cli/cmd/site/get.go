@@ -13,6 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 )
 
 // GetOptions are the inputs of epx get sites.
@@ -123,7 +124,7 @@ func (o *GetOptions) siteRow(s v1alpha1.Site) []any {
 	}
 	learned, waiting := "", ""
 	if p := s.Status.Pacing; p != nil {
-		learned = string(p.LearnedPerExit)
+		learned = diagnosis.PerSecond(string(p.LearnedPerExit))
 		waiting = report.QueueText(p.Waiting, float64(p.WaitSeconds))
 	}
 	return []any{

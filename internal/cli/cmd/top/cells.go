@@ -14,11 +14,18 @@ import (
 
 func onlyTunnels(r *client.ActivityRow) bool { return r.Inspected == nil && r.PerSecond > 0 }
 
+// keyCell names a listed proxy by its address. It adds the name if another row has that address, as the entries of one vendor can.
 func (t table) keyCell(r *client.ActivityRow) string {
-	if t.query.By == client.ActivityByExit {
+	sharesAddress := func(other client.ActivityRow) bool { return other.Address == r.Address && other.Key != r.Key }
+	switch {
+	case t.query.By != client.ActivityByExit:
+		return r.Key
+	case r.Address == "":
 		return t.shorten(r.Key)
+	case slices.ContainsFunc(t.activity.Rows, sharesAddress):
+		return r.Address + " (" + t.shorten(r.Key) + ")"
 	}
-	return r.Key
+	return r.Address
 }
 
 func rateCell(r *client.ActivityRow) string {
@@ -54,7 +61,7 @@ func triesCell(i *client.InspectedActivity) string {
 
 func latencyCell(i *client.InspectedActivity) string {
 	switch {
-	case i.OK+i.Banned+i.RateLimited == 0:
+	case i.OK+i.Banned+i.RateLimited == 0 && i.LatencyMillis == 0:
 		return ""
 	case i.LatencyMillis < time.Second.Milliseconds():
 		return fmt.Sprintf("%dms", i.LatencyMillis)

@@ -53,6 +53,7 @@ pages. COST/1000 divides the whole cost of a row by its pages. REFUSED counts
 what a Site or a token did not allow, which is not among the REQUESTS.
 BLOCKED-TRIES includes the blocks that retries have hidden from the crawler, and
 LATENCY is the mean time of an inspected request, with its waits and retries.
+Unlike in epx top, it leaves out failed requests.
 All of it counts for the group of the last try. latencyMillis is the sum.
 FAILED counts errors, bodies that broke off and requests whose client left. They
 are not pages, but their bytes are billed.

@@ -183,6 +183,8 @@ type Request struct {
 	Blamed bool
 	// Forbidden says that the URL was found to be the cause of a refusal.
 	Forbidden bool
+	// Inspected says that Took counts even if the request has failed.
+	Inspected bool
 }
 
 // AddRequest counts a request under the key of its last try.
@@ -194,6 +196,7 @@ func (u *Usage) AddRequest(key Key, r Request) {
 	if key.Proxy != "" && !r.Blamed {
 		row.OfProxy.Connections++
 	}
+	took := gatewayapi.MillisOf(r.Took.Round(time.Millisecond))
 	var counted gatewayapi.Results
 	switch r.Result {
 	case gatewayapi.Relayed:
@@ -202,6 +205,10 @@ func (u *Usage) AddRequest(key Key, r Request) {
 		row.Failures++
 		if r.Error == "" {
 			row.ServerErrors++
+		}
+		if r.Inspected {
+			row.InspectedFailures++
+			row.FailureLatency += took
 		}
 		return
 	case gatewayapi.OK:
@@ -214,7 +221,7 @@ func (u *Usage) AddRequest(key Key, r Request) {
 	case gatewayapi.RateLimited:
 		counted.RateLimited = 1
 	}
-	row.Latency += gatewayapi.MillisOf(r.Took.Round(time.Millisecond))
+	row.Latency += took
 	row.Results.Add(counted)
 	u.totals.Results.Add(counted)
 }

@@ -156,6 +156,10 @@ func TestUsage_CountsEachEventInItsOwnColumns(t *testing.T) {
 			ended(accounting.Request{Ending: gatewayapi.Ending{Result: gatewayapi.Failed, Status: 500}}),
 			usage{Connections: 1, Failures: 1, ServerErrors: 1}, gatewayapi.Tries{Connections: 1},
 		},
+		"an inspected failure has a latency of its own": {
+			ended(accounting.Request{Ending: gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeClientLeft}, Inspected: true}),
+			usage{Connections: 1, Failures: 1, InspectedFailures: 1, FailureLatency: 40}, gatewayapi.Tries{Connections: 1},
+		},
 		"a blamed try counts once for its proxy": {
 			func(u *accounting.Usage) {
 				u.AddFailedTry(shop)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -125,7 +126,7 @@ func (p *Printer) describe(b *strings.Builder, r client.RecentRequest) {
 	fmt.Fprintf(b, requestRow, ended.Format(time.TimeOnly), output.Printable(resultText(r.RequestEnding), ""), tookText(r.DurationMillis), r.Method+" "+r.Host+r.Path)
 	writePhrases(b, "  ", requestPhrases(r))
 	for i, try := range r.Tries {
-		writePhrases(b, fmt.Sprintf("  %d. ", r.OmittedTries+i+1), tryPhrases(try))
+		writePhrases(b, fmt.Sprintf("  %d. ", r.OmittedTries+i+1), tryPhrases(try, r.Tries))
 	}
 }
 
@@ -149,8 +150,19 @@ func requestPhrases(r client.RecentRequest) (phrases []string) {
 	return phrases
 }
 
-func tryPhrases(t client.RecentTry) []string {
-	exit := t.Proxy
+// proxyName names a listed proxy by its address. It adds the name if another proxy of the request has that address too.
+func proxyName(t client.RecentTry, all []client.RecentTry) string {
+	switch {
+	case t.Address == "":
+		return t.Proxy
+	case slices.ContainsFunc(all, func(other client.RecentTry) bool { return other.Address == t.Address && other.Proxy != t.Proxy }):
+		return t.Address + " (" + t.Proxy + ")"
+	}
+	return t.Address
+}
+
+func tryPhrases(t client.RecentTry, all []client.RecentTry) []string {
+	exit := proxyName(t, all)
 	if t.Exit != "" {
 		exit += " exit " + t.Exit
 	}
