@@ -28,6 +28,9 @@ func (w *world) crawl() *result {
 	clients.Wait()
 	took := time.Since(w.began)
 	sleep(w.Context(), w.afterwards+time.Second) // for the next report
+	if w.watched {
+		w.look(w.Context())
+	}
 	status, err := w.client.SiteStatus(w.Context())
 	w.must(err)
 	blockedTries := 0

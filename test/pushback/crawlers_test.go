@@ -94,6 +94,7 @@ func (g *traits) drawOtherHosts(random *rand.Rand) {
 			g.hopeless[page] = true
 		}
 	}
+	g.otherHosts = responses
 	onMainHost := g.url
 	g.url = func(page int) (string, string) {
 		if host, moved := hosts[page]; moved {

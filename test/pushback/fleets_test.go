@@ -10,7 +10,8 @@ import (
 // fleetWorld is a generated site behind a pool whose new exits take 90 seconds, with what its crawl may cost.
 type fleetWorld struct {
 	setup
-	about string
+	about  string
+	truths truths
 	// lost counts the pages that cannot be had, and bought bounds the purchases. free says that no page may go through the vendor.
 	lost, bought int
 	free         bool
@@ -40,6 +41,7 @@ func generateFleet(seed int) *fleetWorld {
 
 func (f *fleetWorld) withLimit(g *traits) {
 	f.about = g.String()
+	f.truths = g.truths()
 	f.lost = len(g.bad)
 	f.bought = len(g.dead)
 	// A refusal or a closed connection can outlast 15 seconds under a limit that counts over more than 5.
@@ -64,6 +66,7 @@ func (f *fleetWorld) withBans(random *rand.Rand) {
 	f.members = pick(random, 4, 8)
 	f.pages = 2 * n * f.members
 	f.model = quota(n, ban.with)
+	f.truths = truths{mainHost: {ban: signOf(ban.with), lacksControl: f.cookies}}
 	f.bought = f.pages/(n-5) + 1
 	f.about = fmt.Sprintf("%d exits, %d clients; a ban after %d pages by %s", f.members, f.clients, n, ban.name)
 }
@@ -72,12 +75,16 @@ func (f *fleetWorld) withOutage(random *rand.Rand) {
 	code, lasts := pick(random, 429, 500, 502, 503), seconds(uniform(random, 5, 60))
 	f.pages = 300
 	f.model = outage(lasts, status(code))
+	f.truths = truths{mainHost: {outage: signOf(status(code)), lacksControl: f.cookies}}
 	f.free = true
 	f.about = fmt.Sprintf("%d exits, %d clients; %d for %.0f s", f.members, f.clients, code, lasts.Seconds())
 }
 
 // fleetFigures has the share of the worlds that miss a page, and the numbers of the worlds that spend needlessly.
-type fleetFigures struct{ incomplete, boughtInVain, paidInVain float64 }
+type fleetFigures struct {
+	incomplete, boughtInVain, paidInVain float64
+	advice                               adviceScore
+}
 
 func crawlFleets(t *testing.T, generate func(seed int) *fleetWorld) fleetFigures {
 	type crawl struct {
@@ -89,7 +96,9 @@ func crawlFleets(t *testing.T, generate func(seed int) *fleetWorld) fleetFigures
 		return crawl{f, crawlWithGateway(t, f.setup)}
 	})
 	var incomplete, boughtInVain, paidInVain float64
+	var advice adviceScore
 	for i, c := range all {
+		advice.add(t, *firstSeed+i, c.result, c.truths, c.about)
 		before := incomplete + boughtInVain + paidInVain
 		if c.result.delivered < c.pages-c.lost {
 			incomplete++
@@ -108,7 +117,7 @@ func crawlFleets(t *testing.T, generate func(seed int) *fleetWorld) fleetFigures
 			fmt.Println("within its bounds:", line)
 		}
 	}
-	return fleetFigures{incomplete / float64(len(all)), boughtInVain, paidInVain}
+	return fleetFigures{incomplete / float64(len(all)), boughtInVain, paidInVain, advice}
 }
 
 func TestWorlds_PoolsAndVendorsCostOnlyWhatHelps(t *testing.T) {
@@ -116,4 +125,5 @@ func TestWorlds_PoolsAndVendorsCostOnlyWhatHelps(t *testing.T) {
 	atMost(t, "fleets_share_with_missing_page", got.incomplete, 0.02)
 	atMost(t, "fleets_with_needless_purchase", got.boughtInVain, 0)
 	atMost(t, "fleets_with_needless_vendor_page", got.paidInVain, 0)
+	got.advice.check(t, "fleets")
 }

@@ -43,6 +43,7 @@ func generatePersonal(seed int) *personalWorld {
 	p.drawURLs(random)
 	if frontPage := pick(random, nil, fromCache, status(http.StatusForbidden), toHomePage); frontPage != nil {
 		p.model = either(when(isFrontPage, frontPage), p.model)
+		p.frontPage = frontPage
 		p.describe("/ always gets %d", frontPage.status)
 	}
 	if random.IntN(3) == 0 {
@@ -74,7 +75,8 @@ func (p *personalWorld) drawDefence(random *rand.Rand) {
 	after := 40 + random.IntN(40)
 	p.pages = 2 * after * p.members
 	p.mayBuy = math.MaxInt // the tries for forbidden URLs use up the quota too
-	p.model = either(quota(after, status(http.StatusForbidden)), p.model)
+	p.ban = status(http.StatusForbidden)
+	p.model = either(quota(after, p.ban), p.model)
 	p.describe("a ban after %d requests", after)
 }
 
@@ -98,6 +100,7 @@ func (p *personalWorld) drawURLs(random *rand.Rand) {
 func generateDemanding(seed int) *personalWorld {
 	p := generatePersonal(seed)
 	p.shorten(120)
+	p.watched = false
 	spec := &site.Spec{Namespace: "ns", Name: "shop", Hosts: []string{mainHost}}
 	p.site = spec
 	for i, trait := range []struct {
@@ -150,7 +153,10 @@ func TestWorlds_PromisesHoldWhateverTheUserStates(t *testing.T) {
 func TestPromisesHoldInFixedWorlds(t *testing.T) { auditDemanding(t, 24) }
 
 // personalFigures has the percentage of the pages that were lost, and the number of worlds that have bought an exit needlessly.
-type personalFigures struct{ lostPercent, boughtInVain float64 }
+type personalFigures struct {
+	lostPercent, boughtInVain float64
+	advice                    adviceScore
+}
 
 // crawlPersonal has clients with that timeout and no retries.
 func crawlPersonal(t *testing.T, timeout time.Duration) (figures personalFigures) {
@@ -166,6 +172,7 @@ func crawlPersonal(t *testing.T, timeout time.Duration) (figures personalFigures
 	var allWanted, allLost float64
 	for i, c := range all {
 		lost, boughtInVain := c.wanted()-c.result.delivered, len(c.result.purchases) > c.mayBuy
+		figures.advice.add(t, *firstSeed+i, c.result, c.truths(), c.personalWorld)
 		allWanted += float64(c.wanted())
 		allLost += float64(lost)
 		if boughtInVain {
@@ -184,6 +191,7 @@ func TestWorlds_PersonalCrawlsStillFindBansAndLimits(t *testing.T) {
 		got := crawlPersonal(t, 180*time.Second)
 		atMost(t, "personal_worlds_lost_percent", got.lostPercent, 1)
 		atMost(t, "personal_worlds_share_with_needless_purchase", got.boughtInVain/float64((*worlds+1)/2), 0.005)
+		got.advice.check(t, "personal_worlds")
 	})
 	t.Run("impatient", func(t *testing.T) {
 		printFigure("personal_worlds_lost_percent_in_30s", crawlPersonal(t, 30*time.Second).lostPercent)

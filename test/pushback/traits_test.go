@@ -31,6 +31,9 @@ type traits struct {
 	noiseStatus int
 	// section is the prefix of the paths that the limiter covers.
 	section string
+	// ban, frontPage and otherHosts record what further models do, for the truth.
+	ban, frontPage *rejection
+	otherHosts     map[string]*rejection
 	// crawler describes how the crawl differs from a long and patient one of a single host.
 	crawler []string
 }
@@ -41,7 +44,7 @@ func generate(seed int) *traits {
 	g := &traits{
 		setup: setup{
 			seed:   seed,
-			random: random, listed: true, gateways: 1, members: pick(random, 4, 8, 20, 50), clients: pick(random, 4, 8, 16, 32),
+			random: random, listed: true, watched: true, gateways: 1, members: pick(random, 4, 8, 20, 50), clients: pick(random, 4, 8, 16, 32),
 			pageTime: seconds(uniform(random, 0.3, 0.8)), jitter: 0.2, roundTrip: pick(random, 20*time.Millisecond, 150*time.Millisecond),
 		},
 		key:         weighted(random, []int{50, 15, 12, 12, 11}, byAddress, bySomeAddresses, byEverybody, byLogin, byNothing),

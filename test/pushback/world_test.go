@@ -85,6 +85,8 @@ type setup struct {
 	cookieEvery, otherHostEvery int
 	// afterwards is the time between the crawl and the look at the findings.
 	afterwards time.Duration
+	// watched has a user look at the advice during the crawl.
+	watched bool
 	// manyHosts puts each page on a host of its own.
 	manyHosts bool
 	// unaudited is for a test of memory, because the auditor keeps every request.
@@ -125,6 +127,8 @@ type result struct {
 	deliveredAt map[int]time.Duration
 	// findings are the conclusions that the operator has at the end.
 	findings []string
+	// told has what the user of a watched crawl has read.
+	told []statement
 	// blockedTries counts the responses that its usage has as banned or rate limited.
 	blockedTries int
 	// slowest is the longest time for one page.
@@ -277,6 +281,9 @@ func newWorld(t *testing.T, s setup) *world {
 	w.began = time.Now()
 	if !s.listed {
 		w.background(w.replaceBanned)
+	}
+	if s.watched {
+		w.background(w.keepLooking)
 	}
 	return w
 }

@@ -109,14 +109,19 @@ func atMost(t *testing.T, name string, value, bound float64) {
 }
 
 // worldFigures has the shares of the worlds that are worse than the loop or miss a page, and two medians against the loop.
-type worldFigures struct{ worse, incomplete, time, rejected float64 }
+type worldFigures struct {
+	worse, incomplete, time, rejected float64
+	advice                            adviceScore
+}
 
 func compareWorlds(t *testing.T, count int, generate func(seed int) *traits) worldFigures {
 	began := time.Now()
 	all := inEveryWorld(t, count, func(t *testing.T, seed int) *comparison { return compare(t, seed, generate) })
 	var short, incomplete float64
 	var times, rejections []float64
+	var advice adviceScore
 	for _, c := range all {
+		advice.add(t, c.seed, c.ours, c.site.truths(), c.site)
 		if c.fallsShort() {
 			short++
 			fmt.Println("falls short:", c)
@@ -130,7 +135,7 @@ func compareWorlds(t *testing.T, count int, generate func(seed int) *traits) wor
 		rejections = append(rejections, float64(c.ours.rejected+1)/float64(c.loop.rejected+1))
 	}
 	fmt.Printf("As good as the loop in %.0f of %d worlds. That took %.0f s.\n", float64(len(all))-short, len(all), time.Since(began).Seconds())
-	return worldFigures{short / float64(len(all)), incomplete / float64(len(all)), median(times), median(rejections)}
+	return worldFigures{short / float64(len(all)), incomplete / float64(len(all)), median(times), median(rejections), advice}
 }
 
 func TestWorlds_TheGatewayIsAsGoodAsARetryLoop(t *testing.T) {
@@ -139,6 +144,7 @@ func TestWorlds_TheGatewayIsAsGoodAsARetryLoop(t *testing.T) {
 	atMost(t, "worlds_share_with_missing_page", got.incomplete, 0.02)
 	atMost(t, "worlds_median_time_vs_loop", got.time, 1.1)
 	atMost(t, "worlds_median_rejected_vs_loop", got.rejected, 0.4)
+	got.advice.check(t, "worlds")
 }
 
 // The order of goroutines can change the result of any one world, so the bounds are on all together, and far from the usual figures.

@@ -1,0 +1,154 @@
+package pushback_test
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+const (
+	// A user looks at the first screen of epx top so often, and once more after the crawl.
+	lookInterval, screenRows = 10 * time.Second, 20
+	// mostFalse bounds the share of the worlds in which any look shows a false statement without a hedge.
+	mostFalse = 0.02
+)
+
+// statement is one clause about a host, as epx and the console show it.
+type statement struct{ host, text string }
+
+// look notes what the user is told now.
+func (w *world) look(ctx context.Context) {
+	activity, err := w.client.Activity(ctx, client.ActivityQuery{Limit: screenRows})
+	if err != nil {
+		if ctx.Err() == nil {
+			w.Error(err)
+		}
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, row := range activity.Rows {
+		for clause := range strings.SplitSeq(diagnosis.Describe(&row, func(name string) string { return name }).Summary(), "; ") {
+			w.result.told = append(w.result.told, statement{row.Key, clause})
+		}
+	}
+	for _, limit := range diagnosis.SharedLimits(activity.Total.Findings) {
+		w.result.told = append(w.result.told, statement{limit.Target, limit.Sentence()})
+	}
+}
+
+func (w *world) keepLooking(ctx context.Context) {
+	for sleep(ctx, lookInterval) {
+		w.look(ctx)
+	}
+}
+
+// claim is a kind of statement. isTrue gets the sign that the statement names, and is nil for a count of what has happened.
+type claim struct {
+	words  *regexp.Regexp
+	isTrue func(t truth, sign string) bool
+}
+
+func claimOf(words string, isTrue func(t truth, sign string) bool) claim {
+	return claim{regexp.MustCompile(words), isTrue}
+}
+
+func never(truth, string) bool { return false }
+
+// claims are matched in this order. They know only the words that a user reads, and nothing of the rules that choose those words.
+var claims = []claim{
+	claimOf(`Shopify|may share one limit|challenges the crawler|speaks only|counts as a page|likely cause`, never),
+	claimOf(`limits the rate of a login`, func(t truth, sign string) bool { return t.key == byLogin && isAmong(sign, t.limit) }),
+	claimOf(`limits the rate for /`, func(t truth, sign string) bool { return t.section != "" && isAmong(sign, t.limit) }),
+	claimOf(`limits the rate`, func(t truth, sign string) bool { return isAmong(sign, t.limit) }),
+	claimOf(`firewalls banned|bans addresses|bans an exit|has banned every exit|blocks (every address of )?the `,
+		func(t truth, sign string) bool { return isAmong(sign, t.ban, t.hopeless) }),
+	claimOf(`has been down`, func(t truth, sign string) bool { return isAmong(sign, t.outage, t.hopeless) }),
+	// A limit can also close the site to every exit for a while.
+	claimOf(`came back`, func(t truth, sign string) bool { return isAmong(sign, t.outage, t.limit) }),
+	claimOf(`forbids some URLs|for forbidden URLs|URLs are probably forbidden`,
+		func(t truth, sign string) bool { return isAmong(sign, t.badURLs, t.frontPage, t.hopeless) }),
+	claimOf(`fails for some URLs or at random`, func(t truth, sign string) bool { return isAmong(sign, t.badURLs, t.noise, t.hopeless) }),
+	claimOf(`fails every request`, func(t truth, sign string) bool { return isAmong(sign, t.outage, t.hopeless) }),
+	claimOf(`has kept failing through|has refused .* tests whether`, func(t truth, sign string) bool {
+		return isAmong(sign, t.limit, t.ban, t.badURLs, t.noise, t.outage, t.hopeless)
+	}),
+	claimOf(`controlPath`, func(t truth, _ string) bool { return t.lacksControl }),
+	claimOf(`run several sessions|add exits`, func(t truth, _ string) bool { return t.key == byAddress || t.key == bySomeAddresses }),
+	claimOf(`handshake`, never),
+	claimOf(`^$|^\d+ bans?\b|in cooldown$|^paced at|of the (requests|tries) |^all requests use|waited up to|stands still|failed before a try`, nil),
+	claimOf(`moved to another exit|outlasts the clients' timeout|has served no page$|no page reaches its client`, nil),
+}
+
+var (
+	hedge     = regexp.MustCompile(`\b(probably|may|seems)\b`)
+	namedSign = regexp.MustCompile(`\((?:status )?(\d{3}|no connection|reset|timeout|[^()]*challenge)\)`)
+	numbers   = regexp.MustCompile(`\b\d{1,2}\b`)
+)
+
+func (s statement) sign() string {
+	match := namedSign.FindStringSubmatch(s.text)
+	switch {
+	case match == nil:
+		return ""
+	case strings.HasSuffix(match[1], "challenge"):
+		return challengePage
+	case len(match[1]) > len("403"):
+		return noResponse
+	}
+	return match[1]
+}
+
+// adviceScore counts the worlds of a family by what their users were told.
+type adviceScore struct{ worlds, falseCertain, falseHedged, trueCertain float64 }
+
+// add fails the test for a statement that no claim covers, so that new words cannot escape the check.
+func (score *adviceScore) add(t *testing.T, seed int, r *result, known truths, about any) {
+	t.Helper()
+	var certain, hedged []string
+	var trueCertain bool
+	for _, s := range r.told {
+		i := slices.IndexFunc(claims, func(c claim) bool { return c.words.MatchString(s.text) })
+		line := s.host + " " + numbers.ReplaceAllString(s.text, "N")
+		switch {
+		case i < 0:
+			t.Errorf("seed %d: no claim covers %q", seed, s.text)
+		case claims[i].isTrue == nil:
+		case claims[i].isTrue(known[s.host], s.sign()):
+			trueCertain = trueCertain || !hedge.MatchString(s.text)
+		case hedge.MatchString(s.text):
+			hedged = append(hedged, line)
+		default:
+			certain = append(certain, line)
+		}
+	}
+	score.worlds++
+	if trueCertain {
+		score.trueCertain++
+	}
+	if len(certain) > 0 {
+		score.falseCertain++
+		fmt.Printf("false advice: seed %d: %q; %v\n", seed, slices.Compact(slices.Sorted(slices.Values(certain))), about)
+	}
+	if len(hedged) > 0 {
+		score.falseHedged++
+	}
+	if len(hedged) > 0 && printsEveryWorld() {
+		fmt.Printf("false guess: seed %d: %q; %v\n", seed, slices.Compact(slices.Sorted(slices.Values(hedged))), about)
+	}
+}
+
+// check also prints the share of the worlds with a true and certain statement, which hedging everything would bring to 0.
+func (score adviceScore) check(t *testing.T, family string) {
+	t.Helper()
+	atMost(t, family+"_share_with_false_certain_finding", score.falseCertain/score.worlds, mostFalse)
+	printFigure(family+"_share_with_false_hedged_finding", score.falseHedged/score.worlds)
+	printFigure(family+"_share_with_true_certain_finding", score.trueCertain/score.worlds)
+}
