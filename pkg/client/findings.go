@@ -18,6 +18,8 @@ type SiteFinding struct {
 	// shared_limit says that many hosts of no known platform have rejected an exit together, and Target is an example. Later releases
 	// may add values.
 	Conclusion string `json:"conclusion"`
+	// Unsure reports that the evidence also fits another cause, so Conclusion is only the likeliest one. Older gateways never set it.
+	Unsure bool `json:"unsure,omitempty"`
 	// Sign is the symptom that led to the conclusion, such as an HTTP status. See Rejection.Sign.
 	Sign string `json:"sign,omitempty"`
 	// Seconds is how long the conclusion has applied. For recovered, it is how long ago the site came back.

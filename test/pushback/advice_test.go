@@ -68,15 +68,16 @@ var claims = []claim{
 	claimOf(`limits the rate of a login`, func(t truth, sign string) bool { return t.key == byLogin && isAmong(sign, t.limit) }),
 	claimOf(`limits the rate for /`, func(t truth, sign string) bool { return t.section != "" && isAmong(sign, t.limit) }),
 	claimOf(`limits the rate`, func(t truth, sign string) bool { return isAmong(sign, t.limit) }),
-	claimOf(`firewalls banned|bans addresses|bans an exit|has banned every exit|blocks (every address of )?the `,
-		func(t truth, sign string) bool { return isAmong(sign, t.ban, t.hopeless) }),
-	claimOf(`has been down`, func(t truth, sign string) bool { return isAmong(sign, t.outage, t.hopeless) }),
+	claimOf(`firewalls? banned|bans addresses|bans an exit`, func(t truth, sign string) bool { return isAmong(sign, t.ban, t.hopeless) }),
+	claimOf(`has banned every exit|blocks (every address of )?the |may have banned these`,
+		func(t truth, sign string) bool { return t.bansAll || isAmong(sign, t.hopeless) }),
+	claimOf(`been down`, func(t truth, sign string) bool { return isAmong(sign, t.outage, t.hopeless) }),
 	// A limit can also close the site to every exit for a while.
 	claimOf(`came back`, func(t truth, sign string) bool { return isAmong(sign, t.outage, t.limit) }),
-	claimOf(`forbids some URLs|for forbidden URLs|URLs are probably forbidden`,
+	claimOf(`forbids some URLs|for forbidden URLs|URLs are probably forbidden|for their URLs`,
 		func(t truth, sign string) bool { return isAmong(sign, t.badURLs, t.frontPage, t.hopeless) }),
 	claimOf(`fails for some URLs or at random`, func(t truth, sign string) bool { return isAmong(sign, t.badURLs, t.noise, t.hopeless) }),
-	claimOf(`fails every request`, func(t truth, sign string) bool { return isAmong(sign, t.outage, t.hopeless) }),
+	claimOf(`fails? every request`, func(t truth, sign string) bool { return isAmong(sign, t.outage, t.hopeless) }),
 	claimOf(`has kept failing through|has refused .* tests whether`, func(t truth, sign string) bool {
 		return isAmong(sign, t.limit, t.ban, t.badURLs, t.noise, t.outage, t.hopeless)
 	}),
@@ -84,7 +85,7 @@ var claims = []claim{
 	claimOf(`run several sessions|add exits`, func(t truth, _ string) bool { return t.key == byAddress || t.key == bySomeAddresses }),
 	claimOf(`handshake`, never),
 	claimOf(`^$|^\d+ bans?\b|in cooldown$|^paced at|of the (requests|tries) |^all requests use|waited up to|stands still|failed before a try`, nil),
-	claimOf(`moved to another exit|outlasts the clients' timeout|has served no page$|no page reaches its client`, nil),
+	claimOf(`moved to another exit|outlasts the clients' timeout|has served no page$|cause is not known$|no page reaches its client`, nil),
 }
 
 var (

@@ -66,7 +66,7 @@ func (f *fleetWorld) withBans(random *rand.Rand) {
 	f.members = pick(random, 4, 8)
 	f.pages = 2 * n * f.members
 	f.model = quota(n, ban.with)
-	f.truths = truths{mainHost: {ban: signOf(ban.with), lacksControl: f.cookies}}
+	f.truths = truths{mainHost: {ban: signOf(ban.with), bansAll: true, lacksControl: f.cookies}}
 	f.bought = f.pages/(n-5) + 1
 	f.about = fmt.Sprintf("%d exits, %d clients; a ban after %d pages by %s", f.members, f.clients, n, ban.name)
 }

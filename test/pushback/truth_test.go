@@ -15,6 +15,8 @@ type truth struct {
 	key, section string
 	// ban is for addresses that are rejected for good, from the start or after some pages.
 	ban string
+	// bansAll says that every address is banned sooner or later.
+	bansAll bool
 	// badURLs is for pages that nobody gets, and frontPage for / if that is such a page.
 	badURLs, frontPage string
 	noise              string
@@ -40,7 +42,7 @@ func signOf(r *rejection) string {
 }
 
 func (g *traits) truths() truths {
-	main := truth{ban: signOf(g.ban), frontPage: signOf(g.frontPage), lacksControl: g.personalize != nil || g.cookies}
+	main := truth{ban: signOf(g.ban), bansAll: g.ban != nil, frontPage: signOf(g.frontPage), lacksControl: g.personalize != nil || g.cookies}
 	if g.key != byNothing {
 		main.limit = signOf(status(g.status))
 		main.key = g.key

@@ -17,6 +17,8 @@ type Finding struct {
 	Host       string     `json:"host"`
 	Principal  string     `json:"principal"`
 	Conclusion Conclusion `json:"conclusion"`
+	// Unsure says that the evidence also fits another cause.
+	Unsure bool `json:"unsure,omitzero"`
 	// Sign is how the site shows it, as in Usage.Rejections.
 	Sign string `json:"sign"`
 	// For is how long it has been so, and Exits counts those that are paused because of it.

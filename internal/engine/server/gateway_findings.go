@@ -23,6 +23,7 @@ type siteFindingView struct {
 	Namespace   string  `json:"namespace"`
 	Target      string  `json:"target"`
 	Conclusion  string  `json:"conclusion"`
+	Unsure      bool    `json:"unsure,omitzero"`
 	Sign        string  `json:"sign,omitzero"`
 	Seconds     float64 `json:"seconds"`
 	PausedExits int     `json:"pausedExits,omitzero"`
@@ -48,7 +49,7 @@ func findingViewOf(f *gatewayapi.Finding, age time.Duration) siteFindingView {
 	return siteFindingView{
 		Namespace: f.Namespace, Target: f.Host, Section: f.Section, Conclusion: string(f.Conclusion), Sign: f.Sign, Login: f.Login,
 		Seconds: f.For.Duration().Seconds(), PausedExits: f.Exits, Hosts: f.Hosts, Responses: f.Responses, Page: f.Page,
-		Platform: f.Platform, Header: f.Header,
+		Platform: f.Platform, Header: f.Header, Unsure: f.Unsure,
 		EndsInSeconds:        max(f.EndsIn.Duration()-age, 0).Round(time.Millisecond).Seconds(),
 		TimeoutSeconds:       f.Timeout.Duration().Seconds(),
 		EnoughTimeoutSeconds: f.EnoughTimeout.Duration().Seconds(),
@@ -165,10 +166,17 @@ func (t *findingTable) findings(principal string, visible func() map[string]bool
 }
 
 // mergeFindings combines two gateways' equal conclusions. The sign is that of the later stated end, or else that of the older finding.
+// One gateway's certainty is enough, but only for the sign that it has seen.
 func mergeFindings(a, b siteFindingView) siteFindingView {
+	sameSign := a.Sign == b.Sign
+	bothUnsure := a.Unsure && b.Unsure
 	if cmp.Or(cmp.Compare(b.EndsInSeconds, a.EndsInSeconds), cmp.Compare(b.Seconds, a.Seconds)) > 0 {
 		a.Sign = b.Sign
 		a.Page = b.Page
+		a.Unsure = b.Unsure
+	}
+	if sameSign {
+		a.Unsure = bothUnsure
 	}
 	a.Responses += b.Responses
 	a.Seconds = max(a.Seconds, b.Seconds)

@@ -65,15 +65,12 @@ func (d describer) conclusion(f client.SiteFinding) string {
 	if f.PausedExits > 0 {
 		exits = counted(f.PausedExits, "exit", "exits")
 	}
+	if words, known := findingWords[gatewayapi.Conclusion(f.Conclusion)]; known {
+		return words.say(confidenceOf(f), "{sign}", sign, "{span}", span(f.Seconds), "{exits}", exits, "{bans}", cmp.Or(d.pagesPerBan(), "bans addresses"))
+	}
 	switch gatewayapi.Conclusion(f.Conclusion) {
-	case gatewayapi.Down:
-		return "has been down for " + span(f.Seconds) + sign
-	case gatewayapi.Failing:
-		return "has kept failing through " + exits + " for " + span(f.Seconds) + sign + ", which the gateway pauses"
 	case gatewayapi.Testing:
 		return "has refused " + exits + " for " + span(f.Seconds) + sign + outlook(f.Seconds)
-	case gatewayapi.Recovered:
-		return "came back " + span(f.Seconds) + " ago, after rejecting every exit" + sign
 	case gatewayapi.Limits:
 		return d.limit(f)
 	case gatewayapi.ClientsLeave:
@@ -84,14 +81,6 @@ func (d describer) conclusion(f client.SiteFinding) string {
 		return ""
 	case gatewayapi.NeverServed:
 		return "has served no page"
-	case gatewayapi.Bans:
-		return cmp.Or(d.pagesPerBan(), "bans addresses") + sign
-	case gatewayapi.Firewalls:
-		return "firewalls banned addresses" + sign
-	case gatewayapi.Forbids:
-		return "forbids some URLs" + sign + " through exits that work"
-	case gatewayapi.Errs:
-		return "fails for some URLs or at random" + sign
 	case gatewayapi.NoControl:
 		return "has refused requests" + sign + ", and the gateway has no page with which to find out why, so give its Site a controlPath that no cache serves (epx create site --control-path)"
 	case gatewayapi.RejectsClient:

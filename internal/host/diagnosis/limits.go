@@ -15,12 +15,13 @@ func (d describer) limit(f client.SiteFinding) string {
 		end = " and says that the limit ends in " + span(f.EndsInSeconds)
 	}
 	if isAboutPlatform(f) {
-		return "limits the rate" + note(f.Sign) + " for all of them together" + end
+		return limitWords.say(confidenceOf(f), "{sign}", note(f.Sign)+" for all of them together", "{end}", end)
 	}
+	values := []string{"{sign}", forSection(f.Section) + note(f.Sign), "{end}", end}
 	if f.Login {
-		return "limits the rate of a login" + forSection(f.Section) + note(f.Sign) + end + ", so more exits do not help"
+		return loginLimitWords.say(confidenceOf(f), values...)
 	}
-	text := "limits the rate" + forSection(f.Section) + note(f.Sign) + end
+	text := limitWords.say(confidenceOf(f), values...)
 	if rule := d.bannedRule(f); end != "" && rule != "" && !d.lacksPool() {
 		// The gateway buys no address to multiply a stated quota, because that is the owner's decision.
 		text += " (to have a pool replace limited exits instead, " + rule + ")"

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -22,14 +23,10 @@ func (d describer) rule() string {
 
 // deadHost is for a site whose requests all fail, before a gateway has a finding about it.
 func (d describer) deadHost() string {
-	row := d.row
-	if len(row.Findings) > 0 || len(row.Rejections) == 0 || row.Failures == 0 || row.Failures < row.Requests {
+	if len(d.row.Rejections) == 0 {
 		return ""
 	}
-	if incomplete(row) > 0 { // The site responds, so its rejections do not explain the failures.
-		return ""
-	}
-	return "fails every request" + note(row.Rejections[0].Sign)
+	return failsEveryRequest.about(d, "{sign}", note(d.row.Rejections[0].Sign))
 }
 
 func (d describer) blockedGroups() string {
@@ -39,9 +36,9 @@ func (d describer) blockedGroups() string {
 	}
 	names := d.groupNames(blocked[0].Namespace+"/"+blocked[0].Group, len(blocked))
 	if len(d.openGroups()) == 0 {
-		return "blocks every address of " + names + d.rule() + ", and no other group serves it"
+		return blocksGroups.about(d, "{groups}", "every address of "+names+d.rule()+", and no other group serves it")
 	}
-	return "blocks " + names + d.rule()
+	return blocksGroups.about(d, "{groups}", names+d.rule())
 }
 
 const mirror = "mirror (epx run --mirror, or spec.mirror in a Site)"
@@ -55,13 +52,6 @@ func mayRefuseHandshake(row *client.ActivityRow) bool {
 	}
 	forbids := describer{row: row}.concluded(gatewayapi.Forbids)
 	return len(row.BlockedGroups) > 0 || seen.UnmirroredRefusals >= enough && !forbids
-}
-
-func (d describer) handshake() string {
-	if !mayRefuseHandshake(d.row) {
-		return ""
-	}
-	return "it may refuse the gateway's handshake, so try " + mirror
 }
 
 // bannedGroups leaves out those that are blocked too.
@@ -130,7 +120,12 @@ func (d describer) blockedRequests() string {
 	}
 	switch {
 	case len(d.row.Findings) > 0 || seen.Forbidden+seen.ServerErrors > 0:
-		return join(ended(seen.Forbidden, "are for forbidden URLs"), ended(seen.Banned-seen.Forbidden+seen.RateLimited, "end blocked"),
+		var forbidden int64
+		how := forbiddenShare.about(d)
+		if how != "" {
+			forbidden = seen.Forbidden
+		}
+		return join(ended(forbidden, how), ended(seen.Banned-forbidden+seen.RateLimited, "end blocked"),
 			ended(seen.ServerErrors, "end with a server error"))
 	case d.row.Bans > 0 || len(d.row.BlockedGroups) > 0:
 		return ""
@@ -186,12 +181,7 @@ func ownQueue(p client.PacedTarget) string {
 
 // oneExit is for a crawl that a rate per exit holds back while it uses a single exit, which is usually because it has a single session.
 func (d describer) oneExit() string {
-	heldBack := func(p client.PacedTarget) bool { return p.Waiting > 0 && (p.PerExit != "" || LearnedRate(p) != "") }
-	rotating := func(g client.GroupActivity) bool { return g.Rotating }
-	if d.row.OnlyProxy == "" || d.limitsLogin() || !slices.ContainsFunc(d.row.Pacing, heldBack) || slices.ContainsFunc(d.row.Groups, rotating) {
-		return ""
-	}
-	return "all requests use the proxy " + d.shorten(d.row.OnlyProxy) + ", so run several sessions if they share one, or else add exits"
+	return needsMoreExits.about(d, "{proxy}", d.shorten(d.row.OnlyProxy))
 }
 
 // CrawlDelay returns a time such as 2s, 1m30s or 24h. It is empty if there is none.
@@ -225,13 +215,21 @@ func LearnedRate(p client.PacedTarget) string {
 	return PerSecond(p.LearnedPerExit)
 }
 
-// tier names the busiest group of the highest tier in use, if the site has moved up to it or it is a vendor.
-func (d describer) tier() string {
-	row, open := d.row, d.openGroups()
+// topGroup returns the busiest group of the highest tier in use. It is zero if there is none.
+func (d describer) topGroup() client.GroupActivity {
+	open := d.openGroups()
 	if len(open) == 0 {
+		return client.GroupActivity{}
+	}
+	return slices.MaxFunc(open, func(a, b client.GroupActivity) int { return a.Tier - b.Tier })
+}
+
+// tier names the top group, if the site has moved up to it or it is a vendor.
+func (d describer) tier() string {
+	row, top := d.row, d.topGroup()
+	if top.Requests == 0 {
 		return ""
 	}
-	top := slices.MaxFunc(open, func(a, b client.GroupActivity) int { return a.Tier - b.Tier })
 	kind, name := GroupName(top.Group, d.shorten)
 	group := "the " + kind + " " + name
 	switch {
@@ -240,11 +238,10 @@ func (d describer) tier() string {
 	case top.Rotating: // The name is that of a list, and not that of a vendor.
 		group = "rotating proxies (" + kind + " " + name + ")"
 	}
-	lower := slices.ContainsFunc(row.Groups, func(g client.GroupActivity) bool { return g.Tier < top.Tier })
 	share := Share(float64(top.Requests) / float64(max(row.Requests, 1)))
-	switch {
-	case lower || top.Tier > 0 && len(row.BlockedGroups)+row.ExitsInCooldown > 0:
-		return fmt.Sprintf("%s of the requests have moved up to tier %d, %s", share, top.Tier, group)
+	switch moved := movedUp.about(d, "{share}", share, "{tier}", strconv.Itoa(top.Tier), "{group}", group); {
+	case moved != "":
+		return moved
 	case top.Rotating && top.Requests >= row.Requests:
 		return "all requests use " + group
 	case top.Rotating:

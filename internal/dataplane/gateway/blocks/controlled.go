@@ -72,6 +72,9 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 		x.incident.add(c.Sign, c.RetryAfter, o.now)
 		x.incident.prove(c.Sign)
 		x.reschedule(exitEvent{kind: controlRejected})
+		if x.served {
+			o.tally(c.Sign).controlsRejected++
+		}
 		if x.served && x.incident.proven == 1 {
 			o.learn(meansChance, c.Sign)
 			s.history.falseRejections.mark(1)
@@ -123,6 +126,9 @@ func (o *observation) exitWorks(x *exit, q *Check, c *ControlResult) {
 	sign := q.sign(x)
 	byChance := sign.Outcome != site.Refused || q.rejected > 0 || o.knows(meansChance, sign) || o.knows(meansLimit, sign)
 	waiting := q.waiting
+	if len(waiting) > 0 && q.rejected == 0 {
+		o.tally(sign).controlsPassed++
+	}
 	q.waiting = nil
 	q.step = Step{}
 	o.accept(x, exitEvent{kind: cleared, sent: c.Sent, now: o.now}, q.Origin, c.Static)

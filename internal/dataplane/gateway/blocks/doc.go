@@ -30,7 +30,8 @@
 //	                                  └──── lasting, and the address is the cause ──────────┘
 //
 // Each group of exits has a circuit breaker (group.go). What has been learned about the site as a whole is in signs.go and history.go, and
-// findings.go puts it into words for the operator. A section or an owner with a limit of its own is a Site too (separate.go), and so is a platform.
+// findings.go reports it to the operator, with the confidence that confidence.go allows.
+// A section or an owner with a limit of its own is a Site too (separate.go), and so is a platform.
 // A user can turn all of this off for a site (no_learning.go).
 //
 // # Words

@@ -85,6 +85,11 @@ func sumUp(s *Site, now time.Time) (p pausedExits) {
 	return p
 }
 
+// rejectsOnlyUnusedExits reports whether the sign of k has hit only exits that have had no page, so that they can have exceeded no rate.
+func rejectsOnlyUnusedExits(s *Site, k *streak, now time.Time) bool {
+	return !k.namesEnd() && !k.sign.Temporary && s.tallies.get(k.sign, now).rejections == 0
+}
+
 // findingsOf returns what s does now, and what it has done recently.
 func findingsOf(s *Site, now time.Time) (all []gatewayapi.Finding) {
 	p := sumUp(s, now)
@@ -93,20 +98,32 @@ func findingsOf(s *Site, now time.Time) (all []gatewayapi.Finding) {
 			Namespace: s.key.Namespace, Host: s.Host, Principal: s.principal, Conclusion: c, Sign: sign.Name, For: gatewayapi.MillisOf(now.Sub(since)), Exits: exits,
 			Section: s.Scope.Section,
 		}
+		known := groundsOf(s, sign, now)
+		switch confidenceOf(c, known) {
+		case unsaid:
+			return
+		case unsure:
+			f.Unsure = true
+		case certain:
+		}
 		f.Platform, _ = site.ParsePlatformKey(s.key.Site)
 		if c == gatewayapi.Limits {
-			loginEnd, onLogin := s.Logins.statedEnd(sign)
-			f.Login = onLogin || s.Scope.IsCredentials
+			loginEnd, _ := s.Logins.statedEnd(sign)
+			f.Login = known.onLogin
 			f.EndsIn = gatewayapi.MillisOf(policy.Later(policy.Later(p.end, loginEnd), now).Sub(now))
 		}
 		all = append(all, f)
 	}
 	limit, down := s.notes[gatewayapi.Limits], s.Overview().DownSince
+	// A limit can close the site to every exit for a while.
+	mayBeLimit := !limit.first.IsZero() && looksAlike(limit.sign, s.history.trouble.paused) && now.Sub(down) < slowBanAfter
 	switch {
-	case p.first != nil && limit.sign == p.first.sign:
+	case p.first != nil && limit.sign == p.first.sign, mayBeLimit:
 	case !down.IsZero() && now.Sub(down) >= pauses[1] && now.Sub(s.seen) < noteMemory: // nothing has shown that it is back
 		add(gatewayapi.Down, s.history.trouble.paused, down, p.count)
 	case p.first == nil:
+	case p.first.sign.Outcome == site.Limited && rejectsOnlyUnusedExits(s, p.first, now):
+		add(gatewayapi.Failing, p.first.sign, p.first.since, p.count)
 	case p.first.sign.Outcome == site.Limited, p.first.sign.Outcome == site.Refused && p.first.namesEnd():
 		add(gatewayapi.Limits, p.first.sign, p.first.since, p.count)
 	case p.first.sign.Outcome == site.Refused:

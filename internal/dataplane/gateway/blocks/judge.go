@@ -182,6 +182,9 @@ func (j judge) givenBack(rejections []*Rejection) {
 	if last.blamed && len(rejections) > 1 {
 		s.badURLs.add(last)
 	}
+	if last.blamed && !last.Unproven {
+		j.tally(last.Sign).givenBack++
+	}
 	for _, r := range rejections {
 		if x := s.exits[r.Exit.ID]; x != nil && r.Sign == last.Sign && r.mayBeURL() {
 			s.rates.run.add(r.Sent, s.rates.activeSince)

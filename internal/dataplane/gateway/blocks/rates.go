@@ -104,6 +104,10 @@ func (r rateLearner) limitIn(i *incident) (_ Limit, found bool) {
 	i.used = !l.Isolated
 	r.learn(meansLimit, sign)
 	r.note(gatewayapi.Limits, sign)
+	mayBeOutage := s.history.inOutage(i.began) && s.history.outages == 1
+	if !l.Isolated && !mayBeOutage {
+		r.countLimit(sign)
+	}
 	return l, true
 }
 

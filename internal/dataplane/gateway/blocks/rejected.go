@@ -86,6 +86,9 @@ func (o *observation) count(r *Rejection, x *exit, g *group, before exitState) {
 	if before.phase < confirming {
 		s.history.trouble.since = cmp.Or(s.history.trouble.since, o.now)
 	}
+	if x.served {
+		o.tally(r.Sign).rejections++
+	}
 	x.rejectedFor = r.Origin.Principal
 	r.incident = x.incident
 	x.incident.add(r.Sign, r.RetryAfter, o.now)
@@ -115,7 +118,8 @@ func (o *observation) beginCheck(x *exit, r *Rejection) {
 	isCrawlOfSuch := x.hasWorked(o.site.guardsStatic) || o.site.controls.hasOnlyUnfitPages()
 	q.lacksControl = r.LacksControl() && control.Source == FrontPage && isCrawlOfSuch
 	q.step.Full = r.Sign.Final
-	if control.Source == FrontPage && r.Sign.Outcome == site.Refused && o.site.controls.hasOnlyUnfitPages() && x.served {
+	isUnexplained := r.Sign.Outcome == site.Refused && x.served && !r.OldCookies
+	if isUnexplained && control.Source == FrontPage && o.site.controls.hasOnlyUnfitPages() {
 		o.note(gatewayapi.NoControl, r.Sign)
 	}
 	// A rejection comes sooner than a page. If the control takes much longer, it probably works, and other requests need not wait for it.

@@ -22,6 +22,7 @@ func (s *Site) Separate(e scopes.Separation, now time.Time) []Effect {
 	s.Logins.handOver(&part.Logins, &e)
 	if e.Proven {
 		moment{part, now}.note(gatewayapi.Limits, e.Sign)
+		moment{part, now}.countLimit(e.Sign)
 	}
 
 	o := s.observation(now)

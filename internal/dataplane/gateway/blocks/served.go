@@ -34,6 +34,7 @@ func (o *observation) urlWorks(r *Rejection, e *Served) {
 		return
 	}
 	if x, _ := s.records(r.Exit); r.blamed || x.phase == working {
+		o.tally(r.Sign).urlsWorked++
 		o.learn(meansChance, r.Sign)
 		s.history.falseRejections.mark(1)
 		delete(s.badURLs.inVain, r.principalSign())
@@ -57,6 +58,7 @@ func (o *observation) accept(x *exit, e exitEvent, origin Origin, static bool) {
 		return
 	}
 	wasOpen := g.phase == open
+	hadWorked := x.served
 	wasNew := !x.served && !x.streak.confirmed
 	wasRejected := x.phase > working && !e.sent.Before(x.streak.last)
 	if i := x.incident; i != nil && e.sent.Before(i.last) { // the request was under way when the exit was rejected
@@ -80,6 +82,9 @@ func (o *observation) accept(x *exit, e exitEvent, origin Origin, static bool) {
 	}
 	if outage != (site.Sign{}) && !wasNew { // a new exit would also be served if the others were banned
 		o.note(gatewayapi.Recovered, outage)
+	}
+	if outage != (site.Sign{}) && wasRejected && hadWorked && looksAlike(x.streak.sign, outage) {
+		o.tally(outage).comebacks++
 	}
 	if outage != (site.Sign{}) && wasRejected {
 		s.history.reopened = e.sent

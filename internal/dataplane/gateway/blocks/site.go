@@ -50,6 +50,7 @@ type Site struct {
 	controls *controlBook
 	Logins   Logins
 	notes    notes
+	tallies  tallies
 	// guardsStatic says that the site refuses even static files to an exit that it bans, so that they show that an exit works.
 	guardsStatic bool
 	doubted      doubtedRequests

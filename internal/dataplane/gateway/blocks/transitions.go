@@ -166,6 +166,9 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 		o.learn(addressIsKey, sign)
 		s.facts.forget(addressIsNotKey, sign)
 	}
+	if !trial && f.hasWorked && !f.flaky {
+		o.tally(sign).soundBans++
+	}
 	if !trial && sign.Outcome == site.Unreachable {
 		o.note(gatewayapi.Firewalls, sign)
 	} else if !trial {
