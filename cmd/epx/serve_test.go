@@ -49,7 +49,7 @@ func TestServe_ReloadsSavedFilesAndKeepsTheLastValidOnes(t *testing.T) {
 	u.write("crawl.yaml", budgetOf("1G"))
 	u.write("list.txt", vendor.list())
 	u.awaitFile(output, "1 added, 0 updated, 1 unchanged")
-	u.awaitText(true, "There are no sites", "get", "sites")
+	u.awaitText(true, "Print one with epx create site --dry-run", "get", "sites")
 	u.awaitText(false, "crawl.yaml", "status")
 	u.ready(2)
 	if got := u.mustExit(session); got != exit {

@@ -28,6 +28,9 @@ type TargetStatus struct {
 	Details map[string]string
 }
 
+// NoFreeAddress is a part of the message of an ErrQuotaExceeded whose cause is that the provider's own list of addresses is used up.
+const NoFreeAddress = "no free address in the pool"
+
 // WarningPrefix begins the Message of a ready backend whose configuration works but is unsafe.
 const WarningPrefix = "warning: "
 

@@ -86,8 +86,8 @@ type RecentTry struct {
 	Address string `json:"address,omitempty"`
 	RequestEnding
 	// Verdict is the gateway's diagnosis of a try that got an abnormal response. refused and paused blame the exit address, forbidden
-	// blames the URL, occasional blames the URL or chance, and unknown is undecided. It is empty if the request did not wait for a
-	// diagnosis.
+	// blames the URL, occasional blames the URL or chance, old_cookies suspects cookies from an earlier exit, and unknown is
+	// undecided. It is empty if the request did not wait for a diagnosis.
 	Verdict string `json:"verdict,omitempty"`
 	// Kind is second for a try that was started beside a silent or slow try, and resumed for a try that asked for the rest of a body. It
 	// is empty for an ordinary try. Later releases may add values.

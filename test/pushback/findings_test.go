@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -78,5 +79,41 @@ func says(want ...string) check {
 			return fmt.Errorf("want the findings %v", want)
 		}
 		return nil
+	}
+}
+
+func TestAFindingIsCertainOnlyWithItsEvidence(t *testing.T) {
+	for name, c := range map[string]struct {
+		model func() model
+		words string
+		// isCertain says that some look has the words without a hedge.
+		isCertain bool
+	}{
+		"a limit":           {func() model { return bucket(3, 10, status(429)) }, "limits the rate", true},
+		"a single outage":   {func() model { return outage(18*time.Second, status(429)) }, "limits the rate", false},
+		"a firewall":        {func() model { return quota(40, refused) }, "firewall", true},
+		"one silent exit":   {func() model { return among(1, quota(10, dropped)) }, "firewall", false},
+		"forbidden URLs":    {func() model { return pages(oneInTen, status(403)) }, "forbids some URLs", true},
+		"a server is down":  {func() model { return outage(time.Hour, status(502)) }, "been down", true},
+		"a quota with 503s": {func() model { return perKey(address, 30, time.Minute, status(503), false) }, "been down", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(s *setup) check {
+				s.pages = 300
+				s.crawlTime = 5 * time.Minute
+				s.watched = true
+				s.afterwards = 20 * time.Second
+				s.model = c.model()
+				return func(r *result) error {
+					isCertain := func(told statement) bool {
+						return strings.Contains(told.text, c.words) && !hedge.MatchString(told.text)
+					}
+					if slices.ContainsFunc(r.told, isCertain) != c.isCertain {
+						return fmt.Errorf("the user was told %q", r.told)
+					}
+					return nil
+				}
+			})
+		})
 	}
 }

@@ -27,6 +27,14 @@ func (in *Installation) Objects() Objects { return Objects{in, in.Kube} }
 // Objects returns the objects of this operator, whatever cluster the user's kubeconfig names.
 func (c *API) Objects() Objects { return Objects{c.installation, c.Kube} }
 
+// HowToAdd returns a sentence that says how to add an object with epx create KIND. Without Kubernetes, that command can only print it.
+func (o Objects) HowToAdd(ctx context.Context, kind string) string {
+	if _, _, err := o.connect(ctx); errors.As(err, &noKubernetesError{}) {
+		return "Print one with epx create " + kind + " --dry-run, and pass its file to epx serve with -f."
+	}
+	return "Add one with epx create " + kind + "."
+}
+
 // List lists in all namespaces unless --namespace is set, or in the context's namespace if the user may not. The HTTP API ignores options.
 func (o Objects) List(ctx context.Context, into kube.ObjectList, options ...kube.ListOption) error {
 	c, home, err := o.connect(ctx)

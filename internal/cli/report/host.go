@@ -44,12 +44,15 @@ func ReadStorage(ctx context.Context, in *factory.Installation, c *factory.API) 
 	return s, nil
 }
 
-// CheckSpace returns an error if commands are meant for an epx up whose disk is nearly full.
+// CheckSpace returns an error if commands are meant for an epx up or epx serve whose disk is nearly full.
 func CheckSpace(in *factory.Installation) error {
-	if dir, up, _ := in.Local(); up != nil {
-		return dir.CheckSpace()
+	switch dir, up, _ := in.Local(); {
+	case up == nil:
+		return nil
+	case up.Serves():
+		return dir.CheckSpaceToServe()
 	}
-	return nil
+	return dir.CheckSpace()
 }
 
 // WithDiskProblem adds a lack of disk space to err, because the programs that fail from it rarely say so.

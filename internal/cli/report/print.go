@@ -26,6 +26,8 @@ func PrintStatus(in *factory.Installation, w io.Writer, s *Status) {
 	if len(s.pools) > 0 {
 		fmt.Fprintln(w)
 		output.Table(w, "POOL"+PoolHeader[len("NAME"):], s.pools, PoolRow(in))
+	} else if s.Proxies == 0 && s.installation == diagnosis.Files {
+		fmt.Fprintln(w, "\nAdd proxies to the list of epx serve --proxies, or a vendor to a file that it reads with -f.")
 	} else if s.Proxies == 0 {
 		fmt.Fprintln(w, "\nAdd proxies with epx create pool, epx create vendor or epx import.")
 	}
@@ -34,11 +36,15 @@ func PrintStatus(in *factory.Installation, w io.Writer, s *Status) {
 		output.Table(w, "BUDGET"+BudgetHeader[len("NAME"):], s.Budgets, BudgetRow(in))
 	}
 	printPacedSites(in, w, s.PacedSites)
+	WriteSharedLimits(w, "\n", s.Findings, s.installation) // It can explain the lines of single hosts.
 	s.Sites.beyondProblems().Write(w, s.installation)
+	if slowdown := s.Sites.Slowdown(); slowdown != nil {
+		fmt.Fprintln(w)
+		WriteRemedy(w, "", slowdown.Remedy(s.installation))
+	}
 	if line := diagnosis.NeverServed(s.Findings); line != "" {
 		fmt.Fprintln(w, "\n"+output.Printable(line, "")+".")
 	}
-	WriteSharedLimits(w, "\n", s.Findings, s.installation)
 	if lines := diagnosis.Proxies(s.ProxyFindings, in.Shorten); len(lines) > 0 {
 		fmt.Fprintln(w, "\nProxies:")
 		for _, line := range lines {

@@ -81,6 +81,16 @@ func (sites TroubledSites) Write(w io.Writer, in diagnosis.Installation) {
 	}
 }
 
+// Slowdown returns that of the first site that has one, or nil.
+func (sites TroubledSites) Slowdown() *diagnosis.Slowdown {
+	for _, site := range sites {
+		if site.Slowdown != nil {
+			return site.Slowdown
+		}
+	}
+	return nil
+}
+
 // WriteRemedy gives the command a line of its own, so that it can be copied.
 func WriteRemedy(w io.Writer, indent string, r diagnosis.Remedy) {
 	fmt.Fprintln(w, indent+output.Printable(r.Text, ""))

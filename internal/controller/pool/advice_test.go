@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
 func TestABrokenSecretIsReportedWhileAllMembersServe(t *testing.T) {
@@ -45,5 +46,17 @@ func TestAPoolAtAQuotaSaysWhatToDo(t *testing.T) {
 		if !strings.Contains(got, advice) {
 			t.Errorf("the message %q lacks %q", got, advice)
 		}
+	}
+}
+
+func TestAPoolWithoutAFreeAddressGetsNoAdviceAboutClouds(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, `replicas: 2`)
+	w.quota[""] = 1
+	w.detail = ": " + provider.NoFreeAddress
+	w.run(2 * time.Minute)
+	got := w.condition(v1alpha1.ConditionReady).Message
+	if !strings.Contains(got, "give the host more addresses") || strings.Contains(got, "cloud") || strings.Contains(got, "machineType") {
+		t.Errorf("the message is %q", got)
 	}
 }

@@ -21,6 +21,8 @@ type cloud struct {
 	// instances has the zone of each instance, and quota how many a zone allows.
 	instances map[types.UID]string
 	quota     map[string]int
+	// detail ends the message of each condition.
+	detail string
 	// exit returns the exit of the n-th instance.
 	exit     func(n int) string
 	launched int
@@ -75,7 +77,7 @@ func (w *world) provision(p *v1alpha1.Proxy, used map[string]int) {
 	set := func(is bool, reason string, kinds ...string) {
 		for _, kind := range kinds {
 			meta.SetStatusCondition(&st.Conditions, metav1.Condition{
-				Type: kind, Status: map[bool]metav1.ConditionStatus{true: "True", false: "False"}[is], Reason: reason, Message: "simulated", LastTransitionTime: metav1.NewTime(now),
+				Type: kind, Status: map[bool]metav1.ConditionStatus{true: "True", false: "False"}[is], Reason: reason, Message: "simulated" + w.detail, LastTransitionTime: metav1.NewTime(now),
 			})
 		}
 	}

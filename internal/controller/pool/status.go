@@ -10,12 +10,22 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
 // quotaAdvice covers limits and stock-outs, because both have the reason QuotaExceeded.
 const quotaAdvice = "; if that is a limit, raise the cloud's quota or the provider's maxInstances, or make the pool smaller with epx scale pool; " +
 	"if the type is sold out, change machineType, region or zone in the pool's placement with epx apply, or delete the pool and create it " +
 	"with another --machine-type, --region or --zone"
+
+// addressAdvice is for a provider that takes its exits from a list of the host's addresses, where no cloud is involved.
+const addressAdvice = "; each member needs an exit address of its own, so give the host more addresses and add them to the provider's pool " +
+	"in the providers file, or make the pool smaller with epx scale pool"
+
+// lacksAddress reports whether p is at a quota because its provider has used all its addresses.
+func (p *placement) lacksAddress() bool {
+	return p.atQuota() && strings.Contains(p.failure.Message, provider.NoFreeAddress)
+}
 
 // explanation is the reason and message of a condition. The zero value says that there is nothing to explain.
 type explanation struct{ reason, message string }
@@ -31,13 +41,20 @@ func (d *decision) whyClosed() explanation {
 	}
 	if d.noRoom() && len(d.members)+len(d.creations) >= d.desired {
 		p := d.placements[slices.IndexFunc(d.placements, (*placement).atQuota)]
+		moreRoom := "raise the provider's maxInstances or the cloud's quota"
+		if p.lacksAddress() {
+			moreRoom = "add addresses to the provider's pool"
+		}
 		return explanation{v1alpha1.PoolReasonNoRoomToSurge, fmt.Sprintf("no member can be replaced, because there is no room for an extra one; "+
-			"raise the provider's maxInstances or the cloud's quota, make the pool smaller, or set strategy.maxUnavailable "+
-			"to delete members before their replacements are Ready (placement %s: %s)", p.name, p.failure.Message)}
+			"%s, make the pool smaller, or set strategy.maxUnavailable "+
+			"to delete members before their replacements are Ready (placement %s: %s)", moreRoom, p.name, p.failure.Message)}
 	}
 	p := d.placements[0]
 	message := fmt.Sprintf("every placement is skipped after a failure (placement %s: %s: %s)", p.name, p.failure.Reason, p.failure.Message)
-	if p.atQuota() {
+	switch {
+	case p.lacksAddress():
+		message += addressAdvice
+	case p.atQuota():
 		message += quotaAdvice
 	}
 	return explanation{v1alpha1.PoolReasonNoPlacement, message}

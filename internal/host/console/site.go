@@ -111,7 +111,9 @@ func errorInWords(code string) string { return cmp.Or(diagnosis.Interruption(cod
 
 // verdictInWords says what a try that was not normal has turned out to mean, or nothing if that is unknown.
 func verdictInWords(verdict string) string {
-	return map[string]string{"refused": "exit refused", "paused": "exit paused", "forbidden": "URL forbidden", "occasional": "URL or chance"}[verdict]
+	return map[string]string{
+		"refused": "exit refused", "paused": "exit paused", "forbidden": "URL forbidden", "occasional": "URL or chance", "old_cookies": "probably old cookies",
+	}[verdict]
 }
 
 // siteGroup is a group of proxies as one site sees it.

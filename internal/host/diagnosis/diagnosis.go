@@ -28,6 +28,8 @@ type Site struct {
 	ClientsLeave bool
 	// Warnings are not a part of Behaviour.
 	Warnings []Warning
+	// Slowdown is nil unless turning learning off could speed the crawl up.
+	Slowdown *Slowdown
 
 	// ofPlatform has the clauses about Platform, which come before all others.
 	ofPlatform string
@@ -80,6 +82,7 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 		Stalled:      d.standsStill() || d.longestWait() >= longWait,
 		ClientsLeave: d.concluded(gatewayapi.ClientsLeave),
 		Warnings:     Warnings(row.Findings),
+		Slowdown:     d.slowdown(),
 		waits:        d.waits(),
 		sessions:     sessions(row),
 		Platform:     d.platform(),

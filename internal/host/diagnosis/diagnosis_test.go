@@ -18,6 +18,7 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 	)
 	own := client.GroupActivity{Group: "default/pool/own", Requests: 300}
 	vendor := client.GroupActivity{Group: "default/proxy/acme", Tier: 1, Rotating: true, Requests: 300}
+	const bothCauses = "it may have banned these addresses or refuse the gateway's handshake, so try new addresses, or " + mirror
 	blocked := []client.BlockedGroup{{Namespace: "default", Group: "pool/own"}}
 	for _, c := range []struct {
 		row  row
@@ -35,7 +36,7 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 		},
 		{
 			row{Inspected: &inspected{Banned: 300, UnmirroredRefusals: 300}, Groups: groups{own}, BlockedGroups: blocked},
-			"blocks every address of the pool own, and no other group serves it; it may refuse the gateway's handshake, so try " + mirror,
+			"blocks every address of the pool own, and no other group serves it; " + bothCauses,
 		},
 		{
 			row{Inspected: &inspected{OK: 1, Banned: 299, UnmirroredRefusals: 299}, Groups: groups{own}, BlockedGroups: blocked},
@@ -43,11 +44,11 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 		},
 		{
 			row{Inspected: &inspected{Banned: 3, UnmirroredRefusals: 12}, Groups: groups{own}},
-			"100% of the requests end blocked; it may refuse the gateway's handshake, so try " + mirror,
+			"100% of the requests end blocked; " + bothCauses,
 		},
 		{
 			row{LastPageAt: time.Unix(1e9, 0), Inspected: &inspected{Banned: 300, UnmirroredRefusals: 300}, Groups: groups{own}, BlockedGroups: blocked},
-			"blocks every address of the pool own, and no other group serves it",
+			"probably blocks every address of the pool own, and no other group serves it",
 		},
 		{row{Bans: 1, Inspected: &inspected{OK: 237, BannedShare: 0.1}, Groups: groups{own}}, "1 ban"},
 		{row{PagesPerBan: 20, Inspected: &inspected{OK: 300}, Groups: groups{own}}, ""},
@@ -63,7 +64,7 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 		},
 		{
 			row{Inspected: &inspected{OK: 300}, Groups: groups{vendor}, BlockedGroups: blocked},
-			"blocks the pool own; 100% of the requests have moved up to tier 1, the vendor acme",
+			"blocks the pool own; 100% of the requests use tier 1, the vendor acme",
 		},
 		{
 			row{Requests: 600, Bans: 10, PagesPerBan: 30, Inspected: &inspected{OK: 600, BannedShare: 0.1}, Groups: groups{own, vendor}},
@@ -77,7 +78,7 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 		{row{Groups: groups{own}, Pacing: []client.PacedTarget{{LearnedPerExit: "4/s"}}}, "paced at a learned 4/s per exit"},
 		{
 			row{Groups: groups{own}, OnlyProxy: "default/a", Pacing: []client.PacedTarget{{LearnedPerExit: "4/s", Waiting: 3}}},
-			"paced at a learned 4/s per exit; all requests use the proxy a, so run several sessions if they share one, or else add exits",
+			"paced at a learned 4/s per exit; all requests use the proxy a, so it may help to run several sessions if they share one, or else to add exits",
 		},
 		{row{Groups: groups{own}, OnlyProxy: "default/a", Pacing: []client.PacedTarget{{LearnedPerExit: "4/s"}}}, "paced at a learned 4/s per exit"},
 		{row{Groups: groups{own}, OnlyProxy: "default/a", Pacing: []client.PacedTarget{{Total: "4/s", Waiting: 3}}}, "paced at a stated 4/s in total"},

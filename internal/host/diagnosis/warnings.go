@@ -62,13 +62,13 @@ func InstallationOf(hasKube bool) Installation {
 	return Files
 }
 
-// Remedy says what to do about a Warning or a SharedLimit. Text ends with a colon if there is a Command, which is quoted for the shell.
+// Remedy says what to do about a Warning, a SharedLimit or a Slowdown. Text ends with a colon if there is a Command, which is quoted for the shell.
 type Remedy struct{ Text, Command string }
 
 // Remedy returns the remedy for that installation.
 func (w Warning) Remedy(in Installation) Remedy {
 	if w.Conclusion == string(gatewayapi.RuleMatchesAll) {
-		return w.editSite(in, "Unless the site really blocks every exit, correct "+w.Sign)
+		return editSite(client.SiteFinding(w), in, "Unless the site really blocks every exit, correct "+w.Sign)
 	}
 	var flag, change, hint string
 	switch hasText := gatewayapi.IsRuleText(w.RuleText); {
@@ -87,19 +87,23 @@ func (w Warning) Remedy(in Installation) Remedy {
 		change = "add {text: TEXT} to spec.expect"
 		hint = " and every good page has some TEXT"
 	}
-	condition := "If that is a block" + hint + ", "
-	if w.Site != "" {
-		return w.editSite(in, condition+change)
+	return changeSite(client.SiteFinding(w), in, "If that is a block"+hint+", ", change, flag)
+}
+
+// changeSite completes the sentence that condition begins. It makes change in the Site of f, or else creates a Site with flag.
+func changeSite(f client.SiteFinding, in Installation, condition, change, flag string) Remedy {
+	if f.Site != "" {
+		return editSite(f, in, condition+change)
 	}
-	name := strings.Trim(notInName.ReplaceAllString(w.Target, "-"), "-")
+	name := strings.Trim(notInName.ReplaceAllString(f.Target, "-"), "-")
 	command := "epx create site " + name
-	if name != w.Target || !strings.Contains(name, ".") {
-		command += " --host " + w.Target
+	if name != f.Target || !strings.Contains(name, ".") {
+		command += " --host " + f.Target
 	}
 	command += " " + flag
 	// The crawl would otherwise lose that Site's rate and robots.txt without notice.
 	condition = "A new Site replaces any Site for * at this host, so copy that one's settings. " + condition
-	return creation(in, condition, command, w.Namespace, name)
+	return creation(in, condition, command, f.Namespace, name)
 }
 
 // creation completes a command that creates the Site with that name, and the sentence that condition begins.
@@ -113,14 +117,14 @@ func creation(in Installation, condition, command, namespace, name string) Remed
 
 var notInName = regexp.MustCompile(`[^a-z0-9.-]`)
 
-func (w Warning) editSite(in Installation, change string) Remedy {
+func editSite(f client.SiteFinding, in Installation, change string) Remedy {
 	switch {
-	case w.Site == "":
+	case f.Site == "":
 		return Remedy{Text: change + " in the Site for every other host."}
 	case in == Files:
-		return Remedy{Text: change + " in the file with the Site " + w.Site + "."}
+		return Remedy{Text: change + " in the file with the Site " + f.Site + "."}
 	}
-	return Remedy{change + " with:", "epx edit site " + w.Site + " --namespace " + w.Namespace}
+	return Remedy{change + " with:", "epx edit site " + f.Site + " --namespace " + f.Namespace}
 }
 
 // quoted needs no escapes, because of gatewayapi.IsRuleText and IsHeaderText.

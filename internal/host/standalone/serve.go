@@ -32,7 +32,7 @@ func Serve(ctx context.Context, dir Dir, o Options, read ReadInputs) error {
 		return dir.withOwnerAdvice(err)
 	}
 	if err := s.open(); err != nil {
-		return errors.Join(dir.withOwnerAdvice(err), dir.CheckSpace())
+		return errors.Join(dir.withOwnerAdvice(err), dir.CheckSpaceToServe())
 	}
 	instance, err := s.startEmbedded(ctx, read)
 	if err != nil {

@@ -21,6 +21,9 @@ func childAttributes() *syscall.SysProcAttr { return nil }
 // CheckSpace passes, as for every disk that cannot be examined.
 func (Dir) CheckSpace() error { return nil }
 
+// CheckSpaceToServe passes too.
+func (Dir) CheckSpaceToServe() error { return nil }
+
 // Init returns [errors.ErrUnsupported].
 func Init(Dir, []string) (code int, err error) { return 0, errors.ErrUnsupported }
 

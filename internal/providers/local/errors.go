@@ -15,7 +15,7 @@ var (
 	// errReplaced means that the configured path no longer leads to the state directory that the provider opened at startup.
 	errReplaced = errors.New("the state directory was replaced; restore it, or restart the operator to use the new one")
 	// errPoolFull means that every address of the pool is in use by an instance.
-	errPoolFull = errors.New("no free address in the pool")
+	errPoolFull = errors.New(provider.NoFreeAddress)
 	// errUnusable means that the pool has free addresses, but the host cannot bind to them.
 	errUnusable = errors.New("no address of the pool can be used")
 )

@@ -46,7 +46,7 @@ func runGet(ctx context.Context, o *GetOptions) error {
 	for i := range budgets {
 		objects.PrintableBudget(&budgets[i])
 	}
-	err = output.List(o.Streams, budgets, "There are no budgets. Add one with epx create budget.", report.BudgetHeader, report.BudgetRow(o.Installation))
+	err = output.List(o.Streams, budgets, "There are no budgets. "+o.Installation.Objects().HowToAdd(ctx, "budget"), report.BudgetHeader, report.BudgetRow(o.Installation))
 	if o.Format == output.Text {
 		for i := range budgets {
 			output.Warn(o.Notes, report.BudgetWarnings(o.Installation, &budgets[i])...)

@@ -55,7 +55,7 @@ func runVendors(ctx context.Context, o *VendorsOptions) error {
 		vendors[i].SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("Proxy"))
 		vendors[i].ManagedFields = nil
 	}
-	return output.List(o.Streams, vendors, "There are no vendors. Add one with epx create vendor.",
+	return output.List(o.Streams, vendors, "There are no vendors. "+o.Installation.Objects().HowToAdd(ctx, "vendor"),
 		"NAME STATE ENDPOINT TIER PER-GB BUDGETS ATTRIBUTES", func(p v1alpha1.Proxy) []any {
 			endpoint := ptr.Deref(p.Spec.Endpoint, v1alpha1.Endpoint{})
 			return []any{

@@ -54,7 +54,7 @@ func runGet(ctx context.Context, o *GetOptions) error {
 	header, row := output.WithColumns(sites, "NAME HOSTS RULES COOLDOWN RATE PER-EXIT LEARNED WAITING STATE SHADOWED-BY AGE", o.siteRow, "MAX-TIER", maxTierCell)
 	header, row = output.WithColumns(sites, header, row, "REFUSE", refuseCell)
 	header, row = output.WithColumns(sites, header, row, "ROBOTS", robotsCell)
-	return output.List(o.Streams, sites, "There are no sites, so the built-in rules apply. Add one with epx create site.", header, row)
+	return output.List(o.Streams, sites, "There are no sites, so the built-in rules apply. "+o.Installation.Objects().HowToAdd(ctx, "site"), header, row)
 }
 
 func hostsCell(spec *v1alpha1.SiteSpec) string {

@@ -174,7 +174,7 @@ func (t table) summary() string {
 		rateText(a.Total.PerSecond), a.Total.Failures, output.Counted(int(a.Total.Bans), "ban", "bans"), costCell(&a.Total))
 }
 
-// legend explains the mark of rateCell if a row has it, and counts the hosts that broad crawls have given up.
+// legend explains the mark of rateCell if a row has it, counts the hosts that broad crawls have given up, and says how to overrule a slowdown.
 func (t table) legend() string {
 	var sentences []string
 	if slices.ContainsFunc(t.activity.Rows, func(r client.ActivityRow) bool { return onlyTunnels(&r) }) {
@@ -182,6 +182,9 @@ func (t table) legend() string {
 	}
 	if line := diagnosis.NeverServed(t.activity.Total.Findings); line != "" {
 		sentences = append(sentences, output.Printable(line, "")+".")
+	}
+	if slices.ContainsFunc(t.activity.Rows, func(r client.ActivityRow) bool { return diagnosis.Describe(&r, t.shorten).Slowdown != nil }) {
+		sentences = append(sentences, diagnosis.OverruleInBrief)
 	}
 	return strings.Join(sentences, " ")
 }

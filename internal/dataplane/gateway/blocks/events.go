@@ -102,6 +102,8 @@ type Judgement struct {
 	Excused int
 	// OnLogin says that the request's credentials are limited, so that no other tier helps.
 	OnLogin bool
+	// OldCookies says that the exit works, and that the request's cookies are a likelier cause than its URL. See Rejection.OldCookies.
+	OldCookies bool
 	// Final says that further tries have not helped such requests, so that this one gets none.
 	Final bool
 }

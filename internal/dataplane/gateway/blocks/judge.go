@@ -126,6 +126,7 @@ func (j judge) withEarlierTries(r *Rejection, found Judgement) Judgement {
 	}
 	if r.OldCookies && found.Verdict >= Forbidden {
 		found.Final = true
+		found.OldCookies = r.blamed
 	}
 	most := excusedSometimes
 	if r.Sign.Outcome == site.Failed { // repeating an error provokes no ban

@@ -99,6 +99,13 @@ func (e *entry) matches(q *gatewayapi.RecentQuery) bool {
 	return q.Result == "" || e.ending.Result == q.Result || slices.ContainsFunc(e.tries, func(t try) bool { return t.Result == q.Result })
 }
 
+func (t *try) verdictName() string {
+	if t.oldCookies {
+		return "old_cookies"
+	}
+	return verdictNames[t.verdict]
+}
+
 var verdictNames = map[blocks.Verdict]string{
 	blocks.ExitRefused: "refused", blocks.Paused: "paused", blocks.Presumed: "paused", blocks.Forbidden: "forbidden",
 	blocks.Guessed: "occasional", blocks.Occasional: "occasional", blocks.Unknown: "unknown",
@@ -112,7 +119,7 @@ func (e *entry) describe(principal string, now time.Time) gatewayapi.RecentReque
 	}
 	for _, t := range e.tries {
 		out.Tries = append(out.Tries, gatewayapi.RecentTry{
-			Proxy: t.proxy.Name, Group: t.proxy.Group, Exit: t.exit, Tier: t.proxy.Tier, Ending: t.Ending, Verdict: verdictNames[t.verdict], Kind: t.kind,
+			Proxy: t.proxy.Name, Group: t.proxy.Group, Exit: t.exit, Tier: t.proxy.Tier, Ending: t.Ending, Verdict: t.verdictName(), Kind: t.kind,
 		})
 	}
 	return out

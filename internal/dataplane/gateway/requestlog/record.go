@@ -31,7 +31,9 @@ type try struct {
 	exit  string
 	gatewayapi.Ending
 	verdict blocks.Verdict
-	kind    gatewayapi.TryKind
+	// oldCookies replaces the verdict for the user.
+	oldCookies bool
+	kind       gatewayapi.TryKind
 }
 
 // Begin starts the record. It leaves the query of path out.
@@ -83,11 +85,15 @@ func (r *Record) FailBody(code string) {
 // SetVerdict notes what the response to the last try has turned out to mean.
 func (r *Record) SetVerdict(v blocks.Verdict) { r.tries[len(r.tries)-1].verdict = v }
 
+// BlameOldCookies notes that the last try was probably refused for cookies that belong to another address, and not for its URL.
+func (r *Record) BlameOldCookies() { r.tries[len(r.tries)-1].oldCookies = true }
+
 // Forbidden reports whether the last verdict was that the site refuses the URL.
 func (r *Record) Forbidden() bool {
 	for _, t := range slices.Backward(r.tries) {
 		if t.verdict != blocks.Undecided {
-			return t.verdict == blocks.Forbidden || t.verdict == blocks.Occasional
+			exitWorks := t.verdict == blocks.Forbidden || t.verdict == blocks.Occasional
+			return exitWorks && !t.oldCookies
 		}
 	}
 	return false

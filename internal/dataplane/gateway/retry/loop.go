@@ -101,6 +101,9 @@ func (r *run) awaitVerdict(ctx context.Context) Event {
 	began := r.o.Clock.Now()
 	explanation, assessment := r.current.AwaitVerdict(ctx, r.currentNeed(), policy.Later(r.state.Deadline, began.Add(r.o.DialTimeout)))
 	r.req.Record.SetVerdict(explanation.Verdict)
+	if explanation.OldCookies {
+		r.req.Record.BlameOldCookies()
+	}
 	event := r.event(ctx, Judged)
 	event.Explanation = explanation
 	event.Assessment = assessment

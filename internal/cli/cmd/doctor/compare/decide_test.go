@@ -96,9 +96,10 @@ func TestDecide(t *testing.T) {
 		"the gateway knows better":  {groups: []Group{pool("a", "bbo", func(g *Group) { g.Blocked = true })}, want: BlocksEveryone, text: "on other pages too"},
 		"the gateway has banned it": {groups: []Group{pool("a", "bbo", func(g *Group) { g.Exits[0].Banned = true })}, want: BlocksEveryone},
 
-		"a list is used up":      {groups: []Group{pool("a", "bbb bbb", cooling)}, want: BlocksEveryone, text: "more addresses or a lower rate help", next: "epx usage --by site"},
-		"new members fail too":   {groups: []Group{pool("a", "bbb bbb", cooling, func(g *Group) { g.Blocked = true })}, want: BlocksEveryone, text: "unlikely to help"},
-		"a fresh exit fails too": {groups: []Group{pool("a", "bbb bbb", func(g *Group) { g.Exits[0].Banned = true })}, want: BlocksEveryone, text: "unlikely to help"},
+		"a list is used up":             {groups: []Group{pool("a", "bbb bbb", cooling)}, want: BlocksEveryone, text: "more addresses or a lower rate help", next: "epx usage --by site"},
+		"an earlier run has used it up": {groups: []Group{pool("a", "bbb bbb")}, want: BlocksEveryone, text: "then new addresses help"},
+		"new members fail too":          {groups: []Group{pool("a", "bbb bbb", cooling, func(g *Group) { g.Blocked = true })}, want: BlocksEveryone, text: "may also refuse these networks"},
+		"a fresh exit fails too":        {groups: []Group{pool("a", "bbb bbb", func(g *Group) { g.Exits[0].Banned = true })}, want: BlocksEveryone, text: "then new addresses help"},
 
 		"the control works":      {groups: []Group{pool("a", "bbo bbb"), pool("b", "bbb")}, want: ForbidsURL, text: "but / works", next: "epx create site shop.example --forbidden-path /item/7"},
 		"a captcha for one page": {groups: []Group{pool("a", "cco", shop)}, want: ForbidsURL, text: "but /start works", next: requests},

@@ -35,7 +35,8 @@ func (r *Report) explain(q Question) {
 		r.explainTotalBlock(q)
 	case ForbidsURL:
 		g := &found[0]
-		r.Message = fmt.Sprintf("%s forbids only this URL: no exit gets it, but %s works through the same exits.", q.Host, g.controlPath())
+		r.Message = fmt.Sprintf("%s probably forbids only this URL: no exit gets it, but %s works through the same exits. "+
+			"If it serves that page to banned addresses too, these may be banned instead.", q.Host, g.controlPath())
 		r.Next = q.setInSite(g, "Leave the URL out of the crawl, or save its retries", "a rule with the result ok", "--forbidden-path", pathOf(q.URL))
 		if !slices.ContainsFunc(g.responses(), func(r Response) bool { return r.Rule == "status 403" }) {
 			r.Next = step("Leave the URL out of the crawl, and check whether other pages are blocked", requests...)
@@ -113,11 +114,12 @@ func (r *Report) explainTotalBlock(q Question) {
 		r.Next = step("See how many pages the exits got before their bans", "epx", "usage", "--by", "site")
 		return
 	}
-	r.Message += " It refuses these networks or the request itself, so new addresses are unlikely to help."
+	r.Message += " It may have banned these addresses earlier, and then new addresses help. " +
+		"It may also refuse these networks or the request itself, and then they do not."
 	if q.TLS && !q.Served && slices.ContainsFunc(r.Groups, func(g Group) bool { return !g.mirrors() }) {
 		r.Message += " If it serves your crawler through a tunnel, it checks the handshake, and inspection needs --mirror."
 	}
-	r.Next = step("Try your crawler's own client and headers. If that is blocked too, stop the crawl or add another network", "epx", "run", "--", "curl", "-i", q.URL)
+	r.Next = step("Try your crawler's own client and headers. If that is blocked too, try an unused address, and then another network", "epx", "run", "--", "curl", "-i", q.URL)
 }
 
 func (r *Report) explainBlockedGroups(q Question, blocked []Group) {

@@ -27,11 +27,12 @@ const (
 )
 
 var verdictTexts = map[string]string{
-	"refused":    "the site refuses this exit",
-	"forbidden":  "the site forbids this URL",
-	"paused":     "the exit is paused until a test works",
-	"occasional": "the exit works, so the URL or chance is to blame",
-	"unknown":    "the cause is unknown",
+	"refused":     "the site refuses this exit",
+	"forbidden":   "the site forbids this URL",
+	"paused":      "the exit is paused until a test works",
+	"occasional":  "the exit works, so the URL or chance is to blame",
+	"old_cookies": "the exit works, so the site probably ties the cookies to an earlier exit",
+	"unknown":     "the cause is unknown",
 }
 
 // Printer prints requests in batches, and says on notes when some may be missing.

@@ -1,0 +1,56 @@
+package blocks
+
+import (
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+)
+
+func TestEachConclusionNeedsItsEvidence(t *testing.T) {
+	var (
+		refusal     = site.Sign{Outcome: site.Refused, Name: "403"}
+		tooMany     = site.Sign{Outcome: site.Limited, Name: "429"}
+		statedEnd   = site.Sign{Outcome: site.Limited, Name: "429", NamesEnd: true}
+		badGateway  = site.Sign{Outcome: site.Failed, Name: "502"}
+		unavailable = site.Sign{Outcome: site.Failed, Name: "503"}
+	)
+	for name, c := range map[string]struct {
+		conclusion gatewayapi.Conclusion
+		grounds    grounds
+		want       confidence
+	}{
+		"down with 502":               {gatewayapi.Down, grounds{sign: badGateway}, certain},
+		"down with the sign of a ban": {gatewayapi.Down, grounds{sign: unavailable}, unsure},
+		"exits get errors":            {gatewayapi.Failing, grounds{sign: badGateway}, certain},
+		"exits time out":              {gatewayapi.Failing, grounds{sign: site.Timeout}, unsure},
+		"a rejected exit is back":     {gatewayapi.Recovered, grounds{tally: tally{comebacks: 1}}, certain},
+		"another exit works":          {gatewayapi.Recovered, grounds{}, unsure},
+
+		"a stated end":          {gatewayapi.Limits, grounds{sign: statedEnd}, certain},
+		"a 429 has not ended":   {gatewayapi.Limits, grounds{sign: tooMany}, unsure},
+		"a rate helps":          {gatewayapi.Limits, grounds{sign: tooMany, served: 100, tally: tally{limits: 2, rejections: 10}}, certain},
+		"a rate does not help":  {gatewayapi.Limits, grounds{sign: tooMany, served: 100, tally: tally{limits: 2, rejections: 33}}, unsure},
+		"only a login is hit":   {gatewayapi.Limits, grounds{onLogin: true, tally: tally{controlsPassed: 4, urlsWorked: 3}}, certain},
+		"a control is hit too":  {gatewayapi.Limits, grounds{onLogin: true, tally: tally{controlsPassed: 4, urlsWorked: 3, controlsRejected: 1}}, unsure},
+		"one control has luck":  {gatewayapi.Limits, grounds{onLogin: true, tally: tally{controlsPassed: 1, urlsWorked: 3}}, unsure},
+		"a ban":                 {gatewayapi.Bans, grounds{sign: refusal}, certain},
+		"a ban beside a limit":  {gatewayapi.Bans, grounds{sign: refusal, meansLimit: true}, unsure},
+		"one exit times out":    {gatewayapi.Firewalls, grounds{sign: site.Timeout, tally: tally{soundBans: 1}}, unsure},
+		"three exits time out":  {gatewayapi.Firewalls, grounds{sign: site.Timeout, tally: tally{soundBans: 3}}, certain},
+		"two exits are refused": {gatewayapi.Firewalls, grounds{sign: site.NoConnection, tally: tally{soundBans: 2}}, certain},
+
+		"no retry has helped":        {gatewayapi.Forbids, grounds{sign: refusal, tally: tally{givenBack: 1}}, certain},
+		"a retry has helped":         {gatewayapi.Forbids, grounds{sign: refusal, tally: tally{givenBack: 1, urlsWorked: 1}}, unsure},
+		"errors among pages":         {gatewayapi.Errs, grounds{sign: badGateway}, certain},
+		"errors without pages":       {gatewayapi.Errs, grounds{sign: badGateway, rejectsAll: true}, unsure},
+		"timeouts among pages":       {gatewayapi.Errs, grounds{sign: site.Timeout}, unsure},
+		"429 among pages":            {gatewayapi.Errs, grounds{sign: tooMany}, unsure},
+		"refusals without a control": {gatewayapi.NoControl, grounds{sign: refusal}, certain},
+		"refusals of a login":        {gatewayapi.NoControl, grounds{sign: refusal, onLogin: true}, unsaid},
+	} {
+		if got := confidenceOf(c.conclusion, c.grounds); got != c.want {
+			t.Errorf("%s: the confidence is %d, want %d", name, got, c.want)
+		}
+	}
+}

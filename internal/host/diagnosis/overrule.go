@@ -1,0 +1,39 @@
+package diagnosis
+
+import (
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// These sentences say how to overrule a Slowdown in a run with its own gateway, and where there is no room for a command.
+const (
+	OverruleInRun   = "if the gateway has slowed a site by mistake, overrule it with epx run --no-learning"
+	OverruleInBrief = "If the gateway slows a site by mistake, set learning: Disabled in its Site, as epx status shows."
+)
+
+// Slowdown is a finding for which the gateway holds requests back by its own judgement.
+type Slowdown client.SiteFinding
+
+// slowdown returns nil if only what the user or the site has stated holds requests back.
+func (d describer) slowdown() *Slowdown {
+	hasLearned := slices.ContainsFunc(d.row.Pacing, func(p client.PacedTarget) bool { return LearnedRate(p) != "" })
+	for _, f := range d.row.Findings {
+		c := gatewayapi.Conclusion(f.Conclusion)
+		pausesOnSuspicion := f.PausedExits > 0 && f.EndsInSeconds == 0
+		holdsBack := hasLearned || f.Login || pausesOnSuspicion
+		if holdsBack && slices.Contains(slowing, c) {
+			return new(Slowdown(f))
+		}
+	}
+	return nil
+}
+
+var slowing = []gatewayapi.Conclusion{gatewayapi.Limits, gatewayapi.Failing, gatewayapi.Testing, gatewayapi.Down}
+
+// Remedy turns learning off for the host.
+func (s Slowdown) Remedy(in Installation) Remedy {
+	condition := "If the gateway slows " + s.Target + " by mistake, "
+	return changeSite(client.SiteFinding(s), in, condition, "set spec.learning to Disabled", "--no-learning")
+}
