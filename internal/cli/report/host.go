@@ -46,7 +46,8 @@ func ReadStorage(ctx context.Context, in *factory.Installation, c *factory.API) 
 
 // CheckSpace returns an error if commands are meant for an epx up or epx serve whose disk is nearly full.
 func CheckSpace(in *factory.Installation) error {
-	switch dir, up, _ := in.Local(); {
+	dir, up, _ := in.Local()
+	switch {
 	case up == nil:
 		return nil
 	case up.Serves():

@@ -97,8 +97,8 @@ func (w *web) advanceUntil(c *clocktesting.FakeClock, expected time.Duration, wh
 	})
 }
 
-// history waits for the record of the request for path, and describes how its tries and the request have ended.
-func (w *web) history(path string) string {
+// recentRequest waits for the record of the request for path.
+func (w *web) recentRequest(path string) client.RecentRequest {
 	w.Helper()
 	var request client.RecentRequest
 	eventually.True(w, "the request has ended", func() bool {
@@ -110,6 +110,13 @@ func (w *web) history(path string) string {
 		}
 		return i >= 0
 	})
+	return request
+}
+
+// history describes how the tries of the request for path and the request itself have ended.
+func (w *web) history(path string) string {
+	w.Helper()
+	request := w.recentRequest(path)
 	var all []string
 	for _, try := range request.Tries {
 		all = append(all, strings.TrimSpace(try.Kind+" "+cmp.Or(try.Error, try.Result)))

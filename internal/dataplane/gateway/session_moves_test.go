@@ -234,6 +234,7 @@ func TestSession_TheRefusalOfAnOldCookieGoesToTheClientAndShowsNoLimit(t *testin
 			for n := range 12 {
 				w.want("a page with the old cookie", c.get(numbered(n)).String(), "403 1 banned")
 			}
+			w.want("the verdict", w.recentRequest(numbered(0)).Tries[0].Verdict, "old_cookies")
 			c.do(http.MethodPost, "/login", nil)
 			w.want("a page after the next login", c.get("/after").String(), "200 1")
 			w.want("exits", fmt.Sprint(w.exitsOf("shop.test")), "2")

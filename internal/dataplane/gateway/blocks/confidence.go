@@ -33,10 +33,12 @@ type grounds struct {
 	hasEnded bool
 	// meansLimit says that a limit with the sign, or with a similar one, is known.
 	meansLimit bool
+	// hasOtherLimit says that a limit with another sign is known. Few sites have two, so this sign probably has another cause.
+	hasOtherLimit bool
 	// onLogin says that the limit seems to be on credentials.
 	onLogin bool
-	// rejectsAll says that exits were paused since the last page.
-	rejectsAll bool
+	// hadOutage says that the site has had an outage, or that exits were paused since its last page.
+	hadOutage bool
 	// served counts the site's pages.
 	served int
 }
@@ -48,7 +50,7 @@ var needs = map[gatewayapi.Conclusion]func(g grounds) confidence{
 	// Without a response, the proxies can be the cause.
 	gatewayapi.Failing: func(g grounds) confidence { return certainIf(g.sign.Outcome != site.Unreachable) },
 	// The sign may be that of exits which never work, or of forbidden URLs.
-	gatewayapi.Recovered: func(g grounds) confidence { return certainIf(g.comebacks > 0) },
+	gatewayapi.Recovered: func(g grounds) confidence { return certainIf(g.comebacks > 0 && g.givenBack == 0 && !g.hasOtherLimit) },
 	gatewayapi.Limits:    limitConfidence,
 	// A limit can have a long penalty.
 	gatewayapi.Bans: func(g grounds) confidence { return certainIf(g.sign.Final || !g.meansLimit) },
@@ -90,13 +92,13 @@ func limitConfidence(g grounds) confidence {
 	rejected := g.rejections - g.rejectionsAtLimit
 	tries := rejected + g.served - g.servedAtLimit
 	rateIsInVain := tries >= triesToJudgeRate && rejected*rejectedDespiteRate > tries
-	return certainIf(g.limits > 0 && !rateIsInVain)
+	return certainIf(g.limits > 0 && !rateIsInVain && !g.hasOtherLimit)
 }
 
 // errorConfidence allows for the first signs of a limit, a ban or an outage, which look like chance, and for faults of the proxies.
 func errorConfidence(g grounds) confidence {
 	switch {
-	case g.rejectsAll, g.sign.Outcome == site.Unreachable:
+	case g.hadOutage, g.sign.Outcome == site.Unreachable:
 		return unsure
 	case !MayBeBan(g.sign):
 		return certain
@@ -116,11 +118,15 @@ func groundsOf(s *Site, sign site.Sign, now time.Time) grounds {
 	_, onLogin := s.Logins.statedEnd(sign)
 	g := grounds{
 		tally: s.tallies.get(sign, now), sign: sign, hasEnded: s.facts.haveEnded(sign, now), onLogin: onLogin || s.Scope.IsCredentials,
-		rejectsAll: s.history.trouble.paused != site.Sign{}, served: s.rates.served,
+		hadOutage: s.history.outages > 0 || s.history.trouble.paused != site.Sign{}, served: s.rates.served,
 	}
 	for key, until := range s.facts {
-		if key.fact == meansLimit && looksAlike(key.sign, sign) && until.After(now) {
+		switch {
+		case key.fact != meansLimit, !until.After(now):
+		case looksAlike(key.sign, sign):
 			g.meansLimit = true
+		default:
+			g.hasOtherLimit = true
 		}
 	}
 	return g

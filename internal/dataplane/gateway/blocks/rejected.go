@@ -86,7 +86,7 @@ func (o *observation) count(r *Rejection, x *exit, g *group, before exitState) {
 	if before.phase < confirming {
 		s.history.trouble.since = cmp.Or(s.history.trouble.since, o.now)
 	}
-	if x.served {
+	if x.served || x.Disposable {
 		o.tally(r.Sign).rejections++
 	}
 	x.rejectedFor = r.Origin.Principal

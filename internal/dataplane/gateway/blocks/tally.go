@@ -12,8 +12,8 @@ const tallyMemory = time.Hour
 
 // tally counts what has followed the rejections with one sign. Only the confidence of findings depends on it.
 type tally struct {
-	// rejections counts those of exits that had worked. urlsWorked counts the rejected requests that have succeeded later, and givenBack
-	// those whose URL was blamed for good after a control.
+	// rejections counts those of exits that had worked, and of a vendor's IDs. urlsWorked counts the rejected requests that have succeeded
+	// later, and givenBack those whose URL was blamed for good after a control.
 	rejections, urlsWorked, givenBack int
 	// controlsPassed and controlsRejected count the controls through exits that had worked.
 	controlsPassed, controlsRejected int
