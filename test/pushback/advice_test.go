@@ -68,7 +68,7 @@ var claims = []claim{
 	claimOf(`limits the rate of a login`, func(t truth, sign string) bool { return t.key == byLogin && isAmong(sign, t.limit) }),
 	claimOf(`limits the rate for /`, func(t truth, sign string) bool { return t.section != "" && isAmong(sign, t.limit) }),
 	claimOf(`limits the rate`, func(t truth, sign string) bool { return isAmong(sign, t.limit) }),
-	claimOf(`firewalls? banned|bans addresses|bans an exit`, func(t truth, sign string) bool { return isAmong(sign, t.ban, t.hopeless) }),
+	claimOf(`probably banned those|firewalls? banned|bans addresses|bans an exit`, func(t truth, sign string) bool { return isAmong(sign, t.ban, t.hopeless) }),
 	claimOf(`has banned every exit|blocks (every address of )?the |may have banned these`,
 		func(t truth, sign string) bool { return t.bansAll || isAmong(sign, t.hopeless) }),
 	claimOf(`been down`, func(t truth, sign string) bool { return isAmong(sign, t.outage, t.hopeless) }),

@@ -91,8 +91,8 @@ func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Doc
 		fmt.Fprintln(notes, "epx:", output.Printable(line, ""))
 	}
 	summarizeWarnings(notes, diagnosis.Warnings(found.Findings))
+	report.WriteSharedLimits(notes, "epx: ", found.Findings, diagnosis.Files) // It can explain the lines of single hosts.
 	summarizeSites(notes, sites)
-	report.WriteSharedLimits(notes, "epx: ", found.Findings, diagnosis.Files)
 	return summarizeBudgets(ctx, in, c, notes)
 }
 
