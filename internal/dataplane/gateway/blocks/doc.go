@@ -68,13 +68,13 @@
 // Is it the address? A lasting rejection bans the exit if others are served meanwhile. A refusal or a firewall is lasting after 15 seconds,
 // and 429 or 503 after 90, but never before the first pause. After a recent limit, a rejection must last at least a minute.
 // An exit that may only have been unlucky under a limit on all exits must also fail three tests while others are served.
-// That count starts again when another such exit gets its first page.
+// That count starts again when another such exit gets its first page. The first ban for timeouts must outlast two pauses.
 //
 //   - If all exits are rejected together, a pool replaces one as a trial. For 429, 503 and a firewall, it does so at most once in ten minutes,
 //     whatever the site. After a refusal, the next trial for that site follows a minute after the new exit was refused too, and then at
 //     doubling intervals up to an hour.
 //   - For an hour after the ban of an exit that had worked, the same refusal or firewall bans without waiting, unless that sign has ended by
-//     itself in the last ten minutes. A trial does not count as such a ban.
+//     itself in the last ten minutes. A trial does not count as such a ban. The timeouts of a flaky proxy must always last.
 //   - A challenge and a Site's rule with the result banned also ban without waiting. A rule with the result rate_limited never bans.
 //   - An ID of a rotating vendor is dropped as soon as it is shown to be refused, unless the refusal states an end.
 //   - A member of a pool is banned only for a site that is still being crawled. Any other exit is never banned because of one section.

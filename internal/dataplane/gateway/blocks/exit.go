@@ -20,6 +20,8 @@ const (
 	falseEnds = 2
 	// testsToRuleOutLuck is how often an exit must be singled out where the site also turns working exits away.
 	testsToRuleOutLuck = 3
+	// pausesToRuleOutHangs makes a first ban take four timeouts in a row. Among free proxies, three happen by chance in some crawls.
+	pausesToRuleOutHangs = 2
 )
 
 // phase is where an exit stands with one site. The package's comment draws the transitions.

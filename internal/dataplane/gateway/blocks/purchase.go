@@ -17,7 +17,7 @@ func purchase(k streak, f exitFacts, now time.Time) exitEffect {
 	case f.banOnlyHarms:
 		// A cooldown would also take the exit from the rest of the site.
 		return noEffect
-	case f.flaky && !f.hasWorked && k.sign == site.Timeout:
+	case mayBeProxy(k, f) && !f.hasWorked:
 		// Among such proxies, one that has never answered in time is more likely slow than shut out. Its health check judges it.
 		return noEffect
 	case f.buysInVain:
@@ -33,7 +33,7 @@ func purchase(k streak, f exitFacts, now time.Time) exitEffect {
 
 	// A challenge or a Site's rule needs no waiting. Nor does a sign with which the site has just banned another exit, unless that has also ended by itself.
 	knownBan := f.addressIsKey && !f.endsByItself
-	repeatsBan := t.mostlyBans && knownBan
+	repeatsBan := t.mostlyBans && knownBan && !mayBeProxy(k, f)
 	certain := k.sign.Final || repeatsBan
 	mayStillEnd := !k.lasting || k.namesEnd() || f.statesTrueEnds
 	if !certain && mayStillEnd {
@@ -66,10 +66,16 @@ func purchase(k streak, f exitFacts, now time.Time) exitEffect {
 	return noEffect
 }
 
-// mayBeUnlucky reports whether a limit on all exits together could explain k. Under such a limit, an exit can miss every opening for minutes,
-// and its test can come just after another exit has got the last page.
+// mayBeProxy reports whether proxies like this one often cause the sign of k by chance.
+func mayBeProxy(k streak, f exitFacts) bool { return f.flaky && k.sign == site.Timeout }
+
+// mayBeUnlucky reports whether bad luck could explain k. Under a limit on all exits together, an exit can miss every opening for minutes,
+// and its test can come just after another exit has got the last page. A proxy can hang several times before it is known to be flaky.
 func mayBeUnlucky(k streak, f exitFacts) bool {
 	outlastedOutage := f.reopened.After(k.since)
 	neverHadATurn := f.endsByItself && !f.hasWorked
+	if k.sign == site.Timeout && k.pauses < pausesToRuleOutHangs {
+		return true
+	}
 	return (outlastedOutage || neverHadATurn) && k.singledOut < testsToRuleOutLuck
 }

@@ -34,7 +34,7 @@ func TestPurchase_ALastingRejectionBuysAnExitOnlyIfThatHelps(t *testing.T) {
 	} {
 		c.facts.groupServed = true
 		c.facts.othersServed = true
-		if got := purchase(streak{since: epoch, sign: site.Timeout, lasting: true}, c.facts, at(60)); got != c.want {
+		if got := purchase(streak{since: epoch, sign: site.Timeout, lasting: true, pauses: pausesToRuleOutHangs}, c.facts, at(60)); got != c.want {
 			t.Errorf("%s: the effect is %d, want %d", name, got, c.want)
 		}
 	}
@@ -101,13 +101,27 @@ func TestPurchase_TheFirstPageOfAnUnluckyExitExcusesTheTestsOfOthers(t *testing.
 	}
 }
 
-func TestPurchase_ATimeoutAndItsControlBuyNoExitUntilATestFailsToo(t *testing.T) {
-	f := exitFacts{hasWorked: true, groupHasWorked: true, groupServed: true, othersServed: true, lastingAfter: banAfter}
-	x := exitState{phase: confirming, streak: streak{since: epoch, last: at(12), sign: site.Timeout}}
-	x, afterControl := x.next(exitEvent{kind: confirmed, sign: site.Timeout, sent: at(12), now: at(22)}, f)
-	_, afterTest := x.next(exitEvent{kind: confirmed, sign: site.Timeout, sent: at(23), now: at(33)}, f)
-	if afterControl != beginPause || afterTest != banExit {
-		t.Errorf("the effects are %d and %d, want a pause and then a ban", afterControl, afterTest)
+func TestPurchase_ATimeoutAndItsControlBuyNoExitUntilTestsFailToo(t *testing.T) {
+	for name, c := range map[string]struct {
+		afterBan, flaky bool
+		wantControls    int
+	}{
+		"the first ban":                   {wantControls: 3},
+		"a further ban":                   {afterBan: true, wantControls: 1},
+		"a further ban, of a flaky proxy": {afterBan: true, flaky: true, wantControls: 2},
+	} {
+		f := exitFacts{hasWorked: true, groupHasWorked: true, groupServed: true, othersServed: true, lastingAfter: banAfter}
+		f.addressIsKey = c.afterBan
+		f.flaky = c.flaky
+		x := exitState{phase: confirming, streak: streak{since: epoch, last: at(12), sign: site.Timeout}}
+		controls := 0
+		for now := at(22); x.phase != banned && controls < 10; now = now.Add(quietPause) {
+			x, _ = x.next(exitEvent{kind: confirmed, sign: site.Timeout, sent: now.Add(-10 * time.Second), now: now}, f)
+			controls++
+		}
+		if controls != c.wantControls {
+			t.Errorf("%s: it takes %d controls, want %d", name, controls, c.wantControls)
+		}
 	}
 }
 
