@@ -38,6 +38,7 @@ type Flags struct {
 
 	destinations, siteCAFile string
 	gatewayArgs              []string
+	noLearning               bool
 	set                      *pflag.FlagSet
 }
 
@@ -49,6 +50,7 @@ func (in *Flags) Register(cmd *cobra.Command, staysUp bool) {
 	RegisterCompletions(cmd)
 	f.StringArrayVar(&in.gatewayArgs, "gateway-arg", nil, "pass `ARGUMENT` to the gateway, to set a limit, a timeout or --access-log; can be repeated")
 	f.StringArrayVarP(&in.Files, "filename", "f", nil, "`FILE` with External Proxies and their Secrets, Sites and Budgets; can be repeated")
+	f.BoolVar(&in.noLearning, "no-learning", false, "learn no rate, and pause or ban no exit on suspicion, for any site; retries, stated rates and Retry-After still apply")
 	f.StringVar(&in.destinations, "allow-destinations", "", "comma-separated `CIDRS` of local or private addresses that clients may ask for")
 	f.StringVar(&in.siteCAFile, "site-ca-file", "", "PEM `FILE` with certificate authorities that verify inspected sites and the probe URL, besides the system's")
 }
@@ -72,6 +74,9 @@ func (in *Flags) CheckUnused() error {
 	if !in.Given() && in.destinations+in.siteCAFile != "" {
 		return exit.Usagef("--allow-destinations and --site-ca-file need --proxies, --proxy or -f; otherwise they are flags of the running gateway")
 	}
+	if !in.Given() && in.noLearning {
+		return exit.Usagef("--no-learning needs --proxies, --proxy or -f; otherwise run epx create site HOST --no-learning")
+	}
 	if !in.Given() && len(in.gatewayArgs) > 0 {
 		return exit.Usagef("--gateway-arg needs --proxies, --proxy or -f; otherwise give it to epx serve or epx up")
 	}
@@ -93,6 +98,7 @@ func (in *Flags) Read(ctx context.Context, streams output.Streams, namespace str
 // ReadWithoutList reads the files and the gateway's settings.
 func (in *Flags) ReadWithoutList(ctx context.Context, streams output.Streams, namespace string) (read embedded.Inputs, err error) {
 	read.Namespace = cmp.Or(namespace, "default")
+	read.NoLearning = in.noLearning
 	if read.Gateway, err = egressgateway.ParseTuning(in.gatewayArgs); err != nil {
 		return read, exit.Usagef("--gateway-arg: %w", err)
 	}

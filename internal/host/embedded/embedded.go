@@ -60,6 +60,8 @@ type Inputs struct {
 	SiteCA []byte
 	// Gateway has the arguments of --gateway-arg.
 	Gateway egressgateway.Tuning
+	// NoLearning turns learning off for every host, whatever the Sites say.
+	NoLearning bool
 }
 
 // Options configure an Instance. Tokens, the stores and the logs are optional.
@@ -191,7 +193,11 @@ func (in *Instance) loadInputs() {
 
 // load replaces the objects of the files. Proxies come last, so that none is used without its Sites and Budgets.
 func (in *Instance) load(objects *Objects) {
-	for _, warning := range in.loader.SetSites(objects.Sites) {
+	sites := objects.Sites
+	if in.o.NoLearning {
+		sites = sitesWithoutLearning(objects, in.o.Namespace)
+	}
+	for _, warning := range in.loader.SetSites(sites) {
 		in.o.Notify("Warning: " + warning + ".")
 	}
 	in.loader.SetBudgets(objects.Budgets)

@@ -63,3 +63,18 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestSitesWithoutLearning_CoverEveryHostOfEveryNamespace(t *testing.T) {
+	all, err := decode(t, vendor+"---\n"+secret, head+"kind: Site\nmetadata: {name: all, namespace: team}\nspec: {hosts: ['*'], maxTries: 2}\n",
+		head+"kind: Site\nmetadata: {name: shops}\nspec: {hostsWithHeader: {name: X-Shop}}\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, s := range sitesWithoutLearning(all, "team") {
+		got = append(got, s.Namespace+"/"+s.Name+"="+string(s.Spec.Learning))
+	}
+	if want := "team/all=Disabled default/shops= default/no-learning=Disabled"; strings.Join(got, " ") != want {
+		t.Errorf("the Sites are %v, want %s", got, want)
+	}
+}
