@@ -52,6 +52,7 @@ type Client struct {
 	// leases has a connection limit of its own, so that requests for leases cannot hold up the watch or a report.
 	leases, control *http.Client
 	calls           *callLog
+	waiting         waitingCalls
 	clock           clock.Clock
 	log             logr.Logger
 }
@@ -124,10 +125,13 @@ func (c *Client) post(ctx context.Context, client *http.Client, path string, wai
 	return json.UnmarshalRead(io.LimitReader(body, maxResponseBytes), out)
 }
 
-// Lease asks for a lease.
+// Lease asks for a lease. It fails as soon as Follow loses its watch.
 func (c *Client) Lease(ctx context.Context, req *gatewayapi.LeaseRequest) (*gatewayapi.LeaseResponse, error) {
 	var resp gatewayapi.LeaseResponse
-	return &resp, c.post(ctx, c.leases, gatewayapi.LeasePath, req.Wait.Duration(), req, &resp)
+	err := c.waiting.run(ctx, func(ctx context.Context) error {
+		return c.post(ctx, c.leases, gatewayapi.LeasePath, req.Wait.Duration(), req, &resp)
+	})
+	return &resp, err
 }
 
 // Sign asks for an intermediate certificate, and returns its chain.

@@ -35,6 +35,7 @@ func (c *Client) Follow(ctx context.Context, apply func(u *gatewayapi.Update, sn
 			}
 		})
 		lost()
+		c.waiting.endAll()
 		if ctx.Err() != nil {
 			return
 		}
