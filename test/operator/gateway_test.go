@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -223,5 +224,39 @@ func TestGateway_ServesTLSAndSOCKS5AndDrainsOnSIGTERM(t *testing.T) {
 			t.Errorf("got %q, %v", exit, err)
 		}
 	}
+	fatal(t, g.wait(t))
+}
+
+func TestGateway_AnswersAWaitingRequestBeyondItsDrain(t *testing.T) {
+	x := newCrawl(t, 198, 1, nil)
+	fatal(t, x.operator.stop(t))
+	x.use(x.startOperator(writeCA(t, t.TempDir()).flags()...))
+	x.operator.eventually(t, "/v1/proxies", http.StatusOK)
+	arrived := make(chan struct{}, 1)
+	site := listen(t, "127.0.0.1:0", handling(t, func(_ http.ResponseWriter, r *http.Request) {
+		select {
+		case arrived <- struct{}{}:
+		default:
+		}
+		select {
+		case <-x.release:
+		case <-r.Context().Done():
+		}
+	}))
+	g := x.startGateway("--drain-timeout=0s")
+	answered := make(chan error, 1)
+	go func() {
+		crawler := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(g.url(api.Inspect)), DisableKeepAlives: true}}
+		resp, err := crawler.Get("http://" + site + "/page")
+		if err == nil && resp.StatusCode != http.StatusOK {
+			err = errors.New(resp.Status)
+		}
+		answered <- err
+	}()
+	<-arrived
+	fatal(t, g.Process.Signal(syscall.SIGTERM))
+	eventually.True(t, "the gateway is stopping", func() bool { return strings.Contains(g.get("/readyz"), "stopping") })
+	close(x.release)
+	fatal(t, <-answered)
 	fatal(t, g.wait(t))
 }

@@ -40,8 +40,8 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # This covers the preStop sleep and the drain.
-      terminationGracePeriodSeconds: {{ add (int $gateway.drainSeconds) 10 }}
+      # This covers the preStop sleep and the drain, which lasts up to 180 seconds while requests are queued.
+      terminationGracePeriodSeconds: {{ add (max (int $gateway.drainSeconds) 180) 10 }}
       {{- $nodes := dict "nodeSelector" (default .Values.nodeSelector $gateway.nodeSelector) }}
       {{- range $key, $value := merge $nodes (pick .Values "imagePullSecrets" "tolerations" "priorityClassName") (pick $gateway "affinity") }}
       {{- if $value }}

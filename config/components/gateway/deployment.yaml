@@ -21,8 +21,8 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # This covers the preStop sleep and --drain-timeout.
-      terminationGracePeriodSeconds: 70
+      # This covers the preStop sleep and the drain, which lasts up to 180 seconds while requests are queued.
+      terminationGracePeriodSeconds: 190
       nodeSelector:
         kubernetes.io/os: linux
       topologySpreadConstraints:

@@ -21,7 +21,7 @@ func (w Wiring) Args() []string {
 	for _, prefix := range w.AllowDestinations {
 		destinations = append(destinations, prefix.String())
 	}
-	args := []string{"--drain-timeout=2s"}
+	args := []string{"--drain-timeout=2s", "--request-drain-timeout=0s"}
 	add := func(name, value string) {
 		if value != "" {
 			args = append(args, "--"+name+"="+value)

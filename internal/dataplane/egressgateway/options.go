@@ -32,7 +32,7 @@ type options struct {
 	certFile, keyFile, caFile        string
 	siteCAFile                       string
 	destinations                     string
-	drain                            time.Duration
+	drain, requestDrain              time.Duration
 	accessLog, version               bool
 	server                           forwardproxy.Config
 	gateway                          gateway.Options
@@ -60,6 +60,7 @@ func (o *options) addTuningFlags(f *flag.FlagSet) {
 	f.DurationVar(&o.gateway.DialTimeout, "dial-timeout", 15*time.Second, "Time limit for opening a tunnel through one proxy, of which connecting to it may take a third (150ms to 5m). All tries of an uninspected request may take twice as long.")
 	f.DurationVar(&o.server.IdleTimeout, "idle-timeout", 5*time.Minute, "How long a connection may carry no data (1s to 24h).")
 	f.DurationVar(&o.drain, "drain-timeout", time.Minute, "How long open connections may continue after SIGTERM (0s to 24h).")
+	f.DurationVar(&o.requestDrain, "request-drain-timeout", 3*time.Minute, "How long after SIGTERM the drain may go on while inspected requests wait for their responses (0s to 24h).")
 	f.IntVar(&o.server.MaxConnections, "max-connections", 20_000, "Maximum number of client connections (1 to 65536).")
 	f.IntVar(&o.gateway.MaxPerPrincipal, "max-connections-per-principal", 10_000, "Maximum number of open tunnels and running plain requests of one principal (1 to 65536).")
 	f.IntVar(&o.server.MaxAnonymous, "max-unauthenticated", 1024, "Maximum number of connections that have not authenticated yet (1 to 65536). Newer ones displace those older than a second.")
@@ -113,6 +114,7 @@ func (o *options) checkTuning() error {
 		within("dial-timeout", o.gateway.DialTimeout, 150*time.Millisecond, 5*time.Minute),
 		within("idle-timeout", o.server.IdleTimeout, time.Second, 24*time.Hour),
 		within("drain-timeout", o.drain, 0, 24*time.Hour),
+		within("request-drain-timeout", o.requestDrain, 0, 24*time.Hour),
 		within("max-connections", o.server.MaxConnections, 1, most),
 		within("max-connections-per-principal", o.gateway.MaxPerPrincipal, 1, most),
 		within("max-unauthenticated", o.server.MaxAnonymous, 1, most),

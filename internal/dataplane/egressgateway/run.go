@@ -165,24 +165,6 @@ func (p *process) serveTLS(ctx context.Context) error {
 	return p.serve(ctx, "tls-listen", p.o.tlsListen, func(l net.Listener) error { return p.server.Serve(tls.NewListener(l, config)) })
 }
 
-// drain lets open connections finish, until --drain-timeout or a second signal. Leases are extended meanwhile.
-func (p *process) drain(stop <-chan os.Signal) {
-	p.stopping.Store(true)
-	ctx, cancel := context.WithTimeout(context.Background(), p.o.drain)
-	defer cancel()
-	p.running.Go(func() {
-		select {
-		case <-stop:
-			cancel()
-		case <-ctx.Done():
-		}
-		p.gateway.CutAll()
-	})
-	if p.server.Shutdown(ctx) != nil {
-		p.log.Info("the remaining connections were closed")
-	}
-}
-
 // place names where a gateway listens, so that the operator can tell that an earlier one there has died. It is empty if that is unknown.
 func place(listen string) string {
 	host, err := os.Hostname()

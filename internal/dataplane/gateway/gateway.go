@@ -59,6 +59,7 @@ import (
 	"hash/maphash"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -153,6 +154,8 @@ type Gateway struct {
 	memory    *memory.Budget
 	history   *ownership.History
 	ranged    rangedURLs
+	// unanswered counts the inspected requests that have no response yet.
+	unanswered atomic.Int64
 	// filters is the first stage of the pipeline.
 	filters   *filter.Stage
 	pages     *pagewatch.Stage
@@ -297,6 +300,9 @@ func (g *Gateway) Ready() bool { return g.exits.Ready() }
 
 // Shared reports whether the gateway serves more than one principal.
 func (g *Gateway) Shared() bool { return g.exits.Shared() }
+
+// HasUnansweredRequests reports whether an inspected request waits for its response.
+func (g *Gateway) HasUnansweredRequests() bool { return g.unanswered.Load() > 0 }
 
 // CutAll closes every connection to a proxy, including those that are still being set up, and allows no new one.
 func (g *Gateway) CutAll() {

@@ -103,6 +103,8 @@ func (r *route) pass(ctx context.Context) (*message.Response, *message.Failure) 
 	if !req.Inspected {
 		return r.g.filters.RoundTrip(ctx, req)
 	}
+	r.g.unanswered.Add(1)
+	defer r.g.unanswered.Add(-1)
 	req.Traits = history.Describe(r.client.Principal, req.Request, req.Record.Arrived)
 	r.reserved = r.g.memory.Requests.Reserve(ctx, r.client.Principal, req.Client, req.Record.Arrived.Add(r.client.Wait))
 	if !r.reserved {
