@@ -117,7 +117,10 @@ gateway:
     type: ClusterIP
     port: 3128
     annotations: {}
-  # How long open connections may continue when a Pod stops.
+  # ClientIP sends each crawler to one replica, which can then keep its logins and redirects on their exits.
+  # None spreads one crawler over all replicas. It then needs sessions for its logins.
+  sessionAffinity: ClientIP
+  # How long open connections may continue when a Pod stops. Queued inspected requests prolong that to at most 180 seconds.
   drainSeconds: 60
   # Flags of egress-gateway without the leading dashes, such as `access-log: true`.
   flags: {}

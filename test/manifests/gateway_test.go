@@ -151,6 +151,7 @@ gateway:
   api: {url: "https://api.example.com", caKey: ""}
   service: {type: LoadBalancer, port: 8000, annotations: {lb: internal}}
   drainSeconds: 300
+  sessionAffinity: None
   flags: {max-sessions: 1000000}
   resources: {limits: {memory: 2Gi}}
   podAnnotations: {a: b}
@@ -160,7 +161,7 @@ gateway:
 	must(t, err)
 	for _, want := range []string{
 		"replicas: 7", "name: mine", "--api=https://api.example.com", "type: LoadBalancer", "port: 8000", "lb: internal", "--drain-timeout=300s",
-		"terminationGracePeriodSeconds: 310", "--max-sessions=1000000", "memory: 2Gi", "a: b", "nodeAffinity: {}", "operator: Exists",
+		"terminationGracePeriodSeconds: 310", "sessionAffinity: None", "--max-sessions=1000000", "memory: 2Gi", "a: b", "nodeAffinity: {}", "operator: Exists",
 	} {
 		if !strings.Contains(string(text), want+"\n") {
 			t.Errorf("%q is missing", want)

@@ -12,6 +12,7 @@ spec:
   {{- if ne $service.type "ClusterIP" }}
   type: {{ $service.type }}
   {{- end }}
+  sessionAffinity: {{ .Values.gateway.sessionAffinity | default "ClientIP" }}
   selector:
     {{- include "gateway.selectorLabels" . | nindent 4 }}
   ports:
