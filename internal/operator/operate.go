@@ -255,7 +255,7 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 	}
 	api, err := a.core.API(server.Options{
 		Inspection: inspection,
-		Gateway:    server.GatewayOptions{Token: o.gatewayToken, URL: o.gatewayURL, ExternalAllow: external},
+		Gateway:    server.GatewayOptions{Token: o.gatewayToken, PreviousToken: o.previousToken, URL: o.gatewayURL, ExternalAllow: external},
 		OnPace:     a.paced.Notify,
 		Providers:  &preflight.Runner{Lookup: a.providers.Lookup},
 		Token:      o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth,

@@ -75,6 +75,7 @@ type Options struct {
 	podNS            string
 	gatewayURL       string
 	gatewayToken     string // from GATEWAY_TOKEN alone
+	previousToken    string // from GATEWAY_TOKEN_PREVIOUS alone
 	discoveryToken   string // from DISCOVERY_TOKEN alone: flags show in process lists
 	requireAuth      bool
 	maxConnections   int
@@ -125,6 +126,7 @@ func parse(args []string, env func(string) (string, bool), out io.Writer) (*Opti
 	o.discoveryToken, _ = env("DISCOVERY_TOKEN")
 	o.installationsFile, _ = env(installations.Variable)
 	o.gatewayToken, _ = env("GATEWAY_TOKEN")
+	o.previousToken, _ = env("GATEWAY_TOKEN_PREVIOUS")
 	o.leaseStore.password, _ = env("LEASE_STORE_PASSWORD")
 	return o, o.validate()
 }

@@ -27,6 +27,7 @@ These come from environment variables and have no flag, because flags show in pr
 |---|---|
 | ~DISCOVERY_TOKEN~ | The [API token](api.md#tokens) that has access to all proxies. |
 | ~GATEWAY_TOKEN~ | The token that [gateways](gateway.md) use. Without it, the operator serves no gateway. |
+| ~GATEWAY_TOKEN_PREVIOUS~ | A second token that is accepted, with the passwords that belong to it, while you [rotate](../operations/upgrade-backup.md#rotate-the-gateway-token) ~GATEWAY_TOKEN~. |
 | ~LEASE_STORE_PASSWORD~ | The Valkey password, unless ~--lease-store-password-file~ is set. |
 
 Changing one requires a restart. ~--token-file~ and ~--lease-store-password-file~ can change without one.

@@ -140,6 +140,8 @@ spec:
         {{- if include "gateway.enabled" . }}
         - name: GATEWAY_TOKEN
           valueFrom: {secretKeyRef: {name: {{ include "gateway.tokenSecret" . | quote }}, key: token}}
+        - name: GATEWAY_TOKEN_PREVIOUS
+          valueFrom: {secretKeyRef: {name: {{ include "gateway.tokenSecret" . | quote }}, key: previous, optional: true}}
         {{- end }}
         {{- if ne $store.type "memory" }}
         - name: EPX_LEASE_STORE

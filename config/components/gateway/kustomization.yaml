@@ -19,3 +19,8 @@ patches:
       value:
         name: GATEWAY_TOKEN
         valueFrom: {secretKeyRef: {name: egress-proxies-gateway, key: token}}
+    - op: add
+      path: /spec/template/spec/containers/0/env/-
+      value:
+        name: GATEWAY_TOKEN_PREVIOUS
+        valueFrom: {secretKeyRef: {name: egress-proxies-gateway, key: previous, optional: true}}

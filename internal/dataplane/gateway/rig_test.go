@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/x509"
@@ -63,6 +64,8 @@ type rig struct {
 	trusted         *x509.CertPool
 	sites           site.Holder
 	budgets         budget.Book
+	// newToken, unless it is empty, is the GATEWAY_TOKEN of the next operator, and previousToken its GATEWAY_TOKEN_PREVIOUS.
+	newToken, previousToken string
 }
 
 func (r *rig) Principal(hash [sha256.Size]byte) (server.Principal, bool) {
@@ -152,7 +155,7 @@ func (r *rig) startOperator(change ...func(*lease.Options)) {
 		Token: apiToken, Tokens: r, Fleet: r.fleet, Ledger: ledger, Clock: clock.RealClock{}, Limits: listener.Limits{ShutdownTimeout: time.Millisecond},
 		Inspection: inspection, Sites: &r.sites, Budgets: &r.budgets,
 		Gateway: server.GatewayOptions{
-			Token: gatewayToken, ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
+			Token: cmp.Or(r.newToken, gatewayToken), PreviousToken: r.previousToken, ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
 			Probe:   func(key types.NamespacedName) { r.probed.Store(key.Name, true) },
 			Doubt:   func(key types.NamespacedName) { r.doubted.Store(key.Name, true) },
 			Working: func(key types.NamespacedName) { r.working.Store(key.Name, true) },

@@ -16,6 +16,6 @@ func (s *publicAPI) getAccess(x *exchange, r *http.Request) {
 	}
 	hash, _ := bearerHash(r.Header.Values("Authorization"))
 	x.json(http.StatusOK, accessView{
-		URL: s.o.Gateway.URL, Username: x.principal.Name, Password: s.o.Gateway.password(hash), CACertificate: s.o.Inspection.caCertificate(),
+		URL: s.o.Gateway.URL, Username: x.principal.Name, Password: gatewayPassword(s.o.Gateway.Token, hash), CACertificate: s.o.Inspection.caCertificate(),
 	})
 }

@@ -4,8 +4,10 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -26,6 +28,8 @@ const (
 type GatewayOptions struct {
 	// Token is what gateways authenticate with. It also keys the passwords of /v1/access.
 	Token string
+	// PreviousToken can be empty. Otherwise it is accepted too, with the passwords that it keys, so that Token can change without a gap.
+	PreviousToken string
 	// URL is what /v1/access advertises. It can be empty.
 	URL string
 	// ExternalAllow are the internal networks in which External proxies may be dialled.
@@ -42,14 +46,36 @@ type GatewayOptions struct {
 }
 
 func (o *GatewayOptions) check(apiToken string) error {
+	if o.Token == "" && o.PreviousToken != "" {
+		return errors.New("GATEWAY_TOKEN_PREVIOUS is set, but GATEWAY_TOKEN is not")
+	}
+	return errors.Join(checkGatewayToken("GATEWAY_TOKEN", o.Token, apiToken), checkGatewayToken("GATEWAY_TOKEN_PREVIOUS", o.PreviousToken, apiToken))
+}
+
+func checkGatewayToken(variable, token, apiToken string) error {
 	switch {
-	case o.Token == "":
-	case len(o.Token) < minGatewayToken || strings.ContainsFunc(o.Token, func(c rune) bool { return c <= ' ' || c > '~' }):
-		return errors.New("GATEWAY_TOKEN must be at least 16 visible ASCII characters, without a trailing newline")
-	case o.Token == apiToken:
-		return errors.New("GATEWAY_TOKEN must differ from DISCOVERY_TOKEN, because it gives access to the credentials of all proxies")
+	case token == "":
+	case len(token) < minGatewayToken || strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }):
+		return fmt.Errorf("%s must be at least 16 visible ASCII characters, without a trailing newline", variable)
+	case token == apiToken:
+		return fmt.Errorf("%s must differ from DISCOVERY_TOKEN, because it gives access to the credentials of all proxies", variable)
 	}
 	return nil
+}
+
+// tokens returns each accepted token once.
+func (o *GatewayOptions) tokens() []string {
+	if o.PreviousToken == "" || o.PreviousToken == o.Token {
+		return []string{o.Token}
+	}
+	return []string{o.Token, o.PreviousToken}
+}
+
+func (o *GatewayOptions) accepts(tokenHash [sha256.Size]byte) bool {
+	return slices.ContainsFunc(o.tokens(), func(token string) bool {
+		want := sha256.Sum256([]byte(token))
+		return subtle.ConstantTimeCompare(tokenHash[:], want[:]) == 1
+	})
 }
 
 // servesGateways is false for an open API, whose clients have no tokens from which to derive gateway passwords.
@@ -64,9 +90,8 @@ func noGateway() *apiError {
 // gatewayProtocol serves the private routes that gatewayapi describes. It has its own token, and its requests do not pass the
 // middleware of the public API.
 type gatewayProtocol struct {
-	o         *Options
-	auth      *authenticator
-	tokenHash [sha256.Size]byte
+	o    *Options
+	auth *authenticator
 	// routes is indexed by method and path.
 	routes map[string]gatewayHandler
 
@@ -83,7 +108,7 @@ type gatewayProtocol struct {
 type gatewayHandler func(x *exchange, r *http.Request, gateway string)
 
 func newGatewayProtocol(o *Options, auth *authenticator) *gatewayProtocol {
-	g := &gatewayProtocol{o: o, auth: auth, tokenHash: sha256.Sum256([]byte(o.Gateway.Token)), findings: &findingTable{}, recent: newRecentQueries()}
+	g := &gatewayProtocol{o: o, auth: auth, findings: &findingTable{}, recent: newRecentQueries()}
 	g.routes = map[string]gatewayHandler{
 		"GET " + gatewayapi.WatchPath:   g.watch,
 		"POST " + gatewayapi.LeasePath:  g.acquireLease,
@@ -104,7 +129,7 @@ func (g *gatewayProtocol) serve(x *exchange, r *http.Request) {
 	case !g.o.servesGateways():
 		x.Header().Set("Connection", "close")
 		x.fail(noGateway())
-	case !presented || subtle.ConstantTimeCompare(got[:], g.tokenHash[:]) != 1:
+	case !presented || !g.o.Gateway.accepts(got):
 		x.unauthorized(presented)
 	case route == nil:
 		x.fail(notFound("the API has no such path"))

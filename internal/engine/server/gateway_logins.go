@@ -10,10 +10,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 )
 
-// password derives the gateway password of an API token. Browsers can leak it to sites, so it is keyed with a secret: it neither
+// gatewayPassword derives the gateway password of an API token. Browsers can leak it to sites, so it is keyed with a secret: it neither
 // opens the API nor lets anyone test guesses of the token.
-func (o *GatewayOptions) password(tokenHash [sha256.Size]byte) string {
-	mac := hmac.New(sha256.New, []byte(o.Token))
+func gatewayPassword(gatewayToken string, tokenHash [sha256.Size]byte) string {
+	mac := hmac.New(sha256.New, []byte(gatewayToken))
 	mac.Write([]byte("gateway password"))
 	mac.Write(tokenHash[:])
 	return hex.EncodeToString(mac.Sum(nil)[:16])
@@ -26,11 +26,13 @@ func (g *gatewayProtocol) logins(enforcesHosts bool) (logins []gatewayapi.Login)
 		if p.Hosts != nil && !enforcesHosts {
 			return
 		}
-		logins = append(logins, gatewayapi.Login{
-			Digest:    sha256.Sum256([]byte(g.o.Gateway.password(hash))),
-			Principal: gatewayapi.Principal{Name: p.Name, Filter: gatewayapi.Filter{Namespaces: p.Namespaces, Selector: p.Selector}},
-			Hosts:     p.Hosts,
-		})
+		for _, gatewayToken := range g.o.Gateway.tokens() {
+			logins = append(logins, gatewayapi.Login{
+				Digest:    sha256.Sum256([]byte(gatewayPassword(gatewayToken, hash))),
+				Principal: gatewayapi.Principal{Name: p.Name, Filter: gatewayapi.Filter{Namespaces: p.Namespaces, Selector: p.Selector}},
+				Hosts:     p.Hosts,
+			})
+		}
 	}
 	if g.auth.set {
 		add(g.auth.hash, Principal{Name: DefaultPrincipal})

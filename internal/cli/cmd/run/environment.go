@@ -107,7 +107,7 @@ func (l launch) export(variables map[string]string, notices []string) error {
 }
 
 // administratorVariables give a command more than the principal of --as may do.
-var administratorVariables = []string{"DISCOVERY_TOKEN", "GATEWAY_TOKEN", "KUBECONFIG", "EPX_DATA_DIR"}
+var administratorVariables = []string{"DISCOVERY_TOKEN", "GATEWAY_TOKEN", "GATEWAY_TOKEN_PREVIOUS", "KUBECONFIG", "EPX_DATA_DIR"}
 
 // unsetAdministratorVariables prepares the environment of a command that runs as another principal.
 func unsetAdministratorVariables() error {

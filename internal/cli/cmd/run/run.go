@@ -67,7 +67,7 @@ URL is lost if it has ended with a block, a 5xx or an error, and the command has
 not got it later. --max-lost and --give-up-after need --inspect or --mirror, and
 replace the command's exit code with 5 and 6.
 
-With --as, it removes DISCOVERY_TOKEN, GATEWAY_TOKEN, KUBECONFIG and EPX_DATA_DIR.
+With --as, it removes DISCOVERY_TOKEN, the gateway tokens, KUBECONFIG and EPX_DATA_DIR.
 That is no sandbox: the command can still read your files and connect directly.
 
 With --inspect or --mirror, it also makes curl, wget, git, Python, Node and Go
