@@ -105,6 +105,8 @@ type setup struct {
 	principals int
 	// pageFields, unless it is nil, returns further header fields of a page.
 	pageFields func(v *visit) []message.Field
+	// newLeaderAfter, unless it is 0, is when an operator that has learned nothing begins to give out the turns.
+	newLeaderAfter time.Duration
 	// perGB is the price of the traffic.
 	perGB money.Amount
 }
@@ -318,16 +320,22 @@ func (w *world) startOperator() http.RoundTripper {
 	for n := 1; n < w.principals; n++ {
 		tokens[sha256.Sum256(fmt.Append(nil, teamToken, n))] = server.Principal{Name: fmt.Sprint("team-", n)}
 	}
-	api, err := server.New(server.Options{
+	options := server.Options{
 		Token: apiToken, Tokens: tokens, Fleet: w.fleet, Ledger: w.ledger, Clock: clock.RealClock{}, Sites: holder, Budgets: budgets,
 		Inspection: server.InspectionOptions{Authority: func() *authority.Authority { return ca }},
 		Gateway: server.GatewayOptions{
 			Token: gatewayToken, ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
 			Probe: func(types.NamespacedName) {}, Working: func(types.NamespacedName) {},
 		},
-	})
+	}
+	api, err := server.New(options)
 	w.must(err)
-	transport := inMemory{api, &w.running}
+	var transport http.RoundTripper = inMemory{api, &w.running}
+	if w.newLeaderAfter > 0 {
+		next, err := server.New(options)
+		w.must(err)
+		transport = leaderChange{transport, inMemory{next, &w.running}, time.Now().Add(w.newLeaderAfter)}
+	}
 	w.client = w.logIn(transport, apiToken)
 	for n := 1; n < w.principals; n++ {
 		w.logIn(transport, fmt.Sprint(teamToken, n))

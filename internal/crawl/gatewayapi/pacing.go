@@ -54,6 +54,17 @@ type SiteDemand struct {
 	Limits []Limit `json:"limits,omitempty"`
 	// Return is set in the first question after the gateway has paced the site alone.
 	Return *Return `json:"return,omitzero"`
+	// Remembered is the last SiteTurns.Remember that the gateway has got, if that is recent.
+	Remembered *LearnedRate `json:"remembered,omitzero"`
+}
+
+// LearnedRate is a rate for all exits. Gateways keep it for the next leader, because no operator stores it.
+type LearnedRate struct {
+	// Scheduler is the random ID of the scheduler that knows the rate.
+	Scheduler string `json:"scheduler"`
+	// PerExit is in requests per second. Window is about how long the site takes to notice too high a rate.
+	PerExit float64 `json:"perExit"`
+	Window  Millis  `json:"window"`
 }
 
 // Return says how a gateway has paced a site alone: with what part of the rates, and how far ahead its last turn is.
@@ -118,6 +129,8 @@ type SiteTurns struct {
 	Lines []LineTurns `json:"lines"`
 	// Learned is the learned rate in requests per second and exit, or 0 if there is none.
 	Learned float64 `json:"learned,omitzero"`
+	// Remember is set if that rate applies to all exits.
+	Remember *LearnedRate `json:"remember,omitzero"`
 	// Share is the gateway's part of the recent turns. It keeps that part of the rates while the operator is away.
 	Share float64 `json:"share"`
 	// Sharers counts the gateways that have a share. Together those are at most 1.

@@ -10,6 +10,7 @@
 package pace
 
 import (
+	"crypto/rand"
 	"maps"
 	"sync"
 	"time"
@@ -34,7 +35,9 @@ type Key struct{ Namespace, Site string }
 
 // Scheduler is safe for concurrent use. The zero value is empty. It does nothing between two calls.
 type Scheduler struct {
-	mu    sync.Mutex
+	mu sync.Mutex
+	// id is as in gatewayapi.LearnedRate. It is empty until the first turn is given out.
+	id    string
 	sites map[Key]*timeline
 	// owners counts the sites by the principal that has asked first.
 	owners fair.Counts
@@ -53,13 +56,25 @@ func (s *Scheduler) Grant(c Caller, d *gatewayapi.SiteDemand, now time.Time) gat
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t := s.openLocked(d, c.Shared, now); t != nil {
-		return t.grant(c.Gateway, d, now)
+		return s.grantLocked(t, c.Gateway, d, now)
 	}
 	none := gatewayapi.SiteTurns{Lines: make([]gatewayapi.LineTurns, len(d.Lines))}
 	for i := range none.Lines {
 		none.Lines[i].Next = gatewayapi.MillisOf(MaxSilence)
 	}
 	return none
+}
+
+func (s *Scheduler) grantLocked(t *timeline, gateway string, d *gatewayapi.SiteDemand, now time.Time) gatewayapi.SiteTurns {
+	if s.id == "" {
+		s.id = rand.Text()
+	}
+	if r := d.Remembered; r != nil && r.Scheduler != s.id {
+		t.inherit(r, now)
+	}
+	turns := t.grant(gateway, d, now)
+	turns.Remember = t.estimate.toRemember(s.id)
+	return turns
 }
 
 // Handover is what a gateway last knew about a site when it lost the operator.
@@ -81,7 +96,7 @@ func (s *Scheduler) TakeOver(d *gatewayapi.SiteDemand, h Handover, now time.Time
 		t.inherited = h.LastTurn
 		t.last = h.LastTurn
 		if h.Learned > 0 {
-			t.estimate = &estimate{phase: steady, reach: reach{all: true}, base: h.Learned * h.Share, window: time.Second, limitedAt: now, incidentEnds: now}
+			t.estimate = steadyEstimate(h.Learned*h.Share, time.Second, now)
 		}
 	}
 }

@@ -33,6 +33,8 @@ type timeline struct {
 	counted  time.Time
 	claims   claims
 	estimate *estimate
+	// hasLearned says that there has been an estimate. If that was dropped, a gateway must not bring it back.
+	hasLearned bool
 }
 
 type exit struct{ offered, last time.Time }
@@ -87,6 +89,7 @@ func (t *timeline) grant(gateway string, d *gatewayapi.SiteDemand, now time.Time
 	}
 	bids := t.bids(gateway, d, out.Lines, now)
 	t.learn(d.Limits, now)
+	t.hasLearned = t.hasLearned || t.estimate != nil
 	for i := range bids {
 		t.space(&bids[i])
 	}

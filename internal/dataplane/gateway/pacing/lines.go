@@ -19,6 +19,8 @@ const (
 	maxPacedSites = 20_000
 	// pacedRetention is how long such a site is remembered. Only a site with a learned rate needs more than a moment.
 	pacedRetention, learningRetention = time.Minute, time.Hour
+	// rememberedFor is how long a learned rate is offered to a new leader. The old one would have forgotten an unused rate by then.
+	rememberedFor = 10 * time.Minute
 )
 
 // pacedSites has the requests that wait for their turn.
@@ -43,11 +45,12 @@ type pacedSite struct {
 	// learningSince is when a limit of this gateway has last begun that.
 	learningSince time.Time
 	limits        []blocks.Limit
-	// known and sharers are from the operator's last response, at answered.
-	known    pace.Handover
-	sharers  int
-	answered time.Time
-	used     time.Time
+	// known, remembered and sharers are from the operator's last response, at answered.
+	known      pace.Handover
+	remembered *gatewayapi.LearnedRate
+	sharers    int
+	answered   time.Time
+	used       time.Time
 	// aloneShare is the part of the rates with which the gateway paces the site alone, or 0.
 	aloneShare float64
 	// exitBound says that more exits would shorten the wait.

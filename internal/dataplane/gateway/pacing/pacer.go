@@ -137,6 +137,9 @@ func (s *pacedSite) demand(lines []*line, stated site.RateLimit, now time.Time) 
 		d.Limits = append(d.Limits, l.Message(now))
 	}
 	s.limits = nil
+	if now.Sub(s.answered) < rememberedFor {
+		d.Remembered = s.remembered
+	}
 	if s.aloneShare > 0 {
 		d.Return = &gatewayapi.Return{Share: s.aloneShare, Ahead: gatewayapi.MillisOf(s.known.LastTurn.Sub(now))}
 	}
@@ -164,6 +167,7 @@ func (p *pacer) ask(ctx context.Context, r *round) []gatewayapi.SiteTurns {
 	for i, s := range r.sites {
 		d := &r.request.Sites[i]
 		d.Return = nil
+		d.Remembered = nil // TakeOver sets the gateway's share of that rate
 		p.own.TakeOver(d, p.handover(s), now)
 		turns = append(turns, p.own.Grant(pace.Caller{}, d, now))
 	}
@@ -223,6 +227,7 @@ func (p *pacer) settle(r *round, turns []gatewayapi.SiteTurns) {
 		if !r.alone {
 			s.known.Share = granted.Share
 			s.known.Learned = granted.Learned
+			s.remembered = granted.Remember
 			s.sharers = granted.Sharers
 			s.answered = now
 			s.aloneShare = 0

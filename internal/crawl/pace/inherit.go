@@ -1,0 +1,33 @@
+package pace
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+)
+
+// minInheritedRate keeps a gateway that reports an absurd rate from stopping a site. A true limit below it costs a few rejections.
+const minInheritedRate = 1.0 / 60
+
+// inherit adopts a rate that another scheduler has learned, unless t has or has had a rate of its own. The rate then rises and is
+// forgotten like any other.
+func (t *timeline) inherit(r *gatewayapi.LearnedRate, now time.Time) {
+	if t.estimate != nil || t.hasLearned || r.PerExit <= 0 {
+		return
+	}
+	window := min(max(r.Window, gatewayapi.MillisOf(minWindow)), gatewayapi.MillisOf(maxWindow))
+	t.estimate = steadyEstimate(min(max(r.PerExit, minInheritedRate), maxRate), window.Duration(), now)
+}
+
+// steadyEstimate returns an estimate for all exits that has not been learned here.
+func steadyEstimate(rate float64, window time.Duration, now time.Time) *estimate {
+	return &estimate{phase: steady, reach: reach{all: true}, base: rate, window: window, limitedAt: now, incidentEnds: now}
+}
+
+// toRemember returns what a gateway should keep for the next scheduler, or nil.
+func (e *estimate) toRemember(scheduler string) *gatewayapi.LearnedRate {
+	if e == nil || !e.reach.all {
+		return nil
+	}
+	return &gatewayapi.LearnedRate{Scheduler: scheduler, PerExit: e.rate(), Window: gatewayapi.MillisOf(e.window)}
+}
