@@ -46,6 +46,8 @@ func gatewayMutants() []mutant {
 			from: "return exitWorks", to: "return exitRejected", pkg: pkg, test: "TestBlocks_AForbiddenURLBansNothingAndTheClientGetsTheSitesResponse"},
 		{rule: "R51", what: "each refusal in a blocked group buys an exit", file: dir + "blocks/purchase.go",
 			from: "f.role == buyingTrial &&", to: "f.role != noRole &&", pkg: worlds, test: "TestABlockOfEveryAddressBuysOneExitPerTrial"},
+		{rule: "R51", what: "each gateway buys its own trials", file: "internal/engine/lease/gateway_bans.go",
+			from: "case b.TrialAfter > 0:", to: "case b.TrialAfter < 0:", pkg: worlds, test: "TestABlockOfEveryAddressBuysOneExitPerTrial", sub: "/with_six_gateways"},
 		{rule: "R51", what: "a brief refusal is a ban", file: dir + "blocks/purchase.go",
 			from: "certain := k.sign.Final ||", to: "certain := t.mostlyBans ||", pkg: worlds, test: "TestALimitLosesNoPageAndBuysNothing"},
 		{rule: "R51", what: "an outage is taken for a firewall", file: dir + "blocks/purchase.go",

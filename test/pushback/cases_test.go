@@ -306,19 +306,28 @@ func TestAddressesThatAreBannedFromTheStartAreReplacedToo(t *testing.T) {
 }
 
 func TestABlockOfEveryAddressBuysOneExitPerTrial(t *testing.T) {
-	for name, m := range map[string]func() model{"from the start": func() model { return always(status(403)) }, "later": func() model { return outage(time.Hour, status(403)) }} {
+	for name, c := range map[string]struct {
+		hasWorked bool
+		gateways  int
+	}{"from the start": {false, 1}, "later": {true, 1}, "with six gateways": {false, 6}} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(s *setup) check {
 				s.pages = 400
 				s.pageTime = time.Second
-				s.model = m()
+				s.gateways = c.gateways
+				s.model = always(status(403))
+				if c.hasWorked {
+					s.model = outage(time.Hour, status(403))
+				}
 				return func(r *result) error {
 					trials := r.purchases
-					if name == "later" { // the exits that had worked
+					if c.hasWorked { // the exits that had worked
 						trials = trials[min(s.members, len(trials)):]
 					}
 					for i, at := range trials {
-						if at < time.Minute<<i || i > 0 && at-trials[i-1] < time.Minute<<i {
+						least := time.Minute << i
+						tooSoon := i > 0 && at-trials[i-1] < least
+						if at < least || tooSoon {
 							return fmt.Errorf("bought at %v, want trials after one, two and four minutes", r.purchases)
 						}
 					}

@@ -40,6 +40,9 @@ type Ban struct {
 	// Trial says that no exit can reach the site, and that only a new address can tell a firewall from an outage. The operator ignores
 	// such a ban within TrialInterval of the last one in the same pool.
 	Trial bool `json:"trial,omitzero"`
+	// TrialAfter is set instead if the site refuses every exit of the pool. It is how long the gateway has waited for this trial. The operator
+	// ignores the ban if the pool has had a trial for that site in that time, so that several gateways buy no more than one.
+	TrialAfter Millis `json:"trialAfter,omitzero"`
 }
 
 // BlockedGroup says that a site refuses every exit of a group.

@@ -22,18 +22,42 @@ type GatewayBan struct {
 	Host string
 	// Trial says that the ban only serves to get a new address, which tells a firewall from an outage.
 	Trial bool
+	// TrialAfter is as in gatewayapi.Ban.
+	TrialAfter time.Duration
 }
 
-// trialTable has the time of each group's last trial ban. It is not stored, so a new leader allows one more.
-type trialTable map[fleet.Group]time.Time
+// longestTrialInterval is for how long a trial is remembered. Gateways wait no longer between two.
+const longestTrialInterval = time.Hour
 
-// admit records a trial of group, unless it has had one within gatewayapi.TrialInterval.
-func (t trialTable) admit(group fleet.Group, now time.Time) bool {
-	if last, tried := t[group]; tried && now.Sub(last) < gatewayapi.TrialInterval {
+// trialKey has the key of a site that refuses the group. That is empty for the trials that a group gets whatever the site.
+type trialKey struct {
+	group fleet.Group
+	site  string
+}
+
+// trialTable has the time of the last trial bans. It is not stored, so a new leader allows one more.
+type trialTable map[trialKey]time.Time
+
+// admit records a trial, unless there has been one within interval.
+func (t trialTable) admit(key trialKey, interval time.Duration, now time.Time) bool {
+	if last, tried := t[key]; tried && now.Sub(last) < interval {
 		return false
 	}
-	maps.DeleteFunc(t, func(_ fleet.Group, last time.Time) bool { return now.Sub(last) >= gatewayapi.TrialInterval })
-	t[group] = now
+	maps.DeleteFunc(t, func(_ trialKey, last time.Time) bool { return now.Sub(last) >= longestTrialInterval })
+	t[key] = now
+	return true
+}
+
+// admitsBan reports whether b is no trial, or one that is due. It records the latter.
+func (ro *roster) admitsBan(b GatewayBan, group fleet.Group, now time.Time) bool {
+	switch {
+	case b.Trial:
+		return ro.trials.admit(trialKey{group: group}, gatewayapi.TrialInterval, now)
+	case b.TrialAfter > 0:
+		// The report of the gateway's own last trial may have been delayed.
+		interval := min(b.TrialAfter, longestTrialInterval) * 9 / 10
+		return ro.trials.admit(trialKey{group, ro.o.Sites().Find(b.Proxy.Namespace, b.Host).Key}, interval, now)
+	}
 	return true
 }
 
@@ -54,7 +78,7 @@ func (ro *roster) applyBans(r *GatewayReport, now time.Time) (started []Cooldown
 		if s == nil || s.cooldownFor(policy.Target{Host: b.Host}, now).Banned {
 			continue
 		}
-		if b.Trial && !ro.trials.admit(s.proxy.Group(), now) {
+		if !ro.admitsBan(b, s.proxy.Group(), now) {
 			continue
 		}
 		report := Report{Principal: b.Principal, Shared: r.Shared, Result: ResultBanned, Target: b.Host, fromGateway: true}

@@ -12,7 +12,9 @@ import (
 func bansOf(reported []gatewayapi.Ban) (bans []lease.GatewayBan) {
 	for _, b := range firstOf(reported, gatewayapi.MaxBans) {
 		if name, ok := object(b.Name); ok && hostlist.IsCanonical(b.Host) {
-			bans = append(bans, lease.GatewayBan{Proxy: name, ID: b.ID, Principal: b.Principal, Host: b.Host, Trial: b.Trial})
+			bans = append(bans, lease.GatewayBan{
+				Proxy: name, ID: b.ID, Principal: b.Principal, Host: b.Host, Trial: b.Trial, TrialAfter: b.TrialAfter.Duration(),
+			})
 		}
 	}
 	return bans

@@ -201,10 +201,12 @@ type Effect any
 // SendControls asks for the control requests of a new Check. Site.NextStep says when and how each is sent.
 type SendControls struct{ Check *Check }
 
-// Ban puts an exit into cooldown for the site, which can make its pool buy another. Exclusion must follow. Trial is as in gatewayapi.Ban.
+// Ban puts an exit into cooldown for the site, which can make its pool buy another. Exclusion must follow. Trial and TrialAfter are as in
+// gatewayapi.Ban.
 type Ban struct {
-	Exit  Exit
-	Trial bool
+	Exit       Exit
+	Trial      bool
+	TrialAfter time.Duration
 }
 
 // Lift ends the cooldown of an exit that works again.

@@ -152,6 +152,10 @@ func (o *observation) setAside(x *exit) {
 func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 	s, g, sign := o.site, o.group(x.Group), x.streak.sign
 	rare := traitsOf(sign).rareTrials
+	ban := Ban{Exit: x.Exit, Trial: trial && rare}
+	if trial && !rare {
+		ban.TrialAfter = max(g.interval, firstInterval)
+	}
 	switch {
 	case x.role >= timedTrial:
 		o.moveGroup(x.Exit, trialFailed)
@@ -185,7 +189,7 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 		x.reschedule(exitEvent{kind: excluded, until: o.now.Add(asideTime)})
 		o.emit(Drop{x.Exit})
 	} else {
-		o.emit(Ban{Exit: x.Exit, Trial: trial && rare})
+		o.emit(ban)
 	}
 }
 

@@ -48,6 +48,7 @@ func (b *Bans) add(t *Try, known *blocks.Site, ban blocks.Ban, now time.Time) {
 	known.Observe(blocks.Exclusion{ID: ban.Exit.ID, Until: until}, now)
 	if len(b.pending) < gatewayapi.MaxBans {
 		reported := gatewayapi.Ban{Name: ban.Exit.Name, ID: ban.Exit.ID, Principal: t.Principal, Host: t.Host, Trial: ban.Trial}
+		reported.TrialAfter = gatewayapi.MillisOf(ban.TrialAfter)
 		b.pending = append(b.pending, pendingBan{Ban: reported, site: t.Scope.Key, until: until})
 	}
 }
