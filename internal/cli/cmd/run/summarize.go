@@ -93,6 +93,9 @@ func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Doc
 	summarizeWarnings(notes, diagnosis.Warnings(found.Findings))
 	report.WriteSharedLimits(notes, "epx: ", found.Findings, diagnosis.Files) // It can explain the lines of single hosts.
 	summarizeSites(notes, sites)
+	if sites.Slowdown() != nil {
+		fmt.Fprintln(notes, "epx:", diagnosis.OverruleInRun)
+	}
 	return summarizeBudgets(ctx, in, c, notes)
 }
 
