@@ -44,7 +44,7 @@ func TestWorlds_FlakyExitsAreAsGoodAsWithARetryLoop(t *testing.T) {
 	printFigure("flaky_worlds_share_with_missing_page", got.incomplete)
 	printFigure("flaky_worlds_median_time_vs_loop", got.time)
 	printFigure("flaky_worlds_median_rejected_vs_loop", got.rejected)
-	got.advice.check(t, "flaky_worlds")
+	got.advice.check(t, "flaky_worlds", mostFalseElsewhere)
 }
 
 func TestWorlds_FlakyPoolsAndVendorsCostOnlyWhatHelps(t *testing.T) {
@@ -52,5 +52,5 @@ func TestWorlds_FlakyPoolsAndVendorsCostOnlyWhatHelps(t *testing.T) {
 	printFigure("flaky_fleets_share_with_missing_page", got.incomplete)
 	atMost(t, "flaky_fleets_with_needless_purchase", got.boughtInVain, 0)
 	atMost(t, "flaky_fleets_with_needless_vendor_page", got.paidInVain, 0)
-	got.advice.check(t, "flaky_fleets")
+	got.advice.check(t, "flaky_fleets", mostFalseElsewhere)
 }

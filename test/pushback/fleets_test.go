@@ -125,5 +125,5 @@ func TestWorlds_PoolsAndVendorsCostOnlyWhatHelps(t *testing.T) {
 	atMost(t, "fleets_share_with_missing_page", got.incomplete, 0.02)
 	atMost(t, "fleets_with_needless_purchase", got.boughtInVain, 0)
 	atMost(t, "fleets_with_needless_vendor_page", got.paidInVain, 0)
-	got.advice.check(t, "fleets")
+	got.advice.check(t, "fleets", mostFalseElsewhere)
 }

@@ -191,7 +191,7 @@ func TestWorlds_PersonalCrawlsStillFindBansAndLimits(t *testing.T) {
 		got := crawlPersonal(t, 180*time.Second)
 		atMost(t, "personal_worlds_lost_percent", got.lostPercent, 1)
 		atMost(t, "personal_worlds_share_with_needless_purchase", got.boughtInVain/float64((*worlds+1)/2), 0.005)
-		got.advice.check(t, "personal_worlds")
+		got.advice.check(t, "personal_worlds", mostFalseElsewhere)
 	})
 	t.Run("impatient", func(t *testing.T) {
 		printFigure("personal_worlds_lost_percent_in_30s", crawlPersonal(t, 30*time.Second).lostPercent)

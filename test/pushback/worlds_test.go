@@ -144,7 +144,7 @@ func TestWorlds_TheGatewayIsAsGoodAsARetryLoop(t *testing.T) {
 	atMost(t, "worlds_share_with_missing_page", got.incomplete, 0.02)
 	atMost(t, "worlds_median_time_vs_loop", got.time, 1.1)
 	atMost(t, "worlds_median_rejected_vs_loop", got.rejected, 0.4)
-	got.advice.check(t, "worlds")
+	got.advice.check(t, "worlds", mostFalse)
 }
 
 // The order of goroutines can change the result of any one world, so the bounds are on all together, and far from the usual figures.
