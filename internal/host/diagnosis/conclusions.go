@@ -65,10 +65,9 @@ func (d describer) conclusion(f client.SiteFinding) string {
 	if f.PausedExits > 0 {
 		exits = counted(f.PausedExits, "exit", "exits")
 	}
-	if words, known := findingWords[gatewayapi.Conclusion(f.Conclusion)]; known {
-		return words.say(confidenceOf(f), "{sign}", sign, "{span}", span(f.Seconds), "{exits}", exits, "{bans}", cmp.Or(d.pagesPerBan(), "bans addresses"))
-	}
-	switch gatewayapi.Conclusion(f.Conclusion) {
+	switch c := gatewayapi.Conclusion(f.Conclusion); c {
+	case gatewayapi.Down, gatewayapi.Failing, gatewayapi.Recovered, gatewayapi.Bans, gatewayapi.Firewalls, gatewayapi.Forbids, gatewayapi.Errs:
+		return findingWords[c].say(confidenceOf(f), "{sign}", sign, "{span}", span(f.Seconds), "{exits}", exits, "{bans}", cmp.Or(d.pagesPerBan(), "bans addresses"))
 	case gatewayapi.Testing:
 		return "has refused " + exits + " for " + span(f.Seconds) + sign + outlook(f.Seconds)
 	case gatewayapi.Limits:
