@@ -131,6 +131,7 @@ func (e *Engine) API(o server.Options) (*server.API, error) {
 	o.Objects = e
 	o.Pace = &e.Pace
 	o.Leading = e.Ready
+	o.LeadingSince = e.Health.SyncedAt // only the leader runs the health checks
 	o.Clock = e.clock
 	o.Gateway.Probe = e.Health.ProbeSoon
 	o.Gateway.Doubt = e.Health.Doubt

@@ -8,19 +8,21 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/metrics"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/listener"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 )
 
 // gauges registers what is looked up when metrics are scraped.
-func (a *app) gauges(engine *health.Engine, discovery *listener.Listener, p principals) error {
+func (a *app) gauges(engine *health.Engine, api *server.API, discovery *listener.Listener, p principals) error {
 	r := ctrlmetrics.Registry
 	errs := []error{
 		metrics.RegisterEngine(r, engine),
 		metrics.RegisterGuards(r, a.providers),
 		metrics.RegisterManaged(r, a.store, a.managed),
 		metrics.RegisterConnections(r, discovery.Connections),
+		metrics.RegisterGateways(r, api.ConnectedGateways),
 		metrics.RegisterPacing(r, func() map[types.NamespacedName]usage.Pacing {
 			return usage.PacingBySite(a.core.Pace.Statuses(a.clock.Now()), a.core.Sites.Index())
 		}),

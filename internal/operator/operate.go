@@ -275,7 +275,7 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 		}
 	}
 	discovery := api.Listener(o.discoveryAddress, https)
-	return errors.Join(a.gauges(a.core.Health, discovery, principals), a.mgr.Add(discovery))
+	return errors.Join(a.gauges(a.core.Health, api, discovery, principals), a.mgr.Add(discovery))
 }
 
 // principals are those of the token file, if there is one.

@@ -10,6 +10,20 @@ import (
 type Status struct {
 	// LeaseStore is nil if the operator keeps leases only in memory.
 	LeaseStore *LeaseStoreStatus `json:"leaseStore"`
+	// Gateways is nil if the installation has no gateways, or if the operator is too old.
+	Gateways *GatewayStatus `json:"gateways,omitempty"`
+	// LeadingSince is when the operator started or took over as the leader, on the server's clock. Usage covers no earlier traffic. It is
+	// the zero time if the operator is too old.
+	LeadingSince time.Time `json:"leadingSince,omitzero"`
+}
+
+// GatewayStatus says whether the gateways are alive.
+type GatewayStatus struct {
+	// Connected counts the gateways that have reported in the last ten seconds, and have not stopped.
+	Connected int `json:"connected"`
+	// Missing reports that the leader has heard from no gateway for 20 seconds. Unlike a count of zero, it does not result from a quick
+	// restart or a change of leader.
+	Missing bool `json:"missing"`
 }
 
 // LeaseStoreStatus is the state of the operator's --lease-store.

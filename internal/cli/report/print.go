@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 
@@ -14,13 +13,13 @@ import (
 // PrintStatus writes s as text.
 func PrintStatus(in *factory.Installation, w io.Writer, s *Status) {
 	h := s.LastHour
-	fmt.Fprintf(w, "API         %s\nGateway     %s\n", s.API, output.Printable(cmp.Or(s.Gateway, "none"), ""))
+	fmt.Fprintf(w, "API         %s\nGateway     %s\n", s.API, s.gatewayLine())
 	fmt.Fprintf(w, "Proxies     %d of %d available\nLeases      %d, including sessions\nCooldowns   %d\n", s.Available, s.Proxies, s.Leases, s.Cooldowns)
 	requests := fmt.Sprintf("%s (%d failed)", output.Counted(int(h.Connections), "request", "requests"), h.Failures)
 	if h.Refused > 0 {
 		requests += fmt.Sprintf(", %d refused", h.Refused)
 	}
-	fmt.Fprintf(w, "Last hour   %s, %.1f MB, %s\n", requests, float64(h.Bytes)/1e6, output.Counted(int(h.Bans), "ban", "bans"))
+	fmt.Fprintf(w, "Last hour   %s, %.1f MB, %s%s\n", requests, float64(h.Bytes)/1e6, output.Counted(int(h.Bans), "ban", "bans"), s.shortHourNote())
 	printResults(w, h.Results)
 	printProbeTraffic(w, s.Probes)
 	if len(s.pools) > 0 {

@@ -30,7 +30,11 @@ type Status struct {
 		Bytes       int64               `json:"bytes"`
 		Bans        int64               `json:"bans"`
 		Results     client.UsageResults `json:"results"`
+		// Since is set if the operator has counted for less than an hour.
+		Since time.Time `json:"since,omitzero"`
 	} `json:"lastHour"`
+	// Gateways is nil if the installation has none, or if the operator is too old.
+	Gateways *client.GatewayStatus `json:"gateways,omitempty"`
 	// Probes is left for the caller to set with ReadProbeTraffic.
 	Probes *ProbeTraffic `json:"probes,omitempty"`
 	blocking
@@ -107,8 +111,8 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 	if withoutSecret > 0 {
 		s.add(about("the missing Secrets", output.Counted(withoutSecret, "proxy has", "proxies have")+" a missing or invalid Secret; epx doctor names it"))
 	}
-	if err := checkLocalGateway(ctx, in); err != nil {
-		s.add(about("the gateway", err.Error()))
+	if err := s.readGateways(ctx, in, c); err != nil {
+		return nil, err
 	}
 	cooldowns, err := c.CooldownsFor(ctx, "")
 	if err != nil {

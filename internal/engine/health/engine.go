@@ -21,8 +21,8 @@ type Engine struct {
 	// wake ends the wait of the loop early.
 	wake chan struct{}
 	jobs sync.WaitGroup
-	// synced: the fleet as it was at the start has been taken in.
-	synced atomic.Bool
+	// syncedAt is nil until the fleet as it was at the start has been taken in.
+	syncedAt atomic.Pointer[time.Time]
 
 	mu      sync.Mutex
 	started bool
@@ -105,7 +105,15 @@ func (e *Engine) Start(ctx context.Context) error {
 }
 
 // Synced reports whether the verdicts that were on record at the start are in the store. It does not block.
-func (e *Engine) Synced() bool { return e.synced.Load() }
+func (e *Engine) Synced() bool { return e.syncedAt.Load() != nil }
+
+// SyncedAt returns when Synced became true, or the zero time. It does not block.
+func (e *Engine) SyncedAt() time.Time {
+	if at := e.syncedAt.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
+}
 
 // Verdict returns what the engine says of the Proxy under key. It is false until the fleet has been taken in after the
 // start: the status then still says the latest that is known. Afterwards a Proxy that is not being probed is answered

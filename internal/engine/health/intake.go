@@ -62,7 +62,7 @@ func (e *Engine) takeIn(keys []types.NamespacedName, atStart bool) {
 			told = append(told, key)
 		}
 	}
-	e.synced.Store(true)
+	e.syncedAt.CompareAndSwap(nil, new(e.opts.Clock.Now()))
 	e.lapses.compact(len(e.states))
 	for _, q := range e.due {
 		q.compact(len(e.states))

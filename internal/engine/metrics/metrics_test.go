@@ -275,6 +275,7 @@ func (f *fixture) gauges(t *testing.T, engine fakeProbeEngine) {
 		metrics.RegisterManaged(f.noting, f.store, func(namespace, provider string) bool { return namespace == "ns" && provider == "cloud" }),
 		metrics.RegisterConnections(f.noting, func() int { return 12 }),
 		metrics.RegisterProcess(f.noting, metrics.Build{Version: "v1.2.3", Revision: "abc"}, func() bool { return true }),
+		metrics.RegisterGateways(f.noting, func() (int, bool) { return 2, true }),
 		metrics.RegisterSpans(f.noting, spans{}),
 		metrics.RegisterPacing(f.noting, func() map[types.NamespacedName]usage.Pacing {
 			return map[types.NamespacedName]usage.Pacing{{Namespace: "ns", Name: "shop"}: {Learned: 4.5}}
@@ -303,7 +304,7 @@ func TestWhatIsLookedUp(t *testing.T) {
 		`healthcheck_probes_in_flight{lane="fast"} 1`, `healthcheck_probes_limit{lane="slow"} 1024`, `healthcheck_probes_overdue{lane="fast"} 2`,
 		`healthcheck_delay_seconds{lane="fast"} 1.5`, `healthcheck_judge_up 1`,
 		`provider_calls_in_flight{provider="cloud"} 0`, `provider_gates_shut{cause="denied",provider="cloud"} 0`, `provider_gates_shut{cause="unreachable",provider="cloud"} 0`,
-		`discovery_connections 12`, `leader 1`, `token_file_last_reload_successful 0`, `trace_spans_total{result="sent"} 7`, `trace_spans_total{result="refused"} 8`, `trace_spans_total{result="dropped"} 9`,
+		`discovery_connections 12`, `gateways_connected 2`, `leader 1`, `token_file_last_reload_successful 0`, `trace_spans_total{result="sent"} 7`, `trace_spans_total{result="refused"} 8`, `trace_spans_total{result="dropped"} 9`,
 		`certificate_expiry_timestamp_seconds{use="metrics"} 300`, `certificate_last_reload_successful{use="metrics"} 1`, `certificate_last_reload_successful{use="discovery"} 0`)
 	if lines := strings.Join(f.scrape(t), "\n"); strings.Contains(lines, `"bare"`) || strings.Contains(lines, `seconds{use="discovery"`) || !strings.Contains(lines, `revision="abc",version="v1.2.3"} 1`) {
 		t.Errorf("an entry without a guard shows, or a certificate that there is not, or what was built does not:\n%s", lines)
@@ -313,6 +314,14 @@ func TestWhatIsLookedUp(t *testing.T) {
 	none.gauges(t, fakeProbeEngine{})
 	want(t, "the judge URL fails", down.scrape(t), true, "healthcheck_judge_up 0")
 	want(t, "without a judge URL", none.scrape(t), false, "healthcheck_judge_up 0", "healthcheck_judge_up 1")
+}
+
+func TestGateways_HaveNoSeriesWhereNoneIsExpected(t *testing.T) {
+	f := newFixture(t)
+	if err := metrics.RegisterGateways(f.noting, func() (int, bool) { return 0, false }); err != nil {
+		t.Fatal(err)
+	}
+	want(t, "without gateways", f.scrape(t), false, "gateways_connected 0")
 }
 
 func TestRegisteringTwiceIsAnError(t *testing.T) {

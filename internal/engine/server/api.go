@@ -26,7 +26,7 @@ func New(o Options) (*API, error) {
 	}
 	auth := newAuthenticator(o.Token, o.Tokens)
 	gateways := newGatewayProtocol(&o, auth)
-	public := newPublicAPI(&o, auth, gateways.findings, gateways.recent)
+	public := newPublicAPI(&o, auth, gateways)
 	return &API{o: &o, auth: auth, public: public, gateways: gateways}, nil
 }
 

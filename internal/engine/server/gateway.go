@@ -99,8 +99,9 @@ type gatewayProtocol struct {
 	pauses   pauseTable
 	// watchers counts the gateways that are connected.
 	watchers atomic.Int32
-	// The public API reads findings, and sends its queries for recent requests through recent.
+	// The public API reads findings and presence, and sends its queries for recent requests through recent.
 	findings *findingTable
+	presence *gatewayPresence
 	recent   *recentQueries
 }
 
@@ -109,6 +110,7 @@ type gatewayHandler func(x *exchange, r *http.Request, gateway string)
 
 func newGatewayProtocol(o *Options, auth *authenticator) *gatewayProtocol {
 	g := &gatewayProtocol{o: o, auth: auth, findings: &findingTable{}, recent: newRecentQueries()}
+	g.presence = newGatewayPresence(o)
 	g.routes = map[string]gatewayHandler{
 		"GET " + gatewayapi.WatchPath:   g.watch,
 		"POST " + gatewayapi.LeasePath:  g.acquireLease,
@@ -136,6 +138,7 @@ func (g *gatewayProtocol) serve(x *exchange, r *http.Request) {
 	case !gatewayapi.ValidSession(id):
 		x.fail(invalid("id must be 1 to 64 URL-safe characters"))
 	case !g.o.Leading():
+		g.presence.recordRefusal()
 		x.fail(notLeader())
 	default:
 		connlimit.Of(r).Prove()

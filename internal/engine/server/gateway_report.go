@@ -14,6 +14,7 @@ func (g *gatewayProtocol) takeReport(x *exchange, r *http.Request, gateway strin
 	if !readMessage(x, r, &in) {
 		return
 	}
+	g.presence.record(gateway, &in)
 	report := lease.GatewayReport{
 		Gateway: gateway, Uncounted: in.Uncounted, Open: in.Open, Unleased: in.Unleased, Release: in.Release, Leaving: in.Leaving,
 		Extend: map[string]time.Duration{}, Blocked: blocksOf(&in), MovedUp: movedUpOf(&in), Shared: g.auth.shared(),

@@ -99,6 +99,8 @@ type Options struct {
 	Ledger Ledger
 	// Leading says whether this replica serves; the others answer not_leader. nil for always. It must not block.
 	Leading func() bool
+	// LeadingSince returns when this replica began to lead. If it is nil, that is the time of New. It must not block.
+	LeadingSince func() time.Time
 	// Metrics may be nil.
 	Metrics Recorder
 	Log     logr.Logger
@@ -158,6 +160,10 @@ func (o *Options) complete() error {
 	}
 	if o.Leading == nil {
 		o.Leading = func() bool { return true }
+	}
+	if o.LeadingSince == nil {
+		started := o.Clock.Now()
+		o.LeadingSince = func() time.Time { return started }
 	}
 	if o.Gateway.Working == nil {
 		o.Gateway.Working = func(types.NamespacedName) {}

@@ -22,7 +22,7 @@ type publicAPI struct {
 	serve handler
 }
 
-func newPublicAPI(o *Options, auth *authenticator, findings *findingTable, recent *recentQueries) *publicAPI {
+func newPublicAPI(o *Options, auth *authenticator, gateways *gatewayProtocol) *publicAPI {
 	lists := newListWriter(o.WriteTimeout)
 	s := &publicAPI{
 		o: o, auth: auth, lists: lists,
@@ -30,7 +30,8 @@ func newPublicAPI(o *Options, auth *authenticator, findings *findingTable, recen
 		leases:     &leaseRoutes{o: o, auth: auth, lists: lists},
 		cooldowns:  &cooldownRoutes{o: o, lists: lists},
 		traffic: &trafficRoutes{
-			o: o, lists: lists, findings: findings, recent: recent, reports: newUsageReports(), summaries: newReaders(maxSummaries),
+			o: o, lists: lists, findings: gateways.findings, presence: gateways.presence, recent: gateways.recent,
+			reports: newUsageReports(), summaries: newReaders(maxSummaries),
 		},
 	}
 	s.serve = s.middleware.wrap(s.routes())

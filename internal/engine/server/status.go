@@ -9,6 +9,8 @@ import (
 )
 
 type statusView struct {
+	LeadingSince  time.Time          `json:"leadingSince"`
+	Gateways      *gatewaysView      `json:"gateways,omitzero"`
 	LeaseStore    *leaseStoreView    `json:"leaseStore,omitzero"`
 	BlockedGroups []blockedGroupView `json:"blockedGroups,omitempty"`
 	Findings      []siteFindingView  `json:"findings,omitempty"`
@@ -31,7 +33,7 @@ type leaseStoreView struct {
 }
 
 func (s *trafficRoutes) getStatus(x *exchange, _ *http.Request) {
-	var view statusView
+	view := statusView{LeadingSince: s.o.LeadingSince().UTC().Truncate(time.Second), Gateways: s.presence.view()}
 	if store := s.o.Ledger.Stats().Store; store != nil {
 		view.LeaseStore = &leaseStoreView{Available: store.Up, LostAt: store.LostAt.UTC()}
 	}

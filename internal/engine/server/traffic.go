@@ -7,7 +7,8 @@ type trafficRoutes struct {
 	reports *usageReports
 	// summaries bounds the requests for the activity.
 	summaries *readers
-	// findings and recent belong to the gatewayProtocol.
+	// findings, presence and recent belong to the gatewayProtocol.
 	findings *findingTable
+	presence *gatewayPresence
 	recent   *recentQueries
 }

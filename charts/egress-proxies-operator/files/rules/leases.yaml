@@ -142,6 +142,16 @@ spec:
         summary: The lease store is unavailable or has lost its content.
         description: The leader of {{ $labels.job }} cannot write to its lease store, or found it damaged or empty in the last 15 minutes. Check its log.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressleasestorefailing
+    # Only a leader that expects gateways has the series.
+    - alert: EgressNoGateway
+      expr: max by (job) (proxy_operator_gateways_connected) == 0
+      for: 2m
+      labels:
+        severity: critical
+      annotations:
+        summary: No gateway is connected to the operator.
+        description: No gateway reports to the leader of {{ $labels.job }}, so crawlers that use the gateway are probably failing. Check the gateway's Pods and their logs.
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressnogateway
     - alert: EgressWaitersPileUp
       expr: |
         max by (job) (proxy_operator_lease_requests_waiting) >= 20

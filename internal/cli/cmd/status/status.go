@@ -31,7 +31,8 @@ needs attention if a fifth of its inspected requests in the last five to ten
 minutes, and at least ten, ended blocked. Exhausted vendor accounts are listed
 too, and so are budgets that are at least 80% spent or cannot count all of their
 traffic, files that could not be reloaded, lists that were not refreshed, proxies
-that a pool does not own despite its label, and a failing --notify-url.
+that a pool does not own despite its label, and a failing --notify-url. If the
+installation has gateways, it needs attention once all are silent for 20 seconds.
 
 A site also needs attention if clients time out in its queue, if it seems to send
 an unknown block page, or if a rule rejects all its responses. The hosts of a

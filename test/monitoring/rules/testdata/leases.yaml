@@ -34,6 +34,20 @@ tests:
     exp_alerts:
     - exp_labels: {severity: warning, job: bad}
   - {alertname: EgressPoolStarved, eval_time: 60m}
+- name: EgressNoGateway
+  interval: 1m
+  input_series:
+  - {series: 'proxy_operator_gateways_connected{job="bad", instance="a"}', values: '2x4 0x5 2x10'}
+  - {series: 'proxy_operator_gateways_connected{job="near-one-left", instance="a"}', values: '2x4 1x15'}
+  - {series: 'proxy_operator_gateways_connected{job="near-new-leader", instance="a"}', values: '2x6 stale'}
+  - {series: 'proxy_operator_gateways_connected{job="near-new-leader", instance="b"}', values: '_x7 0 2x12'}
+  alert_rule_test:
+  - {alertname: EgressNoGateway, eval_time: 6m}
+  - alertname: EgressNoGateway
+    eval_time: 7m
+    exp_alerts:
+    - exp_labels: {severity: critical, job: bad}
+  - {alertname: EgressNoGateway, eval_time: 11m}
 - name: EgressNothingOnOffer
   interval: 1m
   input_series:

@@ -1,0 +1,60 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// readGateways reads whether the gateways are alive, and since when the operator has counted their traffic.
+func (s *Status) readGateways(ctx context.Context, in *factory.Installation, c *factory.API) error {
+	status, err := c.Status(ctx)
+	if err != nil && !errors.Is(err, client.ErrNotFound) { // An operator of the first release has no status.
+		return err
+	}
+	s.Gateways = status.Gateways
+	if time.Since(status.LeadingSince) < time.Hour {
+		s.LastHour.Since = status.LeadingSince
+	}
+	if err := checkGateways(ctx, in, status.Gateways); err != nil {
+		s.add(about("the gateway", err.Error()))
+	}
+	return nil
+}
+
+// checkGateways returns one error for an outage, also if both this host and the operator have noticed it.
+func checkGateways(ctx context.Context, in *factory.Installation, gateways *client.GatewayStatus) error {
+	if err := checkLocalGateway(ctx, in); err != nil {
+		return err
+	}
+	if gateways == nil || !gateways.Missing {
+		return nil
+	}
+	if _, up, _ := in.Local(); up != nil {
+		return fmt.Errorf("the gateway has stopped reporting to the operator; %s logs gateway may say why", in.Self())
+	}
+	return errors.New("no gateway is connected to the operator; check that the gateways are running, and read their logs")
+}
+
+// gatewayLine is the gateway's address, and how many replicas are connected if the operator knows that.
+func (s *Status) gatewayLine() string {
+	address := output.Printable(s.Gateway, "")
+	if s.Gateways == nil {
+		return cmp.Or(address, "none")
+	}
+	return fmt.Sprintf("%s (%d connected)", cmp.Or(address, "unknown address"), s.Gateways.Connected)
+}
+
+// shortHourNote is empty unless the operator has counted the traffic for less than an hour.
+func (s *Status) shortHourNote() string {
+	if s.LastHour.Since.IsZero() {
+		return ""
+	}
+	return fmt.Sprintf(" (only since %s, when the operator started or took over)", s.LastHour.Since.Local().Format(time.TimeOnly))
+}

@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	clocktesting "k8s.io/utils/clock/testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
+)
+
+func TestStatusCheck_FailsWhenEveryGatewayIsSilent(t *testing.T) {
+	clock := clocktesting.NewFakeClock(time.Now())
+	serveReport(t, gatewayapi.Report{}, func(o *server.Options) {
+		o.Clock = clock
+		o.Gateway.URL = "http://gateway.example:3128"
+	})
+	const problem = "no gateway is connected"
+	if got, notes, _ := epx("status"); !strings.Contains(got, "gateway.example:3128 (1 connected)") || strings.Contains(got, problem) {
+		t.Errorf("with a gateway, the status is\n%s%s", got, notes)
+	}
+	clock.Step(30 * time.Second)
+	got, notes, code := epx("status --check")
+	if code != 1 || !strings.Contains(got, "(0 connected)") || strings.Count(got, problem) != 1 {
+		t.Errorf("without a gateway, the check exits with %d:\n%s%s", code, got, notes)
+	}
+}
+
+func TestStatusCheck_PassesWithoutGatewaysAndNamesAShortHour(t *testing.T) {
+	t.Setenv("KUBECONFIG", filepath.Join(t.TempDir(), "none"))
+	t.Setenv("KUBERNETES_SERVICE_HOST", "")
+	for age, short := range map[time.Duration]bool{10 * time.Minute: true, 2 * time.Hour: false} {
+		started := time.Now().Add(-age)
+		clock := clocktesting.NewFakeClock(started)
+		serveAPI(t, clock)
+		clock.Step(age)
+		got, notes, code := epx("status --check")
+		if code != 0 || !strings.Contains(got, "Gateway     none\n") || strings.Contains(got, "only since "+started.Format(time.TimeOnly)) != short {
+			t.Errorf("after %v, the check exits with %d:\n%s%s", age, code, got, notes)
+		}
+	}
+}
