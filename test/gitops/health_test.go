@@ -3,9 +3,6 @@ package gitops
 import (
 	"fmt"
 	"net"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -14,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/progress"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
@@ -28,7 +25,7 @@ const (
 func (w *world) await(o *unstructured.Unstructured, want status.Status, text string) {
 	w.Helper()
 	health := map[status.Status]string{status.CurrentStatus: "Healthy", status.InProgressStatus: "Progressing", status.FailedStatus: "Degraded"}
-	eventually.Succeeds(w, fmt.Sprintf("%s %s is %s", o.GetKind(), o.GetName(), want), func() error {
+	eventually.Within(eventually.DefaultLimit+progress.Patience).Succeeds(w, fmt.Sprintf("%s %s is %s", o.GetKind(), o.GetName(), want), func() error {
 		live := o.DeepCopy()
 		w.must(w.c.Get(w.Context(), client.ObjectKeyFromObject(o), live))
 		got, err := status.Compute(live)
@@ -44,32 +41,21 @@ func (w *world) await(o *unstructured.Unstructured, want status.Status, text str
 }
 
 // deploy installs or upgrades a chart that has only o, and checks the verdicts of helm --wait, kstatus and Argo CD.
-func (w *world) deploy(helm string, o *unstructured.Unstructured, want status.Status) {
+func (w *world) deploy(o *unstructured.Unstructured, want status.Status) {
 	w.Helper()
-	chart, home := w.TempDir(), w.TempDir()
-	manifest, err := o.MarshalJSON()
-	w.must(err)
-	w.must(os.Mkdir(filepath.Join(chart, "templates"), 0o700))
-	w.must(os.WriteFile(filepath.Join(chart, "templates", "object.yaml"), manifest, 0o600))
-	w.must(os.WriteFile(filepath.Join(chart, "Chart.yaml"), []byte("{apiVersion: v2, name: crawl, version: 1.0.0}"), 0o600))
 	timeout := "2s"
 	if want == status.CurrentStatus {
 		timeout = "3m"
 	}
-	cmd := exec.Command(helm, "upgrade", "--install", o.GetName(), chart, "--namespace", w.ns, "--wait", "--timeout", timeout)
-	cmd.Env = append(os.Environ(), "KUBECONFIG="+controlplane.Kubeconfig(w), "HELM_CACHE_HOME="+home, "HELM_CONFIG_HOME="+home, "HELM_DATA_HOME="+home)
-	out, err := cmd.CombinedOutput()
+	err := w.helm("upgrade", "--install", o.GetName(), w.chart(o), "--timeout", timeout)
 	if (err == nil) != (want == status.CurrentStatus) {
-		w.Fatalf("helm returned %v for %s\n%s", err, manifest, out)
+		w.Fatalf("helm returned %v for %v", err, o)
 	}
 	w.await(o, want, "")
 }
 
 func TestHealth_OfEachKindWhenNewReadyChangingAndBroken(t *testing.T) {
 	w := newWorld(t)
-	out, err := exec.Command(root+"/hack/tool", "-n", "helm").Output()
-	w.must(err)
-	helm := strings.TrimSpace(string(out))
 	w.must(w.apply(w.object("Site", "first", `hosts: [taken.example]`)))
 	objects := []struct{ kind, name, good, changed, broken string }{
 		{"ProxyPool", "pool", onePool, `replicas: 2, template: {spec: {` + managed + `}}`, `replicas: 2, template: {spec: {provider: unknown, $CHECK}}`},
@@ -78,31 +64,35 @@ func TestHealth_OfEachKindWhenNewReadyChangingAndBroken(t *testing.T) {
 		{"Budget", "budget", `period: Day, maxBytes: 1G`, `period: Day, maxBytes: 2G`, `period: Day, maxCost: "1"`},
 	}
 	for _, o := range objects {
-		w.deploy(helm, w.object(o.kind, o.name, o.good), status.InProgressStatus)
+		w.deploy(w.object(o.kind, o.name, o.good), status.InProgressStatus)
 	}
 	stop := w.startOperator()
 	for _, o := range objects {
-		w.deploy(helm, w.object(o.kind, o.name, o.good), status.CurrentStatus)
+		w.deploy(w.object(o.kind, o.name, o.good), status.CurrentStatus)
 	}
 	stop()
 	for _, o := range objects {
-		w.deploy(helm, w.object(o.kind, o.name, o.changed), status.InProgressStatus)
+		w.deploy(w.object(o.kind, o.name, o.changed), status.InProgressStatus)
 	}
 	w.startOperator()
 	for _, o := range objects {
-		w.deploy(helm, w.object(o.kind, o.name, o.changed), status.CurrentStatus)
-		w.deploy(helm, w.object(o.kind, o.name, o.broken), status.FailedStatus)
-		w.deploy(helm, w.object(o.kind, o.name, o.changed), status.CurrentStatus)
+		w.deploy(w.object(o.kind, o.name, o.changed), status.CurrentStatus)
+		broken := status.FailedStatus
+		if o.kind == "Site" || o.kind == "Budget" { // They fail only when the rest of the release has had its time.
+			broken = status.InProgressStatus
+		}
+		w.deploy(w.object(o.kind, o.name, o.broken), broken)
+		w.deploy(w.object(o.kind, o.name, o.changed), status.CurrentStatus)
 	}
-	w.deploy(helm, w.object("ProxyPool", "unknown-pool", `replicas: 1, template: {spec: {provider: unknown, $CHECK}}`), status.FailedStatus)
-	w.deploy(helm, w.object("Proxy", "unknown-proxy", `provider: unknown, $CHECK`), status.FailedStatus)
-	w.deploy(helm, w.object("Proxy", "managed", managed), status.CurrentStatus)
+	w.deploy(w.object("ProxyPool", "unknown-pool", `replicas: 1, template: {spec: {provider: unknown, $CHECK}}`), status.FailedStatus)
+	w.deploy(w.object("Proxy", "unknown-proxy", `provider: unknown, $CHECK`), status.FailedStatus)
+	w.deploy(w.object("Proxy", "managed", managed), status.CurrentStatus)
 	wrongCheck := strings.Replace(managed, "$CHECK", `healthCheck: {url: "http://127.0.0.1:$SERVER/", expectedStatus: 418}`, 1)
-	w.deploy(helm, w.object("Proxy", "managed", wrongCheck), status.InProgressStatus)
-	w.deploy(helm, w.object("Proxy", "managed", managed), status.CurrentStatus)
-	w.deploy(helm, w.object("Proxy", "managed", managed+`, auth: {secretRef: {name: missing}}`), status.InProgressStatus)
-	w.deploy(helm, w.object("ProxyPool", "empty", `replicas: 0, template: {spec: {`+managed+`}}`), status.CurrentStatus)
-	w.deploy(helm, w.object("Budget", "spent", `period: Day, maxBytes: "0"`), status.CurrentStatus)
+	w.deploy(w.object("Proxy", "managed", wrongCheck), status.InProgressStatus)
+	w.deploy(w.object("Proxy", "managed", managed), status.CurrentStatus)
+	w.deploy(w.object("Proxy", "managed", managed+`, auth: {secretRef: {name: missing}}`), status.InProgressStatus)
+	w.deploy(w.object("ProxyPool", "empty", `replicas: 0, template: {spec: {`+managed+`}}`), status.CurrentStatus)
+	w.deploy(w.object("Budget", "spent", `period: Day, maxBytes: "0"`), status.CurrentStatus)
 }
 
 func TestHealth_APoolSaysThatItsPortIsTaken(t *testing.T) {

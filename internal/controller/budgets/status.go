@@ -4,11 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -76,13 +78,23 @@ func (c *Controller) follow(ctx context.Context, objects client.Reader, changed 
 			wait = retryDelay
 			c.Manager.GetLogger().WithName(loggerName).Error(err, "could not write the status of a Budget")
 		}
+		// Helm gives up as soon as it sees Stalled, so the release that adds the missing price must not wait for the next poll.
+		var cure <-chan struct{}
+		if err == nil && slices.ContainsFunc(all, isStalled) {
+			cure = proxies.Ready()
+		}
 		select {
 		case <-changed:
+		case <-cure:
 		case <-c.Clock.After(wait):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
+}
+
+func isStalled(b v1alpha1.Budget) bool {
+	return meta.IsStatusConditionTrue(b.Status.Conditions, v1alpha1.ConditionStalled)
 }
 
 // revision identifies one spec of one Budget.

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	toolscache "k8s.io/client-go/tools/cache"
@@ -154,11 +155,12 @@ func (c *Controller) keepStatus(ctx context.Context, samples *sampler, changed <
 	}
 	for {
 		var retry <-chan time.Time
-		if err := c.writeStatuses(ctx, samples.latest()); err != nil {
+		reconciling, err := c.writeStatuses(ctx, samples.latest())
+		if reconciling || err != nil {
 			retry = c.Clock.After(retryDelay)
-			if ctx.Err() == nil && !errors.Is(err, errNotLeading) {
-				c.Manager.GetLogger().WithName(loggerName).Error(err, "could not write the status of a Site")
-			}
+		}
+		if err != nil && ctx.Err() == nil && !errors.Is(err, errNotLeading) {
+			c.Manager.GetLogger().WithName(loggerName).Error(err, "could not write the status of a Site")
 		}
 		select {
 		case <-changed:
@@ -172,14 +174,15 @@ func (c *Controller) keepStatus(ctx context.Context, samples *sampler, changed <
 
 var errNotLeading = errors.New("this replica may not write now")
 
-// writeStatuses goes on after a failed write, and returns the first error.
-func (c *Controller) writeStatuses(ctx context.Context, paced pacings) error {
+// writeStatuses goes on after a failed write, and returns the first error. reconciling says that time alone can change a status.
+func (c *Controller) writeStatuses(ctx context.Context, paced pacings) (reconciling bool, _ error) {
 	var writes errgroup.Group
 	writes.SetLimit(writers)
 	records, index := c.catalog.current()
 	for _, r := range records {
 		s := sitestatus.Site{Spec: r.spec, Generation: r.generation, Conditions: r.status.Conditions, Omissions: r.omissions}
 		status := sitestatus.Decide(s, index, paced, c.Support.Ignored(r.spec), c.Clock.Now())
+		reconciling = reconciling || meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionReconciling)
 		if equality.Semantic.DeepEqual(status, r.status) {
 			continue
 		}
@@ -193,7 +196,7 @@ func (c *Controller) writeStatuses(ctx context.Context, paced pacings) error {
 			return nil
 		})
 	}
-	return writes.Wait()
+	return reconciling, writes.Wait()
 }
 
 // writeStatus replaces the status, unless the Site has changed since r.

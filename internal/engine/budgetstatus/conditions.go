@@ -93,9 +93,9 @@ func durable(f Facts) metav1.Condition {
 
 // progressOf says whether the Budget does what its spec asks. A spent Budget does, and so does one without proxies, because its pool
 // may be scaled to zero.
-func progressOf(f Facts) progress.State {
+func progressOf(b *v1alpha1.Budget, f Facts) progress.State {
 	if c := effective(f); c.Reason == v1alpha1.BudgetReasonNoPrice {
-		return progress.Stalled(&c)
+		return progress.StalledUnlessCured(&c, b.Status.Conditions, b.Generation, f.Now)
 	}
 	if f.Account == nil {
 		return progress.Reconciling(new(durable(f)))

@@ -57,7 +57,7 @@ func Decide(b *v1alpha1.Budget, f Facts) *Plan {
 		c.LastTransitionTime = metav1.NewTime(f.Now)
 		meta.SetStatusCondition(&p.Status.Conditions, c)
 	}
-	progressOf(f).Set(&p.Status.Conditions, b.Generation, f.Now)
+	progressOf(b, f).Set(&p.Status.Conditions, b.Generation, f.Now)
 	urgent := !equality.Semantic.DeepEqual(p.Status, b.Status)
 	if f.Account != nil {
 		p.Status.SpentCost = f.Account.Spent.Cost.String()

@@ -133,3 +133,25 @@ func TestEffective_NamesWhatEscapesTheBudget(t *testing.T) {
 		}
 	}
 }
+
+func TestDecide_AMissingPriceStallsOnlyAfterItHasLastedUnderOneSpec(t *testing.T) {
+	b := &v1alpha1.Budget{}
+	f := Facts{Spec: &budget.Spec{Measure: budget.Cost}, Account: &budget.Status{}, Coverage: Coverage{matches: true, unpriced: &fleet.Proxy{}}}
+	for _, step := range []struct {
+		second     int
+		generation int64
+		want       string
+	}{
+		{0, 1, "Reconciling"}, {29, 1, "Reconciling"}, {29, 2, "Reconciling"}, {58, 2, "Reconciling"},
+		{59, 2, "Stalled"}, {60, 2, "Stalled"}, {61, 3, "Reconciling"},
+	} {
+		b.Generation = step.generation
+		f.Now = noon.Add(time.Duration(step.second) * time.Second)
+		if p := Decide(b, f); p != nil {
+			b.Status = p.Status
+		}
+		if got := b.Status.Conditions[3:]; len(got) != 1 || got[0].Type != step.want {
+			t.Errorf("%+v: the conditions end with %+v", step, got)
+		}
+	}
+}

@@ -12,23 +12,56 @@ import (
 )
 
 // State says whether an object has reached its spec.
-type State struct{ condition, reason, message string }
+type State struct {
+	condition, reason, message string
+	// begins says that the condition gets a new transition time, even if the object already has it.
+	begins bool
+}
 
 // Done is the state of an object that has neither condition.
 func Done() State { return State{} }
 
 // Reconciling is the state of an object that may only need time. It takes the reason and message of cause.
 func Reconciling(cause *metav1.Condition) State {
-	return State{v1alpha1.ConditionReconciling, cause.Reason, cause.Message}
+	return State{condition: v1alpha1.ConditionReconciling, reason: cause.Reason, message: cause.Message}
 }
 
 // Stalled is the state of an object that needs a person. It takes the reason and message of cause.
 func Stalled(cause *metav1.Condition) State {
-	return State{v1alpha1.ConditionStalled, cause.Reason, cause.Message}
+	return State{condition: v1alpha1.ConditionStalled, reason: cause.Reason, message: cause.Message}
+}
+
+// Patience is how long the other objects of a release have to cure a fault.
+const Patience = 30 * time.Second
+
+// StalledUnlessCured is the state of an object with a fault that a change of another object can cure. A tool applies the objects of
+// a release one by one, so the state is Reconciling until the fault has lasted for Patience under this generation. stored are the
+// object's conditions so far. An object without a generation is not stored in Kubernetes, so no deployment waits for it.
+func StalledUnlessCured(cause *metav1.Condition, stored []metav1.Condition, generation int64, now time.Time) State {
+	if generation == 0 {
+		return Stalled(cause)
+	}
+	for _, c := range stored {
+		switch {
+		case c.ObservedGeneration != generation, c.Reason != cause.Reason:
+		case c.Type == v1alpha1.ConditionStalled:
+			return Stalled(cause)
+		case c.Type == v1alpha1.ConditionReconciling && now.Sub(c.LastTransitionTime.Time) >= Patience:
+			return Stalled(cause)
+		case c.Type == v1alpha1.ConditionReconciling:
+			return Reconciling(cause)
+		}
+	}
+	state := Reconciling(cause)
+	state.begins = true
+	return state
 }
 
 // Set puts s into conditions. A condition that does not apply is removed, so that a healthy object needs no write and no memory for it.
 func (s State) Set(conditions *[]metav1.Condition, generation int64, now time.Time) {
+	if s.begins {
+		meta.RemoveStatusCondition(conditions, s.condition)
+	}
 	for _, kind := range []string{v1alpha1.ConditionReconciling, v1alpha1.ConditionStalled} {
 		if kind == s.condition {
 			meta.SetStatusCondition(conditions, metav1.Condition{

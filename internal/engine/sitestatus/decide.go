@@ -53,7 +53,7 @@ func Decide(s Site, index *site.Index, paced map[types.NamespacedName]usage.Paci
 	if len(hosts) > 0 && len(status.Shadowed) == len(hosts) {
 		ready.Status = metav1.ConditionFalse
 		ready.Reason = v1alpha1.SiteReasonShadowed
-		state = progress.Stalled(&ready)
+		state = progress.StalledUnlessCured(&ready, s.Conditions, s.Generation, now)
 	}
 	meta.SetStatusCondition(&status.Conditions, ready)
 	if omissions := slices.Concat(s.Omissions, ignoredByGateways(ignored)); len(omissions) > 0 {
