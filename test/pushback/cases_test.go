@@ -1,11 +1,13 @@
 package pushback_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -343,4 +345,30 @@ func TestAJailForFiveRejectionsLosesNoPage(t *testing.T) {
 		s.model = jail(5, bucket(2, 5, status(503)))
 		return bounds{rejected: 200, bought: 12}
 	}}.run(t, patient)
+}
+
+func TestAnOutageThatBeginsWithRefusedConnectionsPaysForNoPage(t *testing.T) {
+	simulate(t, func(s *setup) check {
+		s.vendor = true
+		s.clients = 1
+		s.pages = 20
+		var began time.Time
+		s.model = func(v *visit) *rejection {
+			isPaid := strings.HasPrefix(v.address, vendorName)
+			if began.IsZero() && !isPaid {
+				return refused
+			}
+			began = cmp.Or(began, v.now)
+			if v.now.Sub(began) < 3*time.Second {
+				return status(503)
+			}
+			return nil
+		}
+		return func(r *result) error {
+			if r.delivered < r.pages || r.vendorPages > 0 {
+				return errors.New("want every page, and none through the vendor")
+			}
+			return nil
+		}
+	})
 }

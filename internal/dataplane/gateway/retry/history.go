@@ -88,7 +88,7 @@ func (h *history) follow(e *Event, a *Action, was tryKind) {
 	case sameExits:
 		h.exclusions.Failed = nil
 	case higherTier:
-		h.tiers.moveUp(e.Tier)
+		h.tiers.moveUp(e)
 	case lowerTier:
 		h.tiers.moveDown()
 	case passedExits:
@@ -106,6 +106,9 @@ func (h *history) addSuspicion(e *Event, r *blocks.Rejection) {
 		h.exclusions.Failed = nil
 	}
 	h.doubts.forgetSuspects()
+	if r.Sign.Outcome == site.Failed {
+		h.tiers.afterServerError()
+	}
 	if r.Sign.Outcome == site.Unreachable { // the site may have caused the setbacks too
 		h.doubts.Setbacks = nil
 	}

@@ -11,12 +11,23 @@ type tiers struct {
 	dearer policy.Tiers
 	// movedUpFrom is the tier that the request has last left.
 	movedUpFrom policy.Tier
+	// forFailures says that it has left that tier because it got no response there.
+	forFailures bool
 }
 
-// moveUp keeps further tries above that tier.
-func (t *tiers) moveUp(from policy.Tier) {
-	t.movedUpFrom = from
-	t.floor = from + 1
+// moveUp keeps further tries above the tier of e.
+func (t *tiers) moveUp(e *Event) {
+	t.movedUpFrom = e.Tier
+	t.forFailures = e.Kind == Failed
+	t.floor = e.Tier + 1
+}
+
+// afterServerError undoes a move for failed connections. The site is in trouble, so no tier is better, and a higher one would be paid for
+// the page once the site is back.
+func (t *tiers) afterServerError() {
+	if t.forFailures {
+		t.returnToLowest()
+	}
 }
 
 // moveDown undoes moveUp, and keeps further tries out of the higher tiers.
