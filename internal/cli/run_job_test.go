@@ -28,7 +28,7 @@ func runJob(t *testing.T, status func(*http.Request) int, args ...string) (code 
 	keepEnvironment(t)
 	list := listOfOwnSites(t, func(_ *httptest.Server, w http.ResponseWriter, r *http.Request) { w.WriteHeader(status(r)) })
 	file := filepath.Join(t.TempDir(), "summary.json")
-	if err := os.WriteFile(file, []byte("of last night"), 0o644); err != nil {
+	if err := os.WriteFile(file, []byte(`{"version":1,"outcome":"succeeded"}`), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	run := []string{"run", "--inspect", "--proxies", list, "--probe-url", "http://127.0.0.3", "--allow-destinations=127.0.0.2/31", "--summary-file", file}
@@ -118,6 +118,9 @@ func TestRunJob_GivesUpWithASignalWhenEveryAddressIsBanned(t *testing.T) {
 func TestRunJob_RefusesBadFlagsBeforeAnythingStarts(t *testing.T) {
 	serveReport(t, gatewayapi.Report{}, func(o *server.Options) { o.Gateway.URL = "http://127.0.0.1:3128" })
 	dir := t.TempDir()
+	if err := os.WriteFile(dir+"/urls.txt", []byte("https://shop.example/\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	if err := os.Symlink("other.json", dir+"/link"); err != nil {
 		t.Fatal(err)
 	}
@@ -137,6 +140,7 @@ func TestRunJob_RefusesBadFlagsBeforeAnythingStarts(t *testing.T) {
 		{own + "--summary-file= false", exit.Invalid, `--summary-file is empty`},
 		{own + "--summary-file " + dir + " false", exit.Invalid, `must be a regular file`},
 		{own + "--summary-file " + dir + "/link false", exit.Invalid, `must be a regular file`},
+		{own + "--summary-file " + dir + "/urls.txt false", exit.Invalid, `urls.txt exists and is not a summary`},
 		{own + "--summary-file " + dir + "/none/s.json false", exit.Invalid, `cannot create a file in`},
 	})
 }
