@@ -48,7 +48,7 @@ func TestStatus_SuggestsACommandThatMakesAPlatformOfASharedLimit(t *testing.T) {
 	}}})
 	out, notes, code := epx("status --check")
 	printed := regexp.MustCompile(`\n12 hosts, such as shop.example, have rejected an exit together \(430\) and may share one limit\n` +
-		`.* add -f (\S+) to epx run .*\n +epx ([^']+) '([^']+)' (.+) > (\S+)\n`).FindStringSubmatch(out)
+		`.* epx run .* with -f (\S+):\n +epx ([^']+) '([^']+)' (.+) > (\S+)\n`).FindStringSubmatch(out)
 	if code != 0 || printed == nil || printed[1] != printed[5] {
 		t.Fatalf("epx status --check exits with %d:\n%s%s", code, out, notes)
 	}

@@ -75,7 +75,7 @@ func (in *Flags) CheckUnused() error {
 		return exit.Usagef("--allow-destinations and --site-ca-file need --proxies, --proxy or -f; otherwise they are flags of the running gateway")
 	}
 	if !in.Given() && in.noLearning {
-		return exit.Usagef("--no-learning needs --proxies, --proxy or -f; otherwise run epx create site HOST --no-learning")
+		return exit.Usagef("--no-learning needs --proxies, --proxy or -f; otherwise give it to epx serve, or set learning: Disabled in a Site")
 	}
 	if !in.Given() && len(in.gatewayArgs) > 0 {
 		return exit.Usagef("--gateway-arg needs --proxies, --proxy or -f; otherwise give it to epx serve or epx up")

@@ -86,6 +86,7 @@ func TestASlowdownNamesTheWayToOverruleIt(t *testing.T) {
 		"paused exits":        {client.SiteFinding{Conclusion: "testing", PausedExits: 2, Site: "shop"}, "", Kubernetes, "to Disabled with: epx edit site shop"},
 		"a Site in a file":    {client.SiteFinding{Conclusion: "failing", PausedExits: 2, Site: "shop"}, "", Files, "in the file with the Site shop."},
 		"a stated end":        {finding: client.SiteFinding{Conclusion: "limits", PausedExits: 2, EndsInSeconds: 60}},
+		"a probable ban":      {finding: client.SiteFinding{Conclusion: "testing", PausedExits: 2, Seconds: 60}},
 		"only forbidden URLs": {finding: client.SiteFinding{Conclusion: "forbids"}},
 	} {
 		c.finding.Namespace = "team"

@@ -91,9 +91,12 @@ func (d describer) conclusion(f client.SiteFinding) string {
 	return "has the finding " + f.Conclusion + sign
 }
 
-// outlook says what a refusal that has lasted so long means. Most limits end within a minute.
+// probableBanAfter is from when on a refusal is called a probable ban. Most limits end sooner.
+const probableBanAfter = time.Minute
+
+// outlook says what a refusal that has lasted so long means.
 func outlook(seconds float64) string {
-	if seconds >= time.Minute.Seconds() {
+	if seconds >= probableBanAfter.Seconds() {
 		return ", so it has probably banned those addresses"
 	}
 	return ", and the gateway tests whether that lasts"

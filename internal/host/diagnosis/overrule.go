@@ -23,7 +23,9 @@ func (d describer) slowdown() *Slowdown {
 		c := gatewayapi.Conclusion(f.Conclusion)
 		pausesOnSuspicion := f.PausedExits > 0 && f.EndsInSeconds == 0
 		holdsBack := hasLearned || f.Login || pausesOnSuspicion
-		if holdsBack && slices.Contains(slowing, c) {
+		// Without its pauses, a site that has refused the exits for so long would only get more requests.
+		isProbableBan := c == gatewayapi.Testing && f.Seconds >= probableBanAfter.Seconds()
+		if holdsBack && !isProbableBan && slices.Contains(slowing, c) {
 			return new(Slowdown(f))
 		}
 	}

@@ -110,7 +110,7 @@ func changeSite(f client.SiteFinding, in Installation, condition, change, flag s
 func creation(in Installation, condition, command, namespace, name string) Remedy {
 	if in == Files {
 		file := "site-" + name + ".yaml"
-		return Remedy{condition + "run this, and add -f " + file + " to epx run or epx serve:", command + " --dry-run > " + file}
+		return Remedy{condition + "run this, and restart the epx run or epx serve that has the proxies with -f " + file + ":", command + " --dry-run > " + file}
 	}
 	return Remedy{condition + "run:", command + " --namespace " + namespace}
 }

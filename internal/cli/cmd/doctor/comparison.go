@@ -21,6 +21,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site/siteobject"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -124,7 +125,7 @@ func (d *doctor) prepareComparison(ctx context.Context) (*comparison, error) {
 		groups: groups,
 		question: compare.Question{
 			URL: output.RedactedURL(d.site), Host: host, TLS: d.site.Scheme == "https", Partial: omitted > 0 || len(d.proxies) < visible, Home: d.Installation.HomeNamespace(),
-			Served: d.hasServed(ctx, host),
+			Served: d.hasServed(ctx, host), RefusesExits: d.isRefusingExits(ctx, host), UsesFiles: !d.client.HasKube,
 		},
 		fetcher: compare.Fetcher{URL: d.site, Header: header, Dial: d.dial, User: d.gateway.URL.User, Roots: d.siteRoots(), ReadsSites: fleet.Sites != nil},
 	}
@@ -146,6 +147,14 @@ func (d *doctor) prepareComparison(ctx context.Context) (*comparison, error) {
 func (d *doctor) hasServed(ctx context.Context, host string) bool {
 	activity, _ := d.client.Activity(ctx, client.ActivityQuery{Site: host})
 	return slices.ContainsFunc(activity.Rows, func(row client.ActivityRow) bool { return !row.LastPageAt.IsZero() })
+}
+
+// isRefusingExits reports whether the gateway has paused exits because host refuses them. It ignores errors, as hasServed does.
+func (d *doctor) isRefusingExits(ctx context.Context, host string) bool {
+	status, _ := d.client.SiteStatus(ctx)
+	return slices.ContainsFunc(status.Findings, func(f client.SiteFinding) bool {
+		return f.Target == host && f.Conclusion == string(gatewayapi.Testing)
+	})
 }
 
 func (d *doctor) fleetFor(ctx context.Context, host string) (f compare.Fleet, err error) {

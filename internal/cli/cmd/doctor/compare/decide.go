@@ -16,6 +16,10 @@ type Question struct {
 	Partial bool
 	// Served says that the site has served inspected requests of the principal, so it accepts their handshake.
 	Served bool
+	// RefusesExits says that the site is also refusing pages which have worked, according to the gateway.
+	RefusesExits bool
+	// UsesFiles says that epx cannot store a Site, as with epx serve.
+	UsesFiles bool
 	// Home is the namespace that commands need not name.
 	Home string
 }
@@ -30,9 +34,10 @@ func Decide(q Question, groups []Group) Report {
 		g.Scope = scopeOf(g)
 		served = served || g.serves()
 	}
+	dependsOnAddress := served || q.RefusesExits
 	for i := range r.Groups {
 		g := &r.Groups[i]
-		if g.Finding == ForbidsURL && served {
+		if g.Finding == ForbidsURL && dependsOnAddress {
 			g.Finding = BlocksGroup // Many sites serve their home page to addresses that they block.
 		}
 		if g.Finding == NoResponse {

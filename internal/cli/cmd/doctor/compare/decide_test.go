@@ -137,6 +137,25 @@ func TestDecide_AdvisesNoMirrorForASiteThatHasServedTheCrawler(t *testing.T) {
 	}
 }
 
+func TestDecide_BlamesNoURLWhileTheSiteRefusesPagesThatHaveWorked(t *testing.T) {
+	r := Decide(Question{Host: "shop.example", TLS: true, RefusesExits: true}, []Group{pool("a", "bbo bbo")})
+	if r.Finding != BlocksEveryone {
+		t.Errorf("got %s and %q", r.Finding, r.Message)
+	}
+}
+
+func TestDecide_NamesNoCommandThatNeedsKubernetesForAnInstallationWithFiles(t *testing.T) {
+	for want, g := range map[string]Group{
+		"epx create site shop.example --forbidden-path /item/7 --dry-run": pool("a", "bbo"),
+		"epx get sites": pool("a", "bbo", governedBy("shop.example")),
+	} {
+		q := Question{URL: "https://shop.example/item/7", Host: "shop.example", TLS: true, Home: "default", UsesFiles: true}
+		if got := strings.Join(Decide(q, []Group{g}).Next.Command, " "); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestSample_IsBoundedAndKeepsPoolsAndVendors(t *testing.T) {
 	f := Fleet{
 		Host:      "shop.example",

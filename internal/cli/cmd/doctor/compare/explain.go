@@ -163,10 +163,17 @@ func (q Question) setInSite(g *Group, purpose, field string, flag ...string) Ste
 	if !strings.Contains(q.Host, ".") || strings.ContainsAny(q.Host, ":_") {
 		name = []string{"NAME", "--host", q.Host}
 	}
-	return step(purpose, slices.Concat([]string{"epx", "create", "site"}, name, q.namespaceFlag(g), flag)...)
+	command := slices.Concat([]string{"epx", "create", "site"}, name, q.namespaceFlag(g), flag)
+	if q.UsesFiles {
+		return step(purpose+". Save the output of this in a file, and restart epx serve with -f FILE", append(command, "--dry-run")...)
+	}
+	return step(purpose, command...)
 }
 
 func (q Question) editSite(g *Group, purpose, field string) Step {
+	if q.UsesFiles {
+		return step(fmt.Sprintf("%s: set %s in the file with the Site %s. Then check that it applies", purpose, field, g.Site), "epx", "get", "sites")
+	}
 	return step(fmt.Sprintf("%s: set %s in the Site", purpose, field), append([]string{"kubectl", "edit", "site", g.Site}, q.namespaceFlag(g)...)...)
 }
 

@@ -94,19 +94,22 @@ func TestMonitor_CallsRefusalsABanOnceAndOnlyAfterAMinute(t *testing.T) {
 	bannedList.BannedGroups = []string{"ns/source/list"}
 	challenged.BannedGroups = bannedList.BannedGroups
 	finished.Waiting = nil
+	allLimited := shop("limits", 0)
+	allLimited.Findings[0].PausedExits = 4
 	for name, c := range map[string]struct {
 		row   client.ActivityRow
 		until int64
 		want  int
 	}{
-		"refusals":            {shop("testing", 0), 3600, 1},
-		"a used-up list":      {bannedList, 3600, 1},
-		"refusals that end":   {shop("testing", 0), 59, 0},
-		"a stated end":        {shop("testing", 300), 3600, 0},
-		"a rate limit":        {shop("limits", 0), 3600, 0},
-		"an outage":           {shop("down", 0), 3600, 0},
-		"a challenge":         {challenged, 3600, 0},
-		"no waiting requests": {finished, 3600, 0},
+		"refusals":                             {shop("testing", 0), 3600, 1},
+		"a used-up list":                       {bannedList, 3600, 1},
+		"refusals that end":                    {shop("testing", 0), 59, 0},
+		"a stated end":                         {shop("testing", 300), 3600, 0},
+		"a rate limit":                         {shop("limits", 0), 3600, 0},
+		"a 429 that pauses the exits for good": {allLimited, 3600, 1},
+		"an outage":                            {shop("down", 0), 3600, 0},
+		"a challenge":                          {challenged, 3600, 0},
+		"no waiting requests":                  {finished, 3600, 0},
 	} {
 		got := follow(t, 0, func(second int64) (losses.Progress, client.ActivityRow) {
 			if second > c.until {

@@ -49,7 +49,11 @@ func seemsToBan(row *client.ActivityRow) bool {
 	if len(row.Waiting) == 0 || statesEnd || has(gatewayapi.Down, gatewayapi.RejectsClient, gatewayapi.RuleMatchesAll) {
 		return false
 	}
-	return len(row.BannedGroups) > 0 || has(gatewayapi.Testing)
+	// Some sites ban with the status of a limit.
+	limitsExits := slices.ContainsFunc(row.Findings, func(f client.SiteFinding) bool {
+		return f.Conclusion == string(gatewayapi.Limits) && f.PausedExits > 0 && !f.Login
+	})
+	return len(row.BannedGroups) > 0 || has(gatewayapi.Testing) || limitsExits
 }
 
 // banAdvice says once in a run that the addresses are probably banned.
@@ -65,7 +69,7 @@ func (b *banAdvice) poll(ctx context.Context, waited time.Duration, o *Options) 
 		return
 	}
 	b.given = true
-	line := host + " still refuses requests after a minute without a page, so it has probably banned these addresses. " +
+	line := host + " still refuses requests after a minute without a page, so it has probably banned these addresses, unless its limit lasts that long. " +
 		"Other addresses would help, and a lower rate (epx create site --rate-per-exit) may keep them from being banned. " +
 		"If it refuses new addresses too, it rejects the client, and --mirror or a browser may help"
 	if o.GiveUp.After == 0 {
