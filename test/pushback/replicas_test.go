@@ -2,8 +2,10 @@ package pushback_test
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,6 +48,31 @@ func TestReplicas_ANewLeaderGoesOnAtTheLearnedRate(t *testing.T) {
 		return func(r *result) error {
 			if r.delivered < r.pages || asked < 40 || rejected > mostRejected {
 				return fmt.Errorf("%d of the %d requests after the change were rejected, want at most %d of 40 or more", rejected, asked, mostRejected)
+			}
+			return nil
+		}
+	})
+}
+
+// Without a page that can be a control, the successor is used up before the other exits are tested, so the next purchase is a trial too.
+func TestReplicas_ATrialThatHasHelpedDelaysNoFurtherOne(t *testing.T) {
+	simulate(t, func(s *setup) check {
+		s.sessions = true
+		s.clients = 32
+		s.pages = 400
+		s.roundTrip = 150 * time.Millisecond
+		s.newExit = 20 * time.Second
+		s.personalize = keyInURL
+		ban := quota(56, status(http.StatusForbidden))
+		s.model = func(v *visit) *rejection {
+			if !strings.HasPrefix(v.url, "/page/") {
+				return status(http.StatusForbidden)
+			}
+			return ban(v)
+		}
+		return func(r *result) error {
+			if r.delivered < r.pages {
+				return errors.New("want every page")
 			}
 			return nil
 		}

@@ -152,6 +152,12 @@ type group struct {
 
 func (g *group) hasWorked() bool { return !g.served.IsZero() }
 
+// waitedForTrial returns for how long no gateway should have bought a trial, if this one buys another now. One that came before the group's
+// last page does not count, because it may have helped.
+func (g *group) waitedForTrial(now time.Time) time.Duration {
+	return min(max(g.interval, firstInterval), now.Sub(g.served))
+}
+
 func (g *group) asideLimit(e Exit) int {
 	switch {
 	case e.Disposable: // another try costs little, and many of a vendor's exits are blocked by chance

@@ -154,7 +154,7 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 	rare := traitsOf(sign).rareTrials
 	ban := Ban{Exit: x.Exit, Trial: trial && rare}
 	if trial && !rare {
-		ban.TrialAfter = max(g.interval, firstInterval)
+		ban.TrialAfter = g.waitedForTrial(o.now)
 	}
 	switch {
 	case x.role >= timedTrial:
