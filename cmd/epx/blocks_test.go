@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -123,7 +124,7 @@ func statusShowsALearnedRate(u *user) {
 		}
 		return nil
 	})
-	u.expect(0, learned(), "status")
+	u.expect(0, "paced at a learned "+diagnosis.PerSecond(learned()), "status")
 	u.epx("unban", "--target", host)
 	if rate := learned(); rate != "" {
 		u.t.Errorf("the rate is %s after epx unban", rate)

@@ -44,5 +44,5 @@ func TestRunWithAList_OnlyRetriesWithNoLearning(t *testing.T) {
 	if r.code != 0 || strings.Count(r.stdout, "200\n") != 60 || served.Load() != 60 {
 		t.Errorf("the site has served %d requests: %+v", served.Load(), r)
 	}
-	u.expect(2, "epx create site HOST --no-learning", "run", "--no-learning", "--", "true")
+	u.expect(2, "give it to epx serve", "run", "--no-learning", "--", "true")
 }

@@ -71,7 +71,7 @@ type Log struct {
 	ends     map[string]time.Time
 }
 
-// Close makes the Log ignore later visits. A gateway that still runs can send more, so close the Log before reading the Counts.
+// Close makes the Log ignore later visits and failures. A gateway that still runs can send more, so close the Log before reading the Counts.
 func (l *Log) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -109,6 +109,9 @@ func (l *Log) Told(request string) {
 func (l *Log) ConnectionFailed(exit string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.closed {
+		return
+	}
 	if l.failures == nil {
 		l.failures = map[string][]time.Time{}
 	}

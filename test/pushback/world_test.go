@@ -257,6 +257,9 @@ func newWorld(t *testing.T, s setup) *world {
 	w.lastBatch = map[int]int{}
 	w.connections = make([]atomic.Value, s.clients)
 	w.sites = newSites(&s)
+	if s.unaudited {
+		w.sites.log.Close()
+	}
 	api := w.startOperator()
 	entries := s.members
 	if s.rotates() {
