@@ -129,7 +129,7 @@ func TestPrincipals_OnlyTheOneThatHasAskedForASectionSeesIt(t *testing.T) {
 			w.must(err)
 			seen[i] = fmt.Sprint(status.Findings, paced)
 		}
-		if !strings.Contains(seen[0], "limits") || strings.Contains(seen[1], "merger") {
+		if !strings.Contains(seen[0], "limits") || seen[1] != "[] []" {
 			t.Errorf("the first principal sees %s, and the other %s", seen[0], seen[1])
 		}
 	})
