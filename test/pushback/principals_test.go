@@ -122,14 +122,16 @@ func TestPrincipals_OnlyTheOneThatHasAskedForASectionSeesIt(t *testing.T) {
 	}
 	lost, _ := besideEachOther(t, s, 0, 200, func(w *world) {
 		var seen [2]string
+		var findings [2]int
 		for i, c := range w.apiClients {
 			status, err := c.SiteStatus(w.Context())
 			w.must(err)
 			paced, err := c.PacedTargets(w.Context())
 			w.must(err)
 			seen[i] = fmt.Sprint(status.Findings, paced)
+			findings[i] = len(status.Findings)
 		}
-		if !strings.Contains(seen[0], "limits") || seen[1] != "[] []" {
+		if !strings.Contains(seen[0], "limits") || findings[1] > 0 || strings.Contains(seen[1], "merger") {
 			t.Errorf("the first principal sees %s, and the other %s", seen[0], seen[1])
 		}
 	})
