@@ -19,6 +19,8 @@ func configuration() Row {
 func process() Row {
 	return Row{Title: "Process", Panels: []Panel{
 		one("Leader", "short", `max by (instance) (proxy_operator_leader{@})`, "{{instance}}", "1 for the replica that is the leader.").stacked().read("runbooks/README.md#egressnoleader"),
+		one("Connected gateways", "short", `max(proxy_operator_gateways_connected{@} and on (job, instance) proxy_operator_leader{@} == 1)`, "gateways",
+			"Gateways that have reported to the leader in the last ten seconds. There is no data if none is expected.").read("runbooks/README.md#egressnogateway"),
 		one("Memory, by replica", "bytes", `sum by (instance) (process_resident_memory_bytes{@})`, "{{instance}}", "Resident memory and Go heap in use. The default limit is 128 MiB.").
 			also(`sum by (instance) (go_memstats_heap_inuse_bytes{@})`, "heap {{instance}}"),
 		one("CPU, by replica", "short", `sum by (instance) (rate(process_cpu_seconds_total{@}[r]))`, "{{instance}}", "CPUs in use."),
