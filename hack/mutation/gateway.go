@@ -44,6 +44,8 @@ func gatewayMutants() []mutant {
 			from: "id > f.LastStreamID", to: "id >= f.LastStreamID", pkg: pkg, test: "TestStreams_APostThatTheSiteMayHaveProcessedIsNotSentAgain"},
 		{rule: "R51", what: "a normal control does not clear the exit", file: dir + "blocks/check.go",
 			from: "return exitWorks", to: "return exitRejected", pkg: pkg, test: "TestBlocks_AForbiddenURLBansNothingAndTheClientGetsTheSitesResponse"},
+		{rule: "R51", what: "each refusal in a blocked group buys an exit", file: dir + "blocks/purchase.go",
+			from: "f.role == buyingTrial &&", to: "f.role != noRole &&", pkg: pkg + "/blocks", test: "TestPurchase_OnlyTheBuyingTrialOfABlockedGroupBuysAnExit"},
 		{rule: "R51", what: "each gateway buys its own trials", file: "internal/engine/lease/gateway_bans.go",
 			from: "case b.TrialAfter > 0:", to: "case b.TrialAfter < 0:", pkg: worlds, test: "TestABlockOfEveryAddressBuysOneExitPerTrial", sub: "/with_six_gateways"},
 		{rule: "R51", what: "a brief refusal is a ban", file: dir + "blocks/purchase.go",

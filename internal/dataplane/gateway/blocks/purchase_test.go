@@ -139,3 +139,12 @@ func TestPurchase_AControlThatMeetsALimitRightAfterItsRequestBuysNoExitIfAnEarli
 		}
 	}
 }
+
+func TestPurchase_OnlyTheBuyingTrialOfABlockedGroupBuysAnExit(t *testing.T) {
+	refusal := streak{since: epoch, sign: forbidden, lasting: true}
+	for role, want := range map[role]exitEffect{newcomer: noEffect, timedTrial: noEffect, buyingTrial: banAsTrial} {
+		if got := purchase(refusal, exitFacts{role: role}, at(60)); got != want {
+			t.Errorf("for the role %d, the effect is %d, want %d", role, got, want)
+		}
+	}
+}
