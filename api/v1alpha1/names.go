@@ -9,6 +9,9 @@ const (
 	AnnotationSkipCleanup = Group + "/skip-cleanup"
 	// AnnotationReplace asks for a new instance, once per new non-empty value; that a creation failed does not hold it back.
 	AnnotationReplace = Group + "/replace"
+	// AnnotationTolerateOutage with the value "true" keeps an Unhealthy Proxy from holding up deployments if it has worked or is cordoned.
+	// The Proxy then has none of the conditions Ready, Reconciling and Stalled.
+	AnnotationTolerateOutage = Group + "/tolerate-outage"
 
 	// LabelCloudInit with the value "true" lets the operator read a Secret as a cloud-init template.
 	LabelCloudInit = Group + "/cloud-init"

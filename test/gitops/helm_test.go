@@ -2,16 +2,22 @@ package gitops
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/fluxcd/cli-utils/pkg/kstatus/status"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // chart writes a chart that has these objects, and returns its directory.
@@ -61,4 +67,52 @@ func TestHelm_PassesAReleaseThatCuresItsOwnFaults(t *testing.T) {
 	}
 	w.await(budget, status.FailedStatus, "has no price")
 	w.must(w.release(priced, budget, shadowed))
+}
+
+func (w *world) awaitPhase(name string, want v1alpha1.Phase) {
+	w.Helper()
+	eventually.True(w, name+" is "+string(want), func() bool {
+		var p v1alpha1.Proxy
+		w.must(w.c.Get(w.Context(), client.ObjectKey{Namespace: w.ns, Name: name}, &p))
+		return p.Status.Phase == want
+	})
+}
+
+func TestHelm_ToleratesTheOutageOfAProxyThatHasWorkedOrIsCordoned(t *testing.T) {
+	w := newWorld(t)
+	stop := w.startOperator()
+	var isDown atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) {
+		if isDown.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		rw.WriteHeader(http.StatusNoContent)
+	}))
+	t.Cleanup(server.Close)
+	mortal := strings.Replace(external, "$SERVER", strings.TrimPrefix(server.URL, "http://127.0.0.1:"), 1)
+	const mistyped = `mode: External, endpoint: {host: 127.0.189.9, port: $PORT}, $CHECK`
+	proxy := func(spec string) *unstructured.Unstructured {
+		o := w.object("Proxy", "proxy", spec)
+		o.SetAnnotations(map[string]string{v1alpha1.AnnotationTolerateOutage: "true"})
+		return o
+	}
+	w.must(w.release(proxy(mortal)))
+	isDown.Store(true)
+	w.awaitPhase("proxy", v1alpha1.PhaseUnhealthy)
+	w.await(proxy(mortal), status.CurrentStatus, "")
+
+	stop()
+	w.startOperator()
+	w.must(w.release(proxy(mortal+`, tier: 1`), w.object("Site", "shop", `hosts: [shop.example]`)))
+	w.must(w.helm("rollback", "crawl", "--timeout", "1m"))
+
+	// An endpoint that has never worked still fails its release, until the Proxy is cordoned.
+	if err := w.release(proxy(mistyped)); err == nil || !strings.Contains(err.Error(), "status: Failed") {
+		t.Fatalf("helm returned %v", err)
+	}
+	w.must(w.release(proxy(mistyped + `, cordoned: true`)))
+
+	isDown.Store(false)
+	w.must(w.release(proxy(mortal)))
+	w.await(proxy(mortal), status.CurrentStatus, "Resource is Ready")
 }

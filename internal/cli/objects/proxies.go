@@ -1,14 +1,13 @@
 package objects
 
 import (
-	"k8s.io/apimachinery/pkg/api/meta"
-
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/progress"
 )
 
 // WhyNotReady returns the reason and message of a Proxy's Ready condition.
 func WhyNotReady(p *v1alpha1.Proxy) string {
-	c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionReady)
+	c := progress.Readiness(p)
 	if c == nil {
 		return "the operator has not seen it yet"
 	}

@@ -9,6 +9,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/progress"
 )
 
 // maxMessage is the maximum length of a condition's message in bytes.
@@ -63,7 +64,13 @@ func (ps *pass) summarize() {
 	}
 	ps.p.Status.Phase = phase(ps.p)
 	ps.p.Status.ObservedGeneration = ps.p.Generation
-	progressOf(ps.base, ps.p, ps.awaitsProbe()).Set(&ps.p.Status.Conditions, ps.p.Generation, ps.r.Clock.Now())
+	awaitsProbe := ps.awaitsProbe()
+	state := progressOf(ps.base, ps.p, awaitsProbe)
+	if toleratesOutage(ps.base, ps.p, awaitsProbe) {
+		meta.RemoveStatusCondition(&ps.p.Status.Conditions, v1alpha1.ConditionReady)
+		state = progress.Done()
+	}
+	state.Set(&ps.p.Status.Conditions, ps.p.Generation, ps.r.Clock.Now())
 }
 
 func (ps *pass) setNotReady(because *metav1.Condition, otherwise string) {

@@ -9,6 +9,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/progress"
 )
 
 // maxNote is the maximum length of an Event's note in bytes. It is one byte below the API server's limit.
@@ -38,8 +39,8 @@ func (ps *pass) emitEvents(ctx context.Context, before, after *v1alpha1.Proxy) {
 		}
 	}
 	ps.emitProbeFailures(ctx, before, after)
-	ready := meta.FindStatusCondition(after.Status.Conditions, v1alpha1.ConditionReady)
-	was := meta.FindStatusCondition(before.Status.Conditions, v1alpha1.ConditionReady)
+	ready := progress.Readiness(after)
+	was := progress.Readiness(before)
 	switch {
 	case ready == nil || emitted || !after.DeletionTimestamp.IsZero():
 	case ready.Status == metav1.ConditionTrue:

@@ -73,3 +73,13 @@ func (s State) Set(conditions *[]metav1.Condition, generation int64, now time.Ti
 		}
 	}
 }
+
+// Readiness returns the condition that says why p is Ready or not, or nil. That is Healthy while p has no Ready condition because of
+// v1alpha1.AnnotationTolerateOutage.
+func Readiness(p *v1alpha1.Proxy) *metav1.Condition {
+	ready := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionReady)
+	if ready == nil && p.Status.Phase == v1alpha1.PhaseUnhealthy {
+		return meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionHealthy)
+	}
+	return ready
+}

@@ -9,10 +9,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/progress"
 )
 
 const (
@@ -92,7 +92,7 @@ func (c *Console) findCauses(ctx context.Context) (map[string]string, error) {
 			continue // the overview then shows what the API says
 		}
 		expected := []string{v1alpha1.ReasonReady, v1alpha1.ReasonProvisioning, v1alpha1.ReasonNotProbed, v1alpha1.ReasonReplacing, v1alpha1.ReasonDraining}
-		if ready := meta.FindStatusCondition(object.Status.Conditions, v1alpha1.ConditionReady); ready != nil && !slices.Contains(expected, ready.Reason) {
+		if ready := progress.Readiness(object); ready != nil && !slices.Contains(expected, ready.Reason) {
 			causes[p.Namespace+"/"+p.Name] = ready.Reason + ": " + ready.Message
 		}
 	}
