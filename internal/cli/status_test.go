@@ -178,15 +178,19 @@ func TestTopAndStatus_NameMovedAndMissingSessionsWithoutAskingForAttention(t *te
 			tunnels("news.example", map[gatewayapi.MoveCause]int64{gatewayapi.MovedGone: 1}),
 			blocked,
 		},
-		Findings: []gatewayapi.Finding{{Namespace: "default", Host: "bank.example", Principal: "default", Conclusion: gatewayapi.NeedsSession}},
+		Findings: []gatewayapi.Finding{
+			{Namespace: "default", Host: "bank.example", Principal: "default", Conclusion: gatewayapi.NeedsSession},
+			{Namespace: "default", Host: "mail.example", Principal: "default", Conclusion: gatewayapi.SplitLogin},
+		},
 	})
 	const (
 		several = `sessions have moved to another exit 3 times \(2 cooldown, 1 broken\), which can end their logins\n`
 		one     = `a session has moved to another exit \(gone\), which can end its login\n`
+		split   = `a login has reached several gateway replicas .* --session`
 		missing = `25% of the tries are blocked.*; a browser's cookie has gone through several exits, .* --session \(or session=ID in the user name\)\n`
 	)
 	wantOutputs(t, map[string][]string{
-		"status":         {`  shop.example: ` + several, `  news.example: ` + one, `  bank.example: ` + missing},
+		"status":         {`  shop.example: ` + several, `  news.example: ` + one, `  bank.example: ` + missing, `  mail.example: ` + split},
 		"top":            {several, one, `--session`},
 		"status -o json": {`"problems": \[\]`, `"cooldown": 2`},
 	})

@@ -14,7 +14,8 @@ type SiteFinding struct {
 	// limits, bans, firewalls, forbids, errs, no_control, rejects_client and clients_leave describe what happened in the last few
 	// minutes. The value never_served stands for all hosts that were given up in one principal's broad crawl, and Target is an example.
 	// The value unknown_page warns of a probable block that counts as a page, and rule_matches_all of a Site's rule that lets no page
-	// pass. The value needs_session says that a cookie of a browser without a session has gone through several exits. The value
+	// pass. The value needs_session says that a cookie of a browser without a session has gone through several exits, and
+	// split_login that the requests of a login without a session have reached several gateways. The value
 	// shared_limit says that many hosts of no known platform have rejected an exit together, and Target is an example. Later releases
 	// may add values.
 	Conclusion string `json:"conclusion"`

@@ -257,6 +257,8 @@ type Report struct {
 	// Lifted names exits that this gateway has banned, and that work again. The operator ends such a cooldown, unless a client has
 	// reported the exit too.
 	Lifted []Ban `json:"lifted,omitempty"`
+	// LoginCookies are recent cookies of the logins that this gateway keeps on an exit. They are left out like Blocked.
+	LoginCookies []CookieDigest `json:"loginCookies,omitempty"`
 }
 
 // MovedUp counts connections without a lease that use a higher tier although a lower one might serve them, if it had more exits.
@@ -335,6 +337,8 @@ type ReportResponse struct {
 	Allowances map[string]budget.Allowance `json:"allowances,omitempty"`
 	// Pauses are those that other gateways keep. They are in every response.
 	Pauses []Pause `json:"pauses,omitempty"`
+	// LoginCookies are some that other gateways have reported.
+	LoginCookies []CookieDigest `json:"loginCookies,omitempty"`
 }
 
 // ValidSession reports whether id is 1 to 64 URL-safe characters. It rejects . and .., which cannot be part of a URL's path.

@@ -79,6 +79,9 @@ const (
 	// NeedsSession means that a browser of the principal has no session, and that a cookie of Host has gone through more than one exit. It
 	// has no Sign.
 	NeedsSession Conclusion = "needs_session"
+	// SplitLogin means that the requests of one of the principal's logins at Host have reached several gateways, of which only one keeps
+	// the login on its exit. It has no Sign.
+	SplitLogin Conclusion = "split_login"
 	// SharedLimit means that many hosts of no known platform have rejected an exit together, and that their pages have the field Header. A
 	// principal has one such finding in a namespace, whose Host is an example.
 	SharedLimit Conclusion = "shared_limit"
@@ -90,6 +93,15 @@ const (
 
 // IsWarning reports whether c says that the rules probably misjudge the pages of one host.
 func (c Conclusion) IsWarning() bool { return c == UnknownPage || c == RuleMatchesAll }
+
+// AdvisesSession reports whether c is about cookies that a session would keep on one exit.
+func (c Conclusion) AdvisesSession() bool { return c == NeedsSession || c == SplitLogin }
+
+// CookieDigest is a keyed hash of a cookie, by which gateways notice a SplitLogin.
+type CookieDigest uint64
+
+// MaxLoginCookies bounds Report.LoginCookies and ReportResponse.LoginCookies.
+const MaxLoginCookies = 128
 
 // Waiting counts the requests of a principal that wait for an exit for one host. Those that wait for a turn at a paced site are not
 // among them.

@@ -80,6 +80,7 @@ func (r *reporter) report(ctx context.Context, kind exits.ReportKind) {
 		r.budgets.Fund(report.Spending, resp.Allowances, sent)
 		r.usage.Confirm(report)
 		r.pacing.SetReplicas(resp.Gateways)
+		r.affinity.Delivered(resp)
 	}
 	r.exits.ReviewBudgets()
 }
@@ -98,7 +99,7 @@ func (r *reporter) compose(kind exits.ReportKind, now time.Time) *gatewayapi.Rep
 		r.pacing.AddDemand(report.Unleased)
 		r.pacing.AddFindings(report)
 		r.pages.AddFindings(report)
-		r.affinity.AddFindings(report)
+		r.affinity.Report(report)
 	}
 	report.Spending = r.budgets.Spending(kind == exits.Prompt, now)
 	return report

@@ -61,7 +61,7 @@ func (c *crawls) addReport(r reportedFindings, principal string) {
 			continue
 		}
 		host := c.add(f.Principal, f.Host)
-		host.hasAdvice = host.hasAdvice || f.Conclusion == gatewayapi.ClientsLeave || f.Conclusion == gatewayapi.NeedsSession
+		host.hasAdvice = host.hasAdvice || f.Conclusion == gatewayapi.ClientsLeave || f.Conclusion.AdvisesSession()
 		host.isExample = host.isExample || f.Platform != ""
 		if f.Conclusion == gatewayapi.NeverServed {
 			c.broad[f.Principal] = true

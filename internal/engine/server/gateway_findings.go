@@ -101,7 +101,7 @@ func (t *findingTable) record(gateway string, r *gatewayapi.Report, now time.Tim
 	reported := reportedFindings{at: now, proxies: proxyFindingsOf(r), findings: findingsOf(r)}
 	if r.Leaving {
 		reported.findings = slices.DeleteFunc(reported.findings, func(f gatewayapi.Finding) bool {
-			return !isAboutCrawl(f.Conclusion) && f.Conclusion != gatewayapi.NeedsSession && !f.Conclusion.IsWarning()
+			return !isAboutCrawl(f.Conclusion) && !f.Conclusion.AdvisesSession() && !f.Conclusion.IsWarning()
 		})
 	} else {
 		reported.waiting = waitingOf(r)

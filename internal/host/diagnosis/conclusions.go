@@ -76,7 +76,7 @@ func (d describer) conclusion(f client.SiteFinding) string {
 		return clientsLeave(f)
 	case gatewayapi.UnknownPage, gatewayapi.RuleMatchesAll: // Site.Warnings has them.
 		return ""
-	case gatewayapi.NeedsSession, gatewayapi.SharedLimit: // NeedsSession and SharedLimits describe them.
+	case gatewayapi.NeedsSession, gatewayapi.SplitLogin, gatewayapi.SharedLimit: // NeedsSession and SharedLimits describe them.
 		return ""
 	case gatewayapi.NeverServed:
 		return "has served no page"

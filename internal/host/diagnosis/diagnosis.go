@@ -68,7 +68,7 @@ func (s Site) NeedsAttention() bool { return s.Stalled || s.ClientsLeave || len(
 func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 	// A missing session explains no rejection, so it must not replace the clauses that apply to a site without a finding.
 	ofSite := *row
-	ofSite.Findings = slices.DeleteFunc(slices.Clone(row.Findings), isNeedsSession)
+	ofSite.Findings = slices.DeleteFunc(slices.Clone(row.Findings), advisesSession)
 	d := describer{row: &ofSite, shorten: shorten}
 	if row.Inspected != nil {
 		d.seen = *row.Inspected

@@ -11,22 +11,27 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// needsSession is the clause for the finding needs_session. It has no semicolon, because semicolons separate clauses.
-const needsSession = "a browser's cookie has gone through several exits, which fails if the site ties cookies to an address, " +
-	"so use --session (or session=ID in the user name)"
-
-func isNeedsSession(f client.SiteFinding) bool {
-	return f.Conclusion == string(gatewayapi.NeedsSession)
+func advisesSession(f client.SiteFinding) bool {
+	return gatewayapi.Conclusion(f.Conclusion).AdvisesSession()
 }
 
-// NeedsSession returns one line for all findings with that conclusion, which names the host of the oldest. It is empty if there is none.
+// sessionAdvice returns the clause for such a finding. It has no semicolon, because semicolons separate clauses.
+func sessionAdvice(f client.SiteFinding) string {
+	cause := "a browser's cookie has gone through several exits"
+	if f.Conclusion == string(gatewayapi.SplitLogin) {
+		cause = "a login has reached several gateway replicas and cannot keep its exit"
+	}
+	return cause + ", which fails if the site ties cookies to an address, so use --session (or session=ID in the user name)"
+}
+
+// NeedsSession returns one line for all findings that advise a session, which names the host of the oldest. It is empty if there is none.
 func NeedsSession(findings []client.SiteFinding) string {
-	found := slices.DeleteFunc(slices.Clone(findings), func(f client.SiteFinding) bool { return !isNeedsSession(f) })
+	found := slices.DeleteFunc(slices.Clone(findings), func(f client.SiteFinding) bool { return !advisesSession(f) })
 	if len(found) == 0 {
 		return ""
 	}
 	oldest := slices.MaxFunc(found, func(a, b client.SiteFinding) int { return cmp.Compare(a.Seconds, b.Seconds) })
-	return oldest.Target + ": " + needsSession
+	return oldest.Target + ": " + sessionAdvice(oldest)
 }
 
 // SessionMoves returns a clause that counts the moves of sessions, the most frequent cause first. It is empty if there were none.
@@ -60,8 +65,8 @@ func Move(cause string) string {
 // sessions returns the clauses of a site's row about sessions.
 func sessions(row *client.ActivityRow) string {
 	moves := SessionMoves(row.SessionMoves)
-	if slices.ContainsFunc(row.Findings, isNeedsSession) {
-		return join(needsSession, moves)
+	if i := slices.IndexFunc(row.Findings, advisesSession); i >= 0 {
+		return join(sessionAdvice(row.Findings[i]), moves)
 	}
 	return moves
 }

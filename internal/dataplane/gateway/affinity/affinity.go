@@ -1,7 +1,7 @@
 // Package affinity keeps the inspected requests that belong together on one exit, as one connection through a tunnel would: a redirect
 // with the request that follows it, a login with the requests that carry its cookies, and the requests of a connection whose links are
 // tied to an address (connection.go). All other requests rotate. It also tells a session of its moves (moves.go), and notices a browser
-// that needs a session (browsers.go).
+// that needs a session (browsers.go) and a login that reaches several replicas (split_logins.go).
 //
 // Repeatable POSTs, subresources and the known cookies of load balancers and CDNs, such as AWSALB, start no login. A replica remembers the last
 // 65,536 URLs and cookies, and forgets them at a restart.
@@ -38,13 +38,16 @@ type Stage struct {
 	redirects *table
 	cookies   *table
 	browsers  browsers
+	split     splitLogins
+	findings  *findings
 }
 
 // New returns the stage.
 func New(c clock.PassiveClock, next pipeline.Stage) *Stage {
+	found := &findings{}
 	return &Stage{
 		next: next, clock: c, redirects: newTable(maxEntries, redirectTime, fromCreation), cookies: newTable(maxEntries, loginTime, fromLastUse),
-		browsers: browsers{salt: maphash.MakeSeed()},
+		browsers: browsers{salt: maphash.MakeSeed(), findings: found}, split: splitLogins{findings: found}, findings: found,
 	}
 }
 
@@ -65,7 +68,8 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	if failed != nil {
 		return nil, failed
 	}
-	s.browsers.observe(req, &resp.Head, req.Record.Arrived)
+	s.browsers.observe(req, &resp.Head)
+	s.split.observe(req, login.names)
 	if req.Classification.Result != site.OK {
 		return resp, nil
 	}
@@ -85,8 +89,15 @@ func (s *Stage) inSession(ctx context.Context, req *pipeline.Request) (*message.
 	return resp, failed
 }
 
-// AddFindings adds the browsers that need a session to r.
-func (s *Stage) AddFindings(r *gatewayapi.Report) { s.browsers.report(r, s.clock.Now()) }
+// Report adds the crawls that need a session to r, and the logins that other replicas should look for.
+func (s *Stage) Report(r *gatewayapi.Report) {
+	now := s.clock.Now()
+	s.findings.report(r, now)
+	s.split.report(r, now)
+}
+
+// Delivered takes the response to a report.
+func (s *Stage) Delivered(resp *gatewayapi.ReportResponse) { s.split.compare(resp, s.clock.Now()) }
 
 // learn remembers where the response leads, and the cookies of a login. afterPost says that redirects have led from a POST to req.
 func (s *Stage) learn(req *pipeline.Request, resp *message.Head, login login, afterPost bool) {

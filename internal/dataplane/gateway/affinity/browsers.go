@@ -4,7 +4,6 @@ import (
 	"hash/maphash"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
@@ -13,34 +12,25 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-const (
-	// maxBrowserCookies and maxBrowserFindings are for one principal.
-	maxBrowserCookies, maxBrowserFindings = 4096, 16
-	// findingTime is how long a finding outlasts the last request that has shown it.
-	findingTime = 5 * time.Minute
-)
+// maxBrowserCookies is for one principal.
+const maxBrowserCookies = 4096
 
 // browsers notices the browsers without a session whose cookies go through several exits. It ties nothing to an exit, because one
 // tracking cookie would then put a whole crawl on that exit. It is safe for concurrent use.
 type browsers struct {
-	salt maphash.Seed
+	salt     maphash.Seed
+	findings *findings
 
 	mu sync.Mutex
 	// firstExits has the exit through which each cookie was first seen.
 	firstExits fair.LRU[key, exits.Ref]
-	findings   fair.LRU[browsedSite, *browserFinding]
 }
 
 // browsedSite is a registered domain, because the hosts of one page share its cookies.
 type browsedSite struct{ principal, domain string }
 
-type browserFinding struct {
-	namespace, host string
-	first, last     time.Time
-}
-
 // observe follows the response to a request without a session.
-func (b *browsers) observe(req *pipeline.Request, resp *message.Head, now time.Time) {
+func (b *browsers) observe(req *pipeline.Request, resp *message.Head) {
 	browser := browserEvidence(req.Request)
 	if browser == noBrowser || req.IsThirdParty() {
 		return
@@ -52,7 +42,7 @@ func (b *browsers) observe(req *pipeline.Request, resp *message.Head, now time.T
 	b.addCookiesLocked(site, req.LastTry.Ref(), resp, "Set-Cookie")
 	// A login keeps its exit, although its older cookies have seen others.
 	if hasChangedExit && browser == surelyBrowser && !req.Affinity.IsLogin() {
-		b.noteLocked(site, req, now)
+		b.findings.note(gatewayapi.NeedsSession, sightingOf(req))
 	}
 }
 
@@ -71,32 +61,6 @@ func (b *browsers) addCookiesLocked(site browsedSite, exit exits.Ref, h *message
 		b.firstExits.Trim(site.principal, maxBrowserCookies)
 	}
 	return hasChangedExit
-}
-
-func (b *browsers) noteLocked(site browsedSite, req *pipeline.Request, now time.Time) {
-	if known := b.findings.Get(site); known != nil {
-		known.last = now
-		return
-	}
-	site.domain = strings.Clone(site.domain) // it is a part of the request's head
-	found := &browserFinding{namespace: req.LastTry.Proxy().Namespace, host: strings.Clone(req.SiteHost), first: now, last: now}
-	b.findings.Put(site.principal, site, found, 1)
-	b.findings.Trim(site.principal, maxBrowserFindings)
-}
-
-func (b *browsers) report(r *gatewayapi.Report, now time.Time) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for site, f := range b.findings.All() {
-		switch {
-		case now.Sub(f.last) > findingTime:
-			b.findings.Delete(site)
-		case len(r.Findings) < gatewayapi.MaxFindings:
-			r.Findings = append(r.Findings, gatewayapi.Finding{
-				Namespace: f.namespace, Host: f.host, Principal: site.principal, Conclusion: gatewayapi.NeedsSession, For: gatewayapi.MillisOf(now.Sub(f.first)),
-			})
-		}
-	}
 }
 
 // evidence says how sure it is that a browser has sent a request.

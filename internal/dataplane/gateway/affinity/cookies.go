@@ -49,6 +49,7 @@ func (s *Stage) addCookies(req *pipeline.Request, resp *message.Head, a *exits.A
 	for name, value := range cookies(resp, "Set-Cookie") {
 		if value != "" && !isInfrastructureCookie(name) && (only == nil || slices.Contains(only, name)) {
 			s.cookies.put(req.From.Principal, s.cookies.key(req.From, domain, name, value), a, now)
+			s.split.addOwn(req, name, value)
 		}
 	}
 }
