@@ -47,18 +47,18 @@ type soak struct {
 	length  time.Duration
 	service *service
 	valkey  *valkeytest.Server
-	// gateways[0] is never killed, so that a leak in it can show.
+	// gateways[0] is replaced only at the start, so that a leak in it can show.
 	gateways [2]atomic.Pointer[gatewayProcess]
 	// replicas are the leader and the standby.
 	replicas [2]atomic.Pointer[operatorProcess]
-	// outages last from the kill of a leader until its successor responds.
+	// outages last from the kill or freeze of a leader until its successor responds.
 	outages []period
 	// leaderless is true during one.
 	leaderless atomic.Bool
 	// resting asks the clients to end their visits, and each visit holds working for reading.
 	resting atomic.Bool
 	working sync.RWMutex
-	// killedGateways has each *gatewayProcess from just before its kill.
+	// killedGateways has each *gatewayProcess from just before its SIGKILL or SIGTERM, with that time.
 	killedGateways sync.Map
 	// lastProxyKill is set just before the kill.
 	lastProxyKill atomic.Pointer[time.Time]
@@ -81,7 +81,8 @@ type period struct{ from, to time.Time }
 func (p period) contains(at time.Time) bool { return !at.Before(p.from) && at.Before(p.to) }
 
 // TestSoak, which is make soak, crawls three sites for 30 minutes through two gateways, two operator replicas, Valkey and an autoscaling local
-// pool. Each site bans an exit every 100 pages, and a page gets 12 tries. A proxy, a gateway, Valkey and the leader are killed in turn. The test
+// pool. Each site bans an exit every 100 pages, and a page gets 12 tries. The gateways are rolled with the chart's times while requests are
+// queued. A proxy, a gateway, Valkey and the leader are then killed in turn, and the next leader is frozen. The test
 // fails if a page is lost, a cap is exceeded, an instance is leaked, a request uses an exit more than a second after its ban while there is a
 // leader, or a process's heap, goroutines or descriptors grow between two pauses of the crawl.
 //
@@ -117,17 +118,19 @@ func TestSoak(t *testing.T) {
 	}
 	s.startInspectedClients(ctx, &running)
 	running.Go(func() { s.watch(ctx) })
+	s.rollGateways(&running)
 	early := s.killInTurn(ctx)
 	running.Wait()
 	late := s.rest()
 
-	s.wantSome("pages", "retries", "bans", "rotations", "scale_ups", "scale_downs", "proxy_kills", "gateway_kills", "valkey_kills", "leader_kills")
+	s.wantSome("pages", "retries", "bans", "rotations", "scale_ups", "scale_downs", "proxy_kills", "gateway_kills", "valkey_kills", "leader_kills", "leader_freezes")
 	s.atMost("pages_lost", s.counts["pages_lost"], 0)
 	s.print("most_tries", s.counts["most_tries"])
 	s.print("slowest_page_seconds", s.counts["slowest_page_seconds"])
 	s.checkBans(sites)
 	s.checkCaps(holds)
 	s.checkInspected()
+	s.checkRollout()
 	s.checkMirror()
 	s.checkPushback()
 	s.checkPosts()
@@ -165,7 +168,7 @@ func startSoak(t *testing.T, length time.Duration) (*soak, *v1alpha1.ProxyPool) 
 	s.addPacedSite()
 	s.addVendors()
 	for i := range s.gateways {
-		s.gateways[i].Store(s.startGatewayAt(ports.Address(t), "--site-ca-file", s.web.caFile))
+		s.gateways[i].Store(s.startChartGateway(ports.Address(t)))
 	}
 	s.began = time.Now()
 	return s, pool
@@ -180,21 +183,24 @@ func (s *soak) startReplica() *operatorProcess {
 // can show. Once that leader has warmed up, the crawl has one rest, whose usage is returned.
 func (s *soak) killInTurn(ctx context.Context) (early soakUsage) {
 	kinds := []struct {
-		name string
-		kill func()
-	}{{"proxy", s.killProxy}, {"gateway", s.killGateway}, {"valkey", s.killValkey}, {"leader", s.killLeader}}
+		victim, figure string
+		kill           func()
+	}{
+		{"proxy", "proxy_kills", s.killProxy}, {"gateway", "gateway_kills", s.killGateway}, {"valkey", "valkey_kills", s.killValkey},
+		{"leader", "leader_kills", s.killLeader}, {"leader", "leader_freezes", s.freezeLeader},
+	}
 	// The pauses vary, so that each kind of kill meets each phase of the load.
 	for turn := 0; idle(ctx, 4*time.Second+rand.N(6*time.Second)); turn++ {
 		if early == nil && time.Since(s.began) > s.length*5/8 {
 			early = s.rest()
 		}
 		kind := kinds[turn%len(kinds)]
-		if kind.name == "leader" && time.Since(s.began)+electionLease > s.length/2 {
+		if kind.victim == "leader" && time.Since(s.began)+electionLease > s.length/2 {
 			continue
 		}
-		s.note("killing a %s", kind.name)
+		s.note("adding to the %s", kind.figure)
 		kind.kill()
-		s.count(kind.name+"_kills", 1)
+		s.count(kind.figure, 1)
 	}
 	return early
 }
@@ -221,12 +227,12 @@ func (s *soak) killProxy() {
 // killGateway starts the successor on the same address. Otherwise a part of each Budget would be withheld for five minutes.
 func (s *soak) killGateway() {
 	g := s.gateways[1].Load()
-	s.killedGateways.Store(g, true)
+	s.killedGateways.Store(g, time.Now())
 	if g.kill(s.T); g.ProcessState.Exited() {
 		s.Errorf("the second gateway had exited by itself: %s", g.ProcessState)
 	}
 	idle(s.Context(), 2*time.Second)
-	s.gateways[1].Store(s.startGatewayAt(g.address, "--site-ca-file", s.web.caFile))
+	s.gateways[1].Store(s.startChartGateway(g.address))
 }
 
 // killValkey restarts Valkey empty the first time, and later with the content that it had after the previous restart.
@@ -245,13 +251,25 @@ func (s *soak) killValkey() {
 }
 
 func (s *soak) killLeader() {
-	leader, standby, killed := s.replicas[0].Load(), s.replicas[1].Load(), time.Now()
-	leader.kill(s.T)
+	killed := time.Now()
+	s.replicas[0].Load().kill(s.T)
+	s.awaitTakeover(killed)
+}
+
+// freezeLeader leaves the leader's connections open and silent for the rest of the run, as the loss of its node would.
+func (s *soak) freezeLeader() {
+	frozen := time.Now()
+	fatal(s.T, s.replicas[0].Load().Process.Signal(syscall.SIGSTOP))
+	s.awaitTakeover(frozen)
+}
+
+func (s *soak) awaitTakeover(since time.Time) {
+	standby := s.replicas[1].Load()
 	s.leaderless.Store(true)
 	s.replicas[0].Store(standby)
 	standby.eventually(s.T, "/v1/proxies", http.StatusOK)
 	s.leaderless.Store(false)
-	s.outages = append(s.outages, period{killed, time.Now()})
+	s.outages = append(s.outages, period{since, time.Now()})
 	s.replicas[1].Store(s.startReplica())
 }
 

@@ -26,7 +26,7 @@ type soakWeb struct {
 	// banning bans exits as a soakSite does. closed does so too, and also blocks the whole pool.
 	banning, closed *inspectedSite
 	// These block nobody.
-	slow, paced, metered *inspectedSite
+	slow, paced, metered, queued *inspectedSite
 	// The gateway has no Site for limiting and firewalling.
 	limiting, firewalling, posted *inspectedSite
 	// caFile and roots verify all of them.
@@ -78,6 +78,7 @@ func (s *soak) startWeb() *soakWeb {
 	web.limiting = start(&inspectedSite{name: "limiting", admit: limit.admit, rejection: http.StatusServiceUnavailable})
 	web.firewalling = start(&inspectedSite{name: "firewalling", admit: firewall.admit, guard: firewall.guard})
 	web.posted = start(&inspectedSite{name: "posted", admit: web.posts.admit})
+	web.queued = start(&inspectedSite{name: "queued"})
 	s.awaitSite(s.addSite("posted", fmt.Sprintf(`{hosts: [%s], repeatablePosts: [%s]}`, web.posted.host, repeatablePosts)), "True InUse []")
 	// A new gateway has no control for its first request, and a session without one gets the blocked response.
 	for _, site := range []*inspectedSite{web.banning, web.closed} {
