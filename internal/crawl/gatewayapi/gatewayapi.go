@@ -214,6 +214,8 @@ type LeaseResponse struct {
 	// Target is the site that the session is for, and Resumed says that the session had this lease already. Older operators leave both out.
 	Target  string `json:"target,omitzero"`
 	Resumed bool   `json:"resumed,omitzero"`
+	// MovedFrom names the proxy that the session has left, if this call has given it another exit. Older operators leave it out.
+	MovedFrom string `json:"movedFrom,omitzero"`
 }
 
 // Report is what a gateway sends regularly.

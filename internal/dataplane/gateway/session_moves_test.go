@@ -142,6 +142,16 @@ func TestSession_IsToldOfEachMoveWithItsCause(t *testing.T) {
 			}
 			w.want("the moves that the replicas have counted", g.moves()+other.moves(), fmt.Sprintf("map[%s:1]map[]", cause))
 		})
+		t.Run(string(cause)+", at a replica that has not seen the session", func(t *testing.T) {
+			w := newWeb(t, echoExit)
+			w.addExits("a", "b")
+			spoil(w, w.startInspector().crawler(",session=s").get("/first").body)
+			successor := w.startInspector()
+			pages := successor.crawler(",session=s")
+			w.want("the first response", pages.get("/moving").moved(), string(cause))
+			w.want("the next, and that of a third replica", pages.get("/next").moved()+w.startInspector().crawler(",session=s").get("/next").moved(), "")
+			w.want("moves", successor.moves(), fmt.Sprintf("map[%s:1]", cause))
+		})
 	}
 }
 

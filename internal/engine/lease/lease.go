@@ -140,6 +140,8 @@ type Lease struct {
 	Session string
 	// Resumed says that the session had the lease before the call.
 	Resumed bool
+	// MovedFrom is the proxy that the session has left for this lease. It is zero if the lease was no move.
+	MovedFrom types.NamespacedName
 	// Start is when it was granted, ExpiresAt the first instant at which it is no longer live.
 	Start     time.Time
 	ExpiresAt time.Time

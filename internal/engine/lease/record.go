@@ -71,6 +71,7 @@ func (r *record) lease(p *fleet.Proxy) Lease {
 	}
 	if r.session != nil {
 		lease.Session = r.session.id
+		lease.MovedFrom = r.session.movedFrom
 	}
 	return lease
 }

@@ -21,6 +21,10 @@ type session struct {
 	// proxy is that of the lease lastID, and before the stay that came before it. Both can be unknown after a restart.
 	proxy  types.NamespacedName
 	before stay
+	// exit identifies the exit of the lease lastID. It is empty for a dormant session after a restart.
+	exit string
+	// movedFrom is the proxy of the lease before, if the session was alive and had another exit.
+	movedFrom types.NamespacedName
 	// lostUntil is when a session whose proxy has gone would have expired.
 	lostUntil time.Time
 	// left is the proxy of a session that was ended on request.
@@ -91,7 +95,7 @@ func (t *sessionTable) leftProxy(name keyName) (_ types.NamespacedName, ended bo
 
 // bind makes r the lease of the named session. It returns the lease that the session had until now, or nil.
 func (t *sessionTable) bind(r *record, name keyName, selector [16]byte) (previous *record) {
-	old := t.byName[name]
+	old, wasAlive := t.byName[name], t.alive(name, r.start) != nil
 	switch {
 	case old == nil:
 	case old.lease != nil:
@@ -102,6 +106,13 @@ func (t *sessionTable) bind(r *record, name keyName, selector [16]byte) (previou
 		t.journal.session(name)
 	}
 	r.session = &session{name: name, id: name.key[len(sessionKeyPrefix):], selector: selector, target: r.target, lease: r, lastID: r.id, proxy: r.proxy}
+	r.session.exit = r.account.key.ID()
+	if r.exit != nil {
+		r.session.exit = r.exit.Name
+	}
+	if wasAlive && old.exit != r.session.exit {
+		r.session.movedFrom = old.proxy
+	}
 	if old != nil {
 		r.session.before = stay{old.proxy, old.lastID}
 	}

@@ -67,6 +67,9 @@ func (g *gatewayProtocol) answerAcquire(x *exchange, granted lease.Lease, err er
 			Epoch: g.o.Ledger.Epoch(), ID: granted.ID, Proxy: granted.Key.ID(), Name: granted.Proxy.Key.String(),
 			Valid: gatewayapi.MillisOf(granted.GatewayUntil.Sub(x.began)), Target: granted.Target, Resumed: granted.Resumed,
 		}
+		if granted.MovedFrom.Name != "" && !granted.Resumed {
+			out.MovedFrom = granted.MovedFrom.String()
+		}
 		if e := granted.Exit; e != nil {
 			out.Exit = &gatewayapi.VendorExit{Exit: e.Exit, Left: gatewayapi.MillisOf(e.Expires.Sub(g.o.Clock.Now()))}
 		}

@@ -140,6 +140,10 @@ func (c *chooser) granted(call *leaseCall, resp *gatewayapi.LeaseResponse) choic
 	leases, followed := c.m.inventory.Leases, c.following.exit.Proxy
 	c.noteReasonToLeave()
 	l, move := leases.Accept(call.LeaseCall, resp, c.now)
+	if l != nil && move.Cause == "" && resp.MovedFrom != "" {
+		move = unseenMove(&c.candidates, l, resp.MovedFrom)
+		l.Session.HasMoved(move.Cause)
+	}
 	c.countMove(move, resp)
 	switch {
 	case l == nil:

@@ -1,6 +1,8 @@
 package exits
 
 import (
+	"cmp"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
@@ -44,6 +46,15 @@ func (c *chooser) noteReasonToLeave() {
 	if s := c.m.inventory.Leases.SessionOf(c.client, c.now); s != nil {
 		s.Leaves(c.reasonToLeave(s.Exit))
 	}
+}
+
+// unseenMove describes the move to l of a session that only other gateways have seen on the named proxy, as after a rollout.
+func unseenMove(c *candidates, l *inventory.Lease, from string) inventory.Move {
+	p := c.m.view.Proxy(from)
+	if p == nil { // the usage needs a proxy that exists
+		return inventory.Move{From: l.Exit, Cause: gatewayapi.MovedGone}
+	}
+	return inventory.Move{From: anyExitOf(p), Cause: cmp.Or(c.reasonToLeave(anyExitOf(p)), gatewayapi.MovedOther)}
 }
 
 // countMove adds a move to the usage and to the request. Each gateway of a session sees the move, but only the one whose call has made

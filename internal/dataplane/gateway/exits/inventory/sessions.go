@@ -54,6 +54,12 @@ func (s *Session) arriveAt(e Exit) Move {
 	return move
 }
 
+// HasMoved notes a move from an exit that only other gateways have used. The session probably has cookies from there.
+func (s *Session) HasMoved(cause gatewayapi.MoveCause) {
+	s.untold = cause
+	s.cookiesInDoubt = true
+}
+
 // Untold returns the cause of a move that the client has not been told of, or "".
 func (s *Session) Untold() gatewayapi.MoveCause { return s.untold }
 
