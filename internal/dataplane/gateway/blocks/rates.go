@@ -104,7 +104,8 @@ func (r rateLearner) limitIn(i *incident) (_ Limit, found bool) {
 	i.used = !l.Isolated
 	r.learn(meansLimit, sign)
 	r.note(gatewayapi.Limits, sign)
-	mayBeOutage := s.history.inOutage(i.began) && s.history.outages == 1
+	// A request through a slow proxy can have been sent well before the outage that it has met.
+	mayBeOutage := s.history.outages == 1 && i.began.Before(s.history.outage.ended) && i.reopened.After(s.history.outage.began)
 	if !l.Isolated && !mayBeOutage {
 		r.countLimit(sign)
 	}
