@@ -259,6 +259,8 @@ type Report struct {
 	// Lifted names exits that this gateway has banned, and that work again. The operator ends such a cooldown, unless a client has
 	// reported the exit too.
 	Lifted []Ban `json:"lifted,omitempty"`
+	// ExitEvents are about the sites that have recently rejected requests. They are left out like Blocked, and by a gateway that is alone.
+	ExitEvents []ExitEvent `json:"exitEvents,omitempty"`
 	// LoginCookies are recent cookies of the logins that this gateway keeps on an exit. They are left out like Blocked.
 	LoginCookies []CookieDigest `json:"loginCookies,omitempty"`
 }
@@ -339,7 +341,8 @@ type ReportResponse struct {
 	Allowances map[string]budget.Allowance `json:"allowances,omitempty"`
 	// Pauses are those that other gateways keep. They are in every response.
 	Pauses []Pause `json:"pauses,omitempty"`
-	// LoginCookies are some that other gateways have reported.
+	// ExitEvents and LoginCookies are some that other gateways have reported.
+	ExitEvents   []ExitEvent    `json:"exitEvents,omitempty"`
 	LoginCookies []CookieDigest `json:"loginCookies,omitempty"`
 }
 

@@ -138,7 +138,35 @@ type Pause struct {
 	// Principal has met the rejection. The pause does not bind the other principals of another gateway, which cannot test whether it covers
 	// them. Older gateways leave it out.
 	Principal string `json:"principal,omitzero"`
+	// RejectedFor is how long the exit has been rejected, so that the gateway which tests it next need not begin again. Refused says
+	// that the exit is no longer worth waiting for. Older gateways and operators leave both out.
+	RejectedFor Millis `json:"rejectedFor,omitzero"`
+	Refused     bool   `json:"refused,omitzero"`
 }
+
+// ExitEvent tells the other gateways how a site has just treated an exit.
+type ExitEvent struct {
+	// Namespace, Site and Exit are as in Pause.
+	Namespace string        `json:"namespace"`
+	Site      string        `json:"site"`
+	Exit      string        `json:"exit"`
+	Kind      ExitEventKind `json:"kind"`
+	Age       Millis        `json:"age"`
+}
+
+// ExitEventKind says what has happened. A gateway ignores a kind that it does not know.
+type ExitEventKind string
+
+// The kinds.
+const (
+	// ExitServed is the sending of a request that has got a normal response.
+	ExitServed ExitEventKind = "served"
+	// ExitBanned is the ban of an exit that had worked, other than for a trial.
+	ExitBanned ExitEventKind = "banned"
+)
+
+// MaxExitEvents bounds Report.ExitEvents and ReportResponse.ExitEvents.
+const MaxExitEvents = 500
 
 // TrialInterval is the least time between two bans of one pool that have Ban.Trial.
 const TrialInterval = 10 * time.Minute

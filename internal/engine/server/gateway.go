@@ -97,7 +97,7 @@ type gatewayProtocol struct {
 
 	receipts usageReceipts
 	pauses   pauseTable
-	cookies  cookieTable
+	relays   relays
 	// watchers counts the gateways that are connected.
 	watchers atomic.Int32
 	// The public API reads findings and presence, and sends its queries for recent requests through recent.

@@ -18,10 +18,18 @@ const (
 
 // pauseTable knows which gateway keeps each pause. The zero value is empty.
 type pauseTable struct {
-	mu      sync.Mutex
-	keepers map[gatewayapi.Pause]string
+	mu   sync.Mutex
+	kept map[pauseKey]keptPause
 	// seen has the time of each gateway's last report.
 	seen map[string]time.Time
+}
+
+type pauseKey struct{ namespace, site, exit, principal string }
+
+// keptPause is a pause as its keeper has last reported it.
+type keptPause struct {
+	gatewayapi.Pause
+	keeper string
 }
 
 // exchange takes the pauses of a gateway's report, and returns those that other gateways keep.
@@ -31,22 +39,22 @@ func (t *pauseTable) exchange(gateway string, r *gatewayapi.Report, now time.Tim
 	defer t.mu.Unlock()
 	if t.seen == nil {
 		t.seen = map[string]time.Time{}
-		t.keepers = map[gatewayapi.Pause]string{}
+		t.kept = map[pauseKey]keptPause{}
 	}
 	maps.DeleteFunc(t.seen, func(_ string, seen time.Time) bool { return now.Sub(seen) > lease.GatewaySilence })
-	maps.DeleteFunc(t.keepers, func(p gatewayapi.Pause, keeper string) bool {
-		_, alive := t.seen[keeper]
-		return !alive || keeper == gateway && replacesState(r) && !reported[p]
+	maps.DeleteFunc(t.kept, func(_ pauseKey, p keptPause) bool {
+		_, alive := t.seen[p.keeper]
+		return !alive || p.keeper == gateway && replacesState(r)
 	})
 	t.seen[gateway] = now
-	for p := range reported {
-		if _, kept := t.keepers[p]; !kept && len(t.keepers) < maxSharedPauses {
-			t.keepers[p] = gateway
+	for key, p := range reported {
+		if _, isKept := t.kept[key]; !isKept && len(t.kept) < maxSharedPauses {
+			t.kept[key] = keptPause{p, gateway}
 		}
 	}
-	for p, keeper := range t.keepers {
-		if keeper != gateway {
-			others = append(others, p)
+	for _, p := range t.kept {
+		if p.keeper != gateway {
+			others = append(others, p.Pause)
 		}
 	}
 	return others
@@ -56,14 +64,15 @@ func (t *pauseTable) exchange(gateway string, r *gatewayapi.Report, now time.Tim
 func replacesState(r *gatewayapi.Report) bool { return !r.Uncounted || r.Leaving }
 
 // pausesOf returns the pauses of a report, without malformed ones.
-func pausesOf(r *gatewayapi.Report) map[gatewayapi.Pause]bool {
+func pausesOf(r *gatewayapi.Report) map[pauseKey]gatewayapi.Pause {
 	if r.Uncounted || r.Leaving {
 		return nil
 	}
-	pauses := map[gatewayapi.Pause]bool{}
+	pauses := map[pauseKey]gatewayapi.Pause{}
 	for _, p := range firstOf(r.Pauses, gatewayapi.MaxPauses) {
 		if p.Site != "" && p.Exit != "" && max(len(p.Namespace), len(p.Site), len(p.Exit), len(p.Principal)) <= maxPauseBytes {
-			pauses[p] = true
+			p.RejectedFor = min(max(p.RejectedFor, 0), maxReportedSpan)
+			pauses[pauseKey{p.Namespace, p.Site, p.Exit, p.Principal}] = p
 		}
 	}
 	return pauses

@@ -62,7 +62,7 @@ func (g *gatewayProtocol) takeReport(x *exchange, r *http.Request, gateway strin
 	g.findings.record(gateway, &in, g.o.Clock.Now())
 	out := gatewayapi.ReportResponse{Extended: map[string]gatewayapi.Millis{}, Gateways: int(g.watchers.Load())}
 	out.Pauses = g.pauses.exchange(gateway, &in, g.o.Clock.Now())
-	out.LoginCookies = g.cookies.exchange(gateway, &in, g.o.Clock.Now())
+	g.relays.exchange(gateway, &in, &out, g.o.Clock.Now())
 	out.Allowances = g.o.Budgets.Settle(gateway, in.Spending, in.Leaving, g.o.Clock.Now())
 	for id, ttl := range extended {
 		out.Extended[id] = gatewayapi.MillisOf(ttl)

@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 )
@@ -180,10 +181,19 @@ type Exclusion struct {
 
 // SharedPause says until when another gateway has an exit paused, and tests it.
 type SharedPause struct {
-	ID string
-	// Principal is as in gatewayapi.Pause.
-	Principal string
-	Until     time.Time
+	ID    string
+	Until time.Time
+	// The remaining fields are as in gatewayapi.Pause.
+	Principal   string
+	RejectedFor time.Duration
+	Refused     bool
+}
+
+// SharedEvent is the gatewayapi.ExitEvent of another gateway.
+type SharedEvent struct {
+	ID   string
+	Kind gatewayapi.ExitEventKind
+	At   time.Time
 }
 
 // Unban clears the exits with those IDs and the groups with those names.

@@ -69,6 +69,11 @@ type streak struct {
 // namesEnd reports whether the site has stated an end that is still believed.
 func (k *streak) namesEnd() bool { return k.sign.NamesEnd && k.endsPassed < falseEnds }
 
+// isLastingRefusal reports whether the exit is not worth waiting for.
+func (k *streak) isLastingRefusal() bool {
+	return k.lasting && k.sign.Outcome == site.Refused && !k.namesEnd()
+}
+
 // exitEvent is what happens to an exit. sign and retryAfter are set for a rejection.
 type exitEvent struct {
 	kind       exitEventKind
@@ -103,7 +108,8 @@ const (
 	testDue
 	// excluded says until when a banned exit stays out of use.
 	excluded
-	// outageEnded means that the time so far does not count towards a ban, and testedElsewhere also that another gateway tests the exit.
+	// outageEnded means that the time so far does not count towards a ban. testedElsewhere means that another gateway tests the exit, and
+	// has found it rejected since exitEvent.sent.
 	outageEnded
 	testedElsewhere
 )

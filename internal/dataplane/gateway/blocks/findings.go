@@ -162,13 +162,10 @@ func (t *Table) Report(r *gatewayapi.Report, shared bool, now time.Time) {
 				r.Findings = append(r.Findings, f)
 			}
 		}
-		for id, x := range s.paused {
+		for _, x := range s.paused {
 			busy = busy || outOfUse(s, x, now)
-			// A short pause would be over before another gateway has learned of it. A test that cannot connect does no harm, and each gateway
-			// needs its own to tell a firewall from an outage.
-			worthSharing := x.longPause() && !cannotConnect(x.streak.sign) && outOfUse(s, x, now) && !x.shared.After(now)
-			if worthSharing && paused.Take(s.principal, gatewayapi.MaxPauses, shared) {
-				r.Pauses = append(r.Pauses, gatewayapi.Pause{Namespace: s.key.Namespace, Site: s.key.Site, Exit: id, Principal: x.rejectedFor})
+			if isWorthSharing(s, x, now) && paused.Take(s.principal, gatewayapi.MaxPauses, shared) {
+				r.Pauses = append(r.Pauses, pauseOf(s, x, now))
 			}
 		}
 		if !busy && len(found) == 0 && len(s.notes) == 0 {

@@ -25,6 +25,8 @@ type history struct {
 	// first and last are when the first and the last request were sent that have got a normal response. lastExit has served that one.
 	first, last time.Time
 	lastExit    string
+	// servedElsewhere says that another gateway has got a normal response.
+	servedElsewhere bool
 	// slowest is the last Served.Slowest.
 	slowest time.Duration
 	trouble trouble

@@ -100,6 +100,8 @@ func (o *observation) take(event Event) {
 		}
 	case SharedPause:
 		o.share(e)
+	case SharedEvent:
+		takeSharedEvent(o, e)
 	case Unban:
 		o.unban(e)
 	case Rotation:
@@ -187,19 +189,6 @@ func (o *observation) endTrial(x *exit) {
 	}
 	x.role = noRole
 	o.emit(Wake{})
-}
-
-func (o *observation) share(e SharedPause) {
-	x := o.site.exits[e.ID]
-	if x == nil {
-		x = o.exit(Exit{ID: e.ID})
-	}
-	x.shared = e.Until
-	x.sharedFor = e.Principal
-	if e.Until.After(o.now) && x.phase == paused { // only the other gateway knows when the pause ends, and whether the exit has worked meanwhile
-		x.check = nil
-		x.reschedule(exitEvent{kind: testedElsewhere, now: o.now})
-	}
 }
 
 func (o *observation) unban(e Unban) {

@@ -18,15 +18,15 @@ func (x exitState) rescheduled(e exitEvent) exitState {
 		x.streak.restart(e.now)
 	case e.kind == testedElsewhere:
 		x.until = e.now
-		x.streak.restart(e.now)
+		x.streak.restart(e.sent)
 		x.streak.last = e.now
 	}
 	return x
 }
 
-// restart lets the streak count towards a ban only from now on.
-func (k *streak) restart(now time.Time) {
-	k.since = now
+// restart lets the streak count towards a ban only from that time on.
+func (k *streak) restart(since time.Time) {
+	k.since = since
 	k.endsPassed = 0
 	k.singledOut = 0
 	k.lasting = false

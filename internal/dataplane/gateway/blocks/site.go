@@ -70,6 +70,10 @@ type exit struct {
 	tested, shared time.Time
 	// rejectedFor is the principal of the last request that was rejected, and sharedFor that of the other gateway's pause.
 	rejectedFor, sharedFor string
+	// sharedRefusal says that the other gateway has found a lasting refusal.
+	sharedRefusal bool
+	// provenBan is when its ban has last shown that the site bans addresses.
+	provenBan time.Time
 	// excused is when the proxy was last found to fail its probes.
 	excused time.Time
 	// role is that of the try that the exit has under way in a blocked group.
@@ -124,7 +128,7 @@ func (s *Site) Overview() Overview {
 		return Overview{}
 	}
 	h := &s.history
-	o := Overview{Reached: !h.first.IsZero()}
+	o := Overview{Reached: !h.first.IsZero() || h.servedElsewhere}
 	looksDown := h.trouble.paused.Outcome == site.Failed || h.trouble.paused.Outcome == site.Unreachable
 	if looksDown && !s.lastExitWorks() {
 		o.DownSince = h.trouble.since

@@ -25,7 +25,8 @@ func (s *Site) Group(name string) GroupStanding {
 	if g.hasWorked() {
 		return GroupStanding{Blocked: g.phase == blocked, HasWorked: true}
 	}
-	return GroupStanding{Blocked: g.phase == blocked, Unpromising: g.refusals >= rejectionsToBan, Unexplored: g.firstTries.inARow < asideToGiveUp}
+	unpromising := g.refusals >= rejectionsToBan && !g.servedElsewhere
+	return GroupStanding{Blocked: g.phase == blocked, Unpromising: unpromising, Unexplored: g.firstTries.inARow < asideToGiveUp}
 }
 
 // Access says whether an exit may take a request for a site.
@@ -106,15 +107,14 @@ func (s *Site) Standing(e Exit, now time.Time) Standing {
 		st.Access = Excluded
 	case !resume.After(now) && !testedByControl:
 		st.Test = x.phase == paused || newIDTestsGroup
-	case x.streak.lasting && x.streak.sign.Outcome == site.Refused && !x.streak.namesEnd():
+	case x.streak.isLastingRefusal(), x.sharedRefusal && x.shared.After(now):
 		st.Access = Excluded
+		st.OnlyFor = x.onlyPausedFor(now)
 	default:
 		st.Access = AwaitsTest
 		st.Until = policy.Later(policy.Later(resume, x.until), now)
 		st.Stated = x.streak.end.After(now)
-		if x.phase != paused && x.shared.After(now) {
-			st.OnlyFor = x.sharedFor
-		}
+		st.OnlyFor = x.onlyPausedFor(now)
 	}
 	return st
 }

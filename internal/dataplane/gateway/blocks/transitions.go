@@ -166,9 +166,8 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 			s.table.trials[Key{s.key.Namespace, x.Group}] = o.now
 		}
 	case f.hasWorked && !x.Disposable:
-		g.tried = false
-		o.learn(addressIsKey, sign)
-		s.facts.forget(addressIsNotKey, sign)
+		x.provenBan = o.now
+		o.learnOfBan(g, sign)
 	}
 	if !trial && f.hasWorked && !f.flaky {
 		o.tally(sign).soundBans++
@@ -191,6 +190,13 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 	} else {
 		o.emit(ban)
 	}
+}
+
+// learnOfBan follows the ban of a member of g that had worked.
+func (m moment) learnOfBan(g *group, sign site.Sign) {
+	g.tried = false
+	m.learn(addressIsKey, sign)
+	m.site.facts.forget(addressIsNotKey, sign)
 }
 
 // scheduleTests decides who tests x, which has just been paused or banned. Usually that is the next request, because a page costs the site

@@ -79,7 +79,7 @@ func (m *Manager) Delivered(r *gatewayapi.Report, resp *gatewayapi.ReportRespons
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.o.Clock.Now()
-	if m.evidence.Bans.Delivered(r, resp.Pauses, now).Wake {
+	if m.evidence.Bans.Delivered(r, resp, now).Wake {
 		m.waiting.wake()
 	}
 	m.inventory.Leases.Extend(r.Extend, resp.Extended, sent, now)

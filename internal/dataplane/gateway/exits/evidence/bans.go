@@ -30,6 +30,8 @@ type Bans struct {
 	lifted []gatewayapi.Ban
 	// shared has the pauses that other gateways keep.
 	shared []gatewayapi.Pause
+	// hasPeers says that there are other gateways.
+	hasPeers bool
 }
 
 type pendingBan struct {
@@ -69,25 +71,30 @@ func (b *Bans) Report(r *gatewayapi.Report, now time.Time) {
 	b.lifted = nil
 }
 
-// Delivered notes that the operator has taken the bans of r, and has responded with the pauses that other gateways keep.
-func (b *Bans) Delivered(r *gatewayapi.Report, pauses []gatewayapi.Pause, now time.Time) Effects {
+// Delivered notes that the operator has taken the bans of r, and has responded with what other gateways have seen.
+func (b *Bans) Delivered(r *gatewayapi.Report, resp *gatewayapi.ReportResponse, now time.Time) Effects {
 	for _, ban := range b.pending[:len(r.Bans)] {
 		until := timing.Earliest(ban.until, now.Add(confirmationTime))
 		b.known.Get(ban.site).Observe(blocks.Exclusion{ID: ban.ID, Until: until}, now)
 	}
 	b.pending = slices.Delete(b.pending, 0, len(r.Bans))
 
-	hasEnded := len(pauses) < len(b.shared)
+	hasEnded := len(resp.Pauses) < len(b.shared)
 	b.pauseUntil(b.shared, now, now)
-	b.pauseUntil(pauses, now.Add(sharedValidity), now)
-	b.shared = pauses
+	b.pauseUntil(resp.Pauses, now.Add(sharedValidity), now)
+	b.shared = resp.Pauses
+	b.hasPeers = resp.Gateways > 1
+	for _, e := range resp.ExitEvents {
+		b.known.Get(blocks.Key{Namespace: e.Namespace, Site: e.Site}).Observe(blocks.SharedEvent{ID: e.Exit, Kind: e.Kind, At: now.Add(-e.Age.Duration())}, now)
+	}
 	return Effects{Wake: hasEnded}
 }
 
 // pauseUntil leaves out the sites for which this gateway has no requests.
 func (b *Bans) pauseUntil(pauses []gatewayapi.Pause, until, now time.Time) {
 	for _, p := range pauses {
-		b.known.Get(blocks.Key{Namespace: p.Namespace, Site: p.Site}).Observe(blocks.SharedPause{ID: p.Exit, Principal: p.Principal, Until: until}, now)
+		pause := blocks.SharedPause{ID: p.Exit, Until: until, Principal: p.Principal, RejectedFor: p.RejectedFor.Duration(), Refused: p.Refused}
+		b.known.Get(blocks.Key{Namespace: p.Namespace, Site: p.Site}).Observe(pause, now)
 	}
 }
 

@@ -99,7 +99,7 @@ func TestBans_AreLeftToTheOperatorOnceTheyAreDelivered(t *testing.T) {
 	ban(t, s, delivered)
 	r := reportAt(s, start)
 	ban(t, s, later) // the report is on its way
-	s.Bans.Delivered(r, nil, start)
+	s.Bans.Delivered(r, &gatewayapi.ReportResponse{}, start)
 
 	wantBans(t, reportAt(s, start).Bans, "news.test")
 	wantOpen(t, s, delivered, 0, false) // the operator's cooldown has not arrived yet
@@ -110,7 +110,7 @@ func TestBans_AreLeftToTheOperatorOnceTheyAreDelivered(t *testing.T) {
 func TestBans_ReportALiftedBanUntilItIsDelivered(t *testing.T) {
 	s, try := newStore(), tryOf(&evidence.Proxy{}, "shop.test")
 	check := ban(t, s, try)
-	s.Bans.Delivered(reportAt(s, start), nil, start)
+	s.Bans.Delivered(reportAt(s, start), &gatewayapi.ReportResponse{}, start)
 	now := s.Sites.Of(try).NextStep(check, start).At
 	s.Record(try, blocks.Sending{Exit: exitA}, now)
 	s.Record(try, blocks.ControlResult{Check: check, Exit: exitA, Summary: site.Summary{Grade: site.Served}, Sent: now}, now)
@@ -118,18 +118,19 @@ func TestBans_ReportALiftedBanUntilItIsDelivered(t *testing.T) {
 	s.Bans.Undelivered(reportAt(s, now))
 	r := reportAt(s, now)
 	wantBans(t, r.Lifted, "shop.test")
-	s.Bans.Delivered(r, nil, now)
+	s.Bans.Delivered(r, &gatewayapi.ReportResponse{}, now)
 	wantBans(t, reportAt(s, now).Lifted)
 }
 
 func TestBans_KeepThePauseOfAnotherGatewayOnlyWhileTheOperatorRepeatsIt(t *testing.T) {
 	s, try := newStore(), tryOf(&evidence.Proxy{}, "shop.test")
 	serve(s, try)
-	s.Bans.Delivered(reportAt(s, start), []gatewayapi.Pause{{Namespace: "ns", Site: "shop.test", Exit: "a"}, {Namespace: "ns", Site: "unknown.test", Exit: "a"}}, start)
+	pauses := []gatewayapi.Pause{{Namespace: "ns", Site: "shop.test", Exit: "a"}, {Namespace: "ns", Site: "unknown.test", Exit: "a"}}
+	s.Bans.Delivered(reportAt(s, start), &gatewayapi.ReportResponse{Pauses: pauses}, start)
 	wantOpen(t, s, try, time.Second, false)
 	wantOpen(t, s, try, 2*time.Second, true)
 
-	if effects := s.Bans.Delivered(reportAt(s, start), nil, start); !effects.Wake {
+	if effects := s.Bans.Delivered(reportAt(s, start), &gatewayapi.ReportResponse{}, start); !effects.Wake {
 		t.Error("the end of the pause wakes no request")
 	}
 	wantOpen(t, s, try, 0, true)
