@@ -1,7 +1,9 @@
 package pushback_test
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -127,6 +129,37 @@ func TestPlatforms_HopelessHostsAmongTheShopsStayCheap(t *testing.T) {
 				t.Errorf("the findings are %v", got.findings)
 			}
 		})
+	}
+}
+
+// Such a host cannot be told from a shop while the platform rejects most requests, so it waits with the platform.
+func TestPlatforms_AHopelessHostIsAskedRarelyWhileThePlatformIsAtItsLimit(t *testing.T) {
+	const hopelessEvery, mostInTenSeconds = 20, 8
+	s := newPlatform(0, shopifysField, func(page, _ int) int { return page })
+	s.members = 10
+	s.clients = 32
+	s.pages = 25 * hopelessEvery
+	s.otherHostEvery = 9
+	limit, first, early := window(20, 10*time.Second, false, status(429)), map[string]time.Time{}, map[string]int{}
+	s.model = func(v *visit) *rejection {
+		var shop int
+		if _, err := fmt.Sscanf(v.host, "shop-%d", &shop); err != nil {
+			return nil
+		}
+		if shop%hopelessEvery != 0 {
+			return limit(v)
+		}
+		first[v.host] = cmp.Or(first[v.host], v.now)
+		if v.now.Sub(first[v.host]) < 10*time.Second {
+			early[v.host]++
+		}
+		return status(429)
+	}
+	got := crawlWithGateway(t, *s)
+	most := slices.Max(slices.Collect(maps.Values(early)))
+	t.Logf("%v; one host has got %d requests in ten seconds", got, most)
+	if wanted := s.pages - len(first); most > mostInTenSeconds || got.delivered < wanted*98/100 {
+		t.Errorf("want at most %d requests, and 98%% of %d pages", mostInTenSeconds, wanted)
 	}
 }
 

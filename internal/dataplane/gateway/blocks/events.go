@@ -72,6 +72,8 @@ type Rejection struct {
 	NeedsProof bool
 	// Corroborated says that other hosts of the platform have rejected the exit too, which shows as much as a control.
 	Corroborated bool
+	// FromGuest says that the host of such a rejection has served no page. It may reject everybody, so only its later page shows a rate.
+	FromGuest bool
 	// OldCookies says that the cookies of the request may belong to another address. Unless the exit turns out to be the cause, the
 	// verdict is final, and shows nothing about the site.
 	OldCookies bool

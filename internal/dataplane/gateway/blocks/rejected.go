@@ -93,7 +93,8 @@ func (o *observation) count(r *Rejection, x *exit, g *group, before exitState) {
 	r.incident = x.incident
 	x.incident.add(r.Sign, r.RetryAfter, o.now)
 	cannotAwaitSuccess := r.Last && r.Sign.Outcome == site.Limited
-	if cannotAwaitSuccess || r.Corroborated {
+	isFromMember := r.Corroborated && !r.FromGuest
+	if cannotAwaitSuccess || isFromMember {
 		x.incident.prove(r.Sign)
 	}
 	if r.Sign.Outcome != site.Unreachable {

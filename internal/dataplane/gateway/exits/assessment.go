@@ -18,6 +18,9 @@ type Assessment struct {
 	// Flaky says that connections through the try's group often fail by chance.
 	Flaky  bool
 	Effort breadth.Effort
+	// Guest says that the host has served no page, and waits with a platform. It is false while the request may be all that
+	// can find the platform's limit, because none is known and the crawl has no other work.
+	Guest bool
 	// HostRejections counts the earlier rejections of all brief efforts at the host.
 	HostRejections int
 	// Unexplained counts the request's judged rejections whose exits have not been shown to be the cause.
@@ -46,6 +49,7 @@ func assess(t *Try, need *Need, now time.Time) Assessment {
 		Unexplained: countUnexplained(t), Renewal: t.earlier.renewal, OutsideSession: isOutsideSession(t),
 		HasDearer: c.hasDearer(t.spec.Tier), CanExplore: isUnexplored(t, known) && c.hasBetterExit(t), SessionIsNew: isOfNewSession(t, known),
 	}
+	a.Guest = isGuestAmongOthers(t, now)
 	if a.Effort == breadth.Brief {
 		a.HostRejections = t.request().crawled.Rejected
 	}
@@ -54,6 +58,14 @@ func assess(t *Try, need *Need, now time.Time) Assessment {
 		a.SessionHasDearerExit = a.Effort != breadth.Single && c.hasExitAbove(t.spec.Tier)
 	}
 	return a
+}
+
+func isGuestAmongOthers(t *Try, now time.Time) bool {
+	host := t.subject.Crawled
+	if host.Platform() == nil || !host.Membership.IsGuest() {
+		return false
+	}
+	return host.Platform().IsLimiting(now) || t.m.evidence.Breadth.HasOtherWork(t.client.Principal, t.subject.PlatformKey().Site, now)
 }
 
 func countUnexplained(t *Try) (n int) {

@@ -28,6 +28,8 @@ const (
 	// maxFree bounds the tries that do not count against maxTries, because their exit or their login was the cause.
 	// The first quickFree of them follow each other at once, or quickEnds if the site has stated an end.
 	maxFree, quickFree, quickEnds = 32, 8, 4
+	// quickAsGuest takes the place of quickFree for a host that only seems to belong to a platform.
+	quickAsGuest = 2
 )
 
 // Decide says what follows e for a request in the state s. The rules for failures are in decide_failures.go, chance.go, dead_link.go and

@@ -90,6 +90,8 @@ func (s *State) afterExitsFault(e *Event) Action {
 	case e.Verdict == blocks.ExitRefused: // the next exit is a new start
 	case b.sign.NamesEnd && b.free >= quickEnds: // a site may state the same near end for ever
 		pause = forFalseEnd.after(b.free - quickEnds)
+	case e.Guest && b.free >= quickAsGuest: // the host may reject everybody, so other hosts are the better tests of the platform
+		pause = forGuest.after(b.free - quickAsGuest)
 	case b.free > quickFree: // the limit is probably not per address, and a long list must not use up the tries
 		pause = forLimit.after((b.free - quickFree) / 3)
 	case e.Verdict == blocks.Guessed && b.byChance > 0 && b.sign.Outcome == site.Limited && b.spent+e.Strikes+2 >= e.MaxTries: // the next try may be the last

@@ -16,6 +16,8 @@ var (
 	forRecovery = schedule{250 * time.Millisecond, 4 * time.Second}
 	// forLimit spaces the free tries of a request that one exit after the other rejects.
 	forLimit = schedule{250 * time.Millisecond, 8 * time.Second}
+	// forGuest spaces the tries at a host that has served no page, and waits with a platform.
+	forGuest = schedule{time.Second, 4 * time.Second}
 	// forFalseEnd is for a site that keeps stating the same near end.
 	forFalseEnd = schedule{2 * time.Second, 16 * time.Second}
 )

@@ -91,6 +91,7 @@ func (s *Store) PlatformRejected(t *Try, r PlatformResponse, now time.Time) *pla
 func (s *Store) RecordOnPlatform(t *Try, r *blocks.Rejection, shared *platforms.Rejection, now time.Time) Effects {
 	shareOrigin(t, &r.Request)
 	r.Corroborated = true
+	r.FromGuest = t.Crawled.Membership.IsGuest()
 	r.RetryAfter = shared.RetryAfter
 	r.Sign = site.Sign{Outcome: site.Limited, Name: r.Sign.Name, Temporary: true, NamesEnd: shared.RetryAfter > 0}
 	return s.Record(t.onPlatform(), r, now)
