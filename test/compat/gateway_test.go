@@ -77,7 +77,8 @@ func gatewayProtocol(*testing.T) (out []string) {
 		gatewayapi.NeverServed, gatewayapi.ClientsLeave, gatewayapi.UnknownPage, gatewayapi.RuleMatchesAll,
 		gatewayapi.Slow, gatewayapi.Flaky, gatewayapi.Forging, gatewayapi.Rotating, gatewayapi.SecondTry, gatewayapi.ResumedTry,
 		gatewayapi.CodeClientLeft, gatewayapi.CodeIncomplete, gatewayapi.CodeOvertaken,
-		gatewayapi.NeedsSession, gatewayapi.SplitLogin, gatewayapi.MovedBroken, gatewayapi.MovedGone, gatewayapi.MovedDraining, gatewayapi.MovedExpired,
+		gatewayapi.NeedsSession, gatewayapi.SplitLogin, gatewayapi.ExitServed, gatewayapi.ExitBanned,
+		gatewayapi.MovedBroken, gatewayapi.MovedGone, gatewayapi.MovedDraining, gatewayapi.MovedExpired,
 		gatewayapi.MovedRejected, gatewayapi.MovedCooldown, gatewayapi.MovedBudget, gatewayapi.MovedOther, gatewayapi.SharedLimit,
 	} {
 		out = append(out, fmt.Sprint("constant ", value))

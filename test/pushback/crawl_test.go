@@ -146,7 +146,7 @@ func (w *world) send(ctx context.Context, client, page int, peer message.Client)
 	if session != "" {
 		user += ",session=" + session
 	}
-	route, rejected := w.replica[client%w.gateways].Admit(user, login.Password.Reveal(), true)
+	route, rejected := w.gatewayFor(client).Admit(user, login.Password.Reveal(), true)
 	if rejected != nil {
 		w.Error(rejected.Text)
 		return gotFinalError

@@ -49,7 +49,7 @@ func TestWorlds_FlakyExitsAreAsGoodAsWithARetryLoop(t *testing.T) {
 
 func TestWorlds_FlakyPoolsAndVendorsCostOnlyWhatHelps(t *testing.T) {
 	got := crawlFleets(t, generateFlakyFleet)
-	printFigure("flaky_fleets_share_with_missing_page", got.incomplete)
+	atMost(t, "flaky_fleets_share_with_missing_page", got.incomplete, 0.04)
 	atMost(t, "flaky_fleets_with_needless_purchase", got.boughtInVain, 0)
 	atMost(t, "flaky_fleets_with_needless_vendor_page", got.paidInVain, 0)
 	got.advice.check(t, "flaky_fleets", mostFalseElsewhere)

@@ -15,6 +15,8 @@ type fleetWorld struct {
 	// lost counts the pages that cannot be had, and bought bounds the purchases. free says that no page may go through the vendor.
 	lost, bought int
 	free         bool
+	// hasLogin says that the site limits the cookie that all clients share.
+	hasLogin bool
 }
 
 // generateFleet adds sessions, a second gateway and a vendor in the next tier independently.
@@ -44,6 +46,7 @@ func (f *fleetWorld) withLimit(g *traits) {
 	f.truths = g.truths()
 	f.lost = len(g.bad)
 	f.bought = len(g.dead)
+	f.hasLogin = g.key == byLogin
 	// A refusal or a closed connection can outlast 15 seconds under a limit that counts over more than 5.
 	mayLast := g.key != byNothing && g.limiter.period > 5*time.Second && (g.status == 0 || g.status == 403 && g.announces != saysTruth)
 	switch {
@@ -51,7 +54,7 @@ func (f *fleetWorld) withLimit(g *traits) {
 	case g.key == byAddress || g.key == bySomeAddresses:
 		f.bought += f.members
 	default:
-		f.bought += 2 * f.gateways // trials
+		f.bought += 2 // trials
 	}
 	// Before the site has ever worked, two closed connections move a request up.
 	f.free = len(g.dead) == 0 && !mayLast && (g.status != 0 || g.key == byNothing) && (g.noiseStatus != 0 || g.noise == 0)

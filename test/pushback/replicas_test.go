@@ -78,3 +78,19 @@ func TestReplicas_ATrialThatHasHelpedDelaysNoFurtherOne(t *testing.T) {
 		}
 	})
 }
+
+// Each replica meets the exit only every few seconds, and can find it at its limit every time.
+func TestReplicas_NoneBansAnExitThatTheOthersAreUsing(t *testing.T) {
+	const limitThatClosesConnections = 900006
+	if r := crawlFleetWith(t, limitThatClosesConnections, mostReplicas); len(r.purchases) > 0 {
+		t.Errorf("got %v, want no purchase", r)
+	}
+}
+
+func TestReplicas_OneThatHoldsOnlyBadURLsPausesNoOther(t *testing.T) {
+	const sessionsWithURLsThatGet429 = 900055
+	f := generateFleet(sessionsWithURLsThatGet429).withReplicas(mostReplicas)
+	if r := crawlWithGateway(t, f.setup); r.delivered < f.pages-f.lost {
+		t.Errorf("got %v, want all but %d pages", r, f.lost)
+	}
+}

@@ -37,6 +37,8 @@ type setup struct {
 	// members are those of the pool. With listed, they are an imported list instead, which nothing replaces.
 	members, gateways int
 	listed            bool
+	// balancing says which gateway gets a request.
+	balancing balancing
 	// flaky is nil for exits without faults. Otherwise its round trips replace roundTrip.
 	flaky *flakyExits
 	// vendor adds a rotating proxy in the tier above the pool.

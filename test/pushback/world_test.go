@@ -118,6 +118,8 @@ type world struct {
 	logins     []client.Access
 	replica    []*gateway.Gateway
 	began      time.Time
+	// balanced counts the requests that were spread round-robin.
+	balanced atomic.Int64
 
 	running sync.WaitGroup
 	// sending has the requests that can outlast their clients. Their context is open, which ends before the gateways do.

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,12 +53,18 @@ func (c *comparison) String() string {
 	return fmt.Sprintf("seed %d: %s; the loop: %s; %v", c.seed, describe(c.ours), describe(c.loop), c.site)
 }
 
+// crawlWithGateway also returns the result of a crawl that has failed its audit, so that a long run still prints its figures.
 func crawlWithGateway(t *testing.T, s setup) (r *result) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, s)
-		defer w.stop()
-		r = w.crawl()
+	t.Run("gateway", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, s)
+			defer w.stop()
+			r = w.crawl()
+		})
 	})
+	if r == nil {
+		t.FailNow()
+	}
 	return r
 }
 
@@ -76,15 +83,19 @@ func inEveryWorld[T any](t *testing.T, count int, run func(t *testing.T, seed in
 	}
 	results, slots := make([]T, count), make(chan struct{}, runtime.GOMAXPROCS(0))
 	var running sync.WaitGroup
+	var finished atomic.Int64
 	for i := range results {
 		slots <- struct{}{}
 		running.Go(func() {
 			defer func() { <-slots }()
-			t.Run(fmt.Sprint("seed ", *firstSeed+i), func(t *testing.T) { results[i] = run(t, *firstSeed+i) })
+			t.Run(fmt.Sprint("seed ", *firstSeed+i), func(t *testing.T) {
+				results[i] = run(t, *firstSeed+i)
+				finished.Add(1)
+			})
 		})
 	}
 	running.Wait()
-	if t.Failed() {
+	if finished.Load() < int64(count) {
 		t.FailNow()
 	}
 	return results
