@@ -2,6 +2,7 @@ package gcp
 
 import (
 	"context"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -18,10 +19,15 @@ func (p driver) Delete(ctx context.Context, inst provider.Instance) error {
 	}
 	id := inst.Identity
 	last, err := p.deletion(ctx, at.zone, id)
-	if err != nil {
-		return p.fail(op, inst.ID, err)
-	}
 	var before string
+	if err != nil {
+		// The operations only explain a failure and save a request, so the deletion goes on without them.
+		if inst.State == provider.StateDeleting {
+			return nil
+		}
+		// An earlier deletion may have failed, so the request ID changes every minute.
+		before = p.window.Clock.Now().UTC().Truncate(time.Minute).String()
+	}
 	var why error
 	if last != nil {
 		// Do nothing if the last deletion is still running or has succeeded. If it has succeeded, inst came from a stale read.

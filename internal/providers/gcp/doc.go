@@ -12,9 +12,11 @@
 //     ensures that the last reads see the effects of an operation that had already finished. Listing the zone's operations also
 //     confirms that the project and zone exist and are readable, so that a 404 for them is not mistaken for a missing VM. A
 //     finished operation confirms absence as long as the API still remembers its request ID. After that, Get waits until no insert
-//     can still take effect. A zone that is not in the project's list of zones contains no instances.
+//     can still take effect. A zone that is not in the project's list of zones contains no instances. If the API refuses to list
+//     operations for good, Get waits in the same way, and the list of zones confirms the project and zone.
 //   - Delete addresses the VM by its numeric ID, which was read together with the ownership labels. It sends no request while a
-//     deletion is running. If a deletion has failed, it reports the error and sends a new request.
+//     deletion is running. If a deletion has failed, it reports the error and sends a new request. If the operations cannot be
+//     listed, it deletes anyway.
 //   - ListByTag lists disks and then VMs, across all zones, with 500 per page: four calls for 1,000 instances. Unreachable zones
 //     are reported in Listing.Unread.
 //   - Check lists one disk and one VM, unless ListByTag has succeeded recently.

@@ -76,6 +76,16 @@ func classify(err error) verdict {
 	return verdict{class: provider.ErrTransient}
 }
 
+// refusedForGood reports whether the API has rejected a request for its form or for a missing permission, so that a retry cannot help.
+func refusedForGood(err error) bool {
+	answer, ok := errors.AsType[*googleapi.Error](err)
+	if !ok || answer.Code == http.StatusUnauthorized {
+		return false
+	}
+	class := classify(err).class
+	return errors.Is(class, provider.ErrPermanent) || errors.Is(class, provider.ErrDenied)
+}
+
 func ofStatus(code int, v verb, reasons []string) verdict {
 	switch {
 	case code == http.StatusUnauthorized:

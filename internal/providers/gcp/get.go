@@ -42,7 +42,7 @@ func (p *Provider) holder(ctx context.Context, op cloudvm.Op, at place, ref prov
 		parts.vm = parts.beside
 	case op == cloudvm.OpDelete && parts.empty():
 		// The API returns the same 404 if the project or zone is missing. Listing the zone's operations confirms that both exist.
-		_, err = p.creation(ctx, at, ref)
+		_, err = p.readableCreation(ctx, at, ref)
 	}
 	return p.found(parts), err
 }
@@ -60,7 +60,7 @@ func (p *Provider) observe(ctx context.Context, at place, ref provider.Ref) (fou
 	}
 	// The VM is missing or is not ours. Read the insert operation first and then the VM again, so that a creation that finishes in
 	// between is not mistaken for absence.
-	creation, err := p.creation(ctx, at, ref)
+	creation, err := p.readableCreation(ctx, at, ref)
 	if err != nil {
 		return found, err
 	}
@@ -72,8 +72,12 @@ func (p *Provider) observe(ctx context.Context, at place, ref provider.Ref) (fou
 	found.Creating, found.Ended = creation.running(), p.decided(ref, creation)
 	if parts.empty() && creation.failed() {
 		// An insert also ends with an error if a deletion interrupted it. Do not report that as a failed creation.
-		if removal, err := p.deletion(ctx, at.zone, identityOf(creation.TargetId)); removal != nil || err != nil {
+		removal, err := p.deletion(ctx, at.zone, identityOf(creation.TargetId))
+		if err != nil && !refusedForGood(err) {
 			return found, err
+		}
+		if removal != nil {
+			return found, nil
 		}
 	}
 	found.Failure = p.failure(ref, creation)

@@ -9,7 +9,7 @@ import (
 
 // Filtered lists have a quota of their own, filtered_list_cost_overhead, so lists of operations can be rejected while every
 // other call works. The 403 must count neither as absence nor as a denial, which would open the project's circuit breaker.
-func TestOperations_ExhaustedListQuotaDelaysOnlyDeletionAndAbsence(t *testing.T) {
+func TestOperations_ExhaustedListQuotaDelaysOnlyAbsence(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
 	running, _ := w.create(p)
@@ -24,7 +24,10 @@ func TestOperations_ExhaustedListQuotaDelaysOnlyDeletionAndAbsence(t *testing.T)
 	expectHealth(t, "without quota", p, "")
 	_, err := p.Get(t.Context(), gone)
 	expect(t, "Get of a missing VM", err, provider.ErrTransient, "", "list zoneOperations", "rateLimitExceeded")
-	expect(t, "Delete", p.Delete(t.Context(), running), provider.ErrTransient, "", "list zoneOperations", "rateLimitExceeded")
+	must(w.t, p.Delete(t.Context(), running))
+	if n := w.emulator.Calls("instances.delete"); n != 1 {
+		t.Errorf("%d deletions were sent, want 1", n)
+	}
 
 	remove()
 	_, err = p.Get(t.Context(), gone)

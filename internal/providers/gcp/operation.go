@@ -47,6 +47,19 @@ func (p *Provider) creation(ctx context.Context, at place, ref provider.Ref) (*c
 	return (*creation)(last), nil
 }
 
+// readableCreation is like creation, but treats the operation as unknown if the API refuses the list for good. Otherwise no deletion
+// could ever finish. The list of zones then confirms that the project and the zone exist.
+func (p *Provider) readableCreation(ctx context.Context, at place, ref provider.Ref) (*creation, error) {
+	c, err := p.creation(ctx, at, ref)
+	if !refusedForGood(err) {
+		return c, err
+	}
+	if zones, listErr := p.api.zones(ctx); listErr != nil || !zones[at.zone] {
+		return nil, err
+	}
+	return nil, nil //nolint:nilnil // nil means that the operation is unknown
+}
+
 // later returns the more relevant of two operations: an unfinished operation, or else the operation that started last. It compares
 // parsed times and not strings, because the UTC offset in the timestamps changes with daylight saving time.
 func later(a, b *compute.Operation) *compute.Operation {

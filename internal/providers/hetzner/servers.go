@@ -3,6 +3,7 @@ package hetzner
 import (
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -65,11 +66,18 @@ func (d *driver) Find(ctx context.Context, op cloudvm.Op, ref provider.Ref) (fou
 // explainOff tells a stopped server from one that has not started yet or has failed to start. All three are off.
 func (d *driver) explainOff(ctx context.Context, s *hcloud.Server, inst *provider.Instance) error {
 	var actions []*hcloud.Action
-	if err := d.api.Do(ctx, cloudvm.Request{Name: "list server actions"}, func(ctx context.Context) (err error) {
+	err := d.api.Do(ctx, cloudvm.Request{Name: "list server actions"}, func(ctx context.Context) (err error) {
 		var resp *hcloud.Response
 		actions, resp, err = d.client.Server.Action.ListFor(ctx, s, hcloud.ActionListOpts{Sort: []string{"id:desc"}})
 		return listed(resp, err)
-	}); err != nil {
+	})
+	if status := cloudvm.Response(err).Status; status >= http.StatusBadRequest && status != http.StatusTooManyRequests {
+		// An error would keep the server from being deleted, and Stopped would replace a server that is only starting.
+		inst.State = provider.StateUnknown
+		inst.Message = message.Clean("the server is off for an unknown reason: " + provider.Cause(err))
+		return nil
+	}
+	if err != nil {
 		return err
 	}
 	for _, a := range actions {

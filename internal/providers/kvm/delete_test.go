@@ -48,6 +48,27 @@ func TestTheStepsOfARemoval(t *testing.T) {
 	}
 }
 
+// The reconciler deletes only after Get has succeeded, and Get also asks for the guest's address.
+func TestDelete_FinishesWithEachOptionalCallRefused(t *testing.T) {
+	for _, call := range []string{"NetworkLookupByName", "NetworkGetDhcpLeases", "DomainInterfaceAddresses"} {
+		w := newT(t)
+		p := w.provider()
+		_, ref := w.made(p)
+		d, _ := w.daemon(ref.ID)
+		d.Forget()
+		w.wires[hostA].Add(libvirttest.On(call), fails(libvirt.ErrAccessDenied))
+		calls := w.since(func() {
+			_, err := p.Get(t.Context(), ref)
+			must(w.t, err)
+		})
+		if !slices.Contains(calls, call) {
+			t.Errorf("Get did not call %s", call)
+		}
+		must(w.t, p.Delete(t.Context(), ref))
+		w.nothing(t, "without "+call)
+	}
+}
+
 func TestARemovalFromEveryState(t *testing.T) {
 	for state := libvirt.DomainNostate; state <= libvirt.DomainPmsuspended+1; state++ {
 		for _, reason := range []int32{0, 1, 5, 6} {
