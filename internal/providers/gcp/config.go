@@ -57,7 +57,7 @@ type Config struct {
 	Labels map[string]string `json:"labels"`
 	// Firewall restricts clients, through either a rule that the operator manages or one of your own.
 	Firewall Firewall `json:"firewall"`
-	// CredentialsFile is the absolute path of a service account key or workload identity configuration, and is reloaded when it
+	// CredentialsFile is the absolute path of a service account key, a workload identity configuration or gcloud's login, and is reloaded when it
 	// changes. By default the operator uses application default credentials.
 	CredentialsFile string `json:"credentialsFile"`
 	// Endpoint overrides the base URL of the Compute Engine API, for Private Service Connect or an emulator. The path defaults

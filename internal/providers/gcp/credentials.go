@@ -37,14 +37,21 @@ func (e *tokenError) Error() string { return "an access token cannot be obtained
 func (e *tokenError) Unwrap() error { return e.err }
 
 // authenticated is an http.RoundTripper that adds access tokens to requests. It loads the credentials on the first request and not
-// earlier, because that can involve a call to the metadata server. It reloads them when their file changes.
+// earlier, because that can involve a call to the metadata server. It reloads them when their file changes, and after Google has
+// rejected them, because the SDK reads application default credentials only once.
 type authenticated struct {
 	file string
 	next http.RoundTripper
 
 	mu   sync.Mutex
 	seen os.FileInfo
-	with http.RoundTripper
+	with *signer
+}
+
+// signer sends requests with the tokens of one set of credentials.
+type signer struct {
+	http.RoundTripper
+	origin origin
 }
 
 // RoundTrip sends a request with an access token. It fails with a *credentialsError if there are no usable credentials.
@@ -61,20 +68,45 @@ func (a *authenticated) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, sent.err
 	}
 	if err != nil {
-		return nil, noToken(err)
+		a.forget(with)
+		return nil, noToken(err, with.origin)
 	}
-	return resp, nil
+	if resp.StatusCode != http.StatusUnauthorized {
+		return resp, nil
+	}
+	a.forget(with)
+	if !with.origin.isLogin() {
+		return resp, nil
+	}
+	// A login can end before its last access token expires.
+	_ = resp.Body.Close()
+	return nil, with.origin.rejected("401")
+}
+
+// forget makes the next request load the credentials again, unless another request has already replaced s.
+func (a *authenticated) forget(s *signer) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.with == s {
+		a.with = nil
+	}
 }
 
 // noToken classifies a failed token request as temporary (tokenError) or as rejected (credentialsError). The message omits the
 // token endpoint's response, which can echo the credentials.
-func noToken(err error) error {
+func noToken(err error, from origin) error {
 	if _, unanswered := errors.AsType[*url.Error](err); unanswered || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return &tokenError{err}
 	}
 	refused, ok := errors.AsType[*auth.Error](err)
 	if ok && (refused.Temporary() || refused.Response != nil && refused.Response.StatusCode >= http.StatusInternalServerError) {
 		return &tokenError{err}
+	}
+	if ok && isInvalidGrant(refused.Body) {
+		return from.rejected(invalidGrant)
+	}
+	if from.kind == attached {
+		return &credentialsError{errors.New("this host got no token for an attached service account; attach an account with the scope cloud-platform")}
 	}
 	return &credentialsError{errors.New("the token request was rejected")}
 }
@@ -102,12 +134,15 @@ func (a *authenticated) CloseIdleConnections() {
 	}
 }
 
-func (a *authenticated) current() (http.RoundTripper, error) {
+func (a *authenticated) current() (*signer, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var now os.FileInfo
 	if a.file != "" {
 		info, err := os.Stat(a.file)
+		if errors.Is(err, os.ErrNotExist) && isGcloudFile(a.file) {
+			return nil, fmt.Errorf("gcloud has no login; run %s (credentialsFile: %w)", loginCommand, err)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("credentialsFile: %w", err)
 		}
@@ -124,7 +159,8 @@ func (a *authenticated) current() (http.RoundTripper, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.with, a.seen = client.Transport, now
+	a.with = &signer{client.Transport, originOf(creds, a.file)}
+	a.seen = now
 	return a.with, nil
 }
 
@@ -145,7 +181,7 @@ func (a *authenticated) find() (*auth.Credentials, error) {
 	if a.file == "" {
 		creds, err := credentials.DetectDefault(opts)
 		if err != nil {
-			return nil, errors.New("no application default credentials were found")
+			return nil, errors.New("no application default credentials were found; attach a service account to this host, or run " + loginCommand)
 		}
 		return creds, nil
 	}
@@ -154,13 +190,16 @@ func (a *authenticated) find() (*auth.Credentials, error) {
 		return nil, fmt.Errorf("credentialsFile: %w", err)
 	}
 	var head struct {
-		Type credentials.CredType `json:"type"`
+		Type     credentials.CredType `json:"type"`
+		TokenURL string               `json:"token_uri"`
 	}
 	if json.Unmarshal(data, &head) != nil {
 		return nil, errors.New("credentialsFile: not JSON")
 	}
 	switch head.Type {
-	case credentials.ServiceAccount, credentials.ExternalAccount, credentials.AuthorizedUser, credentials.ImpersonatedServiceAccount:
+	case credentials.AuthorizedUser:
+		opts.TokenURL = head.TokenURL // The SDK reads this field only from a key.
+	case credentials.ServiceAccount, credentials.ExternalAccount, credentials.ImpersonatedServiceAccount:
 	default:
 		return nil, fmt.Errorf("credentialsFile: type %q is not one of service_account, external_account, impersonated_service_account, authorized_user", head.Type)
 	}

@@ -37,6 +37,7 @@ type guarded struct {
 	p        *gcp.Provider
 	file     string
 	tokens   string
+	front    string // the URL of the API
 	mu       sync.Mutex
 	seen     []string // the Authorization headers that the API has received
 	asked    int      // the number of token requests
@@ -50,7 +51,7 @@ func newGuarded(t *testing.T, settings ...func(*world)) *guarded {
 		set(w.world)
 	}
 	w.tokens = serve(t, http.HandlerFunc(w.token))
-	front := serve(t, http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+	w.front = serve(t, http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Traceparent")+r.Header.Get("Tracestate")+r.Header.Get("Baggage") != "" {
 			t.Errorf("a request has trace headers: %v", r.Header)
 		}
@@ -59,7 +60,7 @@ func newGuarded(t *testing.T, settings ...func(*world)) *guarded {
 		w.mu.Unlock()
 		w.emulator.ServeHTTP(rw, r)
 	}))
-	p, err := w.open(entry, owner, fmt.Sprintf("project: project-a\nendpoint: %s\ncredentialsFile: %s\n", front, w.file))
+	p, err := w.open(entry, owner, fmt.Sprintf("project: project-a\nendpoint: %s\ncredentialsFile: %s\n", w.front, w.file))
 	must(w.t, err)
 	w.p = p
 	t.Cleanup(func() { _ = p.Close() })

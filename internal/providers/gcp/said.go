@@ -49,6 +49,10 @@ func (p *Provider) fail(op, id string, err error) *provider.Error {
 }
 
 func said(err error) error {
+	if unusable, ok := errors.AsType[*credentialsError](err); ok {
+		// The request does not matter, and its long URL would push the remedy out of the message.
+		return message.Wrap(unusable.Error(), err)
+	}
 	text := err.Error()
 	if answer, ok := errors.AsType[*googleapi.Error](err); ok {
 		// googleapi.Error's own text includes the whole response body, which is useless if it is an HTTP gateway's error page.
