@@ -24,6 +24,7 @@ func awsFront() front {
 			Quota:        {400, "VcpuLimitExceeded", "You have requested more vCPU capacity than your current vCPU limit allows."},
 			StockOut:     {500, "InsufficientInstanceCapacity", "We currently do not have sufficient capacity in the Availability Zone."},
 			Throttled:    {503, "RequestLimitExceeded", "Request limit exceeded."},
+			Expired:      {400, "RequestExpired", "Request has expired."},
 			Unauthorized: {401, "AuthFailure", "AWS was not able to validate the provided access credentials"},
 			Forbidden:    {403, "UnauthorizedOperation", "You are not authorized to perform this operation."},
 			Invalid:      {400, "InvalidParameterValue", "Invalid value"},

@@ -40,6 +40,8 @@ const (
 	Forbidden    Refusal = "forbidden"
 	Invalid      Refusal = "invalid"
 	Broken       Refusal = "broken"
+	// Expired is how EC2 rejects a session token that has expired. The other clouds use Unauthorized.
+	Expired Refusal = "expired"
 )
 
 // The secrets that the cloud accepts. OtherSecret belongs to another account, which is empty.

@@ -19,6 +19,9 @@ import (
 // make the instances appear to be gone.
 var ErrNotAList = errors.New("the response is not a list of the API")
 
+// RenewalAdvice is added to the error of a request whose credentials the cloud has rejected.
+const RenewalAdvice = "if the credentials have expired, renew them, and repeat epx create provider if it copied them"
+
 // ResponseError describes a failed request. It is in the chain of the errors of API.Do.
 type ResponseError struct {
 	// Status is 0 if there was no response.
@@ -55,6 +58,9 @@ func (a *API) classify(ctx context.Context, r Request, x *exchange, err error) *
 		cause.Code, e.Class = code, cmp.Or(class, classOfStatus(x.status, r.Write))
 		if text = fmt.Sprintf("%d %s", x.status, cmp.Or(message, http.StatusText(x.status))); code != "" {
 			text += " (" + code + ")"
+		}
+		if x.status == http.StatusUnauthorized {
+			text += "; " + RenewalAdvice
 		}
 		if e.Class == provider.ErrTransient {
 			e.RetryAfter = retryAfter(x)

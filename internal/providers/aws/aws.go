@@ -7,6 +7,7 @@ package aws
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -111,6 +112,9 @@ func send[In, Out, Options any](ctx context.Context, d *driver, action string, m
 		out, err = method(ctx, in)
 		return err
 	})
+	if errors.Is(err, provider.ErrDenied) {
+		d.forgetChain()
+	}
 	return out, err
 }
 

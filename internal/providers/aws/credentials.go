@@ -55,7 +55,20 @@ func (d *driver) fromChain(ctx context.Context) (awssdk.Credentials, error) {
 		d.chain = chain
 		d.mu.Unlock()
 	}
-	return chain.Retrieve(ctx)
+	keys, err := chain.Retrieve(ctx)
+	if err != nil && d.config.Profile != "" {
+		// The SDK's error may quote the output of a credential process.
+		return keys, fmt.Errorf("the AWS profile %.64q has no valid credentials; log in again, for example with aws sso login", d.config.Profile)
+	}
+	return keys, err
+}
+
+// forgetChain makes the next request read the AWS files again. The SDK keeps the keys of a profile forever, even a session token that
+// a new login has replaced.
+func (d *driver) forgetChain() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.chain = nil
 }
 
 func (d *driver) Verify(ctx context.Context) error {

@@ -7,6 +7,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
 // classes classifies error codes, and the state reasons of instances that failed after they were accepted.
@@ -26,7 +27,6 @@ var classes = map[string]error{
 
 	"RequestLimitExceeded":        provider.ErrTransient,
 	"Throttling":                  provider.ErrTransient,
-	"RequestExpired":              provider.ErrTransient,
 	"InvalidGroup.NotFound":       provider.ErrTransient, // A new group is not visible everywhere at once.
 	"InvalidGroup.Duplicate":      provider.ErrTransient,
 	"InvalidPermission.Duplicate": provider.ErrTransient,
@@ -40,6 +40,7 @@ var classes = map[string]error{
 	"InvalidClientTokenId":  provider.ErrDenied,
 	"SignatureDoesNotMatch": provider.ErrDenied,
 	"ExpiredToken":          provider.ErrDenied,
+	"RequestExpired":        provider.ErrDenied, // The session token has expired or the clock is wrong, and either fails every request.
 }
 
 func (d *driver) Explain(err error) (code, message string, class error) {
@@ -49,6 +50,9 @@ func (d *driver) Explain(err error) (code, message string, class error) {
 		// The zone does not offer the type, or takes no more launches. As in a stock-out, the message names the zones that do.
 		if e.ErrorCode() == "Unsupported" && strings.Contains(message, "Availability Zone") {
 			return e.ErrorCode(), message, provider.ErrQuotaExceeded
+		}
+		if e.ErrorCode() == "ExpiredToken" || e.ErrorCode() == "RequestExpired" {
+			message = strings.TrimSuffix(message, ".") + "; " + cloudvm.RenewalAdvice
 		}
 		return e.ErrorCode(), message, classes[e.ErrorCode()]
 	}
