@@ -35,6 +35,8 @@ const (
 	SubjectMachineType Subject = "machine-type"
 	SubjectStock       Subject = "stock"
 	SubjectImage       Subject = "image"
+	// SubjectNetwork appears only for a provider whose configuration names a network.
+	SubjectNetwork Subject = "network"
 	// SubjectPrice also says in which units of time the backend bills.
 	SubjectPrice Subject = "price"
 	// SubjectPlacement appears only for a placement that the provider rejects without asking the backend.

@@ -8,7 +8,7 @@
 //
 // It differs from Compute Engine in these ways:
 //
-//   - Networks, subnets, service accounts, machine types and images are only names.
+//   - Networks, subnets, service accounts, machine types and images are only names. An insert accepts a network that does not exist.
 //   - An instance is unreachable unless Options.OnRunning starts a server for it.
 //   - Only fields that affect the emulator are validated. Other fields are returned unchanged.
 //   - Disks are created only together with instances.

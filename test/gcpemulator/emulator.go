@@ -40,6 +40,7 @@ type project struct {
 	instances  map[string]*instance // by zone/name, those not visible yet included
 	disks      map[string]*disk     // likewise
 	firewalls  map[string]*firewall
+	networks   []Network
 	operations map[string]*operation
 	requests   map[string]*request
 	quotas     map[string]map[string]float64 // by region and metric
@@ -65,7 +66,7 @@ func New(opts Options) *Emulator {
 		e.projects[id] = &project{
 			id: id, number: 401_000_000_001 + uint64(i), instances: map[string]*instance{}, disks: map[string]*disk{},
 			firewalls: map[string]*firewall{}, operations: map[string]*operation{}, requests: map[string]*request{},
-			quotas: map[string]map[string]float64{}, unreached: map[string]Unreachable{},
+			quotas: map[string]map[string]float64{}, unreached: map[string]Unreachable{}, networks: []Network{{Name: "default"}},
 		}
 	}
 	e.mux = e.routes()

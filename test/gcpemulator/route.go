@@ -19,13 +19,13 @@ type call struct {
 	// name is the method's name in the reference, like "instances.insert".
 	name string
 	// projectID is what the URL says, project nil where there is none of that ID.
-	projectID      string
-	project        *project
-	zone, resource string
-	query          url.Values
-	body           []byte
-	received, now  time.Time
-	fault          Fault
+	projectID              string
+	project                *project
+	region, zone, resource string
+	query                  url.Values
+	body                   []byte
+	received, now          time.Time
+	fault                  Fault
 }
 
 const (
@@ -62,6 +62,8 @@ func (e *Emulator) routes() *http.ServeMux {
 		{"firewalls.patch", "PATCH " + inGlobal + "/firewalls/{name}", changeFirewall},
 		{"firewalls.update", "PUT " + inGlobal + "/firewalls/{name}", changeFirewall},
 		{"firewalls.delete", "DELETE " + inGlobal + "/firewalls/{name}", deleteFirewall},
+		{"networks.get", "GET " + inGlobal + "/networks/{name}", getNetwork},
+		{"subnetworks.get", "GET " + inProject + "/regions/{region}/subnetworks/{name}", getSubnetwork},
 		{"projects.get", "GET " + inProject, getProject},
 		{"regions.get", "GET " + inProject + "/regions/{name}", getRegion},
 		{"regions.list", "GET " + inProject + "/regions", listRegions},
@@ -95,7 +97,7 @@ func (e *Emulator) receive(w http.ResponseWriter, r *http.Request, name string) 
 	}
 	id := r.PathValue("project")
 	return &call{
-		Emulator: e, name: name, projectID: id, project: e.projects[id], zone: r.PathValue("zone"),
+		Emulator: e, name: name, projectID: id, project: e.projects[id], region: r.PathValue("region"), zone: r.PathValue("zone"),
 		resource: r.PathValue("name"), query: r.URL.Query(), body: body,
 	}, nil
 }

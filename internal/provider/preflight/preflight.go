@@ -110,7 +110,7 @@ func complete(found provider.Findings, placed bool) provider.Findings {
 			found.Skip(subject, "another check failed")
 		}
 	}
-	order := slices.Concat(always, []provider.Subject{provider.SubjectPlacement}, located, []provider.Subject{subjectHealth})
+	order := slices.Concat(always, []provider.Subject{provider.SubjectNetwork, provider.SubjectPlacement}, located, []provider.Subject{subjectHealth})
 	slices.SortStableFunc(found, func(a, b provider.Finding) int {
 		return cmp.Compare(slices.Index(order, a.Subject), slices.Index(order, b.Subject))
 	})

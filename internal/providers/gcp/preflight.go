@@ -34,6 +34,7 @@ func (p *Provider) Preflight(ctx context.Context, req provider.PreflightRequest)
 	f.Skip(provider.SubjectPermissions, "the operator can list VMs and disks, but Compute Engine has no dry run for a creation")
 	p.inspectFirewall(ctx, req.Port, &f)
 	at := req.Placement
+	p.inspectNetwork(ctx, at.Zone, &f)
 	if at == (provider.Placement{}) {
 		return f
 	}
@@ -45,6 +46,7 @@ func (p *Provider) Preflight(ctx context.Context, req provider.PreflightRequest)
 	f.Skip(provider.SubjectPrice, "Compute Engine's API does not report prices; Google bills the VM, its disk and its address by the second, and at least a minute")
 	p.inspectImage(ctx, at.Image, &f)
 	if p.inspectZone(ctx, at.Zone, &f) {
+		p.inspectOperations(ctx, at.Zone, &f)
 		p.inspectQuota(ctx, at, p.inspectType(ctx, at, &f), &f)
 	}
 	return f
@@ -92,6 +94,13 @@ func (p *Provider) inspectZone(ctx context.Context, zone string, f *provider.Fin
 		f.Pass(provider.SubjectLocation, "%s exists", zone)
 	}
 	return zones[zone]
+}
+
+// inspectOperations warns if the operations cannot be listed, because Get and Delete then go on without an error.
+func (p *Provider) inspectOperations(ctx context.Context, zone string, f *provider.Findings) {
+	if _, err := p.creation(ctx, place{zone: zone}, provider.Ref{}); err != nil {
+		f.Warn(provider.SubjectPermissions, "without compute.zoneOperations.list, the operator cannot tell why a creation or a deletion failed: %v", said(err))
+	}
 }
 
 // inspectType checks that the machine type exists, and returns the minimum number of CPUs that one VM takes from the quota.

@@ -29,6 +29,21 @@ func TestPreflight(t *testing.T) {
 		s.create(s.provider())
 		s.advance(time.Minute)
 	}
+	const custom = "network: projects/project-b/global/networks/shared\n"
+	const subnetwork = "subnetworks: {us-central1: projects/project-b/regions/us-central1/subnetworks/crawlers}\n"
+	configure := func(keys string, denied ...string) func(*scene) {
+		return func(s *scene) {
+			s.emulator.SetNetworks("project-b", gcpemulator.Network{Name: "shared", Subnetworks: map[string]string{"us-central1": "crawlers"}})
+			s.firewall += keys
+			deny(403, denied...)(s)
+		}
+	}
+	withoutPlacement := func(keys string) func(*scene) {
+		return func(s *scene) {
+			configure(keys)(s)
+			s.Placement = provider.Placement{}
+		}
+	}
 	for _, tc := range []struct {
 		name   string
 		change func(*scene)
@@ -36,12 +51,23 @@ func TestPreflight(t *testing.T) {
 		want []string
 	}{
 		{"a working project", func(*scene) {}, []string{
-			"ok credentials", "unchecked permissions", "unchecked firewall", "ok location", "ok machine-type", "ok image", "ok quota", "unchecked stock", "unchecked price",
+			"ok credentials", "unchecked permissions", "unchecked firewall", "ok network", "ok location", "ok machine-type", "ok image", "ok quota", "unchecked stock", "unchecked price",
 		}},
 		{"wrong credentials", deny(401, "disks.aggregatedList"), []string{"failed credentials"}},
 		{"no list", deny(403, "instances.aggregatedList"), []string{"failed permissions"}},
 		{"only the required permissions", deny(403, "machineTypes.get", "images.getFromFamily", "regions.list"), []string{
 			"unchecked machine-type: this needs the optional permission compute.machineTypes.get", "unchecked image", "unchecked quota",
+		}},
+		{"no operations", deny(403, "zoneOperations.list"), []string{"warning permissions: without compute.zoneOperations.list"}},
+		{"no default network", func(s *scene) { s.emulator.SetNetworks("project-a") }, []string{"failed network: projects/project-a has no network default"}},
+		{"a shared network", configure(custom + subnetwork), []string{"ok network: the network shared", "ok network: the subnetwork crawlers"}},
+		{"no subnetwork", configure(custom), []string{"failed network: the custom-mode network shared needs a subnetwork in us-central1"}},
+		{"no subnetwork and no placement", withoutPlacement(custom), []string{"failed network: the custom-mode network"}},
+		{"a subnetwork and no placement", withoutPlacement(custom + subnetwork), []string{"ok network: the subnetwork"}},
+		{"an unknown subnetwork", configure(custom + strings.Replace(subnetwork, "crawlers", "none", 1)), []string{"failed network: projects/project-b has no subnetwork none"}},
+		{"a subnetwork of another network", configure(subnetwork), []string{"failed network: the subnetwork crawlers belongs to"}},
+		{"unreadable networks", configure(custom+subnetwork, "networks.get", "subnetworks.get"), []string{
+			"unchecked network: this needs the optional permission compute.networks.get", "unchecked network: this needs the optional permission compute.subnetworks.get",
 		}},
 		{"an outage", deny(503, "regions.list"), []string{"failed quota"}},
 		{"a region for a zone", func(s *scene) { s.Placement.Zone = "us-central1" }, []string{"failed placement"}},
