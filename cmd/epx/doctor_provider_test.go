@@ -159,8 +159,9 @@ func TestDoctorProvider(t *testing.T) {
 			t.Errorf("with a pool: %+v", report)
 		}
 		c.SetAccount(fakecloud.Account{SoldOut: []string{"cx23 fsn1"}})
-		u.expect(1, "failed       stock         cx23 is not available in fsn1, but in nbg1", check(c.place())...)
-		u.expect(1, "Nothing was rented, because a check failed", c.trial("checked", "--yes")...)
+		u.expect(0, "warning      stock         cx23 is not listed as available in fsn1, but in nbg1", check(c.place())...)
+		u.expect(1, "pass --yes", c.trial("checked")...)
+		u.expect(1, "Nothing was rented, because a check failed", c.trial("checked", "--yes", "--image="+fakecloud.MissingImage)...)
 		for _, r := range c.Requests() {
 			if r.Op == fakecloud.OpCreate {
 				t.Error("a VM was requested")

@@ -108,10 +108,12 @@ func TestPreflightFinds(t *testing.T) {
 		{"a subnet in another zone", only(aws), func(s *scene) { s.edit = [2]string{"subnet-0000000a", "subnet-0000000c"} }, "failed location", "not a subnet in that zone"},
 		{"an unknown type", nil, func(s *scene) { s.req.Placement.MachineType = fakecloud.MissingType }, "failed machine-type", fakecloud.MissingType},
 		{"an unknown image", nil, func(s *scene) { s.req.Placement.Image = fakecloud.MissingImage }, "failed image", fakecloud.MissingImage},
-		{"no stock here", only(hetzner, ocean), func(s *scene) {
+		{"listed as sold out here", only(hetzner), func(s *scene) { s.SetAccount(fakecloud.Account{SoldOut: []string{"cx23 fsn1"}}) }, "warning stock", "but in nbg1"},
+		{"listed as sold out everywhere", only(hetzner), func(s *scene) { s.SetAccount(fakecloud.Account{SoldOut: []string{"cx23"}}) }, "warning stock", "--fallback-machine-type"},
+		{"no stock here", only(ocean), func(s *scene) {
 			s.SetAccount(fakecloud.Account{SoldOut: []string{s.req.Placement.MachineType + " " + s.req.Placement.Region}})
 		}, "failed stock", "but in "},
-		{"a withdrawn type", nil, func(s *scene) { s.SetAccount(fakecloud.Account{Withdrawn: []string{s.req.Placement.MachineType}}) }, "failed stock", "choose another"},
+		{"a withdrawn type", only(aws, ocean), func(s *scene) { s.SetAccount(fakecloud.Account{Withdrawn: []string{s.req.Placement.MachineType}}) }, "failed stock", "choose another"},
 		{"a full account", only(ocean), func(s *scene) {
 			s.SetAccount(fakecloud.Account{Limit: 1})
 			s.Place(fakecloud.Machine{Name: "web"})

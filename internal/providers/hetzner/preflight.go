@@ -105,7 +105,9 @@ func (d *driver) inspectType(ctx context.Context, name string, f *provider.Findi
 	return t
 }
 
+// inspectStock only warns, because users have created servers of a type that was listed as unavailable.
 func inspectStock(location string, t *hcloud.ServerType, f *provider.Findings) {
+	const advice = "a creation may still succeed, but give the pool a second type, for example with --fallback-machine-type"
 	var available []string
 	for _, l := range t.Locations {
 		if l.Available && l.Location != nil {
@@ -116,9 +118,9 @@ func inspectStock(location string, t *hcloud.ServerType, f *provider.Findings) {
 	case slices.Contains(available, location):
 		f.Pass(provider.SubjectStock, "%s is listed as available in %s", t.Name, location)
 	case len(available) == 0:
-		f.Fail(provider.SubjectStock, "%s is available in no location; choose another machine type", t.Name)
+		f.Warn(provider.SubjectStock, "%s is listed as available in no location; %s", t.Name, advice)
 	default:
-		f.Fail(provider.SubjectStock, "%s is not available in %s, but in %s", t.Name, location, strings.Join(available, ", "))
+		f.Warn(provider.SubjectStock, "%s is not listed as available in %s, but in %s; %s", t.Name, location, strings.Join(available, ", "), advice)
 	}
 }
 
