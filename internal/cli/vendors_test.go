@@ -134,7 +134,7 @@ func TestCreateVendor_BadInputNamesTheFlagAndNoSecret(t *testing.T) {
 
 func TestGetPresets_NamesSourcesAndSaysThatTheyAreUntested(t *testing.T) {
 	_, stdout, stderr := offline(t, "", "get", "presets")
-	for _, want := range []string{"-sessid-{id}-sesstime-10:{password}", "https://developers.oxylabs.io/", "No preset has run against the real vendor"} {
+	for _, want := range []string{"CHECKED", "-sessid-{id}-sesstime-10:{password}", "https://developers.oxylabs.io/", "No preset has run against the real vendor"} {
 		if !strings.Contains(stdout+stderr, want) {
 			t.Errorf("%q is missing from\n%s%s", want, stdout, stderr)
 		}
@@ -146,6 +146,22 @@ func TestGetPresets_NamesSourcesAndSaysThatTheyAreUntested(t *testing.T) {
 	}
 	if code, _, stderr := offline(t, "", "get", "presets", "oxy"); code != exit.NotFound {
 		t.Errorf("an unknown preset: exit code %d and %q", code, stderr)
+	}
+}
+
+func TestPresets_ADeprecatedPresetWorksWithAWarningButIsNoChoice(t *testing.T) {
+	const create = "create vendor acme --dry-run --endpoint vendor.test:7777 --preset "
+	for _, command := range []string{create + "netnut", "get presets netnut"} {
+		code, stdout, stderr := offline(t, "", strings.Fields(command)...)
+		if code != 0 || !strings.Contains(stdout, "-sid-{id}") || !strings.Contains(stderr, "Warning: the preset netnut is deprecated") {
+			t.Errorf("%s: exit code %d and\n%s%s", command, code, stdout, stderr)
+		}
+	}
+	for _, command := range []string{create + "unknown", "get presets", "__complete create vendor acme --preset="} {
+		_, stdout, stderr := offline(t, "", strings.Fields(command)...)
+		if text := stdout + stderr; strings.Contains(text, "netnut") || !strings.Contains(text, "oxylabs") {
+			t.Errorf("%s offers\n%s", command, text)
+		}
 	}
 }
 

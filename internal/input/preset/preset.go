@@ -23,6 +23,10 @@ type Preset struct {
 	Login string `json:"login"`
 	// Sources are the URLs of the vendor's documentation.
 	Sources []string `json:"sources"`
+	// Checked is the day on which the preset was last compared with that documentation, as YYYY-MM-DD.
+	Checked string `json:"checked"`
+	// Deprecated says why the preset is no longer a choice, if it is not. Its name keeps working.
+	Deprecated string `json:"deprecated,omitempty"`
 	// Tested says that the preset has run against the real vendor.
 	Tested bool `json:"tested"`
 	// Rotating can have {minutes} and {seconds} in its templates, and {countries} among its choices, which Spec replaces.

@@ -69,6 +69,14 @@ func TestPresets_FollowTheVendorsGrammars(t *testing.T) {
 	}
 }
 
+func TestPresets_SayWhenTheyWereChecked(t *testing.T) {
+	for name, p := range presets(t) {
+		if _, err := time.Parse(time.DateOnly, p.Checked); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 func TestPresets_AskForALifetimeOfAtLeastMaxAge(t *testing.T) {
 	all := presets(t)
 	for name, want := range map[string]string{"oxylabs": "-sesstime-2:", "iproyal": "_lifetime-2m", "soax": "-sessionlength-90:"} {

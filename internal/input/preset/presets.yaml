@@ -3,8 +3,10 @@
 #
 # login says what the credentials of the account look like. rotating becomes spec.rotating of the Proxy, after {minutes} and {seconds}
 # have been replaced by maxAge, and {countries} by the codes of ISO 3166-1. limits has what the vendor does not accept.
+# checked is the day on which the preset was last compared with the documentation. Never remove a preset: say why it is deprecated.
 
 - name: apify
+  checked: "2026-12-28"
   login: groups-GROUP:PASSWORD
   sources: [https://docs.apify.com/platform/proxy/usage]
   # No response for an exhausted account is documented, and the statuses 590 to 599 can be the site's fault.
@@ -13,6 +15,7 @@
     choices: {country: ["*"]}
 
 - name: brightdata
+  checked: "2026-12-29"
   login: brd-customer-CUSTOMER-zone-ZONE:PASSWORD
   sources:
     - https://docs.brightdata.com/api-reference/proxy/keep_same_peer_in_session
@@ -46,6 +49,7 @@
       - {meaning: NoExit, match: {status: [502], reasonContains: No peers available}}
 
 - name: dataimpulse
+  checked: "2027-01-01"
   login: USER:PASSWORD
   sources: [https://docs.dataimpulse.com/proxies/parameters/session-id, https://docs.dataimpulse.com/errors]
   limits: {maxAge: 30m}
@@ -62,6 +66,7 @@
       - {meaning: SiteProhibited, match: {status: [403], reasonContains: PORT_BLOCKED}}
 
 - name: iproyal
+  checked: "2027-01-01"
   login: USER:PASSWORD
   sources:
     - https://docs.iproyal.com/proxies/residential/proxy/rotation
@@ -75,6 +80,8 @@
       - {meaning: NoExit, match: {status: [503, 504]}}
 
 - name: netnut
+  checked: "2026-12-29"
+  deprecated: news reports say that NetNut's domains were seized in July 2026, so your credentials and traffic may reach someone else
   login: USER:PASSWORD
   sources: [https://help.netnut.io/netnut-documentation/netnut-proxies/residential-proxies/curl-request-parameters]
   limits:
@@ -89,6 +96,7 @@
     choices: {country: [any, "{countries}"]} # "*" would admit gb.
 
 - name: oxylabs
+  checked: "2027-01-01"
   login: USER:PASSWORD
   sources:
     - https://developers.oxylabs.io/products/proxies/residential-proxies/session-control
@@ -103,6 +111,7 @@
       - {meaning: NoExit, match: {status: [502, 525]}}
 
 - name: soax
+  checked: "2026-12-28"
   login: package-NUMBER:PASSWORD
   sources: [https://helpcenter.soax.com/en/articles/7035059-session-control-for-isp-proxies]
   rotating:
@@ -110,6 +119,7 @@
     choices: {country: ["*"]}
 
 - name: webshare
+  checked: "2027-01-01"
   login: USER:PASSWORD
   sources: [https://apidocs.webshare.io/proxy-connection]
   limits:
@@ -128,6 +138,7 @@
       - {meaning: SiteProhibited, match: {header: {name: X-Webshare-Reason, contains: client_connect_forbidden_host}}}
 
 - name: zyte
+  checked: "2026-12-28"
   login: "KEY:"
   sources: [https://docs.zyte.com/zyte-api/usage/proxy-mode.html]
   # Sessions are chosen by a header, which the gateway does not add.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -26,8 +27,9 @@ func NewGetPresets(f *factory.Factory) *cobra.Command {
 	return &cobra.Command{
 		Use: "presets [NAME...]", Aliases: []string{"preset"}, Short: "List the presets of epx create vendor",
 		Long: `List the presets of epx create vendor, with the form of the credentials that each
-expects. With -o yaml, it also shows their error rules and all of their sources.
-The presets follow the vendors' documentation. None has run against the real vendor.`,
+expects, and the day on which it was checked against the vendor's documentation.
+With -o yaml, it also shows their error rules, all of their sources, and the
+deprecated presets. No preset has run against the real vendor.`,
 		ValidArgsFunction: completePresets,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.names = args
@@ -49,15 +51,19 @@ func runPresets(_ context.Context, o *PresetsOptions) error {
 		if err != nil {
 			return exit.WithCode(exit.NotFound, err)
 		}
+		warnIfDeprecated(o.Notes, p)
 		presets = append(presets, p)
 	}
 	for i := range presets {
 		presets[i].Rotating = *presets[i].Spec(nil)
 	}
 	return o.Print(presets, func() {
-		output.Table(o.Out, "NAME CREDENTIALS TEMPLATE SOURCE", presets, func(p preset.Preset) []any {
+		if len(o.names) == 0 {
+			presets = slices.DeleteFunc(presets, isDeprecated)
+		}
+		output.Table(o.Out, "NAME CREDENTIALS TEMPLATE SOURCE CHECKED", presets, func(p preset.Preset) []any {
 			template := cmp.Or(p.Rotating.Username, "{username}") + ":" + cmp.Or(p.Rotating.Password, "{password}")
-			return []any{p.Name, p.Login, template, p.Sources[0]}
+			return []any{p.Name, p.Login, template, p.Sources[0], p.Checked}
 		})
 		fmt.Fprintln(o.Notes, "No preset has run against the real vendor. Check yours with epx create vendor --check-url.")
 	})
@@ -75,9 +81,20 @@ func presetNamed(name string) (preset.Preset, error) {
 	return presets[i], nil
 }
 
+func isDeprecated(p preset.Preset) bool { return p.Deprecated != "" }
+
+func warnIfDeprecated(notes io.Writer, p preset.Preset) {
+	if isDeprecated(p) {
+		output.Warn(notes, fmt.Sprintf("the preset %s is deprecated: %s", p.Name, p.Deprecated))
+	}
+}
+
+// presetNames returns the names from which a user should choose.
 func presetNames(presets []preset.Preset) (names []string) {
 	for _, p := range presets {
-		names = append(names, p.Name)
+		if !isDeprecated(p) {
+			names = append(names, p.Name)
+		}
 	}
 	return names
 }

@@ -84,6 +84,7 @@ func (o *CreateOptions) rotatingSpec() (_ *v1alpha1.Rotating, err error) {
 		if base, err = presetNamed(o.preset); err != nil {
 			return nil, exit.Usagef("--preset: %w, or describe the vendor with --username-template", err)
 		}
+		warnIfDeprecated(o.Notes, base)
 	}
 	r := base.Spec(o.given.Duration("max-age", o.maxAge))
 	r.Username = cmp.Or(o.rotating.Username, r.Username)
