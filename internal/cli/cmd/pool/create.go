@@ -35,6 +35,7 @@ type CreateOptions struct {
 
 	provider, cloudInit, authSecret, probeURL string
 	placement                                 v1alpha1.Placement
+	fallbackType                              string
 	attributes                                cmdline.Attributes
 	prices                                    pricing.Flags
 	port, maxLeases, afterBans, maxPerHour    int32
@@ -70,6 +71,7 @@ Secrets that exist.`,
 	flags.StringVar(&o.placement.Region, "region", "", "the provider's `REGION`")
 	flags.StringVar(&o.placement.Zone, "zone", "", "the provider's `ZONE` or host")
 	flags.StringVar(&o.placement.MachineType, "machine-type", "", "the provider's machine `TYPE`")
+	flags.StringVar(&o.fallbackType, "fallback-machine-type", "", "machine `TYPE` for new proxies while the first type cannot be created, for example because it is sold out")
 	flags.StringVar(&o.placement.Image, "image", "", "the provider's `IMAGE`")
 	flags.StringVar(&o.cloudInit, "cloud-init", "", "cloud-init `FILE` that installs the proxy on a VM, or none (default on VMs: the built-in Squid template, also named default)")
 	flags.Int32Var(&o.port, "port", 0, "`PORT` on which the proxies listen (default 3128)")

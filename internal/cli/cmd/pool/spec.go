@@ -8,6 +8,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 )
 
@@ -35,6 +36,15 @@ func (o *CreateOptions) pool() (*v1alpha1.ProxyPool, error) {
 			MaxPerHour: o.given.Number("rotate-max-per-hour", o.maxPerHour),
 			MaxAge:     o.given.Duration("rotate-after", o.maxAge),
 		})},
+	}
+	if o.given("fallback-machine-type") {
+		if o.fallbackType == "" {
+			return nil, exit.Usagef("--fallback-machine-type is empty")
+		}
+		pool.Spec.Placements = []v1alpha1.PoolPlacement{
+			{Name: "preferred"},
+			{Name: "fallback", Weight: new(int32(0)), Placement: &v1alpha1.Placement{MachineType: o.fallbackType}},
+		}
 	}
 	return pool, o.size.apply(o.given, &pool.Spec)
 }
