@@ -2,15 +2,11 @@ package provider
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
-	"github.com/egress-proxies/egress-proxies-operator/internal/platform/filewatch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/providersetup"
 )
 
@@ -34,7 +30,7 @@ var clouds = map[string]cloud{
 		return env.token(isNew, env.first("DIGITALOCEAN_API_URL"), "DIGITALOCEAN_ACCESS_TOKEN", "DIGITALOCEAN_TOKEN")
 	}},
 	"aws": {"credentialsFile", "AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", "AWS_ENDPOINT_URL", readAWS},
-	"gcp": {"credentialsFile", "GOOGLE_APPLICATION_CREDENTIALS", "CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE", readGCP},
+	"gcp": {"credentialsFile", googleVariable, "CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE", readGCP},
 }
 
 // account is what the environment says about a cloud.
@@ -46,6 +42,10 @@ type account struct {
 	// file is the content of the provider's credentials file.
 	file                      []byte
 	endpoint, region, project string
+	// login is the absolute path of a file that each new login replaces. The provider refers to it, because a copy would expire.
+	login string
+	// attached says that the host itself provides the credentials.
+	attached bool
 }
 
 type variables func(string) string
@@ -110,30 +110,4 @@ func awsFile(c providersetup.Credentials) []byte {
 		file = fmt.Appendf(file, "aws_session_token = %s\n", c.Token)
 	}
 	return file
-}
-
-func readGCP(env variables, isNew bool) (a account, err error) {
-	a.endpoint = env.first("CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE")
-	path, source := env("GOOGLE_APPLICATION_CREDENTIALS"), "GOOGLE_APPLICATION_CREDENTIALS"
-	if path == "" && !isNew {
-		return a, nil
-	}
-	if path == "" {
-		config := cmp.Or(env("CLOUDSDK_CONFIG"), filepath.Join(env("HOME"), ".config", "gcloud"))
-		path, source = filepath.Join(config, "application_default_credentials.json"), "gcloud's application default credentials"
-		if _, err := os.Stat(path); err != nil {
-			return a, exit.Usagef("set GOOGLE_APPLICATION_CREDENTIALS to the path of a service account key, or run gcloud auth application-default login")
-		}
-	}
-	var key struct {
-		Type         string `json:"type"`
-		Project      string `json:"project_id"`
-		QuotaProject string `json:"quota_project_id"`
-	}
-	// Neither error is shown: the variable may hold the key itself, and the parser quotes the file.
-	if a.file, err = filewatch.Read(path, maxKeyFile); err != nil || json.Unmarshal(a.file, &key) != nil || key.Type == "" {
-		return a, exit.Usagef("%s: want the path of a readable file with Google credentials in JSON", source)
-	}
-	a.source, a.project = source, cmp.Or(env.first("GOOGLE_CLOUD_PROJECT", "CLOUDSDK_CORE_PROJECT"), key.Project, key.QuotaProject)
-	return a, nil
 }

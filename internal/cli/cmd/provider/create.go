@@ -31,7 +31,8 @@ It reads these variables:
                 credentials; GOOGLE_CLOUD_PROJECT, CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE
 
 A Hetzner project gets an SSH key with a label that identifies it, unless it has
-one. An AWS profile with temporary credentials is named instead of copied.
+one. A Google login, and an AWS profile with temporary credentials, are named
+instead of copied, so that the operator uses each new login.
 
 Running the command again updates the provider from the flags that you pass and
 from the variables for credentials and endpoints. All other keys and comments stay.

@@ -103,6 +103,9 @@ func (r *creation) prepare(ctx context.Context, keepScope bool) (c change, err e
 		return c, err
 	}
 	c.cloud = clouds[kind]
+	if r.attachedAccount {
+		c.cloud.read = readAttachedAccount
+	}
 	a, err := c.cloud.read(os.Getenv, c.old == nil)
 	if err != nil {
 		return c, err
@@ -166,6 +169,18 @@ func (r *creation) useCredentials(block entry, fileKey string, a account) []byte
 		return nil
 	}
 	delete(block, "anonymous")
+	if a.attached {
+		delete(block, fileKey)
+		r.note("Using the service account that is attached to this host.")
+		return nil
+	}
+	if a.login != "" {
+		block[fileKey] = a.login
+		r.note("Using the login in %s.", a.login)
+		r.note("Warning: this login can expire within hours, and the operator then cannot delete VMs until you renew it with %s. "+
+			"For unattended use, prefer --attached-account or a service account key.", googleLogin)
+		return nil
+	}
 	if a.file == nil {
 		delete(block, fileKey)
 		block["profile"] = a.profile

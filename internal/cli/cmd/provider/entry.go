@@ -88,6 +88,10 @@ func (o *CreateOptions) kindOf(old entry) (string, error) {
 		return "", exit.Usagef("a provider of the type %s covers all regions; pass --region to epx create pool instead", kind)
 	case o.project != "" && kind != "gcp":
 		return "", exit.Usagef("--project is only for the type gcp")
+	case o.attachedAccount && kind != "gcp":
+		return "", exit.Usagef("--attached-account is only for the type gcp")
+	case o.vpc != vpc{} && kind != "gcp":
+		return "", exit.Usagef("--network and --subnetwork are only for the type gcp")
 	case len(o.subnets) > 0 && kind != "aws":
 		return "", exit.Usagef("--subnet is only for the type aws")
 	}
@@ -119,6 +123,9 @@ func (o *CreateOptions) draft(old entry, kind string, a account) (entry, error) 
 	}
 	if kind == "gcp" && block.text("project") == "" {
 		return nil, exit.Usagef("pass --project or set GOOGLE_CLOUD_PROJECT")
+	}
+	if err := o.vpc.apply(block); err != nil {
+		return nil, err
 	}
 	if len(o.networks) > 0 {
 		var ranges []any

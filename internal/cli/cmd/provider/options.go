@@ -32,7 +32,8 @@ type CreateOptions struct {
 	sourceRanges, subnets       []string
 	maxInstances                int
 	timeout                     time.Duration
-	dryRun                      bool
+	dryRun, attachedAccount     bool
+	vpc                         vpc
 
 	// complete sets the rest.
 	networks []netip.Prefix
@@ -46,6 +47,9 @@ func (o *CreateOptions) register(cmd *cobra.Command) {
 		"public IPv4 `ADDRESS` or network that the firewall lets reach the proxies, such as this host's; can be repeated, and replaces the earlier ones")
 	f.StringVar(&o.region, "region", "", "the `REGION` of all VMs; only for aws, which needs one, and gcp")
 	f.StringVar(&o.project, "project", "", "`ID` of the gcp project (default: the variable's, or that in the credentials)")
+	f.BoolVar(&o.attachedAccount, "attached-account", false, "use the service account of the Google VM that runs epx up; only for gcp")
+	f.StringVar(&o.vpc.network, "network", "", "`NAME` or URL of the gcp network (default: the network named default)")
+	f.StringVar(&o.vpc.subnetwork, "subnetwork", "", "`NAME` or URL of the gcp subnetwork, which a custom-mode network needs; a name needs --region")
 	f.StringSliceVar(&o.subnets, "subnet", nil, "`ID` of a public aws subnet; can be repeated (default: the region's default subnets)")
 	f.IntVar(&o.maxInstances, "max-instances", 0, "maximum `NUMBER` of VMs, or 0 for no limit (default 20)")
 	f.DurationVar(&o.timeout, "timeout", time.Minute, "how long to wait for the cloud, and then for the operator")
@@ -64,6 +68,10 @@ func (o *CreateOptions) complete() (err error) {
 		return exit.Usagef("--type must be %s; add other types to the providers file with an editor", typeNames)
 	case o.given("source-range") && len(o.sourceRanges) == 0:
 		return exit.Usagef("--source-range is empty; %s", whichAddress)
+	case o.given("network") && !networkForm.MatchString(o.vpc.network):
+		return exit.Usagef("--network must be a name, or a URL such as projects/PROJECT/global/networks/NAME")
+	case o.given("subnetwork") && !subnetworkForm.MatchString(o.vpc.subnetwork):
+		return exit.Usagef("--subnetwork must be a name, or a URL such as projects/PROJECT/regions/REGION/subnetworks/NAME")
 	case o.maxInstances < 0:
 		return exit.Usagef("--max-instances must not be negative")
 	case o.timeout <= 0:
