@@ -262,8 +262,8 @@ monitoring: controlplane-for-tests ## Test the dashboards, alerts and runbooks a
 	$(GO) -C hack/monitoring/schema test ./...
 
 .PHONY: test-docs
-test-docs: build controlplane ## Run the commands of the quickstart and the Kubernetes, gateway, inspection, browser, Java, pool, vendor, cost, free-exit, diagnosis, Scrapy and cron guides as written (needs hack/install docs).
-	WALK=1 $(GO) test -count=1 -v -timeout 40m ./test/docs/walk
+test-docs: build controlplane ## Run the commands of the quickstart and the Kubernetes, gateway, inspection, browser, Java, pool, vendor, cost, free-exit, diagnosis, Scrapy, cron and cloud guides as written (needs hack/install docs).
+	WALK=1 $(GO) test -count=1 -v -timeout 50m -parallel 4 ./test/docs/walk
 
 .PHONY: test-console
 test-console: controlplane-for-tests ## Use every page and action of the web console in Chromium, against epx up (needs hack/install docs).
