@@ -108,6 +108,7 @@ func TestPreflightFinds(t *testing.T) {
 		{"a subnet in another zone", only(aws), func(s *scene) { s.edit = [2]string{"subnet-0000000a", "subnet-0000000c"} }, "failed location", "not a subnet in that zone"},
 		{"an unknown type", nil, func(s *scene) { s.req.Placement.MachineType = fakecloud.MissingType }, "failed machine-type", fakecloud.MissingType},
 		{"an unknown image", nil, func(s *scene) { s.req.Placement.Image = fakecloud.MissingImage }, "failed image", fakecloud.MissingImage},
+		{"a deprecated image", only(hetzner), func(s *scene) { s.req.Placement.Image = fakecloud.DeprecatedImage }, "warning image", "is deprecated"},
 		{"listed as sold out here", only(hetzner), func(s *scene) { s.SetAccount(fakecloud.Account{SoldOut: []string{"cx23 fsn1"}}) }, "warning stock", "but in nbg1"},
 		{"listed as sold out everywhere", only(hetzner), func(s *scene) { s.SetAccount(fakecloud.Account{SoldOut: []string{"cx23"}}) }, "warning stock", "--fallback-machine-type"},
 		{"no stock here", only(ocean), func(s *scene) {

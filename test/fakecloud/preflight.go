@@ -17,6 +17,9 @@ const (
 	MissingType  = "missing.type"
 )
 
+// DeprecatedImage is an image that Hetzner is about to remove.
+const DeprecatedImage = "ubuntu-20.04"
+
 // The security group in Kind.Config, and the port that it opens.
 const (
 	OwnGroup     = "sg-0000000f"
@@ -98,6 +101,9 @@ func (c *Cloud) preflightHetzner(q *call, name string) func() response {
 	case name == "GET /images":
 		if query := q.URL.Query(); query.Get("name") == "ubuntu-24.04" {
 			items = []object{{"id": 161547269, "name": "ubuntu-24.04", "status": "available", "architecture": query.Get("architecture")}}
+		} else if query.Get("name") == DeprecatedImage {
+			dates := object{"announced": "2026-01-01T00:00:00Z", "unavailable_after": "2026-04-01T00:00:00Z"}
+			items = []object{{"id": 15512617, "name": DeprecatedImage, "status": "available", "architecture": query.Get("architecture"), "deprecation": dates}}
 		}
 		return func() response { return c.hetznerList(q, "images", items) }
 	case name == "GET /pricing":
