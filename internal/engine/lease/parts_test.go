@@ -39,7 +39,7 @@ func TestCooldownTable_ExtendsButNeverShortensAndExpiresInOrder(t *testing.T) {
 
 func TestSessionTable_ALostSessionStaysAliveUntilItWouldHaveExpired(t *testing.T) {
 	table, id := newSessionTable(time.Minute, newJournal(false)), sessionName("crawler", "s")
-	first, second := &record{id: "1"}, &record{id: "2", expires: epoch.Add(time.Hour)}
+	first, second := &record{id: "1", account: &account{}}, &record{id: "2", account: &account{}, expires: epoch.Add(time.Hour)}
 	if table.bind(first, id, [16]byte{}) != nil || table.bind(second, id, [16]byte{}) != first || first.session != nil {
 		t.Fatal("a move must return the earlier lease, without its session")
 	}

@@ -23,13 +23,14 @@ func TestBrowsers_ManyCookiesAndSitesCostBoundedMemory(t *testing.T) {
 			for n := range 2000 {
 				resp.Fields = append(resp.Fields, message.Field{Name: "Set-Cookie", Value: fmt.Sprintf("c%d=%s", n, exit)})
 			}
-			b.observe(req, &resp, now)
+			req.Record.Arrived = now
+			b.observe(req, &resp)
 		}
 	}
 	var recent, later gatewayapi.Report
-	b.report(&recent, now)
-	b.report(&later, now.Add(findingTime+time.Second))
-	if cookies := b.firstExits.Size(); cookies != maxBrowserCookies || len(recent.Findings) != maxBrowserFindings || len(later.Findings) != 0 {
+	b.findings.report(&recent, now)
+	b.findings.report(&later, now.Add(findingTime+time.Second))
+	if cookies := b.firstExits.Size(); cookies != maxBrowserCookies || len(recent.Findings) != maxFindings || len(later.Findings) != 0 {
 		t.Errorf("there are %d cookies and %d findings, of which %d outlast their time", cookies, len(recent.Findings), len(later.Findings))
 	}
 }
