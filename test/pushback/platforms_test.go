@@ -163,6 +163,29 @@ func TestPlatforms_AHopelessHostIsAskedRarelyWhileThePlatformIsAtItsLimit(t *tes
 	}
 }
 
+func TestPlatforms_AHopelessHostWithManyURLsDoesNotHoldEveryClient(t *testing.T) {
+	const hosts = 30
+	crawl := func(hopeless string) *result {
+		s := newPlatform(0, shopifysField, func(page, _ int) int { return page % hosts })
+		s.members = 3
+		s.clients = 6
+		s.pages = 10 * hosts
+		limit := bucket(2, 4, status(429))
+		s.model = func(v *visit) *rejection {
+			if v.host == hopeless {
+				return status(429)
+			}
+			return limit(v)
+		}
+		return crawlWithGateway(t, *s)
+	}
+	got, without := crawl("shop-13.test"), crawl("")
+	t.Logf("%v; without that host: %v", got, without)
+	if got.delivered < (got.pages-10)*98/100 || got.took > 2*without.took {
+		t.Error("the host has cost the other shops their pages or their time")
+	}
+}
+
 func TestPlatforms_AnotherFieldIsSuggestedAndWorksInASite(t *testing.T) {
 	for name, order := range orders {
 		t.Run(name, func(t *testing.T) {

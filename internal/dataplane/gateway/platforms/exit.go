@@ -16,6 +16,9 @@ const (
 	recently = 10 * time.Second
 	// refutationsToLeave is how often a guest may be rejected alone. It probably rejects everybody then, and is not worth a pause.
 	refutationsToLeave = 3
+	// reopeningsToLeave is how often a guest may be rejected again after the platform has reopened an exit that had rejected it. The URLs of
+	// a host that rejects everybody would otherwise come to hold every client. Under a tight limit, a shop can miss three by chance.
+	reopeningsToLeave = 6
 	// maxRejections bounds the hosts that one exit remembers.
 	maxRejections = 16
 )
@@ -57,7 +60,11 @@ func (x *exit) served(p *Platform, sent time.Time) {
 			continue
 		}
 		r.isOver = true
-		if !r.wasShared && !r.host.served {
+		switch {
+		case r.host.served:
+		case r.wasShared:
+			r.host.hasSeenReopening = true
+		default:
 			r.refute(sent)
 		}
 	}
@@ -81,6 +88,8 @@ func (x *exit) attribute(r *Response, named *Platform, now time.Time) *Platform 
 	switch {
 	case r.Host.served:
 		return r.Host.platform
+	case r.Host.rejectsEverybody():
+		return nil
 	case named != nil:
 		return named
 	}
@@ -153,7 +162,7 @@ func (x *exit) corroborate(r *Response, p *Platform, now time.Time) *Rejection {
 	}
 	for _, other := range holding {
 		other.wasShared = true
-		if !other.isOver && !other.host.served { // its request may still be waiting for another exit
+		if !other.isOver && !other.host.served && !other.host.rejectsEverybody() { // its request may still be waiting for another exit
 			other.host.platform = p
 		}
 	}

@@ -69,6 +69,10 @@ type Host struct {
 	served, isPresumed bool
 	// refuted counts the rejections of a guest after which the platform has served the exit, without other hosts having rejected it.
 	refuted int
+	// hasSeenReopening says that the platform has served an exit again that had rejected the guest with others. missedReopenings counts
+	// how often the guest's next request was rejected all the same.
+	hasSeenReopening bool
+	missedReopenings int
 	// fields are those of the first page that could name a platform.
 	fields []string
 }
@@ -78,6 +82,8 @@ func (h *Host) Platform() *Platform { return h.platform }
 
 // IsGuest reports whether h has served no page, and has responded like a host of its platform.
 func (h *Host) IsGuest() bool { return h.platform != nil && !h.served && !h.isPresumed }
+
+func (h *Host) rejectsEverybody() bool { return !h.served && h.missedReopenings >= reopeningsToLeave }
 
 // Table has the crawls. The zero value is empty.
 type Table struct {
@@ -203,9 +209,13 @@ type Rejection struct {
 func (t *Table) Rejected(r *Response, now time.Time) *Rejection {
 	c, x := t.open(r, now)
 	h := r.Host
+	if h.hasSeenReopening {
+		h.hasSeenReopening = false
+		h.missedReopenings++
+	}
 	p := x.attribute(r, c.named(r), now)
 	x.add(r, p, now)
-	if p == nil {
+	if p == nil && !h.rejectsEverybody() {
 		c.suggester.rejected(r, x, now)
 	}
 	shared := x.corroborate(r, p, now)
