@@ -93,6 +93,13 @@ func TestRunJob_PrintsOnlyJSONAlsoIfTheCommandCannotStart(t *testing.T) {
 	}
 }
 
+func TestRunJob_TheJSONHasALineOfItsOwn(t *testing.T) {
+	_, notes, _ := runJob(t, withBadLinks, "-o", "json", "--", "sh", "-c", "printf unfinished >&2")
+	if !strings.Contains(notes, "\n{") {
+		t.Errorf("the notes are\n%s", notes)
+	}
+}
+
 func TestRunJob_WritesTheSummaryAfterASignal(t *testing.T) {
 	// The command's parent is this test, which is also epx.
 	_, notes, d := runJob(t, withBadLinks, "--", "sh", "-c", "curl -s "+loginSite+"/broken; kill -s TERM $PPID; exec sleep 60")
@@ -112,6 +119,9 @@ func TestRunJob_GivesUpWithASignalWhenEveryAddressIsBanned(t *testing.T) {
 	code, notes, d := runJob(t, banning, "--give-up-after=1s", "--", "curl", "-s", loginSite+"/[1-100000]")
 	if code != exit.GaveUp || d.Outcome != summary.GaveUp || *d.CommandExitCode != terminated || d.Lost.Count == 0 || len(d.Findings) == 0 {
 		t.Errorf("the exit code is %d, the summary is %+v, and the notes are\n%s", code, d, notes)
+	}
+	if strings.Contains(notes, "--no-learning") {
+		t.Errorf("turning learning off does not help against a ban:\n%s", notes)
 	}
 }
 

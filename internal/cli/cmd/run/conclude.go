@@ -84,6 +84,7 @@ func (o *Options) publish(ctx context.Context, d *summary.Document, failure erro
 	switch o.Format {
 	case output.Text:
 	case output.JSON:
+		fmt.Fprintln(o.Notes) // The command may have left a line unfinished, as a progress bar does.
 		_ = d.Encode(o.Notes)
 	default:
 		_ = output.Streams{Out: o.Notes, Format: o.Format}.Print(d, nil)

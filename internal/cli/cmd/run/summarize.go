@@ -93,7 +93,7 @@ func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Doc
 	summarizeWarnings(notes, diagnosis.Warnings(found.Findings))
 	report.WriteSharedLimits(notes, "epx: ", found.Findings, diagnosis.Files) // It can explain the lines of single hosts.
 	summarizeSites(notes, sites)
-	if sites.Slowdown() != nil {
+	if sites.Slowdown() != nil && !w.gaveUp.Load() { // A site that serves nothing has not merely been slowed.
 		fmt.Fprintln(notes, "epx:", diagnosis.OverruleInRun)
 	}
 	return summarizeBudgets(ctx, in, c, notes)

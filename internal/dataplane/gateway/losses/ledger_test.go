@@ -27,6 +27,7 @@ func TestLedger_TheLastEndingOfAURLDecidesWhetherItIsLost(t *testing.T) {
 	}{
 		{page, ""},
 		{gatewayapi.Ending{Result: gatewayapi.OK, Status: 404}, ""},
+		{gatewayapi.Ending{Result: gatewayapi.Failed, Status: 404}, ""},
 		{gatewayapi.Ending{Result: gatewayapi.Relayed, Status: 200}, ""},
 		{gatewayapi.Ending{Result: gatewayapi.Failed, Status: 403, Error: gatewayapi.CodeRobotsDisallowed}, ""},
 		{gatewayapi.Ending{Result: gatewayapi.Banned, Status: 200}, Banned},

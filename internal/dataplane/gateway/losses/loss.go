@@ -51,6 +51,9 @@ func causeOf(e gatewayapi.Ending) Cause {
 		return ServerError
 	case e.Result == gatewayapi.OK, isRelayed:
 		return ""
+	case e.Status == http.StatusNotFound:
+		// It counts as failed if a proxy may have sent it for an unknown host. Either way, fetching the URL again would not help.
+		return ""
 	}
 	return Failed
 }
