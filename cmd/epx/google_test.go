@@ -60,6 +60,7 @@ func TestGoogle_DestroyNeedsOnlyANewLogin(t *testing.T) {
 	eventually.Succeeds(t, "the deletion naming the remedy", func() error {
 		return hasAll(u.run("", "down", "--destroy", "--timeout=1s").stderr, []string{remedy})
 	})
+	u.interruptAt(remedy, "down", "--destroy").reads(t, 130, "interrupted", "Instances may be left")
 	if u.account.Billed() == 0 {
 		t.Fatal("the VM was deleted without a login")
 	}

@@ -42,7 +42,9 @@ func destroyAll(ctx context.Context, f *factory.Factory, dir standalone.Dir, tim
 		return err
 	}
 	if err := deleteInstances(ctx, f, dir, timeout); err != nil {
-		return fmt.Errorf("%w\nInstances may be left, so the data directory was kept. Repeat this command to finish.", report.WithDiskProblem(f.Installation, err))
+		// The explanation of an interrupt would replace a message that only wraps it.
+		code, message := exit.Explain(ctx, report.WithDiskProblem(f.Installation, err))
+		return exit.WithCode(code, fmt.Errorf("%s\nInstances may be left, so the data directory was kept. Repeat this command to finish.", message))
 	}
 	if err := dir.Stop(ctx); err != nil {
 		return err
