@@ -106,7 +106,9 @@ func (r rateLearner) limitIn(i *incident) (_ Limit, found bool) {
 	r.note(gatewayapi.Limits, sign)
 	// A request through a slow proxy can have been sent well before the outage that it has met.
 	mayBeOutage := s.history.outages == 1 && i.began.Before(s.history.outage.ended) && i.reopened.After(s.history.outage.began)
-	if !l.Isolated && !mayBeOutage {
+	// A single proxy may rotate, and a ban then seems to end with its next address.
+	mayBeNewAddress := traitsOf(sign).mostlyBans && x.GroupSize <= 1
+	if !l.Isolated && !mayBeOutage && !mayBeNewAddress {
 		r.countLimit(sign)
 	}
 	return l, true

@@ -17,7 +17,8 @@ type tally struct {
 	rejections, urlsWorked, givenBack int
 	// controlsPassed and controlsRejected count the controls through exits that had worked.
 	controlsPassed, controlsRejected int
-	// limits counts the limits that neither chance nor a single outage explains. The next two fields are the counts at the first of them.
+	// limits counts the limits that neither chance, a single outage nor a new address explains. The next two fields are the counts
+	// at the first of them.
 	limits, rejectionsAtLimit, servedAtLimit int
 	// soundBans counts the bans of exits that had worked, in groups whose connections are reliable.
 	soundBans int
