@@ -309,7 +309,7 @@ bench-real: controlplane ## Crawl nginx, HAProxy and other real servers beside a
 	tools=$$(hack/python-env curl_cffi); $(GO) run ./hack/bench/real -python "$${tools:+$$tools/bin/}python3" -row '$(ROW)' $(REALFLAGS)
 
 .PHONY: bench-worlds
-bench-worlds: ## Crawl WORLDS (500) generated sites from SEED (0) on with the gateway and with a retry loop, in simulated time, and fail on a missed bound; FAMILY=Flaky, Impatient, Personal or Promises selects those with flaky exits, short timeouts, cookies and keys, or stated limits.
+bench-worlds: ## Crawl WORLDS (500) generated sites from SEED (0) on with the gateway and with a retry loop, in simulated time, and fail on a missed bound; FAMILY=Flaky, Impatient, Personal, Promises or Replicas selects those with flaky exits, short timeouts, cookies and keys, stated limits, or several gateways.
 	$(GO) test -C test/pushback -timeout 0 -run '^TestWorlds_$(FAMILY)' -seed $(or $(SEED),0) -worlds $(or $(WORLDS),500)
 
 .PHONY: bench-pace
