@@ -111,6 +111,11 @@ linters:
           deny:
             - {pkg: k8s.io/client-go, desc: the data plane has no access to Kubernetes}
             - {pkg: sigs.k8s.io/controller-runtime, desc: the data plane has no access to Kubernetes}
+        fleet:
+          files: ["**/internal/engine/fleet/*.go"]
+          deny:
+            - {pkg: k8s.io/client-go, desc: only package informers links the Kubernetes client}
+            - {pkg: sigs.k8s.io/controller-runtime, desc: only package informers links the Kubernetes client}
         frontend: # a front end and the protocols know nothing of retries and exits
           files: ["**/internal/dataplane/forwardproxy/*.go", "**/internal/dataplane/http1/*.go", "**/internal/dataplane/wire/*.go", "**/internal/dataplane/upstream/*.go", "!$test"]
           deny:

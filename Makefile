@@ -124,7 +124,8 @@ GOTEST = $(GO) test -json -vet=off -timeout 30m -p 4 -parallel 6
 GOTEST_RACE = CGO_ENABLED=1 $(GOTEST) -race -exec "env CGO_ENABLED=0" -gcflags=golang.org/x/crypto/blowfish=-race=false
 COUNT := $(GO) run ./hack/testcount
 
-# The packages in which goroutines share state. make test runs them under the race detector.
+# The packages in which goroutines share state. make test runs them under the race detector if CI or RACE is set. That needs a C
+# compiler, and compiles most dependencies a second time.
 CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,controller/gc controller/observe controller/providerhealth crawl/budget crawl/pace \
   dataplane/% engine% host/attention host/console host/embedded input/importer operator% platform/% provider/instrument provider/registry providers/kvm/% telemetry/%))
 # These packages of CONCURRENT run long simulations on one goroutine, where the race detector costs much and can find nothing. Each
@@ -132,7 +133,7 @@ CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,con
 SIMULATIONS := $(addprefix internal/,crawl/budget crawl/pace dataplane/gateway/blocks)
 STARTS_GOROUTINE := ^[[:space:]]*go |\.(Go|AfterFunc|Parallel|RunParallel)\b|"net/http/httptest"
 SEQUENTIAL = $(shell for dir in $(SIMULATIONS); do grep -qE '$(STARTS_GOROUTINE)' $$dir/*.go || echo $(MODULE)/$$dir; done)
-RACED = $(filter-out $(SEQUENTIAL),$(filter $(CONCURRENT),$(LONGEST_FIRST)))
+RACED = $(if $(CI)$(RACE),$(filter-out $(SEQUENTIAL),$(filter $(CONCURRENT),$(LONGEST_FIRST))))
 # The first use stores the result, so that go list runs at most once.
 TESTED = $(eval TESTED := $(shell $(GO) list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG)))$(TESTED)
 # These packages run long or mostly wait. Started last, they would leave the cores idle at the end of a run.
@@ -151,7 +152,7 @@ test-quick: ## Run the tests that need no control plane and no child process. Un
 
 # Go's test cache is off, because it does not notice changes to the programs that these tests build.
 .PHONY: test
-test: controlplane-for-tests ## Also test against a real API server and the built programs, with the race detector where it matters.
+test: controlplane-for-tests ## Also test against a real API server and the built programs; RACE=1 or CI adds the race detector where it matters.
 	@$(COUNT) $(call over,$(GOTEST),$(filter-out $(RACED),$(LONGEST_FIRST))) $(call over,$(GOTEST_RACE),$(RACED))
 
 # These packages test separately built programs, which the race detector does not instrument.
@@ -337,7 +338,7 @@ lint: ## Run the linters of .golangci.yml and of .github/workflows, and ruff and
 .PHONY: generate
 generate: ## Generate deep copies, CRDs, RBAC and the references of objects, flags, metrics, configuration and Helm values.
 	hack/tool controller-gen object crd paths=./api/... output:crd:dir=config/crd
-	hack/tool controller-gen rbac:roleName=egress-proxies-operator paths=./internal/operator/... paths=./internal/controller/... paths=./internal/engine/fleet \
+	hack/tool controller-gen rbac:roleName=egress-proxies-operator paths=./internal/operator/... paths=./internal/controller/... paths=./internal/engine/fleet/informers \
 	  output:rbac:dir=config/rbac
 	@# This role is separate, because only installations that run proxies as Pods need it.
 	hack/tool controller-gen rbac:roleName=egress-proxies-operator-pods paths=./internal/providers/kubernetes \

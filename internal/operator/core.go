@@ -20,6 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet/informers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
@@ -175,7 +176,7 @@ func (c *Core) AddTo(ctx context.Context, mgr manager.Manager, cloudInit, auth c
 	if err := proxy.AddIndices(ctx, mgr.GetFieldIndexer()); err != nil {
 		return nil, err
 	}
-	feed := fleet.NewFeed(c.Fleet, mgr.GetCache(), auth, proxy.IndexAuthSecret)
+	feed := informers.NewFeed(c.Fleet, mgr.GetCache(), auth, proxy.IndexAuthSecret)
 	feed.AllowTenantTrust = c.Reconciler.AllowTenantTrust
 	synced = feed.Synced()
 	first := &headStart{loaded: c.Ledger.Loaded(), over: make(chan struct{})}

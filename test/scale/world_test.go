@@ -17,6 +17,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet/informers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
@@ -129,7 +130,7 @@ func (w *world) start() {
 	syncDelay := w.setting.syncDelay
 	for _, p := range w.parts {
 		w.running.Go(func() {
-			if _, feed := p.(*fleet.Feed); feed {
+			if _, feed := p.(*informers.Feed); feed {
 				<-time.After(syncDelay)
 			}
 			if err := p.Start(ctx); err != nil {

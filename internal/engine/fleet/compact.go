@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/lru"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -17,7 +16,7 @@ import (
 // Compact returns a transform that makes what informers keep small. It drops managed fields and kubectl's copy of the manifest,
 // which are half of an object and which nobody here reads, and keeps once what the Proxies of a fleet have in common. So a cached
 // object may be written back by a patch alone, and changed only in a deep copy. The transform is safe for concurrent use.
-func Compact() cache.TransformFunc {
+func Compact() func(any) (any, error) {
 	parts := lru.New(maxAlike)
 	return func(in any) (any, error) {
 		if object, ok := in.(metav1.Object); ok {

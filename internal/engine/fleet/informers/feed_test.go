@@ -1,4 +1,4 @@
-package fleet_test
+package informers_test
 
 import (
 	"context"
@@ -20,6 +20,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet/informers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
@@ -33,7 +34,7 @@ type feeding struct {
 	client client.Client
 	http   *http.Client
 	store  *fleet.Store
-	feed   *fleet.Feed
+	feed   *informers.Feed
 	stop   func()
 }
 
@@ -73,7 +74,7 @@ func (x *feeding) start() {
 		}
 		return nil
 	}))
-	x.feed = fleet.NewFeed(x.store, proxies, secrets, authIndex)
+	x.feed = informers.NewFeed(x.store, proxies, secrets, authIndex)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 3)
 	for _, run := range []func(context.Context) error{proxies.Start, secrets.Start, x.feed.Start} {

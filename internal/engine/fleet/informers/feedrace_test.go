@@ -1,4 +1,4 @@
-package fleet_test
+package informers_test
 
 import (
 	"context"
@@ -19,6 +19,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet/informers"
 )
 
 // objects is a cache of one kind whose events a test brings itself, each on the goroutine that calls put or remove.
@@ -118,7 +119,7 @@ func TestCredentialsComeFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := world{newObjects[*v1alpha1.Proxy](), newObjects[*corev1.Secret]()}
 		w.secrets.behind.Store(true)
-		feed := fleet.NewFeed(fleet.NewStore(), w.proxies, w.secrets, authIndex)
+		feed := informers.NewFeed(fleet.NewStore(), w.proxies, w.secrets, authIndex)
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- feed.Start(ctx) }()
@@ -202,7 +203,7 @@ func TestWhatOneInformerBringsIsNotUndoneByTheOther(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			w := world{newObjects[*v1alpha1.Proxy](), newObjects[*corev1.Secret]()}
 			store := fleet.NewStore()
-			feed := fleet.NewFeed(store, w.proxies, w.secrets, authIndex)
+			feed := informers.NewFeed(store, w.proxies, w.secrets, authIndex)
 			ctx, cancel := context.WithCancel(t.Context())
 			var others sync.WaitGroup
 			others.Go(func() {

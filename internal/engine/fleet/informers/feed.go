@@ -1,4 +1,6 @@
-package fleet
+// Package informers feeds a fleet.Store from a cluster. It is apart from package fleet so that the readers of a Store do not link
+// the Kubernetes client.
+package informers
 
 import (
 	"context"
@@ -14,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
@@ -24,7 +27,7 @@ import (
 
 // Feed keeps a Store in step with the Proxies and their credentials. Make it with NewFeed.
 type Feed struct {
-	Store *Store
+	Store *fleet.Store
 	// Proxies holds the Proxy objects, indexed by AuthIndex.
 	Proxies cache.Cache
 	// Secrets holds the Secrets that are labelled as proxy credentials, and no others.
@@ -37,12 +40,12 @@ type Feed struct {
 	synced chan struct{}
 	// mu makes reading the caches and applying what was read one step, see refresh.
 	mu        sync.Mutex
-	converter *Converter
+	converter *fleet.Converter
 }
 
 // NewFeed returns a feed that is not started yet. See the fields of Feed for the arguments.
-func NewFeed(store *Store, proxies, secrets cache.Cache, authIndex string) *Feed {
-	return &Feed{Store: store, Proxies: proxies, Secrets: secrets, AuthIndex: authIndex, synced: make(chan struct{}), converter: NewConverter()}
+func NewFeed(store *fleet.Store, proxies, secrets cache.Cache, authIndex string) *Feed {
+	return &Feed{Store: store, Proxies: proxies, Secrets: secrets, AuthIndex: authIndex, synced: make(chan struct{}), converter: fleet.NewConverter()}
 }
 
 // Synced is closed once the store holds every Proxy that existed at the start.
@@ -144,7 +147,7 @@ func (f *Feed) credentials(ctx context.Context, p *v1alpha1.Proxy) *provider.Cre
 	if err := f.Secrets.Get(ctx, types.NamespacedName{Namespace: p.Namespace, Name: p.Spec.Auth.SecretRef.Name}, s); err != nil {
 		return nil
 	}
-	creds, _, err := CredentialsOf(p, s, f.Store.Get(client.ObjectKeyFromObject(p)))
+	creds, _, err := fleet.CredentialsOf(p, s, f.Store.Get(client.ObjectKeyFromObject(p)))
 	if err != nil {
 		return nil
 	}
