@@ -57,6 +57,8 @@ type estimate struct {
 	limitedAt, incidentEnds time.Time
 	// first sums up the time before the first limits, and cycles the last few times from one limit to the next, which have no burst in them.
 	first, cycles measurement
+	// gateways counts those that have shared the requests before the first limits. first has the part of one.
+	gateways int
 
 	reach  reach
 	payoff payoff
@@ -142,8 +144,8 @@ func (e *estimate) limit(l gatewayapi.Limit, gateways, exits int, now time.Time)
 			e.compare(exits, e.base*float64(exits))
 		}
 	}
-	if e.phase == guessed && !l.Isolated {
-		e.guess(m)
+	if e.phase == guessed {
+		e.guess(l, gateways)
 	}
 }
 
@@ -158,10 +160,14 @@ func measure(l gatewayapi.Limit, gateways int) measurement {
 }
 
 // guess refines the first estimate. Its window is the mean closure, because single exits can be unlucky for long.
-func (e *estimate) guess(m measurement) {
+// A gateway asks for turns only once it has met the limit, so the later gateways also had their part in the earlier measurements.
+func (e *estimate) guess(l gatewayapi.Limit, gateways int) {
 	f := &e.first
-	*f = measurement{f.accepted + m.accepted, f.seconds + m.seconds, f.closed + m.closed, f.limits + 1}
-	e.base = max(backOffSearching*f.accepted/f.seconds, minRate)
+	if m := measure(l, 1); !l.Isolated {
+		*f = measurement{f.accepted + m.accepted, f.seconds + m.seconds, f.closed + m.closed, f.limits + 1}
+	}
+	e.gateways = max(e.gateways, gateways)
+	e.base = max(backOffSearching*float64(e.gateways)*f.accepted/f.seconds, minRate)
 	e.window = min(time.Duration(f.closed/f.limits*float64(time.Second)), maxWindow)
 	if e.window < longWindow {
 		e.window = minWindow

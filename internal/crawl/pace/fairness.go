@@ -149,6 +149,17 @@ func (cs *claims) sharers(now time.Time) (n int) {
 	return n
 }
 
+// gatewaysSince counts the gateways that have asked for a turn since then. At a low rate, only a few of them are present at any moment.
+func (cs *claims) gatewaysSince(then time.Time) int {
+	gateways := map[string]struct{}{}
+	for _, c := range cs.all {
+		if c.asked.After(then) {
+			gateways[c.gateway] = struct{}{}
+		}
+	}
+	return len(gateways)
+}
+
 func (cs *claims) queues(now time.Time) map[string]Queue {
 	queues := map[string]Queue{}
 	for _, c := range cs.all {

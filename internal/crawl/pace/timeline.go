@@ -188,7 +188,8 @@ func (t *timeline) learn(limits []gatewayapi.Limit, now time.Time) {
 			t.estimate.reach.add(l.Exit)
 		}
 		if t.estimate.reach.covers(l.Exit, "") {
-			t.estimate.limit(l, max(t.claims.sharers(now), 1), t.present, now)
+			measuredFor := presence + l.Age.Duration() + l.Span.Duration()
+			t.estimate.limit(l, max(t.claims.gatewaysSince(now.Add(-measuredFor)), 1), t.present, now)
 		}
 	}
 }
