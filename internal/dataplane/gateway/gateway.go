@@ -217,7 +217,7 @@ func New(o Options) *Gateway {
 	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal, HostsOf: g.exits.HostsOf, Sites: &g.sites, NamespacesOf: g.exits.NamespacesOf}, g.pages)
 	g.reporter = &reporter{
 		operator: g.operator, exits: g.exits, pacing: g.pacing, pages: g.pages, affinity: affinities, history: g.history,
-		usage: g.usage, budgets: g.budgets, due: reportDue, clock: o.Clock,
+		sender: g.sender, usage: g.usage, budgets: g.budgets, due: reportDue, clock: o.Clock,
 	}
 	return g
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pagewatch"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
@@ -30,6 +31,7 @@ type reporter struct {
 	pages    *pagewatch.Stage
 	affinity *affinity.Stage
 	history  *ownership.History
+	sender   *send.Sender
 	usage    *accounting.Usage
 	budgets  *accounting.Budgets
 	// due asks for a prompt report.
@@ -80,6 +82,7 @@ func (r *reporter) report(ctx context.Context, kind exits.ReportKind) {
 		r.budgets.Fund(report.Spending, resp.Allowances, sent)
 		r.usage.Confirm(report)
 		r.pacing.SetReplicas(resp.Gateways)
+		r.sender.SetReplicas(resp.Gateways)
 		r.affinity.Delivered(resp)
 	}
 	r.exits.ReviewBudgets()

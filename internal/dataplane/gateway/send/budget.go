@@ -3,15 +3,16 @@ package send
 import (
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 const (
-	// A principal may cause checksAtOnce page checks at a host, and earns another with every requestsPerCheck requests. The two replicas
-	// of a default installation together stay within ten.
-	checksAtOnce, requestsPerCheck = 5, 20
+	// A principal may cause checksAtOnce page checks at a host, and earns another with every requestsPerCheck requests. Several replicas
+	// divide checksOfAll among them instead, but each may send one.
+	checksAtOnce, checksOfAll, requestsPerCheck = 5, 10, 20
 	// maxAccounts bounds the hosts at which the debt of one principal is remembered.
 	maxAccounts = 4096
 )
@@ -25,6 +26,9 @@ func accountOf(t *exits.Try) account {
 
 // checkBudget bounds the page checks of all rules together. It is safe for concurrent use, and the zero value is full.
 type checkBudget struct {
+	// replicas counts the gateways, or is 0 if that is not known yet.
+	replicas atomic.Int64
+
 	mu sync.Mutex
 	// debts has the number of requests that would fill a budget again. A full one has no entry, so that a broad crawl needs no memory.
 	debts fair.LRU[account, int]
@@ -35,13 +39,18 @@ func (b *checkBudget) spend(a account) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	debt := b.debts.Get(a) + requestsPerCheck
-	if debt > checksAtOnce*requestsPerCheck {
+	if debt > b.mostDebt() {
 		return false
 	}
 	a.host = strings.Clone(a.host) // it is a part of the request's head
 	b.debts.Put(a.principal, a, debt, 1)
 	b.debts.Trim(a.principal, maxAccounts)
 	return true
+}
+
+func (b *checkBudget) mostDebt() int {
+	share := checksOfAll * requestsPerCheck / max(int(b.replicas.Load()), 1)
+	return min(max(share, requestsPerCheck), checksAtOnce*requestsPerCheck)
 }
 
 // earn follows each request of a client.

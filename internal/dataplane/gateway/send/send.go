@@ -80,6 +80,9 @@ func New(t transport.Sender, history *ownership.History) *Sender {
 	return &Sender{transport: t, history: history}
 }
 
+// SetReplicas takes the number of gateways from the response to a report.
+func (s *Sender) SetReplicas(n int) { s.checks.replicas.Store(int64(n)) }
+
 // Send is like transport.Transport.RoundTrip. It also blocks for a turn, unless the exit has one that no request has used. The fault
 // of a request that it does not send has the cause transport.Withheld.
 func (s *Sender) Send(ctx context.Context, o Order) (*message.Response, *transport.Fault) {
