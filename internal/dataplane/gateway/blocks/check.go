@@ -136,11 +136,13 @@ func (q *Check) weigh(c *ControlResult, sign site.Sign, needed int) answer {
 	}
 	isRejection := c.Outcome == site.Refused || c.Outcome == site.Limited
 	parameterIsUntested := q.Control.Source == Fetched && q.step.Random && c.Outcome != site.Unreachable
+	// Any URL can confirm a timeout or a limit, even one that the site refuses to everybody.
+	isFirstRefusal := c.Outcome == site.Refused && sign.Outcome != site.Refused
 	switch {
 	case c.Sent.IsZero(), c.Outcome == site.Normal, c.Outcome == site.Unwelcome:
 		// The control has failed for a reason of its own.
 		return noAnswer
-	case q.trusted:
+	case q.trusted && !isFirstRefusal:
 		return exitRejected
 	case q.Control.Source == LastChoice && !q.Control.Works:
 		// The link may have been used up.
