@@ -64,10 +64,12 @@ func TestWorlds_ReplicasAreAsGoodAsOneGateway(t *testing.T) {
 	all := inEveryWorld(t, (*worlds+1)/2, func(t *testing.T, seed int) crawls {
 		return crawls{crawlFleetWith(t, seed, 1), crawlFleetWith(t, seed, mostReplicas)}
 	})
-	var losingMore, losingFewer, buyingMore, buyingFewer int
+	var losingMore, losingFewer, buyingMore, buyingFewer, boughtByOne, boughtBySix int
 	var rejections, times []float64
 	for i, c := range all {
 		extraLost, extraExits := c.one.delivered-c.six.delivered, len(c.six.purchases)-len(c.one.purchases)
+		boughtByOne += len(c.one.purchases)
+		boughtBySix += len(c.six.purchases)
 		if extraLost > 0 {
 			losingMore++
 		} else if extraLost < 0 {
@@ -94,6 +96,7 @@ func TestWorlds_ReplicasAreAsGoodAsOneGateway(t *testing.T) {
 	printFigure("replicas_worlds_losing_fewer_pages", float64(losingFewer))
 	atMost(t, "replicas_worlds_buying_several_more_exits", float64(buyingMore), 0)
 	printFigure("replicas_worlds_buying_several_fewer_exits", float64(buyingFewer))
+	printFigure("replicas_purchases_vs_one", float64(boughtBySix)/float64(max(boughtByOne, 1)))
 	if len(rejections) > 0 {
 		printFigure("replicas_median_rejected_vs_one", median(rejections))
 		printFigure("replicas_median_time_vs_one", median(times))

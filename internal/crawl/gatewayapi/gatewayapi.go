@@ -261,6 +261,8 @@ type Report struct {
 	Lifted []Ban `json:"lifted,omitempty"`
 	// ExitEvents are about the sites that have recently rejected requests. They are left out like Blocked, and by a gateway that is alone.
 	ExitEvents []ExitEvent `json:"exitEvents,omitempty"`
+	// Rejecting is left out like ExitEvents.
+	Rejecting []RejectingSite `json:"rejecting,omitempty"`
 	// LoginCookies are recent cookies of the logins that this gateway keeps on an exit. They are left out like Blocked.
 	LoginCookies []CookieDigest `json:"loginCookies,omitempty"`
 }
@@ -341,9 +343,10 @@ type ReportResponse struct {
 	Allowances map[string]budget.Allowance `json:"allowances,omitempty"`
 	// Pauses are those that other gateways keep. They are in every response.
 	Pauses []Pause `json:"pauses,omitempty"`
-	// ExitEvents and LoginCookies are some that other gateways have reported.
-	ExitEvents   []ExitEvent    `json:"exitEvents,omitempty"`
-	LoginCookies []CookieDigest `json:"loginCookies,omitempty"`
+	// Rejecting, ExitEvents and LoginCookies are some that other gateways have reported.
+	Rejecting    []RejectingSite `json:"rejecting,omitempty"`
+	ExitEvents   []ExitEvent     `json:"exitEvents,omitempty"`
+	LoginCookies []CookieDigest  `json:"loginCookies,omitempty"`
 }
 
 // ValidSession reports whether id is 1 to 64 URL-safe characters. It rejects . and .., which cannot be part of a URL's path.

@@ -1,6 +1,10 @@
 package gatewayapi
 
-import "time"
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+)
 
 // Bounds of Report.Findings, Report.Waiting and Report.Pauses, and of Usage.Rejections.
 const (
@@ -142,6 +146,10 @@ type Pause struct {
 	// that the exit is no longer worth waiting for. Older gateways and operators leave both out.
 	RejectedFor Millis `json:"rejectedFor,omitzero"`
 	Refused     bool   `json:"refused,omitzero"`
+	// Sign is that of the last rejection. Older gateways leave it out.
+	Sign site.Sign `json:"sign,omitzero"`
+	// EndsPassed counts the stated ends after which the exit was still rejected.
+	EndsPassed int `json:"endsPassed,omitzero"`
 }
 
 // ExitEvent tells the other gateways how a site has just treated an exit.
@@ -152,6 +160,9 @@ type ExitEvent struct {
 	Exit      string        `json:"exit"`
 	Kind      ExitEventKind `json:"kind"`
 	Age       Millis        `json:"age"`
+	// Group is that of the exit, and Principal that of the site's last request.
+	Group     string `json:"group,omitempty"`
+	Principal string `json:"principal,omitempty"`
 }
 
 // ExitEventKind says what has happened. A gateway ignores a kind that it does not know.
@@ -163,7 +174,30 @@ const (
 	ExitServed ExitEventKind = "served"
 	// ExitBanned is the ban of an exit that had worked, other than for a trial.
 	ExitBanned ExitEventKind = "banned"
+	// ExitRejected is the arrival of a rejection.
+	ExitRejected ExitEventKind = "rejected"
+	// ExitTried is the ban of an exit as a trial, which the operator may decline.
+	ExitTried ExitEventKind = "tried"
 )
+
+// RejectingSite is a site that has just rejected a request. It asks the other gateways for their ExitEvents.
+type RejectingSite struct {
+	// Namespace, Site and Principal are as in ExitEvent.
+	Namespace string `json:"namespace"`
+	Site      string `json:"site"`
+	Principal string `json:"principal,omitempty"`
+	// Facts are what the gateway has just learned about the site.
+	Facts []SiteFact `json:"facts,omitempty"`
+}
+
+// SiteFact says what one kind of rejection means at a site. A gateway ignores a meaning that it does not know.
+type SiteFact struct {
+	Sign    site.Sign `json:"sign"`
+	Meaning string    `json:"meaning"`
+}
+
+// MaxRejectingSites bounds Report.Rejecting and ReportResponse.Rejecting, and MaxSiteFacts the facts of each.
+const MaxRejectingSites, MaxSiteFacts = 100, 16
 
 // MaxExitEvents bounds Report.ExitEvents and ReportResponse.ExitEvents.
 const MaxExitEvents = 500

@@ -26,25 +26,25 @@ type Summary struct {
 
 // Sign is the way in which a try has ended.
 type Sign struct {
-	Outcome Outcome
+	Outcome Outcome `json:"outcome,omitzero"`
 	// Name is a status, the name of a rule or a challenge, or that of a failure. It never contains text of the request or the response.
-	Name string
+	Name string `json:"name,omitzero"`
 	// Final says that waiting does not end such a refusal.
-	Final bool
+	Final bool `json:"final,omitzero"`
 	// Temporary says that a Site's rule or a used-up quota shows a limit, which is never a ban.
-	Temporary bool
+	Temporary bool `json:"temporary,omitzero"`
 	// NamesEnd says that the response has stated for how long to wait.
-	NamesEnd bool
+	NamesEnd bool `json:"namesEnd,omitzero"`
 	// NeedsGET says that the response to a HEAD may not show the sign.
-	NeedsGET bool
+	NeedsGET bool `json:"needsGET,omitzero"`
 	// Lacks is set if the page lacks one of the texts that its Site expects.
-	Lacks TextsID
+	Lacks TextsID `json:"-"`
 }
 
 // Outcome is what a try suggests. Only further behaviour can tell whether the URL or the exit is the cause, and whether that lasts.
 type Outcome uint8
 
-// The outcomes.
+// The outcomes. Gateways of different releases exchange their numbers, so a new one goes last.
 const (
 	Normal Outcome = iota
 	// Limited says that the requests come too fast.

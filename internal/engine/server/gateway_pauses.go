@@ -70,7 +70,7 @@ func pausesOf(r *gatewayapi.Report) map[pauseKey]gatewayapi.Pause {
 	}
 	pauses := map[pauseKey]gatewayapi.Pause{}
 	for _, p := range firstOf(r.Pauses, gatewayapi.MaxPauses) {
-		if p.Site != "" && p.Exit != "" && max(len(p.Namespace), len(p.Site), len(p.Exit), len(p.Principal)) <= maxPauseBytes {
+		if p.Site != "" && p.Exit != "" && max(len(p.Namespace), len(p.Site), len(p.Exit), len(p.Principal), len(p.Sign.Name)) <= maxPauseBytes {
 			p.RejectedFor = min(max(p.RejectedFor, 0), maxReportedSpan)
 			pauses[pauseKey{p.Namespace, p.Site, p.Exit, p.Principal}] = p
 		}

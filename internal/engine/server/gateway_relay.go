@@ -48,6 +48,7 @@ func (r *relay[T]) exchange(gateway string, entries []T, limit int, now time.Tim
 type relays struct {
 	cookies relay[gatewayapi.CookieDigest]
 	events  relay[gatewayapi.ExitEvent]
+	sites   relay[gatewayapi.RejectingSite]
 }
 
 // exchange takes the lists of a gateway's report, and puts those of the other gateways into the response.
@@ -58,8 +59,11 @@ func (r *relays) exchange(gateway string, in *gatewayapi.Report, out *gatewayapi
 	for _, other := range r.cookies.exchange(gateway, in.LoginCookies, gatewayapi.MaxLoginCookies, now) {
 		out.LoginCookies = append(out.LoginCookies, other.entries...)
 	}
+	for _, other := range r.sites.exchange(gateway, slices.DeleteFunc(in.Rejecting, isOversized), gatewayapi.MaxRejectingSites, now) {
+		out.Rejecting = append(out.Rejecting, other.entries...)
+	}
 	events := slices.DeleteFunc(in.ExitEvents, func(e gatewayapi.ExitEvent) bool {
-		return max(len(e.Namespace), len(e.Site), len(e.Exit), len(e.Kind)) > maxPauseBytes || e.Age < 0 || e.Age > maxReportedSpan
+		return max(len(e.Namespace), len(e.Site), len(e.Exit), len(e.Kind), len(e.Group), len(e.Principal)) > maxPauseBytes || e.Age < 0 || e.Age > maxReportedSpan
 	})
 	for _, other := range r.events.exchange(gateway, events, gatewayapi.MaxExitEvents, now) {
 		for _, e := range other.entries {
@@ -67,4 +71,12 @@ func (r *relays) exchange(gateway string, in *gatewayapi.Report, out *gatewayapi
 			out.ExitEvents = append(out.ExitEvents, e)
 		}
 	}
+}
+
+func isOversized(s gatewayapi.RejectingSite) bool {
+	longest := max(len(s.Namespace), len(s.Site), len(s.Principal))
+	for _, f := range s.Facts {
+		longest = max(longest, len(f.Sign.Name)+len(f.Meaning))
+	}
+	return longest > maxPauseBytes || len(s.Facts) > gatewayapi.MaxSiteFacts
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 func TestRelay_PassesBoundedListsToTheOtherGatewaysWhileTheyAreRecent(t *testing.T) {
@@ -31,5 +32,18 @@ func TestRelay_PassesBoundedListsToTheOtherGatewaysWhileTheyAreRecent(t *testing
 	f.clock.Step(time.Minute)
 	if late := f.reportAs(t, "i", gatewayapi.Report{}); len(late.ExitEvents)+len(late.LoginCookies) > 0 {
 		t.Errorf("the lists of silent gateways are still passed on: %+v", late)
+	}
+}
+
+func TestRelay_DropsOversizedFactsAboutSites(t *testing.T) {
+	f := newFixture(t, withGateways)
+	fact := gatewayapi.SiteFact{Sign: site.Sign{Outcome: site.Limited, Name: "429", NamesEnd: true}, Meaning: "limit"}
+	f.reportAs(t, "g", gatewayapi.Report{Rejecting: []gatewayapi.RejectingSite{
+		{Site: "many.example", Facts: make([]gatewayapi.SiteFact, gatewayapi.MaxSiteFacts+1)},
+		{Site: "long.example", Facts: []gatewayapi.SiteFact{{Meaning: strings.Repeat("x", 1000)}}},
+		{Site: "shop.example", Facts: []gatewayapi.SiteFact{fact}},
+	}})
+	if got := f.reportAs(t, "h", gatewayapi.Report{}).Rejecting; len(got) != 1 || !slices.Equal(got[0].Facts, []gatewayapi.SiteFact{fact}) {
+		t.Errorf("another gateway has got %+v", got)
 	}
 }

@@ -79,7 +79,7 @@ func (j judge) approachFor(r *Rejection, x *exit, g *group) approach {
 
 // mayNeverWork reports whether the site has served nothing, and fails as a dead or broken host does.
 func (j judge) mayNeverWork(sign site.Sign) bool {
-	if !j.site.history.first.IsZero() {
+	if j.site.history.hasServed() {
 		return false
 	}
 	isBroken := sign.Outcome == site.Failed && !sign.NamesEnd

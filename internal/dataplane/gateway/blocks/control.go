@@ -113,6 +113,8 @@ type controlState struct {
 	// frontPage is when that has last worked, and unfit counts the pages since that cannot be a control for every exit.
 	frontPage time.Time
 	unfit     uint
+	// frontPageIsDue says that its last check was not sent.
+	frontPageIsDue bool
 }
 
 // controlBook has the controls of one site. Their sizes estimate their bytes.
@@ -191,22 +193,25 @@ func (b *controlBook) offer(e *Served, now time.Time) *Check {
 	if e.OwnExit {
 		origin.exit = e.Exit.ID
 	}
-	// A Site with a controlPath allows no other page, so a check could only show which texts that one has.
-	mayCheckPage := origin.ControlPath == "" || origin.ControlPath == e.Path && e.Has != 0
 	switch {
 	case e.Use == ownership.AsLastChoice && usableAsControl(origin.Audience, e.Path):
 		b.keepBest(origin.lastChoiceOf(e.Exit), page, now)
 	case e.Use == ownership.AsSent:
 		b.learnPage(&origin, e.Exit, page, now)
-	case e.Use == ownership.WithoutLogin && !e.BestEffort && mayCheckPage && b.wantsPage(&origin, page, now):
-		return newCheck(isPageUsable, e.Exit, origin, page)
 	}
 	// A session's images arrive while its browser uses all the connections that a site expects, so they cause no check.
 	needsFrontPage := e.LacksControl() || e.OwnExit && !e.Static
-	if !needsFrontPage || e.BestEffort || origin.ControlPath != "" || !b.wantsFrontPage(e.Origin.Audience, now) {
-		return nil
+	// A Site with a controlPath allows no other page, so a check could only show which texts that one has.
+	mayCheckPage := origin.ControlPath == "" || origin.ControlPath == e.Path && e.Has != 0
+	switch {
+	case e.BestEffort:
+	case needsFrontPage && origin.ControlPath == "" && b.wantsFrontPage(e.Origin.Audience, now):
+		// Checks are rationed. This one comes first, because it serves every exit.
+		return newCheck(isFrontPageUsable, e.Exit, e.Origin, frontPage)
+	case e.Use == ownership.WithoutLogin && mayCheckPage && b.wantsPage(&origin, page, now):
+		return newCheck(isPageUsable, e.Exit, origin, page)
 	}
-	return newCheck(isFrontPageUsable, e.Exit, e.Origin, frontPage)
+	return nil
 }
 
 // worked notes that the control of q has got a normal response.
@@ -310,6 +315,10 @@ func (b *controlBook) wantsFrontPage(a Audience, now time.Time) bool {
 	hasControl := now.Sub(c.learned) < controlRefresh && b.usable(a, now) != nil
 	if hasControl || now.Sub(c.frontPage) < controlRefresh {
 		return false
+	}
+	if c.frontPageIsDue {
+		c.frontPageIsDue = false
+		return true
 	}
 	c.unfit++
 	return c.unfit >= unfitBeforeCheck && c.unfit&(c.unfit-1) == 0

@@ -20,6 +20,9 @@ func (o *observation) controlled(c *ControlResult) {
 		}
 	case q.question == isPageUsable, q.question == isFrontPageUsable:
 		q.step = Step{}
+		if q.question == isFrontPageUsable && c.Sent.IsZero() {
+			s.controls.open(q.Origin.Audience, o.now).frontPageIsDue = true
+		}
 		if q.question == isPageUsable && c.Normal() && c.Grade == site.Served {
 			s.controls.learnPage(&q.Origin, q.Exit, Control{Path: q.Control.Path, Static: c.Static, Large: c.Large, Had: c.Has}, o.now)
 		}
@@ -88,6 +91,9 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 		o.exitWorks(x, q, c)
 	case exitRejected:
 		q.trusted = true
+		if q.Control.Source == FrontPage {
+			x.incident.frontPage = c.Sign
+		}
 		o.confirm(x, q, exitEvent{sign: c.Sign, retryAfter: c.RetryAfter, sent: c.Sent})
 	case askAsFetched:
 		q.step.Random = false

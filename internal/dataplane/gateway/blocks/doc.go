@@ -32,7 +32,7 @@
 // Each group of exits has a circuit breaker (group.go). What has been learned about the site as a whole is in signs.go and history.go, and
 // findings.go reports it to the operator, with the confidence that confidence.go allows.
 // A section or an owner with a limit of its own is a Site too (separate.go), and so is a platform.
-// A user can turn all of this off for a site (no_learning.go). replicas.go has what gateways tell each other.
+// A user can turn all of this off for a site (no_learning.go). replicas.go and shared_pauses.go have what gateways tell each other.
 //
 // # Words
 //

@@ -189,13 +189,22 @@ type SharedPause struct {
 	Principal   string
 	RejectedFor time.Duration
 	Refused     bool
+	EndsPassed  int
+	Sign        site.Sign
 }
 
 // SharedEvent is the gatewayapi.ExitEvent of another gateway.
 type SharedEvent struct {
-	ID   string
-	Kind gatewayapi.ExitEventKind
-	At   time.Time
+	ID               string
+	Kind             gatewayapi.ExitEventKind
+	At               time.Time
+	Group, Principal string
+}
+
+// SharedFacts is the gatewayapi.RejectingSite of another gateway.
+type SharedFacts struct {
+	Principal string
+	Facts     []gatewayapi.SiteFact
 }
 
 // Unban clears the exits with those IDs and the groups with those names.
@@ -235,3 +244,6 @@ type Probe struct{ Exit Exit }
 
 // Wake says that a Rejection has got its verdict, or that an exit or a login has become usable.
 type Wake struct{}
+
+// TellPeers asks for a report at once, because another gateway needs it.
+type TellPeers struct{}

@@ -64,6 +64,10 @@ type streak struct {
 	confirmed, lasting bool
 	// unexplained says that a check has not shown the exit to be the cause, for example because it got / but no page could be a control.
 	unexplained bool
+	// elsewhere says that another gateway has sent the last tests.
+	elsewhere bool
+	// trial says that the exit was banned as a trial.
+	trial bool
 }
 
 // namesEnd reports whether the site has stated an end that is still believed.
@@ -82,6 +86,8 @@ type exitEvent struct {
 	sent, now  time.Time
 	// until is set for controlSent and excluded.
 	until time.Time
+	// endsPassed is set for testedElsewhere, and is as in streak.
+	endsPassed int
 }
 
 type exitEventKind uint8
@@ -98,7 +104,7 @@ const (
 	groupServed
 	// urlWorksElsewhere means that another exit has fetched the rejected URL, which can be the control now.
 	urlWorksElsewhere
-	// The remaining kinds leave the phase as it is. schedule.go has their transitions.
+	// The remaining kinds leave the phase as it is, except that testedElsewhere pauses an exit. schedule.go has their transitions.
 	//
 	// controlSent and controlRejected are about the check of a confirming exit.
 	controlSent
@@ -112,6 +118,8 @@ const (
 	// has found it rejected since exitEvent.sent.
 	outageEnded
 	testedElsewhere
+	// rejectedElsewhere means that the exit has had no rest, because another gateway has used it. Some limits count rejected requests too.
+	rejectedElsewhere
 )
 
 // exitFacts is what a transition needs to know about the exit, its group and its site.
@@ -211,6 +219,10 @@ func (x exitState) afterRejected(e exitEvent, f exitFacts) (exitState, exitEffec
 		if e.sent.Before(x.until) && !isTestedNow {
 			return x, noEffect
 		}
+		// The operator declines a trial if another gateway has just had one. The exit then returns at once, and has not recovered.
+		if x.streak.trial && e.sent.Sub(x.streak.last) < asideTime {
+			x.phase = paused
+		}
 		if x.phase != paused {
 			x = exitState{}
 		}
@@ -245,6 +257,7 @@ func (x exitState) afterConfirmed(e exitEvent, f exitFacts) (exitState, exitEffe
 	switch effect := purchase(x.streak, f, e.now); {
 	case effect != noEffect:
 		x.phase = banned
+		x.streak.trial = effect == banAsTrial
 		return x, effect
 	case f.disposable && f.hasWorked && hopeless:
 		// A new ID costs less than a pause.
@@ -314,6 +327,7 @@ func (k *streak) add(e exitEvent, f exitFacts) {
 	if f.othersServed && rested {
 		k.singledOut++
 	}
+	k.elsewhere = false
 	k.last = e.now
 	k.sign = e.sign
 }

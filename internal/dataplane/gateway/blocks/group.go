@@ -144,8 +144,6 @@ type group struct {
 	firstTries       firstTries
 	// setAside has the IDs of the exits that were set aside since then.
 	setAside map[string]struct{}
-	// servedElsewhere says that another gateway has got a normal response through the group.
-	servedElsewhere bool
 	// tried says that an exit was banned as a trial, and that it is not known yet whether that has helped.
 	tried bool
 	// limitedIDs counts the IDs of a rotating vendor that have met a limit.

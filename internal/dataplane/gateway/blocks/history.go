@@ -48,6 +48,9 @@ type history struct {
 	lastEnd statedEnd
 }
 
+// hasServed reports whether any gateway has got a normal response.
+func (h *history) hasServed() bool { return !h.first.IsZero() || h.servedElsewhere }
+
 // trouble is about the rejections since the last normal response, without those of exits that were paused already.
 type trouble struct {
 	// since is zero if there is none.

@@ -21,6 +21,8 @@ type incident struct {
 	// urls has the refused requests, and lacksControl says that Request.LacksControl holds for some.
 	urls         urlSet
 	lacksControl bool
+	// frontPage is the sign with which the front page has confirmed the streak, or zero.
+	frontPage site.Sign
 	// givenBack is the sign with which such a request was given back, or zero. Its URL was the cause if the exit works again.
 	givenBack site.Sign
 	// accepted is the exit's run until it reopened. unserved says that the site had not served the exit before.

@@ -101,7 +101,8 @@ func (j judge) mayHaveMetLimit(r *Rejection, found Judgement) bool {
 		return false
 	}
 	hadTrueControl := !found.Unproven && !r.LacksControl()
-	return hadTrueControl || r.Login != 0
+	saysLimit := r.Sign.NamesEnd || j.knows(meansLimit, r.Sign)
+	return hadTrueControl || saysLimit || r.Login != 0
 }
 
 // withEarlierTries adds to the judgement of r what the earlier tries of the request are worth.

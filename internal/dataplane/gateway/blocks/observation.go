@@ -21,7 +21,9 @@ func (m moment) knows(f fact, sign site.Sign) bool {
 }
 
 func (m moment) learn(f fact, sign site.Sign) {
-	m.site.facts[m.keyOf(f, sign)] = m.now.Add(f.lifetime())
+	key := m.keyOf(f, sign)
+	m.site.facts[key] = m.now.Add(f.lifetime())
+	m.site.table.shareFact(m.site, key, m.now)
 }
 
 // keyOf keeps a fact about URLs to the principal of the event, because other principals ask for other URLs.
@@ -102,6 +104,8 @@ func (o *observation) take(event Event) {
 		o.share(e)
 	case SharedEvent:
 		takeSharedEvent(o, e)
+	case SharedFacts:
+		takeSharedFacts(o, e)
 	case Unban:
 		o.unban(e)
 	case Rotation:

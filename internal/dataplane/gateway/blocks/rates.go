@@ -39,7 +39,7 @@ type rateLearner struct{ moment }
 func (r rateLearner) isEvidence(i *incident) bool {
 	h := &r.site.history
 	switch {
-	case i.began.Before(h.first): // the site had accepted nothing that could have exceeded a limit
+	case h.first.IsZero(), i.began.Before(h.first): // the site had accepted nothing that could have exceeded a limit
 	case h.inOutage(i.began) && h.outages == 1 && i.sign.Outcome != site.Limited && i.sign.Outcome != site.Refused: // the site may have restarted once
 	case h.inOutage(i.began) && r.knows(meansOutage, i.sign): // such outages come at any rate
 	case h.inOutage(i.began) && i.reopened.Before(h.outage.ended): // an exit that worked again early was not stopped with the others

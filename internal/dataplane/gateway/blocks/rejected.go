@@ -14,6 +14,7 @@ func (o *observation) rejected(r *Rejection) {
 		return
 	}
 	s, x, g := o.site, o.exit(r.Exit), o.group(r.Exit.Group)
+	s.table.shareRejection(s, o.now)
 	if o.judge.isClientsRetry(r, x) {
 		r.blamed = true
 		o.decide(r, Judgement{Verdict: Occasional, Final: true})
@@ -48,7 +49,7 @@ func (o *observation) rejected(r *Rejection) {
 		o.beginCheck(x, r)
 	case x.phase == confirming:
 		x.check.waiting = append(x.check.waiting, r)
-	case x.phase == suspected && s.history.first.IsZero():
+	case x.phase == suspected && !s.history.hasServed():
 		o.decide(r, Judgement{Verdict: Occasional})
 	case x.phase == suspected:
 		o.note(gatewayapi.Errs, r.Sign)
@@ -89,6 +90,7 @@ func (o *observation) count(r *Rejection, x *exit, g *group, before exitState) {
 	if x.served || x.Disposable {
 		o.tally(r.Sign).rejections++
 	}
+	x.events.rejection = o.now
 	x.rejectedFor = r.Origin.Principal
 	r.incident = x.incident
 	x.incident.add(r.Sign, r.RetryAfter, o.now)
@@ -119,6 +121,8 @@ func (o *observation) beginCheck(x *exit, r *Rejection) {
 	isCrawlOfSuch := x.hasWorked(o.site.guardsStatic) || o.site.controls.hasOnlyUnfitPages()
 	q.lacksControl = r.LacksControl() && control.Source == FrontPage && isCrawlOfSuch
 	q.step.Full = r.Sign.Final
+	// A limit that has covered the front page is over once that works. A URL that always gets 429 would otherwise keep the exit paused.
+	q.trusted = control.Source == FrontPage && r.Sign.Outcome == site.Limited && x.incident.frontPage.Outcome == site.Limited
 	isUnexplained := r.Sign.Outcome == site.Refused && x.served && !r.OldCookies
 	if isUnexplained && control.Source == FrontPage && o.site.controls.hasOnlyUnfitPages() {
 		o.note(gatewayapi.NoControl, r.Sign)
@@ -145,7 +149,7 @@ func (o *observation) isWorthSending(control Control, x *exit, r *Rejection) boo
 	}
 	refusedBefore := o.group(x.Group).frontPageRefused && !x.served
 	// A request that goes from exit to exit at a site that has served none has had that answer twice.
-	answered := r.Sign.Outcome == site.Refused && len(r.Earlier) >= 2 && o.site.history.first.IsZero()
+	answered := r.Sign.Outcome == site.Refused && len(r.Earlier) >= 2 && !o.site.history.hasServed()
 	return x.role == noRole && !refusedBefore && !answered
 }
 

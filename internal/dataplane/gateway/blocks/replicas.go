@@ -4,115 +4,218 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// Each gateway sees only its part of an exit's requests. So that all of them count the same streak, they tell each other since when an exit
-// has been rejected, when it was last served, and when it was banned.
+// Each gateway sees only its part of a crawl. While a site rejects any of them, they tell each other which exits it has served or banned,
+// and what its rejections have turned out to mean. They exchange nothing about a healthy site.
 
-// eventTime is for how long an event is reported, so that every other gateway finds it in one of its responses.
-const eventTime = 2 * time.Second
+const (
+	// eventTime is for how long an event is reported, so that every other gateway finds it in one of its responses.
+	eventTime = 2 * time.Second
+	// sharingTime is for how long after a rejection the events of its site are reported.
+	sharingTime = longestPause
+)
 
-// isWorthSharing reports whether other gateways should leave x alone, which is paused in s.
-func isWorthSharing(s *Site, x *exit, now time.Time) bool {
-	switch k := &x.streak; {
-	case !outOfUse(s, x, now), x.shared.After(now):
-		return false
-	case cannotConnect(k.sign):
-		// Such a test does no harm, and each gateway needs its own to tell a firewall from an outage.
-		return false
-	case k.unexplained && !k.confirmed && !k.namesEnd():
-		// This gateway may hold only URLs that never work, and only the requests of the others can show that.
-		return false
-	}
-	// A short pause would be over before another gateway has learned of it.
-	return x.longPause()
+// sharedFacts names the facts that gateways exchange. A fact does nothing at a gateway that never meets its sign, so a crawl of other
+// paths is not paced because of it.
+var sharedFacts = map[fact]string{
+	meansLimit: "limit", endsByItself: "ends_by_itself", statesTrueEnds: "true_ends", limitsMostExits: "limits_most_exits",
+	meansChance: "chance", meansBadURL: "bad_url",
 }
 
-func pauseOf(s *Site, x *exit, now time.Time) gatewayapi.Pause {
-	return gatewayapi.Pause{
-		Namespace: s.key.Namespace, Site: s.key.Site, Exit: x.ID, Principal: x.rejectedFor,
-		RejectedFor: gatewayapi.MillisOf(now.Sub(x.streak.since)), Refused: x.streak.isLastingRefusal(),
+// sharing is what a gateway has to tell the others about one site.
+type sharing struct {
+	// rejected is when the site last rejected this gateway, and asked when another one last said the same.
+	rejected, asked time.Time
+	// learned has when this gateway last found each fact by itself.
+	learned map[factKey]time.Time
+}
+
+// exitEvents has when this gateway last had each kind of gatewayapi.ExitEvent at one exit.
+type exitEvents struct{ page, rejection, ban, trial time.Time }
+
+// sharingOf begins to share the events of s, unless that has begun already.
+func (t *Table) sharingOf(s *Site) *sharing {
+	if t.sharing[s] == nil {
+		t.sharing[s] = &sharing{learned: map[factKey]time.Time{}}
+	}
+	return t.sharing[s]
+}
+
+// SetPeers says whether there are other gateways. Until it is called, the table assumes that there are.
+func (t *Table) SetPeers(hasPeers bool) {
+	t.isAlone = !hasPeers
+	if t.isAlone {
+		clear(t.sharing)
 	}
 }
 
-// ReportExitEvents adds the latest events at the sites that reject requests to r. shared is as in Report.
-func (t *Table) ReportExitEvents(r *gatewayapi.Report, shared bool, now time.Time) {
-	var reported fair.Counts
-	for s := range t.troubled {
-		since := now.Add(-eventTime - s.history.slowest)
-		if s.seen.Before(since) {
-			continue
+func (t *Table) shareRejection(s *Site, now time.Time) {
+	if !t.isAlone {
+		t.sharingOf(s).rejected = now
+	}
+}
+
+func (t *Table) shareFact(s *Site, key factKey, now time.Time) {
+	// The ID of a set of expected texts differs between processes.
+	if !t.isAlone && sharedFacts[key.fact] != "" && key.sign.Lacks == 0 {
+		t.sharingOf(s).learned[key] = now
+	}
+}
+
+// ReportToPeers adds what the other gateways should know to r. shared is as in Report.
+func (t *Table) ReportToPeers(r *gatewayapi.Report, shared bool, now time.Time) {
+	var sites, events fair.Counts
+	for s, state := range t.sharing {
+		facts := state.newFacts(s, now)
+		hasNews := len(facts) > 0 || now.Sub(state.rejected) < eventTime
+		if hasNews && sites.Take(s.principal, gatewayapi.MaxRejectingSites, shared) {
+			r.Rejecting = append(r.Rejecting, gatewayapi.RejectingSite{Namespace: s.key.Namespace, Site: s.key.Site, Principal: s.principal, Facts: facts})
 		}
-		for id, x := range s.exits {
-			kind, at := gatewayapi.ExitServed, x.meter.latest
-			if x.provenBan.After(at) {
-				kind, at = gatewayapi.ExitBanned, x.provenBan
+		for _, e := range recentEvents(s, now) {
+			if events.Take(s.principal, gatewayapi.MaxExitEvents, shared) {
+				r.ExitEvents = append(r.ExitEvents, e)
 			}
-			if at.After(since) && !x.Disposable && reported.Take(s.principal, gatewayapi.MaxExitEvents, shared) {
-				r.ExitEvents = append(r.ExitEvents, gatewayapi.ExitEvent{
-					Namespace: s.key.Namespace, Site: s.key.Site, Exit: id, Kind: kind, Age: gatewayapi.MillisOf(now.Sub(at)),
-				})
-			}
+		}
+		if !hasNews && now.Sub(policy.Later(state.rejected, state.asked)) > sharingTime {
+			delete(t.sharing, s)
 		}
 	}
 }
 
-func (o *observation) share(e SharedPause) {
-	x := o.site.exits[e.ID]
-	if x == nil {
-		x = o.exit(Exit{ID: e.ID})
+// newFacts returns the facts about s that were just learned and still hold.
+func (state *sharing) newFacts(s *Site, now time.Time) (facts []gatewayapi.SiteFact) {
+	for key, at := range state.learned {
+		isForPrincipal := key.principal == "" || key.principal == s.principal
+		if now.Sub(at) < eventTime && s.facts[key].After(now) && isForPrincipal && len(facts) < gatewayapi.MaxSiteFacts {
+			facts = append(facts, gatewayapi.SiteFact{Sign: key.sign, Meaning: sharedFacts[key.fact]})
+		}
 	}
-	x.shared = e.Until
-	x.sharedFor = e.Principal
-	x.sharedRefusal = e.Refused
-	if e.Until.After(o.now) && x.phase == paused { // only the other gateway knows when the pause ends, and whether the exit has worked meanwhile
-		x.check = nil
-		x.reschedule(exitEvent{kind: testedElsewhere, sent: o.now.Add(-e.RejectedFor), now: o.now})
-	}
+	return facts
 }
 
-// onlyPausedFor returns Standing.OnlyFor.
-func (x *exit) onlyPausedFor(now time.Time) string {
-	if x.phase != paused && x.shared.After(now) {
-		return x.sharedFor
+func recentEvents(s *Site, now time.Time) (events []gatewayapi.ExitEvent) {
+	since := now.Add(-eventTime - s.history.slowest)
+	if s.seen.Before(since) {
+		return nil
 	}
-	return ""
+	add := func(x *exit, kind gatewayapi.ExitEventKind, at time.Time) {
+		if at.After(since) && !x.Disposable {
+			events = append(events, gatewayapi.ExitEvent{
+				Namespace: s.key.Namespace, Site: s.key.Site, Exit: x.ID, Group: x.Group, Principal: s.principal, Kind: kind, Age: gatewayapi.MillisOf(now.Sub(at)),
+			})
+		}
+	}
+	for _, x := range s.exits {
+		add(x, gatewayapi.ExitServed, x.events.page)
+		add(x, gatewayapi.ExitRejected, x.events.rejection)
+		add(x, gatewayapi.ExitBanned, x.events.ban)
+		add(x, gatewayapi.ExitTried, x.events.trial)
+	}
+	return events
+}
+
+// takeSharedFacts follows the report of a gateway that the site has rejected.
+func takeSharedFacts(o *observation, e SharedFacts) {
+	s := o.site
+	if s.table.sharing[s] == nil && !s.table.isAlone { // a request may be waiting there to learn whether the site serves anybody
+		o.emit(TellPeers{})
+	}
+	s.table.sharingOf(s).asked = o.now
+	if e.Principal != s.principal { // the facts may hold only for that principal's credentials
+		return
+	}
+	for _, told := range e.Facts {
+		for f, meaning := range sharedFacts {
+			if meaning == told.Meaning {
+				s.facts[o.keyOf(f, told.Sign)] = o.now.Add(f.lifetime())
+			}
+		}
+	}
 }
 
 // takeSharedEvent applies what another gateway has found out about an exit.
 func takeSharedEvent(o *observation, e SharedEvent) {
 	x := o.site.exits[e.ID]
-	if e.Kind == gatewayapi.ExitServed {
-		noteServedElsewhere(o.site, x)
-	}
-	if x == nil || x.phase <= working {
-		return
-	}
-	switch k := &x.streak; e.Kind {
+	switch e.Kind {
 	case gatewayapi.ExitBanned:
 		// Otherwise this gateway would wait for a trial of its own. A single rejection may have had another cause than the ban.
-		if k.pauses > 0 || k.confirmed {
-			o.learnOfBan(o.group(x.Group), k.sign)
+		if x != nil && (x.streak.pauses > 0 || x.streak.confirmed) {
+			o.learnOfBan(o.group(x.Group), x.streak.sign)
+		}
+	case gatewayapi.ExitRejected:
+		// Other principals do not keep to this one's pauses, so the exit would never count as rested.
+		if x != nil && e.Principal == o.site.principal {
+			x.reschedule(exitEvent{kind: rejectedElsewhere, now: e.At})
+		}
+	case gatewayapi.ExitTried:
+		if x != nil && x.phase == paused && e.Principal == o.site.principal {
+			takeSharedTrial(o, x, e)
 		}
 	case gatewayapi.ExitServed:
-		// The age of the event leaves out its way through the network, and a request that was under way can overtake the first rejection.
-		lasted := e.At.Sub(k.since)
-		if lasted <= pauses[1] || x.phase == banned {
+		// This sets no time, because rates are measured from the gateway's own pages.
+		o.site.history.servedElsewhere = true
+		if x == nil {
+			x = o.exit(Exit{ID: e.ID, Group: e.Group})
+		}
+		if x.phase == banned {
 			return
 		}
-		if lasted >= o.site.lastingAfter(k, o.now) { // waiting has helped after all
-			o.site.facts.forget(addressIsKey, k.sign)
+		restartStreak(o, x, e.At)
+		if e.Principal == o.site.principal {
+			acceptSharedPage(o, x, e)
 		}
-		x.reschedule(exitEvent{kind: outageEnded, now: e.At})
 	}
 }
 
-// noteServedElsewhere keeps a gateway that has met only rejections from taking the site, or the group of x, for hopeless. x can be nil.
-// It sets no time, because rates are measured from the gateway's own pages.
-func noteServedElsewhere(s *Site, x *exit) {
-	s.history.servedElsewhere = true
-	if x != nil && s.groups[x.Group] != nil {
-		s.groups[x.Group].servedElsewhere = true
+// takeSharedTrial keeps this gateway from asking for a trial of its own. It also keeps sessions from moving to x if the operator declines.
+func takeSharedTrial(o *observation, x *exit, e SharedEvent) {
+	noteTrial(o, Exit{Group: e.Group}, x.streak.sign)
+	x.shared = e.At.Add(quietPause)
+	x.sharedFor = e.Principal
+	x.sharedRefusal = x.streak.sign.Outcome == site.Refused
+}
+
+// restartStreak keeps the time before another gateway's page from counting towards a ban of x.
+func restartStreak(o *observation, x *exit, served time.Time) {
+	k := &x.streak
+	// The age of the event leaves out its way through the network, and a request that was under way can overtake the first rejection.
+	lasted := served.Sub(k.since)
+	if x.phase <= working || lasted <= pauses[1] {
+		return
+	}
+	if lasted >= o.site.lastingAfter(k, o.now) { // waiting has helped after all
+		o.site.facts.forget(addressIsKey, k.sign)
+	}
+	x.reschedule(exitEvent{kind: outageEnded, now: served})
+}
+
+// acceptSharedPage is observation.accept for a page that another gateway has got. That ends a pause only if it was sent after the pause, and
+// this gateway has not tested the exit since. So a gateway whose own URLs keep being rejected still backs off.
+func acceptSharedPage(o *observation, x *exit, e SharedEvent) {
+	h, g := &o.site.history, o.group(e.Group)
+	x.served = true
+	x.servedPage = true
+	switch k := &x.streak; {
+	case x.phase == working, x.check != nil:
+	case k.elsewhere && !x.shared.After(o.now) && !e.At.Before(k.since):
+		o.move(x, exitEvent{kind: cleared, sent: e.At, now: o.now}, ask)
+	case e.At.After(k.last):
+		o.move(x, exitEvent{kind: requestServed, sent: e.At, now: o.now}, ask)
+	}
+	// A gateway that gets few requests would otherwise take the time between two of them for an outage.
+	if lasted := e.At.Sub(h.trouble.since); lasted > pauses[0] && lasted < outageTime {
+		h.trouble = trouble{}
+	}
+	if !e.At.After(g.served) {
+		return
+	}
+	g.served = e.At
+	g.refusals = 0
+	if e.At.After(g.since) {
+		o.moveGroup(Exit{Group: e.Group}, memberServed)
 	}
 }

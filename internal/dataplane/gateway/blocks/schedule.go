@@ -2,7 +2,10 @@ package blocks
 
 import "time"
 
-// reschedule takes an event that leaves x in its phase, so that nothing follows for its group and site.
+// pausesWhenShared is how many pauses an exit has usually had when other gateways first hear of them.
+const pausesWhenShared = 2
+
+// reschedule takes an event from which nothing follows for the group and the site of x.
 func (x *exit) reschedule(e exitEvent) { x.exitState, _ = x.next(e, exitFacts{}) }
 
 // rescheduled is exitState.next for those events.
@@ -16,9 +19,17 @@ func (x exitState) rescheduled(e exitEvent) exitState {
 		x.until = e.now
 	case e.kind == outageEnded:
 		x.streak.restart(e.now)
+	case e.kind == rejectedElsewhere && x.phase > working && e.now.After(x.streak.last):
+		x.streak.last = e.now
 	case e.kind == testedElsewhere:
+		if x.phase != paused {
+			x.phase = paused
+			x.streak = streak{sign: e.sign, pauses: pausesWhenShared}
+		}
 		x.until = e.now
+		x.streak.elsewhere = true
 		x.streak.restart(e.sent)
+		x.streak.endsPassed = e.endsPassed
 		x.streak.last = e.now
 	}
 	return x

@@ -106,6 +106,7 @@ func (o *observation) accept(x *exit, e exitEvent, origin Origin, static bool) {
 	if static && !s.guardsStatic {
 		return
 	}
+	x.events.page = e.sent
 	if e.sent.After(g.served) {
 		g.served = e.sent
 	}

@@ -72,8 +72,7 @@ type exit struct {
 	rejectedFor, sharedFor string
 	// sharedRefusal says that the other gateway has found a lasting refusal.
 	sharedRefusal bool
-	// provenBan is when its ban has last shown that the site bans addresses.
-	provenBan time.Time
+	events        exitEvents
 	// excused is when the proxy was last found to fail its probes.
 	excused time.Time
 	// role is that of the try that the exit has under way in a blocked group.
@@ -128,7 +127,7 @@ func (s *Site) Overview() Overview {
 		return Overview{}
 	}
 	h := &s.history
-	o := Overview{Reached: !h.first.IsZero() || h.servedElsewhere}
+	o := Overview{Reached: h.hasServed()}
 	looksDown := h.trouble.paused.Outcome == site.Failed || h.trouble.paused.Outcome == site.Unreachable
 	if looksDown && !s.lastExitWorks() {
 		o.DownSince = h.trouble.since

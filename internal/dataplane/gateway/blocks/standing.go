@@ -25,7 +25,7 @@ func (s *Site) Group(name string) GroupStanding {
 	if g.hasWorked() {
 		return GroupStanding{Blocked: g.phase == blocked, HasWorked: true}
 	}
-	unpromising := g.refusals >= rejectionsToBan && !g.servedElsewhere
+	unpromising := g.refusals >= rejectionsToBan
 	return GroupStanding{Blocked: g.phase == blocked, Unpromising: unpromising, Unexplored: g.firstTries.inARow < asideToGiveUp}
 }
 
@@ -80,7 +80,7 @@ func (s *Site) Standing(e Exit, now time.Time) Standing {
 		return Standing{}
 	}
 	x, g := s.records(e)
-	neverWorked := !x.served && !s.history.first.IsZero()
+	neverWorked := !x.served && s.history.hasServed()
 	st := Standing{
 		Unreliable:   neverWorked || x.streak.pauses > 2,
 		Unusable:     !x.served && x.phase == paused && g.hasWorked(),

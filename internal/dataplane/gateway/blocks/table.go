@@ -30,6 +30,9 @@ type Table struct {
 	blocked map[*group]*Site
 	// troubled has the sites that have findings or paused exits.
 	troubled map[*Site]struct{}
+	// sharing has the sites that other gateways are told about. It stays empty while isAlone is set.
+	sharing map[*Site]*sharing
+	isAlone bool
 	// trials has when each pool last replaced an exit to tell a firewall from an outage. The key has its group in place of a site.
 	trials map[Key]time.Time
 	swept  time.Time
@@ -39,7 +42,9 @@ type Table struct {
 
 // NewTable returns an empty table. mayRefetch reports whether a page that has worked is still fit to be a control. It must not block.
 func NewTable(mayRefetch func(principal, address, path string) bool) *Table {
-	return &Table{blocked: map[*group]*Site{}, troubled: map[*Site]struct{}{}, trials: map[Key]time.Time{}, mayRefetch: mayRefetch}
+	return &Table{
+		blocked: map[*group]*Site{}, troubled: map[*Site]struct{}{}, sharing: map[*Site]*sharing{}, trials: map[Key]time.Time{}, mayRefetch: mayRefetch,
+	}
 }
 
 // Get returns the site, or nil. The result is valid until the next call of Open or Sweep.
@@ -86,6 +91,7 @@ func (t *Table) remove(s *Site) {
 	t.sites.Delete(s.key)
 	t.recent.Delete(s.key)
 	delete(t.troubled, s)
+	delete(t.sharing, s)
 	for _, g := range s.groups {
 		delete(t.blocked, g)
 	}

@@ -150,7 +150,7 @@ func (o *observation) setAside(x *exit) {
 }
 
 func (o *observation) ban(x *exit, f exitFacts, trial bool) {
-	s, g, sign := o.site, o.group(x.Group), x.streak.sign
+	g, sign := o.group(x.Group), x.streak.sign
 	rare := traitsOf(sign).rareTrials
 	ban := Ban{Exit: x.Exit, Trial: trial && rare}
 	if trial && !rare {
@@ -160,13 +160,10 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 	case x.role >= timedTrial:
 		o.moveGroup(x.Exit, trialFailed)
 	case trial:
-		g.tried = true
-		o.moveGroup(x.Exit, trialBought)
-		if rare {
-			s.table.trials[Key{s.key.Namespace, x.Group}] = o.now
-		}
+		x.events.trial = o.now
+		noteTrial(o, x.Exit, sign)
 	case f.hasWorked && !x.Disposable:
-		x.provenBan = o.now
+		x.events.ban = o.now
 		o.learnOfBan(g, sign)
 	}
 	if !trial && f.hasWorked && !f.flaky {
@@ -180,8 +177,10 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 	if limit, punished := x.meter.punishment(x.streak, o.now); punished {
 		o.emit(LearnRate{limit})
 	}
-	x.served = false
-	x.servedPage = false
+	if !trial { // the operator may decline a trial
+		x.served = false
+		x.servedPage = false
+	}
 	x.incident = nil
 	x.meter = exitMeter{}
 	if x.Disposable {
@@ -189,6 +188,15 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 		o.emit(Drop{x.Exit})
 	} else {
 		o.emit(ban)
+	}
+}
+
+// noteTrial follows the ban of e as a trial, by any gateway.
+func noteTrial(o *observation, e Exit, sign site.Sign) {
+	o.group(e.Group).tried = true
+	o.moveGroup(e, trialBought)
+	if traitsOf(sign).rareTrials {
+		o.site.table.trials[Key{o.site.key.Namespace, e.Group}] = o.now
 	}
 }
 

@@ -18,9 +18,6 @@ func (m *Manager) record(t *Try, event blocks.Event, now time.Time) []*Check {
 // A check of the exit of t is left in t.check, because it must wait until t has ended.
 func (m *Manager) carryOut(t *Try, effects evidence.Effects, now time.Time) (checks []*Check) {
 	vendor := m.inventory.Vendor
-	for _, rate := range effects.Rates {
-		m.o.Pacing.Learn(rate.Key, rate.Limit)
-	}
 	for _, name := range effects.RefusedIDs {
 		vendor.GiveUp(vendor.Find(name))
 	}
@@ -40,13 +37,21 @@ func (m *Manager) carryOut(t *Try, effects evidence.Effects, now time.Time) (che
 			m.record(t, blocks.TestSkipped{Check: q}, now)
 		}
 	}
+	m.notify(effects)
+	return checks
+}
+
+// notify carries out the effects that need no try.
+func (m *Manager) notify(effects evidence.Effects) {
+	for _, rate := range effects.Rates {
+		m.o.Pacing.Learn(rate.Key, rate.Limit)
+	}
 	if effects.ReportDue {
 		m.o.ReportDue.Send()
 	}
 	if effects.Wake {
 		m.waiting.wake()
 	}
-	return checks
 }
 
 // described describes the request of t to package blocks.

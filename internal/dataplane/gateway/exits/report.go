@@ -79,9 +79,11 @@ func (m *Manager) Delivered(r *gatewayapi.Report, resp *gatewayapi.ReportRespons
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.o.Clock.Now()
-	if m.evidence.Bans.Delivered(r, resp, now).Wake {
-		m.waiting.wake()
+	effects := m.evidence.Bans.Delivered(r, resp, now)
+	if effects.ReportDue { // only a full report has what other gateways need
+		m.acks.countDue = true
 	}
+	m.notify(effects)
 	m.inventory.Leases.Extend(r.Extend, resp.Extended, sent, now)
 }
 

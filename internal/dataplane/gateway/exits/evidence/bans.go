@@ -30,8 +30,6 @@ type Bans struct {
 	lifted []gatewayapi.Ban
 	// shared has the pauses that other gateways keep.
 	shared []gatewayapi.Pause
-	// hasPeers says that there are other gateways.
-	hasPeers bool
 }
 
 type pendingBan struct {
@@ -83,17 +81,38 @@ func (b *Bans) Delivered(r *gatewayapi.Report, resp *gatewayapi.ReportResponse, 
 	b.pauseUntil(b.shared, now, now)
 	b.pauseUntil(resp.Pauses, now.Add(sharedValidity), now)
 	b.shared = resp.Pauses
-	b.hasPeers = resp.Gateways > 1
-	for _, e := range resp.ExitEvents {
-		b.known.Get(blocks.Key{Namespace: e.Namespace, Site: e.Site}).Observe(blocks.SharedEvent{ID: e.Exit, Kind: e.Kind, At: now.Add(-e.Age.Duration())}, now)
+	b.known.SetPeers(resp.Gateways > 1)
+	effects := Effects{Wake: hasEnded}
+	for _, s := range resp.Rejecting {
+		b.hear(blocks.Key{Namespace: s.Namespace, Site: s.Site}, blocks.SharedFacts{Principal: s.Principal, Facts: s.Facts}, &effects, now)
 	}
-	return Effects{Wake: hasEnded}
+	for _, e := range resp.ExitEvents {
+		event := blocks.SharedEvent{ID: e.Exit, Kind: e.Kind, At: now.Add(-e.Age.Duration()), Group: e.Group, Principal: e.Principal}
+		b.hear(blocks.Key{Namespace: e.Namespace, Site: e.Site}, event, &effects, now)
+	}
+	return effects
+}
+
+// hear passes the event of another gateway to its site, and adds what follows from it to effects.
+func (b *Bans) hear(key blocks.Key, event blocks.Event, effects *Effects, now time.Time) {
+	for _, effect := range b.known.Get(key).Observe(event, now) {
+		switch e := effect.(type) {
+		case blocks.LearnRate:
+			effects.Rates = append(effects.Rates, Rate{Key: key, Limit: e.Limit})
+		case blocks.TellPeers:
+			effects.ReportDue = true
+		case blocks.Wake:
+			effects.Wake = true
+		}
+	}
 }
 
 // pauseUntil leaves out the sites for which this gateway has no requests.
 func (b *Bans) pauseUntil(pauses []gatewayapi.Pause, until, now time.Time) {
 	for _, p := range pauses {
-		pause := blocks.SharedPause{ID: p.Exit, Until: until, Principal: p.Principal, RejectedFor: p.RejectedFor.Duration(), Refused: p.Refused}
+		pause := blocks.SharedPause{
+			ID: p.Exit, Until: until, Principal: p.Principal, RejectedFor: p.RejectedFor.Duration(), Refused: p.Refused, Sign: p.Sign, EndsPassed: p.EndsPassed,
+		}
 		b.known.Get(blocks.Key{Namespace: p.Namespace, Site: p.Site}).Observe(pause, now)
 	}
 }

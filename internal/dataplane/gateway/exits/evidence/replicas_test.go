@@ -10,6 +10,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
 )
 
+var (
+	forbidden = site.Sign{Outcome: site.Refused, Name: "403"}
+	tooMany   = site.Sign{Outcome: site.Limited, Name: "429"}
+)
+
 // replica is the Store of one of several gateways, with the try of exitA.
 type replica struct {
 	*evidence.Store
@@ -20,7 +25,7 @@ func newReplica() replica { return replica{newStore(), tryOf(&evidence.Proxy{}, 
 
 // refuse has the site refuse a request through exitA and its controls. It reports whether that has banned the exit.
 func (r replica) refuse(after time.Duration) (isBanned bool) {
-	now, forbidden := start.Add(after), site.Sign{Outcome: site.Refused, Name: "403"}
+	now := start.Add(after)
 	rejection := &blocks.Rejection{Request: requestOf(r.try, "/page"), Sign: forbidden, NeedsProof: true}
 	rejection.Sent = now
 	rejection.Exit.Replaceable = true
@@ -33,6 +38,7 @@ func (r replica) refuse(after time.Duration) (isBanned bool) {
 }
 
 func (r replica) hear(resp gatewayapi.ReportResponse, after time.Duration) {
+	resp.Gateways = 2
 	r.Bans.Delivered(&gatewayapi.Report{}, &resp, start.Add(after))
 }
 
@@ -41,7 +47,8 @@ func sharedPause(rejectedFor time.Duration) gatewayapi.ReportResponse {
 }
 
 func sharedEvent(kind gatewayapi.ExitEventKind) gatewayapi.ReportResponse {
-	return gatewayapi.ReportResponse{ExitEvents: []gatewayapi.ExitEvent{{Namespace: "ns", Site: "shop.test", Exit: "a", Kind: kind}}}
+	event := gatewayapi.ExitEvent{Namespace: "ns", Site: "shop.test", Exit: "a", Group: exitA.Group, Principal: "team", Kind: kind}
+	return gatewayapi.ReportResponse{ExitEvents: []gatewayapi.ExitEvent{event}}
 }
 
 func TestReplicas_CountOneStreakTowardsABan(t *testing.T) {
@@ -53,6 +60,7 @@ func TestReplicas_CountOneStreakTowardsABan(t *testing.T) {
 		"an unknown kind of event":      {sharedEvent("other"), true},
 		"a pause since the same time":   {sharedPause(9 * time.Second), true},
 		"the pause of an older gateway": {sharedPause(0), false},
+		"a trial":                       {sharedEvent(gatewayapi.ExitTried), false},
 		"a page through the exit":       {sharedEvent(gatewayapi.ExitServed), false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -100,4 +108,77 @@ func TestReplicas_ASiteThatServesAnotherIsNotHopeless(t *testing.T) {
 	if after := r.Assess(r.try); before.Reached || !after.Reached {
 		t.Errorf("the assessment has gone from %+v to %+v", before, after)
 	}
+}
+
+// news returns what the operator would pass on to the other gateways.
+func (r replica) news(after time.Duration) gatewayapi.ReportResponse {
+	var report gatewayapi.Report
+	r.Report(&report, false, start.Add(after))
+	return gatewayapi.ReportResponse{Pauses: report.Pauses, Rejecting: report.Rejecting, ExitEvents: report.ExitEvents}
+}
+
+func TestReplicas_AnExitThatAnotherKeepsUsingHasHadNoRest(t *testing.T) {
+	first, second := newReplica(), newReplica()
+	serve(first.Store, first.try)
+	serve(second.Store, second.try)
+	first.refuse(time.Second)
+	second.refuse(20 * time.Second)
+	first.hear(second.news(20*time.Second), 20*time.Second)
+	if first.refuse(22 * time.Second) {
+		t.Error("the exit is banned, although a limit that counts rejected requests has had no time to end")
+	}
+	if !first.refuse(40 * time.Second) {
+		t.Error("the exit is not banned after a rest")
+	}
+}
+
+func TestReplicas_OneGoesOnWithTheStreakOfAnother(t *testing.T) {
+	first, second := newReplica(), newReplica()
+	serve(first.Store, first.try)
+	serve(second.Store, second.try)
+	first.refuse(time.Second)
+	first.refuse(2 * time.Second)
+	second.hear(first.news(2*time.Second), 2*time.Second)
+	if !second.refuse(22 * time.Second) {
+		t.Error("the second gateway has begun to count again")
+	}
+}
+
+func TestReplicas_TellOfTheirPagesOnlyOnceTheSiteRejectsOne(t *testing.T) {
+	served, refused := newReplica(), newReplica()
+	serve(served.Store, served.try)
+	if news := served.news(0); len(news.ExitEvents)+len(news.Rejecting) > 0 {
+		t.Errorf("a healthy site has caused the report %+v", news)
+	}
+	refused.refuse(0)
+	served.hear(refused.news(0), 0)
+	refused.hear(served.news(time.Second), time.Second)
+	if got := refused.Assess(refused.try); !got.HasServed || !got.Group.HasWorked {
+		t.Errorf("the assessment is %+v, want an exit and a group that have worked", got)
+	}
+}
+
+func TestReplicas_ShareALimitOnlyWithinAPrincipalAndNeverEchoIt(t *testing.T) {
+	for principal, want := range map[string]bool{"team": true, "other": false} {
+		r := newReplica()
+		serve(r.Store, r.try)
+		told := gatewayapi.RejectingSite{Namespace: "ns", Site: "shop.test", Principal: principal, Facts: []gatewayapi.SiteFact{{Sign: tooMany, Meaning: "limit"}}}
+		effects := r.Bans.Delivered(&gatewayapi.Report{}, &gatewayapi.ReportResponse{Gateways: 2, Rejecting: []gatewayapi.RejectingSite{told}}, start)
+		if got := r.Sites.Of(r.try).LimitsWith(tooMany, start); got != want {
+			t.Errorf("the limit of %s is known: %t, want %t", principal, got, want)
+		}
+		if echoed := r.news(0).Rejecting; len(effects.Rates)+len(echoed) > 0 {
+			t.Errorf("a gateway that was never rejected paces by %v, and reports %v", effects.Rates, echoed)
+		}
+	}
+}
+
+func TestReplicas_ThePagesOfAnotherEndNoPauseEarly(t *testing.T) {
+	r := newReplica()
+	serve(r.Store, r.try)
+	for _, after := range []time.Duration{time.Second, 2 * time.Second, 4 * time.Second} {
+		r.refuse(after)
+	}
+	r.hear(sharedEvent(gatewayapi.ExitServed), 5*time.Second)
+	wantOpen(t, r.Store, r.try, 5*time.Second, false)
 }

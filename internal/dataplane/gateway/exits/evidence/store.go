@@ -139,9 +139,7 @@ func (s *Store) Assess(t *Try) Assessment {
 func (s *Store) Report(r *gatewayapi.Report, shared bool, now time.Time) {
 	r.Findings = append(r.Findings, s.Breadth.Findings(now)...)
 	s.Sites.known.Report(r, shared, now)
-	if s.Bans.hasPeers {
-		s.Sites.known.ReportExitEvents(r, shared, now)
-	}
+	s.Sites.known.ReportToPeers(r, shared, now)
 	r.Findings = s.Platforms.Complete(r.Findings, s.platformHost, now)
 	r.Findings = r.Findings[:min(len(r.Findings), gatewayapi.MaxFindings)]
 	r.ProxyFindings = s.Performance.findings(s.o.IsGone, now)
