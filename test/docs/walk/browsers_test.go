@@ -71,7 +71,8 @@ func TestBrowserGuide(t *testing.T) {
 	t.Cleanup(func() { destroyLeftovers(t, root, clients.dir) })
 	w := browserWalk{newShell(t, root, env), sectionsOf(t, filepath.Join(root, browserGuide))}
 	w.run(t, step{command: clients.use})
-	w.run(t, w.take(t, "Start the demo")...)
+	w.run(t, demoSteps(t, root, "Start the demo")...)
+	w.run(t, w.take(t, "Prepare the examples")...)
 	w.run(t, step{command: onlyLocalSites})
 	w.run(t, w.take(t, "A session for each context")...)
 	for _, heading := range []string{"Playwright", "Puppeteer", "Selenium", "Crawlee"} {
@@ -123,7 +124,7 @@ func TestBrowserGuide(t *testing.T) {
 		w.run(t, step{command: `epx create site demo --host "$HTTPS_ORIGIN" --passthrough --dry-run >site.yaml`}, step{command: untilPassedThrough},
 			step{command: "! " + onePage, want: []string{"…", "…net::ERR_CERT_AUTHORITY_INVALID…", "…"}})
 	})
-	w.run(t, w.take(t, "Clean up")...)
+	w.run(t, demoSteps(t, root, "Clean up")...)
 	if len(w.sections) > 0 {
 		t.Errorf("these sections of %s were not run: %q", browserGuide, slices.Sorted(maps.Keys(w.sections)))
 	}

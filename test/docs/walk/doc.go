@@ -15,6 +15,8 @@
 // In a console block, a line such as 127.0.81.A matches an address of that network. Within the block, the same letter means the same
 // address, and different letters mean different addresses.
 //
+// Where a guide links to a section of docs/getting-started/demo.md, the commands of that section run too.
+//
 // The installation methods in docs/getting-started/install.md need a node or, on a host, the default ports and a default route. They
 // are therefore tested by make e2e-kubernetes, which runs all their blocks in its temporary cluster and network.
 package walk

@@ -21,6 +21,8 @@ type step struct {
 	exits exits
 	// limit is how long the command may take, if that is not patience.
 	limit time.Duration
+	// page is set if the step is not from the page that is being followed.
+	page string
 }
 
 var (

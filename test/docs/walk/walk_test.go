@@ -23,7 +23,6 @@ var pages = []struct {
 	needs []string
 	also  []string
 }{
-	{"docs/getting-started/list.md", []string{"curl"}, nil},
 	{"docs/getting-started/quickstart.md", []string{"curl"}, nil},
 	{
 		"docs/getting-started/kubernetes.md",
@@ -36,7 +35,8 @@ var pages = []struct {
 	{"docs/guides/costs.md", []string{"curl"}, nil},
 	{"docs/guides/diagnose.md", []string{"curl"}, nil},
 	{"docs/guides/unattended.md", []string{"jq", "scrapy"}, nil},
-	{"docs/guides/java.md", []string{"java", "javac"}, nil},
+	{"docs/guides/inspection.md", []string{"curl"}, nil},
+	{"docs/guides/rates.md", []string{"curl"}, nil},
 	{"docs/guides/scrapy.md", []string{"jq", "scrapy", python, "/usr/lib/python3/dist-packages/wheel/__init__.py"}, nil},
 }
 
@@ -51,12 +51,13 @@ func TestWalk(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if len(steps) < 5 {
+			if len(steps) < 2 {
 				t.Fatalf("%s has only %d steps to follow", page.path, len(steps))
 			}
 			for _, command := range page.also {
 				steps = append(steps, step{command: command})
 			}
+			steps = withDemo(t, root, page.path, steps)
 			temporary := t.TempDir()
 			t.Cleanup(func() { destroyLeftovers(t, root, temporary) })
 			follow(t, root, append(slices.Clone(env), "TMPDIR="+temporary), page.path, steps)
@@ -139,6 +140,7 @@ func follow(t *testing.T, root string, env []string, page string, steps []step) 
 // check types the step's command, and compares what it prints with the page.
 func (st step) check(t *testing.T, sh *shell, page string) {
 	t.Helper()
+	page = cmp.Or(st.page, page)
 	got, err := sh.runFor(t.Context(), st.command, cmp.Or(st.limit, patience))
 	if err != nil {
 		t.Fatalf("%s:%d: %s: %v\n%s", page, st.line, st.command, err, strings.Join(got, "\n"))

@@ -18,24 +18,28 @@ import (
 	"k8s.io/client-go/util/cert"
 )
 
-const gatewayGuide = "docs/guides/gateway.md"
+const sessionGuide = "docs/guides/sessions.md"
 
-// TestGatewayGuide_RealClients follows the gateway guide with a fresh demo for each kind of site. The demo's own site speaks plain
+// sessionExamples are the sections of clientGuide that choose sessions in code.
+var sessionExamples = []string{"Sessions in requests", "Sessions in Scrapy", "Sessions in Crawlee"}
+
+// TestSessionGuide_RealClients follows the guide and sessionExamples with a fresh demo for each kind of site. The demo's own site speaks plain
 // HTTP, so only the second one makes the clients open tunnels and keep them alive.
-func TestGatewayGuide_RealClients(t *testing.T) {
+func TestSessionGuide_RealClients(t *testing.T) {
 	root, env := reader(t)
 	require(t, "curl", "jq", "scrapy", "node", "npm", "ps", python, "/usr/lib/python3/dist-packages/requests/__init__.py")
 	clients := installClients(t)
 	for _, site := range []struct{ name, setUp string }{{"http", ":"}, {"https", httpsSite(t)}} {
 		t.Run(site.name, func(t *testing.T) {
-			steps, err := stepsOf(filepath.Join(root, gatewayGuide))
+			steps, err := stepsOf(filepath.Join(root, sessionGuide))
 			if err != nil {
 				t.Fatal(err)
 			}
+			steps = withDemo(t, root, sessionGuide, append(steps, sessionExampleSteps(t, root)...))
 			commands := len(steps)
 			at := slices.IndexFunc(steps, func(st step) bool { return st.command == `eval "$(epx env)"` })
 			if at < 0 {
-				t.Fatalf("%s does not run epx env", gatewayGuide)
+				t.Fatalf("%s does not run epx env", sessionGuide)
 			}
 			steps = slices.Insert(steps, at+1, step{command: site.setUp})
 			steps = slices.Insert(steps, 0, step{command: clients.use})
@@ -44,10 +48,25 @@ func TestGatewayGuide_RealClients(t *testing.T) {
 			const targets = `api "$EGRESS_API/v1/usage?by=target" | jq -c '[.usage[].key | sub("^localhost$"; "127.0.0.1")] | unique'`
 			cleanUp := len(steps) - 1
 			steps = slices.Insert(steps, cleanUp, step{command: targets, want: []string{`["127.0.0.1"]`}})
-			follow(t, root, env, gatewayGuide, steps)
-			fmt.Printf("proved: %d commands of %s, followed word for word with an %s site\n", commands, gatewayGuide, site.name)
+			follow(t, root, env, sessionGuide, steps)
+			fmt.Printf("proved: %d commands of %s, followed word for word with an %s site\n", commands, sessionGuide, site.name)
 		})
 	}
+}
+
+func sessionExampleSteps(t *testing.T, root string) (steps []step) {
+	t.Helper()
+	sections := sectionsOf(t, filepath.Join(root, clientGuide))
+	for _, heading := range sessionExamples {
+		if len(sections[heading]) == 0 {
+			t.Fatalf("%s has no section %q", clientGuide, heading)
+		}
+		for _, st := range sections[heading] {
+			st.page = clientGuide
+			steps = append(steps, st)
+		}
+	}
+	return steps
 }
 
 // installed is a directory with clients, and the command that makes a shell use them.

@@ -11,45 +11,47 @@ import (
 	"time"
 )
 
-const inspectionGuide = "docs/guides/inspection.md"
+const clientGuide = "docs/guides/clients.md"
 
-// TestInspectionGuide_EveryClientGetsEveryPage follows each example of the guide with a fresh demo, because the demo's bans never end.
-func TestInspectionGuide_EveryClientGetsEveryPage(t *testing.T) {
+// TestClientGuide_EveryClientGetsEveryPage follows each example of the guide with a fresh demo, because the demo's bans never end.
+func TestClientGuide_EveryClientGetsEveryPage(t *testing.T) {
 	root, env := reader(t)
 	const modules = "/usr/lib/python3/dist-packages/"
 	require(t, "curl", "jq", "scrapy", "node", "npm", python, modules+"requests/__init__.py", modules+"httpx/__init__.py", modules+"aiohttp/__init__.py")
 	clients := installClients(t)
-	sections := sectionsOf(t, filepath.Join(root, inspectionGuide))
-	// An exit serves 30 pages of the shop or 50 of the catalog. All get blocked, except perhaps the three of the list and one ID for each concurrent request.
-	const shop, catalog = 1000/30 - 11, 500/50 - 4
+	sections := sectionsOf(t, filepath.Join(root, clientGuide))
+	// An exit serves 30 pages of the shop. All get blocked, except perhaps the three of the list and one ID for each concurrent request.
+	const shop = 1000/30 - 11
 	for _, example := range []struct {
 		heading     string
 		leastBlocks int
 	}{
 		{"curl", shop}, {"requests", shop}, {"httpx", shop}, {"aiohttp", shop}, {"curl_cffi", shop},
-		{"Scrapy", shop}, {"Node", shop}, {"Go", shop},
-		{"Describe a site's blocks", catalog}, {"Be polite to a site", 0},
+		{"Scrapy", shop}, {"Node", shop}, {"Go", shop}, {"Java", 0},
 	} {
 		steps := sections[example.heading]
 		delete(sections, example.heading)
 		t.Run(example.heading, func(t *testing.T) {
 			if len(steps) == 0 {
-				t.Fatalf("%s has no such example", inspectionGuide)
+				t.Fatalf("%s has no such example", clientGuide)
 			}
 			for i := range steps {
 				steps[i].limit = 10 * time.Minute // 1,000 pages can take minutes on a busy machine
 			}
-			if example.heading == "curl_cffi" {
+			switch example.heading {
+			case "Java":
+				require(t, "java", "javac")
+			case "curl_cffi":
 				steps = slices.Insert(steps, 0, useCurlCffi(t, root))
 			}
 			check := step{command: fmt.Sprintf(usageOfTheCrawl, example.leastBlocks), want: []string{`["127.0.81.200"]`}}
 			t.Cleanup(func() { destroyLeftovers(t, root, clients.dir) })
-			follow(t, root, env, inspectionGuide, slices.Concat([]step{{command: clients.use}}, sections["Start the demo"], steps, []step{check}, sections["Clean up"]))
-			fmt.Printf("proved: %q of %s, followed word for word\n", example.heading, inspectionGuide)
+			follow(t, root, env, clientGuide, slices.Concat([]step{{command: clients.use}}, withDemo(t, root, clientGuide, append(steps, check))))
+			fmt.Printf("proved: %q of %s, followed word for word\n", example.heading, clientGuide)
 		})
 	}
-	if len(sections) != 2 {
-		t.Errorf("%s has %d examples that are not run", inspectionGuide, len(sections)-2)
+	if len(sections) != len(sessionExamples) {
+		t.Errorf("%s has %d examples that are not run", clientGuide, len(sections)-len(sessionExamples))
 	}
 }
 
