@@ -1,7 +1,6 @@
 package walk
 
 import (
-	"crypto/tls"
 	"fmt"
 	"io"
 	"log"
@@ -14,8 +13,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"k8s.io/client-go/util/cert"
 )
 
 const sessionGuide = "docs/guides/sessions.md"
@@ -99,26 +96,13 @@ func installClients(t *testing.T) installed {
 // The site has a name because Crawlee cannot use HTTP/2 with an address.
 func httpsSite(t *testing.T) string {
 	t.Helper()
-	chain, key, err := cert.GenerateSelfSignedCertKey("localhost", nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pair, err := tls.X509KeyPair(chain, key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ca := filepath.Join(t.TempDir(), "ca.pem")
-	if err := os.WriteFile(ca, chain, 0o600); err != nil {
-		t.Fatal(err)
-	}
 	site := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host, _, _ := net.SplitHostPort(r.RemoteAddr)
 		_, _ = fmt.Fprint(w, host)
 	}))
-	site.EnableHTTP2, site.TLS = true, &tls.Config{Certificates: []tls.Certificate{pair}}
+	site.EnableHTTP2 = true
 	site.Config.ErrorLog = log.New(io.Discard, "", 0) // browsers abandon spare connections
-	site.StartTLS()
-	t.Cleanup(site.Close)
+	ca := startTLS(t, site, "localhost")
 	return fmt.Sprintf("export ORIGIN=%s SSL_CERT_FILE='%[2]s' CURL_CA_BUNDLE='%[2]s' REQUESTS_CA_BUNDLE='%[2]s' NODE_EXTRA_CA_CERTS='%[2]s'",
 		strings.Replace(site.URL, "127.0.0.1", "localhost", 1), ca)
 }
