@@ -199,16 +199,21 @@ func acceptSharedPage(o *observation, x *exit, e SharedEvent) {
 	h, g := &o.site.history, o.group(e.Group)
 	x.served = true
 	x.servedPage = true
+	switch lasted := e.At.Sub(h.trouble.since); {
+	case h.trouble.since.IsZero(), lasted <= pauses[0]:
+	case lasted < outageTime:
+		// A gateway that gets few requests would otherwise take the time between two of them for an outage.
+		h.trouble = trouble{}
+	case !h.first.IsZero():
+		// Only the gateway's own page ends an outage. A streak that ended before it would pass for a limit.
+		return
+	}
 	switch k := &x.streak; {
 	case x.phase == working, x.check != nil:
 	case k.elsewhere && !x.shared.After(o.now) && !e.At.Before(k.since):
 		o.move(x, exitEvent{kind: cleared, sent: e.At, now: o.now}, ask)
 	case e.At.After(k.last):
 		o.move(x, exitEvent{kind: requestServed, sent: e.At, now: o.now}, ask)
-	}
-	// A gateway that gets few requests would otherwise take the time between two of them for an outage.
-	if lasted := e.At.Sub(h.trouble.since); lasted > pauses[0] && lasted < outageTime {
-		h.trouble = trouble{}
 	}
 	if !e.At.After(g.served) {
 		return

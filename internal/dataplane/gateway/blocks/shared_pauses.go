@@ -51,7 +51,11 @@ func (o *observation) share(e SharedPause) {
 		x.check = nil
 		x.reschedule(told)
 	}
-	if joinsStreak && x.served && x.GroupSize > smallGroup {
+	if !joinsStreak || !x.served {
+		return
+	}
+	o.site.notePause(e.Sign, o.now)
+	if x.GroupSize > smallGroup {
 		o.moveGroup(x.Exit, memberPaused)
 	}
 }

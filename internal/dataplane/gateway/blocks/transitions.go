@@ -113,10 +113,7 @@ func (o *observation) keepPaused(x *exit, f exitFacts) {
 	s, k := o.site, &x.streak
 	s.paused[x.ID] = x
 	s.table.troubled[s] = struct{}{}
-	if t := &s.history.trouble; !t.since.IsZero() || !s.lastExitWorks() {
-		t.since = cmp.Or(t.since, o.now)
-		t.paused = k.sign
-	}
+	s.notePause(k.sign, o.now)
 	// An exit that has never worked, unlike its group, says nothing about the others.
 	unusable := !x.served && f.groupHasWorked
 	countsForGroup := !unusable && x.GroupSize > smallGroup
@@ -128,6 +125,14 @@ func (o *observation) keepPaused(x *exit, f exitFacts) {
 	}
 	if x.Disposable && k.confirmed && k.sign.Outcome == site.Unreachable {
 		o.emit(Drop{x.Exit})
+	}
+}
+
+// notePause follows a pause with that sign, which may belong to an outage.
+func (s *Site) notePause(sign site.Sign, now time.Time) {
+	if t := &s.history.trouble; !t.since.IsZero() || !s.lastExitWorks() {
+		t.since = cmp.Or(t.since, now)
+		t.paused = sign
 	}
 }
 
