@@ -141,7 +141,7 @@ linters:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream}
         stages: # the stages know messages, but no sockets and no HTTP version
-          files: ["**/internal/dataplane/gateway/retry/*.go", "**/internal/dataplane/gateway/filter/*.go", "**/internal/dataplane/gateway/control/*.go", "**/internal/dataplane/gateway/pipeline/*.go", "**/internal/dataplane/gateway/affinity/*.go", "**/internal/dataplane/gateway/robots/*.go", "**/internal/dataplane/gateway/requestbody/*.go", "**/internal/dataplane/gateway/responsebody/*.go", "**/internal/dataplane/gateway/resume/*.go", "**/internal/dataplane/gateway/tries/*.go", "!$test"]
+          files: ["**/internal/dataplane/gateway/retry/*.go", "**/internal/dataplane/gateway/filter/*.go", "**/internal/dataplane/gateway/control/*.go", "**/internal/dataplane/gateway/pipeline/*.go", "**/internal/dataplane/gateway/affinity/*.go", "**/internal/dataplane/gateway/robots/*.go", "**/internal/dataplane/gateway/requestbody/*.go", "**/internal/dataplane/gateway/responsebody/*.go", "**/internal/dataplane/gateway/resume/*.go", "**/internal/dataplane/gateway/cache/*.go", "**/internal/dataplane/gateway/tries/*.go", "!$test"]
           deny:
             - {pkg: net$}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy}

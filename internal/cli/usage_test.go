@@ -12,6 +12,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
@@ -38,10 +39,10 @@ hard.example      400        300     25.0%     300.0MB   2.0000    6.6667      3
 easy.example      500        500     0.0%      1.0MB     <0.0001   <0.0001     0.0%            0s
 (total)           901        800     11.1%     301.0MB   2.5000    3.1250      15.8%           10ms
 `,
-		"-o csv": `site,requests,pages,blocked,blockedShare,tries,blockedTries,failures,bytes,latencyMillis,trafficCost,hourlyCost,cost,costPer1000Pages,refused
-hard.example,400,300,100,0.2500,450,150,0,300000000,9000,2,0,2,6.666666666,0
-'=tunnel [2J  =1,1,0,0,,0,0,0,12,0,0,0.5,0.5,,0
-easy.example,500,500,0,0.0000,500,0,0,999999,0,0.00000002,0,0.00000002,0.00000004,0
+		"-o csv": `site,requests,pages,blocked,blockedShare,tries,blockedTries,failures,bytes,latencyMillis,trafficCost,hourlyCost,cost,costPer1000Pages,refused,cacheHits,savedBytes,savedCost
+hard.example,400,300,100,0.2500,450,150,0,300000000,9000,2,0,2,6.666666666,0,0,0,0
+'=tunnel [2J  =1,1,0,0,,0,0,0,12,0,0,0.5,0.5,,0,0,0,0
+easy.example,500,500,0,0.0000,500,0,0,999999,0,0.00000002,0,0.00000002,0.00000004,0,0,0,0
 `,
 	} {
 		got, notes, code := epx("usage --since 2020-01-02 " + format)
@@ -74,6 +75,15 @@ func wantUsage(t *testing.T, args, rows, note string) {
 	if got = strings.Join(strings.Fields(got), " "); got != rows || code != 0 || !strings.Contains(notes, note) {
 		t.Errorf("%s exits with %d and prints\n%s\n%swant\n%s\n%s", args, code, got, notes, rows, note)
 	}
+}
+
+func TestUsage_ShowsWhatTheCacheHasSaved(t *testing.T) {
+	figures := costing(1)
+	figures.Cache = gatewayapi.CacheUse{Hits: 49, SavedBytes: 2e6, SavedCost: money.Unit / 2}
+	serveUsage(t).Add("a", "shop.example", "ns/source/acme", figures)
+	const cells = " 1 1 0.0% 1.0kB 1.0000 1000.0000 49 2.0MB 0.5000"
+	wantUsage(t, "--since 2020-01-02", "shop.example"+cells+" (total)"+cells, "")
+	wantUsage(t, "--since 2020-01-02 -o csv", "shop.example,1,1,0,0.0000,0,0,0,1000,0,1,0,1,1000,0,49,2000000,0.5", "")
 }
 
 func TestUsage_SaysInEveryFormatThatTheRangeIsCut(t *testing.T) {

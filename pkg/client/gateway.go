@@ -28,6 +28,10 @@ const Inspect = "inspect"
 // invalid_parameter.
 const Mirror = "mirror"
 
+// Cache implies Inspect, and makes the gateway keep a browser's scripts, styles and fonts. It can be combined with Mirror. A gateway that
+// is too old for it responds with 400 invalid_parameter.
+const Cache = "cache"
+
 // RootCAs returns the system's roots and a.CACertificate, for the tls.Config of a client that uses Inspect. It fails if the operator
 // has no CA.
 func (a Access) RootCAs() (*x509.CertPool, error) {
@@ -54,7 +58,7 @@ func (c *Client) Access(ctx context.Context) (Access, error) {
 	return Access{URL: w.URL, Credentials: Credentials{Username: w.Username, Password: NewSecret(w.Password)}, CACertificate: w.CACertificate}, nil
 }
 
-// ProxyURL returns the gateway's URL with credentials, for http.ProxyURL. Each parameter is Inspect, Mirror or has the form key=value,
+// ProxyURL returns the gateway's URL with credentials, for http.ProxyURL. Each parameter is Inspect, Mirror, Cache or has the form key=value,
 // such as session=42 or country=de. It fails if a.URL is empty or invalid. Log the result only through its Redacted method.
 func (a Access) ProxyURL(parameters ...string) (*url.URL, error) {
 	if !proxyURL(a.URL) {

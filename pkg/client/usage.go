@@ -38,6 +38,19 @@ type UsageCost struct {
 	Cost        string `json:"cost"`
 	TrafficCost string `json:"trafficCost"`
 	HourlyCost  string `json:"hourlyCost"`
+	// Cache is zero unless the gateway's cache has saved something, or would have.
+	Cache UsageCache `json:"cache,omitzero"`
+}
+
+// UsageCache says what the gateway's cache has saved. See Cache. The costs are exact decimal numbers, and an empty string means 0.
+type UsageCache struct {
+	// Hits counts the requests that the cache served. They are not included in Usage.Connections or Usage.Results.
+	Hits       int64  `json:"hits"`
+	SavedBytes int64  `json:"savedBytes"`
+	SavedCost  string `json:"savedCost"`
+	// AvoidableBytes and AvoidableCost estimate the paid traffic that the cache would have saved inspected clients which do not use it.
+	AvoidableBytes int64  `json:"avoidableBytes"`
+	AvoidableCost  string `json:"avoidableCost"`
 }
 
 // UsageReport returns the usage from since to until. The operator keeps 35 days, and a zero time sets no bound. It blocks for all pages

@@ -102,6 +102,14 @@ class GatewayURLs(Case):
         self.assertEqual(Gateway.from_url(url).proxy_url(inspect=False), "http://me,inspect=x:p@gateway:3128")
         self.assertRaisesRegex(ValueError, "CA is unknown", plain.ssl_context)
 
+    def test_cache_implies_inspect_and_works_with_mirror(self):
+        url = Gateway("http://gateway:3128", "me", "p").proxy_url(cache=True)
+        self.assertEqual(url, "http://me,cache:p@gateway:3128")
+        cached = Gateway.from_url(url)
+        self.assertEqual(cached.proxy_url(mirror=True), "http://me,mirror,cache:p@gateway:3128")
+        self.assertEqual(cached.proxy_url(cache=False), "http://me,inspect:p@gateway:3128")
+        self.assertRaisesRegex(ValueError, "inspect=False", cached.proxy_url, inspect=False, cache=True)
+
     def test_mirror_implies_inspect(self):
         url = Gateway("http://gateway:3128", "me", "p").proxy_url(mirror=True, selector={"mirror": "x"})
         self.assertEqual(url, "http://me,mirror,mirror=x:p@gateway:3128")

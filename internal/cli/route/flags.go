@@ -48,14 +48,14 @@ type Flags struct {
 	// As and Session are empty without their flags.
 	As, Session string
 
-	wait                    *string // nil without --wait
-	target                  string
-	ttl                     time.Duration
-	strict, inspect, mirror bool
+	wait                           *string // nil without --wait
+	target                         string
+	ttl                            time.Duration
+	strict, inspect, mirror, cache bool
 }
 
 // Inspected reports whether the gateway is to read the responses.
-func (r *Flags) Inspected() bool { return r.inspect || r.mirror }
+func (r *Flags) Inspected() bool { return r.inspect || r.mirror || r.cache }
 
 // Register adds the flags to cmd.
 func (r *Flags) Register(f *factory.Factory, cmd *cobra.Command) {
@@ -63,6 +63,7 @@ func (r *Flags) Register(f *factory.Factory, cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.BoolVar(&r.inspect, "inspect", false, "let the gateway read responses and retry blocked requests; the client must trust epx ca")
 	flags.BoolVar(&r.mirror, "mirror", false, "like --inspect, but show sites the client's own TLS handshake and HTTP/2")
+	flags.BoolVar(&r.cache, "cache", false, "like --inspect, and fetch a browser's scripts, styles and fonts only once; works with --mirror")
 	flags.StringVar(&r.As, "as", "", "be the principal `NAME` of epx create token, and not the administrator")
 	flags.StringVar(&r.Session, "session", "", "keep one exit for this `ID`")
 	flags.DurationVar(&r.ttl, "ttl", 0, "end the session after this long without use (default 10m)")
@@ -101,6 +102,9 @@ func (r *Flags) Parameters(namespace string) ([]string, error) {
 		out = append(out, client.Mirror)
 	} else if r.inspect {
 		out = append(out, client.Inspect)
+	}
+	if r.cache {
+		out = append(out, client.Cache)
 	}
 	add := func(given bool, key string, value any) {
 		if given {

@@ -320,6 +320,8 @@ type Usage struct {
 	SessionMoves map[MoveCause]int64 `json:"sessionMoves,omitempty"`
 	// Refused counts the requests that a Site or a token does not allow. They are not among the Connections.
 	Refused int64 `json:"refused,omitzero"`
+	// Cache has its hits in a row without a Proxy, under the Group that has fetched the response.
+	Cache CacheUse `json:"cache,omitzero"`
 }
 
 // Tries counts the last try of each request and every try that a proxy is to blame for. Failures counts only the latter.

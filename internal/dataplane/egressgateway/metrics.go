@@ -78,6 +78,7 @@ func newMetrics(g *gateway.Gateway, connections func() int) *metrics {
 	gauge("pace_waiting_requests", "Requests that wait for their turn at a paced site.", func() float64 { return float64(g.Stats().Queued) })
 	gauge("memory_budget_used_bytes", "Memory that is reserved for inspected traffic.", func() float64 { return float64(g.Stats().MemoryUsed) })
 	gauge("memory_waiting_requests", "Inspected requests that wait for memory.", func() float64 { return float64(g.Stats().WaitingForMemory) })
+	gauge("cache_used_bytes", "Memory that the cache of scripts, styles and fonts uses.", func() float64 { return float64(g.Stats().CacheUsed) })
 	gauge("blocked_groups", "Groups of exits that a site refuses, counted once for each site.", func() float64 { return float64(g.Stats().BlockedGroups) })
 	gauge("connections", "Open client connections.", func() float64 { return float64(connections()) })
 	gauge("sessions", "Cached sessions.", func() float64 { return float64(g.Stats().Sessions) })

@@ -33,6 +33,7 @@ type options struct {
 	siteCAFile                       string
 	destinations                     string
 	drain, requestDrain              time.Duration
+	cacheMiB                         int
 	accessLog, version               bool
 	server                           forwardproxy.Config
 	gateway                          gateway.Options
@@ -65,6 +66,7 @@ func (o *options) addTuningFlags(f *flag.FlagSet) {
 	f.IntVar(&o.gateway.MaxPerPrincipal, "max-connections-per-principal", 10_000, "Maximum number of open tunnels and running plain requests of one principal (1 to 65536).")
 	f.IntVar(&o.server.MaxAnonymous, "max-unauthenticated", 1024, "Maximum number of connections that have not authenticated yet (1 to 65536). Newer ones displace those older than a second.")
 	f.IntVar(&o.gateway.MaxSessions, "max-sessions", 50_000, "Maximum number of sessions of one principal (1 to 1000000).")
+	f.IntVar(&o.cacheMiB, "cache-mib", 64, "Size in MiB of the cache for clients with cache in their user name (0 to 65536). It gets at most an eighth of a memory limit, and 0 turns it off.")
 	f.BoolVar(&o.accessLog, "access-log", false, "Log one line for each tunnel and plain request.")
 }
 
@@ -118,6 +120,7 @@ func (o *options) checkTuning() error {
 		within("max-connections", o.server.MaxConnections, 1, most),
 		within("max-connections-per-principal", o.gateway.MaxPerPrincipal, 1, most),
 		within("max-unauthenticated", o.server.MaxAnonymous, 1, most),
+		within("cache-mib", o.cacheMiB, 0, most),
 		within("max-sessions", o.gateway.MaxSessions, 1, 1_000_000),
 	)
 }
@@ -138,6 +141,7 @@ func (o *options) complete(token string) (err error) {
 	check((o.certFile == "") == (o.keyFile == ""), "--tls-cert-file and --tls-key-file must be set together")
 	check(o.listen != "" || o.certFile != "" && o.tlsListen != "", "--listen may be empty only with a TLS listener")
 	o.gateway.Token = token
+	o.gateway.CacheSize = o.cacheMiB << 20
 	if o.gateway.Destinations.Allow, err = forwardproxy.ParsePrefixes(o.destinations); err != nil {
 		errs = append(errs, fmt.Errorf("--allow-destinations: %w", err))
 	}

@@ -50,7 +50,7 @@ func (d *delivery) Stream(sink message.Sink) error {
 		d.problem = gatewayapi.CodeClientLeft
 	default:
 		d.problem = gatewayapi.CodeIncomplete
-		if d.req.Inspected && d.req.From.Pin == "" {
+		if d.req.Inspected && d.req.From.Pin == "" && d.req.LastTry != nil {
 			d.req.LastTry.Report(&exits.Outcome{Kind: exits.BrokeOff})
 		}
 	}

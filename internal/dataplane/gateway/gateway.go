@@ -1,8 +1,8 @@
 // Package gateway is the backend of egress-gateway. It admits clients (admission.go), and passes each of their tunnels and requests
 // through a pipeline (route.go), which New builds:
 //
-//	front end ──▶ filter ──▶ pagewatch ──▶ robots ──▶ affinity ──▶ resume ──▶ retry ──▶ exits
-//	                                                                                └─▶ tries ──▶ send ──▶ transport
+//	front end ──▶ filter ──▶ cache ──▶ pagewatch ──▶ robots ──▶ affinity ──▶ resume ──▶ retry ──▶ exits
+//	                                                                                          └─▶ tries ──▶ send ──▶ transport
 //
 // A gateway stores nothing. It follows the operator's updates, and regularly reports back (report.go). This package only wires the
 // parts together. Each of them is a package below this one, and guards its own state.
@@ -14,6 +14,7 @@
 //  2. gateway adds who the client is, asks ownership whose the request is, waits until memory has room for it, and passes it to the first
 //     pipeline.Stage.
 //  3. filter and robots reject what the client may not fetch, and affinity ties a redirect, a login or a signed link to its exit.
+//     cache responds by itself if the client has asked for it and the file is stored.
 //  4. retry begins its loop, and asks exits for a try. Only retry keeps the history of the request's tries.
 //  5. exits picks an exit from its inventory or asks the operator, and waits in pacing if the site is paced.
 //  6. send, which everything passes that goes to a site, checks and counts the request. transport sends it over an idle, shared or new
@@ -70,6 +71,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/affinity"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/cache"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/filter"
@@ -99,8 +101,8 @@ const (
 	maxRecentQueries = 64
 )
 
-// Options configure a Gateway. All but TLS, SiteRoots, Destinations, Memory, Place, Clock, Log, IdleTime, ClientStopping, Losses and Network
-// are required.
+// Options configure a Gateway. All but TLS, SiteRoots, Destinations, Memory, CacheSize, Place, Clock, Log, IdleTime, ClientStopping, Losses
+// and Network are required.
 type Options struct {
 	// API is the operator's URL, Token is GATEWAY_TOKEN, and TLS applies to an https URL.
 	API, Token string
@@ -119,6 +121,8 @@ type Options struct {
 	MaxConnections int
 	// Memory bounds what inspected traffic uses.
 	Memory memory.Limits
+	// CacheSize is cache.Options.Size, as far as Memory allows it.
+	CacheSize int
 	// Place is budget.Spending.Place.
 	Place string
 	// Clock times everything but the deadlines of sockets and of calls to the operator. It defaults to the real clock.
@@ -158,6 +162,7 @@ type Gateway struct {
 	unanswered atomic.Int64
 	// filters is the first stage of the pipeline.
 	filters   *filter.Stage
+	cache     *cache.Stage
 	pages     *pagewatch.Stage
 	exits     *exits.Manager
 	pacing    *pacing.Queue
@@ -214,7 +219,10 @@ func New(o Options) *Gateway {
 	affinities := affinity.New(o.Clock, resuming)
 	polite := robots.New(robots.Options{Cache: robotsFiles, NamespacesOf: g.exits.NamespacesOf, Clock: o.Clock}, affinities)
 	g.pages = pagewatch.New(pagewatch.Options{Sites: &g.sites, Usage: g.usage, Memory: g.memory.NewCache(), Shared: g.Shared, Clock: o.Clock, Log: o.Log}, polite)
-	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal, HostsOf: g.exits.HostsOf, Sites: &g.sites, NamespacesOf: g.exits.NamespacesOf}, g.pages)
+	g.cache = cache.New(cache.Options{
+		Size: o.Memory.BoundCache(o.CacheSize), Authenticate: g.exits.Authenticate, Usage: g.usage, Shared: g.Shared, Clock: o.Clock,
+	}, g.pages)
+	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal, HostsOf: g.exits.HostsOf, Sites: &g.sites, NamespacesOf: g.exits.NamespacesOf}, g.cache)
 	g.reporter = &reporter{
 		operator: g.operator, exits: g.exits, pacing: g.pacing, pages: g.pages, affinity: affinities, history: g.history,
 		sender: g.sender, usage: g.usage, budgets: g.budgets, due: reportDue, clock: o.Clock,

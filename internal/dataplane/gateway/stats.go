@@ -17,6 +17,8 @@ type Stats struct {
 	TotalWait time.Duration
 	// MemoryUsed is the bytes of the memory budget that are in use, and WaitingForMemory counts the requests that wait for room in it.
 	MemoryUsed, WaitingForMemory int
+	// CacheUsed is the bytes in the cache of responses.
+	CacheUsed int
 	// MirrorFallbacks counts the connections to sites that have used Go's handshake instead of the client's.
 	MirrorFallbacks int64
 	// Sent counts the requests that were sent towards sites, by their reason. It has every reason.
@@ -34,6 +36,7 @@ func (g *Gateway) Stats() Stats {
 	s.SessionMoves = g.usage.SessionMoves()
 	s.MemoryUsed = g.memory.Used()
 	s.WaitingForMemory = g.memory.Requests.Waiting()
+	s.CacheUsed = g.cache.Used()
 	s.MirrorFallbacks = g.transport.MirrorFallbacks()
 	return s
 }

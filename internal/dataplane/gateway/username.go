@@ -27,7 +27,7 @@ const (
 // pinPrefix begins the word of a user name that sets exits.Client.Pin. The word has no =, because that would be a selector.
 const pinPrefix = "pin/"
 
-// parameters are what a user name of the form PRINCIPAL[,inspect|,mirror][,pin/NAMESPACE/NAME][,key=value]… says. TTL is 0 if it is not given.
+// parameters are what a user name of the form PRINCIPAL[,inspect|,mirror][,cache][,pin/NAMESPACE/NAME][,key=value]… says. TTL is 0 if it is not given.
 type parameters struct {
 	exits.Client
 	inspect bool
@@ -44,7 +44,8 @@ func (p *parameters) parse(username string) *message.Failure {
 	// The words are bare, because inspect=true would be an attribute selector. They come first here, because they change the limit of wait.
 	words := "," + rest + ","
 	p.Mirror = strings.Contains(words, ",mirror,")
-	p.inspect = p.Mirror || strings.Contains(words, ",inspect,")
+	p.Cache = strings.Contains(words, ",cache,")
+	p.inspect = p.Mirror || p.Cache || strings.Contains(words, ",inspect,")
 	if p.inspect {
 		p.Wait = defaultInspectedWait
 	}
@@ -52,7 +53,7 @@ func (p *parameters) parse(username string) *message.Failure {
 	for more {
 		var pair string
 		pair, rest, more = strings.Cut(rest, ",")
-		if pair == "inspect" || pair == "mirror" {
+		if pair == "inspect" || pair == "mirror" || pair == "cache" {
 			continue
 		}
 		key, value, ok := strings.Cut(pair, "=")

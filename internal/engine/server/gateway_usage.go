@@ -24,7 +24,7 @@ func (g *gatewayProtocol) countUsage(u *gatewayapi.Usage) {
 		key, _ := object(u.Proxy)
 		group = usage.GroupOf(g.o.Fleet.Get(key))
 	}
-	figures := usage.Figures{Totals: requests, LatencyMillis: int64(u.Latency), TrafficCost: u.Cost}
+	figures := usage.Figures{Totals: requests, LatencyMillis: int64(u.Latency), TrafficCost: u.Cost, Cache: u.Cache}
 	g.o.Archive.Add(u.Principal, u.Target, group, figures)
 	g.countActivity(u, group, figures)
 }

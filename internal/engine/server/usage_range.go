@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
@@ -22,10 +23,11 @@ const (
 type costView struct {
 	Key string `json:"key"`
 	usage.Totals
-	LatencyMillis int64        `json:"latencyMillis"`
-	Cost          money.Amount `json:"cost"`
-	TrafficCost   money.Amount `json:"trafficCost"`
-	HourlyCost    money.Amount `json:"hourlyCost"`
+	LatencyMillis int64               `json:"latencyMillis"`
+	Cost          money.Amount        `json:"cost"`
+	TrafficCost   money.Amount        `json:"trafficCost"`
+	HourlyCost    money.Amount        `json:"hourlyCost"`
+	Cache         gatewayapi.CacheUse `json:"cache,omitzero"`
 }
 
 // listUsageRange responds with a page of the usage that lasts.
@@ -46,7 +48,7 @@ func (s *trafficRoutes) listUsageRange(x *exchange, r *http.Request, q usageQuer
 	}
 	view := func(i int) any {
 		f := report.Sums[keys[i]]
-		return &costView{keys[i], f.Totals, f.LatencyMillis, f.Cost(), f.TrafficCost, f.HourlyCost}
+		return &costView{keys[i], f.Totals, f.LatencyMillis, f.Cost(), f.TrafficCost, f.HourlyCost, f.Cache}
 	}
 	covered := fmt.Sprintf(`"since":%q,"until":%q`, report.Since.UTC().Format(time.RFC3339), report.Until.UTC().Format(time.RFC3339))
 	s.lists.write(x, r, "usage", len(keys), view, next, covered)

@@ -22,7 +22,8 @@ import (
 //
 // Every number is an unsigned varint. Similar values are next to each other, so a series takes about 30 bytes with its name.
 //
-// If some series has refusals, a second DEFLATE stream follows with those of each series. An older operator stops reading after the first.
+// If some series has refusals, a second DEFLATE stream follows with those of each series. If some series has used the cache, both that
+// stream and a third follow, which has Figures.cacheColumns of each series in turn. An older operator stops after the streams that it knows.
 const blockVersion = 1
 
 // maxBlock bounds a block after decompression. A full sheet takes less than a quarter of it.
@@ -55,9 +56,15 @@ func pack(lines []line) []byte {
 	}
 	_, _ = w.Write(part)
 	_ = w.Close()
-	if slices.ContainsFunc(lines, func(l line) bool { return l.Refused > 0 }) {
+	hasCacheUse := slices.ContainsFunc(lines, func(l line) bool { return l.hasCacheUse() })
+	if hasCacheUse || slices.ContainsFunc(lines, func(l line) bool { return l.Refused > 0 }) {
 		w.Reset(out)
 		_, _ = w.Write(appendRefusals(part[:0], lines))
+		_ = w.Close()
+	}
+	if hasCacheUse {
+		w.Reset(out)
+		_, _ = w.Write(appendCacheUse(part[:0], lines))
 		_ = w.Close()
 	}
 	return bytes.Clone(out.Bytes()) // without the buffer's spare capacity
@@ -66,6 +73,15 @@ func pack(lines []line) []byte {
 func appendRefusals(to []byte, lines []line) []byte {
 	for i := range lines {
 		to = binary.AppendUvarint(to, uint64(lines[i].Refused)) //nolint:gosec // no figure is negative
+	}
+	return to
+}
+
+func appendCacheUse(to []byte, lines []line) []byte {
+	for i := range lines {
+		for _, figure := range lines[i].cacheColumns() {
+			to = binary.AppendUvarint(to, uint64(*figure)) //nolint:gosec // no figure is negative
+		}
 	}
 	return to
 }
@@ -110,6 +126,9 @@ func (u *unpacker) unpack(block []byte) ([]line, error) {
 	if len(u.rest) == 0 && streams.Len() > 0 {
 		u.readRefusals(streams)
 	}
+	if len(u.rest) == 0 && streams.Len() > 0 {
+		u.readCacheUse(streams)
+	}
 	if u.failed || len(u.rest) > 0 {
 		return nil, errBlock
 	}
@@ -131,6 +150,18 @@ func (u *unpacker) readRefusals(streams *bytes.Reader) {
 	}
 	for i := range u.lines {
 		u.lines[i].Refused = u.number()
+	}
+}
+
+func (u *unpacker) readCacheUse(streams *bytes.Reader) {
+	if !u.inflate(streams) {
+		u.failed = true
+		return
+	}
+	for i := range u.lines {
+		for _, to := range u.lines[i].cacheColumns() {
+			*to = u.number()
+		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
@@ -93,10 +94,32 @@ func TestRefusals_SurviveARestartAndLeaveTheReleasedFormatReadable(t *testing.T)
 	}
 }
 
+func TestCacheUse_SurvivesARestartAndLeavesTheReleasedStreamsAsTheyAre(t *testing.T) {
+	r := newRig(t)
+	cached := Figures{Cache: gatewayapi.CacheUse{Hits: 1, SavedBytes: 2, SavedCost: 3, AvoidableBytes: 4, AvoidableCost: 5}}
+	r.Add("a", "shop.example", vendor, cached)
+	r.save(false)
+	r.start()
+	r.load()
+	if diff := cmp.Diff(map[string]*Figures{"shop.example": &cached}, r.report(Query{By: BySite}).Sums); diff != "" {
+		t.Error(diff)
+	}
+
+	cached.Refused = 7
+	with, without := pack([]line{{"a", "shop.example", cached}}), pack([]line{{"a", "shop.example", Figures{Totals: cached.Totals}}})
+	if !bytes.HasPrefix(with, without) {
+		t.Error("the figures of the cache change what an older operator reads")
+	}
+	if _, err := new(unpacker).unpack(with[:len(with)-1]); err == nil {
+		t.Error("a block whose last stream is cut off is accepted")
+	}
+}
+
 func FuzzUnpack(f *testing.F) {
 	block := pack([]line{{"a", "shop.example", requests(300)}, {"b", "(other)", Figures{HourlyCost: money.Unit}}})
 	f.Add(block)
 	f.Add(pack([]line{{"a", "shop.example", Figures{Totals: Totals{Refused: 300}}}}))
+	f.Add(pack([]line{{"a", "shop.example", Figures{Cache: gatewayapi.CacheUse{Hits: 300}}}}))
 	f.Add(inflated(block))
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff, 0x0f})
 	f.Fuzz(func(t *testing.T, data []byte) {

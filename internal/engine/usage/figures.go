@@ -3,6 +3,7 @@ package usage
 import (
 	"math"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 )
 
@@ -13,9 +14,10 @@ type Figures struct {
 	LatencyMillis int64
 	// TrafficCost comes from prices per GB, and HourlyCost from prices per hour.
 	TrafficCost, HourlyCost money.Amount
+	Cache                   gatewayapi.CacheUse
 }
 
-// columnCount is the number of figures, apart from Refused.
+// columnCount is the number of figures, apart from Refused and Cache.
 const columnCount = 13
 
 // columns returns the figures in the order of the stored format.
@@ -27,6 +29,12 @@ func (f *Figures) columns() [columnCount]*int64 {
 	}
 }
 
+// cacheColumns returns the figures of Cache in the order of the stored format.
+func (f *Figures) cacheColumns() [5]*int64 {
+	c := &f.Cache
+	return [...]*int64{&c.Hits, &c.SavedBytes, (*int64)(&c.SavedCost), &c.AvoidableBytes, (*int64)(&c.AvoidableCost)}
+}
+
 // Add adds more to f. It ignores negative figures.
 func (f *Figures) Add(more *Figures) {
 	from := more.columns()
@@ -34,7 +42,15 @@ func (f *Figures) Add(more *Figures) {
 		*to = plus(*to, *from[i])
 	}
 	f.Refused = plus(f.Refused, more.Refused)
+	if more.hasCacheUse() {
+		cached := more.cacheColumns()
+		for i, to := range f.cacheColumns() {
+			*to = plus(*to, *cached[i])
+		}
+	}
 }
+
+func (f *Figures) hasCacheUse() bool { return f.Cache != gatewayapi.CacheUse{} }
 
 // Cost returns the sum of both costs.
 func (f *Figures) Cost() money.Amount { return f.TrafficCost.Plus(f.HourlyCost) }

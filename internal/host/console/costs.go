@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -61,6 +63,7 @@ type bill struct {
 type costRow struct {
 	client.Usage
 	Traffic, Hourly money.Amount
+	Cache           gatewayapi.CacheUse
 }
 
 // Cost is the sum of both costs.
@@ -107,13 +110,15 @@ func (c *Console) billFeed(p period, by client.UsageBy) *feed[bill] {
 func newBill(usage []client.UsageCost) (bill, error) {
 	b := bill{byKey: make(map[string]*costRow, len(usage))}
 	for _, u := range usage {
-		row := &costRow{Usage: u.Usage}
-		if err := cmp.Or(row.Traffic.UnmarshalText([]byte(u.TrafficCost)), row.Hourly.UnmarshalText([]byte(u.HourlyCost))); err != nil {
+		cached, cacheErr := diagnosis.CacheUseOf(u.Cache)
+		row := &costRow{Usage: u.Usage, Cache: cached}
+		if err := cmp.Or(cacheErr, row.Traffic.UnmarshalText([]byte(u.TrafficCost)), row.Hourly.UnmarshalText([]byte(u.HourlyCost))); err != nil {
 			return bill{}, fmt.Errorf("%w: a cost %w", client.ErrBadAnswer, err)
 		}
 		b.rows = append(b.rows, row)
 		b.byKey[u.Key] = row
 		add(&b.Total.Usage, u.Usage)
+		b.Total.Cache.Add(cached)
 		b.Total.Traffic = b.Total.Traffic.Plus(row.Traffic)
 		b.Total.Hourly = b.Total.Hourly.Plus(row.Hourly)
 	}

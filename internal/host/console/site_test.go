@@ -111,6 +111,15 @@ func TestSite_NeedsAttentionOnlyForRealTrouble(t *testing.T) {
 	}
 }
 
+func TestCosts_ShowWhatTheCacheHasSaved(t *testing.T) {
+	t.Parallel()
+	x := newRig(t)
+	saved := gatewayapi.CacheUse{Hits: 49, SavedBytes: 205e6, SavedCost: money.Unit / 2}
+	x.carry(gatewayapi.Usage{Group: "crawl/source/acme", Principal: "default", Target: "shop.example", Cache: saved})
+	x.open(nil)
+	x.shows("/costs", "49 cache hits saved 205 MB and 0.5000")
+}
+
 func TestCosts_ShowBudgetsAndWhoHasSpentThem(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)

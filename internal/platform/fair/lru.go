@@ -135,6 +135,13 @@ func (c *LRU[K, V]) Trim(principal string, limit int) {
 	}
 }
 
+// TrimLargest deletes the least recently used entries of the largest principals until all together hold at most limit. asking is as in Largest.
+func (c *LRU[K, V]) TrimLargest(asking string, limit int) {
+	for c.size > limit {
+		c.Delete(c.Oldest(c.Largest(asking)))
+	}
+}
+
 // All yields the entries in no order. They may be resized or deleted meanwhile.
 func (c *LRU[K, V]) All() iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {

@@ -34,7 +34,7 @@ type Options struct {
 // flagGroups are the sections of the help. The list's section takes the rest, because other packages register those flags.
 var flagGroups = []cmdline.FlagGroup{
 	{Title: "Proxies for this run", Flags: []string{"proxies", "proxy", "filename", "format", "columns", "skip-invalid"}, TakesRest: true},
-	{Title: "Retries and browsers", Flags: []string{"inspect", "mirror", "no-learning", "forward", "wait"}},
+	{Title: "Retries and browsers", Flags: []string{"inspect", "mirror", "cache", "no-learning", "forward", "wait"}},
 	{Title: "Choice of exits", Flags: []string{"attr", "pool", "session", "ttl", "strict", "target"}},
 	{Title: "Health checks", Flags: []string{"probe-url", "probe-interval", "observe-exit"}},
 	{Title: "Prices and limits", Flags: []string{"price-per-gb", "price-per-hour", "tier", "max-concurrent-leases"}},

@@ -80,6 +80,9 @@ func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Doc
 		return nil
 	}
 	fmt.Fprintln(notes, "epx:", total.String())
+	if line := total.CacheLine(); line != "" {
+		fmt.Fprintln(notes, "epx:", line)
+	}
 	if total.Connections > 0 && total.Results.Tries == 0 && !o.route.Inspected() && !mistaken {
 		fmt.Fprintln(notes, "epx: without --inspect, blocked pages are neither counted nor retried")
 	}

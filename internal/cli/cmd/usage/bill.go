@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -50,6 +51,8 @@ type billRow struct {
 	// BlockedShare is nil without inspected requests, and CostPer1000 without pages or a known cost.
 	BlockedShare *float64      `json:"blockedShare"`
 	CostPer1000  *money.Amount `json:"costPer1000Pages"`
+	// Cache is left out unless the cache has saved something, or would have.
+	Cache gatewayapi.CacheUse `json:"cache,omitzero"`
 }
 
 // unpricedGroups returns the groups that have carried bytes at no cost. The operator does not tell a price of 0 from none.
@@ -73,7 +76,9 @@ func billOf(report client.UsageReport, by client.UsageBy, unpriced []string) (*b
 			Name: u.Key, Requests: u.Connections, Pages: u.Results.OK, Blocked: u.Results.Blocked(), Tries: u.Results.Tries,
 			BlockedTries: u.Results.BlockedTries, Failures: u.Failures, Refused: u.Refused, Bytes: u.BytesUp + u.BytesDown, LatencyMillis: u.LatencyMillis,
 		}
-		if err := cmp.Or(r.TrafficCost.UnmarshalText([]byte(u.TrafficCost)), r.HourlyCost.UnmarshalText([]byte(u.HourlyCost))); err != nil {
+		var cacheErr error
+		r.Cache, cacheErr = diagnosis.CacheUseOf(u.Cache)
+		if err := cmp.Or(cacheErr, r.TrafficCost.UnmarshalText([]byte(u.TrafficCost)), r.HourlyCost.UnmarshalText([]byte(u.HourlyCost))); err != nil {
 			return nil, fmt.Errorf("%w: a cost %w", client.ErrBadAnswer, err)
 		}
 		b.derive(r)
@@ -138,6 +143,7 @@ func (r *billRow) add(more *billRow) {
 	r.Failures += more.Failures
 	r.Refused += more.Refused
 	r.Bytes += more.Bytes
+	r.Cache.Add(more.Cache)
 	r.LatencyMillis += more.LatencyMillis
 	r.TrafficCost = r.TrafficCost.Plus(more.TrafficCost)
 	r.HourlyCost = r.HourlyCost.Plus(more.HourlyCost)

@@ -35,6 +35,9 @@ func (b *bill) writeTable(w, notes io.Writer) {
 	header, row = output.WithColumns(rows, header, row, "REFUSED", func(r billRow) ([]any, bool) { return []any{r.Refused}, r.Refused > 0 })
 	header, row = output.WithColumns(rows, header, row, "BLOCKED-TRIES LATENCY", billRow.tryCells)
 	header, row = output.WithColumns(rows, header, row, "FAILED", func(r billRow) ([]any, bool) { return []any{r.Failures}, r.Failures > 0 })
+	header, row = output.WithColumns(rows, header, row, "CACHE-HITS SAVED-BYTES SAVED-COST", func(r billRow) ([]any, bool) {
+		return []any{r.Cache.Hits, roundedBytes(r.Cache.SavedBytes), roundedCost(r.Cache.SavedCost)}, r.Cache.Hits > 0
+	})
 	output.Table(w, header, rows, row)
 	if slices.ContainsFunc(b.Rows, func(r billRow) bool { return r.BlockedShare == nil && r.Requests > r.Failures }) {
 		fmt.Fprintln(notes, "Pages and blocks are known only for inspected requests. A tunnel without inspection counts as one request.")
@@ -80,7 +83,7 @@ func roundedBytes(n int64) string {
 func (b *bill) writeCSV(w io.Writer) error {
 	records := [][]string{{
 		string(b.By), "requests", "pages", "blocked", "blockedShare", "tries", "blockedTries", "failures", "bytes", "latencyMillis",
-		"trafficCost", "hourlyCost", "cost", "costPer1000Pages", "refused",
+		"trafficCost", "hourlyCost", "cost", "costPer1000Pages", "refused", "cacheHits", "savedBytes", "savedCost",
 	}}
 	for _, r := range b.Rows {
 		var share, cost, per1000 string
@@ -96,7 +99,7 @@ func (b *bill) writeCSV(w io.Writer) error {
 		record := []string{csvText(r.Name)}
 		for _, value := range []any{
 			r.Requests, r.Pages, r.Blocked, share, r.Tries, r.BlockedTries, r.Failures, r.Bytes, r.LatencyMillis, r.TrafficCost, r.HourlyCost, cost, per1000,
-			r.Refused,
+			r.Refused, r.Cache.Hits, r.Cache.SavedBytes, r.Cache.SavedCost,
 		} {
 			record = append(record, fmt.Sprint(value))
 		}

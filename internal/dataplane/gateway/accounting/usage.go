@@ -110,6 +110,13 @@ func (u *Usage) AddRefusal(principal, target string) {
 	u.rowLocked(Key{Principal: principal, Target: target}).Refused++
 }
 
+// AddCacheUse counts what the cache has saved, or would have saved.
+func (u *Usage) AddCacheUse(key Key, use gatewayapi.CacheUse) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.rowLocked(key).Cache.Add(use)
+}
+
 // AddSessionMove counts a session that has left the proxy of key.
 func (u *Usage) AddSessionMove(key Key, cause gatewayapi.MoveCause) {
 	u.mu.Lock()

@@ -108,6 +108,8 @@ type Login struct {
 	MaxTTL time.Duration
 	// MayInspect says that the operator has a CA.
 	MayInspect bool
+	// Filter selects the proxies that the password allows. The caller must not change it.
+	Filter gatewayapi.Filter
 }
 
 // Authenticate checks the principal and the password of c.
@@ -121,7 +123,7 @@ func (m *Manager) Authenticate(c *Client) (Login, *Refusal) {
 	case login == nil:
 		return Login{}, because(InvalidCredentials)
 	}
-	return Login{Principal: login.Name, MaxTTL: settings.MaxTTL.Duration(), MayInspect: settings.Authority != ""}, nil
+	return Login{Principal: login.Name, MaxTTL: settings.MaxTTL.Duration(), MayInspect: settings.Authority != "", Filter: login.Filter}, nil
 }
 
 // NamespacesOf returns the namespaces in which c could get an exit, now or later.

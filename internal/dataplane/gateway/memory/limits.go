@@ -25,3 +25,7 @@ func LimitsOf(process memorylimit.Limits) Limits {
 	}
 	return Limits{Total: limit / 2, Optional: limit / 8}
 }
+
+// BoundCache returns how much of size the cache of responses may have. That cache is outside the Budget, and gets at most an eighth of the
+// memory of the process.
+func (l Limits) BoundCache(size int) int { return min(size, cmp.Or(l.Total, unlimited)/4) }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -39,6 +40,7 @@ type Document struct {
 	Counts          Counts    `json:"counts"`
 	// Cost is an exact decimal number.
 	Cost          string                `json:"cost"`
+	Cache         gatewayapi.CacheUse   `json:"cache,omitzero"`
 	Findings      []client.SiteFinding  `json:"findings"`
 	ProxyFindings []client.ProxyFinding `json:"proxyFindings"`
 	// Messages are the lines of the summary for people.
@@ -67,9 +69,10 @@ func NewDocument(began time.Time, inspected bool) *Document {
 	}
 }
 
-// SetTotals sets the counts and the cost.
+// SetTotals sets the counts, the cost and the savings.
 func (d *Document) SetTotals(t *Totals) {
 	d.Cost = t.cost.String()
+	d.Cache = t.cache
 	d.Counts = Counts{
 		Requests: t.Connections, Pages: t.Results.OK, Blocked: t.Results.Blocked(), Failed: t.Failures, Refused: t.Refused,
 		Tries: t.Results.Tries, BlockedTries: t.Results.BlockedTries, BytesUp: t.BytesUp, BytesDown: t.BytesDown,

@@ -34,3 +34,20 @@ func TestSummary_CountsBrokenBodiesAsFailed(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestSummary_SaysWhatTheCacheHasSavedOrThatItWouldSaveMuch(t *testing.T) {
+	for use, want := range map[client.UsageCache]string{
+		{}:                         "",
+		{Hits: 1, SavedBytes: 2e6}: "the cache served 1 request, which saved 2MB",
+		{Hits: 9, SavedBytes: 2e6, SavedCost: "0.5"}: "the cache served 9 requests, which saved 2MB and a cost of 0.5",
+		{AvoidableBytes: 2e6, AvoidableCost: "0.1"}:  "",
+		{AvoidableBytes: 2e3, AvoidableCost: "0.5"}:  "",
+		{AvoidableBytes: 2e6, AvoidableCost: "0.5"}:  "the same scripts, styles and fonts were fetched repeatedly; --cache would have saved about 2MB and a cost of 0.5",
+	} {
+		var total Totals
+		total.Add(client.UsageCost{Cost: "1", Cache: use})
+		if got := total.CacheLine(); got != want {
+			t.Errorf("%+v gives %q, want %q", use, got, want)
+		}
+	}
+}

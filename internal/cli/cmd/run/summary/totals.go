@@ -6,15 +6,20 @@ import (
 	"fmt"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
+// The cache is worth a line of advice if it would have saved a megabyte, and a fifth of the cost.
+const leastAvoidableBytes, avoidableParts = 1_000_000, 5
+
 // Totals is the usage of a run, with its probes.
 type Totals struct {
 	client.Usage
-	cost money.Amount
+	cost  money.Amount
+	cache gatewayapi.CacheUse
 }
 
 // Add counts one row of a usage report.
@@ -27,6 +32,8 @@ func (t *Totals) Add(u client.UsageCost) {
 	diagnosis.AddResults(&t.Results, u.Results)
 	cost, _ := money.Parse(cmp.Or(u.Cost, "0")) // it is the number that the engine has just written
 	t.cost += cost
+	cached, _ := diagnosis.CacheUseOf(u.Cache) // so are these
+	t.cache.Add(cached)
 }
 
 func (t *Totals) String() string {
@@ -45,4 +52,22 @@ func (t *Totals) String() string {
 		text += " at a cost of " + t.cost.String()
 	}
 	return text
+}
+
+// CacheLine says what the cache has saved, or that it would have saved much. Otherwise it returns "".
+func (t *Totals) CacheLine() string {
+	switch c := t.cache; {
+	case c.Hits > 0:
+		return fmt.Sprintf("the cache served %s, which saved %s", output.Counted(int(c.Hits), "request", "requests"), saving(c.SavedBytes, c.SavedCost))
+	case c.AvoidableBytes >= leastAvoidableBytes && c.AvoidableCost >= t.cost/avoidableParts:
+		return "the same scripts, styles and fonts were fetched repeatedly; --cache would have saved about " + saving(c.AvoidableBytes, c.AvoidableCost)
+	}
+	return ""
+}
+
+func saving(bytes int64, cost money.Amount) string {
+	if cost == 0 {
+		return output.Volume(bytes) + "B"
+	}
+	return output.Volume(bytes) + "B and a cost of " + cost.String()
 }

@@ -21,6 +21,8 @@ type Client struct {
 	Strict bool
 	// Mirror asks to show every site the client's own handshake.
 	Mirror bool
+	// Cache asks for scripts, styles and fonts from the gateway's cache.
+	Cache bool
 	// Pin is the namespace/name of the only proxy to use, or empty. That proxy is used whatever is held against it, and nothing is learned.
 	Pin       string
 	TTL, Wait time.Duration

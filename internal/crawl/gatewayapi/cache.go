@@ -1,0 +1,23 @@
+package gatewayapi
+
+import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+
+// CacheUse says what the cache has saved, and what it would have saved clients that do not use it. The bytes are those of bodies.
+type CacheUse struct {
+	// Hits counts the requests that the cache has served. They are not among the connections or the results.
+	Hits       int64        `json:"hits"`
+	SavedBytes int64        `json:"savedBytes"`
+	SavedCost  money.Amount `json:"savedCost"`
+	// AvoidableBytes and AvoidableCost count only inspected requests through proxies with a price for traffic.
+	AvoidableBytes int64        `json:"avoidableBytes"`
+	AvoidableCost  money.Amount `json:"avoidableCost"`
+}
+
+// Add adds more to u.
+func (u *CacheUse) Add(more CacheUse) {
+	u.Hits += more.Hits
+	u.SavedBytes += more.SavedBytes
+	u.SavedCost = u.SavedCost.Plus(more.SavedCost)
+	u.AvoidableBytes += more.AvoidableBytes
+	u.AvoidableCost = u.AvoidableCost.Plus(more.AvoidableCost)
+}

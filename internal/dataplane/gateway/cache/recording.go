@@ -1,0 +1,53 @@
+package cache
+
+import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+
+// received describes a body that has been closed.
+type received struct {
+	size int64
+	// isWhole says that the body has ended properly, at its announced length and without a trailer.
+	isWhole bool
+}
+
+// recording is a body that shows its content to a function on the way to the client.
+type recording struct {
+	message.Body
+	message.Sink
+	announced int64
+	got       received
+	onContent func([]byte)
+	onClose   func(received)
+}
+
+// record replaces the body of resp.
+func record(resp *message.Response, onContent func([]byte), onClose func(received)) *recording {
+	r := &recording{Body: resp.Body, announced: resp.Length, onContent: onContent, onClose: onClose}
+	resp.Body = r
+	return r
+}
+
+// Stream implements message.Body.
+func (r *recording) Stream(sink message.Sink) error {
+	r.Sink = sink
+	return r.Body.Stream(r)
+}
+
+// Append implements message.Sink.
+func (r *recording) Append(content []byte) {
+	r.got.size += int64(len(content))
+	r.onContent(content)
+	r.Sink.Append(content)
+}
+
+// End implements message.Sink.
+func (r *recording) End(trailer []message.Field) {
+	hasRightLength := r.announced < 0 || r.announced == r.got.size
+	r.got.isWhole = hasRightLength && len(trailer) == 0
+	r.Sink.End(trailer)
+}
+
+// Close implements message.Body.
+func (r *recording) Close() {
+	r.Body.Close()
+	r.onClose(r.got)
+}

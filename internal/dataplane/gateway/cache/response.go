@@ -1,0 +1,138 @@
+package cache
+
+import (
+	"errors"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/net/http/httpguts"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+)
+
+// maxVary bounds the fields that a lookup compares for one stored response.
+const maxVary = 16
+
+// terms say for which requests, and until when, a response may be reused.
+type terms struct {
+	// vary has the names in the Vary field, and variant stands for their values in the request.
+	vary    []string
+	variant digest
+	// generated is when the response had the age 0, by the gateway's clock.
+	generated, expires time.Time
+}
+
+func (t *terms) allow(req *message.Head, now time.Time) bool {
+	return now.Before(t.expires) && variantOf(req, t.vary) == t.variant
+}
+
+// termsOf applies RFC 9111 to a response that was requested and received at those times. Whatever is malformed or ambiguous is not stored.
+func termsOf(req, resp *message.Head, requested, received time.Time) (_ terms, isStorable bool) {
+	directives, isValid := directivesOf(resp)
+	if !isValid || !isPublicFile(resp, directives) {
+		return terms{}, false
+	}
+	vary := itemsOf(resp, "Vary")
+	if len(vary) > maxVary || slices.ContainsFunc(vary, func(name string) bool { return name == "*" || !httpguts.ValidHeaderFieldName(name) }) {
+		return terms{}, false
+	}
+	date, hasDate := timeOf(resp, "Date")
+	if !hasDate {
+		date = received
+	}
+	age, isValid := ageOf(resp)
+	if !isValid {
+		return terms{}, false
+	}
+	t := terms{vary: vary, variant: variantOf(req, vary), generated: requested.Add(-age)}
+	if date.Before(t.generated) {
+		t.generated = date
+	}
+	t.expires = t.generated.Add(lifetimeOf(resp, directives, date))
+	return t, received.Before(t.expires)
+}
+
+func isPublicFile(resp *message.Head, directives map[string]string) bool {
+	for _, forbidding := range []string{"private", "no-store", "no-cache"} {
+		if _, has := directives[forbidding]; has {
+			return false
+		}
+	}
+	switch {
+	case resp.Status != http.StatusOK, resp.Find("Content-Range") != nil, resp.Find("Set-Cookie") != nil:
+		return false
+	case resp.Length == message.UntilClose: // such a body looks whole when it is cut
+		return false
+	}
+	return !site.IsHTML(resp) // it may be a block page that no rule knows
+}
+
+// directivesOf returns the arguments in Cache-Control by the names of their directives, which are in lower case. Only private and no-cache
+// need a quoted list, so any argument that is no token makes the field invalid.
+func directivesOf(resp *message.Head) (_ map[string]string, isValid bool) {
+	directives := map[string]string{}
+	for _, item := range itemsOf(resp, "Cache-Control") {
+		name, argument, hasArgument := strings.Cut(item, "=")
+		if !httpguts.ValidHeaderFieldName(name) || hasArgument && !httpguts.ValidHeaderFieldName(argument) {
+			return nil, false
+		}
+		name = strings.ToLower(name)
+		if earlier, isRepeated := directives[name]; isRepeated && earlier != argument {
+			return nil, false
+		}
+		directives[name] = argument
+	}
+	return directives, true
+}
+
+// itemsOf returns copies of the comma-separated items in all fields with that name.
+func itemsOf(h *message.Head, name string) (items []string) {
+	for item := range strings.SplitSeq(strings.Join(valuesOf(h, name), ","), ",") {
+		if item = strings.Trim(item, " \t"); item != "" {
+			items = append(items, strings.Clone(item))
+		}
+	}
+	return items
+}
+
+// lifetimeOf returns 0 unless the response states a valid lifetime.
+func lifetimeOf(resp *message.Head, directives map[string]string, date time.Time) time.Duration {
+	for _, name := range []string{"s-maxage", "max-age"} {
+		if argument, has := directives[name]; has {
+			lifetime, _ := parseSeconds(argument)
+			return lifetime
+		}
+	}
+	if expires, has := timeOf(resp, "Expires"); has {
+		return min(max(expires.Sub(date), 0), math.MaxInt32*time.Second) // no longer than the largest Age
+	}
+	return 0
+}
+
+func ageOf(resp *message.Head) (_ time.Duration, isValid bool) {
+	values := valuesOf(resp, "Age")
+	if len(values) == 0 {
+		return 0, true
+	}
+	return parseSeconds(strings.Join(values, ","))
+}
+
+// timeOf reports false unless there is exactly one such field, and it is valid.
+func timeOf(resp *message.Head, name string) (time.Time, bool) {
+	t, err := http.ParseTime(strings.Join(valuesOf(resp, name), ","))
+	return t, err == nil
+}
+
+// parseSeconds takes a number that is too large as the largest valid one.
+func parseSeconds(text string) (_ time.Duration, isValid bool) {
+	if strings.Trim(text, "0123456789") != "" {
+		return 0, false
+	}
+	n, err := strconv.ParseInt(text, 10, 32)
+	return time.Duration(n) * time.Second, err == nil || errors.Is(err, strconv.ErrRange)
+}
