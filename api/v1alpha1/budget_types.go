@@ -94,7 +94,8 @@ type BudgetSpec struct {
 	// period is Day or Month. The Budget refills at the beginning of each, in UTC.
 	// +required
 	Period BudgetPeriod `json:"period"`
-	// maxCost limits the cost of the traffic, by each proxy's price.perGB. Hourly prices do not count, because they go on without traffic.
+	// maxCost limits the cost of the traffic, by each proxy's price.perGB and price.perRequest. Hourly prices do not count, because they go
+	// on without traffic.
 	// +optional
 	MaxCost Amount `json:"maxCost,omitempty"`
 	// maxBytes limits the bytes to and from the proxies, such as 50G or 512Mi.

@@ -82,10 +82,15 @@ func (s *ProxySpec) Probe() Probe {
 		out.Interval = DefaultRotatingProbeInterval
 		out.ObserveExit = false
 	}
+	timeout := DefaultProbeTimeout
+	if s.Price.billsRequests() {
+		out.Interval = DefaultRotatingProbeInterval
+		timeout = perRequestProbeTimeout
+	}
 	if hc.Interval != nil {
 		out.Interval = hc.Interval.Duration.Duration
 	}
-	out.Timeout = min(DefaultProbeTimeout, out.Interval)
+	out.Timeout = min(timeout, out.Interval)
 	if hc.Timeout != nil {
 		out.Timeout = hc.Timeout.Duration.Duration
 	}

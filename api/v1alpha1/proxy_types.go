@@ -299,11 +299,11 @@ type HealthCheck struct {
 	// +optional
 	ExpectedStatus *int32 `json:"expectedStatus,omitempty"`
 	// interval is the time between probes. Defaults to 30s, or to 5m for a rotating Proxy. Without this field, an imported
-	// list is probed every 30m while it is not used.
+	// list is probed every 30m while it is not used, and a proxy with a price per request once a day while it works.
 	// +kubebuilder:validation:XValidation:rule="!self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('24h'))",message="interval must be between 1s and 24h"
 	// +optional
 	Interval *Duration `json:"interval,omitempty"`
-	// timeout is the time limit for one whole probe. Defaults to 10s, or to interval if that is shorter.
+	// timeout is the time limit for one whole probe. Defaults to 10s (90s with a price per request), or to interval if that is shorter.
 	// +kubebuilder:validation:XValidation:rule="!self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('24h'))",message="timeout must be between 1s and 24h"
 	// +optional
 	Timeout *Duration `json:"timeout,omitempty"`

@@ -39,6 +39,7 @@ func TestRotating_AcceptsValidSpecs(t *testing.T) {
 		"null health check":     rotating(t, ``, set("healthCheck", nil)),
 		"long timeout":          rotating(t, ``, set("healthCheck.timeout", "1m"), set("healthCheck.interval", "5m")),
 		"errors":                rotating(t, `errors: [{match: {status: [407], header: {name: X-A}, reasonContains: b, bodyContains: c}, meaning: NoExit}]`),
+		"headers":               rotating(t, `headers: [{name: Zyte-Geolocation, value: DE}]`, set("price.perRequest", "0.0015")),
 		"largest":               rotating(t, fmt.Sprintf(`username: %q, password: %[1]q, choices: {%s}`, placeholders, choices)),
 	} {
 		rows = append(rows, row{name: name, reason: "valid", obj: obj})
@@ -61,6 +62,9 @@ func TestRotating_RejectsBadValuesWithTheFieldName(t *testing.T) {
 	reject := func(obj object, field, want string) {
 		rows = append(rows, row{name: field, reason: fmt.Sprint(obj["spec"]), obj: obj, field: "spec." + field, want: want})
 	}
+	reject(rotating(t, `headers: [{name: "a b", value: c}]`), "rotating.headers[0].name", "name of a header field")
+	reject(rotating(t, `headers: [{name: HOST, value: c}]`), "rotating.headers[0].name", "routes, frames or authenticates")
+	reject(rotating(t, `headers: [{name: a, value: "b\r\nHost: c"}]`), "rotating.headers[0].value", "printable ASCII")
 	for _, field := range []string{"username", "password"} {
 		for want, templates := range map[string][]string{
 			"unbalanced or nested": {"[a", "a]", "][", "[[a]]", "[a[b]c]", "{id", "{id:upper", "id}", "{{id}}", "[{id]}", "{[id]}"},

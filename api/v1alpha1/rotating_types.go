@@ -63,6 +63,29 @@ type Rotating struct {
 	// +kubebuilder:validation:MaxItems=32
 	// +optional
 	Errors []VendorError `json:"errors,omitempty"`
+
+	// headers are added to each inspected or plain HTTP request through this proxy, and replace the client's fields of the same names.
+	// They are for a vendor that ends TLS and removes them, because the site gets them otherwise. Do not put secrets into them.
+	// +listType=map
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=16
+	// +optional
+	Headers []VendorHeader `json:"headers,omitempty"`
+}
+
+// VendorHeader is a header field with an instruction for a vendor.
+type VendorHeader struct {
+	// name is the field's name, such as Zyte-Geolocation.
+	// +kubebuilder:validation:MaxLength=128
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z0-9_.-]+$')",message="name must be the name of a header field, without a colon"
+	// +kubebuilder:validation:XValidation:rule="!self.matches('^(?i)(host|content-length|transfer-encoding|connection|keep-alive|te|trailer|upgrade|expect|cookie|authorization|proxy-.*)$')",message="name must not be a field that routes, frames or authenticates the request, such as Host, Content-Length or Cookie"
+	// +required
+	Name string `json:"name"`
+	// value is the field's value.
+	// +kubebuilder:validation:MaxLength=1024
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[!-~]([ -~]*[!-~])?$')",message="value must be printable ASCII characters, without a space at either end"
+	// +required
+	Value string `json:"value"`
 }
 
 // ChoiceValues are the values that a client may select for one key.

@@ -249,7 +249,7 @@ spec:
                   interval:
                     description: |-
                       interval is the time between probes. Defaults to 30s, or to 5m for a rotating Proxy. Without this field, an imported
-                      list is probed every 30m while it is not used.
+                      list is probed every 30m while it is not used, and a proxy with a price per request once a day while it works.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
@@ -274,7 +274,8 @@ spec:
                     type: integer
                   timeout:
                     description: timeout is the time limit for one whole probe. Defaults
-                      to 10s, or to interval if that is shorter.
+                      to 10s (90s with a price per request), or to interval if that
+                      is shorter.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
@@ -413,6 +414,17 @@ spec:
                         currency, such as "4" or "0.006", with at most nine digits
                         on each side of the point
                       rule: self.matches('^[0-9]{1,9}([.][0-9]{1,9})?$')
+                  perRequest:
+                    description: |-
+                      perRequest is the price of each request that is sent through the proxy, such as "0.0015". Such a proxy takes only the gateway's
+                      inspected and plain HTTP requests, and is probed rarely. Give it a higher tier than your other proxies.
+                    maxLength: 32
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a decimal number in quotes without sign or
+                        currency, such as "4" or "0.006", with at most nine digits
+                        on each side of the point
+                      rule: self.matches('^[0-9]{1,9}([.][0-9]{1,9})?$')
                 type: object
               provider:
                 description: provider is the name of a provider in the operator's
@@ -532,6 +544,43 @@ spec:
                     maxItems: 32
                     type: array
                     x-kubernetes-list-type: atomic
+                  headers:
+                    description: |-
+                      headers are added to each inspected or plain HTTP request through this proxy, and replace the client's fields of the same names.
+                      They are for a vendor that ends TLS and removes them, because the site gets them otherwise. Do not put secrets into them.
+                    items:
+                      description: VendorHeader is a header field with an instruction
+                        for a vendor.
+                      properties:
+                        name:
+                          description: name is the field's name, such as Zyte-Geolocation.
+                          maxLength: 128
+                          type: string
+                          x-kubernetes-validations:
+                          - message: name must be the name of a header field, without
+                              a colon
+                            rule: self.matches('^[A-Za-z0-9_.-]+$')
+                          - message: name must not be a field that routes, frames
+                              or authenticates the request, such as Host, Content-Length
+                              or Cookie
+                            rule: '!self.matches(''^(?i)(host|content-length|transfer-encoding|connection|keep-alive|te|trailer|upgrade|expect|cookie|authorization|proxy-.*)$'')'
+                        value:
+                          description: value is the field's value.
+                          maxLength: 1024
+                          type: string
+                          x-kubernetes-validations:
+                          - message: value must be printable ASCII characters, without
+                              a space at either end
+                            rule: self.matches('^[!-~]([ -~]*[!-~])?$')
+                      required:
+                      - name
+                      - value
+                      type: object
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
                   id:
                     description: id is the form of {id}. Defaults to 8 digits.
                     properties:

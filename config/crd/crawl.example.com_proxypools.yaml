@@ -420,7 +420,7 @@ spec:
                           interval:
                             description: |-
                               interval is the time between probes. Defaults to 30s, or to 5m for a rotating Proxy. Without this field, an imported
-                              list is probed every 30m while it is not used.
+                              list is probed every 30m while it is not used, and a proxy with a price per request once a day while it works.
                             maxLength: 32
                             type: string
                             x-kubernetes-validations:
@@ -446,7 +446,8 @@ spec:
                             type: integer
                           timeout:
                             description: timeout is the time limit for one whole probe.
-                              Defaults to 10s, or to interval if that is shorter.
+                              Defaults to 10s (90s with a price per request), or to
+                              interval if that is shorter.
                             maxLength: 32
                             type: string
                             x-kubernetes-validations:
@@ -580,6 +581,17 @@ spec:
                             description: perHour is the price of each hour in which
                               the instance exists, or the Proxy if it is External,
                               such as "0.006".
+                            maxLength: 32
+                            type: string
+                            x-kubernetes-validations:
+                            - message: must be a decimal number in quotes without
+                                sign or currency, such as "4" or "0.006", with at
+                                most nine digits on each side of the point
+                              rule: self.matches('^[0-9]{1,9}([.][0-9]{1,9})?$')
+                          perRequest:
+                            description: |-
+                              perRequest is the price of each request that is sent through the proxy, such as "0.0015". Such a proxy takes only the gateway's
+                              inspected and plain HTTP requests, and is probed rarely. Give it a higher tier than your other proxies.
                             maxLength: 32
                             type: string
                             x-kubernetes-validations:

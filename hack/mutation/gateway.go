@@ -15,7 +15,7 @@ func gatewayMutants() []mutant {
 		{rule: "R39", what: "a ban closes nothing", file: dir + "exits/update.go",
 			from: "changes.InUse || cooling ||", to: "changes.InUse && cooling ||", pkg: pkg, test: "TestBan_ClosesTunnelsOfTheExitToThatSiteOnly"},
 		{rule: "R39", what: "a banned exit is picked", file: dir + "exits/eligible.go",
-			from: "forRequest = wrongTier | unpaid | failed | passed | inCooldown", to: "forRequest = wrongTier | unpaid | failed | passed", pkg: pkg, test: "TestBan_ClosesTunnelsOfTheExitToThatSiteOnly"},
+			from: "forRequest = wrongTier | tooCostly | unpaid | failed | passed | inCooldown", to: "forRequest = wrongTier | tooCostly | unpaid | failed | passed", pkg: pkg, test: "TestBan_ClosesTunnelsOfTheExitToThatSiteOnly"},
 		{rule: "R40", what: "a drain ignores gateways that have not acknowledged it", file: "internal/engine/lease/gateway.go",
 			from: "case g.countedAt < withdrawnAt:", to: "case withdrawnAt == 0:", pkg: pkg, test: "TestDrain_WaitsForConnectionsButNotForIdleSessions"},
 		{rule: "R41", what: "a password works for any principal", file: dir + "exits/inventory/view.go",
@@ -89,7 +89,7 @@ func gatewayMutants() []mutant {
 		{rule: "R52", what: "robots.txt counts against the lower tier", file: dir + "exits/doubts.go",
 			from: "&& t.request().isRobots()", to: "&& s.Grade < site.Served", pkg: pkg, test: "TestTiers_AForbiddenRobotsFileSendsNoPageToTheVendor"},
 		{rule: "R53", what: "open connections outlast the Budget", file: dir + "exits/metering.go",
-			from: "if t.overBudget(now) {", to: "if t.WasCut() && t.overBudget(now) {", pkg: pkg, test: "TestBudget_OnceSpentItClosesConnectionsAndNamesItselfUntilItIsRaised"},
+			from: "if t.overBudget(now) && !FeeOf(t).coversRest(now) {", to: "if t.WasCut() && t.overBudget(now) {", pkg: pkg, test: "TestBudget_OnceSpentItClosesConnectionsAndNamesItselfUntilItIsRaised"},
 		{rule: "R53", what: "each gateway reserves all that is left", file: "internal/crawl/budget/account.go",
 			from: "min(left/parts, unreserved)", to: "max(left, unreserved/parts)", pkg: "./internal/crawl/budget", test: "TestABudgetIsExceededByAtMostTwoSecondsOfTrafficAndIsUsedUp"},
 	}

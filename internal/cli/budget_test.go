@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,7 +27,7 @@ func TestCreateBudget_NamesTheScopeThatItKeeps(t *testing.T) {
 	})
 }
 
-func TestCreate_APricePerGBSelectsTierOne(t *testing.T) {
+func TestCreate_APriceSelectsTheTier(t *testing.T) {
 	type priced struct {
 		Tier  int32
 		Price v1alpha1.Price
@@ -35,6 +36,8 @@ func TestCreate_APricePerGBSelectsTierOne(t *testing.T) {
 		"":                           {},
 		"--price-per-hour 0.0060":    {0, v1alpha1.Price{PerHour: "0.006"}},
 		"--price-per-gb 4.5":         {1, v1alpha1.Price{PerGB: "4.5"}},
+		"--price-per-request 0.0015": {2, v1alpha1.Price{PerRequest: "0.0015"}},
+		"--price-per-request 0":      {0, v1alpha1.Price{PerRequest: "0"}},
 		"--price-per-gb 0":           {0, v1alpha1.Price{PerGB: "0"}},
 		"--price-per-gb 4 --tier 0":  {0, v1alpha1.Price{PerGB: "4"}},
 		"--tier 9 --price-per-gb 15": {9, v1alpha1.Price{PerGB: "15"}},
@@ -54,6 +57,18 @@ func TestCreate_APricePerGBSelectsTierOne(t *testing.T) {
 		if err := json.Unmarshal([]byte(stdout), &pools); err != nil || pools.Items[0].Spec.Template.Spec != want {
 			t.Errorf("a pool with %q: got %+v (%v, %s), want %+v", flags, pools, err, stderr, want)
 		}
+	}
+}
+
+func TestCreateVendor_AnUnblockerGetsItsHeadersAndAWarningWithoutItsPrice(t *testing.T) {
+	var vendor v1alpha1.Proxy
+	_, stdout, stderr := offline(t, "", createAcme("--preset", "zyte", "--header", "Zyte-Geolocation: DE", "--dry-run", "-o", "json")...)
+	if err := json.Unmarshal([]byte(stdout), &vendor); err != nil {
+		t.Fatal(err, stderr)
+	}
+	want := []v1alpha1.VendorHeader{{Name: "Zyte-Disable-Follow-Redirect", Value: "true"}, {Name: "Zyte-Geolocation", Value: "DE"}}
+	if got := vendor.Spec.Rotating.Headers; !slices.Equal(got, want) || !strings.Contains(stderr, "pass --price-per-request") {
+		t.Errorf("the headers are %v, and the notes %q", got, stderr)
 	}
 }
 

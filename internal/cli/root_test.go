@@ -92,7 +92,7 @@ func TestRoot_SuggestsTheFlagThatWasMeant(t *testing.T) {
 		{"run --isnpect true", exit.Invalid, `unknown flag: --isnpect; did you mean --inspect\?\n`},
 		{"run --inspection true", exit.Invalid, `did you mean --inspect\?`},
 		{"run --wiat=1 true", exit.Invalid, `did you mean --wait\?`},
-		{"run --price=4 true", exit.Invalid, `did you mean --price-per-gb or --price-per-hour\?`},
+		{"run --price=4 true", exit.Invalid, `did you mean --price-per-gb, --price-per-hour or --price-per-request\?`},
 		{"run -proxy=joe:secret@host:1 true", exit.Invalid, `^epx: unknown flag: -proxy; did you mean --proxy\?\n`},
 		{"get proxies --namespcae=a", exit.Invalid, `did you mean --namespace\?`},
 		{"run --banana true", exit.Invalid, `unknown flag: --banana\n`},

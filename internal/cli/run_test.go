@@ -39,7 +39,7 @@ func TestGatewayArg_TakesOnlyValidTuning(t *testing.T) {
 	runSteps(t, nil, []step{
 		{"run --gateway-arg=--access-log true", exit.Invalid, `--gateway-arg needs --proxies`},
 		{run + "--max-sessions=0 true", exit.Invalid, `--gateway-arg: --max-sessions is 0, but must be between 1 and`},
-		{run + "--listen=127.0.0.1:0 true", exit.Invalid, `--gateway-arg: .*-listen; an embedded gateway takes only --access-log, --dial-timeout`},
+		{run + "--listen=127.0.0.1:0 true", exit.Invalid, `--gateway-arg: .*-listen; an embedded gateway takes only --access-log, --cache-mib, --dial-timeout`},
 		{run + "--help true", exit.Invalid, `takes only`},
 		{run + "access-log true", exit.Invalid, `unexpected argument`},
 	})

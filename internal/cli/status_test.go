@@ -225,7 +225,7 @@ func TestStatus_WarnsOfMisjudgedPages(t *testing.T) {
 func TestStatus_ShowsTheTrafficOfProbes(t *testing.T) {
 	isolate(t)
 	price, _ := money.Parse("4")
-	serveAPI(t, clocktesting.NewFakeClock(time.Now())).AddProbe(&fleet.Proxy{Price: money.Price{PerGB: price}}, 25e6)
+	serveAPI(t, clocktesting.NewFakeClock(time.Now())).AddProbe(&fleet.Proxy{Price: money.Price{PerGB: price}}, money.Traffic{Bytes: 25e6})
 	wantOutputs(t, map[string][]string{
 		"status":         {`Probes      25.0 MB in the last day, at a cost of 0.1\n`},
 		"status -o json": {`"probes": {\s+"since": .*\s+"bytes": 25000000,\s+"cost": "0.1"`},

@@ -166,7 +166,7 @@ func TestUsage_TrafficWithoutAPriceHasAnUnknownCost(t *testing.T) {
 	wantUsage(t, "--since 2020-01-02",
 		"mixed.example 2 2 0.0% 2.0kB 2.0000 1000.0000 shop.example 1 1 0.0% 1.0kB unknown - (total) 3 3 0.0% 3.0kB 2.0000 666.6667", note)
 	wantUsage(t, "--since 2020-01-02 --by group -o csv",
-		"ns/source/acme,1,1,0,0.0000,0,0,0,1000,0,2,0,2,2000,0 ns/proxy/other,2,2,0,0.0000,0,0,0,2000,0,0,0,,,0", note)
+		"ns/source/acme,1,1,0,0.0000,0,0,0,1000,0,2,0,2,2000,0,0,0,0 ns/proxy/other,2,2,0,0.0000,0,0,0,2000,0,0,0,,,0,0,0,0", note)
 	if got, _, _ := epx("usage --since 2020-01-02 -o json"); strings.Count(got, `"costUnknown": true`) != 1 || !strings.Contains(got, `"cost": "0"`) {
 		t.Errorf("got %s", got)
 	}

@@ -113,6 +113,7 @@ func TestCreateVendor_BadInputNamesTheFlagAndNoSecret(t *testing.T) {
 		{args: createAcme("--choice", "country=de"), want: "need --preset"},
 		{args: createAcme("--preset", "zyte", "--choice", "country=de"), want: `the preset zyte has no choice "country"`},
 		{args: createAcme("--preset", "oxylabs", "--choice", "city=bonn"), want: `the preset oxylabs has no choice "city"`},
+		{args: createAcme("--header", "Zyte-Geolocation"), want: "must have the form NAME: VALUE"},
 		{args: createAcme("--preset", "zyte", "--id-letters"), want: "the preset zyte sends no ID"},
 		{args: createAcme("--username-template", "{username}-{id}", "--choice", "city=bonn"), want: `no template has the placeholder "{city}"`},
 		{args: fromStdin, stdin: `"joe:zzz"`, want: "without quotes"},

@@ -67,6 +67,8 @@ type Price struct {
 	// PerGB is the price of 1,000,000,000 bytes, and PerHour that of one hour.
 	PerGB   string `json:"perGB,omitempty"`
 	PerHour string `json:"perHour,omitempty"`
+	// PerRequest is the price of one request. A proxy that has one can be used only through the gateway.
+	PerRequest string `json:"perRequest,omitempty"`
 }
 
 // Rotating describes a proxy vendor's endpoint that sends traffic out through many exit addresses.

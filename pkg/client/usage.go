@@ -34,7 +34,7 @@ type UsageCost struct {
 	Usage
 	// LatencyMillis adds up how long the requests in Results took until their client got a response.
 	LatencyMillis int64 `json:"latencyMillis"`
-	// Cost is the sum of TrafficCost, from prices per GB, and HourlyCost, from prices per hour. All are exact decimal numbers.
+	// Cost is the sum of TrafficCost, from prices per GB and per request, and HourlyCost, from prices per hour. All are exact decimal numbers.
 	Cost        string `json:"cost"`
 	TrafficCost string `json:"trafficCost"`
 	HourlyCost  string `json:"hourlyCost"`

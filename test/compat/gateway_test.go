@@ -71,7 +71,7 @@ func gatewayProtocol(*testing.T) (out []string) {
 		gatewayapi.SignPath, gatewayapi.PacePath, gatewayapi.RecentPath, gatewayapi.PoolGroup, gatewayapi.CheckHost, gatewayapi.CappedValidity,
 		gatewayapi.OK, gatewayapi.Banned, gatewayapi.RateLimited, gatewayapi.Relayed, gatewayapi.Failed,
 		budget.Day, budget.Month, budget.Cost, budget.Bytes, sites.AnyHost, proxyspec.Exhausted, proxyspec.NoExit, proxyspec.SiteProhibited,
-		gatewayapi.HostsParameter, gatewayapi.SiteFieldParameter, gatewayapi.ForPause, gatewayapi.ForExit, gatewayapi.ForBudget, gatewayapi.ForOperator,
+		gatewayapi.HostsParameter, gatewayapi.PerRequestParameter, gatewayapi.SiteFieldParameter, gatewayapi.ForPause, gatewayapi.ForExit, gatewayapi.ForBudget, gatewayapi.ForOperator,
 		gatewayapi.Down, gatewayapi.Failing, gatewayapi.Testing, gatewayapi.Recovered, gatewayapi.Limits, gatewayapi.Bans, gatewayapi.Firewalls,
 		gatewayapi.Forbids, gatewayapi.Errs, gatewayapi.RejectsClient,
 		gatewayapi.NeverServed, gatewayapi.ClientsLeave, gatewayapi.UnknownPage, gatewayapi.RuleMatchesAll,

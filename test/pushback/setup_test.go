@@ -77,6 +77,8 @@ type setup struct {
 	newLeaderAfter time.Duration
 	// perGB is the price of the traffic.
 	perGB money.Amount
+	// perRequest is the price of each request through the vendor.
+	perRequest money.Amount
 }
 
 // seedOf returns the seed of the operator, which is the part 0, or of a gateway. Seeds that are far apart give them different IDs of a vendor.

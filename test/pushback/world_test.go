@@ -286,6 +286,9 @@ func (w *world) add(p *fleet.Proxy) {
 	p.Mode = v1alpha1.ModeExternal
 	p.Provisioned = true
 	p.Price.PerGB = w.perGB
+	if p.UID == vendorName {
+		p.Price.PerRequest = w.perRequest
+	}
 	p.Endpoint = fleet.Endpoint{Scheme: "http", Host: p.UID + ".test", Port: 3128}
 	p.Credentials = &provider.Credentials{Username: p.UID, Password: "secret"}
 	subject := p.Subject()

@@ -79,9 +79,9 @@ spec:
                     in quotes
                   rule: self.matches('^([0-9]{1,18}|[0-9]{1,6}([.][0-9]{1,3})?(k|M|G|T|Ki|Mi|Gi|Ti))$')
               maxCost:
-                description: maxCost limits the cost of the traffic, by each proxy's
-                  price.perGB. Hourly prices do not count, because they go on without
-                  traffic.
+                description: |-
+                  maxCost limits the cost of the traffic, by each proxy's price.perGB and price.perRequest. Hourly prices do not count, because they go
+                  on without traffic.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:

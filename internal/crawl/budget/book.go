@@ -101,14 +101,14 @@ func (b *Book) Settle(gateway string, reported []Spending, leaving bool, now tim
 }
 
 // ChargeProbe counts the traffic of a probe through a proxy with that namespace, those attributes and that price.
-func (b *Book) ChargeProbe(namespace string, attributes map[string]string, perGB money.Amount, bytes int64, now time.Time) {
+func (b *Book) ChargeProbe(namespace string, attributes map[string]string, price money.Price, used money.Traffic, now time.Time) {
 	covering := b.coveringProbes(namespace, attributes)
 	if len(covering) == 0 {
 		return
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	spend := Spend{Bytes: bytes, Cost: b.probes.Bytes(bytes, perGB)}
+	spend := Spend{Bytes: used.Bytes, Cost: b.probes.Traffic(used, price)}
 	for _, spec := range covering {
 		b.accountLocked(spec.ID).charge(spend, now)
 		b.dirty[spec.ID] = struct{}{}

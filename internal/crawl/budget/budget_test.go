@@ -277,7 +277,7 @@ func TestProbesCountOnlyForBudgetsOfAllPrincipalsThatCoverTheProxy(t *testing.T)
 	book.SetBudgets(specs)
 	book.Loaded()
 	for _, want := range []string{"", "daily"} {
-		book.ChargeProbe("ns", acme, 4*money.Unit, 1000, now)
+		book.ChargeProbe("ns", acme, money.Price{PerGB: 4 * money.Unit}, money.Traffic{Bytes: 1000}, now)
 		if got, stops := book.StopsProbes("ns", acme, now); got != want || stops != (want != "") {
 			t.Errorf("probes are stopped by %q (%t), want %q", got, stops, want)
 		}

@@ -87,6 +87,9 @@ type Login struct {
 // HostsParameter is in the query of a gateway that enforces Login.Hosts. Any other gateway gets no Login that has them.
 const HostsParameter = "hosts"
 
+// PerRequestParameter is in the query of a gateway that counts Proxy.PerRequest. For any other gateway, such a proxy is out of service.
+const PerRequestParameter = "perRequest"
+
 // Principal is a client and what it may see.
 type Principal struct {
 	Name string `json:"name"`
@@ -129,6 +132,7 @@ type Proxy struct {
 	Capped     bool              `json:"capped,omitzero"`
 	Tier       policy.Tier       `json:"tier,omitzero"`
 	PerGB      money.Amount      `json:"perGB,omitzero"`
+	PerRequest money.Amount      `json:"perRequest,omitzero"`
 	// Available says that the proxy takes new users, and Serving that sessions may stay on it.
 	Available bool `json:"available,omitzero"`
 	Serving   bool `json:"serving,omitzero"`
@@ -171,6 +175,8 @@ type LeaseRequest struct {
 	WaitForOther bool `json:"waitForOther,omitzero"`
 	// Bars stand for the Budgets that are spent, and for the tiers that the request has left. The operator adds those of the host's Sites.
 	Bars policy.Bars `json:"bars,omitempty"`
+	// PerRequest allows proxies with a price per request.
+	PerRequest bool `json:"perRequest,omitzero"`
 
 	Session string `json:"session,omitzero"`
 	Target  string `json:"target,omitzero"`
@@ -296,7 +302,7 @@ type Usage struct {
 	Results Results `json:"results,omitzero"`
 	// Group is the namespace of the proxy, a slash and its Proxy.Group. Older gateways leave it out, as they do the following fields.
 	Group string `json:"group,omitzero"`
-	// Cost is that of the bytes.
+	// Cost is that of the bytes, and of the requests that have a price.
 	Cost money.Amount `json:"cost,omitzero"`
 	// Latency adds up how long the inspected requests in Results took until their client got a response.
 	Latency Millis `json:"latency,omitzero"`

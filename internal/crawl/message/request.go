@@ -132,6 +132,12 @@ func (r *Request) BindsConnection() bool {
 	return false
 }
 
+// IsPartOfPage reports whether a browser has sent r for a page that it has loaded.
+func (r *Request) IsPartOfPage() bool {
+	purpose := r.Find("Sec-Fetch-Dest")
+	return purpose != nil && purpose.Value != "document"
+}
+
 // IsThirdParty reports whether a browser has sent r for a page of another site, as it does for an image, a script or a frame.
 func (r *Request) IsThirdParty() bool {
 	if from := r.Find("Sec-Fetch-Site"); from == nil || from.Value != "cross-site" {

@@ -57,7 +57,10 @@ func (a *Amount) UnmarshalText(text []byte) (err error) {
 func (a Amount) Plus(b Amount) Amount { return a + min(b, math.MaxInt64-a) }
 
 // Price is what a proxy costs.
-type Price struct{ PerGB, PerHour Amount }
+type Price struct{ PerGB, PerHour, PerRequest Amount }
+
+// IsMetered reports whether traffic costs anything.
+func (p Price) IsMetered() bool { return p.PerGB > 0 || p.PerRequest > 0 }
 
 // Till turns quantities into costs. It carries what is below a billionth over to the next call, so that many small costs add up to the
 // cost of the whole. One Till serves one kind of quantity. The zero value is ready.
@@ -65,6 +68,14 @@ type Till struct{ remainder uint64 }
 
 // Bytes returns the cost of n bytes.
 func (t *Till) Bytes(n int64, perGB Amount) Amount { return t.Share(perGB, n, gigabyte) }
+
+// Traffic is what a vendor can bill.
+type Traffic struct{ Bytes, Requests int64 }
+
+// Traffic returns the cost of the bytes and the requests. It is a use of t for bytes.
+func (t *Till) Traffic(used Traffic, p Price) Amount {
+	return t.Bytes(used.Bytes, p.PerGB).Plus(new(Till).Share(p.PerRequest, used.Requests, 1))
+}
 
 // Time returns the cost of d.
 func (t *Till) Time(d time.Duration, perHour Amount) Amount {

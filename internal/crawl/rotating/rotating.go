@@ -24,6 +24,13 @@ type Spec struct {
 	MaxAgeSeconds int64                 `json:"maxAgeSeconds"`
 	Choices       policy.Choices        `json:"choices,omitempty"`
 	Errors        []proxyspec.ErrorRule `json:"errors,omitempty"`
+	Headers       []Header              `json:"headers,omitempty"`
+}
+
+// Header is a field that each request through the endpoint gets.
+type Header struct {
+	Name  string `json:"name"`
+	Value string `json:"value"`
 }
 
 // MaxAge returns how long an ID may be used.
@@ -38,6 +45,14 @@ func (s *Spec) Selectable() policy.Choices {
 		return nil
 	}
 	return s.Choices
+}
+
+// AddedHeaders returns the headers, which a nil s does not have.
+func (s *Spec) AddedHeaders() []Header {
+	if s == nil {
+		return nil
+	}
+	return s.Headers
 }
 
 // IDs is a range of numbers, which are written in Base 10 or 36, or are ports if Base is 0.

@@ -19,7 +19,7 @@ func CoverageOf(spec *budget.Spec, proxies *fleet.Store) (c Coverage) {
 			continue
 		}
 		c.matches = true
-		if p.Price.PerGB == 0 && (c.unpriced == nil || p.Key.Name < c.unpriced.Key.Name) {
+		if !p.Price.IsMetered() && (c.unpriced == nil || p.Key.Name < c.unpriced.Key.Name) {
 			c.unpriced = p
 		}
 	}

@@ -56,7 +56,7 @@ func TestDecide_WritesChangedConditionsAtOnceAndWarnsOncePerLevel(t *testing.T) 
 		now = now.Add(step.wait)
 		spec := SpecOf(b)
 		book.SetBudgets([]*budget.Spec{spec})
-		book.ChargeProbe("ns", nil, money.Unit, step.gigabytes*1e9, now)
+		book.ChargeProbe("ns", nil, money.Price{PerGB: money.Unit}, money.Traffic{Bytes: step.gigabytes * 1e9}, now)
 		account, _ := book.Status(spec, now)
 		got := ""
 		if p := Decide(b, Facts{Spec: spec, Account: &account, AmountsDue: step.amountsDue, Now: now}); p != nil {

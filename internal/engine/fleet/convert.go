@@ -60,6 +60,7 @@ func priceOf(p *v1alpha1.Price) (price money.Price) {
 	if p != nil { // admission has checked the amounts, so only an absent one fails to parse, and that means 0
 		price.PerGB, _ = money.Parse(string(p.PerGB))
 		price.PerHour, _ = money.Parse(string(p.PerHour))
+		price.PerRequest, _ = money.Parse(string(p.PerRequest))
 	}
 	return price
 }

@@ -39,6 +39,9 @@ func RotatingSpec(r *v1alpha1.Rotating) *rotating.Spec {
 	for i := range r.Errors {
 		s.Errors = append(s.Errors, errorRuleOf(&r.Errors[i]))
 	}
+	for _, h := range r.Headers {
+		s.Headers = append(s.Headers, rotating.Header(h))
+	}
 	return s
 }
 

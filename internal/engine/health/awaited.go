@@ -113,7 +113,7 @@ func (st *state) mayProbeForWaiter(now time.Duration) bool {
 }
 
 // isPaid reports whether the vendor of p probably bills the traffic of probes.
-func isPaid(p *fleet.Proxy) bool { return p.Price.PerGB > 0 || p.Rotating != nil }
+func isPaid(p *fleet.Proxy) bool { return p.Price.IsMetered() || p.Rotating != nil }
 
 func (st *state) mayBeRestarting(now time.Duration) bool {
 	return st.fellAt != never && now-st.fellAt < restartTime

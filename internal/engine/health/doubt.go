@@ -33,7 +33,7 @@ func (e *Engine) Doubt(key types.NamespacedName) {
 		return
 	}
 	st.doubt.open = true
-	if at := max(e.now(), st.began+doubtInterval, st.nextDoubtProbe()); st.running == nil && at < st.next {
+	if at := max(e.now(), st.earliestExtraProbe(doubtInterval), st.nextDoubtProbe()); st.running == nil && at < st.next {
 		e.schedule(st, at)
 		e.wakeFor(at)
 	}

@@ -37,14 +37,21 @@ type exchange struct {
 	target Target
 	roots  *upstream.Roots
 	now    func() time.Time
+	// requests is 1 once the request has been sent.
+	requests int64
 }
 
 // answer is what a successful probe learned.
 type answer struct {
 	status int
 	exit   string
-	// bytes is the traffic, and is set after a failure too.
-	bytes int64
+	// bytes and requests are the traffic, and are set after a failure too.
+	bytes, requests int64
+}
+
+func (a *answer) addTrafficOf(earlier answer) {
+	a.bytes += earlier.bytes
+	a.requests += earlier.requests
 }
 
 func (x *exchange) run() (got answer, failed *failure) {
@@ -101,6 +108,7 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 	if err != nil {
 		return answer{}, responseFailure(stageRequest, err)
 	}
+	x.requests++
 	limited := &budget{r: rw, left: maxHeaderBytes}
 	x.answer.Reset(limited)
 	resp, err := readResponse(x.answer) //nolint:bodyclose // would read the rest of the body; the connection is closed instead

@@ -114,6 +114,11 @@ func (st *state) mayPostpone(now time.Duration) bool {
 
 // scheduleNext schedules the probe that follows a result of st.
 func (e *Engine) scheduleNext(st *state) {
+	if isProbedRarely(st.proxy) && st.hasPassedBilledProbe() {
+		e.schedule(st, st.began+perRequestInterval)
+		e.uncount(st) // for the same reason as below
+		return
+	}
 	now := e.now()
 	at := max(now, st.began+e.delay(st))
 	if !st.mayPostpone(now) {

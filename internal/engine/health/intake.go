@@ -168,7 +168,7 @@ func (e *Engine) refresh(st *state, p *fleet.Proxy) {
 		st.traffic.endRun()
 		st.targetChanged = true
 		e.schedule(st, now)
-	case interval(old) != interval(p) && st.running == nil:
+	case !sameSchedule(old, p) && st.running == nil:
 		if st.began == never {
 			e.schedule(st, min(st.next, now+e.fraction(interval(p))))
 		} else {
@@ -178,6 +178,10 @@ func (e *Engine) refresh(st *state, p *fleet.Proxy) {
 	if st.judge.seeded && (interval(old) != interval(p) || old.Probe.FailureThreshold != p.Probe.FailureThreshold) {
 		e.scheduleLapse(st)
 	}
+}
+
+func sameSchedule(a, b *fleet.Proxy) bool {
+	return interval(a) == interval(b) && isProbedRarely(a) == isProbedRarely(b)
 }
 
 // setProxy replaces the snapshot of st, and moves st to the list of p.

@@ -21,9 +21,9 @@ const (
 func (p *TunnelProber) tryConnections(ctx context.Context, t *Target, via proxyspec.Proxy, deadline time.Time) (got answer, began time.Time, failed *failure) {
 	for range exitsPerProbe {
 		began = p.clock.Now()
-		earlier := got.bytes
+		earlier := got
 		got, failed = p.try(ctx, t, via, deadline)
-		got.bytes += earlier
+		got.addTrafficOf(earlier)
 		if failed == nil || !failed.mayBeChance() {
 			break
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
@@ -17,16 +18,16 @@ const lastFailure = " (the last probes failed with "
 
 // Meter counts the traffic of probes. Its methods are called concurrently, and must neither block nor call the engine.
 type Meter interface {
-	// Charge is called after each probe with the bytes to and from the proxy.
-	Charge(p *fleet.Proxy, bytes int64)
+	// Charge is called after each probe with the bytes to and from the proxy, and the requests that it has sent.
+	Charge(p *fleet.Proxy, used money.Traffic)
 	// Spent reports whether the probes of p must pause, and names the Budget that is the cause.
 	Spent(p *fleet.Proxy) (budget string, spent bool)
 }
 
 type noMeter struct{}
 
-func (noMeter) Charge(*fleet.Proxy, int64)        {}
-func (noMeter) Spent(*fleet.Proxy) (string, bool) { return "", false }
+func (noMeter) Charge(*fleet.Proxy, money.Traffic) {}
+func (noMeter) Spent(*fleet.Proxy) (string, bool)  { return "", false }
 
 // skip takes the place of a probe of st that may not be made, and reports whether the reconciler is to be told. The proxy keeps its
 // health. Its earlier results become stale, so they count neither towards a threshold nor towards a shared cause or a replacement.

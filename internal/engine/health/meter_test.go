@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
@@ -24,7 +25,7 @@ type meter struct {
 	monthly atomic.Bool
 }
 
-func (m *meter) Charge(_ *fleet.Proxy, bytes int64) { m.bytes.Add(bytes) }
+func (m *meter) Charge(_ *fleet.Proxy, used money.Traffic) { m.bytes.Add(used.Bytes) }
 func (m *meter) Spent(p *fleet.Proxy) (string, bool) {
 	budget := "daily"
 	if m.monthly.Load() {
@@ -84,7 +85,7 @@ func TestProbe_CountsTheBytesOnTheWireOfEveryTry(t *testing.T) {
 		r := NewProber(ProberOptions{}).Probe(t.Context(), target)
 		// The probe does not wait for the alerts that end its four TLS connections, which have 24 bytes each and may be nested.
 		eventually.Succeeds(t, "the counts agree for "+scheme, func() error {
-			if unread := passed.Load() - r.Bytes; !r.OK || unread < 0 || unread > 5*24 {
+			if unread := passed.Load() - r.Bytes; !r.OK || r.Requests != 1 || unread < 0 || unread > 5*24 {
 				return fmt.Errorf("%+v, but %d bytes have passed", r, passed.Load())
 			}
 			return nil

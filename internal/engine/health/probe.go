@@ -74,6 +74,8 @@ type Result struct {
 	Latency time.Duration
 	// Bytes counts what all tries have sent to the proxy and received from it.
 	Bytes int64
+	// Requests counts the tries that have got as far as asking for the probe URL.
+	Requests int64
 	// Exit is the address that the response named, if Probe.ObserveExit asked for it.
 	Exit string
 	// TargetRefused: the proxy forwarded and the target answered 401, 403 or 429. It is a failure, but one that says
@@ -139,6 +141,7 @@ func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 	}
 	r.Message = unique.Make(clean(r.Message)).Value() // verdicts keep it, and most have the same
 	r.Bytes = got.bytes
+	r.Requests = got.requests
 	r.Latency = p.clock.Since(begin)
 	return r
 }
@@ -200,8 +203,9 @@ func (p *TunnelProber) try(parent context.Context, t *Target, via proxyspec.Prox
 	x := &exchange{conn: conn, via: &via, answer: reader, url: parsed, target: *t, roots: &p.roots, now: p.clock.Now}
 	got, failed = x.run()
 	if failed != nil && parent.Err() != nil {
-		return answer{}, interrupted()
+		failed = interrupted()
 	}
+	got.requests = x.requests
 	return got, failed
 }
 

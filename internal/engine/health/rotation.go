@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
@@ -40,7 +41,7 @@ func (e *Engine) probe(ctx context.Context, j *job) (r Result, rotated bool) {
 
 func (e *Engine) probeOnce(ctx context.Context, j *job, t Target) Result {
 	r := e.opts.Prober.Probe(ctx, t)
-	e.opts.Meter.Charge(j.proxy, r.Bytes)
+	e.opts.Meter.Charge(j.proxy, money.Traffic{Bytes: r.Bytes, Requests: r.Requests})
 	return r
 }
 

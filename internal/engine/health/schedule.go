@@ -40,7 +40,7 @@ func (e *Engine) delay(st *state) time.Duration {
 	if d > maxBackoff*whole {
 		d = maxBackoff * whole
 	}
-	if st.proxy.Rotating != nil {
+	if hasLongInterval := st.proxy.Rotating != nil || billsRequests(st.proxy); hasLongInterval && !st.keepsFailingBilledProbes() {
 		d = e.rotatingDelay(st, d)
 	}
 	if st.proxy.Source != "" {
@@ -83,7 +83,7 @@ func (e *Engine) ProbeSoon(key types.NamespacedName) {
 		return
 	}
 	st.traffic.failed = true
-	if st.running != nil && st.proxy.Rotating != nil { // its next regular probe is minutes away
+	if st.running != nil && st.proxy.Rotating != nil && !billsRequests(st.proxy) { // its next regular probe is minutes away
 		st.running.repeat = true
 	}
 	e.probeEarly(st)
@@ -91,7 +91,7 @@ func (e *Engine) ProbeSoon(key types.NamespacedName) {
 
 // probeEarly brings the next probe of st forward, to a second after the last one at the earliest.
 func (e *Engine) probeEarly(st *state) {
-	if at := max(e.now(), st.began+time.Second); st.running == nil && at < st.next {
+	if at := max(e.now(), st.earliestExtraProbe(time.Second)); st.running == nil && at < st.next {
 		e.schedule(st, at)
 		e.wakeFor(at)
 	}

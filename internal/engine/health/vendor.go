@@ -28,9 +28,9 @@ func (p *TunnelProber) tryExits(ctx context.Context, t *Target, via proxyspec.Pr
 	for range exitsPerProbe {
 		began = p.clock.Now()
 		exit := t.Rotating.NewExit(rand.Uint64()) //nolint:gosec // an ID is no secret
-		earlier := got.bytes
+		earlier := got
 		got, failed = p.try(ctx, t, t.Rotating.Finish(via, exit), deadline)
-		got.bytes += earlier
+		got.addTrafficOf(earlier)
 		if failed == nil || !failed.dependsOnExit() {
 			break
 		}

@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/keeper"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
@@ -99,7 +100,7 @@ func (l *leader) use(bytes int64) {
 
 func (l *leader) spend(bytes int64) {
 	l.use(bytes)
-	l.book.ChargeProbe("ns", nil, 0, bytes, now)
+	l.book.ChargeProbe("ns", nil, money.Price{}, money.Traffic{Bytes: bytes}, now)
 }
 
 func (l *leader) want(spent, used int64) {

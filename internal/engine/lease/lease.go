@@ -92,6 +92,8 @@ type Request struct {
 	PassOver []types.NamespacedName
 	// Bars exclude proxies because of what they cost, including the one that the session is on. The ledger adds those of the target's Sites.
 	Bars policy.Bars
+	// PerRequest allows proxies with a price per request, which only a gateway can count.
+	PerRequest bool
 }
 
 // class is Query.class for the request.
@@ -99,6 +101,7 @@ func (r *Request) class() picker.Class {
 	class := r.Query.class()
 	class.ForSession = r.Session.ID != ""
 	class.Bars = r.Bars
+	class.PerRequest = r.PerRequest
 	return class
 }
 

@@ -39,7 +39,7 @@ func TestBudgets_TheLeaderShowsTheMostSpentOnceTheyAreLoaded(t *testing.T) {
 	book.SetBudgets(specs)
 	wantSeries("before they are loaded", 0)
 	book.Loaded()
-	book.ChargeProbe("ns", nil, 4*money.Unit, 1e9, clock.Now())
+	book.ChargeProbe("ns", nil, money.Price{PerGB: 4 * money.Unit}, money.Traffic{Bytes: 1e9}, clock.Now())
 	wantSeries("on the leader", 500)
 	want(t, "spent", f.scrape(t), true, `budget_spent_ratio{budget="cost",namespace="ns"} 0.8`,
 		`budget_spent_ratio{budget="bytes",namespace="ns"} 2`, `budget_spent_ratio{budget="zero",namespace="ns"} 1`)

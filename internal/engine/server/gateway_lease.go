@@ -21,7 +21,7 @@ func (g *gatewayProtocol) acquireLease(x *exchange, r *http.Request, gateway str
 			Namespaces: in.Filter.Namespaces, Selector: in.Filter.Selector, Target: in.Host, Prefer: lease.PreferRotation, Schemes: lease.AllSchemes,
 		},
 		Principal: in.Principal.Name, Shared: g.auth.shared(), Gateway: gateway, TTL: in.TTL.Duration(), Wait: min(in.Wait.Duration(), maxGatewayWait),
-		Bars: in.Bars,
+		Bars: in.Bars, PerRequest: in.PerRequest,
 	}
 	if len(in.Avoid) > 0 && !in.WaitForOther {
 		req.Wait = 0

@@ -11,6 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
@@ -43,10 +44,14 @@ func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
 	var sentSites *site.Index
 	var sentBudgets *budget.Set
 	enforcesHosts := r.URL.Query().Has(gatewayapi.HostsParameter)
+	countsRequests := r.URL.Query().Has(gatewayapi.PerRequestParameter)
 	var tokensChanged <-chan struct{}
 	var asked []gatewayapi.RecentQuery
 	for beat := true; g.o.Leading(); {
 		update := g.update(feed.Take())
+		if !countsRequests {
+			withholdPerRequest(update.Proxies)
+		}
 		update.Recent = asked
 		asked = nil
 		if beat {
@@ -123,12 +128,23 @@ func (g *gatewayProtocol) update(changes lease.Changes) *gatewayapi.Update {
 	return u
 }
 
+// withholdPerRequest takes the proxies with a price per request out of service, for a gateway that would not count that price.
+func withholdPerRequest(proxies []gatewayapi.Proxy) {
+	for i := range proxies {
+		if p := &proxies[i]; p.PerRequest > 0 {
+			p.Available = false
+			p.Serving = false
+			p.Upstream = proxyspec.Proxy{}
+		}
+	}
+}
+
 func gatewayProxy(p lease.ProxyState) gatewayapi.Proxy {
 	out := gatewayapi.Proxy{
 		Namespace: p.Key.Namespace, Name: p.Key.String(), ID: p.LeaseKey().ID(), Attributes: p.Attributes, Capped: p.Cap > 0,
 		Available: !p.Withdrawn && p.Withheld() == fleet.WithheldNot, Serving: !p.Withdrawn && p.Serving(),
 		Unhealthy: p.Verdict.Health == fleet.Unhealthy, Group: p.Group().ID(), Rotating: p.Rotating, Exhausted: p.Exhausted(),
-		Tier: p.Tier, PerGB: p.Price.PerGB, SiteCA: p.SiteCA,
+		Tier: p.Tier, PerGB: p.Price.PerGB, PerRequest: p.Price.PerRequest, SiteCA: p.SiteCA,
 	}
 	if out.Serving {
 		out.Upstream = p.Endpoint.Upstream(p.TLS, p.Credentials, p.Mode == v1alpha1.ModeExternal)

@@ -51,8 +51,9 @@ type proxyView struct {
 
 // priceView has decimal strings. A price of 0 is left out.
 type priceView struct {
-	PerGB   money.Amount `json:"perGB,omitzero"`
-	PerHour money.Amount `json:"perHour,omitzero"`
+	PerGB      money.Amount `json:"perGB,omitzero"`
+	PerHour    money.Amount `json:"perHour,omitzero"`
+	PerRequest money.Amount `json:"perRequest,omitzero"`
 }
 
 type rotatingView struct {

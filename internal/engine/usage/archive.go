@@ -88,11 +88,11 @@ func (a *Archive) Add(principal, site, group string, f Figures) {
 	a.addLocked(usable(principal), usable(site), usable(group), &f)
 }
 
-// AddProbe records the bytes of a health probe through p.
-func (a *Archive) AddProbe(p *fleet.Proxy, bytes int64) {
+// AddProbe records the traffic of a health probe through p.
+func (a *Archive) AddProbe(p *fleet.Proxy, used money.Traffic) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.addLocked(Probes, Probes, GroupOf(p), &Figures{Totals: Totals{BytesDown: bytes}, TrafficCost: a.probes.Bytes(bytes, p.Price.PerGB)})
+	a.addLocked(Probes, Probes, GroupOf(p), &Figures{Totals: Totals{BytesDown: used.Bytes}, TrafficCost: a.probes.Traffic(used, p.Price)})
 }
 
 func usable(name string) string {

@@ -132,7 +132,7 @@ func TestArchive_SharesHourlyPricesExactlyByRequests(t *testing.T) {
 	r.Add("a", "shop.example", own, requests(1))
 	r.Add("b", "shop.example", own, requests(1))
 	r.Add("b", "hard.example", vendor, Figures{Totals: Totals{Connections: 97}, TrafficCost: 5 * money.Unit})
-	r.AddProbe(&fleet.Proxy{Key: types.NamespacedName{Namespace: "ns"}, Source: "acme", Price: money.Price{PerGB: 4 * money.Unit}}, 1e6)
+	r.AddProbe(&fleet.Proxy{Key: types.NamespacedName{Namespace: "ns"}, Source: "acme", Price: money.Price{PerGB: 4 * money.Unit}}, money.Traffic{Bytes: 1e6})
 	for range 7 {
 		r.clock.Step(time.Hour / 7)
 		r.save(false)
@@ -301,5 +301,13 @@ func TestArchive_ABusySiteGetsItsHourlyCostAfterABroadCrawl(t *testing.T) {
 	r.clock.Step(time.Hour)
 	if busy := r.report(Query{By: BySite}).Sums["busy.example"]; busy == nil || busy.HourlyCost != money.Unit {
 		t.Errorf("the busy site has %+v", busy)
+	}
+}
+
+func TestProbes_CostTheirBytesAndTheirRequests(t *testing.T) {
+	r := newRig(t)
+	r.AddProbe(&fleet.Proxy{Price: money.Price{PerGB: 4 * money.Unit, PerRequest: money.Unit / 10}}, money.Traffic{Bytes: 1e6, Requests: 3})
+	if got := r.report(Query{By: BySite}).Sums[Probes].TrafficCost.String(); got != "0.304" {
+		t.Errorf("the probes have cost %s", got)
 	}
 }

@@ -12,7 +12,7 @@ type Figures struct {
 	Totals
 	// LatencyMillis adds up how long the inspected requests took until their client got a response.
 	LatencyMillis int64
-	// TrafficCost comes from prices per GB, and HourlyCost from prices per hour.
+	// TrafficCost comes from prices per GB and per request, and HourlyCost from prices per hour.
 	TrafficCost, HourlyCost money.Amount
 	Cache                   gatewayapi.CacheUse
 }

@@ -134,6 +134,9 @@ func price(p client.Price) string {
 	if p.PerGB != "" {
 		parts = append(parts, p.PerGB+" per GB")
 	}
+	if p.PerRequest != "" {
+		parts = append(parts, p.PerRequest+" per request")
+	}
 	if p.PerHour != "" {
 		parts = append(parts, p.PerHour+" per hour")
 	}

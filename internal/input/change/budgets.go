@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/input/pricing"
 )
 
 // state has the Budgets, pools and Proxies of one namespace by their Name.
@@ -186,9 +186,5 @@ func Selects(b *v1alpha1.Budget, attributes map[string]v1alpha1.AttributeValue) 
 }
 
 func metered(price *v1alpha1.Price) bool {
-	if price == nil {
-		return false
-	}
-	perGB, err := money.Parse(string(price.PerGB))
-	return err == nil && perGB > 0
+	return price != nil && pricing.Flags{PerGB: price.PerGB, PerRequest: price.PerRequest}.Metered()
 }

@@ -76,6 +76,7 @@ func (s settings) applyTo(p *v1alpha1.Proxy) {
 	price := ptr.Deref(spec.Price, v1alpha1.Price{})
 	price.PerGB = merge(price.PerGB, last.Pricing.PerGB, s.Pricing.PerGB)
 	price.PerHour = merge(price.PerHour, last.Pricing.PerHour, s.Pricing.PerHour)
+	price.PerRequest = merge(price.PerRequest, last.Pricing.PerRequest, s.Pricing.PerRequest)
 	if price != (v1alpha1.Price{}) {
 		spec.Price = &price
 	}

@@ -36,10 +36,10 @@ func normalize(o Object) {
 			}
 		}
 	case kindProxy:
-		quoteNumbers(child(spec, "price"), "perGB", "perHour")
+		quoteNumbers(child(spec, "price"), "perGB", "perHour", "perRequest")
 	case v1alpha1.KindProxyPool:
 		template := child(child(spec, "template"), "spec")
-		quoteNumbers(child(template, "price"), "perGB", "perHour")
+		quoteNumbers(child(template, "price"), "perGB", "perHour", "perRequest")
 	}
 }
 

@@ -54,7 +54,7 @@ func withRow(live, row *unstructured.Unstructured) *unstructured.Unstructured {
 
 // samePrice compares amounts, because a row prints 4.50 as 4.5 and leaves out a price of 0.
 func samePrice(stored, given map[string]any) bool {
-	for _, field := range []string{"perGB", "perHour"} {
+	for _, field := range []string{"perGB", "perHour", "perRequest"} {
 		old, _ := stored[field].(string)
 		text, _ := given[field].(string)
 		amount, _ := money.Parse(old)

@@ -29,6 +29,8 @@ type Preset struct {
 	Deprecated string `json:"deprecated,omitempty"`
 	// Tested says that the preset has run against the real vendor.
 	Tested bool `json:"tested"`
+	// BillsRequests says that the vendor has a price per request.
+	BillsRequests bool `json:"billsRequests,omitempty"`
 	// Rotating can have {minutes} and {seconds} in its templates, and {countries} among its choices, which Spec replaces.
 	Rotating v1alpha1.Rotating `json:"rotating"`
 	Limits   Limits            `json:"limits,omitzero"`

@@ -140,6 +140,13 @@
 - name: zyte
   checked: "2026-12-28"
   login: "KEY:"
-  sources: [https://docs.zyte.com/zyte-api/usage/proxy-mode.html]
+  sources: [https://docs.zyte.com/zyte-api/usage/proxy-mode.html, https://docs.zyte.com/zyte-api/usage/errors.html]
+  billsRequests: true
   # Sessions are chosen by a header, which the gateway does not add.
-  rotating: {}
+  rotating:
+    # A redirect that the vendor follows would get past a token's hosts and robots.txt.
+    headers: [{name: Zyte-Disable-Follow-Redirect, value: "true"}]
+    errors:
+      - {meaning: SiteProhibited, match: {status: [451], header: {name: Zyte-Error-Type}}}
+      # Among these are the vendor's own limits (429 and 503), and a ban that it could not get past (520).
+      - {meaning: NoExit, match: {header: {name: Zyte-Error-Type}}}

@@ -14,16 +14,18 @@ import (
 
 // Flags are the tier and prices of some proxies, as given. epx import stores them as JSON.
 type Flags struct {
-	Tier    *int32          `json:"tier,omitempty"`
-	PerGB   v1alpha1.Amount `json:"perGB,omitempty"`
-	PerHour v1alpha1.Amount `json:"perHour,omitempty"`
+	Tier       *int32          `json:"tier,omitempty"`
+	PerGB      v1alpha1.Amount `json:"perGB,omitempty"`
+	PerHour    v1alpha1.Amount `json:"perHour,omitempty"`
+	PerRequest v1alpha1.Amount `json:"perRequest,omitempty"`
 }
 
-// Register adds --tier, --price-per-gb and --price-per-hour.
+// Register adds --tier, --price-per-gb, --price-per-hour and --price-per-request.
 func (f *Flags) Register(set *pflag.FlagSet) {
-	set.Var(&textFlag{parse: SetTier(&f.Tier)}, "tier", "`TIER` from 0 to 9; requests use the lowest that works (default: 1 with a price per GB, otherwise 0)")
+	set.Var(&textFlag{parse: SetTier(&f.Tier)}, "tier", "`TIER` from 0 to 9; requests use the lowest that works (default: 2 with a price per request, 1 with a price per GB, otherwise 0)")
 	set.Var(&textFlag{parse: setAmount(&f.PerGB)}, "price-per-gb", "`PRICE` of 1,000,000,000 bytes of traffic, such as 4.5")
 	set.Var(&textFlag{parse: setAmount(&f.PerHour)}, "price-per-hour", "`PRICE` of one proxy for an hour, such as 0.006")
+	set.Var(&textFlag{parse: setAmount(&f.PerRequest)}, "price-per-request", "`PRICE` of one request, such as 0.0015; such a proxy takes only inspected and plain HTTP requests")
 }
 
 // textFlag is like a flag of pflag's Func, but keeps its text, which epx serve --save stores.
@@ -42,13 +44,21 @@ func (f *textFlag) Set(text string) error {
 
 // Or returns f with the values of earlier for the flags that were not given.
 func (f Flags) Or(earlier Flags) Flags {
-	return Flags{Tier: cmp.Or(f.Tier, earlier.Tier), PerGB: cmp.Or(f.PerGB, earlier.PerGB), PerHour: cmp.Or(f.PerHour, earlier.PerHour)}
+	return Flags{
+		Tier: cmp.Or(f.Tier, earlier.Tier), PerGB: cmp.Or(f.PerGB, earlier.PerGB), PerHour: cmp.Or(f.PerHour, earlier.PerHour),
+		PerRequest: cmp.Or(f.PerRequest, earlier.PerRequest),
+	}
 }
 
 // Metered reports whether traffic costs anything.
-func (f Flags) Metered() bool {
-	perGB, err := money.Parse(string(f.PerGB))
-	return err == nil && perGB > 0
+func (f Flags) Metered() bool { return isPositive(f.PerGB) || f.BillsRequests() }
+
+// BillsRequests reports whether each request costs anything.
+func (f Flags) BillsRequests() bool { return isPositive(f.PerRequest) }
+
+func isPositive(text v1alpha1.Amount) bool {
+	amount, err := money.Parse(string(text))
+	return err == nil && amount > 0
 }
 
 // SpecTier returns the value of spec.tier.
@@ -56,6 +66,8 @@ func (f Flags) SpecTier() int32 {
 	switch {
 	case f.Tier != nil:
 		return *f.Tier
+	case f.BillsRequests():
+		return 2
 	case f.Metered():
 		return 1
 	}
@@ -64,10 +76,10 @@ func (f Flags) SpecTier() int32 {
 
 // SpecPrice returns the value of spec.price, which is nil without a price.
 func (f Flags) SpecPrice() *v1alpha1.Price {
-	if f.PerGB == "" && f.PerHour == "" {
+	if f.PerGB == "" && f.PerHour == "" && f.PerRequest == "" {
 		return nil
 	}
-	return &v1alpha1.Price{PerGB: f.PerGB, PerHour: f.PerHour}
+	return &v1alpha1.Price{PerGB: f.PerGB, PerHour: f.PerHour, PerRequest: f.PerRequest}
 }
 
 // SetTier returns the function of a flag that takes a tier.

@@ -82,6 +82,7 @@ func runProxies(ctx context.Context, o *ProxiesOptions) error {
 	header, row := output.WithColumns(items, "NAME STATE PROVIDER ADDRESS EXIT LATENCY LEASES COOLDOWNS ATTRIBUTES", o.proxyRow, priceHeader, func(p proxyItem) ([]any, bool) {
 		return []any{p.Tier, p.Price.PerGB, p.Price.PerHour}, p.Tier != 0 || p.Price != client.Price{}
 	})
+	header, row = output.WithColumns(items, header, row, "PER-REQUEST", func(p proxyItem) ([]any, bool) { return []any{p.Price.PerRequest}, p.Price.PerRequest != "" })
 	// The cause has blanks, so it comes last.
 	header, row = output.WithColumns(items, header, row, "CAUSE", func(p proxyItem) ([]any, bool) { return []any{p.Failure}, p.Failure != "" })
 	return output.List(o.Streams, items, "No proxy matches. Add proxies with epx create pool, epx create vendor or epx import.", header, row)

@@ -55,14 +55,18 @@ func runVendors(ctx context.Context, o *VendorsOptions) error {
 		vendors[i].SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("Proxy"))
 		vendors[i].ManagedFields = nil
 	}
-	return output.List(o.Streams, vendors, "There are no vendors. "+o.Installation.Objects().HowToAdd(ctx, "vendor"),
-		"NAME STATE ENDPOINT TIER PER-GB BUDGETS ATTRIBUTES", func(p v1alpha1.Proxy) []any {
-			endpoint := ptr.Deref(p.Spec.Endpoint, v1alpha1.Endpoint{})
-			return []any{
-				o.Installation.DisplayName(p.Namespace, p.Name), vendorState(&p), net.JoinHostPort(endpoint.Host, fmt.Sprint(endpoint.Port)), p.Spec.Tier,
-				ptr.Deref(p.Spec.Price, v1alpha1.Price{}).PerGB, strings.Join(coveringNames(budgets.Items, &p), ","), output.Pairs(p.Spec.AttributeMap()),
-			}
-		})
+	row := func(p v1alpha1.Proxy) []any {
+		endpoint := ptr.Deref(p.Spec.Endpoint, v1alpha1.Endpoint{})
+		return []any{
+			o.Installation.DisplayName(p.Namespace, p.Name), vendorState(&p), net.JoinHostPort(endpoint.Host, fmt.Sprint(endpoint.Port)), p.Spec.Tier,
+			ptr.Deref(p.Spec.Price, v1alpha1.Price{}).PerGB, strings.Join(coveringNames(budgets.Items, &p), ","), output.Pairs(p.Spec.AttributeMap()),
+		}
+	}
+	header, row := output.WithColumns(vendors, "NAME STATE ENDPOINT TIER PER-GB BUDGETS ATTRIBUTES", row, "PER-REQUEST", func(p v1alpha1.Proxy) ([]any, bool) {
+		price := ptr.Deref(p.Spec.Price, v1alpha1.Price{}).PerRequest
+		return []any{price}, price != ""
+	})
+	return output.List(o.Streams, vendors, "There are no vendors. "+o.Installation.Objects().HowToAdd(ctx, "vendor"), header, row)
 }
 
 func vendorState(p *v1alpha1.Proxy) string {

@@ -37,7 +37,7 @@ var flagGroups = []cmdline.FlagGroup{
 	{Title: "Retries and browsers", Flags: []string{"inspect", "mirror", "cache", "no-learning", "forward", "wait"}},
 	{Title: "Choice of exits", Flags: []string{"attr", "pool", "session", "ttl", "strict", "target"}},
 	{Title: "Health checks", Flags: []string{"probe-url", "probe-interval", "observe-exit"}},
-	{Title: "Prices and limits", Flags: []string{"price-per-gb", "price-per-hour", "tier", "max-concurrent-leases"}},
+	{Title: "Prices and limits", Flags: []string{"price-per-gb", "price-per-hour", "price-per-request", "tier", "max-concurrent-leases"}},
 	{Title: "Gateway and access", Flags: []string{"allow-destinations", "site-ca-file", "gateway-arg", "metrics-listen", "as", "inspect-allow-http"}},
 	{Title: "Unattended jobs", Flags: []string{"summary-file", "max-lost", "give-up-after"}},
 	{Title: "Output", Flags: []string{"quiet", "help"}},

@@ -24,7 +24,7 @@ func (o *CreateOptions) budget(name string) (*v1alpha1.Budget, error) {
 	case o.limit == pricing.Limit{}:
 		return nil, nil
 	case o.limit.MaxCost != "" && !o.prices.Metered():
-		return nil, exit.Usagef("--budget %s is a cost, so it needs --price-per-gb; to limit the volume instead, use a size, as in 50G/month", &o.limit)
+		return nil, exit.Usagef("--budget %s is a cost, so it needs --price-per-gb or --price-per-request; to limit the volume instead, use a size, as in 50G/month", &o.limit)
 	}
 	b := objects.NewBudget(name, map[string]string{attributeSource: name}, o.limit)
 	b.Labels = map[string]string{v1alpha1.LabelVendor: name}
@@ -43,7 +43,7 @@ func existingVendorBudget(ctx context.Context, c kube.Client, wanted *vendor) (*
 		return nil, err
 	case b.Labels[v1alpha1.LabelVendor] == b.Name:
 		if wanted.budget == nil && b.Spec.MaxCost != "" && !wanted.prices.Metered() {
-			return nil, exit.Usagef("--price-per-gb is required, because the budget %s limits the vendor's cost; epx delete budget %[1]s lifts the limit", b.Name)
+			return nil, exit.Usagef("--price-per-request or --price-per-gb is required, because the budget %s limits the vendor's cost; epx delete budget %[1]s lifts the limit", b.Name)
 		}
 		return b, nil
 	case wanted.budget != nil:

@@ -34,6 +34,7 @@ func (o *CreateOptions) register(cmd *cobra.Command) {
 	f.Func("exhausted", "`RESPONSE` of the vendor when the account has no traffic left; can be repeated", o.addError(v1alpha1.MeaningExhausted))
 	f.Func("no-exit", "`RESPONSE` of the vendor when another ID may work; can be repeated", o.addError(v1alpha1.MeaningNoExit))
 	f.Func("site-prohibited", "`RESPONSE` of the vendor for a site that it does not allow; can be repeated", o.addError(v1alpha1.MeaningSiteProhibited))
+	f.Func("header", "`FIELD` that requests through this vendor get, such as 'Zyte-Geolocation: DE'; can be repeated", o.addHeader)
 	f.Var(&o.attributes, "attr", "further attribute by which crawlers select this vendor; can be repeated")
 	f.Int32Var(&o.maxLeases, "max-concurrent-leases", 0, "maximum `NUMBER` of concurrent leases on the whole account (default: no limit)")
 	o.prices.Register(f)
@@ -118,4 +119,14 @@ func (o *CreateOptions) addError(meaning v1alpha1.Meaning) func(string) error {
 		o.rotating.Errors = append(o.rotating.Errors, v1alpha1.VendorError{Match: match, Meaning: meaning})
 		return nil
 	}
+}
+
+func (o *CreateOptions) addHeader(text string) error {
+	name, value, _ := strings.Cut(text, ":")
+	h := v1alpha1.VendorHeader{Name: strings.TrimSpace(name), Value: strings.TrimSpace(value)}
+	if h.Name == "" || h.Value == "" {
+		return errors.New("must have the form NAME: VALUE")
+	}
+	o.rotating.Headers = append(o.rotating.Headers, h)
+	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/preset"
 )
@@ -85,12 +86,19 @@ func (o *CreateOptions) rotatingSpec() (_ *v1alpha1.Rotating, err error) {
 			return nil, exit.Usagef("--preset: %w, or describe the vendor with --username-template", err)
 		}
 		warnIfDeprecated(o.Notes, base)
+		if base.BillsRequests && o.prices.PerRequest == "" {
+			output.Warn(o.Notes, base.Name+" bills each request; pass --price-per-request, so that budgets count those and the gateway sends none of its own")
+		}
 	}
 	r := base.Spec(o.given.Duration("max-age", o.maxAge))
 	r.Username = cmp.Or(o.rotating.Username, r.Username)
 	r.Password = cmp.Or(o.rotating.Password, r.Password)
 	r.Ports = o.rotating.Ports
 	r.Errors = slices.Concat(o.rotating.Errors, r.Errors)
+	for _, given := range o.rotating.Headers {
+		r.Headers = slices.DeleteFunc(r.Headers, func(h v1alpha1.VendorHeader) bool { return strings.EqualFold(h.Name, given.Name) })
+		r.Headers = append(r.Headers, given)
+	}
 	choices := map[string]v1alpha1.ChoiceValues{}
 	for key, values := range r.Choices {
 		// A template from a flag need not use the preset's choices.
@@ -125,6 +133,9 @@ func (o *CreateOptions) check() (*url.URL, error) {
 	u, err := url.Parse(o.checkURL)
 	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, exit.Usagef("--check-url must begin with http:// or https://")
+	}
+	if u.Scheme == "https" && o.prices.BillsRequests() {
+		return nil, exit.Usagef("--check-url must begin with http:// if there is a --price-per-request, because such a vendor takes no tunnel")
 	}
 	return u, nil
 }

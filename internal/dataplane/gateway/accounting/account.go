@@ -69,7 +69,11 @@ func (a *BudgetAccount) fund(s budget.Spending, allowances map[string]budget.All
 }
 
 // Coverage has the accounts of the Budgets that cover a proxy. Proxies with the same Budgets share one, and those without any have nil.
-type Coverage struct{ accounts []*BudgetAccount }
+type Coverage struct {
+	accounts []*BudgetAccount
+	// charging makes one step of ChargeIfOpen.
+	charging sync.Mutex
+}
 
 func (c *Coverage) all() []*BudgetAccount {
 	if c == nil {
@@ -95,6 +99,28 @@ func (c *Coverage) Closed(principal string, now time.Time) (closed *BudgetAccoun
 // Stops reports whether the open connections of principal must end.
 func (c *Coverage) Stops(principal string, now time.Time) bool {
 	return slices.ContainsFunc(c.all(), func(a *BudgetAccount) bool { return a.Status(now).stops(principal) })
+}
+
+// StopsBytes is Stops for the Budgets that limit the volume.
+func (c *Coverage) StopsBytes(principal string, now time.Time) bool {
+	return slices.ContainsFunc(c.all(), func(a *BudgetAccount) bool {
+		s := a.Status(now)
+		return s.Spec.Measure == budget.Bytes && s.stops(principal)
+	})
+}
+
+// ChargeIfOpen is Charge unless a Budget stops principal, and reports whether it has charged.
+func (c *Coverage) ChargeIfOpen(principal string, s budget.Spend, now time.Time) bool {
+	if c == nil {
+		return true
+	}
+	c.charging.Lock()
+	defer c.charging.Unlock()
+	if c.Stops(principal, now) {
+		return false
+	}
+	c.Charge(principal, s)
+	return true
 }
 
 // Charge counts traffic of principal.

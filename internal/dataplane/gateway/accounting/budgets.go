@@ -88,7 +88,7 @@ func (b *Budgets) Covering(namespace string, attributes map[string]string) *Cove
 		}
 	}
 	if len(accounts) > 0 && b.coverages[ids.String()] == nil {
-		b.coverages[ids.String()] = &Coverage{accounts}
+		b.coverages[ids.String()] = &Coverage{accounts: accounts}
 	}
 	return b.coverages[ids.String()]
 }

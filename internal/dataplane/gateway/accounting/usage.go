@@ -85,6 +85,14 @@ func (u *Usage) AddTraffic(key Key, up, down int64, perGB money.Amount) money.Am
 	return cost
 }
 
+// AddCost counts the price of a request.
+func (u *Usage) AddCost(key Key, cost money.Amount) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	row := u.rowLocked(key)
+	row.Cost = row.Cost.Plus(cost)
+}
+
 // AddUnused counts bytes that belong to no request.
 func (u *Usage) AddUnused(up, down int64) {
 	u.mu.Lock()

@@ -79,7 +79,7 @@ func browserEvidence(req *message.Request) evidence {
 		return plainBrowserEvidence(req)
 	}
 	switch from := req.Find("Sec-Fetch-Site"); {
-	case isPartOfPage(req):
+	case req.IsPartOfPage():
 		return surelyBrowser
 	case from == nil:
 		return noBrowser

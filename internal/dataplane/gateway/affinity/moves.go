@@ -25,11 +25,5 @@ func tellMove(req *pipeline.Request, resp *message.Response) {
 // the client has given up on the request.
 func reachesScript(req *pipeline.Request, resp *message.Head) bool {
 	isRedirect := resp.Status >= http.StatusMultipleChoices && resp.Status < http.StatusBadRequest && resp.Find("Location") != nil
-	return !isRedirect && !isPartOfPage(req.Request) && !req.Client.Left()
-}
-
-// isPartOfPage reports whether a browser has sent req for a page that it has loaded.
-func isPartOfPage(req *message.Request) bool {
-	purpose := req.Find("Sec-Fetch-Dest")
-	return purpose != nil && purpose.Value != "document"
+	return !isRedirect && !req.IsPartOfPage() && !req.Client.Left()
 }

@@ -171,9 +171,11 @@ func (s *Stage) judge(req *pipeline.Request, resp *message.Response) (_ terms, i
 	return termsOf(&req.Head, &resp.Head, req.Record.Arrived, s.o.Clock.Now())
 }
 
+func isPaid(p *gatewayapi.Proxy) bool { return p.PerGB > 0 || p.PerRequest > 0 }
+
 // costOf returns what one more fetch of a body through the proxy of t would cost.
 func costOf(t *exits.Try, size int64) money.Amount {
-	return new(money.Till).Bytes(size, t.Proxy().PerGB)
+	return new(money.Till).Bytes(size, t.Proxy().PerGB).Plus(t.Proxy().PerRequest)
 }
 
 func (s *Stage) passAndInvalidate(ctx context.Context, req *pipeline.Request) (*message.Response, *message.Failure) {
@@ -187,7 +189,7 @@ func (s *Stage) passAndInvalidate(ctx context.Context, req *pipeline.Request) (*
 
 func (s *Stage) passAndEstimate(ctx context.Context, req *pipeline.Request) (*message.Response, *message.Failure) {
 	resp, failed := s.next.RoundTrip(ctx, req)
-	if failed == nil && req.LastTry.Proxy().PerGB > 0 && mayUseCache(req) {
+	if failed == nil && isPaid(req.LastTry.Proxy()) && mayUseCache(req) {
 		s.countIfAvoidable(req, resp)
 	}
 	return resp, failed

@@ -77,7 +77,7 @@ func (c *chooser) follow(a *Affinity) (_ choice, decided bool) {
 		c.lose(a)
 		return choice{}, false
 	}
-	if !c.isEligible(e, wrongTier|passed|passedID) { // the exit works, and only this URL is tried elsewhere
+	if !c.isEligible(e, wrongTier|tooCostly|passed|passedID) { // the exit works, and only this URL is tried elsewhere
 		return choice{}, false
 	}
 	closed := e.Proxy.ClosedBudget(c.client.Principal, c.now)

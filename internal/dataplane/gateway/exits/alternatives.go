@@ -12,14 +12,14 @@ import (
 func (c *candidates) hasUntried() bool {
 	untried := 0
 	for k, n := range c.m.view.Kinds(c.client) {
-		if c.mayUseTier(k.Namespace, k.Tier) {
+		if c.mayUseTier(k.Namespace, k.Tier) && !isTooCostly(c, k) {
 			untried += n
 		}
 	}
 	tried := slices.Concat(c.failedProxies(), c.passedProxies())
 	slices.Sort(tried)
 	for _, name := range slices.Compact(tried) {
-		if p := c.m.view.Proxy(name); p != nil && c.isEligible(anyExitOf(p), unseen|unwanted|wrongTier) {
+		if p := c.m.view.Proxy(name); p != nil && c.isEligible(anyExitOf(p), unseen|unwanted|wrongTier|tooCostly) {
 			untried--
 		}
 	}
@@ -42,12 +42,17 @@ func (c *candidates) hasExitAbove(tier policy.Tier) bool {
 		}
 	}
 	for p := range c.m.view.ClassOf(c.client).Members(policy.Above(tier) & affordable) {
-		e := anyExitOf(p)
-		if c.isEligible(e, forMember) && !isRefused(c.known(p.Spec.Namespace).Standing(c.m.view.Describe(e), c.now)) {
+		if isUnrefused(c, p) {
 			return true
 		}
 	}
 	return false
+}
+
+// isUnrefused reports whether p, a member of the client's class, is eligible apart from a pause or a check.
+func isUnrefused(c *candidates, p *inventory.Proxy) bool {
+	e := anyExitOf(p)
+	return c.isEligible(e, forMember) && !isRefused(c.known(p.Spec.Namespace).Standing(c.m.view.Describe(e), c.now))
 }
 
 // hasBetterExit reports whether the tier of t has another free exit that the site has served, or has not seen yet.

@@ -37,6 +37,7 @@ func (c *chooser) prepareCall(login *gatewayapi.Principal, avoid []string) *leas
 	budgets := c.m.o.Budgets.Bars(client.Principal, c.now)
 	req := gatewayapi.LeaseRequest{
 		Principal: *login, Filter: client.Filter, Host: c.request.Host, Avoid: slices.Concat(avoid, c.failedProxies()), Bars: append(budgets, c.tierBars()...),
+		PerRequest: asksForPerRequest(&c.candidates),
 	}
 	if !c.inSession() {
 		req.Avoid = append(req.Avoid, c.passedProxies()...)

@@ -147,10 +147,12 @@ func (c *chooser) pinned() choice {
 	if p == nil {
 		return rejectWith(because(PinUnknown))
 	}
-	switch c.eligible(anyExitOf(p), unseen|unwanted|unavailable|wrongTier) {
+	switch c.eligible(anyExitOf(p), unseen|unwanted|unavailable|wrongTier|tooCostly) {
 	case noObstacle:
 	case unavailable:
 		return rejectWith(because(PinUnavailable))
+	case tooCostly:
+		return rejectWith(because(PricedPerRequest))
 	case wrongTier:
 		return rejectWith(because(AboveMaxTier))
 	default:

@@ -26,6 +26,8 @@ const (
 	needsLease
 	// wrongTier means that the request has left the tier, or that a Site keeps the request from the tier or from the namespace.
 	wrongTier
+	// tooCostly means that the proxy has a price per request, which this request must not pay.
+	tooCostly
 	// unpaid means that a Budget is closed.
 	unpaid
 	// failed, passed and passedID are as in Exclusions.
@@ -40,7 +42,7 @@ const (
 // The sets of obstacles that matter for each use of an exit.
 const (
 	// forRequest applies to every use.
-	forRequest = wrongTier | unpaid | failed | passed | inCooldown
+	forRequest = wrongTier | tooCostly | unpaid | failed | passed | inCooldown
 	// forMember is for a proxy from the lists of the client's class, which has only those that are available and that the password allows.
 	forMember = unwanted | forRequest
 	// forUseWithoutLease is for any other proxy.
@@ -99,6 +101,8 @@ func (c *candidates) eligible(e inventory.Exit, among obstacle) obstacle {
 		return needsLease
 	case among&wrongTier != 0 && !c.mayUseTierOf(p):
 		return wrongTier
+	case among&tooCostly != 0 && p.PerRequest && !mayPayPerRequest(c):
+		return tooCostly
 	case among&unpaid != 0 && p.ClosedBudget(c.client.Principal, c.now) != nil:
 		return unpaid
 	case among&failed != 0 && c.hasFailed(p):

@@ -52,7 +52,7 @@ func (m *Manager) EnforceBudgets() {
 	}
 	now := m.o.Clock.Now()
 	for _, t := range covered {
-		if t.overBudget(now) {
+		if t.overBudget(now) && !FeeOf(t).coversRest(now) {
 			t.Cut()
 		}
 	}

@@ -35,6 +35,8 @@ type Query struct {
 	// Barred has the namespaces whose exits must not be used. Undelayed says that no Crawl-delay applies.
 	Barred    []string
 	Undelayed bool
+	// PerRequest says whether the request may use a proxy with a price per request.
+	PerRequest PerRequestUse
 }
 
 // Page is an inspected request.

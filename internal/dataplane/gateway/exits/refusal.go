@@ -68,6 +68,8 @@ const (
 	AccountExhausted
 	// HostNotAllowed means that the hosts of the principal have changed while the request waited.
 	HostNotAllowed
+	// PricedPerRequest means that the request may not use its only proxies, because they have a price per request.
+	PricedPerRequest
 )
 
 func because(r Reason) *Refusal { return &Refusal{Reason: r} }
@@ -94,7 +96,9 @@ type costBars struct {
 	// budget keeps the request from one of those proxies, unless it is nil. tier says that the request's Site does so.
 	budget *accounting.BudgetAccount
 	tier   bool
-	// others says that neither applies to some proxy.
+	// perRequest says that the price per request of a proxy does so.
+	perRequest bool
+	// others says that none of this applies to some proxy.
 	others bool
 }
 
@@ -104,6 +108,8 @@ func (c *candidates) costBars() (b costBars) {
 		case !k.Available, k.Tier < c.need.Tiers.Floor, slices.Contains(c.request.Barred, k.Namespace):
 		case !c.mayUseTier(k.Namespace, k.Tier):
 			b.tier = true
+		case isTooCostly(c, k):
+			b.perRequest = true
 		case closed != nil:
 			b.budget = cmp.Or(b.budget, closed)
 		default:
@@ -132,6 +138,8 @@ func (c *chooser) nothingMatches(call *leaseCall) choice {
 		return c.awaitBudget(b.budget)
 	case call.budgeted && b.others: // the Budget has refilled meanwhile
 		return waitFor(call.changed, 0, because(NothingFree))
+	case b.perRequest:
+		return rejectWith(because(PricedPerRequest))
 	case b.tier:
 		return rejectWith(because(AboveMaxTier))
 	}

@@ -34,6 +34,8 @@ func (c *chooser) resume(mayAsk bool) choice {
 		return c.awaitBudget(closed)
 	case slices.Contains(c.request.Barred, p.Spec.Namespace): // one refused URL is no reason to move
 		return rejectWith(because(Barred))
+	case c.eligible(l.Exit, outOfService|tooCostly) == tooCostly: // nor is one tunnel
+		return rejectWith(because(PricedPerRequest))
 	case c.mustNotMove(p):
 		return rejectWith(because(NothingFree))
 	case mayAsk && l.NeedsConfirmation(c.now):

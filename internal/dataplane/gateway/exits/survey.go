@@ -50,6 +50,7 @@ type surveyKey struct {
 	session, bestEffort bool
 	tiers               policy.Tiers
 	classes             scopes.Classes
+	perRequest          PerRequestUse
 }
 
 // surveyKey reports false if no other request would get the same survey.
@@ -59,7 +60,7 @@ func (c *candidates) surveyKey(tiers policy.Tiers) (_ surveyKey, isCommon bool) 
 	hasOwnStanding := c.need.LastResort || c.inStrictSession() || r.isControl() || len(c.beside) > 0
 	return surveyKey{
 		login: c.client.Password, selector: c.client.Selector, host: r.Host, session: c.inSession(), bestEffort: r.Page.BestEffort, tiers: tiers,
-		classes: scopes.Classes{Path: c.surveyClass(), Owner: r.classes.Owner},
+		classes: scopes.Classes{Path: c.surveyClass(), Owner: r.classes.Owner}, perRequest: r.PerRequest,
 	}, !excludesProxies && !hasOwnStanding
 }
 
@@ -109,7 +110,7 @@ func (c *candidates) takeSurvey(tiers policy.Tiers) *survey {
 	inAnyTier.need = &Need{TunnelTest: c.need.TunnelTest, Exclusions: c.need.Exclusions}
 	for p := range c.m.view.ClassOf(c.client).Members(tiers) {
 		switch found := inAnyTier.eligible(anyExitOf(p), forMember); found {
-		case unwanted, wrongTier:
+		case unwanted, wrongTier, tooCostly:
 		case unpaid:
 			s.unpaid = cmp.Or(s.unpaid, p.ClosedBudget(c.client.Principal, c.now))
 		default:

@@ -72,6 +72,9 @@ func (c *candidates) obstaclesAsText(scope evidence.Scope) string {
 	if len(c.request.Barred) > 0 {
 		text += ";" + strings.Join(c.request.Barred, " ")
 	}
+	if asksForPerRequest(c) {
+		text += "$"
+	}
 	if scope.Separate != nil { // such a scope has its own paused exits
 		text += "!" + scope.Key.Site
 	}

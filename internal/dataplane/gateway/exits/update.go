@@ -25,6 +25,9 @@ func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 	if u.Sites != nil {
 		m.evidence.Bans.Unlearn(m.o.Sites.Index(), now)
 	}
+	if slices.ContainsFunc(u.Proxies, func(p gatewayapi.Proxy) bool { return p.PerRequest > 0 }) {
+		m.tries.cut(isUncounted)
+	}
 	m.unbanLocked(u.Unbans, now)
 	m.evidence.ExcuseUnhealthy(u.Proxies, now)
 	cooling := slices.ContainsFunc(u.Cooldowns, func(c gatewayapi.Cooldown) bool { return c.Left > 0 })

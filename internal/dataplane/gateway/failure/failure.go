@@ -113,6 +113,7 @@ var byReason = map[exits.Reason]*message.Failure{
 	exits.SessionLost:        of(http.StatusServiceUnavailable, "session_lost", "the proxy of this strict session is gone or in cooldown, or its vendor's exit was dropped or is too old; use another ID"),
 	exits.PinUnknown:         of(http.StatusServiceUnavailable, "no_match", "the pinned proxy does not exist, or the principal or the selector excludes it"),
 	exits.PinUnavailable:     retryLater("no_match", "the pinned proxy is not available"),
+	exits.PricedPerRequest:   of(http.StatusServiceUnavailable, "no_match", "the matching proxies have a price per request, which cannot be counted inside a tunnel; add inspect to the user name"),
 	exits.AboveMaxTier:       of(http.StatusServiceUnavailable, "no_match", "every matching proxy is in a higher tier than the maxTier of the host's Site"),
 }
 

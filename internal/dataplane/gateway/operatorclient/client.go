@@ -69,6 +69,7 @@ func New(o Options) *Client {
 		}
 	}
 	query := url.Values{"id": {rand.Text()}, gatewayapi.SiteFieldParameter: site.NewerFields(), gatewayapi.HostsParameter: {"true"}}
+	query.Set(gatewayapi.PerRequestParameter, "true")
 	return &Client{
 		url: strings.TrimSuffix(o.API, "/"), query: "?" + query.Encode(), authorization: "Bearer " + o.Token, leases: client(MaxQueued + 64), control: client(4),
 		calls: newCallLog(o.Clock, o.Log), clock: o.Clock, log: o.Log,

@@ -15,6 +15,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
@@ -88,6 +89,9 @@ func mayComplete(req *pipeline.Request, resp *message.Response) bool {
 }
 
 func mayRepeat(req *pipeline.Request) bool {
+	if exits.FeeOf(req.LastTry).Applies() { // only the retry loop counts the paid tries
+		return false
+	}
 	governing := req.LastTry.Site()
 	return req.Classification.Result == site.OK && req.From.Pin == "" && governing.MaxTries() > 1 && !governing.Streams()
 }

@@ -33,8 +33,8 @@ const (
 )
 
 // Decide says what follows e for a request in the state s. The rules for failures are in decide_failures.go, chance.go, dead_link.go and
-// same_exit.go, and the rules for rejections are in decide_rejections.go and tied_link.go. effort.go shortens or extends both, and stated_tries.go has the last word. history.go then works
-// out which exits the next try may use.
+// same_exit.go, and the rules for rejections are in decide_rejections.go and tied_link.go. effort.go shortens or extends both, and stated_tries.go and
+// per_request.go have the last word. history.go then works out which exits the next try may use.
 func Decide(s State, e Event) (State, Action) {
 	was := s.nextTry()
 	s.history.learn(&e, was)
@@ -60,6 +60,7 @@ func (s *State) applyRules(e *Event) Action {
 	}
 	spent := s.blocked.spent
 	s.stated.update(e)
+	s.paid.update(e)
 	s.errorPages.update(e)
 	var a Action
 	switch e.Kind {
@@ -88,7 +89,7 @@ func (s *State) applyRules(e *Event) Action {
 		s.blocked.wait = exits.WaitForAny
 		a = Action{Step: Retry, next: sameExits, NotBefore: e.Now.Add(probePause), Cause: a.Cause, Blame: a.Blame}
 	}
-	return s.withinStatedTries(e, a)
+	return withinPaidTries(s, e, s.withinStatedTries(e, a))
 }
 
 // afterAdvice follows what has changed while the request has looked for an exit.

@@ -53,7 +53,7 @@ func (s *State) afterFailure(e *Event) Action {
 	if e.Setback.Ordinary {
 		return s.afterOrdinary(e)
 	}
-	if e.Kind == Failed && e.Sign.Outcome == site.Unreachable && e.Watched && !s.phase.isLast() && !s.BestEffort {
+	if e.Kind == Failed && e.Sign.Outcome == site.Unreachable && e.Watched && !s.phase.isLast() && !s.BestEffort && !e.PerRequest {
 		return s.afterUnreachable(e)
 	}
 	switch t := s.assess(e); {

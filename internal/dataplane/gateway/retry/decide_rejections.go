@@ -12,6 +12,9 @@ import (
 )
 
 func (s *State) afterRejection(e *Event) Action {
+	if e.PerRequest {
+		return afterPaidRejection(s, e)
+	}
 	if s.isBrief(e) {
 		return s.afterBriefRejection(e)
 	}

@@ -32,6 +32,8 @@ type Event struct {
 	Listed, Rotating, IPv6 bool
 	// MayReturn says that the URL may be signed for another exit, which has last served the client's connection and costs no more.
 	MayReturn bool
+	// PerRequest says that the proxy has a price per request, and Paid that the try has got as far as paying it.
+	PerRequest, Paid bool
 	// MadeRoom is as in transport.Attempt.
 	MadeRoom bool
 
@@ -110,6 +112,8 @@ const (
 	// AwaitFirstPage lets the other tries at the host end first.
 	AwaitFirstPage
 )
+
+func (s Step) sendsAgain() bool { return s == Retry || s == LastResort || s == AwaitFirstPage }
 
 // nextExits says how an Action changes the exits from which the next try may choose.
 type nextExits uint8

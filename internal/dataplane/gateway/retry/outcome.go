@@ -169,6 +169,6 @@ func (r *run) event(ctx context.Context, kind Kind) Event {
 	return Event{
 		Kind: kind, Now: r.o.Clock.Now(), ClientLeft: r.clientLeft(ctx), Try: t, MaxTries: r.maxTries(t), StatesMaxTries: t.Site().StatesMaxTries(),
 		Tier: t.Proxy().Tier, Listed: t.IsListed(), Rotating: t.ExitName() != "", IPv6: t.UsesIPv6(), MadeRoom: r.last.Attempt.MadeRoom,
-		MayReturn: last != exits.Ref{} && last != t.Ref() && last.Tier <= t.Proxy().Tier,
+		MayReturn: last != exits.Ref{} && last != t.Ref() && last.Tier <= t.Proxy().Tier, PerRequest: exits.FeeOf(t).Applies(), Paid: exits.FeeOf(t).IsPaid(),
 	}
 }

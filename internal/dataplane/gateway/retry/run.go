@@ -41,7 +41,7 @@ func newRun(o *Options, req *pipeline.Request) *run {
 	r.state = NewState(Request{Mode: modeOf(req), Binding: bindingOf(req), Repeat: repeatOf(req.Request), Page: page, DialTimeout: o.DialTimeout})
 	r.search.Begin(o.Exits, exits.Query{
 		Client: req.From, Host: req.SiteHost, Page: page, Peer: req.Client, Affinity: req.Affinity, Barred: req.Barred, Undelayed: req.Undelayed,
-		Received: req.Record.Arrived, LastExit: req.LastExit,
+		Received: req.Record.Arrived, LastExit: req.LastExit, PerRequest: perRequestUseOf(req),
 	})
 	if t := req.Continues; t != nil {
 		r.state.history.continues(t, t.Proxy().Tier, t.Supersede())

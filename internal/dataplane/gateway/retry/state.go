@@ -20,6 +20,7 @@ type State struct {
 	failures    failures
 	blocked     blockedTries
 	stated      statedTries
+	paid        paidTries
 	brief       briefEffort
 	sessionTier sessionTier
 	probeWait   probeWait

@@ -53,8 +53,8 @@ func (s *State) withinStatedTries(e *Event, a Action) Action {
 	if a.Suspect == nil && mayBeURLsFailure(e, &a) {
 		s.stated.unjudged++
 	}
-	switch sendsAgain := a.Step == Retry || a.Step == LastResort || a.Step == AwaitFirstPage; {
-	case !sendsAgain, !s.inspected():
+	switch {
+	case !a.Step.sendsAgain(), !s.inspected():
 	case !s.stated.hasLeft(1) && s.kept:
 		return Action{Step: Replay, Cause: a.Cause, Blame: a.Blame}
 	case !s.stated.hasLeft(1):

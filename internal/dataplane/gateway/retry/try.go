@@ -26,6 +26,9 @@ func (r *run) try(ctx context.Context) Event {
 		return r.failed(ctx)
 	}
 	plan := r.plan(t)
+	if exits.FeeOf(t).Applies() {
+		r.state.paid.restrict(&plan)
+	}
 	result := r.o.Tries.Run(ctx, &plan)
 	if result.WasSent() && !plan.Request.IsTunnel() {
 		r.reason = r.reason.Again()

@@ -1,6 +1,6 @@
 // Package send is the only way to a site. Tries, second tries, resumes, control requests, page checks and robots.txt all pass
 // Sender.Send, which withholds what the promises R55 to R57 forbid, takes the request's turn at a paced site, and counts it by its
-// reason. Its bytes are billed to the exit that it is sent through.
+// reason. Its bytes and its price are billed to the exit that it is sent through.
 //
 // The callers decide what is worth sending, and normally ask for nothing that is forbidden. This package keeps a mistake in one of their
 // rules from reaching the site.
@@ -54,6 +54,10 @@ func (r Reason) Beside() Reason {
 	return r
 }
 
+// MayPayPerRequest reports whether a request with that reason may use a proxy with a price per request. Without robots.txt, a Site that
+// obeys that file would get no page.
+func (r Reason) MayPayPerRequest() bool { return r == First || r == Retry || r == Robots }
+
 // Order is one request for Send.
 type Order struct {
 	Reason  Reason
@@ -93,7 +97,19 @@ func (s *Sender) Send(ctx context.Context, o Order) (*message.Response, *transpo
 	if !o.Request.IsTunnel() {
 		s.countOnceConnected(o.Attempt, o.Exit, o.Reason)
 	}
-	return s.transport.RoundTrip(ctx, o.Request, o.Attempt)
+	req := withVendorsFields(o.Request, o.Exit.Proxy())
+	resp, fault := s.transport.RoundTrip(ctx, req, o.Attempt)
+	if req != o.Request { // the transport clears Inform once the client has had interim responses
+		o.Request.Inform = req.Inform
+	}
+	if fault != nil {
+		return nil, fault
+	}
+	if explained := vendorsError(&o, resp); explained != nil {
+		resp.Body.Close()
+		return nil, &transport.Fault{Cause: transport.Explained, Progress: transport.Sent, Vendor: explained}
+	}
+	return resp, nil
 }
 
 // admit reports whether o may be sent now, after its turn.
@@ -107,6 +123,8 @@ func (s *Sender) admit(ctx context.Context, o *Order) bool {
 
 func (s *Sender) allows(o *Order) bool {
 	switch {
+	case exits.FeeOf(o.Exit).Applies() && !o.Reason.MayPayPerRequest():
+		return false
 	case o.Reason == SecondTry:
 		return o.Overlap.Allowed()
 	case o.Reason < Control:
@@ -135,7 +153,8 @@ func (s *Sender) countOnceConnected(a *transport.Attempt, exit *exits.Try, reaso
 		if connected != nil {
 			connected()
 		}
-		if exit.WasCut() { // another try has connected first
+		exits.FeeOf(exit).Pay()
+		if exit.WasCut() { // another try has connected first, or a Budget is spent
 			return
 		}
 		s.sent[reason].Add(1)

@@ -129,8 +129,12 @@ func (t *Try) hold(began time.Time) error {
 	}
 	var timeout <-chan time.Time
 	switch responsebody.TreatmentOf(t.request, &resp.Head) {
-	case responsebody.Pass, responsebody.HoldJoined:
+	case responsebody.Pass:
 		return nil
+	case responsebody.HoldJoined:
+		if !exits.FeeOf(t.Exit).Applies() { // otherwise package resume leaves the body alone
+			return nil
+		}
 	case responsebody.HoldBriefly:
 		if peeked < site.BodyLimit { // Peek has waited that long already
 			return nil

@@ -24,18 +24,20 @@ type Class struct {
 	ForSession bool
 	// Bars exclude proxies because of what they cost.
 	Bars policy.Bars
+	// PerRequest includes the proxies that have a price per request.
+	PerRequest bool
 }
 
 // Matches reports whether p belongs to the class, whatever its status.
 func (c *Class) Matches(p *fleet.Proxy) bool {
 	return c.Schemes.contains(p.Endpoint.Scheme) && (!c.Uncapped || p.Cap == 0) && (!c.ForSession || p.Rotating.KeepsSessions()) &&
-		p.Passes(c.Filter) && p.Clears(c.Bars)
+		(c.PerRequest || p.Price.PerRequest == 0) && p.Passes(c.Filter) && p.Clears(c.Bars)
 }
 
 // Clone returns a copy that shares no memory with c, except for the bars, which never change.
 func (c *Class) Clone() Class {
 	filter := policy.Filter{Namespaces: slices.Clone(c.Namespaces), Selector: maps.Clone(c.Selector)}
-	return Class{Filter: filter, Prefer: c.Prefer, Schemes: c.Schemes, Uncapped: c.Uncapped, ForSession: c.ForSession, Bars: c.Bars}
+	return Class{Filter: filter, Prefer: c.Prefer, Schemes: c.Schemes, Uncapped: c.Uncapped, ForSession: c.ForSession, Bars: c.Bars, PerRequest: c.PerRequest}
 }
 
 // ClassName returns a map key that identifies c. The order of the namespaces does not affect it.
@@ -52,6 +54,9 @@ func (p *Picker[T]) writeName(c *Class, target policy.Target) {
 	}
 	if c.ForSession {
 		b = append(b, '=')
+	}
+	if c.PerRequest {
+		b = append(b, '$')
 	}
 	for i := range c.Bars {
 		b = p.appendBar(b, &c.Bars[i])

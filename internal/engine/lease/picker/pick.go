@@ -101,7 +101,7 @@ const (
 // glance serves a class that has no ranking by searching the top of the whole fleet's ranking. If it returns nil, there may
 // still be a free entry further down.
 func (p *Picker[T]) glance(q *Query, cooling int, now time.Time) *Entry[T] {
-	all := p.rankingOf(&Class{Prefer: q.Prefer, Schemes: q.Schemes, Uncapped: q.Uncapped}, noTarget, now)
+	all := p.rankingOf(&Class{Prefer: q.Prefer, Schemes: q.Schemes, Uncapped: q.Uncapped, PerRequest: q.PerRequest}, noTarget, now)
 	return p.search(all, q, glanceAt+min(cooling, maxGlance)+p.effort(&q.Class)/glanceShare, now)
 }
 

@@ -62,7 +62,7 @@ type Group struct {
 	// ID is pool/NAME, source/NAME or proxy/NAME.
 	ID   string `json:"group"`
 	Tier int    `json:"tier"`
-	// Metered says that one of the Exits has a price per GB.
+	// Metered says that one of the Exits has a price per GB or per request.
 	Metered bool `json:"metered"`
 	// Site names the Site that governs the host in the namespace, if epx can read it.
 	Site string `json:"site,omitempty"`

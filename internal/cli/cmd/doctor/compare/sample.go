@@ -99,7 +99,7 @@ func (f Fleet) group(key groupKey, proxies []client.Proxy, banned map[proxyKey]b
 	}
 	for _, p := range proxies {
 		g.Tier = min(g.Tier, p.Tier)
-		g.Metered = g.Metered || strings.Trim(p.Price.PerGB, "0.") != ""
+		g.Metered = g.Metered || strings.Trim(p.Price.PerGB+p.Price.PerRequest, "0.") != ""
 		g.Exits = append(g.Exits, Exit{Proxy: p.Name, Address: p.ExitAddress, Banned: banned[proxyKey{p.Namespace, p.Name}]})
 	}
 	g.Blocked = slices.ContainsFunc(f.Blocked, func(b client.BlockedGroup) bool {

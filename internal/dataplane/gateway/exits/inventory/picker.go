@@ -60,6 +60,7 @@ func (k *picker) put(s *Spec, coverage *accounting.Coverage) *Proxy {
 	p.Spec = s
 	p.Tier = min(s.Tier, policy.TopTier)
 	p.Capped = s.Capped
+	p.PerRequest = s.PerRequest > 0
 	p.coverage.Store(coverage)
 	p.perGB.Store(int64(s.PerGB))
 	p.owners = [3]owner{ownerOf(s.ID)}

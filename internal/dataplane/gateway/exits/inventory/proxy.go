@@ -22,9 +22,9 @@ type Proxy struct {
 	first slot
 	slots *slot
 	load  int
-	// Tier and Capped repeat the Spec, for the same reason.
-	Tier   policy.Tier
-	Capped bool
+	// Tier, Capped and PerRequest repeat the Spec, for the same reason.
+	Tier               policy.Tier
+	Capped, PerRequest bool
 	// owners stand for the proxy and its exit addresses in the cooldowns.
 	owners [3]owner
 	Spec   *Spec
@@ -71,12 +71,14 @@ type Kind struct {
 	Tier                                      policy.Tier
 	Coverage                                  *accounting.Coverage
 	KeepsSessions, Available, Exhausted, IPv6 bool
+	// PerRequest says that the proxies have a price per request.
+	PerRequest bool
 }
 
 func (p *Proxy) kind() Kind {
 	s := p.Spec
 	return Kind{
-		Namespace: s.Namespace, Tier: p.Tier, Coverage: p.Coverage(),
+		Namespace: s.Namespace, Tier: p.Tier, Coverage: p.Coverage(), PerRequest: p.PerRequest,
 		KeepsSessions: s.Rotating.KeepsSessions(), Available: s.Available, Exhausted: s.Exhausted != "", IPv6: s.IPv6,
 	}
 }
@@ -113,7 +115,7 @@ func (p *Proxy) OpenStock() *transport.Stock {
 		return p.stock
 	}
 	s := p.Spec
-	isFree := s.Rotating == nil && s.PerGB == 0 && p.Coverage() == nil
+	isFree := s.Rotating == nil && s.PerGB == 0 && !p.PerRequest && p.Coverage() == nil
 	if isFree && s.Available && !p.Removed && !s.Capped {
 		p.stock = transport.NewStock(&s.Upstream)
 	}

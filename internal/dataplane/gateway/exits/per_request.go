@@ -1,0 +1,53 @@
+package exits
+
+import "github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+
+// PerRequestUse says whether a request may use a proxy that has a price per request.
+type PerRequestUse uint8
+
+// The uses. The zero value is for the gateway's own requests.
+const (
+	NotWorthPaying PerRequestUse = iota
+	// Uncountable is for a tunnel.
+	Uncountable
+	// PayIfOnlyChoice allows such a proxy once no other exit can take the request.
+	PayIfOnlyChoice
+	WorthPaying
+)
+
+// mayPayPerRequest reports whether the next try may use a proxy with a price per request.
+func mayPayPerRequest(c *candidates) bool {
+	switch use := c.request.PerRequest; {
+	case len(c.beside) > 0, use == NotWorthPaying, use == Uncountable:
+		return false
+	case use == PayIfOnlyChoice:
+		return !hasExitWithoutFee(c)
+	}
+	return true
+}
+
+// hasExitWithoutFee reports whether a proxy without a price per request can take the request, now or after a pause.
+func hasExitWithoutFee(c *candidates) bool {
+	for p := range c.m.view.ClassOf(c.client).Members(c.need.Tiers.Allowed()) {
+		if !p.PerRequest && isUnrefused(c, p) {
+			return true
+		}
+	}
+	return false
+}
+
+// asksForPerRequest reports whether the operator should consider proxies with a price per request. Requests that match none of them all say
+// the same, so that the operator keeps them in one queue.
+func asksForPerRequest(c *candidates) bool { return matchesPerRequest(c) && mayPayPerRequest(c) }
+
+func matchesPerRequest(c *candidates) bool {
+	return c.m.view.ClassOf(c.client).CountIf(func(k inventory.Kind) bool { return k.PerRequest }) > 0
+}
+
+// isTooCostly reports whether the price per request of such proxies keeps the request from them.
+func isTooCostly(c *candidates, k inventory.Kind) bool { return k.PerRequest && !mayPayPerRequest(c) }
+
+// isUncounted reports whether t is a tunnel whose proxy has been given a price per request since it began.
+func isUncounted(t *Try) bool {
+	return t.exit.Proxy.PerRequest && t.purpose == forRelay && t.request().PerRequest == Uncountable
+}

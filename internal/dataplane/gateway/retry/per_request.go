@@ -1,0 +1,95 @@
+package retry
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
+)
+
+// This file has the rules for proxies with a price per request. Such a vendor retries and changes addresses by itself.
+
+const (
+	// maxPaidTries bounds what one request pays. A vendor can return a block page, and bill it.
+	maxPaidTries = 2
+	// paidResponseTime outlasts the vendors' own retries. One of them bills a request that is given up within 70 seconds.
+	paidResponseTime = 90 * time.Second
+	// vendorPause follows a vendor's own error, which is often its rate limit.
+	vendorPause = time.Second
+)
+
+func perRequestUseOf(req *pipeline.Request) exits.PerRequestUse {
+	switch {
+	case req.IsTunnel():
+		return exits.Uncountable
+	case !req.Reason.MayPayPerRequest(), req.Continues != nil:
+		return exits.NotWorthPaying
+	case req.Reason == send.Robots:
+		return exits.PayIfOnlyChoice
+	case req.From.Session == "" && req.IsPartOfPage(): // a session has only its own exit
+		return exits.PayIfOnlyChoice
+	}
+	return exits.WorthPaying
+}
+
+// paidTries counts the tries of a request that have paid a price per request.
+type paidTries int
+
+func (n *paidTries) update(e *Event) {
+	if e.Paid {
+		*n++
+	}
+}
+
+// restrict takes all from the plan of a paid try that would send a further request.
+func (n *paidTries) restrict(p *tries.Plan) {
+	p.Races = false
+	p.Duplicates = 0
+	p.MayGiveUp = false
+	p.Patience = 0
+	p.Attempt.Filter = nil
+	p.Repeatable = p.Repeatable && *n+1 < maxPaidTries
+	if !p.Exit.Site().Streams() {
+		p.Attempt.ResponseTimeout = paidResponseTime
+	}
+}
+
+// afterPaidRejection asks for no verdict, which would take control requests. The rejection is therefore no evidence about the site.
+func afterPaidRejection(s *State, e *Event) Action {
+	s.stated.unjudged++
+	resume := e.Now.Add(e.RetryAfter)
+	isForbiddenURL := s.blocked.extra.Has(e.Tier)
+	switch {
+	case s.paid >= maxPaidTries, !s.mayRepeat(e.MaxTries), !s.stated.hasLeft(1):
+	case s.sessionTier.isInHigherTier(e):
+		return s.abandon(e)
+	case isForbiddenURL, e.Effort == breadth.Single, e.RetryAfter > 0 && resume.After(s.Deadline):
+	default:
+		s.blocked.responses++
+		s.failures = failures{}
+		a := Action{Step: Retry, NotBefore: resume, PassExit: e.Rotating}
+		if e.HasDearer {
+			a.next = higherTier
+		}
+		return a
+	}
+	return Action{Step: Relay}
+}
+
+// withinPaidTries returns a, or the end of the tries if the last paid try has failed.
+func withinPaidTries(s *State, e *Event, a Action) Action {
+	switch {
+	case !e.Paid, !a.Step.sendsAgain():
+	case s.paid >= maxPaidTries:
+		return Action{Step: Fail, Response: cmp.Or(a.Cause, failure.UpstreamFailed), Cause: a.Cause, Blame: a.Blame}
+	case e.Fault.Cause == transport.Explained:
+		a.NotBefore = s.resumeAfter(vendorPause, e.Now)
+	}
+	return a
+}

@@ -1,0 +1,43 @@
+package send
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+)
+
+// withVendorsFields returns req with the fixed fields of p. It leaves req as it is, because the next try may use another proxy.
+func withVendorsFields(req *message.Request, p *gatewayapi.Proxy) *message.Request {
+	headers := p.Rotating.AddedHeaders()
+	if len(headers) == 0 || req.IsTunnel() {
+		return req
+	}
+	own := *req
+	own.Head = req.Clone()
+	for _, h := range headers {
+		own.Fields = slices.DeleteFunc(own.Fields, func(f message.Field) bool { return f.Is(h.Name) })
+		own.Fields = append(own.Fields, message.Field{Name: h.Name, Value: h.Value})
+	}
+	return &own
+}
+
+// vendorsError returns nil unless resp is the vendor's own error inside a tunnel. The transport finds such errors outside tunnels.
+func vendorsError(o *Order, resp *message.Response) *proxyspec.VendorError {
+	p := o.Exit.Proxy()
+	if resp.Status < http.StatusBadRequest || o.Request.Inside == message.NoTunnel || !readsTunnels(p) {
+		return nil
+	}
+	err := p.Upstream.Explain(&resp.Head, func() []byte { return resp.Peek(site.BodyLimit).Content })
+	explained, _ := errors.AsType[*proxyspec.VendorError](err)
+	return explained
+}
+
+// readsTunnels reports whether the vendor of p ends TLS itself. Through any other proxy, a response inside a tunnel is the site's.
+func readsTunnels(p *gatewayapi.Proxy) bool {
+	return p.SiteCA != "" || p.PerRequest > 0 || len(p.Rotating.AddedHeaders()) > 0
+}
