@@ -157,7 +157,7 @@ func randomExchange(random *rand.Rand, now time.Time) *exchange {
 		}
 		return name + values[random.IntN(len(values))]
 	}
-	at := func(seconds time.Duration) string { return now.Add(seconds * time.Second).Format(http.TimeFormat) }
+	at := func(seconds int) string { return now.Add(time.Duration(seconds) * time.Second).Format(http.TimeFormat) }
 	status, _ := strconv.Atoi(cmp.Or(oneIn(8, "", "206", "304", "404", "500"), "200"))
 	return &exchange{
 		method: cmp.Or(oneIn(10, "", http.MethodPost, http.MethodHead), http.MethodGet), path: oneIn(1, "/", "a", "A", "a?1"), status: status,
