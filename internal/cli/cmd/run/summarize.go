@@ -86,6 +86,9 @@ func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Doc
 	if total.Connections > 0 && total.Results.Tries == 0 && !o.route.Inspected() && !mistaken {
 		fmt.Fprintln(notes, "epx: without --inspect, blocked pages are neither counted nor retried")
 	}
+	if total.Failures > 0 && !o.route.Inspected() && hasPricePerRequest(ctx, c) {
+		fmt.Fprintln(notes, "epx: without --inspect, https:// URLs cannot use a proxy with a price per request")
+	}
 	if total.Failures > 0 && w.stopping() {
 		fmt.Fprintln(notes, "epx: any request that stayed queued after the signal has failed, so that the command could stop")
 	}
@@ -100,6 +103,16 @@ func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Doc
 		fmt.Fprintln(notes, "epx:", diagnosis.OverruleInRun)
 	}
 	return summarizeBudgets(ctx, in, c, notes)
+}
+
+// hasPricePerRequest reports whether some proxy is known to have such a price.
+func hasPricePerRequest(ctx context.Context, c *client.Client) bool {
+	for p, err := range c.Proxies(ctx, client.ListOptions{}) {
+		if err == nil && p.Price.PerRequest != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // summarizeSites leaves out the sites about which other lines of the summary say everything.
