@@ -325,6 +325,23 @@ func TestCheck_AVisitThatMayBeATryOrAControlIsCountedAsEither(t *testing.T) {
 	})
 }
 
+func TestCheck_APageWhoseClientHasLeftMayBeTheControlOfItsRepetition(t *testing.T) {
+	for status, want := range map[int]string{http.StatusOK: "", http.StatusForbidden: "R59"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &crawl{}
+			abandoned := c.ask("/1")
+			abandoned.visit("a", status)
+			c.Answer(abandoned.number, 0, "")
+			again := c.ask("/1")
+			again.visit("a", http.StatusForbidden)
+			again.visit("a", http.StatusForbidden)
+			again.finish("b", http.StatusOK)
+			wantRules(t, c.Check(c.terms, audit.Counts{"first": 2, "retry": 1, "control": 1}), want)
+			wantRules(t, c.Check(c.terms, audit.Counts{"first": 2, "retry": 1}), "R59")
+		})
+	}
+}
+
 func TestCheckCounts_SumsTheLogsUpToTheirClosing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var one, other crawl

@@ -59,7 +59,7 @@ func newCrawl(l *Log, terms Terms) *crawl {
 		switch r := numbered(c.requests, v.Header.Get(RequestField)); {
 		case r == nil, !c.isSame(v, r):
 			c.own = append(c.own, v)
-		case c.isUnclear(v, r):
+		case c.isUnclear(v, r), c.mayBeOwnControl(v, r):
 			c.unclear = append(c.unclear, v)
 		case c.isTry(v, r):
 			r.tries = append(r.tries, v)
@@ -82,6 +82,19 @@ func (c *crawl) isUnclear(v *Visit, r *Request) bool {
 		return false
 	}
 	return v.arrived.After(r.answer.arrived) && v.Sent.Sub(r.answered).Abs() < c.Slack
+}
+
+// mayBeOwnControl reports whether the URL of r can also be its control. That happens if the site has served the URL after its client had
+// left, and rejects it when the client asks again.
+func (c *crawl) mayBeOwnControl(v *Visit, r *Request) bool {
+	wasRejected := slices.ContainsFunc(r.tries, func(try *Visit) bool { return try.rejected && !try.left.After(v.Sent) })
+	if !wasRejected || v == r.answer || c.isPersonal(&v.Message) {
+		return false
+	}
+	return slices.ContainsFunc(c.byURL[location{r.Host, r.URL}], func(earlier *Request) bool {
+		wasServed := slices.ContainsFunc(earlier.tries, func(try *Visit) bool { return !try.rejected })
+		return earlier != r && earlier.status == 0 && wasServed
+	})
 }
 
 // isTry reports whether v, which looks like r, was made for it.
