@@ -112,6 +112,13 @@ func TestBudget_OnceSpentItClosesConnectionsAndNamesItselfUntilItIsRaised(t *tes
 	eventually.True(t, "the strict session goes on", func() bool { return strict.get("/").StatusCode == http.StatusOK })
 }
 
+func TestBudget_NamesItselfAlsoIfItsProxyIsUnavailable(t *testing.T) {
+	w := newWeb(t, servePages)
+	w.addVendor(sticky(), func(p *fleet.Proxy) { p.Cordoned = true })
+	w.setBudget(0)
+	w.want("a tunnel", w.startInspector().via("shop.test", ""), "503 budget_exhausted")
+}
+
 func TestBudget_OtherProxiesAndOtherPrincipalsGoOn(t *testing.T) {
 	w := newWeb(t, servePages)
 	w.addVendor(sticky())

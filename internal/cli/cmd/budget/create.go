@@ -43,9 +43,9 @@ func NewCreate(f *factory.Factory) *cobra.Command {
 		Short: "Limit the cost or volume of traffic in a day or a month",
 		Long: `Limit the traffic through some proxies of a namespace, or through all of them
 without --attr and --pool. A plain number is a cost, counted by each proxy's
-price per GB, and a number with a suffix such as G is a volume. Days and months
-begin at midnight UTC. Once the Budget is spent, gateways stop the traffic that
-it covers. Direct leases never get a proxy that a Budget covers.
+prices per GB and per request, and a number with a suffix such as G is a volume.
+Days and months begin at midnight UTC. Once the Budget is spent, gateways stop
+the traffic that it covers. Direct leases never get a proxy that it covers.
 
 Running the command again changes the limit and keeps what has been spent. The
 selector and the principals stay unless you give new ones.`,

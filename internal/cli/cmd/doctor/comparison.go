@@ -73,7 +73,7 @@ func (d *doctor) compare(ctx context.Context) error {
 	}
 	for _, g := range c.groups {
 		if g.Metered && !g.Barred() {
-			fmt.Fprintf(d.Notes, "Sending up to %d requests through %s, which has a price per GB.\n", 3*len(g.Exits), output.Printable(d.groupName(g), ""))
+			fmt.Fprintf(d.Notes, "Sending up to %d requests through %s, which is metered.\n", 3*len(g.Exits), output.Printable(d.groupName(g), ""))
 		}
 	}
 	if err := c.fetcher.Fetch(ctx, c.groups); err != nil {

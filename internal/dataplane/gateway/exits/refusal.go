@@ -96,6 +96,8 @@ type costBars struct {
 	// budget keeps the request from one of those proxies, unless it is nil. tier says that the request's Site does so.
 	budget *accounting.BudgetAccount
 	tier   bool
+	// unavailable is a Budget that is closed for a proxy which is not available. It pauses the probes that could change that.
+	unavailable *accounting.BudgetAccount
 	// perRequest says that the price per request of a proxy does so.
 	perRequest bool
 	// others says that none of this applies to some proxy.
@@ -105,7 +107,9 @@ type costBars struct {
 func (c *candidates) costBars() (b costBars) {
 	for k := range c.m.view.Kinds(c.client) {
 		switch closed := k.Coverage.Closed(c.client.Principal, c.now); {
-		case !k.Available, k.Tier < c.need.Tiers.Floor, slices.Contains(c.request.Barred, k.Namespace):
+		case k.Tier < c.need.Tiers.Floor, slices.Contains(c.request.Barred, k.Namespace):
+		case !k.Available:
+			b.unavailable = cmp.Or(b.unavailable, closed)
 		case !c.mayUseTier(k.Namespace, k.Tier):
 			b.tier = true
 		case isTooCostly(c, k):
@@ -142,6 +146,8 @@ func (c *chooser) nothingMatches(call *leaseCall) choice {
 		return rejectWith(because(PricedPerRequest))
 	case b.tier:
 		return rejectWith(because(AboveMaxTier))
+	case b.unavailable != nil:
+		return c.awaitBudget(b.unavailable)
 	}
 	return rejectWith(because(NothingMatches))
 }
