@@ -137,7 +137,7 @@ func (x *feeding) proxy(n, secretName string) *v1alpha1.Proxy {
 
 func (x *feeding) secret(n, password string, labelled bool) *corev1.Secret {
 	x.t.Helper()
-	s := secret("user", password)
+	s := secret(password)
 	s.ObjectMeta = metav1.ObjectMeta{Namespace: x.ns, Name: n}
 	if labelled {
 		s.Labels = map[string]string{v1alpha1.LabelProxyAuth: "true"}

@@ -150,7 +150,7 @@ func TestWhatOneInformerBringsIsNotUndoneByTheOther(t *testing.T) {
 		return p
 	}
 	secretWith := func(password string) *corev1.Secret {
-		s := secret("user", password)
+		s := secret(password)
 		s.Namespace = "ns"
 		return s
 	}
