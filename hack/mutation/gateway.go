@@ -53,7 +53,7 @@ func gatewayMutants() []mutant {
 		{rule: "R51", what: "an outage is taken for a firewall", file: dir + "blocks/purchase.go",
 			from: "addressHelps = standsOut ||", to: "addressHelps = k.lasting ||", pkg: worlds, test: "TestASiteThatHasDiedHoldsTheCrawlerOnceAndBuysOneExit"},
 		{rule: "R55", what: "page checks have no budget", file: dir + "send/budget.go",
-			from: "debt > checksAtOnce*requestsPerCheck", to: "debt < 0", pkg: worlds, test: "TestPromises", sub: "/many_sessions"},
+			from: "debt > b.mostDebt()", to: "debt < 0", pkg: worlds, test: "TestPromises", sub: "/many_sessions"},
 		{rule: "R56", what: "a control carries a key", file: dir + "ownership/ownership.go",
 			from: `f.Is("Cookie") || f.Kind == message.EndToEnd && namesCredentials(f.Name)`, to: `f.Is("Cookie")`, pkg: worlds, test: "TestPromises", sub: "/no_control_fetches"},
 		{rule: "R56", what: "a session's page is a control for every exit", file: dir + "retry/run.go",

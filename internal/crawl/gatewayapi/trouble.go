@@ -197,7 +197,10 @@ type SiteFact struct {
 }
 
 // MaxRejectingSites bounds Report.Rejecting and ReportResponse.Rejecting, and MaxSiteFacts the facts of each.
-const MaxRejectingSites, MaxSiteFacts = 100, 16
+const (
+	MaxRejectingSites = 100
+	MaxSiteFacts      = 16
+)
 
 // MaxExitEvents bounds Report.ExitEvents and ReportResponse.ExitEvents.
 const MaxExitEvents = 500
