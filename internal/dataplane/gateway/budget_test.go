@@ -116,7 +116,8 @@ func TestBudget_NamesItselfAlsoIfItsProxyIsUnavailable(t *testing.T) {
 	w := newWeb(t, servePages)
 	w.addVendor(sticky(), func(p *fleet.Proxy) { p.Cordoned = true })
 	w.setBudget(0)
-	w.want("a tunnel", w.startInspector().via("shop.test", ""), "503 budget_exhausted")
+	g := w.startInspector()
+	eventually.True(t, "the gateway has heard of the spent Budget, and names it", func() bool { return g.via("shop.test", ",wait=0") == "503 budget_exhausted" })
 }
 
 func TestBudget_OtherProxiesAndOtherPrincipalsGoOn(t *testing.T) {

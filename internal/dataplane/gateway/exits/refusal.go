@@ -166,8 +166,11 @@ func (s *Search) explainShortage() *Refusal {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	c := s.chooser.at(s.m.o.Clock.Now())
-	if b := c.costBars(); b.budget != nil {
+	switch b := c.costBars(); {
+	case b.budget != nil:
 		return overBudget(b.budget, c.now)
+	case b.unavailable != nil && !b.others && b.unavailable.Status(c.now).State == budget.Spent:
+		return overBudget(b.unavailable, c.now)
 	}
 	for k := range s.m.view.Kinds(c.client) {
 		if !k.Exhausted {
