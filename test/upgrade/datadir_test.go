@@ -24,6 +24,8 @@ var samples = flag.String("samples", "", "write a sample of the data directory o
 // A data directory must be restored to the same path and keeps its ports, so these tests run in namespaces of their own.
 const (
 	dataDir = "/srv/epx"
+	// olderSample was written with conda-forge's etcd 3.4, which epx up never chooses. olderAssets names the variable with its directory.
+	olderSample, olderAssets = "a33de8e8", "TEST_OLDER_ASSETS"
 	// newDisk hides what the host has in /srv, and keeps its name out of a sample.
 	newDisk = `mount -t tmpfs none /srv && hostname sample && mkdir -m 700 ` + dataDir + ` && cp -r "$TEST_PROGRAMS" /srv/bin`
 )
@@ -33,7 +35,11 @@ func buildAndRerun(t *testing.T) {
 	programs := t.TempDir()
 	sh := newShell(t).withKubectl("")
 	sh.run(`go build -ldflags='-s -w' -o "$1/" ./cmd/... && cp "$(command -v kubectl)" "$1/"`, programs)
-	controlPlane, err := assets.Ensure(t.Context(), os.Stderr)
+	ensure := assets.Ensure
+	if *samples != "" { // a sample must have what users store
+		ensure = assets.EnsurePinned
+	}
+	controlPlane, err := ensure(t.Context(), os.Stderr)
 	must(t, err)
 	t.Setenv("TEST_PROGRAMS", programs)
 	t.Setenv("KUBEBUILDER_ASSETS", controlPlane)
@@ -84,6 +90,11 @@ func observe(sh shell, up string) fields {
 func TestDataDirectory_OpensWhole(t *testing.T) {
 	tier.Full(t, "starts an API server of its own")
 	if !isolated.Inside() {
+		older, err := assets.EnsureOlder(t.Context(), os.Stderr)
+		if err != nil {
+			t.Log(err)
+		}
+		t.Setenv(olderAssets, older)
 		buildAndRerun(t)
 		return
 	}
@@ -93,6 +104,12 @@ func TestDataDirectory_OpensWhole(t *testing.T) {
 	}
 	for _, archive := range archives {
 		t.Run(filepath.Base(filepath.Dir(archive)), func(t *testing.T) {
+			if filepath.Base(filepath.Dir(archive)) == olderSample {
+				if os.Getenv(olderAssets) == "" {
+					t.Skip("this sample needs conda-forge's etcd")
+				}
+				t.Setenv("KUBEBUILDER_ASSETS", os.Getenv(olderAssets))
+			}
 			sh := newStandalone(t)
 			sh.in(".").run(`tar -xzf "$1" -C `+dataDir, archive)
 			var before fields

@@ -31,6 +31,11 @@ func EnsurePinned(ctx context.Context, progress io.Writer) (string, error) {
 	})
 }
 
+// EnsureOlder returns a directory that holds conda-forge's etcd and kube-apiserver. The pinned etcd cannot open the data of that one.
+func EnsureOlder(ctx context.Context, progress io.Writer) (string, error) {
+	return firstAvailable(ctx, []source{condaForge()}, progress)
+}
+
 func ensure(ctx context.Context, progress io.Writer, sources func(buildModule) []source) (string, error) {
 	if dir := os.Getenv(EnvDir); dir != "" {
 		if missing := missingIn(dir, controlPlane); missing != "" {
