@@ -190,6 +190,7 @@ func strip(s *apiextensionsv1.JSONSchemaProps) {
 	}
 	if s.Items != nil && s.Items.Schema != nil {
 		strip(s.Items.Schema)
+		s.Items.Schema.Required = s.XListMapKeys // the API server insists on these
 	}
 	if s.AdditionalProperties != nil && s.AdditionalProperties.Schema != nil {
 		strip(s.AdditionalProperties.Schema)

@@ -76,9 +76,10 @@ func TestRollout_TierAndPriceChangeInPlace(t *testing.T) {
 	w := started(t, `{replicas: 3, template: {spec: {tier: 1, price: {perHour: "0.006"}}}}`)
 	hash := w.proxies[w.names(isReady)[0]].Labels[v1alpha1.LabelPoolTemplateHash]
 	for _, step := range []struct{ edit, want string }{
-		{`port: null`, "1 &{ 0.006}"},
-		{`tier: 2`, "2 &{ 0.006}"},
-		{`price: {perGB: "4.5"}`, "2 &{4.5 0.006}"},
+		{`port: null`, fmt.Sprint(1, &v1alpha1.Price{PerHour: "0.006"})},
+		{`tier: 2`, fmt.Sprint(2, &v1alpha1.Price{PerHour: "0.006"})},
+		{`price: {perGB: "4.5"}`, fmt.Sprint(2, &v1alpha1.Price{PerGB: "4.5", PerHour: "0.006"})},
+		{`price: {perRequest: "0.01"}`, fmt.Sprint(2, &v1alpha1.Price{PerGB: "4.5", PerHour: "0.006", PerRequest: "0.01"})},
 		{`tier: 0, price: null`, "0 <nil>"},
 	} {
 		w.edit(`template: {spec: {` + step.edit + `}}`)

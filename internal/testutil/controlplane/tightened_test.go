@@ -174,6 +174,7 @@ func stripAll(p *apiextensionsv1.JSONSchemaProps) {
 	}
 	if p.Items != nil && p.Items.Schema != nil {
 		stripAll(p.Items.Schema)
+		p.Items.Schema.Required = p.XListMapKeys // the API server insists on these
 	}
 }
 
