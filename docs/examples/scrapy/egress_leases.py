@@ -297,12 +297,14 @@ class Gateway:
         wait: int | None = None,
         inspect: bool | None = None,
         mirror: bool | None = None,
+        cache: bool | None = None,
     ) -> str:
         """Return a proxy URL with credentials. ttl and wait are in seconds. Do not log the result.
 
         With inspect, the gateway ends the client's TLS and retries blocked requests; see ssl_context.
         mirror implies inspect, and shows sites the client's own TLS handshake and HTTP/2. A gateway that is
         too old for it responds with 400 invalid_parameter.
+        cache also implies inspect, and makes the gateway keep a browser's scripts, styles and fonts.
         It raises ValueError for a value that would not reach the gateway intact.
         """
         if session is not None and not re.fullmatch(r"[A-Za-z0-9._~-]{1,64}", session):
@@ -317,7 +319,7 @@ class Gateway:
             **{f"attr.{key}": value for key, value in (selector or {}).items()},
         }
         principal, *defaults = self.username.split(",")
-        pairs = (default.partition("=") for default in defaults if default not in ("inspect", "mirror"))
+        pairs = (default.partition("=") for default in defaults if default not in ("inspect", "mirror", "cache"))
         parameters = {_shortest_key(key): value for key, _, value in pairs}
         for key, value in given.items():
             if value is None:
@@ -326,7 +328,7 @@ class Gateway:
             if not re.fullmatch(r"[^,:=\s]+=[^,:\s]*", f"{key}={value}") or "=" in key:
                 raise ValueError(f"{key} must not contain a comma, a colon or white space")
             parameters[_shortest_key(key)] = str(value)
-        words = [principal, *_inspection_words(defaults, inspect, mirror)]
+        words = [principal, *_inspection_words(defaults, inspect, mirror, cache)]
         user = ",".join([*words, *(f"{key}={value}" for key, value in parameters.items())])
         return self.url.replace("://", f"://{quote(user, safe=',=')}:{quote(self.password, safe='')}@", 1)
 
@@ -339,15 +341,17 @@ class Gateway:
         return context
 
 
-def _inspection_words(defaults: list[str], inspect: bool | None, mirror: bool | None) -> list[str]:
-    """Return the bare word that turns inspection on, if any. An argument of None leaves the choice to the defaults."""
+def _inspection_words(defaults: list[str], inspect: bool | None, mirror: bool | None, cache: bool | None) -> list[str]:
+    """Return the bare words that turn inspection on. An argument of None leaves the choice to the defaults."""
     if inspect is not None and not inspect:
-        if mirror:
-            raise ValueError("mirror cannot be combined with inspect=False")
+        if mirror or cache:
+            raise ValueError("mirror and cache cannot be combined with inspect=False")
         return []
-    if mirror or (mirror is None and "mirror" in defaults):
-        return ["mirror"]
-    return ["inspect"] if inspect or "inspect" in defaults or "mirror" in defaults else []
+    choices = {"mirror": mirror, "cache": cache}
+    words = [word for word, chosen in choices.items() if chosen or (chosen is None and word in defaults)]
+    if words:
+        return words
+    return ["inspect"] if inspect or any(word in defaults for word in ("inspect", *choices)) else []
 
 
 def _shortest_key(key: str) -> str:
