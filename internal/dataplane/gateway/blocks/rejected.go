@@ -80,6 +80,9 @@ func (o *observation) count(r *Rejection, x *exit, g *group, before exitState) {
 	}
 	if x.incident == nil {
 		x.incident = &incident{exit: x, began: r.Sent, unserved: !x.served, servedBefore: s.rates.served}
+		if before.streak.elsewhere { // otherwise an old block would count against the present rate
+			x.incident.began = before.streak.since
+		}
 	}
 	if before.phase == untried {
 		g.firstTries.inARow++
