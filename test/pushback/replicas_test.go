@@ -25,29 +25,30 @@ func (l leaderChange) RoundTrip(req *http.Request) (*http.Response, error) {
 	return l.first.RoundTrip(req)
 }
 
+// A gateway without the rate sends its whole queue at once. Rejections cannot show that, because a learned rate also keeps rising into the limit.
 func TestReplicas_ANewLeaderGoesOnAtTheLearnedRate(t *testing.T) {
 	simulate(t, func(s *setup) check {
-		const change, settled, mostRejected = time.Minute, 10 * time.Second, 6
+		const change, settled = time.Minute, 10 * time.Second
+		const moment, mostAtOnce = 100 * time.Millisecond, 6
 		s.gateways = 2
 		s.clients = 32
 		s.pages = 700
 		s.newLeaderAfter = change
 		var began time.Time
-		asked, rejected, limit := 0, 0, bucket(2, 2, status(http.StatusTooManyRequests))
+		asked, atOnce, byMoment := 0, 0, map[time.Duration]int{}
+		limit := bucket(2, 2, status(http.StatusTooManyRequests))
 		s.model = func(v *visit) *rejection {
 			began = cmp.Or(began, v.now)
-			r := limit(v)
 			if age := v.now.Sub(began); age > change && age < change+settled {
 				asked++
-				if r != nil {
-					rejected++
-				}
+				byMoment[age.Truncate(moment)]++
+				atOnce = max(atOnce, byMoment[age.Truncate(moment)])
 			}
-			return r
+			return limit(v)
 		}
 		return func(r *result) error {
-			if r.delivered < r.pages || asked < 40 || rejected > mostRejected {
-				return fmt.Errorf("%d of the %d requests after the change were rejected, want at most %d of 40 or more", rejected, asked, mostRejected)
+			if r.delivered < r.pages || asked < 40 || atOnce > mostAtOnce {
+				return fmt.Errorf("%d of the %d requests after the change came at once, want at most %d of 40 or more", atOnce, asked, mostAtOnce)
 			}
 			return nil
 		}
