@@ -85,3 +85,18 @@ func TestSessions_AreToldOfAMoveForARequestThatTheirClientHasGivenUp(t *testing.
 		}
 	})
 }
+
+// All tries of a session's request use one exit. The control after them can get the bucket's next token, so that the URL seems to be the cause.
+func TestSessions_LoseNoPageWhenTheyFirstEmptyASlowBucket(t *testing.T) {
+	for refill := time.Second; refill < 3*time.Second; refill += 50 * time.Millisecond {
+		t.Run(fmt.Sprint("a token every ", refill), func(t *testing.T) {
+			simulate(t, func(s *setup) check {
+				s.sessions = true
+				s.clients = 1
+				s.pages = 20
+				s.model = bucket(1/refill.Seconds(), 10, status(http.StatusServiceUnavailable))
+				return bounds{rejected: 60}.check
+			})
+		})
+	}
+}

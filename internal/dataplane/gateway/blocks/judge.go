@@ -77,8 +77,7 @@ func (j judge) blame(r *Rejection, found Judgement) Judgement {
 	if r.OldCookies {
 		return found
 	}
-	canLimitLogin := r.Sign.Temporary || traitsOf(r.Sign).lastingAfter > 0 // no server limits a login with 500 or 502
-	if r.Login != 0 && canLimitLogin && j.site.Logins.rejected(r, j.moment) {
+	if r.Login != 0 && canBeLimit(r.Sign) && j.site.Logins.rejected(r, j.moment) {
 		j.note(gatewayapi.Limits, r.Sign)
 		found = Judgement{Verdict: Paused, OnLogin: true}
 	}
@@ -93,6 +92,9 @@ func (j judge) blame(r *Rejection, found Judgement) Judgement {
 	}
 	return found
 }
+
+// canBeLimit is false for signs such as 500 and 502, with which no server limits a client.
+func canBeLimit(sign site.Sign) bool { return sign.Temporary || traitsOf(sign).lastingAfter > 0 }
 
 // mayHaveMetLimit reports whether a URL that seems forbidden may only have met a limit, which its control has just got past.
 func (j judge) mayHaveMetLimit(r *Rejection, found Judgement) bool {
@@ -137,7 +139,23 @@ func (j judge) withEarlierTries(r *Rejection, found Judgement) Judgement {
 		return found
 	}
 	found.Excused = min(tries[sometimes], most) + min(tries[often], excusedOften)
+	if canBeLimit(r.Sign) && !j.knows(meansBadURL, r.Sign) {
+		found.Excused = max(found.Excused, min(r.repeatedDoubts(), excusedSometimes))
+	}
 	return found
+}
+
+// repeatedDoubts counts the doubtful tries that were repeated through the same working exit, with no page in between. They add no evidence
+// against the URL: a limit may have rejected them all, and have let the control after them pass.
+func (r *Rejection) repeatedDoubts() (n int) {
+	next := r
+	for _, earlier := range slices.Backward(r.Earlier) {
+		if i := earlier.incident; i != nil && i == next.incident && !i.unserved && earlier.doubtful() {
+			n++
+		}
+		next = earlier
+	}
+	return n
 }
 
 // frequency is how often a site rejects URLs that work. The more often, the less a few rejections prove.
