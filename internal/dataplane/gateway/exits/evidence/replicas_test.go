@@ -182,3 +182,43 @@ func TestReplicas_ThePagesOfAnotherEndNoPauseEarly(t *testing.T) {
 	r.hear(sharedEvent(gatewayapi.ExitServed), 5*time.Second)
 	wantOpen(t, r.Store, r.try, 5*time.Second, false)
 }
+
+// limit has the site tell exitA to wait for a second, in a way that needs no control.
+func (r replica) limit(after time.Duration) {
+	sign := tooMany
+	sign.NamesEnd = true
+	rejection := &blocks.Rejection{Request: requestOf(r.try, "/page"), Sign: sign, RetryAfter: time.Second, Corroborated: true}
+	rejection.Sent = start.Add(after)
+	r.Record(r.try, rejection, rejection.Sent)
+}
+
+func (r replica) serve(after time.Duration) evidence.Effects {
+	page := &blocks.Served{Request: requestOf(r.try, "/known"), Grade: site.Served}
+	page.Sent = start.Add(after)
+	return r.RecordServed(r.try, page, page.Sent)
+}
+
+func TestReplicas_ALimitDatesFromTheBeginningOfAJoinedStreak(t *testing.T) {
+	r, pause := newReplica(), sharedPause(15*time.Second)
+	pause.Pauses[0].Principal = "team"
+	pause.Pauses[0].Sign = tooMany
+	r.serve(0)
+	r.hear(pause, 20*time.Second)
+	r.limit(23 * time.Second)
+	rates := r.serve(25 * time.Second).Rates
+	if want := start.Add(5 * time.Second); len(rates) != 1 || !rates[0].Limit.Began.Equal(want) {
+		t.Errorf("the gateway has learned %+v, want one limit that began at %v", rates, want)
+	}
+}
+
+func TestReplicas_ThePageOfAnotherEndsAShortPauseButNoOutage(t *testing.T) {
+	for after, wantTest := range map[time.Duration]bool{2100 * time.Millisecond: false, 20 * time.Second: true} {
+		r := newReplica()
+		r.serve(0)
+		r.limit(time.Second)
+		r.hear(sharedEvent(gatewayapi.ExitServed), after)
+		if got := r.Sites.Of(r.try).Standing(exitA, start.Add(after)); got.Access != blocks.Open || got.Test != wantTest {
+			t.Errorf("after %v, the standing is %+v, want an open exit that needs a test: %t", after, got, wantTest)
+		}
+	}
+}
