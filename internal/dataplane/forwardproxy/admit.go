@@ -73,8 +73,7 @@ func (s *Server) displaceIdle() bool {
 	}
 	searched := 0
 	for c := range s.conns {
-		if c.waiting.Load() {
-			c.abort(s.cfg.Overloaded)
+		if c.closeIfIdle(s.cfg.Overloaded) {
 			delete(s.conns, c)
 			return true
 		}

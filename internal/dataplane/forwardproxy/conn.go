@@ -121,12 +121,23 @@ func (c *conn) serve() next {
 // awaitRequest waits for the first byte of another request. The idle watch bounds the wait.
 func (c *conn) awaitRequest() bool {
 	c.waiting.Store(true)
-	defer c.waiting.Store(false)
-	if c.server.closing.Load() || len(c.Buffered()) == 0 && c.Fill() != nil {
+	hasArrived := !c.server.closing.Load() && (len(c.Buffered()) > 0 || c.Fill() == nil)
+	isStillOpen := c.waiting.Swap(false)
+	if !hasArrived || !isStillOpen {
 		return false
 	}
 	c.idle.touch()
 	return true
+}
+
+// closeIfIdle reports whether it has closed c between two requests. A request that is just arriving then gets no response. Many clients
+// expect that on a reused connection and send the request again, whereas they would take an error page for its result.
+func (c *conn) closeIfIdle(why *message.Failure) bool {
+	wasIdle := c.waiting.Swap(false)
+	if wasIdle {
+		c.abort(why)
+	}
+	return wasIdle
 }
 
 // request reads, authenticates and serves one HTTP request. timed applies the header timeout, which a head that has arrived whole does not need.

@@ -114,8 +114,8 @@ func (s *Server) Shutdown(ctx context.Context) (err error) {
 	for c := range s.conns {
 		if streams := c.streams.Load(); streams != nil {
 			streams.Drain()
-		} else if c.waiting.Load() {
-			c.abort(shuttingDown)
+		} else {
+			c.closeIfIdle(shuttingDown)
 		}
 	}
 	s.mu.Unlock()
