@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -259,8 +260,20 @@ func (s *soak) killLeader() {
 // freezeLeader leaves the leader's connections open and silent for the rest of the run, as the loss of its node would.
 func (s *soak) freezeLeader() {
 	frozen := time.Now()
-	fatal(s.T, s.replicas[0].Load().Process.Signal(syscall.SIGSTOP))
+	s.freezeOutsideLock(s.replicas[0].Load())
 	s.awaitTakeover(frozen)
+}
+
+// freezeOutsideLock keeps a frozen operator from holding the lock of the provider's state directory for good. Replicas on different
+// nodes share no such lock.
+func (s *soak) freezeOutsideLock(operator *operatorProcess) {
+	dir, err := os.Open(s.dir)
+	fatal(s.T, err)
+	defer dir.Close()
+	fatal(s.T, syscall.Flock(int(dir.Fd()), syscall.LOCK_EX))
+	fatal(s.T, operator.Process.Signal(syscall.SIGSTOP))
+	var stopped unix.Siginfo
+	fatal(s.T, unix.Waitid(unix.P_PID, operator.Process.Pid, &stopped, unix.WSTOPPED|unix.WNOWAIT, nil))
 }
 
 func (s *soak) awaitTakeover(since time.Time) {
