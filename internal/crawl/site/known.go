@@ -8,6 +8,7 @@ import (
 )
 
 // A page is small if it has at most smallPage bytes. Signs are looked for in its first signReach bytes.
+// Block pages are short and show their signs early. The limits bound the work for each response, and spare long articles that quote a sign.
 const signReach, smallPage = 16 << 10, 32 << 10
 
 // knownPage is one sign of a widely used defence. It has a header, a redirect or marks.

@@ -15,8 +15,10 @@ import (
 
 const (
 	// A crawl is broad while it has met manyHosts new hosts within memory. A host that has had no request for that long is new again.
+	// The crawl of one site, with its few hosts for images and APIs, should stay below that.
 	manyHosts, memory = 8, 5 * time.Minute
 	// fewURLs is how many URLs a host of a broad crawl can have before it counts as a site that is crawled.
+	// Beyond that, giving up on the host would lose more than a front page and its links.
 	fewURLs = 30
 	// urlsPerConnection is how many of the first URLs of such a host may follow each other through one proxy. Few limits per address are lower.
 	urlsPerConnection = 5

@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// nearEnd bounds the stated ends for which a request uses up its wait.
+// nearEnd bounds the stated ends for which a request uses up its wait. A crawler is better told at once about a later end, such as
+// that of a daily quota.
 const nearEnd = time.Hour
 
 // heldBack says what a request does that has met an exit that is held back, and has found no other exit in the view.

@@ -13,6 +13,7 @@ import (
 
 const (
 	// repeatWindow is how soon after getting a URL its principal must ask again for the URL to be repeated.
+	// A client that polls usually returns within a minute, and a crawl that revisits its pages takes longer.
 	repeatWindow = time.Minute
 	// repeatMemory is how long such a URL is kept from the gateway's own requests. It outlasts the controls and samples that may name it.
 	repeatMemory = time.Hour

@@ -12,6 +12,7 @@ const (
 	// requestsPerCheck is how many watched responses pay for one request of a check.
 	requestsPerCheck = 20
 	// manyURLs is from how many URLs on a group is read, and longestGap how many can then pass unread.
+	// Fewer pages are often alike by chance. Reading costs CPU time, so the gaps grow, but a block that begins late must still be found.
 	manyURLs, longestGap = 8, 1024
 	// groupsPerHost bounds the groups. A host that has manyShapes of them shows that its real pages differ.
 	groupsPerHost, manyShapes = 32, 6

@@ -8,6 +8,7 @@ import (
 
 const (
 	// An exit is slow if its pages take slowFactor times as long as those of the better quarter of exits, and at least slowMargin longer.
+	// The factor is above the usual spread among equal exits, and the margin keeps jitter from counting on a fast network.
 	slowFactor, slowMargin = 1.75, 100 * time.Millisecond
 	// A page can be slow itself, so the difference must also be that many standard errors. Users are told only of a clearer one.
 	errorsToPassOver, errorsToTell = 2.5, 4.5

@@ -14,6 +14,7 @@ import (
 )
 
 // leastProgress is how much a try must deliver not to count against the Site's maxTries.
+// Without a minimum, a server that breaks off after a few bytes would get a request for each of them.
 const leastProgress = 16 << 10
 
 // download is one version of a body, which consists of one or more segments. It implements message.Body.

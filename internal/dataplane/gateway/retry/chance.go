@@ -8,6 +8,7 @@ import (
 )
 
 // maxOrdinary bounds the failures in a row that are put down to chance.
+// Even if every second try fails, only one request in 256 meets so many.
 const maxOrdinary = 8
 
 // mayBeChance reports whether e is a failure that working proxies have now and then. A timeout is none, because second tries have had their

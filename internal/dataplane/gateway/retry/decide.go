@@ -27,6 +27,7 @@ const (
 
 	// maxFree bounds the tries that do not count against maxTries, because their exit or their login was the cause.
 	// The first quickFree of them follow each other at once, or quickEnds if the site has stated an end.
+	// That gets a request past a list that is mostly banned, without sending one URL through every exit of a large one.
 	maxFree, quickFree, quickEnds = 32, 8, 4
 	// quickAsGuest takes the place of quickFree for a host that only seems to belong to a platform.
 	quickAsGuest = 2

@@ -15,6 +15,7 @@ const (
 	// chance could help. briefConnections is for a connection that fails.
 	briefTries, briefRetries, briefConnections = 4, 2, 3
 	// maxExplored bounds the exits that one request tries at a site that has served none so far.
+	// If the site accepts a fifth of a list, that finds a working exit for 99 requests in 100.
 	maxExplored = 20
 )
 

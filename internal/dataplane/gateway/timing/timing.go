@@ -52,6 +52,7 @@ func Earliest(a, b time.Time) time.Time {
 }
 
 // Something that has failed is avoided for firstBackoff, and twice as long after each further failure.
+// longestBackoff keeps the failed tries rare, and still notices a recovery within about half a minute.
 const firstBackoff, longestBackoff = time.Second, 32 * time.Second
 
 // Backoff says for how long something that has failed is avoided. It is not safe for concurrent use.

@@ -17,6 +17,7 @@ const (
 	// that refuses 12% of its connections by chance has one in about 600 connections.
 	witnessLife = 32
 	// A ceiling rises after each ceilingStep, and ends after ceilingLife.
+	// Each rise can cost a refused connection, but a ceiling that stayed would slow the crawl after the account's other users have left.
 	ceilingStep, ceilingLife = 2 * time.Minute, 10 * time.Minute
 )
 

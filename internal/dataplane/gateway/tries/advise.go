@@ -14,10 +14,12 @@ const (
 	// crowdFactor is how many times as long a third try waits as a second. If two tries are silent, the page is probably slow itself.
 	crowdFactor = 3
 	// hopelessAfter is the shortest silence for which a try is given up.
+	// It outlasts the 30 seconds after which many servers give up themselves, and leaves most of the default wait for other tries.
 	hopelessAfter = 45 * time.Second
 	// hopelessPollAfter replaces it for a request that may be a long poll. Those last up to a minute.
 	hopelessPollAfter = 70 * time.Second
 	// longestStall bounds the hold of a body that has fallen silent, while another try may still replace it.
+	// A longer hold would keep the part that has arrived from a client that may be reading a slow stream.
 	longestStall = 30 * time.Second
 )
 
