@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
 )
 
@@ -99,4 +100,18 @@ func TestSessions_LoseNoPageWhenTheyFirstEmptyASlowBucket(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The limit is real when the URL first fails. After that, the session has no other request that could show that its exit works again.
+func TestSessions_AreNotKeptPausedByAURLThatAlwaysLooksLimited(t *testing.T) {
+	simulate(t, func(s *setup) check {
+		unavailable := status(http.StatusServiceUnavailable)
+		s.sessions = true
+		s.clients = 1
+		s.pages = 8
+		s.roundTrip = 4 * time.Millisecond
+		s.site = shopWith(func(spec *site.Spec) { spec.MaxTries = 3 })
+		s.model = either(bucket(0.5, 5, unavailable), pages(oneInTen, unavailable))
+		return bounds{lost: 1, rejected: 20, took: time.Minute}.check
+	})
 }

@@ -117,11 +117,16 @@ func (j judge) approachForTest(r *Rejection, x *exit) approach {
 	case r.Sign.NamesEnd:
 		// The site has asked to be left alone.
 		return presume
-	case r.isSuspect(), x.served && j.knows(meansBadURL, r.Sign):
+	case r.isSuspect(), x.served && j.knows(meansBadURL, r.Sign), x.served && r.keepsTesting(x):
 		// A bad URL would keep the exit paused.
 		return ask
 	}
 	return presume
+}
+
+// keepsTesting reports whether the request has tested x both before and after a long pause, as that of a session does.
+func (r *Rejection) keepsTesting(x *exit) bool {
+	return x.streak.pauses >= len(pauses) && len(r.Earlier) > 0 && r.Earlier[len(r.Earlier)-1].incident == x.incident
 }
 
 // isDueForControl reports whether the URL of r should be checked because of a stated end, which pauses each exit that the request tries.
