@@ -1,10 +1,12 @@
 package operatorclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
 	"net/http"
+	"os"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -25,8 +27,9 @@ var errSilent = errors.New("the operator stopped sending updates")
 // Follow keeps a watch open until ctx ends. It passes each update to apply, and calls lost whenever a watch has ended or could not begin.
 func (c *Client) Follow(ctx context.Context, apply func(u *gatewayapi.Update, snapshot bool), lost func()) {
 	logged := ""
+	wasSilent := false
 	for delay := firstReconnectDelay; ; delay = min(2*delay, maxReconnectDelay) {
-		err := c.watch(ctx, func(u *gatewayapi.Update, snapshot bool) {
+		err := c.watch(ctx, wasSilent, func(u *gatewayapi.Update, snapshot bool) {
 			apply(u, snapshot)
 			if snapshot {
 				c.log.Info("connected to the operator", "proxies", len(u.Proxies), "epoch", u.Epoch)
@@ -38,6 +41,10 @@ func (c *Client) Follow(ctx context.Context, apply func(u *gatewayapi.Update, sn
 		c.waiting.endAll()
 		if ctx.Err() != nil {
 			return
+		}
+		wasSilent = errors.Is(err, errSilent) || os.IsTimeout(err)
+		if wasSilent || errors.Is(err, errSuccessor) {
+			delay = firstReconnectDelay
 		}
 		if err.Error() != logged {
 			logged = err.Error()
@@ -53,15 +60,20 @@ func (c *Client) Follow(ctx context.Context, apply func(u *gatewayapi.Update, sn
 	}
 }
 
-// watch passes updates to apply until the stream fails or ctx ends.
-func (c *Client) watch(ctx context.Context, apply func(u *gatewayapi.Update, snapshot bool)) error {
+// watch passes updates to apply until the stream fails or ctx ends. wasSilent says that the last watch has timed out.
+func (c *Client) watch(ctx context.Context, wasSilent bool, apply func(u *gatewayapi.Update, snapshot bool)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	silence := time.AfterFunc(watchTimeout, func() { cancel(errSilent) }) //nolint:forbidigo // a network timeout, like those of the transport
 	defer silence.Stop()
+	stopLooking := func() {}
+	if wasSilent {
+		stopLooking = c.lookForSuccessor(ctx, func() { cancel(errSuccessor) })
+	}
 	body, err := c.do(ctx, c.control, http.MethodGet, gatewayapi.WatchPath, nil)
+	stopLooking()
 	if err != nil {
-		return err
+		return cmp.Or(context.Cause(ctx), err)
 	}
 	defer func() { _ = body.Close() }()
 	decoder := jsontext.NewDecoder(body)
