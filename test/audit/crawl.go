@@ -84,16 +84,17 @@ func (c *crawl) isUnclear(v *Visit, r *Request) bool {
 	return v.arrived.After(r.answer.arrived) && v.Sent.Sub(r.answered).Abs() < c.Slack
 }
 
-// mayBeOwnControl reports whether the URL of r can also be its control. That happens if the site has served the URL after its client had
-// left, and rejects it when the client asks again.
+// mayBeOwnControl reports whether the URL of r can also be its control. That happens if a client has left and asked again, and the site
+// has served one of the two requests and rejected the other.
 func (c *crawl) mayBeOwnControl(v *Visit, r *Request) bool {
 	wasRejected := slices.ContainsFunc(r.tries, func(try *Visit) bool { return try.rejected && !try.left.After(v.Sent) })
 	if !wasRejected || v == r.answer || c.isPersonal(&v.Message) {
 		return false
 	}
-	return slices.ContainsFunc(c.byURL[location{r.Host, r.URL}], func(earlier *Request) bool {
-		wasServed := slices.ContainsFunc(earlier.tries, func(try *Visit) bool { return !try.rejected })
-		return earlier != r && earlier.status == 0 && wasServed
+	return slices.ContainsFunc(c.byURL[location{r.Host, r.URL}], func(other *Request) bool {
+		wasServed := slices.ContainsFunc(other.tries, func(try *Visit) bool { return !try.rejected })
+		clientLeft := other.status == 0 || r.status == 0
+		return other != r && clientLeft && wasServed
 	})
 }
 
