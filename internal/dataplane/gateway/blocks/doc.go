@@ -68,7 +68,7 @@
 // Is it the address? A lasting rejection bans the exit if others are served meanwhile. A refusal or a firewall is lasting after 15 seconds,
 // and 429 or 503 after 90, but never before the first pause. After a recent limit, a rejection must last at least a minute.
 // An exit that may only have been unlucky under a limit on all exits must also fail three tests while others are served.
-// That count starts again when another such exit gets its first page. The first ban for timeouts must outlast two pauses.
+// That count starts again when another such exit gets its first page. A first ban or a trial for a firewall must outlast two pauses.
 //
 //   - If all exits are rejected together, a pool replaces one as a trial. For 429, 503 and a firewall, it does so at most once in ten minutes,
 //     whatever the site. After a refusal, the next trial for that site follows a minute after the new exit was refused too, and then at

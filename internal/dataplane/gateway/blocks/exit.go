@@ -20,7 +20,7 @@ const (
 	falseEnds = 2
 	// testsToRuleOutLuck is how often an exit must be singled out where the site also turns working exits away.
 	testsToRuleOutLuck = 3
-	// pausesToRuleOutHangs makes a first ban take four timeouts in a row. Among free proxies, three happen by chance in some crawls.
+	// pausesToRuleOutHangs makes a first ban or a trial take four timeouts in a row. Among free proxies, three happen by chance in some crawls.
 	pausesToRuleOutHangs = 2
 )
 
@@ -54,7 +54,8 @@ type streak struct {
 	// since is when the first rejection with this kind of sign arrived, and last when the last one did, with sign.
 	since, last time.Time
 	sign        site.Sign
-	pauses      int
+	// pauses includes the earlierPauses, which followed another kind of sign.
+	pauses, earlierPauses int
 	// end is the last one that the site has stated, and endsPassed counts the ends after which the exit was still rejected.
 	end        time.Time
 	endsPassed int
@@ -303,7 +304,7 @@ func (k *streak) continuesWith(sign site.Sign) bool {
 
 func (k *streak) add(e exitEvent, f exitFacts) {
 	if !k.continuesWith(e.sign) {
-		*k = streak{since: e.sent, last: e.sent, pauses: k.pauses}
+		*k = streak{since: e.sent, last: e.sent, pauses: k.pauses, earlierPauses: k.pauses}
 	}
 	if !k.end.IsZero() && !e.sent.Before(k.end) {
 		k.endsPassed++

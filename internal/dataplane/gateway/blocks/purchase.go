@@ -49,9 +49,10 @@ func purchase(k streak, f exitFacts, now time.Time) exitEffect {
 	groupGoesOn := f.groupServed && !f.groupStopped
 	rejectedTogether := t.mostlyBans || !groupGoesOn
 	rejectedAlone := addressHelps || groupGoesOn
+	mayBeChance := mayOnlyHang(k) || rejectedAlone && mayBeUnlucky(k, f)
 
 	switch {
-	case rejectedAlone && !certain && !knownBan && mayBeUnlucky(k, f):
+	case mayBeChance && !certain && !knownBan:
 		// A few more tests cost less than an exit.
 		return noEffect
 	case f.addressIsNotKey && f.endsByItself && !k.sign.Final:
@@ -69,13 +70,15 @@ func purchase(k streak, f exitFacts, now time.Time) exitEffect {
 // mayBeProxy reports whether proxies like this one often cause the sign of k by chance.
 func mayBeProxy(k streak, f exitFacts) bool { return f.flaky && k.sign == site.Timeout }
 
+// mayOnlyHang reports whether k has had too few tests to tell a firewall from a proxy that hangs and is not yet known to be flaky.
+func mayOnlyHang(k streak) bool {
+	return cannotConnect(k.sign) && k.pauses-k.earlierPauses < pausesToRuleOutHangs
+}
+
 // mayBeUnlucky reports whether bad luck could explain k. Under a limit on all exits together, an exit can miss every opening for minutes,
-// and its test can come just after another exit has got the last page. A proxy can hang several times before it is known to be flaky.
+// and its test can come just after another exit has got the last page.
 func mayBeUnlucky(k streak, f exitFacts) bool {
 	outlastedOutage := f.reopened.After(k.since)
 	neverHadATurn := f.endsByItself && !f.hasWorked
-	if k.sign == site.Timeout && k.pauses < pausesToRuleOutHangs {
-		return true
-	}
 	return (outlastedOutage || neverHadATurn) && k.singledOut < testsToRuleOutLuck
 }

@@ -125,6 +125,34 @@ func TestPurchase_ATimeoutAndItsControlBuyNoExitUntilTestsFailToo(t *testing.T) 
 	}
 }
 
+func TestPurchase_AProxyThatHangsGetsTwoTestsBeforeAnyFirstPurchase(t *testing.T) {
+	alone := exitFacts{hasWorked: true, groupHasWorked: true, groupServed: true, othersServed: true, lastingAfter: banAfter}
+	together := exitFacts{hasWorked: true, groupHasWorked: true, mayTry: true, lastingAfter: banAfter}
+	afterTimeout := streak{since: epoch, last: at(12), sign: site.Timeout}
+	afterLimit := streak{since: epoch, last: at(12), sign: tooMany, pauses: 3}
+	for name, c := range map[string]struct {
+		before streak
+		sign   site.Sign
+		facts  exitFacts
+		want   exitEffect
+	}{
+		"its controls cannot connect":  {afterTimeout, site.NoConnection, alone, banExit},
+		"no other exit is served":      {afterTimeout, site.Timeout, together, banAsTrial},
+		"it was paused for a limit":    {afterLimit, site.Timeout, alone, banExit},
+		"a limit has paused all exits": {afterLimit, site.Timeout, together, banAsTrial},
+	} {
+		x := exitState{phase: confirming, streak: c.before}
+		for i, want := range []exitEffect{beginPause, beginPause, c.want} {
+			sent := at(30).Add(time.Duration(i) * time.Minute)
+			var got exitEffect
+			x, got = x.next(exitEvent{kind: confirmed, sign: c.sign, sent: sent, now: sent.Add(40 * time.Second)}, c.facts)
+			if got != want {
+				t.Errorf("%s: the effect of control %d is %d, want %d", name, i+1, got, want)
+			}
+		}
+	}
+}
+
 func TestPurchase_AControlThatMeetsALimitRightAfterItsRequestBuysNoExitIfAnEarlierOneWasServed(t *testing.T) {
 	f := exitFacts{hasWorked: true, groupServed: true, othersServed: true, endsByItself: true, lastingAfter: slowBanAfter}
 	for wasServed, want := range map[bool]exitEffect{true: beginPause, false: banExit} {

@@ -121,7 +121,9 @@ func TestPausesGrowAndFollowAStatedEndUntilItHasProvedFalse(t *testing.T) {
 
 func TestAnExitIsBoughtOnlyIfAnotherAddressWouldHelp(t *testing.T) {
 	brief := func(sign site.Sign) streak { return streak{since: epoch, sign: sign} }
-	lasting := func(sign site.Sign) streak { return streak{since: epoch, sign: sign, lasting: true} }
+	lasting := func(sign site.Sign) streak {
+		return streak{since: epoch, sign: sign, lasting: true, pauses: len(pauses)}
+	}
 	alone := exitFacts{hasWorked: true, othersServed: true}
 	together := exitFacts{hasWorked: true, mayTry: true}
 	for _, c := range []struct {
