@@ -90,3 +90,27 @@ func TestSilenceDoesNotCountFromBeforeTheLastResponse(t *testing.T) {
 }
 
 func anyPage(_, _, _ string) bool { return true }
+
+func TestRequestsWaitForTheFirstTestOfAnExitOnlyIfMostOfItsGroupIsPaused(t *testing.T) {
+	for _, c := range []struct {
+		paused    []string
+		groupSize int
+		want      Access
+	}{
+		{[]string{"a"}, 1, Open},
+		{[]string{"a", "b"}, 4, Open},
+		{[]string{"a", "b", "c"}, 4, AwaitsTest},
+		{[]string{"a", "b", "c"}, 20, Open},
+	} {
+		s := newScene(tooMany).site
+		for _, id := range c.paused {
+			request := Request{Exit: Exit{ID: id, GroupSize: c.groupSize}, Sent: epoch}
+			s.Observe(&Rejection{Request: request, Sign: tooMany, Guesses: 3}, epoch)
+		}
+		tested := Exit{ID: "a", GroupSize: c.groupSize}
+		s.Observe(Sending{Exit: tested}, at(1))
+		if got := s.Standing(tested, at(1)).Access; got != c.want {
+			t.Errorf("with %d of %d exits paused, the access is %d, want %d", len(c.paused), c.groupSize, got, c.want)
+		}
+	}
+}

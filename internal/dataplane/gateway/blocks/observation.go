@@ -172,7 +172,9 @@ func (o *observation) sending(e Sending) {
 		h.nextEndTest = o.now.Add(longestPause)
 	}
 	// After a first pause on suspicion, the exit most likely works, and other requests need not wait for its test.
-	mayFail := x.streak.pauses > 1 || x.streak.confirmed || x.streak.sign.NamesEnd
+	// That does not hold if most of its group is paused too. All waiting requests would then be rejected at each exit in turn.
+	mostArePaused := len(o.site.paused) >= several && 2*len(o.site.paused) > x.GroupSize
+	mayFail := x.streak.pauses > 1 || x.streak.confirmed || x.streak.sign.NamesEnd || mostArePaused
 	if x.phase == paused && mayFail {
 		x.tested = o.now.Add(testTime + h.slowest)
 	}
