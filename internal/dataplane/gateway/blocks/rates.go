@@ -138,7 +138,7 @@ func (r rateLearner) limitOfExit(i *incident) gatewayapi.Limit {
 	if g := s.groups[x.Group]; isNew && x.Disposable && g != nil {
 		g.limitedIDs++
 	} else if isNew && !x.Disposable && !r.knows(limitsMostExits, i.sign) {
-		if inUse, limited := s.exitsSince(r.now.Add(-time.Minute)); 2*limited > inUse {
+		if inUse, limited := s.exitsSince(r.now.Add(-time.Minute), i.sign); 2*limited > inUse {
 			r.learn(limitsMostExits, i.sign)
 		}
 	}
@@ -169,7 +169,7 @@ func (r rateLearner) limitOfSite(i *incident) gatewayapi.Limit {
 		l.Pause = gatewayapi.MillisOf(closed * 2 / 3)
 		l.Closed = gatewayapi.MillisOf(closed)
 	}
-	l.Exits, _ = s.exitsSince(s.rates.run.since)
+	l.Exits, _ = s.exitsSince(s.rates.run.since, i.sign)
 	s.rates = rates{run: next, served: s.rates.served, activeSince: s.rates.activeSince}
 	r.learn(limitsMostExits, i.sign)
 	return l
@@ -187,11 +187,13 @@ func (r rateLearner) reachOf(x *exit, sign site.Sign) string {
 }
 
 // exitsSince counts the exits that have worked and were in use since then, and those among them that have met a limit.
-func (s *Site) exitsSince(then time.Time) (inUse, limited int) {
+// Those include the exits that still keep getting the limit's sign, because all waiting requests would rush to them when they reopen.
+func (s *Site) exitsSince(then time.Time, sign site.Sign) (inUse, limited int) {
 	for _, x := range s.exits {
 		if x.served && !x.seen.Before(then) {
 			inUse++
-			if x.meter.limited() {
+			isStillLimited := x.phase == paused && x.streak.sign == sign && x.streak.pauses >= rejectionsToLimit
+			if x.meter.limited() || isStillLimited {
 				limited++
 			}
 		}

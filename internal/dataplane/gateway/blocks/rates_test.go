@@ -70,3 +70,30 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		}
 	}
 }
+
+func TestTheRateOfTheFirstExitToReopenCoversAllOnlyIfMostAreStillLimited(t *testing.T) {
+	limited := exitState{phase: paused, streak: streak{sign: tooMany, pauses: rejectionsToLimit}}
+	unlucky := exitState{phase: paused, streak: streak{sign: tooMany, pauses: 1}}
+	refused := exitState{phase: paused, streak: streak{sign: forbidden, pauses: rejectionsToLimit}}
+	healthy := exitState{phase: working}
+	for name, c := range map[string]struct {
+		others        map[string]exitState
+		wantCoversAll bool
+	}{
+		"most are limited":          {map[string]exitState{"b": limited, "c": limited, "d": healthy}, true},
+		"half are limited":          {map[string]exitState{"b": limited, "c": healthy, "d": healthy}, false},
+		"the others may be unlucky": {map[string]exitState{"b": unlucky, "c": unlucky, "d": unlucky}, false},
+		"the others are refused":    {map[string]exitState{"b": refused, "c": refused, "d": refused}, false},
+	} {
+		s := newScene(tooMany)
+		s.exit.seen = s.now
+		for id, state := range c.others {
+			s.site.exits[id] = &exit{exitState: state, served: true, seen: s.now}
+		}
+		i := &incident{exit: s.exit, sign: tooMany, began: epoch, last: at(1), reopened: at(2), proven: rejectionsToLimit}
+		limit, found := rateLearner{s.moment}.limitIn(i)
+		if coversAll := limit.Exit == ""; !found || coversAll != c.wantCoversAll {
+			t.Errorf("%s: found a limit: %t, for the exit %q; want it for all: %t", name, found, limit.Exit, c.wantCoversAll)
+		}
+	}
+}
