@@ -78,10 +78,11 @@ type period struct{ began, ended time.Time }
 // uptime has the normal responses between two outages.
 type uptime struct {
 	served int
-	lasted time.Duration
+	// cycle includes the outage before them, because a limit refills during that time.
+	cycle time.Duration
 }
 
-func (u uptime) rate() float64 { return float64(u.served) / u.lasted.Seconds() }
+func (u uptime) rate() float64 { return float64(u.served) / u.cycle.Seconds() }
 
 // served notes a normal response. If that ends an outage, it returns the sign of the outage.
 func (h *history) served(exit string, sent, now time.Time) (outage site.Sign) {
@@ -104,7 +105,7 @@ func (h *history) served(exit string, sent, now time.Time) (outage site.Sign) {
 		h.uptime = uptime{} // the first may include a burst
 		h.bestUptime = uptime{}
 	}
-	h.lastUptime = uptime{h.uptime.served, t.since.Sub(h.outage.ended)}
+	h.lastUptime = uptime{h.uptime.served, t.since.Sub(h.outage.began)}
 	h.uptime = uptime{}
 	if h.lastUptime.served > h.bestUptime.served {
 		h.bestUptime = h.lastUptime

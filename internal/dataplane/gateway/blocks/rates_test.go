@@ -97,3 +97,32 @@ func TestTheRateOfTheFirstExitToReopenCoversAllOnlyIfMostAreStillLimited(t *test
 		}
 	}
 }
+
+func TestPagesThatALimitSavesUpDuringALongPauseDoNotMakeItAnOutage(t *testing.T) {
+	type cycle struct {
+		closedSeconds float64
+		pages         int
+	}
+	const openSeconds = 4
+	for name, c := range map[string]struct {
+		first, second cycle
+		wantOutage    bool
+	}{
+		"a bucket that refills while it is closed": {cycle{16, 8}, cycle{6, 4}, false},
+		"a site that fails at any rate":            {cycle{6, 8}, cycle{6, 4}, true},
+	} {
+		var h history
+		seconds := 0.0
+		for _, next := range []cycle{c.first, c.second, {6, 1}} {
+			h.trouble = trouble{since: at(seconds), paused: unavailable}
+			seconds += next.closedSeconds
+			for range next.pages {
+				h.served("a", at(seconds), at(seconds))
+			}
+			seconds += openSeconds
+		}
+		if got := h.cameAtLowerRate(); got != c.wantOutage {
+			t.Errorf("%s: it counts as an outage: %t, want %t", name, got, c.wantOutage)
+		}
+	}
+}
