@@ -173,6 +173,7 @@ func (o *observation) sending(e Sending) {
 	}
 	// After a first pause on suspicion, the exit most likely works, and other requests need not wait for its test.
 	// That does not hold if most of its group is paused too. All waiting requests would then be rejected at each exit in turn.
+	// The count includes the paused exits of other groups. If it is too high, requests only wait for one test.
 	mostArePaused := len(o.site.paused) >= several && 2*len(o.site.paused) > x.GroupSize
 	mayFail := x.streak.pauses > 1 || x.streak.confirmed || x.streak.sign.NamesEnd || mostArePaused
 	if x.phase == paused && mayFail {
