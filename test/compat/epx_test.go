@@ -8,6 +8,7 @@ import (
 	"io"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -123,6 +124,8 @@ func epxOutput(t *testing.T) (out []string) {
 		"status --check", "usage --since 2020-01-01 --by hour --site " + site,
 		"create vendor acme --dry-run --show-secrets --endpoint gate.test:7777 --credentials-file -",
 		"create site blog.example --dry-run --expect Price --expect-path /item/ --streaming", "check",
+		"create site platform --dry-run --hosts-with-header Server:platform", "create site fixed.example --dry-run --no-learning",
+		"create vendor acme --dry-run --preset zyte --endpoint vendor.test:7777 --price-per-request 0.0015 --header Zyte-Geolocation:DE",
 	} {
 		text, code := epx(strings.Fields(command + " -o json")...)
 		out = append(out, fmt.Sprintf("epx %s: exits with %d", command, code))
@@ -149,12 +152,12 @@ func epxOutput(t *testing.T) (out []string) {
 func epxReports(t *testing.T) (out []string) {
 	for command, printed := range map[string]any{
 		"top": api.Activity{}, "requests": []api.RecentRequest{}, "doctor --compare": compare.Report{}, "doctor --provider": cloudcheck.Report{},
-		"run": summary.Document{}, "check": []check.Item{}, "status": struct {
-			Probes report.ProbeTraffic `json:"probes"`
-		}{},
+		"run": summary.Document{}, "check": []check.Item{}, "status": report.Status{},
 	} {
 		out = append(out, encoded("epx "+command+" prints ", reflect.TypeOf(printed))...)
 	}
+	// The fields of a Budget are recorded with its CRD.
+	out = slices.DeleteFunc(out, func(line string) bool { return strings.HasPrefix(line, "epx status prints .budgets[].") })
 	for _, value := range []any{
 		compare.Works, compare.BlocksSomeExits, compare.BlocksGroup, compare.BlocksEveryone, compare.ForbidsURL, compare.RateLimited,
 		compare.BlocksHandshake, compare.NoResponse, compare.Failed, compare.Unknown, compare.PerAddress, compare.InTotal,

@@ -36,7 +36,7 @@ func gatewayNames(t *testing.T) (out []string) {
 	for _, m := range matches(t, reference, "(?m)^\\| (?:Any other key, or )?`([a-z]+\\.?)(?:KEY)?` \\|") {
 		add("user name key", m[1])
 	}
-	for _, m := range matches(t, reference, "`(inspect|mirror|pin/)(?:NAMESPACE/NAME)?`") {
+	for _, m := range matches(t, reference, "`(inspect|mirror|cache|pin/)(?:NAMESPACE/NAME)?`") {
 		add("user name word", m[1])
 	}
 	for _, row := range matches(t, reference, `(?m)^\| ([0-9, ]+) \|([^|]+)\|`) {
@@ -56,7 +56,7 @@ func gatewayNames(t *testing.T) (out []string) {
 }
 
 // gatewayProtocol lists what a gateway and an operator of different releases must agree on.
-func gatewayProtocol(*testing.T) (out []string) {
+func gatewayProtocol(t *testing.T) (out []string) {
 	for name, message := range map[string]any{
 		"update": gatewayapi.Update{}, "lease request": gatewayapi.LeaseRequest{}, "lease response": gatewayapi.LeaseResponse{},
 		"report": gatewayapi.Report{}, "report response": gatewayapi.ReportResponse{},
@@ -80,8 +80,27 @@ func gatewayProtocol(*testing.T) (out []string) {
 		gatewayapi.NeedsSession, gatewayapi.SplitLogin, gatewayapi.ExitServed, gatewayapi.ExitBanned,
 		gatewayapi.MovedBroken, gatewayapi.MovedGone, gatewayapi.MovedDraining, gatewayapi.MovedExpired,
 		gatewayapi.MovedRejected, gatewayapi.MovedCooldown, gatewayapi.MovedBudget, gatewayapi.MovedOther, gatewayapi.SharedLimit,
+		gatewayapi.NoControl, gatewayapi.ExitRejected, gatewayapi.ExitTried, sites.Shopify,
 	} {
 		out = append(out, fmt.Sprint("constant ", value))
+	}
+	for name, number := range map[string]sites.Outcome{
+		"Normal": sites.Normal, "Limited": sites.Limited, "Refused": sites.Refused, "Failed": sites.Failed,
+		"Unreachable": sites.Unreachable, "Unwelcome": sites.Unwelcome,
+	} {
+		out = append(out, fmt.Sprintf("outcome of a sign %s=%d", name, number))
+	}
+	for _, key := range []string{
+		sites.CrawlDelayKey("HOST"), sites.SectionKey("HOST", "/SECTION"),
+		sites.OwnerKey("SITE", "OWNER"), sites.PlatformKey("PLATFORM", "PRINCIPAL"),
+	} {
+		out = append(out, "key in place of a Site's "+key)
+	}
+	// The meanings of a SiteFact are not exported.
+	for _, table := range matches(t, "internal/dataplane/gateway/blocks/*.go", `(?s)\nvar sharedFacts = (.*?)\n}`) {
+		for _, m := range regexp.MustCompile(`"(\w+)"`).FindAllStringSubmatch(table[1], -1) {
+			out = append(out, "meaning of a fact "+m[1])
+		}
 	}
 	for _, field := range sites.NewerFields() {
 		out = append(out, "announced field of a Site "+field)

@@ -75,6 +75,9 @@ func operatorFlags(t *testing.T) (out []string) {
 		}
 		out = append(out, fmt.Sprintf("%s %s default=%s", m[1], m[2], m[3]))
 	}
+	for _, m := range matches(t, "docs/reference/flags.md", "(?m)^\\| `([A-Z_]+)` \\|") {
+		out = append(out, "secret variable "+m[1])
+	}
 	return out
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
@@ -75,6 +76,10 @@ func figures(n int64) usage.Figures {
 			Results: usage.Results{OK: 60 * n, Banned: 7 * n, RateLimited: 8 * n, Tries: 90 * n, BlockedTries: 20 * n},
 		},
 		LatencyMillis: 1100 * n, TrafficCost: money.Amount(n) * money.Unit / 8,
+		Cache: gatewayapi.CacheUse{
+			Hits: 13 * n, SavedBytes: 14_000 * n, SavedCost: money.Amount(n) * money.Unit / 4,
+			AvoidableBytes: 15_000 * n, AvoidableCost: money.Amount(n) * money.Unit / 2,
+		},
 	}
 }
 
@@ -190,6 +195,10 @@ func (s *usageStore) checkUsage(r release) {
 	if filepath.Base(string(r)) == "d928ec2" { // That release did not count refusals.
 		first.Refused = 0
 		last.Refused = 0
+	}
+	if slices.Contains([]string{"d928ec2", "3900f45b", "dc8f7f57"}, filepath.Base(string(r))) { // These releases had no cache.
+		first.Cache = gatewayapi.CacheUse{}
+		last.Cache = gatewayapi.CacheUse{}
 	}
 	hours := func(n money.Amount) *usage.Figures { return &usage.Figures{HourlyCost: n * hourlyPrice} }
 	lastHour := sampleTime().Add(usageSpan).Truncate(time.Hour)
