@@ -35,16 +35,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/leaderlabel"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/preflight"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/aws"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/digitalocean"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/gcp"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/hetzner"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/eventlimit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing/export"
@@ -52,15 +44,6 @@ import (
 
 // stopTimeout bounds an orderly stop: passes in flight, probes and requests end within it.
 const stopTimeout = 25 * time.Second
-
-// factories are the provider types that this binary knows.
-func (o *Options) factories() map[string]registry.Factory {
-	cloud := gcp.Settings{LogPayloads: o.gcpPayloads}
-	return map[string]registry.Factory{
-		gcp.Type: cloud.New, kubernetes.Type: kubernetes.New, kvm.Type: kvm.New, local.Type: local.New,
-		aws.Type: cloudvm.Factory(aws.New), digitalocean.Type: cloudvm.Factory(digitalocean.New), hetzner.Type: cloudvm.Factory(hetzner.New),
-	}
-}
 
 // operate wires everything together and runs until ctx ends.
 func operate(ctx context.Context, o *Options, spans *export.Counts) error {
