@@ -176,7 +176,14 @@ linters:
         providers:
           files: ["**/internal/**", "**/cmd/**", "**/pkg/**", "**/api/**", "!**/internal/operator/*.go", "!**/internal/providers/**", "!$test"]
           deny:
-            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/providers/, desc: only internal/operator knows the providers}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/providers, desc: only internal/operator knows the providers}
+        provider-types:
+          files: ["**/internal/operator/**", "!$test"]
+          deny:
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/providers/, desc: only package providers lists the types}
+        catalog: # epx links it, and must link no cloud SDK
+          files: ["**/internal/provider/catalog/*.go", "!$test"]
+          allow: [$gostd, github.com/egress-proxies/egress-proxies-operator/internal/platform/]
         tools:
           files: ["**/internal/**", "**/cmd/**", "**/pkg/**", "**/api/**"]
           deny:

@@ -13,17 +13,10 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/providersetup"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/aws"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/digitalocean"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/hetzner"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers"
 )
-
-var discoverers = map[string]cloudvm.Discoverer{
-	aws.Type: aws.Discover, digitalocean.Type: digitalocean.Discover, hetzner.Type: hetzner.Discover,
-}
 
 // setUpProvider implements providersetup.Command, and returns the exit code.
 func setUpProvider(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) int {
@@ -64,7 +57,7 @@ func setupStep(ctx context.Context, req providersetup.Request) (resp providerset
 	if req.Step == providersetup.Check {
 		return checkEntry(ctx, o, entries[i], req.DryRun)
 	}
-	if discover := discoverers[entries[i].Type]; discover != nil {
+	if discover := providers.Discoverer(entries[i].Type); discover != nil {
 		return discover(ctx, entries[i].Block(), req)
 	}
 	return resp, nil
@@ -72,15 +65,15 @@ func setupStep(ctx context.Context, req providersetup.Request) (resp providerset
 
 // checkEntry builds one provider under an identity that owns no instance, and runs its health check, which only reads.
 func checkEntry(ctx context.Context, o *Options, e registry.Entry, onlyBuild bool) (resp providersetup.Response, err error) {
-	providers, err := registry.Build(ctx, []registry.Entry{e}, o.factories(), registry.BuildOptions{
+	built, err := registry.Build(ctx, []registry.Entry{e}, o.factories(), registry.BuildOptions{
 		Owner:  provider.Owner{Installation: providersetup.Command, Cluster: providersetup.Command},
 		Window: provider.Window{Clock: clock.RealClock{}, CallTimeout: o.callTimeout},
 	})
 	if err != nil {
 		return resp, err
 	}
-	defer providers.Close() //nolint:errcheck // every call has ended
-	checker, ok := providers.All()[0].Provider.(provider.Checker)
+	defer built.Close() //nolint:errcheck // every call has ended
+	checker, ok := built.All()[0].Provider.(provider.Checker)
 	if onlyBuild || !ok {
 		return resp, nil
 	}

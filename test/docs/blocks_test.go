@@ -17,15 +17,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/tokenfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/aws"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/digitalocean"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/gcp"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/hetzner"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
@@ -126,10 +119,7 @@ func documents(t *testing.T, at, text string) []map[string]any {
 var stateDir = regexp.MustCompile(`(stateDir: ).*`)
 
 func factories() map[string]registry.Factory {
-	return map[string]registry.Factory{
-		gcp.Type: gcp.Settings{}.New, kubernetes.Type: kubernetes.New, kvm.Type: kvm.New, local.Type: local.New,
-		aws.Type: cloudvm.Factory(aws.New), digitalocean.Type: cloudvm.Factory(digitalocean.New), hetzner.Type: cloudvm.Factory(hetzner.New),
-	}
+	return providers.Factories(providers.Settings{})
 }
 
 // build makes the providers of a configuration, which dials nothing.

@@ -3,16 +3,43 @@ package docs
 import (
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/catalog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/gcp"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
 )
+
+func TestTheListsOfProviderTypesAgree(t *testing.T) {
+	const chart = "charts/egress-proxies-operator/"
+	var described []string
+	for _, typ := range catalog.All() {
+		described = append(described, typ.Name)
+		var lists []string
+		if typ.Instance != catalog.Process { // The chart cannot run processes.
+			lists = append(lists, "values.schema.json", "templates/_checks.tpl")
+		}
+		if typ.Cloud != nil {
+			lists = append(lists, "templates/_volumes.tpl")
+		}
+		for _, file := range lists {
+			if !strings.Contains(read(t, chart+file), `"`+typ.Name+`"`) {
+				t.Errorf("%s does not list the type %s", chart+file, typ.Name)
+			}
+		}
+	}
+	slices.Sort(described)
+	if implemented := registry.Types(factories()); !slices.Equal(described, implemented) {
+		t.Errorf("package catalog describes %q, but package providers implements %q", described, implemented)
+	}
+}
 
 // TestTheFeatureMatrix: what docs/providers/README.md says each provider can do is what its type can do, as far as that shows there.
 func TestTheFeatureMatrix(t *testing.T) {

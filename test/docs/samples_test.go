@@ -14,12 +14,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/config"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/catalog"
 )
 
 func TestEveryTypeHasASampleThatIsAdmitted(t *testing.T) {
 	for _, name := range append(slices.Collect(maps.Keys(factories())), "external") {
 		file, proxies := "config/samples/proxy_"+name+".yaml", 0
-		if slices.Contains([]string{"aws", "digitalocean", "hetzner"}, name) {
+		if catalog.Lookup(name).Cloud != nil && name != "gcp" { // The next test has the pool of gcp.
 			file = "config/samples/proxypool_" + name + ".yaml"
 		}
 		for _, doc := range documents(t, file, read(t, file)) {
@@ -65,11 +66,20 @@ func TestEveryTypeHasASampleEntry(t *testing.T) {
 			t.Errorf("no entry of type %s", name)
 		}
 	}
+	r, err := registryOf(t, all)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, h := range r.All() {
+		if _, updates := h.Provider.(provider.CredentialUpdater); updates != catalog.Lookup(h.Type).UpdatesCredentials {
+			t.Errorf("the descriptor of %s needs UpdatesCredentials: %t", h.Type, updates)
+		}
+	}
 	// A kvm host's optional keys are commented out once more, and its bridge replaces its network.
 	_, hypervisors, _ := strings.Cut(all, "- name: hypervisors\n")
 	hypervisors, _, _ = strings.Cut(strings.ReplaceAll(hypervisors, "      network: egress\n", ""), "# A Compute Engine VM")
 	hypervisors = "providers:\n- name: hypervisors\n" + regexp.MustCompile("(?m)^( *)# ([a-zA-Z]+: )").ReplaceAllString(hypervisors, "$1$2")
-	for _, text := range []string{sample, all, hypervisors, read(t, "config/samples/overlay-kvm/providers.yaml")} {
+	for _, text := range []string{sample, hypervisors, read(t, "config/samples/overlay-kvm/providers.yaml")} {
 		if err := build(t, text); err != nil {
 			t.Error(err)
 		}

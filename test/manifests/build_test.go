@@ -12,11 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/catalog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/gcp"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
-	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
 )
 
 // kustomizations are all folders of config that can be built; components are the others, which come with them.
@@ -96,10 +93,14 @@ func TestEveryComponentIsInASample(t *testing.T) {
 // TestTheSamplesFitTogether: the operator reads the configuration of each sample, the Secret has the key that the
 // Deployment asks for, and the token is one that somebody still has to think of.
 func TestTheSamplesFitTogether(t *testing.T) {
+	var types []string
+	for _, typ := range catalog.All() {
+		types = append(types, typ.Name)
+	}
 	for _, dir := range []string{"samples/overlay", "samples/overlay-clouds", "samples/overlay-gcp", "samples/overlay-kvm", "samples/overlay-one-namespace"} {
 		t.Run(dir, func(t *testing.T) {
 			o := kustomize(t, dir)
-			entries, err := registry.Parse([]byte(find[corev1.ConfigMap](t, o, "ConfigMap", "egress-proxies-providers-").Data["providers.yaml"]), []string{"aws", "digitalocean", "hetzner", gcp.Type, kubernetes.Type, kvm.Type, local.Type})
+			entries, err := registry.Parse([]byte(find[corev1.ConfigMap](t, o, "ConfigMap", "egress-proxies-providers-").Data["providers.yaml"]), types)
 			if err != nil || len(entries) == 0 {
 				t.Errorf("%d entries, %v", len(entries), err)
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/change"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/catalog"
 )
 
 // maxExplained bounds the Proxies that each poll reads.
@@ -29,7 +30,7 @@ func ExplainProxies(ctx context.Context, c kube.Client, wait Progress, namespace
 		if cause := retriedCreation(p); cause != "" {
 			wait.Text = fmt.Sprintf("the instance of %s could not be created: %s", p.Name, cause)
 			// A cloud's transient error passes, but a taken port or a missing address of this host does not.
-			wait.Stuck = objects.ProviderTypeIn(ctx, c, p.Spec.Provider) == "local"
+			wait.Stuck = catalog.Lookup(objects.ProviderTypeIn(ctx, c, p.Spec.Provider)).Instance == catalog.Process
 			break
 		}
 	}

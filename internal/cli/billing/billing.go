@@ -17,6 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/catalog"
 )
 
 // billingTimeout bounds the count of instances, which delays the exit after an interrupt.
@@ -63,11 +64,6 @@ func WriteFailed(ctx context.Context, in *factory.Installation, c kube.Client, o
 	return WithNotice(ctx, in, c, owner, err)
 }
 
-// MayBill reports whether the instances of a provider's type may cost money. Those of an unknown type may.
-func MayBill(providerType string) bool {
-	return providerType != "local" && providerType != "kubernetes" && providerType != "kvm"
-}
-
 func countInstances(ctx context.Context, c kube.Client, owner kube.Object) (instanceCount, error) {
 	var proxies v1alpha1.ProxyList
 	var which kube.ListOption = kube.MatchingFields{"metadata.name": owner.GetName()}
@@ -98,7 +94,7 @@ func countInstances(ctx context.Context, c kube.Client, owner kube.Object) (inst
 	for name := range providers {
 		var health v1alpha1.ProviderHealth
 		_ = c.Get(ctx, kube.ObjectKey{Name: name}, &health) // The type then stays unknown.
-		n.free = n.free && !MayBill(health.Status.Type)
+		n.free = n.free && catalog.Lookup(health.Status.Type).Free
 	}
 	return n, nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/catalog"
 )
 
 const maxCloudInitBytes = 256 << 10
@@ -27,19 +28,9 @@ const (
 	CloudInitNone    = "none"
 )
 
-// placementDefaults holds, by provider type, a machine type and an image that run the default template. They are written into the
-// pool, so changing them here replaces no instance.
-var placementDefaults = map[string]v1alpha1.Placement{
-	"aws":          {MachineType: "t4g.micro"}, // These three choose Ubuntu 24.04 themselves.
-	"digitalocean": {MachineType: "s-1vcpu-1gb"},
-	"hetzner":      {MachineType: "cx23"},
-	"gcp":          {MachineType: "e2-micro", Image: "projects/ubuntu-os-cloud/global/images/family/ubuntu-2404-lts-amd64"},
-}
-
 // IsCloud reports whether a type of provider rents VMs from a public cloud.
 func IsCloud(providerType string) bool {
-	_, cloud := placementDefaults[providerType]
-	return cloud
+	return catalog.Lookup(providerType).Cloud != nil
 }
 
 // VMOptions say how CompleteVM sets up a VM.
@@ -55,13 +46,13 @@ type VMOptions struct {
 // CompleteVM gives the members of a pool their cloud-init, and the placement defaults of their provider's type. The template is
 // copied into the pool, so a newer epx or a changed Secret replaces no member, and deleting the pool leaves nothing behind.
 func CompleteVM(ctx context.Context, f *factory.Factory, vm VMOptions, spec *v1alpha1.ProxyTemplateSpec) error {
-	providerType := ProviderType(ctx, f.Installation, spec.Provider)
+	providerType := catalog.Lookup(ProviderType(ctx, f.Installation, spec.Provider))
 	choice := vm.CloudInit
 	if choice == "" {
-		switch providerType {
-		case "local", "kubernetes":
+		switch {
+		case providerType.Instance != catalog.VM:
 			return nil
-		case "":
+		case providerType.Name == "":
 			// A placement suggests VMs, which would cost money and never serve without a template.
 			if spec.Placement != nil && !vm.DryRun {
 				return exit.Usagef("cannot read the type of the provider %s from its ProviderHealth; pass --cloud-init default if it runs VMs, or else --cloud-init none", spec.Provider)
@@ -79,17 +70,18 @@ func CompleteVM(ctx context.Context, f *factory.Factory, vm VMOptions, spec *v1a
 		fmt.Fprintln(f.Notes, "Printing version 1 of the cloud-init template, because a pool with this name may use it and version 2 would replace its VMs.")
 		template.Inline = config.CloudInitV1
 	}
-	defaults := placementDefaults[providerType]
+	defaults := ptr.Deref(providerType.Cloud, catalog.Cloud{})
 	if template == nil {
 		defaults.Image = "" // The default image contains no proxy.
 	}
 	at := ptr.Deref(spec.Placement, v1alpha1.Placement{})
 	switch {
 	case vm.DryRun: // The printed pool can still get placements.
-	case (providerType == "hetzner" || providerType == "digitalocean") && (at.Region == "" || at.Zone != ""):
-		return exit.Usagef("a provider of the type %s needs --region and takes no --zone", providerType)
-	case (providerType == "aws" || providerType == "gcp") && at.Zone == "":
-		return exit.Usagef("a provider of the type %s needs --zone", providerType)
+	case providerType.Cloud == nil: // Only the provider knows which placements it takes.
+	case !providerType.Cloud.Zonal && (at.Region == "" || at.Zone != ""):
+		return exit.Usagef("a provider of the type %s needs --region and takes no --zone", providerType.Name)
+	case providerType.Cloud.Zonal && at.Zone == "":
+		return exit.Usagef("a provider of the type %s needs --zone", providerType.Name)
 	}
 	at.MachineType, at.Image = cmp.Or(at.MachineType, defaults.MachineType), cmp.Or(at.Image, defaults.Image)
 	spec.CloudInit, spec.Placement = template, UnlessZero(at)

@@ -7,12 +7,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/catalog"
 )
 
 // ReplacesInstance reports whether the change of a Secret makes the operator replace the instance of a Managed Proxy.
 func ReplacesInstance(spec *v1alpha1.ProxySpec, providerType string, before, after *corev1.Secret) bool {
 	changed := func(key string) bool { return !bytes.Equal(before.Data[key], after.Data[key]) }
-	takesNewCredentials := providerType == "local" || providerType == "kubernetes"
+	takesNewCredentials := catalog.Lookup(providerType).UpdatesCredentials
 	switch {
 	case spec.TLS != nil && spec.TLS.SecretRef.Name == after.Name:
 		return !bytes.Equal(leafOf(before), leafOf(after))

@@ -14,11 +14,11 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/billing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/catalog"
 )
 
 // DownOptions are the inputs of epx down.
@@ -96,11 +96,11 @@ func sayWhatStays(ctx context.Context, in *factory.Installation, w io.Writer, in
 	var parts []string
 	warning := ""
 	for _, provider := range slices.Sorted(maps.Keys(instances)) {
-		providerType := objects.ProviderType(ctx, in, provider)
-		if providerType == "local" && inContainer {
+		providerType := catalog.Lookup(objects.ProviderType(ctx, in, provider))
+		if providerType.Instance == catalog.Process && inContainer {
 			continue // They stop with the container.
 		}
-		if billing.MayBill(providerType) {
+		if !providerType.Free {
 			warning = billed
 		}
 		parts = append(parts, fmt.Sprintf("%s of the provider %s", output.Counted(instances[provider], "instance", "instances"), provider))

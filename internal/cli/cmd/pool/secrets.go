@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxytls"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/catalog"
 )
 
 // credentials makes pool refer to its Secret, and returns that Secret if it has to be generated.
@@ -68,19 +69,19 @@ func (o *CreateOptions) encryption(pool *v1alpha1.ProxyPool) (*corev1.Secret, er
 
 // checkEncryption rejects --tls where the certificate cannot reach the proxies, and warns of cloud VMs without it.
 func (o *CreateOptions) checkEncryption(ctx context.Context, spec *v1alpha1.ProxyTemplateSpec) error {
-	providerType := objects.ProviderType(ctx, o.Installation, spec.Provider)
+	providerType := catalog.Lookup(objects.ProviderType(ctx, o.Installation, spec.Provider))
 	switch {
 	case spec.TLS == nil:
-		if objects.IsCloud(providerType) {
+		if providerType.Cloud != nil {
 			fmt.Fprintln(o.Notes, "Warning: without --tls, the proxies' password and the names of the sites cross the network unencrypted.")
 		}
-	case providerType == "kubernetes":
+	case providerType.Instance == catalog.Pod:
 		return exit.Usagef("--tls is not supported for Pods")
 	case spec.CloudInit != nil:
 		if !proxytls.Delivers(spec.CloudInit.Inline) {
 			return exit.Usagef("--tls needs a --cloud-init file that uses ${PROXY_TLS_CERT} and ${PROXY_TLS_KEY}")
 		}
-	case providerType != "local" && providerType != "":
+	case providerType.Instance == catalog.VM && providerType.Name != "":
 		return exit.Usagef("--tls cannot be combined with --cloud-init none, because cloud-init gives the VMs their certificate")
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/catalog"
 )
 
 // pool leaves the validation of values to the API server, whose messages name the field.
@@ -69,7 +70,8 @@ func (o *CreateOptions) runsOnThisHost(ctx context.Context, provider string) boo
 		return false
 	}
 	// A provider has no ProviderHealth until its first check ends.
-	return cmp.Or(objects.ProviderType(ctx, o.Installation, provider), objects.ConfiguredProviderTypes(ctx, dir)[provider]) == "local"
+	providerType := cmp.Or(objects.ProviderType(ctx, o.Installation, provider), objects.ConfiguredProviderTypes(ctx, dir)[provider])
+	return catalog.Lookup(providerType).Instance == catalog.Process
 }
 
 // applyDemoDefaults sets the fields for which a demo has other defaults, unless the user has given them.

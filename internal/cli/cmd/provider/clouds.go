@@ -1,113 +1,125 @@
 package provider
 
 import (
-	"cmp"
 	"fmt"
-	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/spf13/pflag"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
-	"github.com/egress-proxies/egress-proxies-operator/internal/platform/providersetup"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/catalog"
 )
 
-// cloud is what the command knows of a provider type.
-type cloud struct {
-	// fileKey is the key of the block that names the file with the credentials.
-	fileKey string
-	// variable is the usual source of the credentials.
-	variable string
-	// endpointVariable can name another API.
-	endpointVariable string
-	// read returns what the environment says. For an existing provider, it uses only credentials that a variable names.
-	read func(env variables, isNew bool) (account, error)
+// clouds returns the types that the command can set up.
+func clouds() []catalog.Type {
+	return slices.DeleteFunc(catalog.All(), func(t catalog.Type) bool { return t.Cloud == nil })
 }
 
-var clouds = map[string]cloud{
-	"hetzner": {"tokenFile", "HCLOUD_TOKEN", "HCLOUD_ENDPOINT", func(env variables, isNew bool) (account, error) {
-		return env.token(isNew, env.first("HCLOUD_ENDPOINT"), "HCLOUD_TOKEN")
-	}},
-	"digitalocean": {"tokenFile", "DIGITALOCEAN_ACCESS_TOKEN", "DIGITALOCEAN_API_URL", func(env variables, isNew bool) (account, error) {
-		return env.token(isNew, env.first("DIGITALOCEAN_API_URL"), "DIGITALOCEAN_ACCESS_TOKEN", "DIGITALOCEAN_TOKEN")
-	}},
-	"aws": {"credentialsFile", "AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", "AWS_ENDPOINT_URL", readAWS},
-	"gcp": {"credentialsFile", googleVariable, "CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE", readGCP},
+func cloudNames() (names []string) {
+	for _, t := range clouds() {
+		names = append(names, t.Name)
+	}
+	return names
 }
 
-// account is what the environment says about a cloud.
-type account struct {
-	// source names the origin of the credentials for the user, and is empty if there are none.
-	source      string
-	credentials providersetup.Credentials
-	profile     string
-	// file is the content of the provider's credentials file.
-	file                      []byte
-	endpoint, region, project string
-	// login is the absolute path of a file that each new login replaces. The provider refers to it, because a copy would expire.
-	login string
-	// attached says that the host itself provides the credentials.
-	attached bool
+// typeNames lists the values of --type: the cloud of the examples, and then the others by name.
+func typeNames() string {
+	names := cloudNames()
+	slices.Sort(names[1:])
+	last := len(names) - 1
+	return strings.Join(names[:last], ", ") + " or " + names[last]
 }
 
-type variables func(string) string
+// variablesHelp returns the table of each cloud's environment variables.
+func variablesHelp() string {
+	const width = 13
+	var b strings.Builder
+	for _, t := range clouds() {
+		help := strings.ReplaceAll(t.Cloud.Setup.Help, "\n", "\n"+strings.Repeat(" ", width+3))
+		fmt.Fprintf(&b, "  %-*s %s\n", width, t.Name, help)
+	}
+	return b.String()
+}
 
-// first returns the first value that is not blank.
-func (env variables) first(names ...string) string {
-	for _, name := range names {
-		if value := strings.TrimSpace(env(name)); value != "" {
-			return value
+func regionUsage() string {
+	var types []string
+	for _, t := range clouds() {
+		switch t.Cloud.Setup.Region {
+		case catalog.AllRegions:
+		case catalog.RegionOptional:
+			types = append(types, t.Name)
+		case catalog.RegionRequired:
+			types = append(types, t.Name+", which needs one")
 		}
 	}
-	return ""
+	return "the `REGION` of all VMs; only for " + strings.Join(types, ", and ")
 }
 
-var secretForm = regexp.MustCompile(`^[!-~]*$`)
+// cloudFlags returns --region and the flags of all clouds.
+func cloudFlags() []catalog.Flag {
+	flags := []catalog.Flag{{Name: "region", Usage: regionUsage()}}
+	for _, t := range clouds() {
+		flags = append(flags, slices.Concat(t.Cloud.Setup.Flags...)...)
+	}
+	return flags
+}
 
-const maxSecret, maxKeyFile = 4000, 64 << 10
+func registerCloudFlags(set *pflag.FlagSet) {
+	for _, flag := range cloudFlags() {
+		switch flag.Kind {
+		case catalog.Text:
+			set.String(flag.Name, "", flag.Usage)
+		case catalog.Switch:
+			set.Bool(flag.Name, false, flag.Usage)
+		case catalog.List:
+			set.StringSlice(flag.Name, nil, flag.Usage)
+		}
+	}
+}
 
-func (env variables) checkSecrets(names ...string) error {
-	for _, name := range names {
-		if value := env.first(name); len(value) > maxSecret || !secretForm.MatchString(value) {
-			return exit.Usagef("%s must be one word of at most %d ASCII characters", name, maxSecret)
+// readCloudFlags checks the form of the clouds' flags, and returns them as catalog.Input.Flags.
+func readCloudFlags(set *pflag.FlagSet) (map[string][]string, error) {
+	values := map[string][]string{}
+	for _, flag := range cloudFlags() {
+		parsed := set.Lookup(flag.Name)
+		text := parsed.Value.String()
+		if parsed.Changed && flag.Form != nil && !flag.Form.MatchString(text) {
+			return nil, exit.Usagef("--%s must be %s", flag.Name, flag.Want)
+		}
+		if list, ok := parsed.Value.(pflag.SliceValue); ok {
+			values[flag.Name] = list.GetSlice()
+		} else if text != parsed.DefValue {
+			values[flag.Name] = []string{text}
+		}
+	}
+	return values, nil
+}
+
+// checkCloudFlags rejects the flags that the cloud t does not take.
+func checkCloudFlags(t catalog.Type, values map[string][]string) error {
+	if len(values["region"]) > 0 && t.Cloud.Setup.Region == catalog.AllRegions {
+		return exit.Usagef("a provider of the type %s covers all regions; pass --region to epx create pool instead", t.Name)
+	}
+	given := func(flag catalog.Flag) bool { return len(values[flag.Name]) > 0 }
+	for _, other := range clouds() {
+		for _, group := range other.Cloud.Setup.Flags {
+			if other.Name != t.Name && slices.ContainsFunc(group, given) {
+				return onlyForType(other.Name, group)
+			}
 		}
 	}
 	return nil
 }
 
-func (env variables) token(required bool, endpoint string, names ...string) (account, error) {
-	for _, name := range names {
-		if token := env.first(name); token != "" {
-			a := account{source: name, credentials: providersetup.Credentials{Token: token}, file: []byte(token + "\n"), endpoint: endpoint}
-			return a, env.checkSecrets(name)
-		}
+func onlyForType(typeName string, group []catalog.Flag) error {
+	var names []string
+	for _, flag := range group {
+		names = append(names, "--"+flag.Name)
 	}
-	if required {
-		return account{}, exit.Usagef("set %s to an API token that may read and write", names[0])
+	verb := "is"
+	if len(group) > 1 {
+		verb = "are"
 	}
-	return account{endpoint: endpoint}, nil
-}
-
-func readAWS(env variables, isNew bool) (account, error) {
-	const keyID, secret, token = "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"
-	a := account{endpoint: env.first("AWS_ENDPOINT_URL"), region: env.first("AWS_REGION", "AWS_DEFAULT_REGION")}
-	keys := providersetup.Credentials{KeyID: env.first(keyID), Secret: env.first(secret), Token: env.first(token)}
-	profile := env.first("AWS_PROFILE", "AWS_DEFAULT_PROFILE")
-	switch {
-	case (keys.KeyID == "") != (keys.Secret == ""):
-		return a, exit.Usagef("set both %s and %s, or neither", keyID, secret)
-	case keys.KeyID != "":
-		a.source, a.credentials, a.file = keyID, keys, awsFile(keys)
-		return a, env.checkSecrets(keyID, secret, token)
-	case profile != "" || isNew:
-		a.profile = cmp.Or(profile, "default")
-		a.source = "the AWS profile " + a.profile
-	}
-	return a, nil
-}
-
-func awsFile(c providersetup.Credentials) []byte {
-	file := fmt.Appendf(nil, "[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n", c.KeyID, c.Secret)
-	if c.Token != "" {
-		file = fmt.Appendf(file, "aws_session_token = %s\n", c.Token)
-	}
-	return file
+	return exit.Usagef("%s %s only for the type %s", strings.Join(names, " and "), verb, typeName)
 }

@@ -23,13 +23,7 @@ credentials with the cloud, copies them into the data directory, and waits until
 a running operator uses the provider. If that fails, the file stays as it was.
 It reads these variables:
 
-  hetzner       HCLOUD_TOKEN, HCLOUD_ENDPOINT
-  digitalocean  DIGITALOCEAN_ACCESS_TOKEN or DIGITALOCEAN_TOKEN, DIGITALOCEAN_API_URL
-  aws           AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, or else
-                AWS_PROFILE or the default profile; AWS_REGION, AWS_ENDPOINT_URL
-  gcp           GOOGLE_APPLICATION_CREDENTIALS, or else gcloud's application default
-                credentials; GOOGLE_CLOUD_PROJECT, CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE
-
+` + variablesHelp() + `
 A Hetzner project gets an SSH key with a label that identifies it, unless it has
 one. A Google login, and an AWS profile with temporary credentials, are named
 instead of copied, so that the operator uses each new login.
@@ -44,7 +38,7 @@ Moving it to another account, project, region or endpoint needs --type.`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o.given = cmd.Flags().Changed
+			o.flags = cmd.Flags()
 			o.name = args[0]
 			return runCreate(cmd.Context(), o)
 		},

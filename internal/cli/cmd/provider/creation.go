@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -18,6 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/yamledit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/filewatch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/providersetup"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/catalog"
 )
 
 // creation is one run of the command.
@@ -30,12 +32,26 @@ type creation struct {
 type change struct {
 	document
 	entry entry
-	cloud cloud
+	cloud *catalog.Cloud
 	// source names the origin of new credentials. secret is the content of their file, and nil if no file is to be written.
 	source string
 	secret []byte
 	// move says what takes the provider to another account, project, region or endpoint, and is empty if it stays.
 	move string
+}
+
+// differs reports whether the change gives a key of the provider's block another value.
+func (c change) differs(key string) bool {
+	return blockOf(c.old).Text(key) != blockOf(c.entry).Text(key)
+}
+
+// placement returns the flag that epx create pool needs for this provider, with an example.
+func (c change) placement() string {
+	place := c.cloud.ExamplePlace(blockOf(c.entry))
+	if c.cloud.Zonal {
+		return "--zone " + place
+	}
+	return "--region " + place
 }
 
 func (r *creation) note(format string, args ...any) {
@@ -60,8 +76,8 @@ func (r *creation) create(ctx context.Context) error {
 		return err
 	}
 	// Of the old and the new credentials, those that the file names in the end stay.
-	path := c.entry.block().text(c.cloud.fileKey)
-	defer r.host.RemoveUnusedCredentials(c.old.block().text(c.cloud.fileKey))
+	path := blockOf(c.entry).Text(c.cloud.Setup.FileKey)
+	defer r.host.RemoveUnusedCredentials(blockOf(c.old).Text(c.cloud.Setup.FileKey))
 	defer r.host.RemoveUnusedCredentials(path)
 	if c.secret != nil {
 		if err := r.host.WriteCredentials(path, c.secret); err != nil {
@@ -73,7 +89,7 @@ func (r *creation) create(ctx context.Context) error {
 		return err
 	}
 	if kube == nil { // Otherwise the operator's own check has the same warnings.
-		r.notes(checked)
+		r.notes(checked.Notes)
 	}
 	return r.save(ctx, kube, c)
 }
@@ -98,108 +114,88 @@ func (r *creation) prepare(ctx context.Context, keepScope bool) (c change, err e
 	if c.document, err = readDocument(data, r.name); err != nil {
 		return c, exit.Usagef("%s: %w", r.host.Providers(), err)
 	}
-	kind, err := r.kindOf(c.old)
+	t, err := r.typeOf(c.old)
 	if err != nil {
 		return c, err
 	}
-	c.cloud = clouds[kind]
-	if r.attachedAccount {
-		c.cloud.read = readAttachedAccount
-	}
-	a, err := c.cloud.read(os.Getenv, c.old == nil)
+	c.cloud = t.Cloud
+	in := catalog.Input{Getenv: os.Getenv, Flags: r.cloudFlags, IsNew: c.old == nil}
+	a, err := c.cloud.Setup.Read(in)
 	if err != nil {
-		return c, err
+		return c, exit.WithCode(exit.Invalid, err)
 	}
-	c.source = a.source
-	if c.entry, err = r.draft(c.old, kind, a); err != nil {
+	c.source = a.Source
+	if c.entry, err = r.draft(c.old, t, in, a); err != nil {
 		return c, err
 	}
 	keepScope = keepScope && c.old != nil
 	// Credentials that are only left over in the shell must neither move the provider nor write to their account.
 	unasked := c.old != nil && r.kind == ""
-	found, err := r.ask(ctx, c, providersetup.Request{
-		Step: providersetup.Discover, Credentials: a.credentials, Profile: a.profile, Subnets: r.subnets, DryRun: r.dryRun || keepScope || unasked,
-	})
+	discovery := a.Discovery
+	discovery.Step = providersetup.Discover
+	discovery.DryRun = r.dryRun || keepScope || unasked
+	found, err := r.ask(ctx, c, discovery)
 	if err != nil {
 		return c, err
 	}
-	maps.Copy(c.entry.block(), found.Keys)
-	if c.old != nil && !sameScope(c.old, c.entry) {
+	maps.Copy(blockOf(c.entry), found.Keys)
+	if c.old != nil && (c.differs("endpoint") || slices.ContainsFunc(c.cloud.Setup.ScopeKeys, c.differs)) {
 		c.move = fmt.Sprintf("with %s, the provider %s moves to another account, project, region or endpoint", r.causes(c), r.name)
 	}
 	switch {
 	case c.move != "" && unasked:
-		return c, exit.Usagef("%s; pass --type %s if you mean that\nThe providers file is unchanged.", c.move, kind)
+		return c, exit.Usagef("%s; pass --type %s if you mean that\nThe providers file is unchanged.", c.move, t.Name)
 	case c.move != "" && keepScope:
 		return c, fmt.Errorf("%s, and would lose any VMs that it has; start epx up and repeat the command, or choose another name", c.move)
 	}
-	r.notes(found)
+	r.notes(found.Notes)
 	if c.move != "" {
 		r.note("Warning: %s.", c.move)
 	}
-	if found.Credentials.KeyID != "" {
-		a.file = awsFile(found.Credentials)
-	}
-	c.secret = r.useCredentials(c.entry.block(), c.cloud.fileKey, a)
+	c.secret = r.useCredentials(c, in, a, found.Credentials)
 	return c, nil
 }
 
 // causes names the variables and flags that can have moved the provider.
 func (r *creation) causes(c change) string {
 	var causes []string
-	differs := func(key string) bool { return c.old.block().text(key) != c.entry.block().text(key) }
 	if c.source != "" {
 		causes = append(causes, c.source)
 	}
-	if differs("endpoint") {
-		causes = append(causes, c.cloud.endpointVariable)
+	if c.differs("endpoint") {
+		causes = append(causes, c.cloud.Setup.EndpointVariable)
 	}
-	if r.region != "" && differs("region") {
-		causes = append(causes, "--region")
-	}
-	if r.project != "" && differs("project") {
-		causes = append(causes, "--project")
+	for _, key := range c.cloud.Setup.ScopeKeys {
+		if len(r.cloudFlags[key]) > 0 && c.differs(key) {
+			causes = append(causes, "--"+key)
+		}
 	}
 	return cmp.Or(strings.Join(causes, " and "), "the stored credentials")
 }
 
-// useCredentials makes block refer to the credentials of a, if it has any. It returns the content of the file to write for them.
-func (r *creation) useCredentials(block entry, fileKey string, a account) []byte {
-	if a.source == "" {
+// useCredentials makes the provider refer to the credentials of a, if it has any. It returns the
+// content of the file to write for them.
+func (r *creation) useCredentials(c change, in catalog.Input, a catalog.Account, found providersetup.Credentials) []byte {
+	if a.Source == "" {
 		return nil
 	}
-	delete(block, "anonymous")
-	if a.attached {
-		delete(block, fileKey)
-		r.note("Using the service account that is attached to this host.")
+	setup := c.cloud.Setup
+	block := blockOf(c.entry)
+	file := a.File
+	if setup.UseCredentials != nil {
+		var notes []string
+		file, notes = setup.UseCredentials(block, in, a, found)
+		r.notes(notes)
+	}
+	if file == nil {
 		return nil
 	}
-	if a.login != "" {
-		block[fileKey] = a.login
-		r.note("Using the login in %s.", a.login)
-		r.note("Warning: this login can expire within hours, and the operator then cannot delete VMs until you renew it with %s. "+
-			"For unattended use, prefer --attached-account or a service account key.", googleLogin)
+	if stored, err := filewatch.Read(block.Text(setup.FileKey), catalog.MaxCredentialsFile); err == nil && bytes.Equal(stored, file) {
 		return nil
 	}
-	if a.file == nil {
-		delete(block, fileKey)
-		block["profile"] = a.profile
-		r.note("The credentials of %s are temporary, so the operator uses the profile itself. Keep it logged in while VMs exist.", a.source)
-		if variables(os.Getenv).first("AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE") != "" {
-			r.note("Warning: epx up needs the same AWS_CONFIG_FILE and AWS_SHARED_CREDENTIALS_FILE to find it.")
-		}
-		return nil
-	}
-	delete(block, "profile")
-	if a.credentials.KeyID != "" && a.credentials.Token != "" {
-		r.note("Warning: AWS_SESSION_TOKEN expires, and the operator then cannot delete VMs until you repeat this command. Prefer AWS_PROFILE or a permanent key.")
-	}
-	if stored, err := filewatch.Read(block.text(fileKey), maxKeyFile); err == nil && bytes.Equal(stored, a.file) {
-		return nil
-	}
-	block[fileKey] = r.host.NewCredentialsPath(r.name)
-	r.note("Using the credentials from %s.", a.source)
-	return a.file
+	block[setup.FileKey] = r.host.NewCredentialsPath(r.name)
+	r.note("Using the credentials from %s.", a.Source)
+	return file
 }
 
 // ask has the operator's program run a step for the provider as it is so far.
@@ -219,15 +215,15 @@ func (r *creation) ask(ctx context.Context, c change, req providersetup.Request)
 	case resp.Invalid:
 		return resp, exit.Usagef("%s\n%s is unchanged.", resp.Error, r.host.Providers())
 	case resp.Error != "" && c.source == "":
-		return resp, fmt.Errorf("with the stored credentials: %s\nThe providers file is unchanged. To replace the credentials, set %s.", resp.Error, c.cloud.variable)
+		return resp, fmt.Errorf("with the stored credentials: %s\nThe providers file is unchanged. To replace the credentials, set %s.", resp.Error, c.cloud.Setup.CredentialsVariable)
 	case resp.Error != "":
 		return resp, fmt.Errorf("with %s: %s\nThe providers file is unchanged.", c.source, resp.Error)
 	}
 	return resp, err
 }
 
-func (r *creation) notes(resp providersetup.Response) {
-	for _, note := range resp.Notes {
+func (r *creation) notes(notes []string) {
+	for _, note := range notes {
 		r.note("%s", note)
 	}
 }

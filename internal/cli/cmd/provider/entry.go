@@ -8,38 +8,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/yamledit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/catalog"
 )
 
-// entry is one provider of the file, or a mapping inside it.
-type entry map[string]any
+// entry is one provider of the file.
+type entry = catalog.Block
 
-func (e entry) text(key string) string {
-	text, _ := e[key].(string)
-	return text
-}
-
-func (e entry) child(key string) entry {
-	child, _ := e[key].(map[string]any)
-	return child
-}
-
-// edit replaces the mapping under key with a copy, and returns that.
-func (e entry) edit(key string) entry {
-	child := map[string]any{}
-	maps.Copy(child, e.child(key))
-	e[key] = child
-	return child
-}
-
-// block returns the keys of the provider's type.
-func (e entry) block() entry { return e.child(e.text("type")) }
-
-// sameScope reports whether two versions of a provider look for their instances in the same place.
-func sameScope(a, b entry) bool {
-	return !slices.ContainsFunc([]string{"project", "team", "account", "region", "endpoint"}, func(key string) bool {
-		return a.block().text(key) != b.block().text(key)
-	})
-}
+// blockOf returns the keys of the provider's type.
+func blockOf(e entry) catalog.Block { return e.Child(e.Text("type")) }
 
 // document is a providers file and the place of one provider in it.
 type document struct {
@@ -57,7 +33,7 @@ func readDocument(data []byte, name string) (d document, err error) {
 	}
 	providers, _ := d.values["providers"].([]any)
 	for _, item := range providers {
-		if e, _ := item.(map[string]any); d.old == nil && entry(e).text("name") == name {
+		if e, _ := item.(map[string]any); d.old == nil && entry(e).Text("name") == name {
 			d.old = e
 		} else {
 			d.others = append(d.others, item)
@@ -73,85 +49,52 @@ func (d document) with(e entry) ([]byte, error) {
 	return yamledit.Rewrite(d.data, want)
 }
 
-// kindOf returns the provider's type, and checks that the flags apply to it.
-func (o *CreateOptions) kindOf(old entry) (string, error) {
-	kind := cmp.Or(old.text("type"), o.kind)
-	_, known := clouds[kind]
+// typeOf returns the provider's type, which is a cloud, and checks that the flags apply to it.
+func (o *CreateOptions) typeOf(old entry) (catalog.Type, error) {
+	t := catalog.Lookup(cmp.Or(old.Text("type"), o.kind))
 	switch {
-	case old == nil && kind == "":
-		return "", exit.Usagef("there is no provider %s yet, so --type is required: %s", o.name, typeNames)
-	case !known || o.kind != "" && o.kind != kind:
-		return "", exit.Usagef("the provider %s exists and has the type %q; choose another name", o.name, kind)
+	case old == nil && t.Name == "":
+		return t, exit.Usagef("there is no provider %s yet, so --type is required: %s", o.name, typeNames())
+	case t.Cloud == nil || o.kind != "" && o.kind != t.Name:
+		return t, exit.Usagef("the provider %s exists and has the type %q; choose another name", o.name, t.Name)
 	case old == nil && len(o.networks) == 0:
-		return "", exit.Usagef("--source-range is required, because the firewall admits only those addresses; %s", whichAddress)
-	case o.region != "" && kind != "aws" && kind != "gcp":
-		return "", exit.Usagef("a provider of the type %s covers all regions; pass --region to epx create pool instead", kind)
-	case o.project != "" && kind != "gcp":
-		return "", exit.Usagef("--project is only for the type gcp")
-	case o.attachedAccount && kind != "gcp":
-		return "", exit.Usagef("--attached-account is only for the type gcp")
-	case o.vpc != vpc{} && kind != "gcp":
-		return "", exit.Usagef("--network and --subnetwork are only for the type gcp")
-	case len(o.subnets) > 0 && kind != "aws":
-		return "", exit.Usagef("--subnet is only for the type aws")
+		return t, exit.Usagef("--source-range is required, because the firewall admits only those addresses; %s", whichAddress)
 	}
-	if err := provider.CheckPublicClients(o.networks); err != nil && old.block().text("addressType") != "internal" {
-		return "", exit.Usagef("--source-range: %w; %s", err, whichAddress)
+	if err := checkCloudFlags(t, o.cloudFlags); err != nil {
+		return t, err
 	}
-	return kind, nil
+	if err := provider.CheckPublicClients(o.networks); err != nil && blockOf(old).Text("addressType") != "internal" {
+		return t, exit.Usagef("--source-range: %w; %s", err, whichAddress)
+	}
+	return t, nil
 }
 
-// draft returns a copy of old with what the flags and the environment say. The region and project of the environment apply only to a
-// new provider, because a shell often has them set for other work.
-func (o *CreateOptions) draft(old entry, kind string, a account) (entry, error) {
-	e, region, project := maps.Clone(old), o.region, o.project
+// draft returns a copy of old with what the flags and the environment say.
+func (o *CreateOptions) draft(old entry, t catalog.Type, in catalog.Input, a catalog.Account) (entry, error) {
+	e := maps.Clone(old)
 	if old == nil {
-		e = entry{"name": o.name, "type": kind, "maxInstances": defaultMaxInstances}
-		region, project = cmp.Or(region, a.region), cmp.Or(project, a.project)
+		e = entry{"name": o.name, "type": t.Name, "maxInstances": defaultMaxInstances}
 	}
 	if o.setsMax {
 		e["maxInstances"] = o.maxInstances
 	}
-	block := e.edit(kind)
-	if kind == "gcp" && region != "" {
-		block["regions"], region = []any{region}, ""
+	block := e.Edit(t.Name)
+	setup := t.Cloud.Setup
+	if endpoint := in.Variable(setup.EndpointVariable); endpoint != "" {
+		block["endpoint"] = endpoint
 	}
-	for key, value := range map[string]string{"region": region, "project": project, "endpoint": a.endpoint} {
-		if value != "" {
-			block[key] = value
+	if setup.Configure != nil {
+		if err := setup.Configure(block, in, a); err != nil {
+			return nil, exit.WithCode(exit.Invalid, err)
 		}
-	}
-	if kind == "gcp" && block.text("project") == "" {
-		return nil, exit.Usagef("pass --project or set GOOGLE_CLOUD_PROJECT")
-	}
-	if err := o.vpc.apply(block); err != nil {
-		return nil, err
 	}
 	if len(o.networks) > 0 {
 		var ranges []any
 		for _, network := range o.networks {
 			ranges = append(ranges, network.String())
 		}
-		firewall := block.edit("firewall")
+		firewall := block.Edit("firewall")
 		firewall["manage"], firewall["sourceRanges"] = true, ranges
 	}
 	return e, nil
-}
-
-// placement returns the flag that epx create pool needs for this provider, with an example.
-func (e entry) placement() string {
-	switch e.text("type") {
-	case "hetzner":
-		return "--region fsn1"
-	case "digitalocean":
-		return "--region fra1"
-	case "aws":
-		zones := slices.Sorted(maps.Keys(e.block().child("subnets")))
-		return "--zone " + cmp.Or(zones...)
-	}
-	region := "europe-west3"
-	if regions, _ := e.block()["regions"].([]any); len(regions) > 0 {
-		region, _ = regions[0].(string)
-	}
-	return "--zone " + region + "-b" // Some regions have no zone a.
 }

@@ -2,80 +2,72 @@ package provider
 
 import (
 	"errors"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmdline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/catalog"
 )
 
 const (
 	defaultMaxInstances = 20
-	typeNames           = "hetzner, aws, digitalocean or gcp"
 	whichAddress        = "pass the public IPv4 address of this host, and of any crawler that leases proxies from elsewhere"
 )
 
 // CreateOptions are the inputs of epx create provider.
 type CreateOptions struct {
 	*factory.Factory
-	given cmdline.Given
+	flags *pflag.FlagSet
 
-	name, kind, region, project string
-	sourceRanges, subnets       []string
-	maxInstances                int
-	timeout                     time.Duration
-	dryRun, attachedAccount     bool
-	vpc                         vpc
+	name, kind   string
+	sourceRanges []string
+	maxInstances int
+	timeout      time.Duration
+	dryRun       bool
 
 	// complete sets the rest.
-	networks []netip.Prefix
-	setsMax  bool
+	networks   []netip.Prefix
+	setsMax    bool
+	cloudFlags map[string][]string
 }
 
 func (o *CreateOptions) register(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&o.kind, "type", "", "`TYPE` of a new provider: "+typeNames)
+	f.StringVar(&o.kind, "type", "", "`TYPE` of a new provider: "+typeNames())
 	f.StringSliceVar(&o.sourceRanges, "source-range", nil,
 		"public IPv4 `ADDRESS` or network that the firewall lets reach the proxies, such as this host's; can be repeated, and replaces the earlier ones")
-	f.StringVar(&o.region, "region", "", "the `REGION` of all VMs; only for aws, which needs one, and gcp")
-	f.StringVar(&o.project, "project", "", "`ID` of the gcp project (default: the variable's, or that in the credentials)")
-	f.BoolVar(&o.attachedAccount, "attached-account", false, "use the service account of the Google VM that runs epx up; only for gcp")
-	f.StringVar(&o.vpc.network, "network", "", "`NAME` or URL of the gcp network (default: the network named default)")
-	f.StringVar(&o.vpc.subnetwork, "subnetwork", "", "`NAME` or URL of the gcp subnetwork, which a custom-mode network needs; a name needs --region")
-	f.StringSliceVar(&o.subnets, "subnet", nil, "`ID` of a public aws subnet; can be repeated (default: the region's default subnets)")
+	registerCloudFlags(f)
 	f.IntVar(&o.maxInstances, "max-instances", 0, "maximum `NUMBER` of VMs, or 0 for no limit (default 20)")
 	f.DurationVar(&o.timeout, "timeout", time.Minute, "how long to wait for the cloud, and then for the operator")
 	f.BoolVar(&o.dryRun, "dry-run", false, "print the provider instead of saving it; this only reads from the cloud")
-	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions(slices.Sorted(maps.Keys(clouds)), cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions(slices.Sorted(slices.Values(cloudNames())), cobra.ShellCompDirectiveNoFileComp))
 }
 
 // complete checks what does not depend on the file. It quotes no value that could be a token in the wrong place.
 func (o *CreateOptions) complete() (err error) {
-	o.setsMax = o.given("max-instances")
-	_, known := clouds[o.kind]
+	o.setsMax = o.flags.Changed("max-instances")
 	switch {
 	case len(validation.IsDNS1123Label(o.name)) > 0:
 		return exit.Usagef("NAME must be at most 63 lowercase letters, digits and hyphens, and begin and end with a letter or digit")
-	case o.given("type") && !known:
-		return exit.Usagef("--type must be %s; add other types to the providers file with an editor", typeNames)
-	case o.given("source-range") && len(o.sourceRanges) == 0:
+	case o.flags.Changed("type") && catalog.Lookup(o.kind).Cloud == nil:
+		return exit.Usagef("--type must be %s; add other types to the providers file with an editor", typeNames())
+	case o.flags.Changed("source-range") && len(o.sourceRanges) == 0:
 		return exit.Usagef("--source-range is empty; %s", whichAddress)
-	case o.given("network") && !networkForm.MatchString(o.vpc.network):
-		return exit.Usagef("--network must be a name, or a URL such as projects/PROJECT/global/networks/NAME")
-	case o.given("subnetwork") && !subnetworkForm.MatchString(o.vpc.subnetwork):
-		return exit.Usagef("--subnetwork must be a name, or a URL such as projects/PROJECT/regions/REGION/subnetworks/NAME")
 	case o.maxInstances < 0:
 		return exit.Usagef("--max-instances must not be negative")
 	case o.timeout <= 0:
 		return exit.Usagef("--timeout must be positive")
+	}
+	if o.cloudFlags, err = readCloudFlags(o.flags); err != nil {
+		return err
 	}
 	o.networks, err = parseNetworks(o.sourceRanges)
 	return err

@@ -22,7 +22,7 @@ type result struct {
 
 // report says what was saved and what to type next. A failed check is an error.
 func (r *creation) report(c change, changed bool, check *metav1.Condition) error {
-	res := result{Name: r.name, Type: c.entry.text("type"), File: r.host.Providers(), Result: "created", Check: check}
+	res := result{Name: r.name, Type: c.entry.Text("type"), File: r.host.Providers(), Result: "created", Check: check}
 	headline := "Added the provider %s to %s.\n"
 	switch {
 	case !changed:
@@ -47,7 +47,7 @@ func (r *creation) report(c change, changed bool, check *metav1.Condition) error
 		}
 		fmt.Fprintf(r.Out, "\nNext, run:\n%s  %s doctor --provider %s\n", start, self, r.name)
 		if c.old == nil {
-			fmt.Fprintf(r.Out, "  %s create pool %s --provider %[2]s %s --tls\n", self, r.name, output.Printable(c.entry.placement(), ""))
+			fmt.Fprintf(r.Out, "  %s create pool %s --provider %[2]s %s --tls\n", self, r.name, output.Printable(c.placement(), ""))
 		}
 	})
 	if err == nil && failed {
