@@ -1,5 +1,6 @@
 // Package boxes is the example of docs/development/writing-a-provider.md: a complete provider for an imaginary cloud, built on
-// package cloudvm. This file has the configuration and the account, driver.go the machines, and api.go stands in for an SDK.
+// package cloudvm. This file has the configuration and the account, driver.go the machines, and
+// discover.go the setup by epx. api.go stands in for an SDK.
 package boxes
 
 import (
@@ -37,6 +38,9 @@ type Config struct {
 
 var plainName = regexp.MustCompile(`^[a-z0-9-]{1,32}$`)
 
+// budget is half of what the cloud allows.
+var budget = cloudvm.Budget{Burst: 100, PerSecond: 1}
+
 type driver struct {
 	config Config
 	owner  provider.Owner
@@ -59,7 +63,7 @@ func New(opts provider.Options, settings cloudvm.Settings) (provider.Provider, e
 		return nil, err
 	}
 	d := &driver{config: c, owner: opts.Owner, scope: "accounts/" + c.Account + "/boxes/"}
-	d.api = cloudvm.NewAPI(settings, d, cloudvm.Budget{Burst: 100, PerSecond: 1}) // The cloud allows twice as much.
+	d.api = cloudvm.NewAPI(settings, d, budget)
 	return cloudvm.New(opts, cloudvm.Spec{Type: Type, Target: c.Account, Cloud: d, API: d.api, Firewall: c.Firewall, Visibility: Visibility}), nil
 }
 

@@ -2,7 +2,9 @@ package boxes
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path"
 	"path/filepath"
@@ -13,6 +15,7 @@ import (
 	"github.com/google/uuid"
 	clocktesting "k8s.io/utils/clock/testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/providersetup"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
@@ -39,6 +42,23 @@ func TestProvider_Conforms(t *testing.T) {
 		"watch-ends-with-its-context", "watch-tells-only-of-own", "watch-tells-what-comes", "watch-tells-what-ends", "watch-tells-what-is-gone", "watch-tells-what-is-there",
 	}
 	providertest.Run(providertest.Skipping(t, skipped...), func(t providertest.T) *providertest.Env { return newEnv(t, block) })
+}
+
+func TestDiscover_FindsTheAccountOfTheToken(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		status, body := new(cloud).handle(r)
+		w.WriteHeader(status)
+		json.NewEncoder(w).Encode(body)
+	}))
+	defer server.Close()
+	block, err := registry.ParseBlock(Type, []byte("endpoint: "+server.URL))
+	if err != nil {
+		t.Fatal(err)
+	}
+	found, err := Discover(t.Context(), block, providersetup.Request{Credentials: providersetup.Credentials{Token: "token-of-the-test"}})
+	if err != nil || found.Keys["account"] != "crawlers" {
+		t.Errorf("got %v and %v, want the account crawlers", found.Keys, err)
+	}
 }
 
 func newEnv(t providertest.T, block provider.Block) *providertest.Env {
