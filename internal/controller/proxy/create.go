@@ -9,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
@@ -60,11 +59,8 @@ func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) ou
 	if full := ps.checkMaxInstances(ctx); full != nil {
 		return ps.failCreation(full)
 	}
-	if !controllerutil.ContainsFinalizer(ps.base, v1alpha1.FinalizerInstance) {
-		err := ps.patchMeta(ctx, func(p *v1alpha1.Proxy) { controllerutil.AddFinalizer(p, v1alpha1.FinalizerInstance) })
-		if err != nil {
-			return abort(err)
-		}
+	if err := ps.ensureFinalizer(ctx); err != nil {
+		return abort(err)
 	}
 	req := ps.request()
 	id, err := ps.plan(ctx)

@@ -165,6 +165,14 @@ func (ps *pass) skipCleanup(ctx context.Context) outcome {
 	return o
 }
 
+// ensureFinalizer adds the finalizer if the Proxy lacks it.
+func (ps *pass) ensureFinalizer(ctx context.Context) error {
+	if controllerutil.ContainsFinalizer(ps.base, v1alpha1.FinalizerInstance) {
+		return nil
+	}
+	return ps.patchMeta(ctx, func(p *v1alpha1.Proxy) { controllerutil.AddFinalizer(p, v1alpha1.FinalizerInstance) })
+}
+
 func (ps *pass) removeFinalizer(ctx context.Context) outcome {
 	err := ps.patchMeta(ctx, func(p *v1alpha1.Proxy) { controllerutil.RemoveFinalizer(p, v1alpha1.FinalizerInstance) })
 	if err != nil {

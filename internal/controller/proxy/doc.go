@@ -37,6 +37,8 @@
 //     lists it. A Pod that the operator may no longer read counts as gone if it is in its Proxy's namespace and that is being deleted.
 //   - R10. An instance in an unrecognized state is reported, but never replaced or collected. Only deleting its Proxy deletes it.
 //   - R11. A duplicate instance is removed only while the instance in the status exists.
+//   - R62. The finalizer is added before the first instance is requested. From then on, every reconcile
+//     restores it if it is missing, until the Proxy is deleted.
 //
 // # Drift and replacement
 //

@@ -26,6 +26,13 @@ func (ps *pass) managed(ctx context.Context) (ctrl.Result, error) {
 			return ctrl.Result{}, conflict(ps.key.Name, "the cache is behind")
 		}
 	}
+	if ps.p.Status.Instance != nil {
+		// An update that replaces the whole object, as kubectl replace does, drops the finalizer but keeps
+		// the status. This comes first, because any later step can end the reconcile.
+		if err := ps.ensureFinalizer(ctx); err != nil {
+			return ctrl.Result{}, err
+		}
+	}
 	if err := ps.resolve(ctx); err != nil {
 		return ctrl.Result{}, err
 	}
