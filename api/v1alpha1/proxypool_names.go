@@ -28,7 +28,8 @@ const MinReplacementsPerHour = 10
 // ReasonOutdated is the reason of the Provisioned condition of a member that keeps serving until its pool replaces it.
 const ReasonOutdated = "Outdated"
 
-// Condition types of a ProxyPool, besides ConditionReady, which is True when at least the desired number of members is Ready.
+// Condition types of a ProxyPool, besides ConditionReady, which is True when at least the desired number of members is Ready
+// and no member's instance belongs to another installation.
 const (
 	// ConditionUpToDate is True when every member matches the template.
 	ConditionUpToDate = "UpToDate"
@@ -52,11 +53,15 @@ const (
 	PoolReasonNoPlacement     = "NoPlacement"
 	PoolReasonNoRoomToSurge   = "NoRoomToSurge"
 	PoolReasonDeletionBacklog = "DeletionBacklog"
+	// PoolReasonOtherInstallation says that the instance of a member has another installation's ID.
+	PoolReasonOtherInstallation = "OtherInstallation"
 
 	PoolReasonBudgetExhausted = "BudgetExhausted"
 	PoolReasonExitUnknown     = "ExitUnknown"
 	PoolReasonExitsRepeat     = "ExitsRepeat"
 	PoolReasonMostUnhealthy   = "MostUnhealthy"
+	// PoolReasonOwnerUnconfirmed says that a member stays until the operator has looked up its instance.
+	PoolReasonOwnerUnconfirmed = "OwnerUnconfirmed"
 
 	PoolReasonRestoredOrOrphaned = "RestoredOrOrphaned"
 )

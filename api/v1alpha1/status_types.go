@@ -159,6 +159,16 @@ type InstanceRecord struct {
 	// +kubebuilder:validation:MaxLength=16384
 	// +optional
 	Certificate string `json:"certificate,omitempty"`
+	// observedBy is the ID of the installation that requested the instance, or that last looked it up at
+	// the backend. It is set only on members of a ProxyPool.
+	// +kubebuilder:validation:MaxLength=63
+	// +optional
+	ObservedBy string `json:"observedBy,omitempty"`
+	// otherInstallation is the installation ID in the instance's ownership labels, if the instance has this
+	// Proxy's UID but does not belong to observedBy. It is set only on members of a ProxyPool.
+	// +kubebuilder:validation:MaxLength=63
+	// +optional
+	OtherInstallation string `json:"otherInstallation,omitempty"`
 }
 
 // Latch holds back further attempts after a failure until something changes or its time comes.

@@ -962,6 +962,18 @@ spec:
                       was given through spec.tls.
                     maxLength: 16384
                     type: string
+                  observedBy:
+                    description: |-
+                      observedBy is the ID of the installation that requested the instance, or that last looked it up at
+                      the backend. It is set only on members of a ProxyPool.
+                    maxLength: 63
+                    type: string
+                  otherInstallation:
+                    description: |-
+                      otherInstallation is the installation ID in the instance's ownership labels, if the instance has this
+                      Proxy's UID but does not belong to observedBy. It is set only on members of a ProxyPool.
+                    maxLength: 63
+                    type: string
                   ran:
                     description: |-
                       ran is true once the instance has been seen running. If it fails after that, its replacement counts against

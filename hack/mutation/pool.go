@@ -5,6 +5,7 @@ func poolMutants() []mutant {
 	const dir, pkg = "internal/controller/pool/", "./internal/controller/pool"
 	const property = "TestPool_KeepsItsBoundsUnderRandomEditsAndFaults"
 	const banned = "TestSurge_BannedMembersDoNotCountWhileRequestsWait"
+	const reinstalled = "TestInstallation_APoolKeepsItsMembersUntilTheIDIsRightAgain"
 	return []mutant{
 		{rule: "R42", what: "a pool exceeds its surge", file: dir + "decide.go",
 			from: "min(missing, room)", to: "max(missing, min(missing, room))", pkg: pkg, test: property},
@@ -32,5 +33,11 @@ func poolMutants() []mutant {
 			from: "} else if p.DeletionTimestamp.IsZero() {", to: "} else if r.pool != nil {", pkg: pkg, test: property},
 		{rule: "R45", what: "orphans are deleted", file: dir + "reconciler.go",
 			from: "r.pool.Finalizers, metav1.FinalizerOrphanDependents)", to: "r.pool.Finalizers, metav1.FinalizerDeleteDependents)", pkg: pkg, test: "TestDelete_OrphansAreKept"},
+		{rule: "R63", what: "a pool removes the members of another installation", file: dir + "installation.go",
+			from: "case c == causeNone, m.owned():", to: "case c == causeNone, m.owned(), m.foreign():", pkg: pkg, test: reinstalled},
+		{rule: "R63", what: "a pool removes members before their instances are looked up", file: dir + "installation.go",
+			from: "case rec.ObservedBy != installation:", to: "case false:", pkg: pkg, test: reinstalled},
+		{rule: "R63", what: "a pool grows to make up for the members of another installation", file: dir + "size.go",
+			from: "if slices.ContainsFunc(d.members, (*member).foreign) {", to: "if false {", pkg: pkg, test: reinstalled},
 	}
 }

@@ -140,6 +140,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 		Providers: env.Providers, Health: c.Health, AwaitsProbe: c.Health.AwaitsProbe, Observations: c.Observer, Fleet: env.Store, Leases: c.Ledger, MaxReplacing: share,
 		Events: env.Events, Metrics: env.Metrics, Clock: env.Clock, CallTimeout: o.callTimeout, Random: env.Random,
 		AllowTenantTrust: o.inspection.allowTenantTrust,
+		Installation:     env.Owner.Installation,
 		Intervals: proxy.Intervals{
 			ProvisioningPoll: o.provisioningPoll, DeletionPoll: o.deletionPoll, DriftPoll: o.driftPoll, QuotaRetry: o.quotaRetry,
 			Provisioning: o.provisioningTimeout, Drain: o.drainTimeout,

@@ -210,7 +210,7 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 		return nil, err
 	}
 	pools := &pool.Reconciler{
-		Settings: pool.Settings{ProvisioningTimeout: a.o.provisioningTimeout, CooldownWindow: a.o.cooldownWindow},
+		Settings: pool.Settings{ProvisioningTimeout: a.o.provisioningTimeout, CooldownWindow: a.o.cooldownWindow, Installation: a.owner.Installation},
 		Ledger:   a.core.Ledger, Events: a.events, Metrics: m, Clock: a.clock,
 		Leading: func() bool { return a.leading() && a.core.Ledger.Ready() },
 	}

@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -76,7 +77,7 @@ func (o Owner) Foreign(m Marks, uid string) error {
 	case m == Marks{}:
 		return fmt.Errorf("a resource with this name exists and lacks this operator's ownership labels")
 	case m.Installation != o.Installation:
-		return fmt.Errorf("the existing instance belongs to installation %q, not %q", m.Installation, o.Installation)
+		return &installationError{found: m.Installation, own: o.Installation, sameProxy: m.UID == uid}
 	case m.Cluster != o.Cluster:
 		return fmt.Errorf("the existing instance belongs to cluster %q, not %q", m.Cluster, o.Cluster)
 	case m.UID != uid:
@@ -85,6 +86,29 @@ func (o Owner) Foreign(m Marks, uid string) error {
 		return fmt.Errorf("the existing instance has attempt label %d, which is not positive", m.Attempt)
 	}
 	return nil
+}
+
+// installationError says that an instance has another installation's ID.
+type installationError struct {
+	found string
+	own   string
+	// sameProxy is true if the instance has the UID of the Proxy that it was looked up for.
+	sameProxy bool
+}
+
+func (e *installationError) Error() string {
+	return fmt.Sprintf("the existing instance belongs to installation %q, not %q", e.found, e.own)
+}
+
+// OtherInstallation returns the ID of the installation that has created a Proxy's instance, if err comes
+// from Owner.Foreign and says that the instance has the Proxy's UID but another installation's ID. It
+// returns "" for any other error, and for a label that is not a valid ID.
+func OtherInstallation(err error) string {
+	var e *installationError
+	if errors.As(err, &e) && e.sameProxy && ownerPart.MatchString(e.found) {
+		return e.found
+	}
+	return ""
 }
 
 // ToMap returns m as a map of labels, including LabelManaged.

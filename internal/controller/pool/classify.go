@@ -29,13 +29,13 @@ func (d *decision) classify() {
 	for _, m := range d.members {
 		switch {
 		case !m.current():
-			m.cause = causeOutdated
+			d.setCause(m, causeOutdated)
 		case d.sick(m) && mostFail:
 			d.blockRotation(v1alpha1.PoolReasonMostUnhealthy, "more than half of the members fail their health checks, so the cause is probably not theirs and none is replaced for it")
 		case d.sick(m):
-			m.cause = causeUnhealthy
+			d.setCause(m, causeUnhealthy)
 		default:
-			m.cause = d.rotationCause(m)
+			d.setCause(m, d.rotationCause(m))
 		}
 	}
 }
@@ -98,6 +98,6 @@ func (d *decision) tryNewCheck() {
 		return
 	}
 	if i := slices.IndexFunc(d.members, func(m *member) bool { return m.staleCheck && m.serving() }); i >= 0 {
-		d.members[i].cause = causeOutdated
+		d.setCause(d.members[i], causeOutdated)
 	}
 }

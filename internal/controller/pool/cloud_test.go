@@ -32,11 +32,17 @@ type cloud struct {
 	// probesPaused keeps Proxies that are not Ready from becoming so.
 	probesPaused  bool
 	secretMissing bool
+	// installation is the operator's ID, and owners has the ID on each instance.
+	installation string
+	owners       map[types.UID]string
+	// unreachable keeps the operator from looking up instances.
+	unreachable bool
 }
 
 func newCloud() cloud {
 	return cloud{
 		instances: map[types.UID]string{}, quota: map[string]int{}, broken: map[string]bool{}, drifted: map[string]bool{},
+		installation: settings.Installation, owners: map[types.UID]string{},
 		exit: func(n int) string { return fmt.Sprintf("10.%d.%d.%d", n>>16, n>>8&255, n&255) },
 	}
 }
@@ -46,13 +52,16 @@ func placeOf(p *v1alpha1.Proxy) v1alpha1.Placement {
 }
 
 func (w *world) advanceCloud() {
+	if w.unreachable {
+		return
+	}
 	used := map[string]int{}
 	for _, zone := range w.instances {
 		used[zone]++
 	}
 	var changing []string
 	for name, p := range w.proxies {
-		if !isReady(p) || w.failsProbes(p) || w.drifted[name] {
+		if !isReady(p) || w.failsProbes(p) || w.drifted[name] || p.Status.Instance.ObservedBy != w.installation {
 			changing = append(changing, name)
 		}
 	}
@@ -61,7 +70,9 @@ func (w *world) advanceCloud() {
 		if p := w.proxies[name]; p.DeletionTimestamp == nil {
 			w.change(name, func(p *v1alpha1.Proxy) { w.provision(p, used) })
 		} else if _, exists := w.instances[p.UID]; !exists || !w.cannotDelete && w.clock.Since(p.DeletionTimestamp.Time) >= drainTime {
-			delete(w.instances, p.UID)
+			if w.owners[p.UID] == w.installation {
+				delete(w.instances, p.UID)
+			}
 			delete(w.proxies, name)
 			w.store.Remove(types.NamespacedName{Namespace: p.Namespace, Name: name}, string(p.UID))
 		}
@@ -81,6 +92,15 @@ func (w *world) provision(p *v1alpha1.Proxy, used map[string]int) {
 			})
 		}
 	}
+	if rec := st.Instance; rec != nil {
+		rec.ObservedBy = w.installation
+		if owner := w.owners[p.UID]; owner != w.installation {
+			rec.OtherInstallation = owner
+			set(false, v1alpha1.ReasonConflict, v1alpha1.ConditionProvisioned, v1alpha1.ConditionReady)
+			return
+		}
+		rec.OtherInstallation = ""
+	}
 	switch limit, limited := w.quota[zone]; {
 	case w.secretMissing:
 		set(false, v1alpha1.ReasonAuthError, v1alpha1.ConditionProvisioned, v1alpha1.ConditionReady)
@@ -90,7 +110,8 @@ func (w *world) provision(p *v1alpha1.Proxy, used map[string]int) {
 		set(false, v1alpha1.ReasonQuotaExceeded, v1alpha1.ConditionProvisioned, v1alpha1.ConditionReady)
 	case st.Instance == nil:
 		used[zone]++
-		w.instances[p.UID], st.Instance = zone, &v1alpha1.InstanceRecord{Attempt: 1, RequestedAt: metav1.NewMicroTime(now)}
+		w.instances[p.UID], st.Instance = zone, &v1alpha1.InstanceRecord{Attempt: 1, RequestedAt: metav1.NewMicroTime(now), ObservedBy: w.installation}
+		w.owners[p.UID] = w.installation
 		set(false, v1alpha1.ReasonProvisioning, v1alpha1.ConditionProvisioned, v1alpha1.ConditionReady)
 	case now.Sub(st.Instance.RequestedAt.Time) >= bootTime:
 		if st.IP == "" {

@@ -21,6 +21,8 @@ type Settings struct {
 	ProvisioningTimeout time.Duration
 	// CooldownWindow is how long ban rotation pauses when new members keep getting banned exits.
 	CooldownWindow time.Duration
+	// Installation is the ID of this installation.
+	Installation string
 }
 
 // input is everything that a decision depends on. decide changes none of it.
@@ -138,6 +140,7 @@ func (d *decision) readMembers() {
 			d.instances[p.Spec.Provider]++
 		}
 		m.placement, m.staleCheck = d.placementOf(p), !d.placements[0].sameCheck(p)
+		m.ownership = ownershipOf(p, d.Installation)
 		d.members = append(d.members, m)
 	}
 	slices.SortFunc(d.members, func(a, b *member) int {
@@ -156,7 +159,10 @@ func (d *decision) placementNamed(name string) *placement {
 func (d *decision) create() {
 	keep := filter(d.members, kept)
 	for _, m := range keep {
-		m.placement.share++
+		// A member that the pool must not replace stays even if it matches no placement.
+		if m.placement != nil {
+			m.placement.share++
+		}
 	}
 	missing := d.desired - len(keep)
 	// Filling a gap and replacing an outdated member are free.

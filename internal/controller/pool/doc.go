@@ -3,7 +3,7 @@
 //
 // All policy is in decide, a pure function from a pool, its members, their load and the time to a plan. Its steps are:
 //
-//	classify    say for each member whether it must go, and why       classify.go
+//	classify    say for each member whether it must go, and why       classify.go, installation.go
 //	placements  find the placements that accept new members           placements.go
 //	size        choose the desired number of members                  size.go
 //	remove      delete the members that can go now                    remove.go
@@ -30,4 +30,7 @@
 //   - R44. Age, bans, cooldowns and failed health checks together start at most maxPerHour replacements in any hour, across restarts.
 //   - R45. A deleted pool's members are drained and deleted unless the deletion orphans them. A pool never touches a Proxy that it does not
 //     control, except to remove the label with which it kept a former member out of backups.
+//   - R63. Unless the pool itself is deleted, it replaces or deletes a member that has an instance only if
+//     this installation has requested or looked up that instance, and has not found another installation's
+//     ID on it. While an instance has another installation's ID, the pool is not Ready and does not autoscale.
 package pool

@@ -51,6 +51,7 @@ type member struct {
 	// placement is nil if the member's instance matches no placement.
 	placement *placement
 	cause     cause
+	ownership ownership
 	// staleCheck says that its health check is not the template's.
 	staleCheck bool
 

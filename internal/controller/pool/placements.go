@@ -53,7 +53,7 @@ func (d *decision) placementOf(p *v1alpha1.Proxy) (match *placement) {
 // reviewPlacements records which placements have failed or recovered, and gives up the members that they could not create.
 func (d *decision) reviewPlacements() {
 	for _, p := range d.placements {
-		own := filter(d.members, func(m *member) bool { return m.placement == p && m.current() })
+		own := filter(d.members, func(m *member) bool { return m.placement == p && m.current() && m.owned() })
 		if f := p.failure; f != nil && slices.ContainsFunc(own, func(m *member) bool { return m.readyAfter(recoveryFrom(f)) }) {
 			p.failure, p.skipped = nil, false
 		}
@@ -69,7 +69,7 @@ func (d *decision) reviewPlacements() {
 	elsewhere := slices.ContainsFunc(d.placements, func(p *placement) bool { return !p.skipped })
 	for _, m := range d.members {
 		if m.current() && m.refused() && (elsewhere || m.provisioned.Reason == v1alpha1.ReasonQuotaExceeded) {
-			m.cause = causeFailed
+			d.setCause(m, causeFailed)
 		}
 	}
 }

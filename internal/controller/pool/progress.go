@@ -31,6 +31,8 @@ func (d *decision) progress() progress.State {
 // mayRecover reports whether something is under way that can end the pool's trouble.
 func (d *decision) mayRecover() bool {
 	switch {
+	case slices.ContainsFunc(d.members, (*member).foreign):
+		return false
 	case d.Rejected != "":
 		// A rejection says nothing about a spec that has not been tried.
 		return d.RejectedGeneration != d.Pool.Generation

@@ -15,6 +15,8 @@ func (d *decision) markSurplus() {
 	keep := filter(d.members, kept)
 	slices.SortStableFunc(keep, func(a, b *member) int {
 		return cmp.Or(
+			// A foreign member cannot be deleted, but no working member should go in its place.
+			first(a.foreign(), b.foreign()),
 			first(!a.serving(), !b.serving()), first(a.failing(), b.failing()), first(a.Spec.Cordoned, b.Spec.Cordoned),
 			first(a.use.Unusable || !a.use.ExitBannedSince.IsZero(), b.use.Unusable || !b.use.ExitBannedSince.IsZero()),
 			cmp.Compare(a.use.Load, b.use.Load), a.use.LastUsed.Compare(b.use.LastUsed),
@@ -26,7 +28,7 @@ func (d *decision) markSurplus() {
 	beyondSurge := min(old, d.desired) + len(keep) - d.desired - d.surge
 	surplus := max(len(keep)-d.desired, min(beyondSurge, count(keep, func(m *member) bool { return !m.serving() })), 0)
 	for _, m := range keep[:surplus] {
-		m.cause = causeScaledDown
+		d.setCause(m, causeScaledDown)
 	}
 }
 

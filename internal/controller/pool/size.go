@@ -63,6 +63,11 @@ func (d *decision) mayExceedSurge(m *member) bool {
 func (d *decision) autoscale(a *v1alpha1.Autoscaling) {
 	bounded := func(n int) int { return min(max(n, int(a.MinReplicas)), int(a.MaxReplicas)) }
 	delay, previous, past := scaleDownDelay(a), bounded(int(d.status.DesiredReplicas)), d.History
+	if slices.ContainsFunc(d.members, (*member).foreign) {
+		// Requests wait because these members are unusable, so growth would replace them in effect.
+		d.desired = previous
+		return
+	}
 	if len(past) == 0 {
 		// A new leader does not know the recent load, so it keeps the size for a whole delay.
 		past = history{{d.Now, previous}}

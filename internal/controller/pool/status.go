@@ -73,6 +73,9 @@ func (d *decision) brokenSecret() explanation {
 
 // trouble explains what keeps members that match the template from becoming Ready, if anything but time does.
 func (d *decision) trouble() explanation {
+	if other := d.otherInstallation(); other.reason != "" {
+		return other
+	}
 	if d.Rejected != "" {
 		return explanation{v1alpha1.PoolReasonMemberRejected, d.Rejected}
 	}
@@ -115,6 +118,8 @@ func (d *decision) summarize() {
 	case !d.Pool.DeletionTimestamp.IsZero():
 		d.condition(v1alpha1.ConditionReady, false, explanation{v1alpha1.ReasonDeleting, "the pool is being deleted"})
 		return
+	case trouble.reason == v1alpha1.PoolReasonOtherInstallation:
+		d.condition(v1alpha1.ConditionReady, false, trouble)
 	case d.desired == 0:
 		d.condition(v1alpha1.ConditionReady, true, explanation{v1alpha1.PoolReasonScaledToZero, "the pool needs no members"})
 	case st.ReadyReplicas >= st.DesiredReplicas:

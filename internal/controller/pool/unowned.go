@@ -43,14 +43,19 @@ func (d *decision) reportUnowned() {
 		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionUnownedProxies)
 		return
 	}
+	message := fmt.Sprintf("the pool neither counts nor deletes these Proxies, which have its label but no owner: %s; "+
+		"delete them if they come from a restore, or remove their label %s to keep them", listNames(names), v1alpha1.LabelPool)
+	d.condition(v1alpha1.ConditionUnownedProxies, true, explanation{v1alpha1.PoolReasonRestoredOrOrphaned, message})
+}
+
+// listNames sorts names, and joins the first of them for a condition's message.
+func listNames(names []string) string {
 	slices.Sort(names)
 	list := strings.Join(names[:min(len(names), maxNamed)], ", ")
 	if len(names) > maxNamed {
 		list += fmt.Sprintf(" and %d more", len(names)-maxNamed)
 	}
-	message := fmt.Sprintf("the pool neither counts nor deletes these Proxies, which have its label but no owner: %s; "+
-		"delete them if they come from a restore, or remove their label %s to keep them", list, v1alpha1.LabelPool)
-	d.condition(v1alpha1.ConditionUnownedProxies, true, explanation{v1alpha1.PoolReasonRestoredOrOrphaned, message})
+	return list
 }
 
 // includeInBackups removes labelNoBackup from former members, because no pool would create them again after a restore. Each write causes

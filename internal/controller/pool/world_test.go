@@ -35,7 +35,7 @@ type tb interface {
 
 var (
 	poolKey   = types.NamespacedName{Namespace: "crawl", Name: "de"}
-	settings  = Settings{ProvisioningTimeout: 15 * time.Minute, CooldownWindow: 10 * time.Minute}
+	settings  = Settings{ProvisioningTimeout: 15 * time.Minute, CooldownWindow: 10 * time.Minute, Installation: "first"}
 	errKilled = errors.New("the operator was killed")
 )
 
@@ -92,6 +92,7 @@ func (w *world) restart() {
 		w.t.Fatalf("%v", err)
 	}
 	w.r = &Reconciler{Settings: settings, Ledger: w.ledger, Events: w, Metrics: w, Clock: w.clock, Leading: func() bool { return true }, cluster: (*api)(w)}
+	w.r.Installation = w.installation
 }
 
 // edit lays YAML over the pool's spec.

@@ -78,6 +78,8 @@ type Intervals struct {
 type Reconciler struct {
 	// AllowTenantTrust is true if the operator honors the CA certificates that users set in a Proxy's spec.endpoint.siteCA.
 	AllowTenantTrust bool
+	// Installation is the ID of this installation.
+	Installation string
 	// Client reads from the informer cache and performs all writes. Live reads directly from the API server.
 	Client client.Client
 	Live   client.Reader

@@ -85,7 +85,14 @@ func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) ou
 	}
 	st := &ps.p.Status
 	st.ProviderID = id
+	earlier := st.Instance
 	st.Instance = &v1alpha1.InstanceRecord{Attempt: attempt, RequestedAt: ps.now(), Certificate: ps.want.input.Certificate}
+	if recordedID == "" {
+		ps.recordInstallation(nil)
+	} else {
+		// The first request may have come from another installation, and its instance may still appear.
+		st.Instance.ObservedBy, st.Instance.OtherInstallation = earlier.ObservedBy, earlier.OtherInstallation
+	}
 	if st.Latch != nil {
 		st.Latch.NextRetryTime = nil
 	}
@@ -105,6 +112,9 @@ func (ps *pass) send(ctx context.Context, req provider.CreateRequest, repeated b
 	defer cancel()
 	err := ps.handle.Provider.Create(cctx, req, ref)
 	ps.r.memory.setCreateReturned(ps.key, ref.Attempt, ref.RequestedAt)
+	if provider.OtherInstallation(err) != "" {
+		ps.recordInstallation(err)
+	}
 	if err != nil {
 		return ps.failCreation(err)
 	}

@@ -25,6 +25,9 @@ func (ps *pass) observe(ctx context.Context) {
 	} else {
 		ps.get(ctx, ref)
 	}
+	if ps.observed != observedError && ps.observed != observedNotVisible {
+		ps.recordInstallation(ps.err)
+	}
 	ps.detectDrift()
 }
 

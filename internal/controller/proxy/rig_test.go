@@ -61,6 +61,8 @@ type rig struct {
 	strays    map[string][]provider.Instance
 	leases    *leases
 	share     string
+
+	installation string
 }
 
 func newRig(t *testing.T, kind providertest.Kind, opts providertest.BackendOptions) *rig {
@@ -81,7 +83,7 @@ func newRig(t *testing.T, kind providertest.Kind, opts providertest.BackendOptio
 	x := &rig{
 		t: t, ns: ns.Name, providerName: "cloud-" + ns.Name, client: c, clock: clk, backend: providertest.NewBackend(kind, clk, opts),
 		health: &verdicts{}, events: &recorder{}, seen: map[string]provider.Instance{}, leases: &leases{}, share: "10%",
-		random: jitter.For(t), reads: reads,
+		random: jitter.For(t), reads: reads, installation: "mine",
 	}
 	x.configure(registry.Handle{Revision: "1"})
 	x.restart()
@@ -91,7 +93,7 @@ func newRig(t *testing.T, kind providertest.Kind, opts providertest.BackendOptio
 // configure sets the configuration of the test's provider to h, filling in the rig's own provider name and fake backend.
 func (x *rig) configure(h registry.Handle) {
 	h.Name = x.providerName
-	h.Provider = x.backend.Provider(x.providerName, provider.Owner{Installation: "mine", Cluster: "here"},
+	h.Provider = x.backend.Provider(x.providerName, provider.Owner{Installation: x.installation, Cluster: "here"},
 		provider.Window{Clock: x.clock, CallTimeout: callTimeout, Visibility: visibility, Skew: skew})
 	x.providers = map[string]registry.Handle{x.providerName: h}
 }
@@ -107,7 +109,7 @@ func (x *rig) restart() {
 			ProvisioningPoll: 10 * time.Second, DeletionPoll: 10 * time.Second, DriftPoll: time.Minute, QuotaRetry: 5 * time.Minute,
 			Provisioning: 15 * time.Minute, Drain: 2 * time.Minute,
 		},
-		MaxReplacing: share, Random: x.random,
+		MaxReplacing: share, Random: x.random, Installation: x.installation,
 	}
 }
 

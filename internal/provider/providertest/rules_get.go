@@ -70,6 +70,9 @@ func getRules() []Rule {
 			for _, otherCluster := range []bool{false, true} {
 				_, ref, _ := s.foreign(s.request(), otherCluster)
 				s.expectForeign(s.old(ref))
+				if _, err := s.p.Get(s.ctx, s.old(ref)); !otherCluster && provider.OtherInstallation(err) == "" {
+					s.Errorf("Get = %v, want it to wrap the error of Owner.Foreign, which names the other installation", err)
+				}
 			}
 		}},
 		{"get-other-uid-is-conflict", "Get of an instance that belongs to another Proxy is ErrConflict.", func(s *suite) {
