@@ -20,6 +20,11 @@ const (
 	// AnnotationPoolKeys lists the labels, annotations and attributes that a member got from the template, so that they can be removed
 	// when the template no longer has them.
 	AnnotationPoolKeys = Group + "/pool-keys"
+	// AnnotationPoolCheckHash identifies the health check that the pool last wrote to a member. Admission
+	// may have changed the member's own health check since.
+	AnnotationPoolCheckHash = Group + "/pool-check-hash"
+	// AnnotationPoolFieldsHash does the same for the other fields that a pool updates in place.
+	AnnotationPoolFieldsHash = Group + "/pool-fields-hash"
 )
 
 // MinReplacementsPerHour is the default of rotation.maxPerHour for pools with fewer desired members than that.

@@ -6,6 +6,7 @@ func poolMutants() []mutant {
 	const property = "TestPool_KeepsItsBoundsUnderRandomEditsAndFaults"
 	const banned = "TestSurge_BannedMembersDoNotCountWhileRequestsWait"
 	const reinstalled = "TestInstallation_APoolKeepsItsMembersUntilTheIDIsRightAgain"
+	const admitted = "TestAdmission_ChangedFieldsCauseNoWrites"
 	return []mutant{
 		{rule: "R42", what: "a pool exceeds its surge", file: dir + "decide.go",
 			from: "min(missing, room)", to: "max(missing, min(missing, room))", pkg: pkg, test: property},
@@ -23,7 +24,7 @@ func poolMutants() []mutant {
 			from: "m.serving() && serving <= floor {", to: "m.serving() && serving < floor {", pkg: pkg, test: property},
 		{rule: "R43", what: "maxUnavailable applies to an untested template", file: dir + "remove.go",
 			from: "(works || d.surge == 0)", to: "(works || d.surge >= 0)", pkg: pkg, test: "TestRollout_ABadTemplateKeepsEveryReadyMember"},
-		{rule: "R43", what: "an untested health check reaches Ready members", file: dir + "decide.go",
+		{rule: "R43", what: "an untested health check reaches Ready members", file: dir + "update.go",
 			from: "(passed || m.failsProbes())", to: "(passed || m.ready())", pkg: pkg, test: "TestRollout_ABadTemplateKeepsEveryReadyMember"},
 		{rule: "R44", what: "a replacement that deletes first is free", file: dir + "remove.go",
 			from: "if spare <= 0 && !d.spend() {", to: "if spare < -d.desired && !d.spend() {", pkg: pkg, test: "TestRotation_AFloodOfReportsNeverExceedsMaxPerHour"},
@@ -39,5 +40,11 @@ func poolMutants() []mutant {
 			from: "case rec.ObservedBy != installation:", to: "case false:", pkg: pkg, test: reinstalled},
 		{rule: "R63", what: "a pool grows to make up for the members of another installation", file: dir + "size.go",
 			from: "if slices.ContainsFunc(d.members, (*member).foreign) {", to: "if false {", pkg: pkg, test: reinstalled},
+		{rule: "R64", what: "a pool compares the health check that admission has changed", file: dir + "update.go",
+			from: "return hash == t.checkHash", to: "return hash == t.checkHash && sameCheck(&p.Spec, &t.spec)", pkg: pkg, test: admitted},
+		{rule: "R64", what: "a pool compares the other fields that admission has changed", file: dir + "update.go",
+			from: "[v1alpha1.AnnotationPoolFieldsHash]; recorded {", to: "[v1alpha1.AnnotationPoolFieldsHash]; recorded && false {", pkg: pkg, test: admitted},
+		{rule: "R64", what: "an upgrade takes admission for a change of the template", file: dir + "admission.go",
+			from: "m.needsDryRun = true", to: "m.needsDryRun = false", pkg: pkg, test: "TestAdmission_AnUpgradeReplacesAMemberOnlyForAChangedTemplate"},
 	}
 }

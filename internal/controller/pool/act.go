@@ -45,7 +45,10 @@ func (r *run) act(ctx context.Context, p plan) error {
 			return fmt.Errorf("updating member %s: %w", u.from.Name, err)
 		}
 	}
-	return nil
+	if r.held {
+		return nil
+	}
+	return r.dryRun(ctx, p.dryRuns)
 }
 
 // abandon returns the budget of creations that were not sent, so that an admission rule that rejects members does not use it up.

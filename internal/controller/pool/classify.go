@@ -97,7 +97,7 @@ func (d *decision) tryNewCheck() {
 	if d.checkPassed() || slices.ContainsFunc(d.members, outdated) {
 		return
 	}
-	if i := slices.IndexFunc(d.members, func(m *member) bool { return m.staleCheck && m.serving() }); i >= 0 {
+	if i := slices.IndexFunc(d.members, func(m *member) bool { return m.staleCheck && !m.needsDryRun && m.serving() }); i >= 0 {
 		d.setCause(d.members[i], causeOutdated)
 	}
 }

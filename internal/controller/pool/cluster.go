@@ -38,6 +38,8 @@ type cluster interface {
 	setFinalizer(ctx context.Context, pool *v1alpha1.ProxyPool, present bool) error
 
 	create(ctx context.Context, p *v1alpha1.Proxy) error
+	// dryRun changes p to what its creation would store.
+	dryRun(ctx context.Context, p *v1alpha1.Proxy) error
 	update(ctx context.Context, from, to *v1alpha1.Proxy) error
 	// delete checks only the UID, because a member's status changes all the time.
 	delete(ctx context.Context, p *v1alpha1.Proxy) error
@@ -122,6 +124,10 @@ func (k *kubernetes) setFinalizer(ctx context.Context, pool *v1alpha1.ProxyPool,
 
 func (k *kubernetes) create(ctx context.Context, p *v1alpha1.Proxy) error {
 	return k.client.Create(ctx, p)
+}
+
+func (k *kubernetes) dryRun(ctx context.Context, p *v1alpha1.Proxy) error {
+	return k.client.Create(ctx, p, client.DryRunAll)
 }
 
 func (k *kubernetes) update(ctx context.Context, from, to *v1alpha1.Proxy) error {

@@ -41,6 +41,8 @@ type input struct {
 	RejectedGeneration int64
 	// Unowned are the Proxies that come from a pool of this name, and that no pool controls.
 	Unowned []*v1alpha1.Proxy
+	// Admitted has the results of the dry runs that earlier plans asked for.
+	Admitted admittedSpecs
 	// Hold asks for a plan without writes to members, because one has just failed.
 	Hold bool
 }
@@ -51,6 +53,8 @@ type plan struct {
 	deletions []deletion
 	creations []creation
 	updates   []update
+	// dryRuns has, by the name of a placement, a new member to submit to admission without storing it.
+	dryRuns map[string]*v1alpha1.Proxy
 
 	// history is the input of the next decision.
 	history history
@@ -139,7 +143,8 @@ func (d *decision) readMembers() {
 		if !m.refused() {
 			d.instances[p.Spec.Provider]++
 		}
-		m.placement, m.staleCheck = d.placementOf(p), !d.placements[0].sameCheck(p)
+		m.placement = d.placementOf(p)
+		d.compareCheck(m)
 		m.ownership = ownershipOf(p, d.Installation)
 		d.members = append(d.members, m)
 	}
@@ -183,20 +188,5 @@ func (d *decision) create() {
 		d.creations = append(d.creations, creation{p.newMember(d.Pool, name), n >= free})
 		p.share++
 		d.instances[p.spec.Provider]++
-	}
-}
-
-// update applies the fields that need no new instance.
-func (d *decision) update() {
-	passed := d.checkPassed()
-	for _, m := range d.members {
-		// An outdated member keeps its attributes, because they may describe where its instance is.
-		if m.placement == nil || d.full() {
-			continue
-		}
-		// A member that fails its health check has nothing to lose by trying the new one.
-		if next := m.placement.updated(m.Proxy, m.staleCheck && (passed || m.failsProbes())); next != nil {
-			d.updates = append(d.updates, update{m.Proxy, next})
-		}
 	}
 }

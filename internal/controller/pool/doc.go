@@ -8,7 +8,7 @@
 //	size        choose the desired number of members                  size.go
 //	remove      delete the members that can go now                    remove.go
 //	create      add members within the surge and the hourly budget    decide.go, budget.go
-//	update      change members in place                               decide.go
+//	update      change members in place                               update.go, admission.go
 //	status      count, and explain what is blocked                    status.go, progress.go, unowned.go
 //
 // The Reconciler only reads, calls decide and writes. Three rules make that safe with stale caches and crashes:
@@ -33,4 +33,7 @@
 //   - R63. Unless the pool itself is deleted, it replaces or deletes a member that has an instance only if
 //     this installation has requested or looked up that instance, and has not found another installation's
 //     ID on it. While an instance has another installation's ID, the pool is not Ready and does not autoscale.
+//   - R64. A pool compares the template with hashes of what it has written to a member, so a field that
+//     admission changes causes neither a replacement nor another update. For a member without these hashes,
+//     a dry run shows what admission makes of the health check.
 package pool

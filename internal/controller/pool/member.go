@@ -54,6 +54,8 @@ type member struct {
 	ownership ownership
 	// staleCheck says that its health check is not the template's.
 	staleCheck bool
+	// needsDryRun says that admission may be the reason for staleCheck.
+	needsDryRun bool
 
 	provisioned, healthy, readiness *metav1.Condition
 }

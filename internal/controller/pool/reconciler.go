@@ -69,6 +69,9 @@ type memory struct {
 	retryAt  time.Time
 	// rejectedGeneration is the pool's generation at that write.
 	rejectedGeneration int64
+	// admitted has the results of the dry runs for the pool's generation admittedGeneration.
+	admitted           admittedSpecs
+	admittedGeneration int64
 }
 
 // Reconcile brings one pool a step closer to its spec.
@@ -224,6 +227,7 @@ func (r *run) decide() plan {
 		in.History = m.history
 		in.Rejected = m.rejected
 		in.RejectedGeneration = m.rejectedGeneration
+		in.Admitted = m.admittedFor(r.pool)
 		in.Hold = in.Now.Before(m.retryAt)
 	})
 	r.held = in.Hold

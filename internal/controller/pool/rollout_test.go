@@ -17,6 +17,10 @@ func TestTemplate_HashAndNamesNeverChange(t *testing.T) {
 	name := w.names(isReady)[0]
 	want(t, "name", name, "de-2d6f-1")
 	want(t, "hash", w.proxies[name].Labels[v1alpha1.LabelPoolTemplateHash], "f2c38479780213b6")
+
+	w = started(t, `{replicas: 1, template: {spec: {tier: 1, price: {perHour: "0.006"}, healthCheck: {url: "http://good/", interval: 5s}}}}`)
+	want(t, "hash of the health check", w.proxies[name].Annotations[v1alpha1.AnnotationPoolCheckHash], "17654462927faf3e")
+	want(t, "hash of the other fields", w.proxies[name].Annotations[v1alpha1.AnnotationPoolFieldsHash], "7c3dc15890b2cd01")
 }
 
 func TestRollout_EncryptionReplacesTheMembers(t *testing.T) {

@@ -6,12 +6,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
@@ -26,7 +24,10 @@ type template struct {
 	name   string
 	weight int
 	// hash identifies the fields that cannot be changed without a new instance.
-	hash                string
+	hash string
+	// checkHash identifies the health check, and fieldsHash the other fields that are updated in place.
+	checkHash, fieldsHash string
+
 	labels, annotations map[string]string
 	spec                v1alpha1.ProxySpec
 }
@@ -65,6 +66,8 @@ func newTemplate(pool *v1alpha1.ProxyPool, p v1alpha1.PoolPlacement) *template {
 	t.hash = instanceHash(&t.spec, t.annotations[v1alpha1.AnnotationReplace])
 	t.spec.Attributes[v1alpha1.AttributePool] = v1alpha1.AttributeValue(pool.Name)
 	t.labels[v1alpha1.LabelPool], t.labels[v1alpha1.LabelPoolPlacement], t.labels[v1alpha1.LabelPoolTemplateHash] = pool.Name, t.name, t.hash
+	t.checkHash = hashOf(t.spec.HealthCheck)
+	t.fieldsHash = hashOf([]any{t.labels, t.annotations, t.spec.Attributes, t.spec.LeaseCap(), t.spec.Tier, t.spec.Price})
 	return t
 }
 
@@ -112,38 +115,16 @@ func ordinalOf(prefix string, p *v1alpha1.Proxy) int64 {
 // newMember returns the Proxy to create.
 func (t *template) newMember(pool *v1alpha1.ProxyPool, name string) *v1alpha1.Proxy {
 	owner := metav1.NewControllerRef(pool, v1alpha1.GroupVersion().WithKind(v1alpha1.KindProxyPool))
-	return &v1alpha1.Proxy{
+	p := &v1alpha1.Proxy{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: pool.Namespace, Name: name, Labels: maps.Clone(t.labels), Annotations: maps.Clone(t.annotations),
 			OwnerReferences: []metav1.OwnerReference{*owner},
 		},
 		Spec: *t.spec.DeepCopy(),
 	}
-}
-
-func (t *template) sameCheck(p *v1alpha1.Proxy) bool {
-	// The first comparison decides for nearly every member, and allocates nothing.
-	return reflect.DeepEqual(p.Spec.HealthCheck, t.spec.HealthCheck) || equality.Semantic.DeepEqual(p.Spec.Probe(), t.spec.Probe())
-}
-
-// updated returns a copy of p with the template's labels, annotations, attributes, cap, tier and price, and also its health check if
-// withCheck is set. It returns nil if that would change nothing. Keys that did not come from the template are kept.
-func (t *template) updated(p *v1alpha1.Proxy, withCheck bool) *v1alpha1.Proxy {
-	if !withCheck && contains(p.Labels, t.labels) && contains(p.Annotations, t.annotations) && contains(p.Spec.Attributes, t.spec.Attributes) &&
-		p.Spec.LeaseCap() == t.spec.LeaseCap() && p.Spec.Tier == t.spec.Tier && ptr.Equal(p.Spec.Price, t.spec.Price) {
-		return nil
-	}
-	var old templateKeys
-	_ = json.Unmarshal([]byte(p.Annotations[v1alpha1.AnnotationPoolKeys]), &old) // without a readable list, no key is removed
-	next, spec := p.DeepCopy(), t.spec.DeepCopy()
-	next.Labels, next.Annotations = merged(next.Labels, old.Labels, t.labels), merged(next.Annotations, old.Annotations, t.annotations)
-	next.Spec.Attributes, next.Spec.MaxConcurrentLeases = merged(next.Spec.Attributes, old.Attributes, spec.Attributes), spec.MaxConcurrentLeases
-	next.Spec.Tier = spec.Tier
-	next.Spec.Price = spec.Price
-	if withCheck {
-		next.Spec.HealthCheck = spec.HealthCheck
-	}
-	return next
+	p.Annotations[v1alpha1.AnnotationPoolCheckHash] = t.checkHash
+	p.Annotations[v1alpha1.AnnotationPoolFieldsHash] = t.fieldsHash
+	return p
 }
 
 // templateKeys is the value of v1alpha1.AnnotationPoolKeys.
@@ -167,23 +148,3 @@ func plain[V ~string](in map[string]V) map[string]string {
 }
 
 func sorted[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
-
-func contains[V comparable](m, part map[string]V) bool {
-	for k, v := range part {
-		if got, ok := m[k]; !ok || got != v {
-			return false
-		}
-	}
-	return true
-}
-
-func merged[V any](m map[string]V, remove []string, add map[string]V) map[string]V {
-	if m == nil {
-		m = map[string]V{}
-	}
-	for _, k := range remove {
-		delete(m, k)
-	}
-	maps.Copy(m, add)
-	return m
-}

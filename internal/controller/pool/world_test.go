@@ -63,6 +63,9 @@ type world struct {
 	// fault is asked before each write. It can perform the write itself, and its error replaces the write.
 	fault func(verb string, write func() error) error
 
+	// admit changes each member that the operator creates or updates, as mutating admission does.
+	admit func(*v1alpha1.Proxy)
+
 	writes, liveReads int
 	// created has the time of each creation, and lowestReady the lowest number of Ready members since it was last reset.
 	created     []time.Time
@@ -76,6 +79,7 @@ func newWorld(t tb, spec string) *world {
 	w.proxies, w.cloud = map[string]*v1alpha1.Proxy{}, newCloud()
 	w.pool = &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: poolKey.Namespace, Name: poolKey.Name, UID: "pool-uid"}}
 	w.pool.Spec.Template.Spec.Provider = "cloud"
+	w.admit = func(*v1alpha1.Proxy) {}
 	w.edit(spec)
 	w.restart()
 	return w
@@ -346,6 +350,7 @@ func (a *api) create(_ context.Context, p *v1alpha1.Proxy) error {
 			return apierrors.NewAlreadyExists(schema.GroupResource{}, p.Name)
 		}
 		p.UID, p.CreationTimestamp = types.UID(fmt.Sprint("uid-", w.version)), metav1.NewTime(w.clock.Now()).Rfc3339Copy()
+		w.admit(p)
 		w.put(p.DeepCopy())
 		w.created = append(w.created, w.clock.Now())
 		if n := w.count(isLive); n > most {
@@ -355,11 +360,19 @@ func (a *api) create(_ context.Context, p *v1alpha1.Proxy) error {
 	})
 }
 
+func (a *api) dryRun(_ context.Context, p *v1alpha1.Proxy) error {
+	return a.write("dry run", func() error {
+		a.admit(p)
+		return nil
+	})
+}
+
 func (a *api) update(_ context.Context, from, to *v1alpha1.Proxy) error {
 	return a.write("update", func() error {
 		if p := a.proxies[from.Name]; p == nil || p.ResourceVersion != from.ResourceVersion {
 			return errConflict
 		}
+		a.admit(to)
 		(*world)(a).put(to)
 		return nil
 	})
