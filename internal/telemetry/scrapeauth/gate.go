@@ -28,11 +28,14 @@ const (
 	// lost its rights; kube-apiserver's own delegation has 5 minutes.
 	allowedFor = time.Minute
 	refusedFor = 10 * time.Second
-	// knownFor is for how long a token that was let in is reviewed again whatever strangers do.
+	// knownFor is for how long a token that was let in is reviewed again whatever strangers do. It also passes for that long while
+	// the API server cannot review it, because the metrics are needed most during such an outage.
 	knownFor = time.Hour
 	// answers and known bound the memory: of the latter only those who were let in take some.
 	answers, known = 1024, 256
 	reviewTimeout  = 10 * time.Second
+	// knownTimeout bounds the review of a token that can pass without one. It is well below the 10 s for which Prometheus waits.
+	knownTimeout = 3 * time.Second
 	// maxToken bounds what is sent to the API server; service account tokens have about 1 KiB.
 	maxToken = 8 << 10
 )
@@ -66,7 +69,7 @@ func New(o Options) *Gate {
 var errBusy = errors.New("too many unknown tokens")
 
 // Wrap returns next behind the gate: 401 without a token that the cluster knows, 403 where its user may not, 429 while too many
-// unknown tokens come, 503 where the API server does not say. A request waits for up to 10 s.
+// unknown tokens come, 503 where the API server does not say and has not let the token in during the last hour. A request waits for up to 10 s.
 func (g *Gate) Wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch status, err := g.status(r); {
@@ -106,18 +109,25 @@ func (g *Gate) status(r *http.Request) (int, error) {
 	if status, ok := g.answered.Get(q); ok {
 		return status.(int), nil //nolint:forcetypeassert // nothing else is put there
 	}
-	if _, ok := g.letIn.Get(q); !ok && !g.unknown.AllowN(g.o.Clock.Now(), 1) {
+	_, isKnown := g.letIn.Get(q)
+	if !isKnown && !g.unknown.AllowN(g.o.Clock.Now(), 1) {
 		return 0, errBusy
 	}
 	status, err, _ := g.flights.Do(string(q.token[:])+q.verb+q.path, func() (any, error) {
 		if status, ok := g.answered.Get(q); ok {
 			return status, nil // by a flight that ended just now
 		}
+		timeout := reviewTimeout
+		if isKnown {
+			timeout = knownTimeout
+		}
 		// Of several who ask the same the first may be gone.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), reviewTimeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), timeout)
 		defer cancel()
 		status, err := g.review(ctx, token, q.verb, q.path)
 		switch {
+		case err != nil && isKnown:
+			return http.StatusOK, nil
 		case err != nil:
 		case status == http.StatusOK:
 			g.answered.Add(q, status, allowedFor)

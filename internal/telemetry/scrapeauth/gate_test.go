@@ -217,3 +217,14 @@ func TestAnAPIServerThatDoesNotAnswer(t *testing.T) {
 		t.Errorf("log %q", log)
 	}
 }
+
+func TestAScraperThatWasLetInOutlastsAnOutageOfTheAPIServerForAnHour(t *testing.T) {
+	c := newCluster(t)
+	c.want("before the outage", http.StatusTeapot, "Bearer token of scraper")
+	c.broken.Store(true)
+	c.after(59 * time.Minute)
+	c.want("during the outage", http.StatusTeapot, "Bearer token of scraper")
+	c.want("a stranger", http.StatusServiceUnavailable, "Bearer guess")
+	c.after(2 * time.Minute)
+	c.want("after an hour", http.StatusServiceUnavailable, "Bearer token of scraper")
+}
