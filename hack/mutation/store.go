@@ -12,7 +12,7 @@ func storeMutants() []mutant {
 		{rule: "R46", what: "a release is not stored", file: dir + "journal.go",
 			from: "case how != endExpired:", to: "case how == endGone:", pkg: pkg, test: crash},
 		{rule: "R47", what: "a capped lease is granted from memory", file: dir + "journal.go",
-			from: "return p.Cap > 0 && j.state == storeDown", to: "return p.Cap < 0 && j.state == storeDown", pkg: pkg, test: "TestStore_WhileItIsDownOnlyCappedProxiesAreWithheld"},
+			from: "	case j.state == storeDown:\n		return ErrStoreUnavailable", to: "	case false:\n		return ErrStoreUnavailable", pkg: pkg, test: "TestStore_WhileItIsDownOnlyCappedProxiesAreWithheld"},
 		{rule: "R47", what: "a drain ends before the store is loaded", file: dir + "drain.go",
 			from: "if !l.journal.loaded {", to: "if l.journal.state == storeLoading {", pkg: pkg, test: "TestStore_ALeaderThatCannotLoadWithholdsCapsAndDrainsAndMergesLater"},
 		{rule: "R48", what: "a replaced leader goes on from memory", file: dir + "writer.go",

@@ -43,3 +43,15 @@ func TestStatusCheck_PassesWithoutGatewaysAndNamesAShortHour(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusCheck_FailsWhileTheOperatorIsCutOffAndSaysSinceWhen(t *testing.T) {
+	since := time.Now().Add(-time.Minute)
+	serveReport(t, gatewayapi.Report{}, func(o *server.Options) { o.CutOffSince = func() time.Time { return since } })
+	got, notes, code := epx("status --check")
+	if code != 1 || !strings.Contains(got, "cut off from the Kubernetes API server since "+since.Format(time.TimeOnly)) {
+		t.Errorf("the check exits with %d:\n%s%s", code, got, notes)
+	}
+	if got, _, _ := epx("status -o json"); !strings.Contains(got, `"cutOffSince"`) {
+		t.Errorf("the JSON is %s", got)
+	}
+}

@@ -32,8 +32,11 @@ type Options struct {
 	Fleet *fleet.Store
 	Clock clock.WithTicker
 	Log   logr.Logger
-	// Leading reports whether this process may act now. Nil means always.
-	Leading func() bool
+	// Leading reports whether this process serves crawlers, which it also does while it is cut off from the API server. InTerm reports
+	// whether it is certain that no other replica does. Nil means always for both.
+	Leading, InTerm func() bool
+	// CutOffSince returns the zero time unless this process is cut off. It can be nil.
+	CutOffSince func() time.Time
 	// Lease and Health have the settings of those components. New sets the fields that refer to other components.
 	Lease  lease.Options
 	Health health.Options
@@ -60,8 +63,9 @@ type Engine struct {
 	Budgets budget.Book
 	Keeper  *keeper.Keeper
 
-	clock   clock.WithTicker
-	leading func() bool
+	clock       clock.WithTicker
+	leading     func() bool
+	cutOffSince func() time.Time
 }
 
 // New builds the components and connects them. It starts nothing and makes no request.
@@ -71,13 +75,13 @@ func New(o Options) (e *Engine, err error) {
 	}
 	e = &Engine{
 		Fleet: o.Fleet, Usage: usage.New(o.Clock), Activity: usage.NewActivity(o.Clock), Archive: usage.NewArchive(o.Clock, o.Log.WithName("usage")),
-		clock: o.Clock, leading: o.Leading,
+		clock: o.Clock, leading: o.Leading, cutOffSince: o.CutOffSince,
 	}
 	e.Activity.Fleet = o.Fleet
 	e.SiteSupport.Changed = func() {}
 	e.Meter = &usage.Meter{Archive: e.Archive, Fleet: o.Fleet}
 	e.Keeper = keeper.New(keeper.Options{
-		Store: o.UsageStore, Leading: o.Leading, Clock: o.Clock, Log: o.Log.WithName("usage"),
+		Store: o.UsageStore, Leading: o.Leading, InTerm: o.InTerm, Clock: o.Clock, Log: o.Log.WithName("usage"),
 		Parts: []keeper.Part{{Content: &e.Budgets, Every: 2 * time.Second}, {Content: e.Archive, Every: 10 * time.Second}},
 	})
 	o.Health.Store = o.Fleet
@@ -87,6 +91,7 @@ func New(o Options) (e *Engine, err error) {
 	if e.Health, err = health.New(o.Health); err != nil {
 		return nil, err
 	}
+	o.Lease.InTerm = o.InTerm
 	if e.Ledger, err = lease.New(e.completeLease(o.Lease, o.Log.WithName("lease"))); err != nil {
 		return nil, err
 	}
@@ -132,6 +137,7 @@ func (e *Engine) API(o server.Options) (*server.API, error) {
 	o.Pace = &e.Pace
 	o.Leading = e.Ready
 	o.LeadingSince = e.Health.SyncedAt // only the leader runs the health checks
+	o.CutOffSince = e.cutOffSince
 	o.Clock = e.clock
 	o.Gateway.Probe = e.Health.ProbeSoon
 	o.Gateway.Doubt = e.Health.Doubt

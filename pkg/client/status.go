@@ -15,6 +15,9 @@ type Status struct {
 	// LeadingSince is when the operator started or took over as the leader, on the server's clock. Usage covers no earlier traffic. It is
 	// the zero time if the operator is too old.
 	LeadingSince time.Time `json:"leadingSince,omitzero"`
+	// CutOffSince is since when the leader is cut off from the Kubernetes API server, on the server's clock, or the zero time if it is
+	// not. Meanwhile it changes no instance, and proxies with a limit on concurrent leases are neither leased nor renewed.
+	CutOffSince time.Time `json:"cutOffSince,omitzero"`
 }
 
 // GatewayStatus says whether the gateways are alive.

@@ -12,11 +12,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// readGateways reads whether the gateways are alive, and since when the operator has counted their traffic.
-func (s *Status) readGateways(ctx context.Context, in *factory.Installation, c *factory.API) error {
+// readOperator reads whether the operator is cut off, whether its gateways are alive, and since when it has counted their traffic.
+func (s *Status) readOperator(ctx context.Context, in *factory.Installation, c *factory.API) error {
 	status, err := c.Status(ctx)
 	if err != nil && !errors.Is(err, client.ErrNotFound) { // An operator of the first release has no status.
 		return err
+	}
+	if s.CutOffSince = status.CutOffSince; !s.CutOffSince.IsZero() {
+		s.add(about("the operator", fmt.Sprintf("the operator has been cut off from the Kubernetes API server since %s; it serves uncapped "+
+			"proxies from its last state, but leases no capped proxy and changes no instance", s.CutOffSince.Local().Format(time.TimeOnly))))
 	}
 	s.Gateways = status.Gateways
 	if time.Since(status.LeadingSince) < time.Hour {

@@ -33,6 +33,8 @@ type Status struct {
 		// Since is set if the operator has counted for less than an hour.
 		Since time.Time `json:"since,omitzero"`
 	} `json:"lastHour"`
+	// CutOffSince is set while the operator is cut off from the Kubernetes API server.
+	CutOffSince time.Time `json:"cutOffSince,omitzero"`
 	// Gateways is nil if the installation has none, or if the operator is too old.
 	Gateways *client.GatewayStatus `json:"gateways,omitempty"`
 	// Probes is left for the caller to set with ReadProbeTraffic.
@@ -111,7 +113,7 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 	if withoutSecret > 0 {
 		s.add(about("the missing Secrets", output.Counted(withoutSecret, "proxy has", "proxies have")+" a missing or invalid Secret; epx doctor names it"))
 	}
-	if err := s.readGateways(ctx, in, c); err != nil {
+	if err := s.readOperator(ctx, in, c); err != nil {
 		return nil, err
 	}
 	cooldowns, err := c.CooldownsFor(ctx, "")

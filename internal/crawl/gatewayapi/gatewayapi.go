@@ -60,6 +60,8 @@ type Update struct {
 	Budgets *budget.Set `json:"budgets,omitzero"`
 	// Recent asks for one RecentResponse each. An older gateway sends none.
 	Recent []RecentQuery `json:"recent,omitempty"`
+	// Reconnect marks the last update of a watch that has not failed. An older gateway reconnects too, and logs an error.
+	Reconnect bool `json:"reconnect,omitzero"`
 }
 
 // Settings are the parts of the operator's configuration that gateways apply.

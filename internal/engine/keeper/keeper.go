@@ -50,8 +50,10 @@ type Options struct {
 	Parts []Part
 	// Leading reports whether this process may write now. Nil means always.
 	Leading func() bool
-	Clock   clock.PassiveClock
-	Log     logr.Logger
+	// InTerm reports whether this process may load the store, which would shut out a leader that has followed it. Nil means Leading.
+	InTerm func() bool
+	Clock  clock.PassiveClock
+	Log    logr.Logger
 }
 
 // Keeper is a manager runnable.
@@ -67,6 +69,9 @@ type Keeper struct {
 func New(o Options) *Keeper {
 	if o.Leading == nil {
 		o.Leading = func() bool { return true }
+	}
+	if o.InTerm == nil {
+		o.InTerm = o.Leading
 	}
 	k := &Keeper{o: o, health: health{log: o.Log}, unsaved: unsaved{}}
 	if o.Store == nil {
@@ -113,7 +118,7 @@ func (k *Keeper) load(ctx context.Context) (bool, error) {
 		case <-time.After(pause):
 		}
 		pause = leadingPoll
-		if !k.o.Leading() {
+		if !k.o.InTerm() {
 			continue
 		}
 		k.health.expect(callTimeout)

@@ -206,6 +206,27 @@ func TestKeeper_OnlyTheLeaderLoadsAndWrites(t *testing.T) {
 	}
 }
 
+// A load would shut out the replica that has taken over.
+func TestKeeper_ALeaderThatIsCutOffDoesNotLoad(t *testing.T) {
+	t.Parallel()
+	var book budget.Book
+	var asked atomic.Int64
+	server := valkeytest.New(t, "")
+	cutOff := keeper.New(keeper.Options{
+		Store: openValkey(server), InTerm: func() bool { return asked.Add(1) < 0 }, Clock: stopped{},
+		Parts: []keeper.Part{{Content: &book, Every: time.Second}},
+	})
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- cutOff.Start(ctx) }()
+	keys := func() int64 { return server.Client.DBSize(t.Context()).Val() }
+	eventually.True(t, "it waits or loads", func() bool { return asked.Load() > 1 || keys() > 0 })
+	cancel()
+	if err := <-ended; err != nil || keys() > 0 {
+		t.Errorf("it has ended with %v, and left %d keys", err, keys())
+	}
+}
+
 func TestKeeper_StopsAtClusterMode(t *testing.T) {
 	t.Parallel()
 	server := valkeytest.NewCluster(t)

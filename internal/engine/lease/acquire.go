@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -34,9 +35,7 @@ func (l *Ledger) Acquire(ctx context.Context, req Request) (Lease, error) {
 		result = a.await(ctx)
 		done()
 	}
-	if l.writer != nil {
-		result = a.acknowledge(ctx, result)
-	}
+	result = a.acknowledge(ctx, result)
 	if result.err == nil {
 		l.o.OnUse(result.lease.Proxy)
 	}
@@ -130,12 +129,12 @@ func (a *acquisition) giveBack(id string, now time.Time) {
 	}
 }
 
-// acknowledge holds back a lease until the store has it.
+// acknowledge holds back a lease until the store has it, and gives a refusal its real reason if capped proxies are withheld.
 func (a *acquisition) acknowledge(ctx context.Context, result outcome) outcome {
 	l := a.ledger
 	if result.err != nil {
-		if refused, ok := errors.AsType[*NoMatchError](result.err); ok && ctx.Err() == nil && a.refusedForTheStore(refused) {
-			return outcome{err: ErrStoreUnavailable}
+		if refused, ok := errors.AsType[*NoMatchError](result.err); ok && ctx.Err() == nil {
+			return outcome{err: cmp.Or(a.whyWithheld(refused), result.err)}
 		}
 		return result
 	}
@@ -149,16 +148,20 @@ func (a *acquisition) acknowledge(ctx context.Context, result outcome) outcome {
 	return outcome{err: err}
 }
 
-// refusedForTheStore reports whether the store is down and a capped proxy is among those that were refused.
-func (a *acquisition) refusedForTheStore(refused *NoMatchError) bool {
+// whyWithheld returns why capped proxies are withheld, if one of them is among those that were refused. Otherwise it returns nil.
+func (a *acquisition) whyWithheld(refused *NoMatchError) error {
 	l := a.ledger
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.journal.state != storeDown {
-		return false
+	reason := l.journal.whyWithheld()
+	if reason == nil {
+		return nil
 	}
 	uncapped := a.claim.query()
 	uncapped.Uncapped = true
 	best, refusal := l.roster.pick(uncapped, nil, l.begin())
-	return best == nil && refusal.Considered < refused.Considered
+	if best == nil && refusal.Considered < refused.Considered {
+		return reason
+	}
+	return nil
 }

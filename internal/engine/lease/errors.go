@@ -22,6 +22,9 @@ var (
 	ErrMayNotGrant = errors.New("this replica may not grant leases")
 	// ErrStoreUnavailable: the proxy has a cap, and the store cannot record the lease.
 	ErrStoreUnavailable = errors.New("the lease store is unavailable")
+	// ErrCutOff means that the proxy has a cap, and another ledger may be granting leases on it. It wraps ErrStoreUnavailable, because
+	// both have the same consequences.
+	ErrCutOff = fmt.Errorf("the leader is cut off, which counts as if %w", ErrStoreUnavailable)
 	// ErrTTL: the TTL asked for is not positive.
 	ErrTTL = errors.New("lease ttl must be positive")
 	// ErrKeyReused: the idempotency key stands for a request with another body.

@@ -56,7 +56,7 @@ func (g *granter) resumeSession(c *claim, now time.Time) (_ outcome, decided boo
 		}
 		return outcome{}, false
 	case g.journal.withholds(p):
-		return outcome{err: ErrStoreUnavailable}, true
+		return outcome{err: g.journal.whyWithheld()}, true
 	}
 	g.leases.setTTL(r, c.TTL, now)
 	r.heldBy(c.Gateway, now)

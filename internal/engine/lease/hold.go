@@ -36,7 +36,7 @@ func (l *Ledger) Renew(ctx context.Context, id, principal string, ttl time.Durat
 		case r.account.withdrawn || p.Draining || p.Deleting:
 			return ErrDraining
 		case l.journal.withholds(p):
-			return ErrStoreUnavailable
+			return l.journal.whyWithheld()
 		}
 		l.leases.setTTL(r, ttl, now)
 		renewed = r.lease(p)

@@ -32,7 +32,9 @@ type journal struct {
 	state storeState
 	// loaded says that the ledger knows what the store had.
 	loaded bool
-	dirty  changed
+	// termOver says that another ledger may be granting, as of the start of the current operation.
+	termOver bool
+	dirty    changed
 	// version counts the changes, and durable is the last that the store has.
 	version, durable uint64
 	// progress is closed and replaced when durable or state changes. wake tells the writer that somebody waits.
@@ -145,7 +147,18 @@ func (j *journal) announce() {
 }
 
 // withholds reports whether p cannot be leased because a successor would not know of the lease.
-func (j *journal) withholds(p *fleet.Proxy) bool { return p.Cap > 0 && j.state == storeDown }
+func (j *journal) withholds(p *fleet.Proxy) bool { return p.Cap > 0 && j.whyWithheld() != nil }
+
+// whyWithheld returns why capped proxies cannot be leased now, or nil if they can.
+func (j *journal) whyWithheld() error {
+	switch {
+	case j.termOver:
+		return ErrCutOff
+	case j.state == storeDown:
+		return ErrStoreUnavailable
+	}
+	return nil
+}
 
 // progressToward returns nil if the store has every change up to version. Otherwise it asks the writer to write, and returns a channel
 // that is closed when the caller should ask again. mayGrant says whether a write can still be expected.

@@ -84,8 +84,17 @@ func (l *Ledger) begin() time.Time {
 	l.sessions.expire(now)
 	l.gateways.beginGrace(l.o.MayGrant, now)
 	l.roster.advanceHold(now)
+	l.followTerm(now)
 	l.granter.serve(now)
 	return now
+}
+
+// followTerm withholds the capped proxies when the leader's term ends, and offers them again when the next one begins.
+func (l *Ledger) followTerm(now time.Time) {
+	if over := !l.o.InTerm(); over != l.journal.termOver {
+		l.journal.termOver = over
+		l.roster.refreshAll(now)
+	}
 }
 
 // update runs change as one operation, unless the ledger may not grant, and then gives waiting requests what has become free. It returns

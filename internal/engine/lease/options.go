@@ -60,6 +60,9 @@ type Options struct {
 	// MayGrant says whether this process may commit anything for clients now; nil for always. It is called with the
 	// ledger's lock held and must neither block nor call the ledger.
 	MayGrant func() bool
+	// InTerm says whether it is certain that no other ledger grants; nil for always. While it is false, capped proxies are withheld and
+	// the store is not loaded. It is called like MayGrant.
+	InTerm func() bool
 	// Store keeps leases, sessions and cooldowns across restarts. It can be nil. Start loads it once MayGrant is true, which must not be
 	// before Fleet is complete, and closes it. With a store, MayGrant is also called without the lock.
 	Store store.Store
@@ -112,6 +115,9 @@ func (o Options) withDefaults() (Options, error) {
 	if o.CooldownWindow < 0 || o.MaxCooldown < 0 || o.MaxWaiting < 0 || o.StartupHold < 0 || o.MaxLifetime < 0 || o.MaxLive < 0 || o.MaxRemembered < 0 || o.MaxCooldowns < 0 {
 		return o, fmt.Errorf("lease: bounds must not be negative (cooldown window %v, lifetime %v, leases %d)",
 			o.CooldownWindow, o.MaxLifetime, o.MaxLive)
+	}
+	if o.InTerm == nil {
+		o.InTerm = func() bool { return true }
 	}
 	if o.MayGrant == nil {
 		o.MayGrant = func() bool { return true }

@@ -97,7 +97,7 @@ func (w *writer) load(ctx context.Context) (bool, error) {
 		case <-time.After(pause):
 		}
 		pause = leadingPoll
-		if !w.leading() {
+		if !w.leading() || !w.o.InTerm() { // a load shuts out the leader that may have followed
 			continue
 		}
 		start, r := time.Now(), newRestorer(w.ledger, w.cipher)

@@ -13,7 +13,7 @@ type Build struct{ Version, Revision string }
 // RegisterProcess registers with r what the process is. leading is asked at every scrape.
 func RegisterProcess(r prometheus.Registerer, b Build, leading func() bool) error {
 	s := &set{r: r}
-	s.value("leader", "1 if this replica is the leader and may grant leases and change instances, otherwise 0.", func() float64 {
+	s.value("leader", "1 if this replica is the leader and may grant leases and change instances, otherwise 0. It is 0 while the leader is cut off.", func() float64 {
 		if leading() {
 			return 1
 		}
@@ -22,6 +22,47 @@ func RegisterProcess(r prometheus.Registerer, b Build, leading func() bool) erro
 	s.gauge("build_info", "Always 1. The labels identify the operator's build.", "version", "revision", "goversion").
 		WithLabelValues(b.Version, b.Revision, runtime.Version()).Set(1)
 	return s.err()
+}
+
+// RegisterCutOff registers with r since when the leader is cut off. since is asked at every scrape.
+func RegisterCutOff(r prometheus.Registerer, since func() time.Time) error {
+	s := &set{r: r}
+	s.value("cut_off_since_timestamp_seconds", "Since when this leader is cut off from the API server and serves from its last state, or 0 if it is not.", func() float64 {
+		if at := since(); !at.IsZero() {
+			return float64(at.Unix())
+		}
+		return 0
+	})
+	return s.err()
+}
+
+// RegisterElection takes the place of controller-runtime's gauge in r, which only client-go's elector
+// sets. A registry accepts the name again only with the same help text and label.
+func RegisterElection(r prometheus.Registerer, lease string, holds func() bool) error {
+	const name = "leader_election_master_status"
+	const help = "Gauge of if the reporting system is master of the relevant lease, 0 indicates backup, 1 indicates master. " +
+		"'name' is the string used to identify the lease. Please make sure to group by name."
+	gauge := election{desc: prometheus.NewDesc(name, help, []string{"name"}, nil), lease: lease, holds: holds}
+	r.Unregister(gauge)
+	return r.Register(gauge)
+}
+
+type election struct {
+	desc  *prometheus.Desc
+	lease string
+	holds func() bool
+}
+
+// Describe implements prometheus.Collector.
+func (e election) Describe(ch chan<- *prometheus.Desc) { ch <- e.desc }
+
+// Collect implements prometheus.Collector.
+func (e election) Collect(ch chan<- prometheus.Metric) {
+	value := 0.0
+	if e.holds() {
+		value = 1
+	}
+	ch <- prometheus.MustNewConstMetric(e.desc, prometheus.GaugeValue, value, e.lease)
 }
 
 // RegisterTokens registers with r whether the token file's last content is in force; accepted is asked at every scrape.

@@ -52,7 +52,7 @@ The operator also exports the controller-runtime, client-go and Go runtime metri
 | ` + "`controller_runtime_active_workers`, `controller_runtime_max_concurrent_reconciles`" + ` | Running reconciles and their limit. |
 | ` + "`workqueue_depth`" + ` | Proxies queued for a reconcile, by ` + "`priority`" + `: 0 for changes, -100 for startup, resync and latency updates. |
 | ` + "`workqueue_queue_duration_seconds`, `workqueue_unfinished_work_seconds`" + ` | Time spent in the queue, and time spent so far in running reconciles. |
-| ` + "`leader_election_master_status`" + ` | 1 on the replica that holds the election Lease. ` + "`proxy_operator_leader`" + ` drops to 0 before another replica can acquire it. |
+| ` + "`leader_election_master_status`" + ` | 1 on the replica that holds the election Lease. Like ` + "`proxy_operator_leader`" + `, it drops to 0 before another replica can acquire it. |
 | ` + "`rest_client_requests_total`" + ` | Requests to the API server by method and status. |
 `
 )

@@ -34,6 +34,10 @@ func New(o Options) (*API, error) {
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x := &exchange{ResponseWriter: w, log: a.o.Log}
 	defer recoverPanic(x, a.o.Log)
+	if a.o.isCutOff() {
+		// Another replica may lead by now, and only a new connection through the Service would reach it.
+		w.Header().Set("Connection", "close")
+	}
 	if strings.HasPrefix(r.URL.Path, gatewayapi.Prefix) {
 		a.gateways.serve(x, r)
 		return

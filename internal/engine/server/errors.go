@@ -72,6 +72,8 @@ func ofLedger(err error) *apiError {
 		return &apiError{http.StatusUnprocessableEntity, "idempotency_mismatch", "this Idempotency-Key was already used with a different request body; use a new key"}
 	case errors.Is(err, lease.ErrSessionMismatch):
 		return &apiError{http.StatusUnprocessableEntity, "session_mismatch", "this session was started with a different selector or namespace; use another session ID"}
+	case errors.Is(err, lease.ErrCutOff):
+		return &apiError{http.StatusServiceUnavailable, "overloaded", "the operator is cut off from the Kubernetes API server, so proxies with a lease limit cannot be leased or renewed; retry later"}
 	case errors.Is(err, lease.ErrStoreUnavailable): // released clients retry only the codes that they know
 		return &apiError{http.StatusServiceUnavailable, "overloaded", "the lease store is unavailable, so proxies with a lease limit cannot be leased or renewed; retry later"}
 	case errors.Is(err, context.Canceled):

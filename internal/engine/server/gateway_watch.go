@@ -18,8 +18,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/listener"
 )
 
-// updateTime is how long a gateway may take to receive one update.
-const updateTime = 10 * time.Second
+const (
+	// updateTime is how long a gateway may take to receive one update.
+	updateTime = 10 * time.Second
+	// cutOffWatch is how long a watch lasts while the leader is cut off. The next one goes through the Service, and so finds a successor.
+	cutOffWatch = 15 * time.Second
+)
 
 // watch streams the fleet to a gateway until either side stops or this replica no longer leads.
 func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
@@ -47,6 +51,7 @@ func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
 	countsRequests := r.URL.Query().Has(gatewayapi.PerRequestParameter)
 	var tokensChanged <-chan struct{}
 	var asked []gatewayapi.RecentQuery
+	began := g.o.Clock.Now()
 	for beat := true; g.o.Leading(); {
 		update := g.update(feed.Take())
 		if !countsRequests {
@@ -74,8 +79,9 @@ func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
 			update.Budgets = budgets
 			sentBudgets = budgets
 		}
+		update.Reconnect = g.o.isCutOff() && g.o.Clock.Since(began) >= cutOffWatch
 		_ = control.SetWriteDeadline(time.Now().Add(updateTime))
-		if json.MarshalEncode(encoder, update) != nil || control.Flush() != nil {
+		if json.MarshalEncode(encoder, update) != nil || control.Flush() != nil || update.Reconnect {
 			return
 		}
 		select {

@@ -101,6 +101,8 @@ type Options struct {
 	Leading func() bool
 	// LeadingSince returns when this replica began to lead. If it is nil, that is the time of New. It must not block.
 	LeadingSince func() time.Time
+	// CutOffSince returns since when the leader is cut off from the API server, or the zero time. It can be nil, and must not block.
+	CutOffSince func() time.Time
 	// Metrics may be nil.
 	Metrics Recorder
 	Log     logr.Logger
@@ -121,13 +123,7 @@ func (o *Options) complete() error {
 	if o.Fleet == nil || o.Ledger == nil || o.Clock == nil {
 		return errors.New("discovery: Fleet, Ledger and Clock are required")
 	}
-	if o.Token == "" && o.Tokens == nil && o.RequireAuth {
-		return errors.New("discovery: authentication is required but no token is set (DISCOVERY_TOKEN or --token-file)")
-	}
-	if strings.ContainsFunc(o.Token, func(c rune) bool { return c <= ' ' || c > '~' }) {
-		return errors.New("discovery: the token may hold only visible ASCII characters (does it end in a newline?)")
-	}
-	if err := o.Gateway.check(o.Token); err != nil {
+	if err := o.CheckTokens(); err != nil {
 		return err
 	}
 	if o.Pace == nil {
@@ -161,6 +157,9 @@ func (o *Options) complete() error {
 	if o.Leading == nil {
 		o.Leading = func() bool { return true }
 	}
+	if o.CutOffSince == nil {
+		o.CutOffSince = func() time.Time { return time.Time{} }
+	}
 	if o.LeadingSince == nil {
 		started := o.Clock.Now()
 		o.LeadingSince = func() time.Time { return started }
@@ -183,3 +182,16 @@ func (discard) LeaseRequest(string, bool, time.Duration) {}
 func (discard) NoMatch(string)                           {}
 func (discard) Request(string, int, time.Duration)       {}
 func (discard) HandshakeFailed(string)                   {}
+
+// CheckTokens returns the error that New would return for the tokens and for RequireAuth.
+func (o *Options) CheckTokens() error {
+	if o.Token == "" && o.Tokens == nil && o.RequireAuth {
+		return errors.New("discovery: authentication is required but no token is set (DISCOVERY_TOKEN or --token-file)")
+	}
+	if strings.ContainsFunc(o.Token, func(c rune) bool { return c <= ' ' || c > '~' }) {
+		return errors.New("discovery: the token may hold only visible ASCII characters (does it end in a newline?)")
+	}
+	return o.Gateway.check(o.Token)
+}
+
+func (o *Options) isCutOff() bool { return !o.CutOffSince().IsZero() }

@@ -10,6 +10,7 @@ import (
 
 type statusView struct {
 	LeadingSince  time.Time          `json:"leadingSince"`
+	CutOffSince   time.Time          `json:"cutOffSince,omitzero"`
 	Gateways      *gatewaysView      `json:"gateways,omitzero"`
 	LeaseStore    *leaseStoreView    `json:"leaseStore,omitzero"`
 	BlockedGroups []blockedGroupView `json:"blockedGroups,omitempty"`
@@ -34,6 +35,7 @@ type leaseStoreView struct {
 
 func (s *trafficRoutes) getStatus(x *exchange, _ *http.Request) {
 	view := statusView{LeadingSince: s.o.LeadingSince().UTC().Truncate(time.Second), Gateways: s.presence.view()}
+	view.CutOffSince = s.o.CutOffSince().UTC().Truncate(time.Second)
 	if store := s.o.Ledger.Stats().Store; store != nil {
 		view.LeaseStore = &leaseStoreView{Available: store.Up, LostAt: store.LostAt.UTC()}
 	}

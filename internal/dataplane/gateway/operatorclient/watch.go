@@ -22,21 +22,33 @@ const (
 	firstReconnectDelay, maxReconnectDelay = 50 * time.Millisecond, 400 * time.Millisecond
 )
 
-var errSilent = errors.New("the operator stopped sending updates")
+var (
+	errSilent    = errors.New("the operator stopped sending updates")
+	errReconnect = errors.New("the operator has asked for a new connection")
+)
 
 // Follow keeps a watch open until ctx ends. It passes each update to apply, and calls lost whenever a watch has ended or could not begin.
 func (c *Client) Follow(ctx context.Context, apply func(u *gatewayapi.Update, snapshot bool), lost func()) {
 	logged := ""
 	wasSilent := false
+	epoch := "" // that of the operator to which the gateway is connected
 	for delay := firstReconnectDelay; ; delay = min(2*delay, maxReconnectDelay) {
 		err := c.watch(ctx, wasSilent, func(u *gatewayapi.Update, snapshot bool) {
 			apply(u, snapshot)
 			if snapshot {
-				c.log.Info("connected to the operator", "proxies", len(u.Proxies), "epoch", u.Epoch)
+				if u.Epoch != epoch {
+					c.log.Info("connected to the operator", "proxies", len(u.Proxies), "epoch", u.Epoch)
+				}
+				epoch = u.Epoch
 				logged = ""
 				delay = firstReconnectDelay
 			}
 		})
+		if errors.Is(err, errReconnect) {
+			c.Close() // the Service may lead to another replica by now
+			continue
+		}
+		epoch = ""
 		lost()
 		c.waiting.endAll()
 		if ctx.Err() != nil {
@@ -85,5 +97,8 @@ func (c *Client) watch(ctx context.Context, wasSilent bool, apply func(u *gatewa
 		}
 		silence.Reset(watchTimeout)
 		apply(&u, snapshot)
+		if u.Reconnect {
+			return errReconnect
+		}
 	}
 }
