@@ -198,5 +198,5 @@ func mutants() []mutant {
 			from: "		f.first = after + after/9 + time.Millisecond", to: "		f.first = after", pkg: reconciler, test: "TestADelayAskedForIsNeverCutShort"},
 		{rule: "R25", what: "a message brings a call forward", file: "internal/controller/proxy/pass.go",
 			from: "	if f.backendDelay {", to: "	if false {", pkg: reconciler, test: "TestADelayAskedForIsNeverCutShort"},
-	}, slices.Concat(gateMutants(), gatewayMutants(), poolMutants(), storeMutants(), providerMutants(), kubernetesMutants(), gcpMutants(), cloudMutants(), kvmMutants())...)
+	}, slices.Concat(gateMutants(), gatewayMutants(), poolMutants(), storeMutants(), electionMutants(), providerMutants(), kubernetesMutants(), gcpMutants(), cloudMutants(), kvmMutants())...)
 }

@@ -57,8 +57,8 @@ type Environment struct {
 
 	Metrics Metrics
 	Log     logr.Logger
-	// Leading reports whether this process may act now. Nil means always.
-	Leading func() bool
+	// Leadership is nil without an election.
+	Leadership Leadership
 	// WatchesBudgets says that the caller sets Core.Budgets. Otherwise there are none.
 	WatchesBudgets bool
 	// Prober and Fetch replace the probes through proxies and the request to --judge-url.
@@ -81,7 +81,8 @@ type Core struct {
 	// Pools asks for the reconcile of a ProxyPool.
 	Pools pool.Waker
 
-	workers int
+	leadership Leadership
+	workers    int
 }
 
 // NewCore builds the components and connects them. It starts nothing and makes no request.
@@ -95,7 +96,10 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 			return nil, err
 		}
 	}
-	c = &Core{Triggers: proxy.NewTriggers(), workers: o.workers}
+	if env.Leadership == nil {
+		env.Leadership = soleReplica{}
+	}
+	c = &Core{Triggers: proxy.NewTriggers(), leadership: env.Leadership, workers: o.workers}
 	c.Requeuer = proxy.NewRequeuer(proxy.RequeuerOptions{Store: env.Store, Clock: env.Clock, Wake: c.Triggers.Wake, Random: env.Random})
 	newStores, err := o.leaseStore.build()
 	if err != nil {
@@ -103,7 +107,8 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 	}
 	stores := newStores(env.Owner.Installation)
 	c.Engine, err = engine.New(engine.Options{
-		Fleet: env.Store, Clock: env.Clock, Log: env.Log, Leading: env.Leading, UsageStore: stores.usage,
+		Fleet: env.Store, Clock: env.Clock, Log: env.Log, UsageStore: stores.usage,
+		Leading: env.Leadership.Serves, InTerm: env.Leadership.InTerm, CutOffSince: env.Leadership.CutOffSince,
 		Lease: lease.Options{
 			Store: stores.leases, StoreSecret: env.Owner.Cluster, MaxLive: o.maxLeases, MaxCooldowns: o.maxCooldowns,
 			CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife, MaxCooldown: o.maxCooldown, StartupHold: o.startupHold,
@@ -141,13 +146,11 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 		Events: env.Events, Metrics: env.Metrics, Clock: env.Clock, CallTimeout: o.callTimeout, Random: env.Random,
 		AllowTenantTrust: o.inspection.allowTenantTrust,
 		Installation:     env.Owner.Installation,
+		Leading:          env.Leadership.MayAct, WithinTerm: env.Leadership.WithinTerm,
 		Intervals: proxy.Intervals{
 			ProvisioningPoll: o.provisioningPoll, DeletionPoll: o.deletionPoll, DriftPoll: o.driftPoll, QuotaRetry: o.quotaRetry,
 			Provisioning: o.provisioningTimeout, Drain: o.drainTimeout,
 		},
-	}
-	if o.leaderElect {
-		c.Reconciler.Leading = env.Leading
 	}
 	return c, nil
 }
@@ -185,7 +188,7 @@ func (c *Core) AddTo(ctx context.Context, mgr manager.Manager, cloudInit, auth c
 		return nil, err
 	}
 	// The health engine adopts the stored verdicts of the Proxies that it finds at its start, so the fleet must be read first.
-	return synced, add(mgr, early{cloudInit}, early{auth}, feed, c.Ledger, c.Keeper, c.Collector,
+	return synced, add(mgr, early{cloudInit}, early{auth}, feed, c.Ledger, c.Keeper, fenced(c.leadership, c.Collector),
 		&after{synced, c.Health}, &after{synced, first}, &after{first.over, c.Observer}, &after{synced, c.Requeuer},
 		&after{synced, c.Meter})
 }

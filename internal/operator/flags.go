@@ -127,10 +127,10 @@ func (o *Options) groups() (groups []flagGroup) {
 	f.StringVar(&o.gcApprove, "gc-approve", "", "Delete exactly the set of orphans with this `digest`, which the orphan breaker is holding back.")
 
 	f = group("Leader election")
-	f.BoolVar(&o.leaderElect, "leader-elect", false, "Act only while holding the election Lease. Required with more than one replica.")
+	f.BoolVar(&o.leaderElect, "leader-elect", false, "Change instances and lease capped proxies only while holding the election Lease. Required with more than one replica.")
 	f.StringVar(&o.leaderID, "leader-election-id", "egress-proxies-operator", "The `name` of the election Lease. Changing it changes the default --installation-id.")
 	f.StringVar(&o.leaderNS, "leader-election-namespace", "", "The `namespace` of the election Lease, by default the operator's own. Changing it changes the default --installation-id.")
-	f.DurationVar(&o.leaseDuration, "leader-election-lease-duration", 15*time.Second, "Maximum time from the leader's last renewal until a standby takes over (5s to 5m). The leader stops acting after four fifths of it.")
+	f.DurationVar(&o.leaseDuration, "leader-election-lease-duration", 15*time.Second, "Maximum time from the leader's last renewal until a standby takes over (5s to 5m). The leader is cut off after four fifths of it.")
 	f.StringVar(&o.podName, "pod-name", "", "The `name` of the operator's Pod. If set, the leader labels its Pod with crawl.example.com/leader=<leader-election-id> for a Service to select. "+
 		"This requires permission to list and patch Pods in --pod-namespace.")
 	f.StringVar(&o.podNS, "pod-namespace", "", "The `namespace` of the operator's Pod. The default is that of the service account, or else --leader-election-namespace.")

@@ -17,6 +17,8 @@ import (
 // gauges registers what is looked up when metrics are scraped.
 func (a *app) gauges(engine *health.Engine, api *server.API, discovery *listener.Listener, p principals) error {
 	r := ctrlmetrics.Registry
+	serves := func() bool { return isClosed(a.mgr.Elected()) && a.leadership.Serves() }
+	leads := func() bool { return isClosed(a.mgr.Elected()) && a.leadership.InTerm() }
 	errs := []error{
 		metrics.RegisterEngine(r, engine),
 		metrics.RegisterGuards(r, a.providers),
@@ -26,9 +28,13 @@ func (a *app) gauges(engine *health.Engine, api *server.API, discovery *listener
 		metrics.RegisterPacing(r, func() map[types.NamespacedName]usage.Pacing {
 			return usage.PacingBySite(a.core.Pace.Statuses(a.clock.Now()), a.core.Sites.Index())
 		}),
-		metrics.RegisterBudgets(r, &a.core.Budgets, a.clock, a.leading),
+		metrics.RegisterBudgets(r, &a.core.Budgets, a.clock, serves),
 		metrics.RegisterSpans(r, a.spans),
-		metrics.RegisterProcess(r, metrics.Build{Version: version.Text(), Revision: version.Commit()}, a.leading),
+		metrics.RegisterProcess(r, metrics.Build{Version: version.Text(), Revision: version.Commit()}, leads),
+		metrics.RegisterCutOff(r, a.leadership.CutOffSince),
+	}
+	if a.o.leaderElect {
+		errs = append(errs, metrics.RegisterElection(r, a.o.leaderID, leads))
 	}
 	if len(a.certificates) > 0 {
 		errs = append(errs, metrics.RegisterCertificates(r, a.certificates))

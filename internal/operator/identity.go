@@ -1,17 +1,12 @@
 package operator
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
 	"os"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
@@ -52,22 +47,9 @@ func namespaceIn(file string) string {
 	return strings.TrimSpace(string(data))
 }
 
-// What the manifests have to grant.
-//
-// +kubebuilder:rbac:groups="",resources=namespaces,resourceNames=kube-system,verbs=get
-
-// startTimeout bounds what the operator asks the API server before it starts.
-const startTimeout = 30 * time.Second
-
 // owner derives the marks of this installation. The cluster's identity is the UID of kube-system, which nobody can set:
 // a cluster cloned with its UIDs cannot be told apart from its original.
-func owner(ctx context.Context, c client.Reader, o *Options) (provider.Owner, error) {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout) // a server that hangs is for whoever restarts the operator
-	defer cancel()
-	var system corev1.Namespace
-	if err := c.Get(ctx, types.NamespacedName{Name: "kube-system"}, &system); err != nil {
-		return provider.Owner{}, fmt.Errorf("reading the namespace kube-system for the cluster's identity: %w; check that the cluster is reachable and that the operator may get this namespace", err)
-	}
+func owner(system *corev1.Namespace, o *Options) (provider.Owner, error) {
 	out := provider.Owner{Cluster: digest("cluster", string(system.UID)), Installation: o.installationID}
 	if out.Installation == "" {
 		out.Installation = digest("installation", string(system.UID), ownNamespace(o), o.leaderID)

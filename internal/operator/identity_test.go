@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/yaml"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
@@ -57,8 +56,15 @@ func TestOwner_IsDerivedAsReleased(t *testing.T) {
 	fatal(t, yaml.UnmarshalStrict(data, &stored))
 	o, err := ParseFlags("--leader-election-namespace=default")
 	fatal(t, err)
-	cluster := fake.NewClientBuilder().WithObjects(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: stored.KubeSystemUID}}).Build()
-	if got, err := owner(t.Context(), cluster, o); err != nil || got != stored.Owner {
+	system := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: stored.KubeSystemUID}}
+	if got, err := owner(system, o); err != nil || got != stored.Owner {
 		t.Errorf("got %+v, %v, want %+v", got, err, stored.Owner)
+	}
+}
+
+func fatal(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"crypto/tls"
 	"errors"
 	"flag"
 	"fmt"
@@ -56,15 +57,15 @@ func (a *app) inspection() (server.InspectionOptions, error) {
 	return server.InspectionOptions{Authority: ca.Current, AllowHTTP: o.allowHTTP}, a.mgr.Add(ca)
 }
 
-// serveGatewayAPI serves api on its second address, if there is one.
-func (a *app) serveGatewayAPI(api *server.API) error {
-	o := a.o.inspection
-	if o.apiCerts == "" {
-		return nil
+// gatewayTLS returns the TLS of the API's second address, or nil if there is none.
+func (a *app) gatewayTLS() (*tls.Config, error) {
+	dir := a.o.inspection.apiCerts
+	if dir == "" {
+		return nil, nil //nolint:nilnil // no second address is no error
 	}
-	secure, err := a.follow("gateway-api", filepath.Join(o.apiCerts, "tls.crt"), filepath.Join(o.apiCerts, "tls.key"))
+	secure, err := a.follow("gateway-api", filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key"))
 	if err != nil {
-		return fmt.Errorf("--gateway-api-cert-dir=%s: %w", o.apiCerts, err)
+		return nil, fmt.Errorf("--gateway-api-cert-dir=%s: %w", dir, err)
 	}
-	return a.mgr.Add(api.Listener(o.apiAddress, secure))
+	return secure, nil
 }

@@ -33,6 +33,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/listener"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/tokenfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/leaderlabel"
+	"github.com/egress-proxies/egress-proxies-operator/internal/operator/relist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/preflight"
@@ -60,54 +61,66 @@ func operate(ctx context.Context, o *Options, spans *export.Counts) error {
 		return fmt.Errorf("finding the cluster: %w; set KUBECONFIG or run the operator in a Pod, or use `epx up` to run without a cluster", err)
 	}
 	cfg.Wrap(tracing.Transport) // spans below those of passes and the like; watches and elections have none
-	lead, err := newFence(cfg, o)
-	if err != nil {
-		return fmt.Errorf("preparing the election: %w", err)
+	a := &app{
+		o: o, leadership: soleReplica{}, clock: clock.RealClock{}, store: fleet.NewStore(),
+		certificates: map[string]metrics.Certificate{}, spans: spans,
 	}
-	mgr, err := newManager(cfg, o, lead)
-	if err != nil {
+	if a.mgr, err = newManager(cfg, o, &a.informers); err != nil {
 		return err
 	}
-	who, err := owner(ctx, mgr.GetAPIReader(), o)
+	if a.files, err = a.loadFiles(); err != nil {
+		return err
+	}
+	first, err := awaitAPIServer(ctx, a.mgr, o)
 	if err != nil {
+		if ctx.Err() != nil {
+			return nil //nolint:nilerr // the operator was told to stop while it waited
+		}
 		return err
 	}
-	if err := recordInstallation(o, who); err != nil {
+	if err := a.join(first); err != nil {
 		return err
 	}
-	a := &app{o: o, mgr: mgr, fence: lead, owner: who, clock: clock.RealClock{}, store: fleet.NewStore(), certificates: map[string]metrics.Certificate{}, spans: spans}
 	if err := a.assemble(ctx, file); err != nil {
 		return err
 	}
-	ctrl.LoggerFrom(ctx).Info("starting", "version", version.Text(), "installation", who.Installation, "cluster", who.Cluster, "providers", a.providers.Names())
-	return errors.Join(mgr.Start(ctx), a.providers.Close())
+	ctrl.LoggerFrom(ctx).Info("starting", "version", version.Text(), "installation", a.owner.Installation, "cluster", a.owner.Cluster, "providers", a.providers.Names())
+	return errors.Join(a.mgr.Start(ctx), a.providers.Close())
 }
 
-func newManager(cfg *rest.Config, o *Options, lead *fence) (ctrl.Manager, error) {
+// join sets the identity of the installation, and prepares the election.
+func (a *app) join(first firstContact) (err error) {
+	if a.owner, err = owner(first.system, a.o); err != nil {
+		return err
+	}
+	if a.o.leaderElect {
+		elector, err := newElector(a.mgr, a.o, &a.informers, first.afterOutage)
+		if err != nil {
+			return fmt.Errorf("preparing the election: %w", err)
+		}
+		a.leadership = elector
+		a.mgr = electedManager{Manager: a.mgr, elector: elector}
+	}
+	return recordInstallation(a.o, a.owner)
+}
+
+func newManager(cfg *rest.Config, o *Options, informers *relist.Group) (ctrl.Manager, error) {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
 		return nil, err
 	}
-	times := electionWithin(o.leaseDuration)
 	opts := ctrl.Options{
 		Scheme: scheme,
 		// Metrics and probes have servers of our own, whose bounds strangers cannot wear out.
-		Metrics:                       metricsserver.Options{BindAddress: "0"},
-		HealthProbeBindAddress:        "0",
-		PprofBindAddress:              o.pprofAddress,
-		LeaderElection:                o.leaderElect,
-		LeaderElectionReleaseOnCancel: true,
-		LeaseDuration:                 &times.term,
-		RenewDeadline:                 &times.renewDeadline,
-		RetryPeriod:                   &times.retry,
-		GracefulShutdownTimeout:       ptr.To(stopTimeout),
+		Metrics:                 metricsserver.Options{BindAddress: "0"},
+		HealthProbeBindAddress:  "0",
+		PprofBindAddress:        o.pprofAddress,
+		GracefulShutdownTimeout: ptr.To(stopTimeout),
 		// The manager's client never caches Secrets: those with the operator's labels have caches of their own.
 		Client: client.Options{Cache: &client.CacheOptions{DisableFor: []client.Object{&corev1.Secret{}}}},
 	}
 	opts.Cache.DefaultTransform = fleet.Compact()
-	if o.leaderElect {
-		opts.LeaderElectionResourceLockInterface = lead
-	}
+	opts.Cache.NewInformer = informers.NewInformer
 	if o.namespace != "" {
 		opts.Cache.DefaultNamespaces = map[string]cache.Config{o.namespace: {}}
 	}
@@ -116,9 +129,12 @@ func newManager(cfg *rest.Config, o *Options, lead *fence) (ctrl.Manager, error)
 
 // app holds what the parts share.
 type app struct {
-	o         *Options
-	mgr       ctrl.Manager
-	fence     *fence
+	o          *Options
+	mgr        ctrl.Manager
+	leadership Leadership
+	// informers are those of all caches.
+	informers relist.Group
+	files     files
 	owner     provider.Owner
 	clock     clock.RealClock
 	store     *fleet.Store
@@ -162,11 +178,11 @@ func (a *app) assemble(ctx context.Context, file providersFile) error {
 	if err := errors.Join(a.serveMetrics(ctx, m.Handler(ctrlmetrics.Registry)), a.serveProbes(ctx, synced)); err != nil {
 		return err
 	}
-	runnables := []manager.Runnable{monitor, reloading}
+	runnables := []manager.Runnable{fenced(a.leadership, monitor), reloading}
 	if o := a.o; o.podName != "" {
 		runnables = append(runnables, &leaderlabel.Labeler{
 			Reader: a.mgr.GetAPIReader(), Writer: a.mgr.GetClient(), Namespace: podNamespace(o, namespaceFile), Pod: o.podName, ID: o.leaderID, Clock: a.clock,
-			Leading: a.leading,
+			Leading: a.leadership.InTerm,
 		})
 	}
 	return add(a.mgr, runnables...)
@@ -185,7 +201,7 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 	a.core, err = NewCore(a.o, Environment{
 		Client: a.mgr.GetClient(), Live: a.mgr.GetAPIReader(), CloudInit: cloudInit, Auth: auth,
 		Store: a.store, Providers: a.providers, Owner: a.owner, Clock: a.clock, Events: a.events,
-		Metrics: m, Log: a.mgr.GetLogger(), Leading: a.leading, WatchesBudgets: true,
+		Metrics: m, Log: a.mgr.GetLogger(), Leadership: a.leadership, WatchesBudgets: true,
 	})
 	if err != nil {
 		return nil, err
@@ -193,18 +209,20 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 	if synced, err = a.core.AddTo(ctx, a.mgr, cloudInit, auth); err != nil {
 		return nil, err
 	}
-	if err := a.mgr.Add(&expiry.Sweeper{Client: a.mgr.GetClient(), Clock: a.clock, Log: a.mgr.GetLogger().WithName("expiry")}); err != nil {
+	sweeper := &expiry.Sweeper{Client: a.mgr.GetClient(), Clock: a.clock, Log: a.mgr.GetLogger().WithName("expiry")}
+	if err := a.mgr.Add(fenced(a.leadership, sweeper)); err != nil {
 		return nil, err
 	}
 	a.paced = sites.NewSignal()
 	supportChanged := sites.NewSignal()
 	a.core.SiteSupport.Changed = supportChanged.Notify
 	err = add(a.mgr, &sites.Controller{
-		Manager: a.mgr, Namespace: a.o.namespace, Holder: &a.core.Sites, Pace: &a.core.Pace, Paced: a.paced, Clock: a.clock, Leading: a.leading,
+		Manager: a.mgr, Namespace: a.o.namespace, Holder: &a.core.Sites, Pace: &a.core.Pace, Paced: a.paced, Clock: a.clock,
+		Leading: a.leadership.MayAct, NewInformer: a.informers.NewInformer,
 		Support: &a.core.SiteSupport, SupportChanged: supportChanged, AllowTenantTrust: a.o.inspection.allowTenantTrust,
 	}, &budgets.Controller{
 		Manager: a.mgr, Namespace: a.o.namespace, Book: &a.core.Budgets, Keeper: a.core.Keeper, Fleet: a.store, Synced: synced,
-		Events: a.events, Clock: a.clock, Leading: a.leading,
+		Events: a.events, Clock: a.clock, Leading: a.leadership.MayAct, NewInformer: a.informers.NewInformer,
 	})
 	if err != nil {
 		return nil, err
@@ -212,32 +230,22 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 	pools := &pool.Reconciler{
 		Settings: pool.Settings{ProvisioningTimeout: a.o.provisioningTimeout, CooldownWindow: a.o.cooldownWindow, Installation: a.owner.Installation},
 		Ledger:   a.core.Ledger, Events: a.events, Metrics: m, Clock: a.clock,
-		Leading: func() bool { return a.leading() && a.core.Ledger.Ready() },
+		Leading: func() bool { return a.leadership.MayAct() && a.core.Ledger.Ready() }, WithinTerm: a.leadership.WithinTerm,
 	}
-	return synced, pools.SetupWithManager(ctx, a.mgr, pool.Watch{Namespace: a.o.namespace, Waker: &a.core.Pools, Synced: synced})
+	return synced, pools.SetupWithManager(ctx, a.mgr, pool.Watch{
+		Namespace: a.o.namespace, Waker: &a.core.Pools, Synced: synced, NewInformer: a.informers.NewInformer,
+	})
 }
 
 // serveAPI registers the HTTP API, its token file and the gauges that read from them.
 func (a *app) serveAPI(m *metrics.Metrics) error {
-	o := a.o
-	principals, err := a.principals()
-	if err != nil {
-		return err
-	}
-	https, err := a.discoveryTLS()
-	if err != nil {
-		return err
-	}
+	o, principals := a.o, a.files.principals
 	external, err := o.externalNetworks()
 	if err != nil {
 		return err
 	}
-	inspection, err := a.inspection()
-	if err != nil {
-		return err
-	}
 	api, err := a.core.API(server.Options{
-		Inspection: inspection,
+		Inspection: a.files.inspection,
 		Gateway:    server.GatewayOptions{Token: o.gatewayToken, PreviousToken: o.previousToken, URL: o.gatewayURL, ExternalAllow: external},
 		OnPace:     a.paced.Notify,
 		Providers:  &preflight.Runner{Lookup: a.providers.Lookup},
@@ -249,15 +257,17 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 	if err != nil {
 		return err
 	}
-	if err := a.serveGatewayAPI(api); err != nil {
-		return err
+	if secure := a.files.gatewayTLS; secure != nil {
+		if err := a.mgr.Add(api.Listener(o.inspection.apiAddress, secure)); err != nil {
+			return err
+		}
 	}
 	if principals.file != nil {
 		if err := a.mgr.Add(principals.file); err != nil {
 			return err
 		}
 	}
-	discovery := api.Listener(o.discoveryAddress, https)
+	discovery := api.Listener(o.discoveryAddress, a.files.discoveryTLS)
 	return errors.Join(a.gauges(a.core.Health, api, discovery, principals), a.mgr.Add(discovery))
 }
 
@@ -285,7 +295,7 @@ func (p principals) tokens() server.Tokens {
 func (a *app) secrets(label string) (cache.Cache, error) {
 	opts := cache.Options{
 		HTTPClient: a.mgr.GetHTTPClient(), Scheme: a.mgr.GetScheme(), Mapper: a.mgr.GetRESTMapper(),
-		DefaultTransform: fleet.Compact(),
+		DefaultTransform: fleet.Compact(), NewInformer: a.informers.NewInformer,
 		ByObject: map[client.Object]cache.ByObject{
 			&corev1.Secret{}: {Label: labels.SelectorFromSet(labels.Set{label: v1alpha1.LabelValueTrue})},
 		},
@@ -294,14 +304,4 @@ func (a *app) secrets(label string) (cache.Cache, error) {
 		opts.DefaultNamespaces = map[string]cache.Config{a.o.namespace: {}}
 	}
 	return cache.New(a.mgr.GetConfig(), opts)
-}
-
-// leading reports whether this process is the leader and cannot have been followed by another yet. It does not block.
-func (a *app) leading() bool {
-	select {
-	case <-a.mgr.Elected():
-		return !a.o.leaderElect || a.fence.holds()
-	default:
-		return false
-	}
 }

@@ -33,11 +33,23 @@ const (
 // servePort listens on address, which --name has, and lets mgr serve handler there on every replica, from before anything else
 // until after it. secure may be nil.
 func servePort(ctx context.Context, mgr manager.Manager, name, address string, secure *tls.Config, handler http.Handler) error {
+	s, err := listenOn(ctx, mgr.GetLogger(), name, address, secure, handler)
+	if err != nil {
+		return err
+	}
+	if err := mgr.Add(s); err != nil {
+		return errors.Join(err, s.Listener.Close())
+	}
+	return nil
+}
+
+// listenOn listens on address, which --name has, and returns a server that has not started.
+func listenOn(ctx context.Context, logger logr.Logger, name, address string, secure *tls.Config, handler http.Handler) (*manager.Server, error) {
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
 	if err != nil {
-		return fmt.Errorf("--%s=%s: %w", name, address, err)
+		return nil, fmt.Errorf("--%s=%s: %w", name, address, err)
 	}
-	who := mgr.GetLogger().WithName("http").WithValues("flag", name)
+	who := logger.WithName("http").WithValues("flag", name)
 	limited := connlimit.New(l, connlimit.Options{Most: portConnections, TLS: secure, HandshakeFailed: func(client net.Addr, reason string, err error) {
 		who.V(1).Info("TLS handshake failed", "client", client.String(), "reason", reason, "error", err.Error())
 	}})
@@ -46,11 +58,7 @@ func servePort(ctx context.Context, mgr manager.Manager, name, address string, s
 		ReadHeaderTimeout: portHeaderTime, ReadTimeout: portReadTime, WriteTimeout: portWriteTime, IdleTimeout: portIdleTime,
 		ConnState: limited.State, ConnContext: limited.Context, ErrorLog: log.New(connectionLog{who}, "", 0),
 	}
-	err = mgr.Add(&manager.Server{Name: name, Server: server, Listener: limited, ShutdownTimeout: ptr.To(portStopTime)})
-	if err != nil {
-		return errors.Join(err, l.Close())
-	}
-	return nil
+	return &manager.Server{Name: name, Server: server, Listener: limited, ShutdownTimeout: ptr.To(portStopTime)}, nil
 }
 
 // connectionLog takes what net/http says about single connections.

@@ -24,16 +24,13 @@ type early struct{ cache.Cache }
 // GetCache is how the manager tells a cache from other parts.
 func (e early) GetCache() cache.Cache { return e.Cache }
 
-// leaderRunnable is a part that runs on the leader alone.
-type leaderRunnable interface {
-	manager.Runnable
-	manager.LeaderElectionRunnable
-}
+// NeedLeaderElection is false, because a standby must know the fleet too.
+func (early) NeedLeaderElection() bool { return false }
 
 // after starts a part once something is ready.
 type after struct {
 	ready <-chan struct{}
-	then  leaderRunnable
+	then  manager.Runnable
 }
 
 // Start waits and then runs the part.
@@ -47,7 +44,7 @@ func (a *after) Start(ctx context.Context) error {
 }
 
 // NeedLeaderElection is the part's own answer.
-func (a *after) NeedLeaderElection() bool { return a.then.NeedLeaderElection() }
+func (a *after) NeedLeaderElection() bool { return isForLeader(a.then) }
 
 // maxHeadStart keeps a slow lease store from delaying repairs for long.
 const maxHeadStart = 10 * time.Second

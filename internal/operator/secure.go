@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"path/filepath"
@@ -31,10 +30,6 @@ func (a *app) serveMetrics(ctx context.Context, handler http.Handler) error {
 	if !o.metricsSecure {
 		return servePort(ctx, a.mgr, "metrics-bind-address", o.metricsAddress, nil, metricsOnly(handler))
 	}
-	secure, err := a.metricsTLS()
-	if err != nil {
-		return err
-	}
 	authentication, err := authenticationv1.NewForConfigAndClient(a.mgr.GetConfig(), a.mgr.GetHTTPClient())
 	if err != nil {
 		return err
@@ -47,7 +42,7 @@ func (a *app) serveMetrics(ctx context.Context, handler http.Handler) error {
 		Authentication: authentication, Authorization: authorization, Clock: a.clock, Log: a.mgr.GetLogger().WithName("metrics"),
 	})
 	// The gate hears of no other path: every account may get some, and enough of those would push a scraper out of its memory.
-	return servePort(ctx, a.mgr, "metrics-bind-address", o.metricsAddress, secure, metricsOnly(gate.Wrap(handler)))
+	return servePort(ctx, a.mgr, "metrics-bind-address", o.metricsAddress, a.files.metricsTLS, metricsOnly(gate.Wrap(handler)))
 }
 
 // metricsOnly serves handler at /metrics.
@@ -85,35 +80,6 @@ func (a *app) follow(use, chain, key string) (*tls.Config, error) {
 	}
 	a.certificates[use] = pair
 	return &tls.Config{GetCertificate: pair.GetCertificate, MinVersion: tls.VersionTLS12}, a.mgr.Add(pair)
-}
-
-// serveProbes answers the kubelet. Ready is a replica that could lead: a roll-out must not end a leader for one that cannot read the
-// fleet.
-func (a *app) serveProbes(ctx context.Context, synced <-chan struct{}) error {
-	if a.o.probesAddress == "0" {
-		return nil
-	}
-	mux := http.NewServeMux()
-	ok := func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok") }
-	mux.HandleFunc("GET /healthz", ok)
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
-		select {
-		case <-synced:
-		default:
-			http.Error(w, "Proxies and their credentials have not been read yet", http.StatusServiceUnavailable)
-			return
-		}
-		if a.core.Sites.Index() == nil {
-			http.Error(w, "Sites have not been read yet", http.StatusServiceUnavailable)
-			return
-		}
-		if a.core.Budgets.Budgets() == nil {
-			http.Error(w, "Budgets have not been read yet", http.StatusServiceUnavailable)
-			return
-		}
-		ok(w, r)
-	})
-	return servePort(ctx, a.mgr, "health-probe-bind-address", a.o.probesAddress, nil, mux)
 }
 
 // discoveryTLS returns how the discovery API speaks TLS; nil for not at all.

@@ -24,9 +24,11 @@ import (
 type crawl struct {
 	*world
 	providers string
-	operator  *operatorProcess
-	api       *api.Client
-	access    api.Access
+	// env has further variables for the next operator.
+	env      []string
+	operator *operatorProcess
+	api      *api.Client
+	access   api.Access
 	// site and otherSite are one server under two addresses. /held responds in two parts, the second once release is closed.
 	site, otherSite string
 	release         chan struct{}
@@ -64,7 +66,7 @@ func (x *crawl) use(p *operatorProcess) {
 }
 
 func (x *crawl) startOperator(args ...string) *operatorProcess {
-	return startOperator(x.T, x.providers, append(args, "--namespace", x.ns, "--installation-id", x.ns, gatewayURL, "--max-replacing=100%", "--deletion-poll=1s")...)
+	return startOperatorWith(x.T, x.env, x.providers, append(args, "--namespace", x.ns, "--installation-id", x.ns, gatewayURL, "--max-replacing=100%", "--deletion-poll=1s")...)
 }
 
 func (x *crawl) startSite(address string) string {

@@ -139,7 +139,7 @@ const (
 	gatewayURL = "--gateway-url=http://gateway.test:3128"
 	// loopbackAllowed lets an operator probe the External proxies of tests.
 	loopbackAllowed = "--external-allow-cidrs=127.0.0.0/8"
-	// shortElection saves waiting for a takeover. A leader ends when the machine stands still for two thirds of it.
+	// shortElection saves waiting for a takeover. A leader stops acting when the machine stands still for four fifths of it.
 	shortElection = "--leader-election-lease-duration=10s"
 )
 

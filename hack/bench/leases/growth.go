@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
-	"github.com/egress-proxies/egress-proxies-operator/internal/operator"
+	"github.com/egress-proxies/egress-proxies-operator/internal/operator/election"
 )
 
 // shape is a state of fleet and ledger, and a request, over which the cost of an acquisition must not grow with the
@@ -81,7 +81,7 @@ type cost struct {
 // grow is a process that acquires and releases in a fleet of n proxies. It ends with its standard input.
 func grow(ctx context.Context, n int) error {
 	store := newFleet(n, 0, 1)
-	ledger, err := lease.New(lease.Options{Fleet: store, Clock: clock.RealClock{}, MaxLive: 2 * n, MaxCooldowns: 3 * n, MayGrant: operator.LeadingFor(24 * time.Hour)})
+	ledger, err := lease.New(lease.Options{Fleet: store, Clock: clock.RealClock{}, MaxLive: 2 * n, MaxCooldowns: 3 * n, MayGrant: election.LeadingFor(24 * time.Hour).Serves})
 	if err != nil {
 		return err
 	}

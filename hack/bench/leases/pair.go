@@ -11,7 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
-	"github.com/egress-proxies/egress-proxies-operator/internal/operator"
+	"github.com/egress-proxies/egress-proxies-operator/internal/operator/election"
 )
 
 // servePair is the process with two equal APIs that have short timeouts. It responds to each command with its CPU time so far.
@@ -19,7 +19,7 @@ func servePair(ctx context.Context) error {
 	var addrs [2]string
 	for i := range addrs {
 		store := newFleet(fleetSize, smallPool, 0)
-		leading := operator.LeadingFor(24 * time.Hour)
+		leading := election.LeadingFor(24 * time.Hour).Serves
 		ledger, err := lease.New(lease.Options{Fleet: store, Clock: clock.RealClock{}, MayGrant: leading})
 		if err != nil {
 			return err

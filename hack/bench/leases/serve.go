@@ -20,7 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/metrics"
 	apiserver "github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
-	"github.com/egress-proxies/egress-proxies-operator/internal/operator"
+	"github.com/egress-proxies/egress-proxies-operator/internal/operator/election"
 )
 
 const pageSize = 500
@@ -49,7 +49,7 @@ func serve(ctx context.Context, mode, place string) error {
 	defer stop()
 	store := newFleet(fleetSize, smallPool, 0)
 	list := preparedList(store, nil)
-	leading := operator.LeadingFor(24 * time.Hour)
+	leading := election.LeadingFor(24 * time.Hour).Serves
 	ledger, err := lease.New(lease.Options{Fleet: store, Clock: clock.RealClock{}, Store: openStore(place, "served"), MayGrant: leading})
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"github.com/go-logr/logr"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
 	toolscache "k8s.io/client-go/tools/cache"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -32,6 +33,8 @@ type Kind struct {
 	Namespace string
 	// Transform replaces the default, which strips the managed fields. If it changes the type, only the informer can be used.
 	Transform toolscache.TransformFunc
+	// NewInformer replaces the cache's default. It can be nil.
+	NewInformer NewInformer
 	// Warning is logged once each time that the kind becomes unavailable.
 	Warning string
 	// Unavailable, if set, is called after each try that finds the CRD or the permissions missing.
@@ -39,6 +42,9 @@ type Kind struct {
 	Log         logr.Logger
 	Clock       clock.PassiveClock
 }
+
+// NewInformer creates the informer of a cache.
+type NewInformer = func(toolscache.ListerWatcher, runtime.Object, time.Duration, toolscache.Indexers) toolscache.SharedIndexInformer
 
 // Use works with a cache that has synced. It blocks until ctx ends, which also happens when the kind becomes unavailable.
 type Use func(ctx context.Context, objects client.Reader, informer cache.Informer) error
@@ -87,6 +93,7 @@ func (k Kind) watchOnce(ctx context.Context, mgr manager.Manager, use Use) error
 	defer stop(nil)
 	opts := cache.Options{
 		HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(), DefaultTransform: cache.TransformStripManagedFields(),
+		NewInformer: k.NewInformer,
 		DefaultWatchErrorHandler: func(ctx context.Context, reflector *toolscache.Reflector, err error) {
 			if unavailable(err) {
 				stop(err)

@@ -43,7 +43,7 @@ type Recorder interface {
 	PoolGone(key types.NamespacedName)
 }
 
-// Reconciler reconciles ProxyPools. All exported fields are required.
+// Reconciler reconciles ProxyPools. All exported fields except WithinTerm are required.
 type Reconciler struct {
 	Settings
 	Ledger  Ledger
@@ -52,6 +52,8 @@ type Reconciler struct {
 	Clock   clock.PassiveClock
 	// Leading reports whether this process may act now. It must not block.
 	Leading func() bool
+	// WithinTerm returns a child of ctx that ends when this process may no longer act.
+	WithinTerm func(ctx context.Context) (context.Context, context.CancelFunc)
 
 	mu sync.Mutex
 	// cluster is nil while ProxyPools cannot be watched.
@@ -85,6 +87,11 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	}
 	if !r.Leading() {
 		return ctrl.Result{RequeueAfter: time.Second}, nil
+	}
+	if r.WithinTerm != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = r.WithinTerm(ctx)
+		defer cancel()
 	}
 	ctx, cancel := context.WithTimeout(ctx, reconcileTimeout)
 	defer cancel()

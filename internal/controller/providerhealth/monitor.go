@@ -56,7 +56,7 @@ func (m *Monitor) Refresh() {
 	}
 }
 
-// Start runs a round of checks immediately, at every interval and after each Refresh. Call it only once. It blocks until ctx ends and
+// Start runs a round of checks immediately, at every interval and after each Refresh. Calls must not overlap. It blocks until ctx ends and
 // the checks have returned, but waits at most 2 s for a Checker that ignores its context. It always returns nil.
 func (m *Monitor) Start(ctx context.Context) error {
 	ctx = ctrl.LoggerInto(ctx, ctrl.LoggerFrom(ctx).WithName("providerhealth"))

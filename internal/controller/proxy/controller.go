@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -74,7 +75,7 @@ type Intervals struct {
 	Drain time.Duration
 }
 
-// Reconciler reconciles Proxies. All fields except Metrics, Leading and Random are required.
+// Reconciler reconciles Proxies. All fields except Metrics, Leading, WithinTerm and Random are required.
 type Reconciler struct {
 	// AllowTenantTrust is true if the operator honors the CA certificates that users set in a Proxy's spec.endpoint.siteCA.
 	AllowTenantTrust bool
@@ -103,8 +104,10 @@ type Reconciler struct {
 	Intervals   Intervals
 	// MaxReplacing limits how many instances of one provider are replaced at a time in each namespace. See slots.go.
 	MaxReplacing Share
-	// Leading reports whether this process is certain to still be the leader. It is nil without leader election, and must not block.
+	// Leading reports whether this process is certain to still be the leader. It must not block.
 	Leading func() bool
+	// WithinTerm returns a child of ctx that ends as soon as Leading is false.
+	WithinTerm func(ctx context.Context) (context.Context, context.CancelFunc)
 	// Random returns numbers in [0,1) that add jitter to requeue delays. It defaults to rand.Float64.
 	Random func() float64
 
@@ -134,11 +137,16 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		}
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
-	if r.Leading != nil && !r.Leading() {
-		// A former leader keeps running for a few seconds. It does not know the leases that the new leader has granted, so it would
+	if r.termIsOver() {
+		// A leader keeps running after its term. It does not know the leases that a new leader has granted, so it would
 		// consider an instance drained too early. The check comes after the read, so that it also catches a process that was paused
 		// before the read.
 		return requeueAfter(time.Second), nil
+	}
+	if r.WithinTerm != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = r.WithinTerm(ctx)
+		defer cancel()
 	}
 	ctx, end := instrument.WithPass(ctx)
 	defer end()
@@ -155,8 +163,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		r.memory.forgetIfIdle(ps.key)
 	}
 	log := ctrl.LoggerFrom(ctx).V(1)
-	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
-		// The Proxy was changed or deleted during the reconcile. The decisions were based on stale data, so drop them and retry.
+	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) || errors.Is(err, errTermOver) {
+		// The Proxy was changed or deleted during the reconcile, or the term has ended. The decisions were based on stale data, so drop
+		// them and retry.
 		ps.metrics().Pass(ps.observedLabel(), PassDropped)
 		log.Info("pass dropped", "seen", ps.observed, "because", err.Error())
 		return ps.requeueJittered(time.Second), nil
@@ -165,6 +174,11 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	log.Info("pass", "seen", ps.observed, "phase", ps.p.Status.Phase, "again", res.RequeueAfter.String())
 	return res, err
 }
+
+// errTermOver takes the place of a write that would come after the leader's term.
+var errTermOver = errors.New("the leader's term has ended")
+
+func (r *Reconciler) termIsOver() bool { return r.Leading != nil && !r.Leading() }
 
 // forget drops all in-memory state of a Proxy that no longer exists.
 func (r *Reconciler) forget(key types.NamespacedName) {

@@ -103,6 +103,9 @@ func (ps *pass) writeAndConfirm(ctx context.Context) error {
 }
 
 func (ps *pass) patchStatus(ctx context.Context) error {
+	if ps.r.termIsOver() {
+		return errTermOver
+	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), apiTimeout)
 	defer cancel()
 	before := ps.base
@@ -146,6 +149,9 @@ func lockedPatch(before, after *v1alpha1.Proxy) (client.Patch, error) {
 
 // patchMeta applies change, which adds or removes the finalizer, and patches the Proxy with optimistic locking.
 func (ps *pass) patchMeta(ctx context.Context, change func(*v1alpha1.Proxy)) error {
+	if ps.r.termIsOver() {
+		return errTermOver
+	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), apiTimeout)
 	defer cancel()
 	// Patch a separate copy, so that the patch contains only metadata and the response does not overwrite the pending status changes.

@@ -1,0 +1,80 @@
+package election
+
+import "time"
+
+// State is the role of a replica. The package comment draws the transitions.
+type State string
+
+const (
+	// Standby has never held the Lease.
+	Standby State = "Standby"
+	// Leading holds the Lease, so no other replica leads.
+	Leading State = "Leading"
+	// Unconfirmed follows a term until a renewal succeeds or fails. A process that wakes from a
+	// freeze is in this state, and has probably been replaced.
+	Unconfirmed State = "Unconfirmed"
+	// CutOff cannot renew the Lease, and knows of no other holder.
+	CutOff State = "CutOff"
+	// Deposed is final, because the ledger lacks whatever another leader has granted.
+	Deposed State = "Deposed"
+)
+
+// maxCutOff bounds how long a leader serves from objects that it cannot refresh.
+const maxCutOff = time.Hour
+
+// claim is what a replica knows about its own hold on the Lease.
+type claim struct {
+	// termEnd is when the last term ends or has ended. It is zero for a standby.
+	termEnd time.Time
+	// failure says why the Lease could not be renewed since then. It can be nil.
+	failure error
+	// awakeUntil is when the election must have made its next step, unless the process has frozen.
+	awakeUntil time.Time
+	// deposed says why this replica can never lead again. It can be nil.
+	deposed error
+}
+
+func (c claim) state(now time.Time) State {
+	switch {
+	case c.deposed != nil:
+		return Deposed
+	case c.termEnd.IsZero():
+		return Standby
+	case before(now, c.termEnd):
+		return Leading
+	case c.failure != nil && before(now, c.awakeUntil):
+		return CutOff
+	}
+	return Unconfirmed
+}
+
+// requesting returns the claim at the start of a request. A failure from before a freeze is
+// forgotten, because it says nothing about the present.
+func (c claim) requesting(now time.Time, t timing) claim {
+	if !before(now, c.awakeUntil) {
+		c.failure = nil
+	}
+	c.awakeUntil = now.Add(t.longestStep())
+	return c
+}
+
+// failed returns the claim after a request has failed. awakeUntil stays, so a request that has timed
+// out only because the process froze does not cut the leader off.
+func (c claim) failed(err error) claim {
+	c.failure = err
+	return c
+}
+
+// succeeded returns the claim of a standby whose requests work.
+func (c claim) succeeded() claim {
+	c.failure = nil
+	return c
+}
+
+// renewed returns the claim after a successful write that began at start. The term counts from
+// there, because the API server may have stored the write at once and responded late.
+func (c claim) renewed(start time.Time, t timing) claim {
+	c.termEnd = start.Add(t.term)
+	c.failure = nil
+	return c
+}

@@ -1,0 +1,247 @@
+package election
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-logr/logr"
+)
+
+// Caches are the replica's copies of the API server's objects.
+type Caches interface {
+	// SetReachable says whether the Lease could be read. It must not block.
+	SetReachable(reachable bool)
+	// Relist blocks until the caches have read all objects again, or until ctx ends.
+	Relist(ctx context.Context) error
+}
+
+// Options configure an Elector. All fields except AfterOutage are required.
+type Options struct {
+	Leases Leases
+	// Name is that of the Lease, and Identity is unique to this process.
+	Name, Identity string
+	// Takeover is the most time from a leader's last renewal until a standby leads. It is 5 s or more.
+	Takeover time.Duration
+	// AfterOutage says that this process has had to wait for the API server.
+	AfterOutage bool
+	Caches      Caches
+	Log         logr.Logger
+}
+
+// Elector takes part in the election. Its methods are safe for concurrent use.
+type Elector struct {
+	mandate
+	o       Options
+	timing  timing
+	elected chan struct{}
+	// claim is replaced as a whole, because every request of a crawler reads it.
+	claim  atomic.Pointer[claim]
+	report reporter
+
+	// Only Run uses the following fields.
+	lease     leaseObject
+	candidate candidate
+	// cachesMayLag says that a request has failed or a term has ended since the process started.
+	cachesMayLag bool
+	catchingUp   sync.WaitGroup
+}
+
+// New returns an Elector that is a standby until Run has taken the Lease. It makes no request.
+func New(o Options) *Elector {
+	t := timingWithin(o.Takeover)
+	e := &Elector{
+		mandate: mandate{granted: make(chan struct{})},
+		o:       o, timing: t, elected: make(chan struct{}),
+		lease:  leaseObject{leases: o.Leases, name: o.Name, self: o.Identity, timing: t},
+		report: reporter{log: o.Log},
+	}
+	e.claim.Store(&claim{})
+	if o.AfterOutage {
+		e.candidate.failed(time.Now())
+	}
+	return e
+}
+
+// LeadingFor returns an Elector whose term has just begun, so that a benchmark can include the cost
+// of asking it.
+func LeadingFor(term time.Duration) *Elector {
+	e := &Elector{}
+	e.claim.Store(&claim{termEnd: time.Now().Add(term)})
+	return e
+}
+
+// Elected is closed once this replica has taken the Lease.
+func (e *Elector) Elected() <-chan struct{} { return e.elected }
+
+// State returns the role of this replica. It does not block.
+func (e *Elector) State() State { return e.claim.Load().state(time.Now()) }
+
+// InTerm reports whether the state is Leading.
+func (e *Elector) InTerm() bool { return e.State() == Leading }
+
+// Serves reports whether this replica serves crawlers, which it does while it leads or is cut off.
+func (e *Elector) Serves() bool {
+	state := e.State()
+	return state == Leading || state == CutOff
+}
+
+// CutOffSince returns the end of the last term while the state is CutOff, and otherwise the zero time.
+func (e *Elector) CutOffSince() time.Time {
+	if c := e.claim.Load(); c.state(time.Now()) == CutOff {
+		return c.termEnd
+	}
+	return time.Time{}
+}
+
+// Run blocks until this replica is deposed, which is an error, or until ctx ends. It then releases
+// the Lease, so everything that serves or acts must have stopped before ctx ends.
+func (e *Elector) Run(ctx context.Context) error {
+	defer e.catchingUp.Wait()
+	defer e.revoke()
+	for {
+		if e.State() == Standby {
+			e.campaign(ctx)
+		} else {
+			e.renew(ctx)
+		}
+		if reason := e.claim.Load().deposed; reason != nil {
+			return fmt.Errorf("leader election lost: %w", reason)
+		}
+		select {
+		case <-ctx.Done():
+			e.resign(context.WithoutCancel(ctx))
+			return nil
+		case <-time.After(e.timing.retry):
+		}
+	}
+}
+
+// campaign is one step of a standby.
+func (e *Elector) campaign(ctx context.Context) {
+	found, err := e.read(ctx)
+	if err != nil {
+		return
+	}
+	switch e.candidate.read(found, e.o.Identity, time.Now(), e.timing) {
+	case wait:
+		if e.candidate.grace != graceOwed {
+			e.change(claim.succeeded)
+		}
+	case testWrites:
+		if e.request(ctx, e.lease.annotate) == nil {
+			e.candidate.writesWork(time.Now())
+		}
+	case take:
+		if e.hold(ctx) == nil {
+			close(e.elected)
+		}
+	}
+}
+
+// renew is one step of a replica that has been elected.
+func (e *Elector) renew(ctx context.Context) {
+	if c := e.claim.Load(); c.state(time.Now()) == Leading && c.failure == nil {
+		// The Lease is usually as this replica left it, which saves the read.
+		if err := e.hold(ctx); !isOutdated(err) {
+			return
+		}
+	}
+	found, err := e.read(ctx)
+	switch {
+	case err != nil:
+	case found.exists && found.holder != e.o.Identity:
+		e.depose(errors.New("another replica has taken the Lease"))
+	case !found.exists && !e.InTerm():
+		e.depose(errors.New("the Lease is gone, so another replica may have led"))
+	default:
+		err = e.hold(ctx)
+	}
+	if since := e.CutOffSince(); !since.IsZero() && time.Since(since) >= maxCutOff {
+		e.depose(fmt.Errorf("the Lease could not be renewed for %s: %w", maxCutOff, err))
+	}
+}
+
+// hold takes or renews the Lease.
+func (e *Elector) hold(ctx context.Context) error {
+	start := time.Now()
+	if err := e.request(ctx, e.lease.hold); err != nil {
+		return err
+	}
+	e.change(func(c claim) claim { return c.renewed(start, e.timing) })
+	if begun := e.extend(ctx, start.Add(e.timing.term)); begun != nil {
+		context.AfterFunc(begun.ctx, func() { e.report.observe(e.claim.Load) }) // a request can hang past their end
+		e.catchUp(begun)
+	}
+	return nil
+}
+
+// catchUp grants the mandate for new terms as soon as the caches are current. After an outage,
+// informers take up to a minute to reconnect, and after a restore they may never notice it.
+func (e *Elector) catchUp(begun *terms) {
+	if !e.cachesMayLag {
+		e.cachesMayLag = true // any later terms follow a gap
+		e.grant(begun)
+		return
+	}
+	e.catchingUp.Go(func() {
+		if e.o.Caches.Relist(begun.ctx) == nil {
+			e.o.Log.Info("the objects have been read again; managing instances")
+			e.grant(begun)
+		}
+	})
+}
+
+// resign ends the term before a standby can know of it, and releases the Lease if it is still held.
+func (e *Elector) resign(ctx context.Context) {
+	wasStandby := e.State() == Standby
+	e.depose(errors.New("the operator is stopping"))
+	if wasStandby {
+		return
+	}
+	found, err := e.lease.read(ctx)
+	if err == nil && found.holder == e.o.Identity {
+		err = e.lease.release(ctx)
+	}
+	if err != nil {
+		e.o.Log.V(1).Info("the election Lease was not released", "error", err.Error())
+	}
+}
+
+func (e *Elector) depose(reason error) {
+	e.change(func(c claim) claim {
+		c.deposed = reason
+		return c
+	})
+	e.revoke()
+}
+
+func (e *Elector) read(ctx context.Context) (found record, err error) {
+	err = e.request(ctx, func(ctx context.Context) error {
+		found, err = e.lease.read(ctx)
+		return err
+	})
+	e.o.Caches.SetReachable(err == nil)
+	return found, err
+}
+
+// request makes one request to the API server, and notes a failure.
+func (e *Elector) request(ctx context.Context, send func(context.Context) error) error {
+	e.change(func(c claim) claim { return c.requesting(time.Now(), e.timing) })
+	err := send(ctx)
+	if err != nil && !isOutdated(err) && ctx.Err() == nil {
+		e.change(func(c claim) claim { return c.failed(err) })
+		e.candidate.failed(time.Now())
+		e.cachesMayLag = true
+	}
+	return err
+}
+
+func (e *Elector) change(next func(claim) claim) {
+	c := next(*e.claim.Load())
+	e.claim.Store(&c)
+	e.report.observe(e.claim.Load)
+}

@@ -1,0 +1,102 @@
+package election
+
+import (
+	"context"
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+)
+
+// These are the permissions in the operator's own namespace. RBAC cannot limit a creation to a name.
+// The name in the other rule is the default of --leader-election-id.
+//
+// +kubebuilder:rbac:groups=coordination.k8s.io,resources=leases,verbs=create,namespace=egress-proxies-system
+// +kubebuilder:rbac:groups=coordination.k8s.io,resources=leases,resourceNames=egress-proxies-operator,verbs=get;update,namespace=egress-proxies-system
+
+// annotationWriteTest is what a standby writes to find out whether the holder could renew.
+const annotationWriteTest = "crawl.example.com/write-test"
+
+// Leases is the part of client-go's client for the Leases of one namespace that an election uses.
+type Leases interface {
+	Get(ctx context.Context, name string, opts metav1.GetOptions) (*coordinationv1.Lease, error)
+	Create(ctx context.Context, lease *coordinationv1.Lease, opts metav1.CreateOptions) (*coordinationv1.Lease, error)
+	Update(ctx context.Context, lease *coordinationv1.Lease, opts metav1.UpdateOptions) (*coordinationv1.Lease, error)
+}
+
+// leaseObject reads and writes the Lease for one replica. Each write is conditional on the version
+// that was last read or written. Its methods block for at most timing.timeout.
+type leaseObject struct {
+	leases     Leases
+	name, self string
+	timing     timing
+	// known is that version, or nil if the Lease is missing.
+	known *coordinationv1.Lease
+}
+
+func (l *leaseObject) read(ctx context.Context) (record, error) {
+	ctx, cancel := context.WithTimeout(ctx, l.timing.timeout)
+	defer cancel()
+	lease, err := l.leases.Get(ctx, l.name, metav1.GetOptions{})
+	switch {
+	case err == nil:
+		l.known = lease
+	case apierrors.IsNotFound(err) && !apierrors.IsUnexpectedServerError(err): // not a load balancer's 404
+		l.known = nil
+	default:
+		return record{}, err
+	}
+	return recordOf(l.known), nil
+}
+
+// hold takes or renews the Lease, and creates it if it is missing.
+func (l *leaseObject) hold(ctx context.Context) error {
+	return l.write(ctx, func(lease *coordinationv1.Lease) {
+		now, spec := metav1.NowMicro(), &lease.Spec
+		if ptr.Deref(spec.HolderIdentity, "") != l.self {
+			spec.LeaseTransitions = new(ptr.Deref(spec.LeaseTransitions, -1) + 1)
+			spec.HolderIdentity = &l.self
+			spec.AcquireTime = &now
+		}
+		spec.RenewTime = &now
+		spec.LeaseDurationSeconds = new(int32(l.timing.term / time.Second)) //nolint:gosec // it is at most five minutes
+	})
+}
+
+// release lets a standby take the Lease at once.
+func (l *leaseObject) release(ctx context.Context) error {
+	return l.write(ctx, func(lease *coordinationv1.Lease) {
+		lease.Spec.HolderIdentity = new("")
+		lease.Spec.LeaseDurationSeconds = new(int32(1))
+	})
+}
+
+// annotate is a real write that leaves the holder alone. A dry run would succeed while etcd is full.
+func (l *leaseObject) annotate(ctx context.Context) error {
+	return l.write(ctx, func(lease *coordinationv1.Lease) {
+		metav1.SetMetaDataAnnotation(&lease.ObjectMeta, annotationWriteTest, time.Now().UTC().Format(time.RFC3339Nano))
+	})
+}
+
+func (l *leaseObject) write(ctx context.Context, change func(*coordinationv1.Lease)) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, l.timing.timeout)
+	defer cancel()
+	lease := l.known.DeepCopy()
+	if lease == nil {
+		lease = &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: l.name}}
+		change(lease)
+		lease, err = l.leases.Create(ctx, lease, metav1.CreateOptions{})
+	} else {
+		change(lease)
+		lease, err = l.leases.Update(ctx, lease, metav1.UpdateOptions{})
+	}
+	if err == nil {
+		l.known = lease
+	}
+	return err
+}
+
+// isOutdated reports whether a write was rejected only because the Lease has changed since it was read.
+func isOutdated(err error) bool { return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) }

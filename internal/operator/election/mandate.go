@@ -1,0 +1,123 @@
+package election
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// mandate is a leader's right to change instances and objects. It begins once the leader's caches
+// are current, and lasts for as long as each term is renewed before it ends.
+type mandate struct {
+	mu sync.Mutex
+	// terms is the current run of unbroken terms, or nil before the first.
+	terms *terms
+	// granted is closed and replaced whenever a mandate begins.
+	granted chan struct{}
+}
+
+// terms is a run of terms without a gap.
+type terms struct {
+	// ctx is cancelled by timer at end, which is the end of the last term.
+	ctx    context.Context
+	cancel context.CancelFunc
+	timer  *time.Timer
+	end    time.Time
+	// mayAct says that the caches have become current during these terms.
+	mayAct bool
+}
+
+// running does not rely on the timer, which fires late in a process that wakes from a freeze.
+func (t *terms) running() bool {
+	return t != nil && t.ctx.Err() == nil && before(time.Now(), t.end)
+}
+
+// extend moves the end of the current terms. If those are over, it begins new ones and returns them.
+func (m *mandate) extend(ctx context.Context, end time.Time) (begun *terms) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.terms.running() && m.terms.timer.Reset(time.Until(end)) {
+		m.terms.end = end
+		return nil
+	}
+	if m.terms != nil {
+		m.terms.cancel()
+	}
+	begun = &terms{end: end}
+	begun.ctx, begun.cancel = context.WithCancel(ctx)
+	begun.timer = time.AfterFunc(time.Until(end), begun.cancel)
+	m.terms = begun
+	return begun
+}
+
+// grant lets the leader act for the rest of t.
+func (m *mandate) grant(t *terms) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t.mayAct = true
+	close(m.granted)
+	m.granted = make(chan struct{})
+}
+
+// revoke ends the current terms at once.
+func (m *mandate) revoke() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.terms != nil {
+		m.terms.timer.Stop()
+		m.terms.cancel()
+	}
+}
+
+// current returns a context that ends with the mandate, or nil if there is no mandate. granted is
+// closed when the next one begins.
+func (m *mandate) current() (ctx context.Context, granted <-chan struct{}) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.terms.running() && m.terms.mayAct {
+		return m.terms.ctx, m.granted
+	}
+	return nil, m.granted
+}
+
+// MayAct reports whether this replica may change instances and objects now. It does not block.
+func (m *mandate) MayAct() bool {
+	ctx, _ := m.current()
+	return ctx != nil
+}
+
+// WithinTerm returns a child of ctx that ends as soon as MayAct is false.
+func (m *mandate) WithinTerm(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	term, _ := m.current()
+	if term == nil {
+		cancel()
+		return ctx, cancel
+	}
+	stop := context.AfterFunc(term, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
+}
+
+// EachTerm calls run whenever MayAct becomes true, with a context from WithinTerm. run must block
+// until that context ends. EachTerm returns when ctx ends, or with the first error of run.
+func (m *mandate) EachTerm(ctx context.Context, run func(context.Context) error) error {
+	for {
+		term, granted := m.current()
+		if term != nil {
+			within, cancel := m.WithinTerm(ctx)
+			err := run(within)
+			cancel()
+			if err != nil {
+				return err
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-granted:
+		}
+	}
+}

@@ -1,0 +1,33 @@
+package election
+
+import "time"
+
+// timing holds the durations of an election.
+type timing struct {
+	// term is how long one renewal lets the leader act. A Lease holds only whole seconds.
+	term time.Duration
+	// retry is the pause between two renewals, and between two reads of a standby. A standby can
+	// lose one pause until it sees the last renewal, and another until it sees the end of the term.
+	retry time.Duration
+	// timeout bounds one request. It is below half a term, so one hung request does not end a term.
+	timeout time.Duration
+}
+
+// timingWithin returns durations with which a standby leads at most takeover (5 s or more) after
+// the leader's last renewal. For 15 s, they are 12 s, 0.5 s and 5 s.
+func timingWithin(takeover time.Duration) timing {
+	return timing{
+		term:    (takeover * 4 / 5).Truncate(time.Second),
+		retry:   min(takeover/30, time.Second),
+		timeout: takeover / 3,
+	}
+}
+
+// longestStep is the most time that can pass between two requests of a process that is running.
+func (t timing) longestStep() time.Duration { return t.timeout * 3 / 2 }
+
+// before asks both clocks, because the monotonic one stands still while a machine is suspended, and
+// the wall clock can be set back.
+func before(now, deadline time.Time) bool {
+	return now.Before(deadline) && now.Round(0).Before(deadline.Round(0))
+}

@@ -1,0 +1,42 @@
+package operator
+
+import (
+	"crypto/tls"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
+)
+
+// files holds what the operator has loaded from the files that its flags name. They are loaded before
+// it waits for the API server, so that a wrong flag ends it at once.
+type files struct {
+	principals principals
+	inspection server.InspectionOptions
+	// Each of these is nil if its port is off or uses plain HTTP.
+	discoveryTLS, gatewayTLS, metricsTLS *tls.Config
+}
+
+func (a *app) loadFiles() (f files, err error) {
+	if f.principals, err = a.principals(); err != nil {
+		return f, err
+	}
+	access := server.Options{
+		Token: a.o.discoveryToken, Tokens: f.principals.tokens(), RequireAuth: a.o.requireAuth,
+		Gateway: server.GatewayOptions{Token: a.o.gatewayToken, PreviousToken: a.o.previousToken},
+	}
+	if err := access.CheckTokens(); err != nil {
+		return f, err
+	}
+	if f.inspection, err = a.inspection(); err != nil {
+		return f, err
+	}
+	if f.discoveryTLS, err = a.discoveryTLS(); err != nil {
+		return f, err
+	}
+	if f.gatewayTLS, err = a.gatewayTLS(); err != nil {
+		return f, err
+	}
+	if a.o.metricsAddress != "0" && a.o.metricsSecure {
+		f.metricsTLS, err = a.metricsTLS()
+	}
+	return f, err
+}

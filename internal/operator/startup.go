@@ -1,0 +1,97 @@
+package operator
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+)
+
+// What the manifests have to grant.
+//
+// +kubebuilder:rbac:groups="",resources=namespaces,resourceNames=kube-system,verbs=get
+
+const (
+	// firstTimeout bounds the first request, so that the kubelet's probes get a response soon.
+	// laterTimeout bounds the others, and lets the operator start with a slow API server.
+	firstTimeout, laterTimeout = 5 * time.Second, 30 * time.Second
+	// startRetry is the pause between two tries. An exit would bring the kubelet's backoff of minutes.
+	startRetry = time.Second
+	// waitReminder is how often the log repeats why the operator waits.
+	waitReminder = time.Minute
+)
+
+// firstContact is what the operator learns from the API server before it starts.
+type firstContact struct {
+	system *corev1.Namespace
+	// afterOutage says that the operator has had to wait.
+	afterOutage bool
+}
+
+// awaitAPIServer blocks until the API server responds. Meanwhile the operator is alive but not ready.
+// It returns an error if ctx ends, or if waiting cannot help.
+func awaitAPIServer(ctx context.Context, mgr manager.Manager, o *Options) (firstContact, error) {
+	system, err := contact(ctx, mgr, firstTimeout)
+	if err == nil || isMisconfigured(err) {
+		return firstContact{system: system}, err
+	}
+	stopProbes, probesErr := serveProbesWhileWaiting(ctx, mgr.GetLogger(), o.probesAddress)
+	if probesErr != nil {
+		return firstContact{}, probesErr
+	}
+	defer stopProbes()
+	var logged time.Time
+	for err != nil && !isMisconfigured(err) && ctx.Err() == nil {
+		if time.Since(logged) >= waitReminder {
+			logged = time.Now()
+			mgr.GetLogger().Error(err, "waiting for the API server", "server", mgr.GetConfig().Host)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(startRetry):
+			system, err = contact(ctx, mgr, laterTimeout)
+		}
+	}
+	return firstContact{system: system, afterOutage: true}, err
+}
+
+// contact reads the namespace kube-system, and has the manager discover the kinds that it needs at
+// once. The rest of the start then makes no request that could fail.
+func contact(ctx context.Context, mgr manager.Manager, timeout time.Duration) (*corev1.Namespace, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	// The manager's own reader would begin with a discovery, which has no timeout.
+	core, err := corev1client.NewForConfigAndClient(mgr.GetConfig(), mgr.GetHTTPClient())
+	if err != nil {
+		return nil, err
+	}
+	system, err := core.Namespaces().Get(ctx, "kube-system", metav1.GetOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("reading the namespace kube-system for the cluster's identity: %w; "+
+			"check that the cluster is reachable and that the operator may get this namespace", err)
+	}
+	for _, kind := range []schema.GroupVersionKind{corev1.SchemeGroupVersion.WithKind("Secret"), v1alpha1.GroupVersion().WithKind("Proxy")} {
+		if _, err := mgr.GetRESTMapper().RESTMapping(kind.GroupKind(), kind.Version); err != nil {
+			return nil, fmt.Errorf("discovering the kind %s: %w", kind.Kind, err)
+		}
+	}
+	return system, nil
+}
+
+// isMisconfigured reports whether err needs an administrator: the credentials are refused, the
+// server's certificate is not trusted, or the CRDs are missing.
+func isMisconfigured(err error) bool {
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return untrusted || apierrors.IsUnauthorized(err) || apierrors.IsForbidden(err) || meta.IsNoMatchError(err)
+}

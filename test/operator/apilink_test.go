@@ -1,0 +1,123 @@
+package operator
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+)
+
+// apiFault is a way in which the API server fails.
+type apiFault string
+
+const (
+	apiWorks   apiFault = "works"
+	apiRefuses apiFault = "refuses"
+	// apiIsSilent responds to no request. The watches that are open stay silent for good, as they do
+	// when their connection has died unnoticed.
+	apiIsSilent apiFault = "is silent"
+	// apiIsSlow passes each request on after slowness, even if its client has given up.
+	apiIsSlow       apiFault = "is slow"
+	apiDeniesWrites apiFault = "denies writes"
+	// apiDeniesTheLease leaves an operator everything that it needs to do damage, except its term.
+	apiDeniesTheLease apiFault = "denies the Lease"
+)
+
+const slowness = 6 * time.Second
+
+// apiLink is the way of some operators to the real API server, with TLS and HTTP/2. It can fail.
+type apiLink struct {
+	t       *testing.T
+	address string
+	next    http.Handler
+	// env is the variable that makes an operator use the link.
+	env []string
+
+	mu     sync.Mutex
+	fault  apiFault
+	server *httptest.Server
+	// untilSilence ends when the API server falls silent.
+	untilSilence context.Context
+	silence      context.CancelFunc
+}
+
+func newAPILink(t *testing.T) *apiLink {
+	t.Helper()
+	behind, err := url.Parse(apiConfig.Host)
+	fatal(t, err)
+	transport, err := rest.TransportFor(apiConfig)
+	fatal(t, err)
+	l := &apiLink{t: t, address: ports.Address(t), next: &httputil.ReverseProxy{
+		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(behind) }, Transport: transport, FlushInterval: -1,
+		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
+	}}
+	l.set(apiWorks)
+	l.env = []string{"KUBECONFIG=" + kubeconfigOf(t, l.server, "")}
+	t.Cleanup(func() { l.set(apiRefuses) })
+	return l
+}
+
+func (l *apiLink) set(fault apiFault) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.fault = fault
+	if fault == apiIsSilent {
+		l.silence()
+	} else if l.untilSilence == nil || l.untilSilence.Err() != nil {
+		l.untilSilence, l.silence = context.WithCancel(context.Background())
+	}
+	switch {
+	case fault == apiRefuses && l.server != nil:
+		l.server.Config.Close()
+		l.server = nil
+	case fault != apiRefuses && l.server == nil:
+		listener, err := net.Listen("tcp", l.address)
+		fatal(l.t, err)
+		l.server = &httptest.Server{Listener: listener, Config: &http.Server{Handler: l}, EnableHTTP2: true}
+		l.server.StartTLS()
+	}
+}
+
+func (l *apiLink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	l.mu.Lock()
+	fault, untilSilence := l.fault, l.untilSilence
+	l.mu.Unlock()
+	isWrite := r.Method != http.MethodGet
+	switch {
+	case fault == apiDeniesWrites && isWrite, fault == apiDeniesTheLease && strings.Contains(r.URL.Path, "/leases"):
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(http.StatusForbidden)
+		w.Write([]byte(`{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Forbidden","code":403,"message":"denied by the test"}`))
+		return
+	case fault == apiIsSlow && isWrite:
+		body, _ := io.ReadAll(r.Body)
+		r = r.WithContext(l.t.Context())
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		idle(r.Context(), slowness)
+	case fault == apiIsSlow:
+		idle(r.Context(), slowness)
+	}
+	forwarded, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	defer context.AfterFunc(untilSilence, cancel)()
+	defer func() { // The reverse proxy panics to end a response that was cut off.
+		if untilSilence.Err() != nil {
+			<-r.Context().Done()
+		}
+	}()
+	if untilSilence.Err() == nil {
+		l.next.ServeHTTP(w, r.WithContext(forwarded))
+	}
+}
