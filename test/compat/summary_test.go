@@ -1,0 +1,197 @@
+package compat
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
+)
+
+// The samples of the summary depend on the Site, the crawl and the shop, so do not change them. The
+// Site allows one try and no learning, so that a better rule for retries changes no count.
+const (
+	summarySite = `
+apiVersion: crawl.example.com/v1alpha1
+kind: Site
+metadata: {name: shop}
+spec: {hosts: [shop.test], maxTries: 1, learning: Disabled, refuse: [image]}
+`
+	summaryCrawl = `
+curl -s 'https://shop.test/{1,2,3,missing,logo.png,icon.png,photo.png}'
+curl -s -H 'Sec-Fetch-Dest: script' https://shop.test/app.js https://shop.test/app.js
+curl -s 'https://shop.test/{broken?page=2,forbidden,limited}'
+curl -s --data order https://shop.test/dropped
+exit 0`
+)
+
+func respondAsShop(w http.ResponseWriter, r *http.Request) {
+	switch r.URL.Path {
+	case "/missing":
+		w.WriteHeader(http.StatusNotFound)
+	case "/broken":
+		w.WriteHeader(http.StatusNotImplemented)
+	case "/forbidden":
+		w.WriteHeader(http.StatusForbidden)
+	case "/limited":
+		w.WriteHeader(http.StatusTooManyRequests)
+	case "/dropped":
+		panic(http.ErrAbortHandler)
+	case "/app.js":
+		w.Header().Set("Content-Type", "text/javascript")
+		w.Header().Set("Cache-Control", "max-age=3600")
+	}
+	// A long body tells the bytes that were received from those that were sent.
+	_, _ = io.WriteString(w, strings.Repeat("page ", 20_000))
+}
+
+// startShop returns a proxy that leads every name to the shop, and the shop's certificate as PEM.
+func startShop(t *testing.T) (proxy, certificate string) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	must(t, err)
+	template := &x509.Certificate{DNSNames: []string{"shop.test"}, NotAfter: time.Now().Add(time.Hour)}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	must(t, err)
+	shop := httptest.NewUnstartedServer(http.HandlerFunc(respondAsShop))
+	shop.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
+	shop.StartTLS()
+	t.Cleanup(shop.Close)
+	probed := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(probed.Close)
+
+	server, err := forwardproxy.New(forwardproxy.Config{
+		Authorize: forwardproxy.StaticCredentials("customer", "password"),
+		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			to := probed
+			if address == "shop.test:443" {
+				to = shop
+			}
+			return new(net.Dialer).DialContext(ctx, network, to.Listener.Addr().String())
+		},
+	})
+	must(t, err)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	go server.Serve(listener)
+	t.Cleanup(func() { server.Shutdown(t.Context()) })
+	return listener.Addr().String() + ":customer:password", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+}
+
+// keepEnvironment undoes what epx run sets in its own process for the command.
+func keepEnvironment(t *testing.T) {
+	before := os.Environ()
+	t.Cleanup(func() {
+		os.Clearenv()
+		for _, variable := range before {
+			name, value, _ := strings.Cut(variable, "=")
+			must(t, os.Setenv(name, value)) //nolint:usetesting // t.Setenv would undo this again
+		}
+	})
+}
+
+// runCrawl runs the crawl of the samples with file as its --summary-file, and returns the exit code.
+func runCrawl(t *testing.T, file string) int {
+	keepEnvironment(t)
+	proxy, certificate := startShop(t)
+	dir := t.TempDir()
+	for name, text := range map[string]string{"list.txt": proxy, "site.yaml": summarySite, "shop.crt": certificate} {
+		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	return cli.Run([]string{
+		"epx", "run", "--proxies", dir + "/list.txt", "-f", dir + "/site.yaml", "--site-ca-file", dir + "/shop.crt",
+		"--probe-url", "http://probe.test/", "--cache", "--price-per-request", "0.25", "--max-lost", "1",
+		"--summary-file", file, "--", "sh", "-c", summaryCrawl,
+	}, strings.NewReader(""), io.Discard, t.Output())
+}
+
+func TestSummary_WriteSample(t *testing.T) {
+	if *samples == "" {
+		t.Skip("runs at a release, with -samples")
+	}
+	file := filepath.Join(*samples, "summary.json")
+	runCrawl(t, file)
+	must(t, os.Chmod(file, 0o644))
+}
+
+// A job finds the summary of its last run in the file, and its script reads the new one like that.
+func TestSummary_KeepsItsFieldsAndTheirMeaning(t *testing.T) {
+	tier.Standard(t)
+	eachRelease(t, "summary.json", func(t *testing.T, r release) {
+		file, began := r.copyOf(t, "summary.json"), time.Now()
+		code := runCrawl(t, file)
+		want, got := decode[object](t, r.file("summary.json")), decode[object](t, file)
+
+		if released := at[float64](want, "exitCode"); code != int(released) {
+			t.Errorf("the exit code was %v and is %d", released, code)
+		}
+		fields := fieldsOf("", got)
+		for _, field := range fieldsOf("", want) {
+			if !slices.Contains(fields, field) {
+				t.Errorf("the summary has lost the field %s", field)
+			}
+		}
+		checkTimesOfRun(t, got, began)
+		checkBytesOfRun(t, want, got)
+		if lost := missing("summary", exactFields(want), exactFields(got)); lost != "" {
+			t.Error(lost)
+		}
+	})
+}
+
+func checkTimesOfRun(t *testing.T, summary object, began time.Time) {
+	times := []time.Time{began.Truncate(time.Second)}
+	for _, field := range []string{"startedAt", "endedAt"} {
+		when, err := time.Parse(time.RFC3339, at[string](summary, field))
+		if err != nil || when.Location() != time.UTC {
+			t.Errorf("%s is %v, want a time in UTC", field, summary[field])
+		}
+		times = append(times, when)
+	}
+	if times = append(times, time.Now()); !slices.IsSortedFunc(times, time.Time.Compare) {
+		t.Errorf("the start of the test, startedAt, endedAt and the present are out of order: %v", times)
+	}
+}
+
+// checkBytesOfRun allows for other handshakes and header fields, but not for another unit or direction.
+func checkBytesOfRun(t *testing.T, want, got object) {
+	for _, path := range [][]string{{"counts", "bytesUp"}, {"counts", "bytesDown"}, {"cache", "savedBytes"}} {
+		if before, now := at[float64](want, path...), at[float64](got, path...); now < before/2 || now > 2*before {
+			t.Errorf("%s was %v and is %v", strings.Join(path, "."), before, now)
+		}
+	}
+}
+
+// exactFields removes what differs between two runs of the same crawl. It also turns the list of
+// lost URLs into an object by position, so that missing accepts new fields in its entries.
+func exactFields(summary object) object {
+	for _, field := range []string{"startedAt", "endedAt", "messages", "findings", "proxyFindings"} {
+		delete(summary, field)
+	}
+	delete(at[object](summary, "counts"), "bytesUp")
+	delete(at[object](summary, "counts"), "bytesDown")
+	delete(at[object](summary, "cache"), "savedBytes")
+	lost := at[object](summary, "lost")
+	urls := object{"length": len(at[[]any](lost, "urls"))}
+	for i, entry := range at[[]any](lost, "urls") {
+		urls[strconv.Itoa(i)] = entry
+	}
+	lost["urls"] = urls
+	return summary
+}
