@@ -159,6 +159,9 @@ func TestDataDirectory_WriteSample(t *testing.T) {
 	sh.run(`eval "$(epx env)"
 		echo demo:demo-password | epx create vendor rotating --preset oxylabs --endpoint "$ROTATING_VENDOR" --credentials-file - \
 			--probe-url "$ORIGIN/" --price-per-gb 4 --budget 20/day
+		echo demo:demo-password | epx create vendor unblocker --preset oxylabs --endpoint "$ROTATING_VENDOR" --credentials-file - \
+			--probe-url "$ORIGIN/" --price-per-request 0.0015 --header 'Vendor-Geolocation: DE'
+		kubectl annotate proxy unblocker crawl.example.com/tolerate-outage=true
 		epx create token agent --allow-host shop.example --deny-host ads.shop.example --attr name=pooled --observer
 		epx create token team --namespace default
 		epx create budget team --principal default --pool secure --limit 50G/month
@@ -167,7 +170,8 @@ func TestDataDirectory_WriteSample(t *testing.T) {
 		epx create site shop.shadowed --host shop.example --passthrough
 		epx create site news.example --mirror --insecure-skip-verify --refuse image,font --robots examplebot --repeat-posts /graphql
 		kubectl patch site news.example --type=merge -p '{"spec": {"rules": [{"match": {"status": [999]}, "result": "banned"}]}}'
-		epx create site blog.example --expect Price --expect-path /item/ --streaming
+		epx create site blog.example --expect Price --expect-path /item/ --streaming --no-learning
+		epx create site platform --hosts-with-header Server:platform
 		epx create site unapplied --host co.uk --insecure-skip-verify --no-wait
 		kubectl wait --for=condition=Applied=False site unapplied --timeout=2m
 		kubectl patch proxy rotating --type=merge -p "$(jq -Rs '{spec: {endpoint: {siteCA: .}}}' "$HTTPS_ORIGIN_CA")"
@@ -203,6 +207,7 @@ func writeImport(sh shell) {
 	list := sh.run(`curl -fsS --noproxy '*' "$1/vendor.txt"`, site)
 	arguments := []string{
 		"-", "--source=acme", "--attr=country=de", "--max-concurrent-leases=4", "--probe-url=" + site + "/", "--probe-interval=5s", "--observe-exit",
+		"--price-per-request=0.0015",
 	}
 	summary := decode(sh.run(`epx import -o json "${@:2}" <<<"$1"`, append([]string{list}, arguments...)...))
 	items := func(kind string) any {

@@ -179,8 +179,10 @@ func TestServeDirectory_WriteSample(t *testing.T) {
 		return
 	}
 	sh := newStandalone(t).in("/srv")
-	writeJSON(t, "/srv/observed.json", observeServe(sh, startServe(sh,
-		"--tier=1", "--price-per-gb=4", "--price-per-hour=0.006", "--skip-invalid", "--gateway-arg=--max-connections=500")))
+	startServe(sh, "--tier=1", "--price-per-gb=4", "--price-per-hour=0.006", "--skip-invalid", "--gateway-arg=--max-connections=500")
+	// Learning is turned off only now, because the event about the site depends on it.
+	sh.run("epx down")
+	writeJSON(t, "/srv/observed.json", observeServe(sh, sh.run(restartServe+" --save --no-learning")))
 	// The logs of the programs are left out, because they name paths of this host.
 	sh.run(`epx down
 		find epx/logs -type f ! -name events.log -delete

@@ -80,7 +80,11 @@ func upgradeUnderNewerSiteFields(t *testing.T, release string) {
 func (h *host) checkFieldsApplied() {
 	h.t.Helper()
 	// A new generation shows that the new operator has written the status while a gateway was connected.
-	conditions := h.sh.run(`kubectl patch $(kubectl get sites -o name) --type=merge -p '{"spec":{"maxTier":9}}' >/dev/null
+	// A Site with hostsWithHeader can have no other field.
+	conditions := h.sh.run(`for name in $(kubectl get sites -o name); do
+			patch=$(kubectl get "$name" -o json | jq '{spec: (if .spec.hosts then {maxTier: 9} else {hostsWithHeader: {contains: "changed"}} end)}')
+			kubectl patch "$name" --type=merge -p "$patch" >/dev/null
+		done
 		kubectl wait --for='jsonpath={.status.observedGeneration}=2' site --all --timeout=2m >/dev/null
 		kubectl get sites,proxies -o jsonpath='{.items[*].status.conditions[?(@.type=="Applied")].message}'`)
 	if conditions != "" {
