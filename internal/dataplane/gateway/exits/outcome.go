@@ -74,12 +74,12 @@ func (t *Try) Report(o *Outcome) Findings {
 	if o.FromSite {
 		t.activity.reach.Store(reachedSite)
 	}
-	if o.Kind == Relayed && len(o.Earlier.Doubts.Suspects)+len(o.Earlier.Doubts.Untrusted) == 0 { // most plain requests need no lock here
-		return Findings{}
-	}
 	t.m.mu.Lock()
 	defer t.m.mu.Unlock()
 	r := recorder{m: t.m, t: t, outcome: *o, now: t.m.o.Clock.Now()}
 	r.record()
+	// The client can have the response before t ends. If it counted only then, it would vouch for
+	// the proxy against the failures of the client's next requests.
+	t.m.noteDataLocked(t, r.now)
 	return r.found
 }

@@ -188,7 +188,10 @@ func (t *Try) Moved(up, down int) {
 		a.sent.Store(uptime)
 	}
 	if down > 0 {
-		a.received.Add(1)
+		isFirst := a.received.Add(1) == 1
 		a.awaiting.Store(false)
+		if isFirst { // As in Report, a response counts before the client has it.
+			t.m.noteData(t)
+		}
 	}
 }

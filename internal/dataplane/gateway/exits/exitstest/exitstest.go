@@ -19,7 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// Every try goes to Host at Address, through a proxy of Namespace. Only Principal has a login.
+// A try goes to Host at Address, through a proxy of Namespace. Only Principal has a login.
 const (
 	Host      = "shop.test"
 	Address   = Host + ":443"
@@ -70,11 +70,17 @@ func (f *Fleet) SetSite(spec site.Spec) {
 // if no exit is free.
 func (f *Fleet) Try(t testing.TB, pin, path string) *exits.Try {
 	t.Helper()
+	return f.TryAt(t, Host, pin, path)
+}
+
+// TryAt is Try for another host.
+func (f *Fleet) TryAt(t testing.TB, host, pin, path string) *exits.Try {
+	t.Helper()
 	client := Client()
 	client.Pin = pin
-	page := exits.Page{Address: Address, ServerName: Host, Authority: Host, Path: path, Use: ownership.AsSent}
+	page := exits.Page{Address: host + ":443", ServerName: host, Authority: host, Path: path, Use: ownership.AsSent}
 	search := &exits.Search{}
-	search.Begin(f.Manager, exits.Query{Client: client, Host: Host, Page: page, Peer: patientPeer{}})
+	search.Begin(f.Manager, exits.Query{Client: client, Host: host, Page: page, Peer: patientPeer{}})
 	try, refusal := search.Acquire(t.Context(), &exits.Need{})
 	if refusal != nil {
 		t.Fatalf("%s has got no exit: %+v", path, refusal)
