@@ -192,6 +192,11 @@ runAsUser: 65532
 omitUserIDs: false
 
 rbac:
+  # Create the roles and bindings. If false, the chart creates none, and you grant the permissions yourself.
+  create: true
+  # Grant permissions only in the namespace `flags.namespace`, with a few exceptions (docs/getting-started/install.md#for-one-namespace).
+  # It also requires `flags.metrics-secure` and `flags.gc-allow-namespaced` to be set.
+  namespaced: false
   # Let the roles view, edit and admin read the operator's objects, including inline cloud-init, which can contain secrets.
   aggregateToView: false
 

@@ -68,17 +68,7 @@ func TestBadValuesGiveOneClearError(t *testing.T) {
 		"podDisruptionBudget: {enabled: true, maxUnavailable: 2}":                              "podDisruptionBudget.maxUnavailable: 2, but there are 1 replicas",
 		"nameOverride: a-name-that-is-far-too-long-for-an-object":                              `the object name "egress-proxies-operator-a-name-that-is-far-too-long-for-an-object" has 65 characters`,
 	} {
-		_, said, err := helm(t, "template", name, operatorChart, "--values", valuesFile(t, values))
-		if err == nil {
-			t.Errorf("%s is taken", values)
-			continue
-		}
-		if !strings.Contains(said, says) {
-			t.Errorf("%s:\n%swant %s", values, said, says)
-		}
-		if n := strings.Count(said, "- at '"); n > 1 {
-			t.Errorf("%s: %d errors\n%s", values, n, said)
-		}
+		wantOneError(t, values, says)
 	}
 	for _, values := range []string{pods, "providers: {entries: [{name: a, type: kubernetes, kubernetes: {kubeconfig: /etc/other/kubeconfig}}]}"} {
 		if _, said, err := helm(t, "template", name, operatorChart, "--values", valuesFile(t, values)); err != nil {
@@ -87,6 +77,22 @@ func TestBadValuesGiveOneClearError(t *testing.T) {
 	}
 	if _, said, err := helm(t, "template", "crds", crdsChart, "--set", "kep=true"); err == nil || !strings.Contains(said, "additional properties 'kep' not allowed") {
 		t.Errorf("%v: %s", err, said)
+	}
+}
+
+// wantOneError renders the chart with the values, and expects a single error that contains says.
+func wantOneError(t *testing.T, values, says string) {
+	t.Helper()
+	_, said, err := helm(t, "template", name, operatorChart, "--values", valuesFile(t, values))
+	if err == nil {
+		t.Errorf("%s is taken", values)
+		return
+	}
+	if !strings.Contains(said, says) {
+		t.Errorf("%s:\n%swant %s", values, said, says)
+	}
+	if n := strings.Count(said, "- at '"); n > 1 {
+		t.Errorf("%s: %d errors\n%s", values, n, said)
 	}
 }
 

@@ -246,6 +246,7 @@ func (l *lives) live(o objects) {
 		t.Errorf("left in the cloud: %v", left)
 	}
 	op.stop(t)
+	wantNothingForbidden(t, said+op.log.String())
 }
 
 // lease reports whether a lease could be had.

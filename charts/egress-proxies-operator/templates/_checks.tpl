@@ -35,7 +35,7 @@
 {{- end -}}
 {{- end -}}
 {{- $block := index $entry $entry.type -}}
-{{- if and (eq $entry.type "kubernetes") (not $block.kubeconfig) (not $.Values.providers.kubernetes.enabled) -}}
+{{- if and (eq $entry.type "kubernetes") (not $block.kubeconfig) (not $.Values.providers.kubernetes.enabled) (include "rbac.create" $) -}}
 {{- fail (printf "providers.entries[%d] (%s) creates Pods in this cluster: set providers.kubernetes.enabled to grant the permissions" $i $entry.name) -}}
 {{- end -}}
 {{- end -}}

@@ -21,6 +21,7 @@ metadata:
     {{- include "operator.labels" . | nindent 4 }}
   annotations:
     kubernetes.io/service-account.name: {{ $name }}
+{{- if include "rbac.create" . }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -36,6 +37,7 @@ subjects:
 - kind: ServiceAccount
   name: {{ $name }}
   namespace: {{ .Release.Namespace | quote }}
+{{- end }}
 ---
 # Every replica, not only the leader that the Service leads to: who leads is one of the things to know.
 apiVersion: monitoring.coreos.com/v1

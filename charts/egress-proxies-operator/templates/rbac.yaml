@@ -1,7 +1,13 @@
+{{- include "rbac.checks" . -}}
+{{- if include "rbac.create" . -}}
 {{- $fullname := include "operator.fullname" . -}}
+{{- if (.Values.rbac).namespaced -}}
+{{ include "rbac.namespacedRoles" . }}
+{{- else -}}
 {{- /* The operator lists and watches Secrets in all namespaces, and asks only for those with its labels; RBAC cannot grant by
 label. Guard its namespace accordingly. */ -}}
 {{ include "operator.role" (list . "ClusterRole" "files/role.yaml" $fullname) }}
+{{- end }}
 ---
 {{ include "operator.role" (list . "Role" "files/role.yaml" $fullname) }}
 ---
@@ -41,3 +47,4 @@ metadata:
 rules:
 - nonResourceURLs: [/metrics]
   verbs: [get]
+{{- end }}

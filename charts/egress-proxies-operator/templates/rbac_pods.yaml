@@ -1,7 +1,10 @@
 {{- if .Values.providers.kubernetes.enabled -}}
 {{- $name := printf "%s-pods" (include "operator.fullname" .) -}}
 {{- $namespaces := .Values.providers.kubernetes.namespaces -}}
+{{- $create := include "rbac.create" . -}}
+{{- if $create -}}
 {{ include "operator.role" (list . "ClusterRole" "files/role-pods.yaml" $name) }}
+{{- end }}
 {{- range $namespaces }}
 {{- if $.Values.providers.kubernetes.createNamespaces }}
 ---
@@ -18,6 +21,7 @@ metadata:
   annotations:
     helm.sh/resource-policy: keep # with the Pods that are in it
 {{- end }}
+{{- if $create }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -31,7 +35,9 @@ roleRef:
   kind: ClusterRole
   name: {{ $name }}
 {{ include "operator.subjects" $ }}
-{{- else }}
+{{- end }}
+{{- end }}
+{{- if and $create (not $namespaces) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
