@@ -24,7 +24,7 @@ import (
 // leader returns the address of the operator's Pod that has the lease API: the one that its Service selects.
 func (c *cluster) leader(ctx context.Context) (string, error) {
 	list := &corev1.PodList{}
-	if err := c.client.List(ctx, list, client.InNamespace(operatorNamespace), client.HasLabels{v1alpha1.Group + "/leader"}); err != nil {
+	if err := c.client.List(ctx, list, client.InNamespace(c.system), client.HasLabels{v1alpha1.Group + "/leader"}); err != nil {
 		return "", err
 	}
 	for _, p := range list.Items {

@@ -1,5 +1,6 @@
 // Package kubernetes tests the operator and the kubernetes provider on a real cluster. It installs the operator from the shipped
-// manifests and takes Proxies through their lifecycle, with Pods that a kubelet runs.
+// manifests and takes Proxies through their lifecycle, with Pods that a kubelet runs. One test installs the chart for
+// one namespace instead.
 //
 // `make e2e-kubernetes` starts a temporary cluster. To use another cluster, such as one created by kind, run:
 //

@@ -154,11 +154,7 @@ func (c *cluster) manifests(ctx context.Context) ([]*unstructured.Unstructured, 
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	// The registry may have a port.
-	name, tag := c.operator, "latest"
-	if i := strings.LastIndexByte(name, ':'); i > strings.LastIndexByte(name, '/') {
-		name, tag = name[:i], name[i+1:]
-	}
+	name, tag := c.operatorImage()
 	if err := errors.Join(
 		os.WriteFile(filepath.Join(dir, "kustomization.yaml"), fmt.Appendf(nil, overlay, "../../../..", name, tag, c.targetIP), 0o600),
 		os.WriteFile(filepath.Join(dir, "providers.yaml"), fmt.Appendf(nil, providers, c.squid, c.targetIP+"/32"), 0o600),
@@ -189,6 +185,14 @@ func (c *cluster) manifests(ctx context.Context) ([]*unstructured.Unstructured, 
 		return rank(first, a.GetKind()) - rank(first, b.GetKind())
 	})
 	return all, nil
+}
+
+// operatorImage splits the name of the operator's image. The registry may have a port.
+func (c *cluster) operatorImage() (repository, tag string) {
+	if i := strings.LastIndexByte(c.operator, ':'); i > strings.LastIndexByte(c.operator, '/') {
+		return c.operator[:i], c.operator[i+1:]
+	}
+	return c.operator, "latest"
 }
 
 func rank(first []string, kind string) int {

@@ -33,6 +33,8 @@ type cluster struct {
 	config *rest.Config
 	kube   clientgo.Interface
 	client client.Client
+	// system is the namespace of the operator that crawlers talk to.
+	system string
 	// targetIP is the address of the website that proxies may go to.
 	targetIP string
 }
@@ -73,7 +75,7 @@ func run(m *testing.M) (code int) {
 }
 
 func connect(ctx context.Context) (*cluster, error) {
-	c := &cluster{settings: settings{
+	c := &cluster{system: operatorNamespace, settings: settings{
 		kubeconfig: os.Getenv("KUBECONFIG"), operator: os.Getenv("E2E_OPERATOR_IMAGE"),
 		squid: os.Getenv("E2E_SQUID_IMAGE"), target: os.Getenv("E2E_TARGET_IMAGE"),
 	}}
