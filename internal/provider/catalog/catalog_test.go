@@ -16,7 +16,6 @@ var mayNameTypes = []string{
 	"internal/provider/catalog/",
 	"internal/providers/",
 	"internal/provider/providertest/", // Its fake backends are named after the types that they imitate.
-	"internal/controller/proxy/cause.go",
 }
 
 func TestOtherCodeDoesNotSpellTheNameOfAType(t *testing.T) {
