@@ -48,6 +48,8 @@ type soak struct {
 	length  time.Duration
 	service *service
 	valkey  *valkeytest.Server
+	// apiServer is the way of all replicas to the API server.
+	apiServer *apiLink
 	// gateways[0] is replaced only at the start, so that a leak in it can show.
 	gateways [2]atomic.Pointer[gatewayProcess]
 	// replicas are the leader and the standby.
@@ -83,8 +85,8 @@ func (p period) contains(at time.Time) bool { return !at.Before(p.from) && at.Be
 
 // TestSoak, which is make soak, crawls three sites for 30 minutes through two gateways, two operator replicas, Valkey and an autoscaling local
 // pool. Each site bans an exit every 100 pages, and a page gets 12 tries. The gateways are rolled with the chart's times while requests are
-// queued. A proxy, a gateway, Valkey and the leader are then killed in turn, and the next leader is frozen. The test
-// fails if a page is lost, a cap is exceeded, an instance is leaked, a request uses an exit more than a second after its ban while there is a
+// queued. A proxy, a gateway, Valkey and the leader are then killed in turn, and the next leader is frozen. The API
+// server is then away for longer than a term. The test fails if a leader does not outlast that, if a page is lost, a cap is exceeded, an instance is leaked, a request uses an exit more than a second after its ban while there is a
 // leader, or a process's heap, goroutines or descriptors grow between two pauses of the crawl.
 //
 // Another 46 clients crawl HTTPS sites with inspection, through the encrypted pool and three rotating vendors. They report nothing, and repeat a
@@ -124,7 +126,7 @@ func TestSoak(t *testing.T) {
 	running.Wait()
 	late := s.rest()
 
-	s.wantSome("pages", "retries", "bans", "rotations", "scale_ups", "scale_downs", "proxy_kills", "gateway_kills", "valkey_kills", "leader_kills", "leader_freezes")
+	s.wantSome("pages", "retries", "bans", "rotations", "scale_ups", "scale_downs", "proxy_kills", "gateway_kills", "valkey_kills", "leader_kills", "leader_freezes", "api_server_outages")
 	s.atMost("pages_lost", s.counts["pages_lost"], 0)
 	s.print("most_tries", s.counts["most_tries"])
 	s.print("slowest_page_seconds", s.counts["slowest_page_seconds"])
@@ -157,6 +159,8 @@ func startSoak(t *testing.T, length time.Duration) (*soak, *v1alpha1.ProxyPool) 
 	fatal(t, s.operator.stop(t))
 
 	s.providers += "    - listen: 127.0.213.0/25\n"
+	s.apiServer = newAPILink(t)
+	s.env = s.apiServer.env
 	s.service = newService(s.world)
 	s.operator = s.service.front
 	s.replicas[0].Store(s.startReplica())
@@ -188,7 +192,7 @@ func (s *soak) killInTurn(ctx context.Context) (early soakUsage) {
 		kill           func()
 	}{
 		{"proxy", "proxy_kills", s.killProxy}, {"gateway", "gateway_kills", s.killGateway}, {"valkey", "valkey_kills", s.killValkey},
-		{"leader", "leader_kills", s.killLeader}, {"leader", "leader_freezes", s.freezeLeader},
+		{"leader", "leader_kills", s.killLeader}, {"leader", "leader_freezes", s.freezeLeader}, {"API server", "api_server_outages", s.cutOffAPIServer},
 	}
 	// The pauses vary, so that each kind of kill meets each phase of the load.
 	for turn := 0; idle(ctx, 4*time.Second+rand.N(6*time.Second)); turn++ {
@@ -264,6 +268,17 @@ func (s *soak) freezeLeader() {
 	s.awaitTakeover(frozen)
 }
 
+// cutOffAPIServer takes the API server from both replicas until the leader has been cut off for a while. The same replica must lead
+// afterwards, and it must serve throughout, so this is none of the outages.
+func (s *soak) cutOffAPIServer() {
+	leader := s.replicas[0].Load()
+	s.apiServer.set([]apiFault{apiRefuses, apiIsSilent, apiDeniesWrites}[rand.N(3)])
+	eventually.True(s.T, "the leader is cut off", leader.isCutOff)
+	idle(s.Context(), 8*time.Second)
+	s.apiServer.set(apiWorks)
+	eventually.True(s.T, "the same replica leads again", leader.leads)
+}
+
 // freezeOutsideLock keeps a frozen operator from holding the lock of the provider's state directory for good. Replicas on different
 // nodes share no such lock.
 func (s *soak) freezeOutsideLock(operator *operatorProcess) {
@@ -293,7 +308,7 @@ func (s *soak) checkAlive() {
 	}
 	for i := range s.replicas {
 		if r := s.replicas[i].Load(); len(r.ended) > 0 {
-			s.Errorf("an operator has exited by itself: %v; a leader does so if the machine is too busy for it to renew its Lease", <-r.ended)
+			s.Errorf("an operator has exited by itself: %v; a leader does so if it is too slow to renew its Lease before the standby takes it", <-r.ended)
 		}
 	}
 }
