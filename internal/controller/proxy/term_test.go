@@ -4,44 +4,43 @@ import (
 	"context"
 	"testing"
 
-	ctrl "sigs.k8s.io/controller-runtime"
-
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// The term ends while the reconciler asks for the instance that it is about to delete.
+// The term ends during one of the requests with which a reconcile deletes an instance.
 func TestAReconcileThatOutlastsItsTermChangesNothing(t *testing.T) {
 	t.Parallel()
-	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
-	key := x.managed("a")
-	x.untilRunning(key)
-	x.delete(key)
-	for range 10 {
-		leading, endTerm := true, context.CancelFunc(nil)
-		x.r.Leading = func() bool { return leading }
+	for _, during := range []string{providertest.OpGet, providertest.OpDeleteRead} {
+		x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
+		key := x.managed("a")
+		x.untilRunning(key)
+		x.delete(key)
+
+		var endTerm context.CancelFunc
+		lastVersion := "" // the Proxy's version at the end of the term
+		x.r.Leading = func() bool { return lastVersion == "" }
 		x.r.WithinTerm = func(ctx context.Context) (context.Context, context.CancelFunc) {
 			ctx, endTerm = context.WithCancel(ctx)
 			return ctx, endTerm
 		}
-		var version string
-		x.backend.OnCall(func(string, provider.Ref) providertest.Fault {
-			if version, leading = x.get(key).ResourceVersion, false; endTerm != nil {
+		x.backend.OnCall(func(op string, _ provider.Ref) providertest.Fault {
+			if op == during && lastVersion == "" {
+				lastVersion = x.get(key).ResourceVersion
 				endTerm()
 			}
 			return providertest.Fault{}
 		})
-		x.r.Reconcile(t.Context(), ctrl.Request{NamespacedName: key})
-		if n := x.backend.Calls(providertest.OpDelete); n > 0 || version != "" && x.get(key).ResourceVersion != version {
-			t.Fatalf("after the term, there were %d deletions, and the Proxy went from version %s to %s", n, version, x.get(key).ResourceVersion)
+		p := x.until(key, "the end of the term", func(*v1alpha1.Proxy) bool { return lastVersion != "" })
+		if n := x.backend.Calls(providertest.OpDelete); n > 0 || p.ResourceVersion != lastVersion {
+			t.Errorf("after a term that ended during %s, there were %d deletions, and the Proxy went from version %s to %s", during, n, lastVersion, p.ResourceVersion)
 		}
-		x.step(x.r.Intervals.DriftPoll)
-	}
-	x.backend.OnCall(nil)
-	x.r.Leading, x.r.WithinTerm = nil, nil
-	x.until(key, "gone", func(p *v1alpha1.Proxy) bool { return p == nil })
-	if x.instances() > 0 {
-		t.Errorf("%d instances are left", x.instances())
+
+		x.r.Leading = nil
+		x.until(key, "gone in the next term", func(p *v1alpha1.Proxy) bool { return p == nil })
+		if x.instances() > 0 {
+			t.Errorf("%d instances are left", x.instances())
+		}
 	}
 }
