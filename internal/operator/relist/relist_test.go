@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,6 +33,8 @@ type server struct {
 }
 
 func refuse(context.Context) error { return errors.New("connection reset") }
+
+func isDown(context.Context) error { return syscall.ECONNREFUSED }
 
 func hang(ctx context.Context) error {
 	<-ctx.Done()
@@ -122,6 +125,31 @@ func TestRelistReturnsSoonAndWithTheCurrentObjects(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+func TestRelistReturnsSoonAfterTheAPIServerHasComeAndGone(t *testing.T) {
+	for outages := 5; outages < 20; outages++ {
+		synctest.Test(t, func(t *testing.T) {
+			var g relist.Group
+			s := &server{streams: true, name: "old", version: "100"}
+			s.inform(t.Context(), &g)
+			for range outages {
+				s.set("new", "200", nil)
+				g.SetReachable(true)
+				<-time.After(3 * time.Second)
+				s.set("new", "200", isDown)
+				g.SetReachable(false)
+				<-time.After(7 * time.Second)
+			}
+			s.set("new", "200", nil)
+			g.SetReachable(true)
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			defer cancel()
+			if err := g.Relist(ctx); err != nil {
+				t.Errorf("after %d outages: %v", outages, err)
+			}
+		})
 	}
 }
 

@@ -3,15 +3,21 @@ package relist
 import (
 	"context"
 	"sync"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/watch"
 	toolscache "k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
 )
+
+// watchRetry is the least pause before a watch is repeated. The client has obeyed Retry-After by then.
+const watchRetry = time.Second
 
 // source passes the requests of one informer to the API server. The informer makes one at a time.
 type source struct {
@@ -73,10 +79,11 @@ func (s *source) begin(ctx context.Context) (_ context.Context, pending *listing
 	return ctx, s.wanted
 }
 
-// end returns the error that the informer gets for a request with the context ctx.
-func (s *source) end(informerCtx, ctx context.Context, err error) error {
+// end returns the error that the informer gets for a request with the context ctx. An interruption
+// or a shutdown is no failure.
+func (s *source) end(ctx context.Context, err error) error {
 	s.lastFailed = err != nil
-	if err != nil && ctx.Err() != nil && informerCtx.Err() == nil {
+	if err != nil && ctx.Err() != nil {
 		return errRelist()
 	}
 	return err
@@ -97,7 +104,7 @@ func (s *source) list(informerCtx context.Context, opts metav1.ListOptions) (run
 		opts = metav1.ListOptions{} // asks for a consistent read in one page
 	}
 	list, err := s.api.ListWithContext(ctx, opts)
-	if err := s.end(informerCtx, ctx, err); err != nil || pending == nil {
+	if err := s.end(ctx, err); err != nil || pending == nil {
 		return list, err
 	}
 	listed, err := meta.ListAccessor(list)
@@ -109,7 +116,24 @@ func (s *source) list(informerCtx context.Context, opts metav1.ListOptions) (run
 }
 
 // watch also serves a streaming list, which is a watch that begins with all objects.
+//
+// The informer would repeat a watch that is refused or throttled by itself, but after a backoff that
+// nothing interrupts, and that grows to a minute while the API server comes and goes.
 func (s *source) watch(informerCtx context.Context, opts metav1.ListOptions) (watch.Interface, error) {
+	for {
+		events, err := s.watchOnce(informerCtx, opts)
+		if !utilnet.IsConnectionRefused(err) && !apierrors.IsTooManyRequests(err) {
+			return events, err
+		}
+		select {
+		case <-time.After(wait.Jitter(watchRetry, 1)):
+		case <-informerCtx.Done():
+			return nil, errRelist()
+		}
+	}
+}
+
+func (s *source) watchOnce(informerCtx context.Context, opts metav1.ListOptions) (watch.Interface, error) {
 	ctx, pending := s.begin(informerCtx)
 	if pending != nil {
 		if !ptr.Deref(opts.SendInitialEvents, false) {
@@ -118,7 +142,7 @@ func (s *source) watch(informerCtx context.Context, opts metav1.ListOptions) (wa
 		opts.ResourceVersion = "" // asks for a consistent read
 	}
 	events, err := s.api.WatchWithContext(ctx, opts)
-	if err := s.end(informerCtx, ctx, err); err != nil {
+	if err := s.end(ctx, err); err != nil {
 		return nil, err
 	}
 	context.AfterFunc(ctx, events.Stop)
