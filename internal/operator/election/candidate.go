@@ -11,7 +11,7 @@ import (
 type record struct {
 	exists bool
 	holder string
-	// renewed is the holder's clock in microseconds. It is only compared for equality.
+	// renewed is the holder's clock in microseconds, so only the holder can compare it with a time.
 	renewed int64
 	term    time.Duration
 }

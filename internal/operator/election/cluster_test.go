@@ -34,10 +34,12 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster { return &cluster{t: t, takeover: 15 * time.Second} }
 
-func (c *cluster) deleteLease() {
+func (c *cluster) deleteLease() { c.restore(nil) }
+
+func (c *cluster) restore(backup *coordinationv1.Lease) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.lease = nil
+	c.lease = backup
 }
 
 func (c *cluster) holder() string {

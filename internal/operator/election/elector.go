@@ -158,6 +158,10 @@ func (e *Elector) renew(ctx context.Context) {
 	case !found.exists && !e.InTerm():
 		e.depose(errors.New("the Lease is gone, so another replica may have led"))
 	default:
+		if found.renewed < e.lease.lastRenewal {
+			// The API server was restored from a backup. New terms make the caches read everything again.
+			e.revoke()
+		}
 		err = e.hold(ctx)
 	}
 	if since := e.CutOffSince(); !since.IsZero() && time.Since(since) >= maxCutOff {

@@ -100,6 +100,30 @@ func TestALeaderActsOnlyOnceItsCachesAreCurrent(t *testing.T) {
 	})
 }
 
+func TestARestoreWithinATermMakesTheLeaderListAgain(t *testing.T) {
+	t.Parallel()
+	for meanwhile, wantRelists := range map[string]int32{"nothing": 0, "a restore": 1, "a restore without the Lease": 1} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t)
+			first := c.leader()
+			backup, _ := c.load()
+			pass(time.Minute)
+			first.set(refuses)
+			pass(5 * time.Second)
+			switch meanwhile {
+			case "a restore":
+				c.restore(backup)
+			case "a restore without the Lease":
+				c.restore(nil)
+			}
+			first.set(works)
+			if pass(time.Minute); !first.MayAct() || first.relists.Load() != wantRelists {
+				t.Errorf("after %s, it is %s, and has listed %d times", meanwhile, first.State(), first.relists.Load())
+			}
+		})
+	}
+}
+
 func TestFlappingDoesNotKeepADeadLeader(t *testing.T) {
 	t.Parallel()
 	for name, f := range outages {

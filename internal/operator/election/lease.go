@@ -34,6 +34,8 @@ type leaseObject struct {
 	timing     timing
 	// known is that version, or nil if the Lease is missing.
 	known *coordinationv1.Lease
+	// lastRenewal is record.renewed of the last renewal that the API server has confirmed.
+	lastRenewal int64
 }
 
 func (l *leaseObject) read(ctx context.Context) (record, error) {
@@ -53,7 +55,7 @@ func (l *leaseObject) read(ctx context.Context) (record, error) {
 
 // hold takes or renews the Lease, and creates it if it is missing.
 func (l *leaseObject) hold(ctx context.Context) error {
-	return l.write(ctx, func(lease *coordinationv1.Lease) {
+	err := l.write(ctx, func(lease *coordinationv1.Lease) {
 		now, spec := metav1.NowMicro(), &lease.Spec
 		if ptr.Deref(spec.HolderIdentity, "") != l.self {
 			spec.LeaseTransitions = new(ptr.Deref(spec.LeaseTransitions, -1) + 1)
@@ -63,6 +65,10 @@ func (l *leaseObject) hold(ctx context.Context) error {
 		spec.RenewTime = &now
 		spec.LeaseDurationSeconds = new(int32(l.timing.term / time.Second)) //nolint:gosec // it is at most five minutes
 	})
+	if err == nil {
+		l.lastRenewal = recordOf(l.known).renewed
+	}
+	return err
 }
 
 // release lets a standby take the Lease at once.
