@@ -51,6 +51,9 @@ func TestStatusCheck_FailsWhileTheOperatorIsCutOffAndSaysSinceWhen(t *testing.T)
 	if code != 1 || !strings.Contains(got, "cut off from the Kubernetes API server since "+since.Format(time.TimeOnly)) {
 		t.Errorf("the check exits with %d:\n%s%s", code, got, notes)
 	}
+	if got, notes, _ := epx("doctor"); !strings.Contains(got, "cut off") {
+		t.Errorf("epx doctor says\n%s%s", got, notes)
+	}
 	if got, _, _ := epx("status -o json"); !strings.Contains(got, `"cutOffSince"`) {
 		t.Errorf("the JSON is %s", got)
 	}

@@ -18,9 +18,9 @@ func (s *Status) readOperator(ctx context.Context, in *factory.Installation, c *
 	if err != nil && !errors.Is(err, client.ErrNotFound) { // An operator of the first release has no status.
 		return err
 	}
-	if s.CutOffSince = status.CutOffSince; !s.CutOffSince.IsZero() {
-		s.add(about("the operator", fmt.Sprintf("the operator has been cut off from the Kubernetes API server since %s; it serves uncapped "+
-			"proxies from its last state, but leases no capped proxy and changes no instance", s.CutOffSince.Local().Format(time.TimeOnly))))
+	s.CutOffSince = status.CutOffSince
+	if err := CheckCutOff(status); err != nil {
+		s.add(about("the operator", err.Error()))
 	}
 	s.Gateways = status.Gateways
 	if time.Since(status.LeadingSince) < time.Hour {
@@ -30,6 +30,15 @@ func (s *Status) readOperator(ctx context.Context, in *factory.Installation, c *
 		s.add(about("the gateway", err.Error()))
 	}
 	return nil
+}
+
+// CheckCutOff returns an error if the operator is cut off from its API server.
+func CheckCutOff(status client.Status) error {
+	if status.CutOffSince.IsZero() {
+		return nil
+	}
+	return fmt.Errorf("the operator has been cut off from the Kubernetes API server since %s; it serves uncapped proxies from its last state, "+
+		"but leases no capped proxy and changes no instance", status.CutOffSince.Local().Format(time.TimeOnly))
 }
 
 // checkGateways returns one error for an outage, also if both this host and the operator have noticed it.

@@ -58,6 +58,11 @@ func (d *doctor) checkStorage(ctx context.Context) (string, error) {
 }
 
 func (d *doctor) checkProviders(ctx context.Context) (string, error) {
+	// A leader that is cut off checks no provider. checkStorage has reported a status that cannot be read.
+	status, _ := d.client.Status(ctx)
+	if err := report.CheckCutOff(status); err != nil {
+		return "", warningError{err}
+	}
 	if problems := report.InputProblems(d.Installation); len(problems) > 0 {
 		return "", warningError{errors.New(strings.Join(problems, "; "))}
 	}

@@ -104,7 +104,7 @@ var NothingFree = retryLater("no_match", "every matching proxy is at capacity, i
 var byReason = map[exits.Reason]*message.Failure{
 	exits.NothingFree:        NothingFree,
 	exits.NothingMatches:     of(http.StatusServiceUnavailable, "no_match", "no proxy matches the selector in the user name; values are case-sensitive, and a session cannot use a vendor without IDs"),
-	exits.NotReady:           retryLater("not_ready", "the gateway cannot reach the operator, or the operator cannot reach its lease store"),
+	exits.NotReady:           retryLater("not_ready", "the gateway cannot reach the operator, or the operator cannot reach its lease store or its API server"),
 	exits.InvalidCredentials: InvalidCredentials,
 	exits.HostNotAllowed:     HostNotAllowed,
 	exits.TooManySessions:    retryLater("overloaded", "this principal has reached --max-sessions; reuse session IDs or lower ttl"),
