@@ -19,7 +19,7 @@ type mandate struct {
 // terms is a run of terms without a gap.
 type terms struct {
 	// ctx is cancelled by timer at end, which is the end of the last term.
-	ctx    context.Context
+	ctx    context.Context //nolint:containedctx // it is the lifetime of the terms, and belongs to no call
 	cancel context.CancelFunc
 	timer  *time.Timer
 	end    time.Time
