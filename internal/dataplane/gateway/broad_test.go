@@ -6,8 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 func TestBroadCrawl_ARequestThatCannotChangeItsExitCostsOthersNoPage(t *testing.T) {
@@ -40,58 +38,6 @@ func TestBroadCrawl_ANewSessionMovesUpOnlyIfTheHostBlocksThePool(t *testing.T) {
 	_, paid := w.split()
 	w.want("requests through the vendor", fmt.Sprint(paid), "0")
 	w.want("a host that blocks the pool", fmt.Sprint(g.crawler(",session=moves").get("/page").StatusCode), "200")
-}
-
-func TestBroadCrawl_ANewSessionLeavesAPoolWhoseControlsAreRefused(t *testing.T) {
-	for name, c := range map[string]struct {
-		refusesVendor bool
-		// becomesBroad makes the crawl broad during the first try, and not before it.
-		becomesBroad bool
-		status       string
-	}{
-		"the vendor is served":          {status: "200"},
-		"the crawl becomes broad":       {becomesBroad: true, status: "200"},
-		"the vendor is refused as well": {refusesVendor: true, status: "403"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			arrived, isBroad := make(chan struct{}), make(chan struct{})
-			noteArrival := sync.OnceFunc(func() { close(arrived) })
-			w, _ := newTiers(t, func(v visit) int {
-				if v.Host != "shop.test" {
-					return http.StatusOK
-				}
-				noteArrival()
-				<-isBroad
-				return forbidIf(!v.paid() || c.refusesVendor)
-			})
-			w.setSite(site.Spec{ControlPath: "/"})
-			g := w.startInspector()
-			var crawling sync.WaitGroup
-			crawling.Go(func() {
-				defer close(isBroad)
-				if c.becomesBroad {
-					<-arrived
-				}
-				g.crawlHosts("http", 8)
-			})
-			if !c.becomesBroad {
-				crawling.Wait()
-			}
-			session := g.crawler(",session=s")
-			w.want("the status", fmt.Sprint(session.get("/page").StatusCode), c.status)
-			crawling.Wait()
-
-			// The hosts of the broad crawl take 8 requests. Each of the pool's 5 exits gets a try and
-			// a control, and one more try may bind the session to the pool again.
-			own, paid := w.split()
-			if own > 8+2*5+1 || paid > 2 {
-				t.Errorf("%d requests went through the pool, and %d through the vendor", own, paid)
-			}
-			session.get("https://easy.test/")
-			_, paidLater := w.split()
-			w.want("whether the session stays with the vendor", fmt.Sprint(paidLater > paid), fmt.Sprint(!c.refusesVendor))
-		})
-	}
 }
 
 func TestBroadCrawl_ANewSessionFindsTheExitThatWorks(t *testing.T) {

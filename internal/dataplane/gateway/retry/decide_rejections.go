@@ -62,8 +62,6 @@ func (s *State) afterVerdict(e *Event) Action {
 		return s.abandon(e)
 	case s.errorPages.showDeadLink(e) && v != blocks.ExitRefused && !s.explores(e):
 		return s.abandon(e)
-	case e.isRefusedInBriefEffort() && (e.SessionIsNew || s.sessionTier.isInHigherTier(e)):
-		return s.afterBriefRefusal(e)
 	case v == blocks.ExitRefused, v == blocks.Paused, v == blocks.Presumed, v == blocks.Guessed:
 		return s.afterExitsFault(e)
 	case s.explores(e):

@@ -106,25 +106,6 @@ func (s *State) afterBriefRejection(e *Event) Action {
 	return a
 }
 
-// isRefusedInBriefEffort reports whether the exit of e is the cause of its rejection, at a host that
-// is not worth the full effort. Package exits holds no exit back for such a host, so the request
-// must leave the exit by itself.
-func (e *Event) isRefusedInBriefEffort() bool {
-	return e.Verdict == blocks.ExitRefused && e.Effort != breadth.Full
-}
-
-// afterBriefRefusal takes a new session to a few other exits of its tier, and then to a higher tier.
-func (s *State) afterBriefRefusal(e *Event) Action {
-	s.blocked.wait = exits.NoWait
-	switch {
-	case s.explores(e):
-		return s.explore(e)
-	case s.sessionTier.mayMoveUp(e, s.blocked.sign, s.Path):
-		return s.sessionTier.moveUp()
-	}
-	return s.abandon(e)
-}
-
 func (s *State) afterBriefFailure(e *Event) Action {
 	t := s.assess(e)
 	s.failures.add(&t, otherExit, exits.NoWait)

@@ -63,9 +63,6 @@ func (x *exclusions) addVerdict(e *Event, was tryKind) {
 // passesExit reports whether the request goes on through another exit after a verdict, even if its present exit stays usable.
 func passesExit(e *Event, was tryKind) bool {
 	switch v := e.Verdict; {
-	case e.isRefusedInBriefEffort():
-		// The last exit is not passed, because a session that moves up in vain must be able to return.
-		return e.SessionHasBetterExit
 	case v == blocks.Undecided, v == blocks.ExitRefused:
 		return false
 	case v == blocks.Paused, v == blocks.Presumed:
