@@ -53,7 +53,10 @@ func newElector(mgr manager.Manager, o *Options, caches election.Caches, afterOu
 	if err != nil {
 		return nil, err
 	}
-	client, err := coordinationv1.NewForConfig(rest.AddUserAgent(rest.CopyConfig(mgr.GetConfig()), "leader-election"))
+	// This is a copy, because the timeout would end every watch of the process.
+	cfg := rest.AddUserAgent(rest.CopyConfig(mgr.GetConfig()), "leader-election")
+	cfg.Timeout = election.RequestTimeout(o.leaseDuration) // It also makes the API server give up a request.
+	client, err := coordinationv1.NewForConfig(cfg)
 	if err != nil {
 		return nil, err
 	}

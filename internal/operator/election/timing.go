@@ -23,6 +23,9 @@ func timingWithin(takeover time.Duration) timing {
 	}
 }
 
+// RequestTimeout returns how long a request of an election with that Options.Takeover may take.
+func RequestTimeout(takeover time.Duration) time.Duration { return timingWithin(takeover).timeout }
+
 // longestStep is the most time that can pass between two requests of a process that is running.
 func (t timing) longestStep() time.Duration { return t.timeout * 3 / 2 }
 
