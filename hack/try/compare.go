@@ -17,12 +17,12 @@ func compareCrawls(ctx context.Context, w workspace, m *mocks) error {
 	}
 
 	fmt.Println("First the crawler rotates through the working proxies by itself, without and with a retry loop.")
-	plain, err := crawl(ctx, withoutRetries(m.directClients()...))
+	plain, err := withoutRetries(ctx, m.directClients()...)
 	if err != nil {
 		return err
 	}
 	addRow("No retries", plain)
-	loop, err := crawl(ctx, withRetries(m.directClients()...))
+	loop, err := withRetries(ctx, m.directClients()...)
 	if err != nil {
 		return err
 	}

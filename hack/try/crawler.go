@@ -14,6 +14,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/test/retryloop"
 )
 
 const (
@@ -31,17 +33,15 @@ type result struct {
 	Took       time.Duration
 }
 
-// fetchFunc reports whether it has got the whole page with that number.
-type fetchFunc func(ctx context.Context, page int) bool
-
-func crawl(ctx context.Context, fetch fetchFunc) (result, error) {
+// withoutRetries uses the clients in turn, and asks for each page once.
+func withoutRetries(ctx context.Context, clients ...*http.Client) (result, error) {
 	began := time.Now()
 	var asked, whole atomic.Int64
 	var running sync.WaitGroup
 	for range workers {
 		running.Go(func() {
-			for page := asked.Add(1); page <= pages && ctx.Err() == nil; page = asked.Add(1) {
-				if fetch(ctx, int(page)) {
+			for page := int(asked.Add(1)) - 1; page < pages && ctx.Err() == nil; page = int(asked.Add(1)) - 1 {
+				if get(ctx, clients[page%len(clients)], page) {
 					whole.Add(1)
 				}
 			}
@@ -51,37 +51,18 @@ func crawl(ctx context.Context, fetch fetchFunc) (result, error) {
 	return result{WholePages: int(whole.Load()), Took: time.Since(began)}, ctx.Err()
 }
 
-// withoutRetries uses the clients in turn, and asks for each page once.
-func withoutRetries(clients ...*http.Client) fetchFunc {
-	return func(ctx context.Context, page int) bool { return get(ctx, clients[page%len(clients)], page) }
-}
-
-// withRetries repeats a failed request through the next client, after a pause. Shorter pauses would be unfair to the loop, because they
-// cause more rejections and hardly save time.
-func withRetries(clients ...*http.Client) fetchFunc {
-	const (
-		mostTries    = 20
-		firstPause   = time.Second
-		longestPause = 2 * time.Second
-	)
-	return func(ctx context.Context, page int) bool {
-		for try := range mostTries {
-			if get(ctx, clients[(page+try)%len(clients)], page) {
-				return true
-			}
-			select {
-			case <-time.After(min(firstPause<<try, longestPause)):
-			case <-ctx.Done():
-				return false
-			}
-		}
-		return false
+// withRetries gives the retry loop one exit for each client. The site sends no Retry-After, and no page is slow.
+func withRetries(ctx context.Context, clients ...*http.Client) (result, error) {
+	fetch := func(ctx context.Context, try retryloop.Try) retryloop.Outcome {
+		return retryloop.Outcome{Arrived: get(ctx, clients[try.Exit], try.Page)}
 	}
+	got := retryloop.New(retryloop.Options{Clients: workers, Exits: len(clients), Pages: pages, Fetch: fetch}).Run(ctx)
+	return result{WholePages: len(got.ArrivedAt), Took: got.LastPage}, ctx.Err()
 }
 
 // get requests a page, and reports whether the body equals the original.
 func get(ctx context.Context, client *http.Client, page int) bool {
-	path := fmt.Sprint("/product/", page)
+	path := fmt.Sprint("/product/", page+1)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, siteURL+path, nil)
 	if err != nil {
 		return false
@@ -113,7 +94,7 @@ func runCrawler(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r, err := crawl(ctx, withoutRetries(newClient(proxy, authorities)))
+	r, err := withoutRetries(ctx, newClient(proxy, authorities))
 	if err != nil {
 		return err
 	}

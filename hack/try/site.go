@@ -7,8 +7,9 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"time"
 
-	"golang.org/x/time/rate"
+	"github.com/egress-proxies/egress-proxies-operator/test/limiter"
 )
 
 const (
@@ -23,15 +24,15 @@ const (
 // site serves a page for every path, and responds with 429 to an address that is too fast.
 type site struct {
 	mu       sync.Mutex
-	limiters map[string]*rate.Limiter
+	limit    limiter.Limiter
 	rejected int
 	// exits maps the source host:port of each connection to the address of its exit.
 	exits map[string]string
 }
 
-func newSite() *site {
-	return &site{limiters: map[string]*rate.Limiter{}, exits: map[string]string{}}
-}
+func newSite() *site { return &site{limit: newLimit(), exits: map[string]string{}} }
+
+func newLimit() limiter.Limiter { return limiter.TokenBucket(requestsPerSecond, requestsPerSecond-1) }
 
 // dial records the exit of a connection instead of binding to its address, because macOS has only one loopback address.
 func (s *site) dial(ctx context.Context, exit net.IP, address string) (net.Conn, error) {
@@ -69,11 +70,7 @@ func (s *site) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 func (s *site) admit(source string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	address := s.exits[source]
-	if s.limiters[address] == nil {
-		s.limiters[address] = rate.NewLimiter(requestsPerSecond, requestsPerSecond)
-	}
-	if s.limiters[address].Allow() {
+	if s.limit.Allows(s.exits[source], time.Now()) {
 		return true
 	}
 	s.rejected++
@@ -86,6 +83,6 @@ func (s *site) endCrawl() (rejected int) {
 	defer s.mu.Unlock()
 	rejected = s.rejected
 	s.rejected = 0
-	clear(s.limiters)
+	s.limit = newLimit()
 	return rejected
 }

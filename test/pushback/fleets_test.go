@@ -48,7 +48,7 @@ func (f *fleetWorld) withLimit(g *traits) {
 	f.bought = len(g.dead)
 	f.hasLogin = g.key == byLogin
 	// A refusal or a closed connection can outlast 15 seconds under a limit that counts over more than 5.
-	mayLast := g.key != byNothing && g.limiter.period > 5*time.Second && (g.status == 0 || g.status == 403 && g.announces != saysTruth)
+	mayLast := g.key != byNothing && g.limiter.Period > 5*time.Second && (g.status == 0 || g.status == 403 && g.announces != saysTruth)
 	switch {
 	case !mayLast:
 	case g.key == byAddress || g.key == bySomeAddresses:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/test/limiter"
 )
 
 // impatientCrawl has more connections than a site with three pages a second can serve within the timeout.
@@ -45,7 +46,7 @@ func getsPagesPerMinute(least float64) check {
 
 func TestImpatientClientsGetALearnedRate(t *testing.T) {
 	simulate(t, func(s *setup) check {
-		g := &traits{setup: *s, limiter: fixedWindow(3, 30, 0), key: byEverybody, status: 429, announces: saysTruth}
+		g := &traits{setup: *s, limiter: limiter.FixedWindow(3, 30, 0), key: byEverybody, status: 429, announces: saysTruth}
 		*s = impatientCrawl()
 		s.model = g.judge
 		return func(r *result) error {

@@ -14,7 +14,7 @@ func generateForOneProxy(seed int) *traits {
 	g.members = 0
 	clear(g.dead)
 	clear(g.exempt)
-	g.shorten(int(120 * g.limiter.rate))
+	g.shorten(int(120 * g.limiter.Rate))
 	return g
 }
 

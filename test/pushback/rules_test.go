@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/test/limiter"
 )
 
 var varnish = status(403).with("Retry-After", "5")
@@ -26,12 +28,12 @@ func among(n int, m model) model {
 
 // perKey accepts n requests of each key in a period. With announce, it says for how long it rejects the others.
 func perKey(key func(*visit) string, n int, period time.Duration, r *rejection, announce bool) model {
-	l := fixedWindow(float64(n)/period.Seconds(), period.Seconds(), 0)
+	l := limiter.FixedWindow(float64(n)/period.Seconds(), period.Seconds(), 0)
 	return func(v *visit) *rejection {
 		if key(v) == "" {
 			return nil
 		}
-		switch left := l.take(key(v), 0, v.now); {
+		switch left := l.Take(key(v), 0, v.now); {
 		case left == 0:
 			return nil
 		case announce:
@@ -309,9 +311,9 @@ func TestATrueEndOfALimitOnAllExitsTogetherBuysNothing(t *testing.T) {
 				patient(s)
 				s.members = 50
 				s.pages = 40
-				limit := fixedWindow(2, 1, 10)
+				limit := limiter.FixedWindow(2, 1, 10)
 				s.model = func(v *visit) *rejection {
-					if left := limit.take("", 0, v.now); left > 0 {
+					if left := limit.Take("", 0, v.now); left > 0 {
 						return status(code).with("Retry-After", fmt.Sprint(math.Ceil(left.Seconds())))
 					}
 					return nil

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/test/limiter"
 )
 
 // visit is a request as a server sees it.
@@ -89,51 +90,25 @@ func (r *rejection) after(d time.Duration) *rejection {
 // model is a server. It returns nil to serve the page.
 type model func(v *visit) *rejection
 
-// bucket is nginx's limit_req with nodelay.
+// limited applies a limiter to each address.
+func limited(l limiter.Limiter, r *rejection) model {
+	return when(func(v *visit) bool { return l.Take(v.address, v.busy, v.now) > 0 }, r)
+}
+
 func bucket(rate, burst float64, r *rejection) model {
-	type level struct {
-		excess float64
-		at     time.Time
-	}
-	levels := map[string]level{}
-	return func(v *visit) *rejection {
-		l := levels[v.address]
-		excess := max(l.excess-rate*v.now.Sub(l.at).Seconds()+1, 0)
-		if excess > burst {
-			return r
-		}
-		levels[v.address] = level{excess, v.now}
-		return nil
-	}
+	return limited(limiter.TokenBucket(rate, burst), r)
 }
 
-// window accepts n requests in any period. HAProxy counts the rejected ones too.
+// window accepts n requests in any period.
 func window(n int, period time.Duration, countsRejected bool, r *rejection) model {
-	seen := map[string][]time.Time{}
-	return func(v *visit) *rejection {
-		times := slices.DeleteFunc(seen[v.address], func(at time.Time) bool { return v.now.Sub(at) >= period })
-		full := len(times) >= n
-		if countsRejected || !full {
-			times = append(times, v.now)
-		}
-		seen[v.address] = times
-		if full {
-			return r
-		}
-		return nil
+	if countsRejected {
+		return limited(limiter.StrictWindow(n, period), r)
 	}
+	return limited(limiter.SlidingWindow(n, period), r)
 }
 
-// penalty blocks an address for a time after more than n requests in a second, and prolongs that with each request, as mod_evasive does.
 func penalty(n int, block time.Duration, r *rejection) model {
-	over, until := window(n, time.Second, false, r), map[string]time.Time{}
-	return func(v *visit) *rejection {
-		if !v.now.Before(until[v.address]) && over(v) == nil {
-			return nil
-		}
-		until[v.address] = v.now.Add(block)
-		return r
-	}
+	return limited(limiter.Penalty(n, block), r)
 }
 
 // inTotal counts all addresses as one.
@@ -154,46 +129,32 @@ func when(applies func(*visit) bool, r *rejection) model {
 	}
 }
 
-func connections(n int, r *rejection) model {
-	return when(func(v *visit) bool { return v.busy >= n }, r)
-}
+func connections(n int, r *rejection) model { return limited(limiter.Concurrency(n, time.Second), r) }
 
 func always(r *rejection) model { return func(*visit) *rejection { return r } }
 
 // quota bans an address for good after n requests.
-func quota(n int, r *rejection) model {
-	counts := map[string]int{}
-	return when(func(v *visit) bool { counts[v.address]++; return counts[v.address] > n }, r)
-}
+func quota(n int, r *rejection) model { return limited(limiter.SlidingWindow(n, limiter.Forever), r) }
 
 // jail firewalls an address after so many rejections, as fail2ban does.
 func jail(strikes int, m model) model {
-	counts := map[string]int{}
-	return func(v *visit) *rejection {
-		if counts[v.address] >= strikes {
-			return refused
-		}
-		r := m(v)
-		if r != nil {
-			counts[v.address]++
-		}
-		return r
-	}
+	return banning(limiter.NewBan(strikes, limiter.Forever), refused, m)
 }
 
 // escalate refuses an address while it has had more than so many rejections in a period, as HAProxy can by http_err_rate.
 func escalate(errors int, period time.Duration, m model) model {
-	seen := map[string][]time.Time{}
+	return banning(limiter.NewBan(errors+1, period), status(403), m)
+}
+
+// banning counts every rejection as a strike, including those of the ban.
+func banning(ban *limiter.Ban, r *rejection, m model) model {
+	judge := either(when(func(v *visit) bool { return ban.Left(v.address, v.now) > 0 }, r), m)
 	return func(v *visit) *rejection {
-		times, r := slices.DeleteFunc(seen[v.address], func(at time.Time) bool { return v.now.Sub(at) >= period }), status(403)
-		if len(times) <= errors {
-			r = m(v)
+		got := judge(v)
+		if got != nil {
+			ban.Strike(v.address, v.now)
 		}
-		if r != nil {
-			times = append(times, v.now)
-		}
-		seen[v.address] = times
-		return r
+		return got
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/test/limiter"
 )
 
 // What a limiter counts by.
@@ -19,7 +21,7 @@ const saysNothing, saysTruth, saysFiveSeconds = "nothing", "the truth", "always 
 // traits are those of a generated site, which could serve its crawl in about a minute. A status of 0 closes the connection.
 type traits struct {
 	setup
-	limiter        limiter
+	limiter        limiter.Limiter
 	key, announces string
 	status         int
 	// exempt are the addresses that the limiter does not count. Those in dead always get deadStatus, and the pages in bad get badStatus.
@@ -92,7 +94,7 @@ func (g *traits) drawLimit(alive int) {
 	rate := float64(g.clients) / (g.pageTime + g.roundTrip).Seconds()
 	g.limiter = newLimiter(g.random, max(0.2, rate*uniform(g.random, 0.15, 0.7)/keys), g.pageTime)
 	if g.key != bySomeAddresses && g.key != byNothing {
-		rate = min(rate, g.limiter.rate*keys)
+		rate = min(rate, g.limiter.Rate*keys)
 	}
 	g.pages = int(60 * min(rate, 25))
 }
@@ -124,11 +126,11 @@ func (g *traits) limit(v *visit) time.Duration {
 	case !strings.HasPrefix(v.url, g.section):
 		return 0
 	case g.key == byLogin:
-		return g.limiter.take(v.cookie, v.cookieBusy, v.now)
+		return g.limiter.Take(v.cookie, v.cookieBusy, v.now)
 	case g.key == byEverybody:
-		return g.limiter.take("", v.allBusy, v.now)
+		return g.limiter.Take("", v.allBusy, v.now)
 	}
-	return g.limiter.take(v.address, v.busy, v.now)
+	return g.limiter.Take(v.address, v.busy, v.now)
 }
 
 // wanted counts the pages that can be had.
@@ -147,7 +149,7 @@ func (g *traits) String() string {
 	}
 	parts := []string{fmt.Sprintf("%d exits, %d clients, %d pages, %s", g.members, g.clients, g.pages, distance)}
 	optional := map[string]bool{
-		fmt.Sprintf("%s for %s, with %s, announces %s", g.limiter.name, g.key, name(g.status), g.announces): g.key != byNothing,
+		fmt.Sprintf("%s for %s, with %s, announces %s", g.limiter.Name, g.key, name(g.status), g.announces): g.key != byNothing,
 		fmt.Sprintf("exits that always get %s: %d", name(g.deadStatus), len(g.dead)):                        len(g.dead) > 0,
 		fmt.Sprintf("URLs that always get %d: %d", g.badStatus, len(g.bad)):                                 len(g.bad) > 0,
 		fmt.Sprintf("tries that get %s by chance: %.0f%%", name(g.noiseStatus), 100*g.noise):                g.noise > 0,

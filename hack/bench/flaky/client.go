@@ -20,8 +20,8 @@ const (
 	trackingCookie = "_ga=GA1.1.1043852716.1767225600"
 )
 
-// fetchFunc gets a whole page for the client with that number.
-type fetchFunc func(ctx context.Context, client int, p page) error
+// fetchFunc gets a whole page.
+type fetchFunc func(ctx context.Context, p page) error
 
 // newTransport trusts the authorities, which are in PEM form.
 func (w *world) newTransport(proxy *url.URL, authorities []byte) *http.Transport {
@@ -48,7 +48,7 @@ func (w *world) newClient(proxies []*url.URL, authorities []byte) fetchFunc {
 		}
 		return w.get(ctx, transport, p, func() {})
 	}
-	return func(ctx context.Context, _ int, p page) error {
+	return func(ctx context.Context, p page) error {
 		err := try(ctx, p)
 		for retry := 0; err != nil && retry < w.retries; retry++ {
 			err = try(ctx, p)

@@ -96,7 +96,7 @@ func (r row) crawlWithPeer(ctx context.Context) (result, error) {
 		return result{}, err
 	}
 	if r.peer == loopPeer {
-		return w.crawl(ctx, newRetryLoop(w).fetch), nil
+		return w.crawlWithLoop(ctx), nil
 	}
 	var proxies []*url.URL
 	for _, address := range w.upstream.Pool.All {
@@ -194,7 +194,7 @@ func (w *world) crawl(ctx context.Context, fetch fetchFunc) (r result) {
 					return
 				}
 				sent := time.Now()
-				err := fetch(ctx, client, p)
+				err := fetch(ctx, p)
 				took := time.Since(sent)
 				if w.timed && ctx.Err() != nil {
 					return

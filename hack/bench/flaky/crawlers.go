@@ -29,7 +29,7 @@ func crawlerRows() []row {
 	return []row{
 		{
 			// The crawl ends just before the sixth period, whose pages the retry loop would get at once.
-			name: "short_timeout", profile: reliable(10, 200), site: siteOptions{size: small, rule: limitPerAddress(90, 30*time.Second), allAsOne: true},
+			name: "short_timeout", profile: reliable(10, 200), site: siteOptions{size: small, limit: limitPerAddress(90, 30*time.Second), allAsOne: true},
 			pages: plenty, clients: 64, timeout: 10 * time.Second, retries: 2, timed: true, longest: 149 * time.Second,
 			peer: loopPeer, leastPagesVsPeer: 0.8,
 		},

@@ -83,9 +83,9 @@ type openWeb struct {
 }
 
 func newOpenWeb(pages *site, urlsPerHost int, authority *harness.Authority) *openWeb {
-	shops := &site{siteOptions: pages.siteOptions, visitors: map[string]*visitor{}}
-	shops.rule = limitPerAddress(20, 10*time.Second)
-	return &openWeb{pages: pages, shops: shops, urlsPerHost: urlsPerHost, authority: authority, costs: map[string]float64{}}
+	shops := pages.siteOptions
+	shops.limit = limitPerAddress(20, 10*time.Second)
+	return &openWeb{pages: pages, shops: newSite(shops), urlsPerHost: urlsPerHost, authority: authority, costs: map[string]float64{}}
 }
 
 // url leads through a hundred hosts in turn until each has had its URLs, and then through the next hundred.

@@ -120,7 +120,7 @@ func faultRows() []row {
 	forging.Forging = 0.05
 	return []row{
 		{
-			name: "rotating_ban", profile: rotating, site: siteOptions{size: small, rule: banAfter(20)}, pages: 300, clients: 8, reconnects: true,
+			name: "rotating_ban", profile: rotating, site: siteOptions{size: small, limit: banAfter(20)}, pages: 300, clients: 8, reconnects: true,
 			peer: directPeer, measures: []measure{lostPercent(0), timeVsPeer(1.5)},
 		},
 		{
@@ -153,7 +153,7 @@ func faultRows() []row {
 			peer: loopPeer, measures: []measure{lostPercent(0), noAdviceToTrust(), noFindings()},
 		},
 		{
-			name: "vendor_limit", profile: rotating, vendor: true, site: siteOptions{size: small, rule: limitPerAddress(10, 10*time.Second)},
+			name: "vendor_limit", profile: rotating, vendor: true, site: siteOptions{size: small, limit: limitPerAddress(10, 10*time.Second)},
 			pages: 600, clients: 8, peer: loopPeer, measures: []measure{lostPercent(0), timeVsPeer(1.5)},
 		},
 		{

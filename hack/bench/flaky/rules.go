@@ -5,30 +5,34 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/test/limiter"
 )
 
 // noResponse is the status for a request that is never answered.
 const noResponse = 0
 
-// visitor is what a site remembers of an address.
+// limit lets a site serve so many pages to an address in any period, and respond to further requests with the status.
+type limit struct {
+	pages  int
+	period time.Duration
+	status int
+}
+
+func banAfter(pages int) *limit { return &limit{pages, limiter.Forever, http.StatusForbidden} }
+
+func limitPerAddress(pages int, period time.Duration) *limit {
+	return &limit{pages, period, http.StatusTooManyRequests}
+}
+
+// visitor is an address, and how many others the site has seen before it.
 type visitor struct {
 	address net.IP
-	// number counts the addresses that the site has seen earlier.
-	number int
-	served []time.Time
+	number  int
 }
 
 // rule returns the status for a request. The site numbers its requests from 1.
 type rule func(v *visitor, request int) int
-
-func banAfter(pages int) rule {
-	return func(v *visitor, _ int) int {
-		if len(v.served) >= pages {
-			return http.StatusForbidden
-		}
-		return http.StatusOK
-	}
-}
 
 func refuseEveryFifthAddress(v *visitor, _ int) int {
 	if (uint64(v.number)+*seed)%5 == 0 {
@@ -44,16 +48,6 @@ func banAllBut(entries []int) rule {
 			return http.StatusOK
 		}
 		return http.StatusForbidden
-	}
-}
-
-func limitPerAddress(pages int, period time.Duration) rule {
-	return func(v *visitor, _ int) int {
-		v.served = slices.DeleteFunc(v.served, func(at time.Time) bool { return time.Since(at) > period })
-		if len(v.served) >= pages {
-			return http.StatusTooManyRequests
-		}
-		return http.StatusOK
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+	"github.com/egress-proxies/egress-proxies-operator/test/limiter"
 )
 
 const (
@@ -32,9 +33,10 @@ type siteOptions struct {
 	plain, closes bool
 	// chunked applies to every page instead of half of them. binary gives pages another type than HTML.
 	chunked, binary bool
-	// rule is nil for a site that serves every request.
-	rule rule
-	// allAsOne makes the rule see all addresses as one visitor.
+	// A site has at most one of rule and limit. Without them, it serves every request.
+	rule  rule
+	limit *limit
+	// allAsOne makes the limit count all addresses as one.
 	allAsOne bool
 }
 
@@ -45,6 +47,15 @@ type site struct {
 	mu       sync.Mutex
 	requests int
 	visitors map[string]*visitor
+	limiter  limiter.Limiter
+}
+
+func newSite(o siteOptions) *site {
+	s := &site{siteOptions: o, visitors: map[string]*visitor{}}
+	if o.limit != nil {
+		s.limiter = limiter.SlidingWindow(o.limit.pages, o.limit.period)
+	}
+	return s
 }
 
 func (o siteOptions) page(number int) page {
@@ -82,23 +93,20 @@ func (s *site) admit(req *http.Request) (status, number int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.requests++
-	if s.rule == nil {
-		return http.StatusOK, s.requests
-	}
 	address, _, _ := net.SplitHostPort(req.RemoteAddr)
 	if s.allAsOne {
 		address = ""
 	}
-	v := s.visitors[address]
-	if v == nil {
-		v = &visitor{address: net.ParseIP(address).To4(), number: len(s.visitors)}
-		s.visitors[address] = v
+	if s.limit != nil && !s.limiter.Allows(address, time.Now()) {
+		return s.limit.status, s.requests
 	}
-	status = s.rule(v, s.requests)
-	if status == http.StatusOK {
-		v.served = append(v.served, time.Now())
+	if s.rule == nil {
+		return http.StatusOK, s.requests
 	}
-	return status, s.requests
+	if s.visitors[address] == nil {
+		s.visitors[address] = &visitor{address: net.ParseIP(address).To4(), number: len(s.visitors)}
+	}
+	return s.rule(s.visitors[address], s.requests), s.requests
 }
 
 func (s *site) servePage(w http.ResponseWriter, req *http.Request, p page, version int) {

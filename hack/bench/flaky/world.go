@@ -30,7 +30,7 @@ type world struct {
 
 // startWorld serves until ctx ends.
 func startWorld(ctx context.Context, r row) (*world, error) {
-	w := &world{row: r, origin: &site{siteOptions: r.site, visitors: map[string]*visitor{}}}
+	w := &world{row: r, origin: newSite(r.site)}
 	empty := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
 	origin, siteCA, siteErr := w.serveSite(ctx)
 	probe, probeCA, probeErr := harness.Serve(ctx, probeHost, empty, false)

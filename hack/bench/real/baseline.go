@@ -10,11 +10,11 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+	"github.com/egress-proxies/egress-proxies-operator/test/retryloop"
 )
 
 const (
@@ -29,7 +29,7 @@ const (
 type baseline struct {
 	*site
 	// loop and stop are set by begin.
-	loop *retryLoop
+	loop *retryloop.Loop
 	stop context.CancelFunc
 	// ended is closed once err is set.
 	ended chan struct{}
@@ -51,15 +51,18 @@ func (b *baseline) begin(ctx context.Context) error {
 		config := &tls.Config{RootCAs: trust(b.authority)}
 		exits = append(exits, &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: config, MaxIdleConnsPerHost: clients})
 	}
-	b.loop = newRetryLoop(len(exits), b.Pages, b.Pages-int(min(b.Bounds.Lost, float64(b.Pages))), func(ctx context.Context, exit, page int) (bool, time.Duration) {
-		return b.fetch(ctx, exits[exit], b.host(page), paths[page])
+	b.loop = retryloop.New(retryloop.Options{
+		Clients: clients, Exits: len(exits), Pages: b.Pages, Unobtainable: int(min(b.Bounds.Lost, float64(b.Pages))),
+		Fetch: func(ctx context.Context, try retryloop.Try) retryloop.Outcome {
+			return b.fetch(ctx, exits[try.Exit], b.host(try.Page), paths[try.Page])
+		},
 	})
 	crawling, stop := context.WithTimeout(ctx, longestLoop)
 	b.stop = stop
 	b.ended = make(chan struct{})
 	go func() {
 		defer stop()
-		b.loop.run(crawling)
+		b.loop.Run(crawling)
 	}()
 	go func() {
 		defer close(b.ended)
@@ -69,13 +72,12 @@ func (b *baseline) begin(ctx context.Context) error {
 	return nil
 }
 
-func (b *baseline) fetch(ctx context.Context, exit http.RoundTripper, host, path string) (arrived bool, retryAfter time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, longestBackoff)
-	defer cancel()
+// fetch reports no progress to the loop, because a page has only 2 kB.
+func (b *baseline) fetch(ctx context.Context, exit http.RoundTripper, host, path string) retryloop.Outcome {
 	// The empty body keeps net/http from repeating a request whose connection the server has closed.
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+host+path, io.NopCloser(strings.NewReader("")))
 	if err != nil {
-		return false, 0
+		return retryloop.Outcome{}
 	}
 	req.Header.Set("User-Agent", harness.UserAgent)
 	if b.Cookie != "" {
@@ -83,17 +85,17 @@ func (b *baseline) fetch(ctx context.Context, exit http.RoundTripper, host, path
 	}
 	resp, err := exit.RoundTrip(req)
 	if err != nil {
-		return false, 0
+		return retryloop.Outcome{}
 	}
 	body, err := io.ReadAll(resp.Body)
 	err = errors.Join(err, resp.Body.Close())
-	seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After")) // No server of a row sends a date.
-	return err == nil && resp.StatusCode == http.StatusOK && string(body) == page(path), time.Duration(seconds) * time.Second
+	arrived := err == nil && resp.StatusCode == http.StatusOK && string(body) == page(path)
+	return retryloop.Outcome{Arrived: arrived, RetryAfter: resp.Header.Get("Retry-After")}
 }
 
 // end waits for the retry loop only while pages arrive, and then stops it.
 func (b *baseline) end(ctx context.Context) error {
-	for got := b.loop.progress(); !got.finished && got.idle < stalled; got = b.loop.progress() {
+	for got := b.loop.Progress(); !got.Finished && got.Idle < stalled; got = b.loop.Progress() {
 		if !harness.Wait(ctx, 100*time.Millisecond) {
 			break
 		}
@@ -105,11 +107,11 @@ func (b *baseline) end(ctx context.Context) error {
 
 // loopResult is what the retry loop and its servers have seen.
 type loopResult struct {
-	progress
+	retryloop.Progress
 	rejected, firewalled int
 }
 
 func (b *baseline) result() *loopResult {
 	_, rejected, _ := countRequests(b.readLog(accessLog))
-	return &loopResult{b.loop.progress(), rejected.total(), len(firewalled(b.readLog(fail2banLog)))}
+	return &loopResult{b.loop.Progress(), rejected.total(), len(firewalled(b.readLog(fail2banLog)))}
 }

@@ -19,9 +19,8 @@
 //   - With varnish or express, Varnish or express-rate-limit runs behind the web server. The benchmark installs the packages in
 //     hack/bench/real/npm with npm ci.
 //
-// A plain retry loop crawls its own copy of each row's server at the same time, except in the rows that have a real client or no server. It has
-// as many exits and concurrent requests as the gateway's crawl, but connects directly from the exits' addresses and replaces none of them. It
-// takes the exits in turn. A rejected exit sleeps for Retry-After or for 1, 2, 4 … 60 seconds, and the URL goes to the end of the queue.
+// Package retryloop crawls its own copy of each row's server at the same time, except in the rows that have a real client or no server. It has
+// as many exits and concurrent requests as the gateway's crawl, but connects directly from the exits' addresses and replaces none of them.
 //
 // The loop has finished when it has every page that can be had. It stops after 300 seconds, or once all other crawls have ended and it has had
 // no page for ten seconds. A slow loop can therefore show as unfinished when ROW selects only short rows.

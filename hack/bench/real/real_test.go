@@ -6,9 +6,11 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/epxup"
 	"github.com/egress-proxies/egress-proxies-operator/hack/needs"
+	"github.com/egress-proxies/egress-proxies-operator/test/retryloop"
 )
 
 func TestTheInstallerHasWhatTheRowsNeed(t *testing.T) {
@@ -86,15 +88,16 @@ func TestTheRetryLoopAndTheBansSetBounds(t *testing.T) {
 		"replaced_in_vain 1 > 0": func(r *result) { r.members[0].Address = "127.85.1.2" },
 		"seconds 301 > 300": func(r *result) {
 			r.seconds = 301
-			r.loop.finished = false
+			r.loop.Finished = false
 		},
-		"the retry loop got no page, so it sets no bound":                               func(r *result) { r.loop.progress = progress{} },
+		"the retry loop got no page, so it sets no bound":                               func(r *result) { r.loop.Progress = retryloop.Progress{} },
 		"fail2ban banned no exit, not even of the retry loop, so the row tests nothing": func(r *result) { r.loop.firewalled = 0 },
 	} {
 		got := result{pages: 200, seconds: 60, members: make([]epxup.Member, poolSize+1)}
 		got.members[0] = epxup.Member{Address: "127.85.1.1", Removed: true}
 		got.requests, got.rejected, got.rejectedByExit = countRequests("127.85.1.1 429 -\n127.85.1.2 200 page\n")
-		got.loop = &loopResult{progress: progress{pages: 200, finished: true, seconds: 20}, firewalled: 1}
+		finished := retryloop.Progress{ArrivedAt: map[int]time.Duration{0: 20 * time.Second}, Finished: true, LastPage: 20 * time.Second}
+		got.loop = &loopResult{Progress: finished, firewalled: 1}
 		change(&got)
 		if missed := strings.Join(rows[0].missed(got), "; "); missed != want {
 			t.Errorf("got %q, want %q", missed, want)

@@ -67,8 +67,8 @@ func (r result) replacedInVain(banned []string) (n int) {
 
 // mostSeconds returns the bound on the time of a crawl. A retry loop that is still running has taken longer than the crawl, and lowers no bound.
 func (r row) mostSeconds(loop *loopResult) float64 {
-	if r.KeepUp && loop.finished {
-		return min(r.Bounds.Seconds, 1.5*loop.seconds+30)
+	if r.KeepUp && loop.Finished {
+		return min(r.Bounds.Seconds, 1.5*loop.LastPage.Seconds()+30)
 	}
 	return r.Bounds.Seconds
 }
@@ -105,12 +105,12 @@ func (r row) figures(got result) []figure {
 	if r.Fail2ban != "" || r.Bans {
 		all = append(all, figure{"replaced_in_vain", float64(got.replacedInVain(banned)), 0, 0})
 	}
-	if r.LoopSpeed > 0 && got.loop.pages > 0 {
-		loopRate := float64(got.loop.pages) / got.loop.seconds
+	if r.LoopSpeed > 0 && len(got.loop.ArrivedAt) > 0 {
+		loopRate := float64(len(got.loop.ArrivedAt)) / got.loop.LastPage.Seconds()
 		all = append(all, figure{"speed_vs_loop", got.pageRate / loopRate, r.LoopSpeed, none})
 	}
-	if got.loop != nil && got.loop.finished {
-		all = append(all, figure{"loop_seconds", got.loop.seconds, 0, none}, figure{"loop_rejected", float64(got.loop.rejected), 0, none})
+	if got.loop != nil && got.loop.Finished {
+		all = append(all, figure{"loop_seconds", got.loop.LastPage.Seconds(), 0, none}, figure{"loop_rejected", float64(got.loop.rejected), 0, none})
 	}
 	return all
 }
@@ -134,7 +134,7 @@ func (r row) missed(got result) []string {
 	if len(r.servers()) > 0 && !r.Outage.Stop && got.rejected.total()+len(got.firewalled) == 0 {
 		missed = append(missed, "the server rejected nothing, so the row tests nothing")
 	}
-	if isCompared := r.KeepUp || r.LoopSpeed > 0; isCompared && got.loop.pages == 0 {
+	if isCompared := r.KeepUp || r.LoopSpeed > 0; isCompared && len(got.loop.ArrivedAt) == 0 {
 		missed = append(missed, "the retry loop got no page, so it sets no bound")
 	}
 	if r.KeepUp && r.Fail2ban != "" && got.loop.firewalled+len(got.firewalled) == 0 {
@@ -169,10 +169,10 @@ func loopCells(loop *loopResult) string {
 	switch {
 	case loop == nil:
 		return "-\t-\t-"
-	case !loop.finished:
-		return fmt.Sprintf("%d\t-\tunfinished", loop.pages)
+	case !loop.Finished:
+		return fmt.Sprintf("%d\t-\tunfinished", len(loop.ArrivedAt))
 	default:
-		return fmt.Sprintf("%d\t%d\t%.1f", loop.pages, loop.rejected, loop.seconds)
+		return fmt.Sprintf("%d\t%d\t%.1f", len(loop.ArrivedAt), loop.rejected, loop.LastPage.Seconds())
 	}
 }
 

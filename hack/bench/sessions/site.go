@@ -5,8 +5,10 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+	"github.com/egress-proxies/egress-proxies-operator/test/limiter"
 )
 
 const (
@@ -24,12 +26,15 @@ func isShop(host string) bool { return strings.HasSuffix(host, "."+shopDomain) }
 // site serves all hosts. Those of the shop refuse a cookie from another address, and ban an address that asks for too many documents.
 type site struct {
 	mu sync.Mutex
-	// owners has the address of each cookie, and documents counts the requests of each address.
-	owners    map[string]string
-	documents map[string]int
+	// owners has the address of each cookie.
+	owners map[string]string
+	// ban counts each document as a strike.
+	ban *limiter.Ban
 }
 
-func newSite() *site { return &site{owners: map[string]string{}, documents: map[string]int{}} }
+func newSite() *site {
+	return &site{owners: map[string]string{}, ban: limiter.NewBan(documentsPerAddress+1, limiter.Forever)}
+}
 
 func (s *site) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	path := req.URL.Path
@@ -55,9 +60,9 @@ func (s *site) admit(w http.ResponseWriter, req *http.Request) bool {
 	address := harness.ExitOf(req)
 	isDocument := strings.HasPrefix(req.URL.Path, documentPath)
 	if isDocument {
-		s.documents[address]++
+		s.ban.Strike(address, time.Now())
 	}
-	if s.documents[address] > documentsPerAddress {
+	if s.ban.Left(address, time.Now()) > 0 {
 		return false
 	}
 	if cookie, err := req.Cookie(cookieName); err == nil {
