@@ -10,6 +10,9 @@ import (
 
 const (
 	longestCooldown = time.Minute
+	// jitter is the time over which the clients that have waited for a cooldown are spread. If they all sent at once, most of them
+	// would be rejected.
+	jitter = 500 * time.Millisecond
 	// immediateRetries is how many failures in a row the clients of a rotating endpoint blame on its addresses. If a site refuses four
 	// addresses in five, one search in a hundred takes longer.
 	immediateRetries = 20
@@ -18,6 +21,8 @@ const (
 // exits chooses the exit for each try, and keeps the cooldowns.
 type exits struct {
 	rotating bool
+	// spacing is how much longer each client waits than the one before it.
+	spacing time.Duration
 
 	mu sync.Mutex
 	// all begins with the exit that has been unused for longest. For a rotating endpoint, it stays in the order of the clients.
@@ -34,7 +39,7 @@ type exit struct {
 }
 
 func newExits(o Options) *exits {
-	e := &exits{rotating: o.Reconnect != nil}
+	e := &exits{rotating: o.Reconnect != nil, spacing: jitter / time.Duration(o.Clients)}
 	count := o.Exits
 	if e.rotating {
 		count = o.Clients
@@ -53,7 +58,7 @@ func (e *exits) await(ctx context.Context, client int) *exit {
 			return x
 		}
 		select {
-		case <-time.After(wait):
+		case <-time.After(wait + time.Duration(client)*e.spacing):
 		case <-ctx.Done():
 			return nil
 		}

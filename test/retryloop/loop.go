@@ -2,7 +2,8 @@
 // the gateway with it.
 //
 // The loop takes the exits in turn. After a failure, the page goes to the end of the queue, and the exit is in cooldown for Retry-After
-// or for 1, 2, 4 … 60 seconds. A try is given up after ten silent seconds. The loop replaces no exit.
+// or for 1, 2, 4 … 60 seconds. Clients that wait for an exit resume one after the other. A try is given up after ten silent seconds.
+// The loop replaces no exit.
 //
 // With a rotating endpoint, each client keeps one connection until a try fails. The next connection has another address, so the client
 // retries at once. Cooldowns begin after twenty failures in which no client got a page, because the addresses are then hardly the cause.

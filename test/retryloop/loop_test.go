@@ -50,6 +50,19 @@ func TestWhenAFailingPageIsTriedAgain(t *testing.T) {
 	}
 }
 
+func TestClientsResumeOneAfterTheOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		got := New(Options{Clients: 2, Exits: 1, Pages: 2, Fetch: func(context.Context, Try) Outcome {
+			<-time.After(time.Second)
+			return Outcome{Arrived: time.Since(began) > time.Second}
+		}}).Run(t.Context())
+		if want := 3250 * time.Millisecond; got.LastPage != want {
+			t.Errorf("got %+v, want the last page after %v", got, want)
+		}
+	})
+}
+
 func TestTheLoopTakesTurnsAndEndsWithoutThePagesThatCannotBeHad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var tries [4]atomic.Int64
