@@ -41,6 +41,8 @@ const (
 	tunnels  variant = "-tunnels"
 	// unmirrored uses inspect, for a row that has a client.
 	unmirrored variant = "-inspect"
+	// second and third repeat the measured crawl, for a row with a median.
+	second, third variant = "-second", "-third"
 )
 
 // crawl is one variant of a row.

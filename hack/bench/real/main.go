@@ -14,6 +14,7 @@
 //   - With keepUp: true, the crawl may take at most 1.5 times the retry loop's time plus 30 seconds. If the loop does not finish, only
 //     bounds.seconds applies, which is 300 in these rows.
 //   - With loopSpeed: 0.8, the crawl must get at least 0.8 times the retry loop's pages a second.
+//   - With median: true, three crawls run side by side, and the median of their rejections counts.
 //   - With bans: true, the pool may replace only exits that the server has rejected.
 //   - With search, further connections crawl /search, and both paths must reach two thirds of their possible speed. No retry loop runs.
 //   - With varnish or express, Varnish or express-rate-limit runs behind the web server. The benchmark installs the packages in

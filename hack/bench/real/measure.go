@@ -116,6 +116,9 @@ func (r row) variants(o options) []variant {
 	if o.tunnels {
 		all = append(all, tunnels)
 	}
+	if r.Median {
+		all = append(all, second, third)
+	}
 	if r.Client != "" {
 		all = append(all, unmirrored)
 	}

@@ -154,7 +154,11 @@ func missedWithoutMirror(pages int, rejected tally) []string {
 // explain says what happened in a crawl with inspection.
 func (c *crawl) explain() {
 	got := c.result
-	missed := c.missed(got)
+	early := c.row
+	if c.Median { // The other crawls may still be running, so report checks this bound.
+		early.Bounds.Rejected = math.Inf(1)
+	}
+	missed := early.missed(got)
 	summary := fmt.Sprintf("%d of %d pages in %.1f s, %d rejected, %d bought", got.pages, c.allPages(), got.seconds, got.rejected.total(), got.bought())
 	if len(missed) == 0 {
 		harness.Note("ok %s: %s", c.Name, summary)
@@ -162,6 +166,17 @@ func (c *crawl) explain() {
 	}
 	harness.Note("FAIL %s: %s\n#     missed: %s\n#     the client got: %s\n#     the server logged %d requests, and rejected: %s",
 		c.Name, summary, strings.Join(missed, "; "), got.statuses, got.requests, got.rejected)
+}
+
+func medianRejections(crawls ...*crawl) tally {
+	var all []tally
+	for _, c := range crawls {
+		_, rejected, _ := countRequests(c.readLog(accessLog))
+		harness.Note("%s: the server rejected %s", c.Object, rejected)
+		all = append(all, rejected)
+	}
+	slices.SortFunc(all, func(a, b tally) int { return a.total() - b.total() })
+	return all[len(all)/2]
 }
 
 // loopCells returns the table's three cells for a retry loop.
@@ -178,7 +193,7 @@ func loopCells(loop *loopResult) string {
 
 // report prints the figures and a table of them. It returns an error if a row has missed a bound.
 func report(crawls []*crawl) error {
-	others := map[variant]map[string]*crawl{tunnels: {}, unmirrored: {}}
+	others := map[variant]map[string]*crawl{tunnels: {}, unmirrored: {}, second: {}, third: {}}
 	for _, c := range crawls {
 		if c.variant != measured {
 			others[c.variant][c.Name] = c
@@ -192,6 +207,9 @@ func report(crawls []*crawl) error {
 			continue
 		}
 		got := c.result
+		if c.Median {
+			got.rejected = medianRejections(c, others[second][c.Name], others[third][c.Name])
+		}
 		for _, f := range c.figures(got) {
 			harness.Print(c.Name+"_"+f.name, f.value)
 		}

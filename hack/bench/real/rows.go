@@ -71,6 +71,8 @@ type row struct {
 	KeepUp bool `yaml:"keepUp"`
 	// LoopSpeed is the least share of the retry loop's pages a second that the crawl must get.
 	LoopSpeed float64 `yaml:"loopSpeed"`
+	// Median crawls two more copies of the site, and applies Bounds.Rejected to the median of the three crawls.
+	Median bool
 	// Bounds are upper limits, and .inf turns one off. Lost counts the pages that can never be had, and Slowest is the seconds of one request.
 	Bounds struct{ Lost, Rejected, Bought, Seconds, Slowest float64 }
 }
@@ -150,6 +152,8 @@ func (r row) validate(earlier []row) error {
 		return errors.New("keepUp needs a server, and no client or search")
 	case r.LoopSpeed > 0 && !r.hasBaseline():
 		return errors.New("loopSpeed needs a server, and no client or search")
+	case r.Median && r.Client != "":
+		return errors.New("only one of median and client can be set")
 	case r.Cookie != "" && r.Client != "":
 		return errors.New("only one of cookie and client can be set")
 	case r.Client != "" && (r.HAProxy == "" || r.Client != chromium && r.Client != curlCFFI):

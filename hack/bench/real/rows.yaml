@@ -44,6 +44,7 @@ nginx:
 # A 503 may be an error, so it takes control requests to learn so low a rate. The slow limits of test/pushback have the same bound.
 name: nginx_location_503
 bounds: {rejected: 150}
+median: true
 path: /product/{{.}}
 pages: 1440
 pageTime: 500ms
