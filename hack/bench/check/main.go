@@ -30,11 +30,7 @@ type row struct {
 	script string
 }
 
-func main() {
-	harness.Main(func(ctx context.Context) error {
-		return harness.InSandbox(func(s *harness.Sandbox) error { return run(ctx, s) })
-	})
-}
+func main() { harness.MainInSandbox(run) }
 
 func run(ctx context.Context, s *harness.Sandbox) error {
 	if err := s.Build(ctx, "./cmd/epx"); err != nil {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net/netip"
 	"os"
@@ -106,11 +105,9 @@ func (c *crawl) prepare(ctx context.Context, s *system) error {
 	if err != nil {
 		return err
 	}
-	roots := x509.NewCertPool()
+	roots := harness.Trust(c.certificates())
 	if c.inspect {
-		roots.AppendCertsFromPEM(s.Authority)
-	} else {
-		roots.AppendCertsFromPEM(c.certificates())
+		roots = harness.Trust(s.Authority)
 	}
 	c.user = gateway.User.Username()
 	password, _ := gateway.User.Password()

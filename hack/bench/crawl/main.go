@@ -47,9 +47,7 @@ var (
 func main() {
 	flag.Parse()
 	log.SetLogger(logr.Discard())
-	harness.Main(func(ctx context.Context) error {
-		return harness.InSandbox(func(s *harness.Sandbox) error { return run(ctx, s) })
-	})
+	harness.MainInSandbox(run)
 }
 
 func run(ctx context.Context, s *harness.Sandbox) error {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"math"
 	"net/http"
@@ -102,11 +101,9 @@ func (w web) leastVendorBytes(ctx context.Context) (int64, error) {
 		return 0, err
 	}
 	defer vendor.Close()
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(w.certificates())
 	direct := harness.Route{
 		Gateway: vendor.Address.String(), Authorization: harness.ProxyAuthorization("customer-"+demovendor.Username, demovendor.Password),
-		TLS: &tls.Config{RootCAs: roots},
+		TLS: &tls.Config{RootCAs: harness.Trust(w.certificates())},
 		Log: &audit.Log{}, // The auditor's field counts as bytes here too.
 	}
 	for _, site := range w {

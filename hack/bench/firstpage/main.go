@@ -34,9 +34,7 @@ func main() {
 		harness.Main(func(ctx context.Context) error { return crawl(ctx, os.Args[2], os.Args[3]) })
 		return
 	}
-	harness.Main(func(ctx context.Context) error {
-		return harness.InSandbox(func(s *harness.Sandbox) error { return run(ctx, s) })
-	})
+	harness.MainInSandbox(run)
 }
 
 var peakField = regexp.MustCompile(`VmHWM:\s*(\d+) kB`)

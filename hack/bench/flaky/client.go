@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -13,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 const (
@@ -25,10 +26,8 @@ type fetchFunc func(ctx context.Context, p page) error
 
 // newTransport trusts the authorities, which are in PEM form.
 func (w *world) newTransport(proxy *url.URL, authorities []byte) *http.Transport {
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(authorities)
 	return &http.Transport{
-		Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: w.reconnects,
+		Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: harness.Trust(authorities)}, DisableKeepAlives: w.reconnects,
 		MaxIdleConns: w.clients, MaxIdleConnsPerHost: w.clients,
 	}
 }

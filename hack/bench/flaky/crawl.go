@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
@@ -46,58 +44,56 @@ type result struct {
 	breaches error
 }
 
-type comparison struct {
-	ours, peer result
-	lateness   time.Duration
-}
+type comparison struct{ ours, peer result }
 
-func (r row) compare(ctx context.Context) (c comparison, err error) {
-	measuring, stop := context.WithCancel(ctx)
-	lateness := make(chan time.Duration)
-	go func() { lateness <- harness.MeanLateness(measuring) }()
-	var both errgroup.Group
-	if r.alone {
-		both.SetLimit(1)
-	}
-	both.Go(func() (err error) {
+func (r row) pair() harness.Pair {
+	var c comparison
+	p := harness.Pair{Name: r.name, Alone: r.alone, Report: func() error { return r.report(c) }}
+	p.Ours = func(ctx context.Context) (err error) {
 		switch {
 		case len(r.runs) > 0:
 			c.ours, err = r.crawlRepeatedly(ctx)
 		case r.notifies:
-			c.ours, err = r.crawlWithServe(ctx)
+			c.ours, err = r.inWorld(ctx, (*world).crawlWithServe)
 		default:
-			c.ours, err = r.crawlWithGateway(ctx)
+			c.ours, err = r.inWorld(ctx, (*world).crawlWithGateway)
 		}
 		return err
-	})
-	both.Go(func() (err error) {
+	}
+	p.Peer = func(ctx context.Context) (err error) {
 		c.peer, err = r.crawlWithPeer(ctx)
 		return err
-	})
-	err = errors.Join(both.Wait(), ctx.Err())
-	stop()
-	c.lateness = <-lateness
-	return c, err
+	}
+	return p
 }
 
-func (r row) crawlWithPeer(ctx context.Context) (result, error) {
-	if r.peer == noPeer {
-		return result{}, nil
-	}
-	r.name += "_" + string(r.peer)
-	if r.peer == unheldPeer {
-		r.site.binary = true
-		return r.crawlWithGateway(ctx)
-	}
+// inWorld gives a crawl its own site and proxies, which end with it.
+func (r row) inWorld(ctx context.Context, crawl func(*world, context.Context) (result, error)) (result, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	w, err := startWorld(ctx, r)
 	if err != nil {
 		return result{}, err
 	}
-	if r.peer == loopPeer {
-		return w.crawlWithLoop(ctx), nil
+	return crawl(w, ctx)
+}
+
+func (r row) crawlWithPeer(ctx context.Context) (result, error) {
+	r.name += "_" + string(r.peer)
+	switch r.peer {
+	case loopPeer:
+		return r.inWorld(ctx, (*world).crawlWithLoop)
+	case directPeer:
+		return r.inWorld(ctx, (*world).crawlDirectly)
+	case unheldPeer:
+		r.site.binary = true
+		return r.inWorld(ctx, (*world).crawlWithGateway)
+	default:
+		return result{}, nil
 	}
+}
+
+func (w *world) crawlDirectly(ctx context.Context) (result, error) {
 	var proxies []*url.URL
 	for _, address := range w.upstream.Pool.All {
 		proxies = append(proxies, w.upstream.URL(address))
@@ -111,7 +107,7 @@ func (r row) crawlRepeatedly(ctx context.Context) (sum result, err error) {
 	err = harness.Each(ctx, len(r.runs), runsAtOnce, func(i int) error {
 		once := r
 		once.site.rule = r.runs[i]
-		got, err := once.crawlWithGateway(ctx)
+		got, err := once.inWorld(ctx, (*world).crawlWithGateway)
 		mu.Lock()
 		defer mu.Unlock()
 		sum.delivered += got.delivered
@@ -126,13 +122,7 @@ func (r row) crawlRepeatedly(ctx context.Context) (sum result, err error) {
 	return sum, err
 }
 
-func (r row) crawlWithGateway(ctx context.Context) (got result, err error) {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	w, err := startWorld(ctx, r)
-	if err != nil {
-		return got, err
-	}
+func (w *world) crawlWithGateway(ctx context.Context) (got result, err error) {
 	err = harness.InSandbox(func(s *harness.Sandbox) error {
 		mode := "--inspect"
 		if w.mirror {
@@ -156,7 +146,7 @@ func (r row) crawlWithGateway(ctx context.Context) (got result, err error) {
 		w.log.Close()
 		counts, countErr := harness.SentRequests(ctx, g.Metrics)
 		got.summary, err = g.Stop()
-		got.breaches = w.log.Check(r.terms(), counts)
+		got.breaches = w.log.Check(w.terms(), counts)
 		return errors.Join(crawlErr, watchErr, countErr, err)
 	})
 	return got, err

@@ -10,7 +10,7 @@ import (
 )
 
 // crawlWithLoop gives the retry loop only the living entries of the list, and no timeout for a page.
-func (w *world) crawlWithLoop(ctx context.Context) result {
+func (w *world) crawlWithLoop(ctx context.Context) (result, error) {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(w.longest, defaultLongest))
 	defer cancel()
 	var exits []*http.Transport
@@ -31,5 +31,5 @@ func (w *world) crawlWithLoop(ctx context.Context) result {
 	return result{
 		delivered: len(got.ArrivedAt), lost: w.pages - len(got.ArrivedAt), pageTime: got.PageTime, took: got.LastPage + got.Idle,
 		requests: w.origin.requestCount(),
-	}
+	}, nil
 }

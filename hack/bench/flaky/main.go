@@ -13,8 +13,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
-	"sync"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
@@ -36,9 +34,7 @@ var epx harness.Epx
 
 func main() {
 	flag.Parse()
-	harness.Main(func(ctx context.Context) error {
-		return harness.InSandbox(func(s *harness.Sandbox) error { return run(ctx, s) })
-	})
+	harness.MainInSandbox(run)
 }
 
 func run(ctx context.Context, s *harness.Sandbox) error {
@@ -53,27 +49,9 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 	if epx, err = harness.FindEpx(ctx, s, *program); err != nil {
 		return err
 	}
-	problems := make([]error, len(chosen))
-	var running sync.WaitGroup
-	var printing sync.Mutex
-	for i, r := range chosen {
-		if r.alone {
-			running.Wait()
-		}
-		running.Go(func() {
-			c, err := r.compare(ctx)
-			if err != nil {
-				problems[i] = fmt.Errorf("%s: %w", r.name, err)
-				return
-			}
-			printing.Lock()
-			defer printing.Unlock()
-			problems[i] = r.report(c)
-		})
-		if !harness.Wait(ctx, stagger) {
-			break
-		}
+	var pairs []harness.Pair
+	for _, r := range chosen {
+		pairs = append(pairs, r.pair())
 	}
-	running.Wait()
-	return errors.Join(errors.Join(problems...), ctx.Err())
+	return harness.RunPairs(ctx, stagger, pairs)
 }

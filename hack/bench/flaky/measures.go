@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
@@ -21,16 +20,10 @@ type measure struct {
 // report prints the figures of both crawls, and returns an error for each bound that the gateway has missed.
 func (r row) report(c comparison) error {
 	name := r.name
-	for line := range strings.Lines(c.ours.summary) {
-		harness.Note("%s: %s", name, strings.TrimSpace(line))
-	}
+	harness.NoteSummary(name, c.ours.summary)
 	c.ours.printFigures(name)
 	if r.peer != noPeer {
 		c.peer.printFigures(name + "_" + string(r.peer))
-	}
-	harness.Print(name+"_timer_lateness_ms", 1000*c.lateness.Seconds())
-	if c.lateness > 10*time.Millisecond && !r.alone {
-		harness.Note("%s: the CPU was too busy for reliable times; run fewer rows at once", name)
 	}
 	values := harness.Figures{}
 	var figures []harness.Figure

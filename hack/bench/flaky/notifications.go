@@ -18,13 +18,7 @@ import (
 )
 
 // crawlWithServe crawls through epx serve, and counts its notifications.
-func (r row) crawlWithServe(ctx context.Context) (got result, err error) {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	w, err := startWorld(ctx, r)
-	if err != nil {
-		return got, err
-	}
+func (w *world) crawlWithServe(ctx context.Context) (got result, err error) {
 	var posted atomic.Int64
 	chat := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
 		text, _ := io.ReadAll(io.LimitReader(req.Body, 300)) // A message that is cut short still counts.
@@ -32,7 +26,7 @@ func (r row) crawlWithServe(ctx context.Context) (got result, err error) {
 			return
 		}
 		posted.Add(1)
-		harness.Note("%s has sent the notification %s", r.name, text)
+		harness.Note("%s has sent the notification %s", w.name, text)
 	}))
 	defer chat.Close()
 	err = harness.InSandbox(func(s *harness.Sandbox) error {
@@ -57,7 +51,7 @@ func (r row) crawlWithServe(ctx context.Context) (got result, err error) {
 		}
 		w.log.Close()
 		counts, err := harness.SentRequests(ctx, metrics)
-		got.breaches = w.log.Check(r.terms(), counts)
+		got.breaches = w.log.Check(w.terms(), counts)
 		return err
 	})
 	got.notifications = int(posted.Load())

@@ -39,9 +39,7 @@ func main() {
 		os.Exit(runProfiledGateway(os.Args[2], os.Args[3:]))
 	}
 	flag.Parse()
-	harness.Main(func(ctx context.Context) error {
-		return harness.InSandbox(func(s *harness.Sandbox) error { return run(ctx, s) })
-	})
+	harness.MainInSandbox(run)
 }
 
 // step is one measurement. It starts its programs afresh in a sandbox of its own, because memory that an earlier workload has freed

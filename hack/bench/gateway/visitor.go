@@ -45,8 +45,7 @@ func (s step) visitMitmproxy(ctx context.Context, _ string) (visitor, error) {
 }
 
 func (s step) visitor(p *program, protocol, username string) visitor {
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(s.inspectionCA)
+	roots := harness.Trust(s.inspectionCA)
 	return visitor{program: p, protocol: protocol, authorization: harness.ProxyAuthorization(username, s.password), roots: roots}
 }
 

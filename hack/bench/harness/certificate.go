@@ -16,12 +16,35 @@ import (
 
 // Issue returns a P-256 certificate for a host name or address, and in PEM the new authority that signed it.
 func Issue(host string) (leaf tls.Certificate, ca []byte, err error) {
-	authority, err := NewAuthority()
+	config, ca, err := ServerConfig(host)
 	if err != nil {
 		return leaf, nil, err
 	}
-	leaf, err = authority.Issue(host, authority.root.NotAfter)
-	return leaf, authority.PEM, err
+	return config.Certificates[0], ca, nil
+}
+
+// Trust returns a pool of the authorities, which are in PEM form.
+func Trust(authorities []byte) *x509.CertPool {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(authorities)
+	return roots
+}
+
+// ServerConfig returns a configuration with a certificate for each host, and in PEM the new authority that signed them.
+func ServerConfig(hosts ...string) (config *tls.Config, ca []byte, err error) {
+	authority, err := NewAuthority()
+	if err != nil {
+		return nil, nil, err
+	}
+	config = &tls.Config{}
+	for _, host := range hosts {
+		leaf, err := authority.Issue(host, authority.root.NotAfter)
+		if err != nil {
+			return nil, nil, err
+		}
+		config.Certificates = append(config.Certificates, leaf)
+	}
+	return config, authority.PEM, nil
 }
 
 // Authority is a CA that is valid from an hour ago for a day. The certificates that it issues share one key.

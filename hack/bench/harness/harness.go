@@ -25,6 +25,11 @@ func Main(run func(context.Context) error) {
 	}
 }
 
+// MainInSandbox is Main for a benchmark that needs a sandbox throughout.
+func MainInSandbox(run func(context.Context, *Sandbox) error) {
+	Main(func(ctx context.Context) error { return InSandbox(func(s *Sandbox) error { return run(ctx, s) }) })
+}
+
 // Note tells the user what is happening, on standard error.
 func Note(format string, args ...any) {
 	fmt.Fprintf(os.Stderr, "# %s: %s\n", time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))

@@ -12,13 +12,12 @@ import (
 
 // Serve speaks HTTP/1.1 until ctx ends. It returns the server's URL and its new CA.
 func Serve(ctx context.Context, host string, handler http.Handler, plain bool) (*url.URL, []byte, error) {
-	certificate, ca, err := Issue(host)
+	config, ca, err := ServerConfig(host)
 	if err != nil {
 		return nil, nil, err
 	}
-	var config *tls.Config
-	if !plain {
-		config = &tls.Config{Certificates: []tls.Certificate{certificate}}
+	if plain {
+		config = nil
 	}
 	address, err := Listen(ctx, host, &http.Server{Handler: handler}, config)
 	return address, ca, err

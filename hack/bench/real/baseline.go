@@ -48,7 +48,7 @@ func (b *baseline) begin(ctx context.Context) error {
 	var exits []*http.Transport
 	for i := range cmp.Or(b.Listed, poolSize) {
 		dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(b.Exit(i + 1))}}
-		config := &tls.Config{RootCAs: trust(b.authority)}
+		config := &tls.Config{RootCAs: harness.Trust(b.authority)}
 		exits = append(exits, &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: config, MaxIdleConnsPerHost: clients})
 	}
 	b.loop = retryloop.New(retryloop.Options{

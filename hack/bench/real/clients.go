@@ -52,7 +52,7 @@ type access struct {
 func (a access) route() harness.Route {
 	password, _ := a.gateway.User.Password()
 	return harness.Route{
-		Gateway: a.gateway.Host, Authorization: harness.ProxyAuthorization(a.gateway.User.Username(), password), TLS: &tls.Config{RootCAs: trust(a.authority)},
+		Gateway: a.gateway.Host, Authorization: harness.ProxyAuthorization(a.gateway.User.Username(), password), TLS: &tls.Config{RootCAs: harness.Trust(a.authority)},
 	}
 }
 

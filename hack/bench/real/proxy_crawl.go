@@ -121,7 +121,7 @@ func (c *proxyCrawl) prepare(ctx context.Context, epx harness.Epx, caFile string
 	if err != nil {
 		return err
 	}
-	c.client = &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(c.gateway.URL), TLSClientConfig: &tls.Config{RootCAs: trust(c.gateway.Authority)}}}
+	c.client = &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(c.gateway.URL), TLSClientConfig: &tls.Config{RootCAs: harness.Trust(c.gateway.Authority)}}}
 	return nil
 }
 

@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
@@ -28,17 +27,9 @@ const (
 
 // startWeb serves those hosts until the process ends, and returns the file with their CA.
 func startWeb(dir string) (caFile string, err error) {
-	authority, err := harness.NewAuthority()
+	config, authority, err := harness.ServerConfig(liveHost, probeHost)
 	if err != nil {
 		return "", err
-	}
-	config := &tls.Config{}
-	for _, host := range []string{liveHost, probeHost} {
-		leaf, err := authority.Issue(host, time.Now().Add(time.Hour))
-		if err != nil {
-			return "", err
-		}
-		config.Certificates = append(config.Certificates, leaf)
 	}
 	plain, plainErr := net.Listen("tcp", liveAddress+":80")
 	secure, secureErr := tls.Listen("tcp", liveAddress+":443", config)
@@ -59,7 +50,7 @@ func startWeb(dir string) (caFile string, err error) {
 	hosts = fmt.Appendln(hosts, liveAddress, liveHost, probeHost)
 	hosts = fmt.Appendln(hosts, deadAddress, firstDeadHost, laterDeadHost)
 	return caFile, errors.Join(
-		os.WriteFile(caFile, authority.PEM, 0o644),
+		os.WriteFile(caFile, authority, 0o644),
 		replaceFile("/etc/hosts", filepath.Join(dir, "web-hosts"), hosts),
 		replaceFile("/etc/resolv.conf", filepath.Join(dir, "resolv.conf"), fmt.Appendln(nil, "nameserver", resolverAddress)))
 }

@@ -152,7 +152,7 @@ var errNoFrontPage = errors.New("the front page is missing")
 
 // visit fetches the front page without an exit.
 func (s *site) visit() error {
-	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trust(s.authority)}, DisableKeepAlives: true, ForceAttemptHTTP2: s.Client != ""}
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: harness.Trust(s.authority)}, DisableKeepAlives: true, ForceAttemptHTTP2: s.Client != ""}
 	client := http.Client{Transport: transport, Timeout: startTime}
 	resp, err := client.Get("https://" + s.Host + "/")
 	if err != nil {
@@ -229,10 +229,4 @@ func (s *site) runOutage(ctx, life context.Context) (err error) {
 	}
 	s.web, err = s.servers()[0].launch(life, s)
 	return err
-}
-
-func trust(certificates []byte) *x509.CertPool {
-	pool := x509.NewCertPool()
-	pool.AppendCertsFromPEM(certificates)
-	return pool
 }

@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
 )
@@ -46,28 +44,20 @@ func withSuffix(proxy url.URL, suffix string) *url.URL {
 	return &proxy
 }
 
-type comparison struct {
-	ours, peer *result
-	lateness   time.Duration
-}
+type comparison struct{ ours, peer *result }
 
-func (r row) compare(ctx context.Context, epx harness.Epx) (c comparison, err error) {
-	measuring, stop := context.WithCancel(ctx)
-	lateness := make(chan time.Duration)
-	go func() { lateness <- harness.MeanLateness(measuring) }()
-	both, running := errgroup.WithContext(ctx)
-	both.Go(func() (err error) {
-		c.ours, err = r.runWithGateway(running, epx)
+func (r row) pair(epx harness.Epx) harness.Pair {
+	var c comparison
+	p := harness.Pair{Name: r.name, Report: func() error { return r.report(c) }}
+	p.Ours = func(ctx context.Context) (err error) {
+		c.ours, err = r.runWithGateway(ctx, epx)
 		return err
-	})
-	both.Go(func() (err error) {
-		c.peer, err = r.runPeer(running)
+	}
+	p.Peer = func(ctx context.Context) (err error) {
+		c.peer, err = r.runPeer(ctx)
 		return err
-	})
-	err = errors.Join(both.Wait(), ctx.Err())
-	stop()
-	c.lateness = <-lateness
-	return c, err
+	}
+	return p
 }
 
 // runPeer takes the living entries in turn. Only a rotating endpoint reads the ID.

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"io"
 	"net/http"
@@ -39,8 +38,7 @@ type script struct {
 
 // runLogins gives each login a new session. A login lasts if all its pages arrive. Otherwise its client goes on with the next login.
 func (w *world) runLogins(ctx context.Context, via *route, got *result) error {
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(slices.Concat(w.upstream.Authorities, via.gatewayCA))
+	roots := harness.Trust(slices.Concat(w.upstream.Authorities, via.gatewayCA))
 	return harness.Each(ctx, w.samples, w.clients, func(login int) error {
 		jar, err := cookiejar.New(nil)
 		if err != nil {

@@ -12,8 +12,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
-	"sync"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
@@ -31,9 +29,7 @@ var (
 
 func main() {
 	flag.Parse()
-	harness.Main(func(ctx context.Context) error {
-		return harness.InSandbox(func(s *harness.Sandbox) error { return run(ctx, s) })
-	})
+	harness.MainInSandbox(run)
 }
 
 func run(ctx context.Context, s *harness.Sandbox) error {
@@ -48,24 +44,9 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 	if err != nil {
 		return err
 	}
-	problems := make([]error, len(chosen))
-	var running sync.WaitGroup
-	var printing sync.Mutex
-	for i, r := range chosen {
-		running.Go(func() {
-			c, err := r.compare(ctx, epx)
-			if err != nil {
-				problems[i] = fmt.Errorf("%s: %w", r.name, err)
-				return
-			}
-			printing.Lock()
-			defer printing.Unlock()
-			problems[i] = r.report(c)
-		})
-		if !harness.Wait(ctx, stagger) {
-			break
-		}
+	var pairs []harness.Pair
+	for _, r := range chosen {
+		pairs = append(pairs, r.pair(epx))
 	}
-	running.Wait()
-	return errors.Join(errors.Join(problems...), ctx.Err())
+	return harness.RunPairs(ctx, stagger, pairs)
 }

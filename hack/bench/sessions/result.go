@@ -3,19 +3,14 @@ package main
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-const (
-	// mostPointsBelow is by how many percentage points the gateway's share may be below the peer's.
-	mostPointsBelow = 5
-	// mostLateness is the mean delay of this process's timers above which the times say more about the CPU than about the network.
-	mostLateness = 10 * time.Millisecond
-)
+// mostPointsBelow is by how many percentage points the gateway's share may be below the peer's.
+const mostPointsBelow = 5
 
 // page is how one URL has fared, over all its tries.
 type page struct {
@@ -85,15 +80,9 @@ func (r *result) printFigures(name string) {
 
 // report prints the figures of both sides, and returns an error for each bound that the gateway has missed.
 func (r row) report(c comparison) error {
-	for line := range strings.Lines(c.ours.summary) {
-		harness.Note("%s: %s", r.name, strings.TrimSpace(line))
-	}
+	harness.NoteSummary(r.name, c.ours.summary)
 	c.ours.printFigures(r.name)
 	c.peer.printFigures(r.name + "_peer")
-	harness.Print(r.name+"_timer_lateness_ms", 1000*c.lateness.Seconds())
-	if c.lateness > mostLateness {
-		harness.Note("%s: the CPU was too busy for reliable times; run fewer rows at once", r.name)
-	}
 	var missed error
 	if c.peer.lost == c.peer.pages {
 		missed = fmt.Errorf("%s: the peer has got no page, so the row compares nothing", r.name)

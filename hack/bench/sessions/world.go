@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"net/http"
 	"slices"
@@ -28,17 +27,9 @@ type world struct {
 // startWorld serves until ctx ends.
 func startWorld(ctx context.Context, r row) (*world, error) {
 	w := &world{row: r}
-	authority, err := harness.NewAuthority()
+	config, authority, err := harness.ServerConfig(hosts...)
 	if err != nil {
 		return nil, err
-	}
-	config := &tls.Config{}
-	for _, host := range hosts {
-		certificate, err := authority.Issue(host, time.Now().Add(time.Hour))
-		if err != nil {
-			return nil, err
-		}
-		config.Certificates = append(config.Certificates, certificate)
 	}
 	if w.certificate, err = x509.ParseCertificate(config.Certificates[0].Certificate[0]); err != nil {
 		return nil, err
@@ -51,7 +42,7 @@ func startWorld(ctx context.Context, r row) (*world, error) {
 	if err != nil {
 		return nil, err
 	}
-	w.upstream = harness.Upstream{Vendor: r.profile.Rotating, ProbeURL: probe.String(), Authorities: slices.Concat(authority.PEM, probeCA)}
+	w.upstream = harness.Upstream{Vendor: r.profile.Rotating, ProbeURL: probe.String(), Authorities: slices.Concat(authority, probeCA)}
 	w.upstream.Pool, err = flakyproxy.Start(ctx, flakyproxy.Options{
 		Profile: r.profile, Seed: *seed, Site: origin.Host, Probe: probe.Host, OtherHosts: refuseUnknownHosts, Observer: &w.log,
 	})

@@ -34,11 +34,7 @@ const (
 	runs     = 7
 )
 
-func main() {
-	harness.Main(func(ctx context.Context) error {
-		return harness.InSandbox(func(box *harness.Sandbox) error { return run(ctx, box) })
-	})
-}
+func main() { harness.MainInSandbox(run) }
 
 func run(ctx context.Context, box *harness.Sandbox) error {
 	if err := box.Build(ctx, "./cmd/epx"); err != nil {
