@@ -55,6 +55,7 @@ func (c *loopClient) fetch(ctx context.Context, try retryloop.Try) (got retryloo
 		return got
 	}
 	defer resp.Body.Close()
+	got.Status = resp.Status
 	if f := resp.Find("Retry-After"); f != nil {
 		got.RetryAfter = f.Value
 	}

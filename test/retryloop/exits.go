@@ -2,6 +2,7 @@ package retryloop
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"strconv"
 	"sync"
@@ -91,8 +92,11 @@ func (e *exits) record(x *exit, got Outcome) {
 		x.cooldown = 0
 		return
 	}
+	if got.OtherHost || got.Status == http.StatusInternalServerError {
+		return
+	}
 	// Tries that fail together count once, because the first has already started a cooldown.
-	if got.OtherHost || time.Until(x.readyAt) > 0 {
+	if time.Until(x.readyAt) > 0 {
 		return
 	}
 	e.failures++

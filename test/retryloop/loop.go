@@ -30,6 +30,8 @@ type Try struct {
 type Outcome struct {
 	// Arrived is true for the whole page.
 	Arrived bool
+	// Status is that of the response, if the caller knows it. 500 is blamed on the page, and starts no cooldown.
+	Status int
 	// RetryAfter is the value of that field in a rejection. Only a number of seconds is understood.
 	RetryAfter string
 	// OtherHost says that the page is not on the crawl's main host, so that its failure starts no cooldown.

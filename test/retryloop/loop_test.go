@@ -29,6 +29,7 @@ func TestWhenAFailingPageIsTriedAgain(t *testing.T) {
 		"cooldowns double up to a minute":     {fails(Outcome{}), nil, []float64{0, 1, 3, 7, 15, 31, 63, 123, 183}},
 		"Retry-After is obeyed":               {fails(Outcome{RetryAfter: "90"}), nil, []float64{0, 90, 180}},
 		"another host starts no cooldown":     {fails(Outcome{OtherHost: true}), nil, []float64{0, 0, 0}},
+		"a broken page starts no cooldown":    {fails(Outcome{Status: 500}), nil, []float64{0, 0, 0}},
 		"a new address is tried at once":      {fails(Outcome{}), rotates, append(make([]float64, 21), 1, 3)},
 		"ten silent seconds end a slow fetch": {stalls, nil, []float64{0, 16, 33}},
 	} {

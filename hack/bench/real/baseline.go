@@ -90,7 +90,7 @@ func (b *baseline) fetch(ctx context.Context, exit http.RoundTripper, host, path
 	body, err := io.ReadAll(resp.Body)
 	err = errors.Join(err, resp.Body.Close())
 	arrived := err == nil && resp.StatusCode == http.StatusOK && string(body) == page(path)
-	return retryloop.Outcome{Arrived: arrived, RetryAfter: resp.Header.Get("Retry-After")}
+	return retryloop.Outcome{Arrived: arrived, Status: resp.StatusCode, RetryAfter: resp.Header.Get("Retry-After")}
 }
 
 // end waits for the retry loop only while pages arrive, and then stops it.
