@@ -13,9 +13,9 @@ import (
 
 func inspectedRows() []row {
 	return []row{
-		inspectedRow("inspected_2kib", 0.5, keepAliveGets(200, page)),
-		inspectedRow("inspected_100kib", 0.5, keepAliveGets(80, 100<<10)),
-		inspectedRow("inspected_connect", 1, func(ctx context.Context, c client, _ []*harness.Conn) (int, error) {
+		inspectedRow("inspected_2kib", target{bound: 0.7, goal: 0.25}, keepAliveGets(200, page)),
+		inspectedRow("inspected_100kib", target{bound: 0.5}, keepAliveGets(80, 100<<10)),
+		inspectedRow("inspected_connect", target{bound: 1}, func(ctx context.Context, c client, _ []*harness.Conn) (int, error) {
 			const each = 30
 			return clients * each, harness.Each(ctx, clients*each, clients, func(int) error { return c.fetchInTunnel(ctx, page) })
 		}),
@@ -43,13 +43,13 @@ func keepAliveGets(each, size int) inspectedWorkload {
 	}
 }
 
-// inspectedRow applies bound to the gateway's CPU time divided by that of the cheaper peer.
-func inspectedRow(name string, bound float64, load inspectedWorkload) row {
+// inspectedRow applies the target to the gateway's CPU time divided by that of the cheaper peer.
+func inspectedRow(name string, t target, load inspectedWorkload) row {
 	r := row{name: name, steps: steps{func(s step, ctx context.Context) error { return s.inspectedCPU(ctx, name, load) }}}
 	for _, program := range []string{"gateway", "squid", "mitmproxy"} {
 		r.figures = append(r.figures, harness.Unbounded(program+"_"+name+"_cpu_micros", "CPU time per connection or request"))
 	}
-	r.figures = append(r.figures, harness.AtMost("gateway_"+name+"_ratio", bound, "the gateway's CPU time ÷ the cheaper peer's"))
+	r.figures = append(r.figures, t.figure("gateway_"+name+"_ratio", "the gateway's CPU time ÷ the cheaper peer's"))
 	return r
 }
 

@@ -50,6 +50,8 @@ type step struct {
 	f       harness.Figures
 	// env has further variables for the inspecting programs.
 	env []string
+	// rounds is how often compare runs a workload.
+	rounds int
 }
 
 func run(ctx context.Context, s *harness.Sandbox) error {
@@ -65,7 +67,7 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 	var wanted []harness.Figure
 	for _, r := range rows {
 		for _, measure := range r.steps {
-			if err := harness.InSandbox(func(s *harness.Sandbox) error { return measure(step{world: w, sandbox: s, f: f}, ctx) }); err != nil {
+			if err := harness.InSandbox(func(s *harness.Sandbox) error { return measure(step{world: w, sandbox: s, f: f, rounds: *rounds}, ctx) }); err != nil {
 				return err
 			}
 		}
@@ -75,6 +77,16 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 }
 
 type steps []func(step, context.Context) error
+
+// target is the upper bound of a ratio. goal is 0 if the bound already is what the gateway should reach.
+type target struct{ bound, goal float64 }
+
+func (t target) figure(name, what string) harness.Figure {
+	if t.goal == 0 {
+		return harness.AtMost(name, t.bound, what)
+	}
+	return harness.AtMost(name, t.bound, what).WithGoal(t.goal)
+}
 
 // row is a part of the benchmark that can run alone.
 type row struct {
@@ -131,6 +143,7 @@ func (s step) cpu(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.rounds *= 3 // These ratios are close to their bounds, so their medians must vary less.
 	for _, load := range workloads {
 		all, err := s.compare(load.name, programs, func(p *program) (int, error) { return load.run(ctx, p.client) })
 		if err != nil {
@@ -146,7 +159,7 @@ func (s step) cpu(ctx context.Context) error {
 // compare records the CPU time per unit of a workload, and returns it by round and program. The programs run in turn within each
 // round, so that a change in the machine's speed affects all of them.
 func (s step) compare(workload string, programs []*program, run func(*program) (units int, err error)) (all []map[string]float64, err error) {
-	for round := range *rounds + 1 {
+	for round := range s.rounds + 1 {
 		micros := map[string]float64{}
 		for _, p := range programs {
 			before := p.CPUSeconds()

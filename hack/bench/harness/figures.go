@@ -28,7 +28,7 @@ func P99(latencies []time.Duration) time.Duration {
 	return slices.Sorted(slices.Values(latencies))[len(latencies)*99/100]
 }
 
-// Figure describes a result and its bounds.
+// Figure describes a result and its bounds. A bound is what unchanged code holds in every run on an idle machine, with a small margin.
 type Figure struct {
 	name, what  string
 	least, most float64
@@ -45,6 +45,12 @@ func AtMost(name string, most float64, what string) Figure {
 // AtLeast describes a figure with a lower bound.
 func AtLeast(name string, least float64, what string) Figure {
 	return Figure{name, fmt.Sprintf("%s, at least %g", what, least), least, math.Inf(1)}
+}
+
+// WithGoal adds the value that the product should reach one day. It is printed beside the bound, and fails nothing.
+func (f Figure) WithGoal(goal float64) Figure {
+	f.what = fmt.Sprintf("%s, goal %g", f.what, goal)
+	return f
 }
 
 // Print prints one figure.

@@ -105,9 +105,9 @@ func (r row) figures(got result) []figure {
 	if r.Fail2ban != "" || r.Bans {
 		all = append(all, figure{"replaced_in_vain", float64(got.replacedInVain(banned)), 0, 0})
 	}
-	if r.LoopSpeed > 0 && len(got.loop.ArrivedAt) > 0 {
+	if r.LoopSpeed.Least > 0 && len(got.loop.ArrivedAt) > 0 {
 		loopRate := float64(len(got.loop.ArrivedAt)) / got.loop.LastPage.Seconds()
-		all = append(all, figure{"speed_vs_loop", got.pageRate / loopRate, r.LoopSpeed, none})
+		all = append(all, figure{"speed_vs_loop", got.pageRate / loopRate, r.LoopSpeed.Least, none})
 	}
 	if got.loop != nil && got.loop.Finished {
 		all = append(all, figure{"loop_seconds", got.loop.LastPage.Seconds(), 0, none}, figure{"loop_rejected", float64(got.loop.rejected), 0, none})
@@ -134,7 +134,7 @@ func (r row) missed(got result) []string {
 	if len(r.servers()) > 0 && !r.Outage.Stop && got.rejected.total()+len(got.firewalled) == 0 {
 		missed = append(missed, "the server rejected nothing, so the row tests nothing")
 	}
-	if isCompared := r.KeepUp || r.LoopSpeed > 0; isCompared && len(got.loop.ArrivedAt) == 0 {
+	if isCompared := r.KeepUp || r.LoopSpeed.Least > 0; isCompared && len(got.loop.ArrivedAt) == 0 {
 		missed = append(missed, "the retry loop got no page, so it sets no bound")
 	}
 	if r.KeepUp && r.Fail2ban != "" && got.loop.firewalled+len(got.firewalled) == 0 {
@@ -212,6 +212,9 @@ func report(crawls []*crawl) error {
 		}
 		for _, f := range c.figures(got) {
 			harness.Print(c.Name+"_"+f.name, f.value)
+		}
+		if c.LoopSpeed.Goal > 0 {
+			harness.Note("%s_speed_vs_loop: at least %g, goal %g", c.Name, c.LoopSpeed.Least, c.LoopSpeed.Goal)
 		}
 		tunnelPages := "-"
 		if other := others[tunnels][c.Name]; other != nil {

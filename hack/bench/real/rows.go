@@ -69,8 +69,8 @@ type row struct {
 	Bans bool
 	// KeepUp lowers Bounds.Seconds to 1.5 times the retry loop's time plus 30 seconds, if the loop finishes.
 	KeepUp bool `yaml:"keepUp"`
-	// LoopSpeed is the least share of the retry loop's pages a second that the crawl must get.
-	LoopSpeed float64 `yaml:"loopSpeed"`
+	// LoopSpeed is the least share of the retry loop's pages a second that the crawl must get, and the share that it should get.
+	LoopSpeed struct{ Least, Goal float64 } `yaml:"loopSpeed"`
 	// Median crawls two more copies of the site, and applies Bounds.Rejected to the median of the three crawls.
 	Median bool
 	// Bounds are upper limits, and .inf turns one off. Lost counts the pages that can never be had, and Slowest is the seconds of one request.
@@ -150,7 +150,7 @@ func (r row) validate(earlier []row) error {
 		return errors.New("search needs seconds, and no client")
 	case r.KeepUp && !r.hasBaseline():
 		return errors.New("keepUp needs a server, and no client or search")
-	case r.LoopSpeed > 0 && !r.hasBaseline():
+	case r.LoopSpeed.Least > 0 && !r.hasBaseline():
 		return errors.New("loopSpeed needs a server, and no client or search")
 	case r.Median && r.Client != "":
 		return errors.New("only one of median and client can be set")

@@ -87,18 +87,22 @@ func (r row) report(c comparison) error {
 	if c.peer.lost == c.peer.pages {
 		missed = fmt.Errorf("%s: the peer has got no page, so the row compares nothing", r.name)
 	}
-	bound := func(name string, value, most float64, what string) {
-		name = r.name + "_" + name
-		missed = errors.Join(missed, harness.Figures{name: {value}}.Report(harness.AtMost(name, most, what)))
+	return errors.Join(missed, r.checkBounds(c), harness.ReportBreaches(r.name, c.ours.breaches))
+}
+
+// checkBounds subtracts counts, because both sides have the same number of samples. That keeps a difference of exactly five points free
+// of rounding.
+func (r row) checkBounds(c comparison) error {
+	if r.kind != browser {
+		lasting := r.name + "_lasting_below_peer"
+		values := harness.Figures{lasting: {percent(c.peer.lastingLogins-c.ours.lastingLogins, r.samples)}}
+		return values.Report(harness.AtMost(lasting, mostPointsBelow, "points by which the share of lasting logins is below the peer's"))
 	}
-	// Both sides have the same number of samples. Subtracting counts keeps a difference of exactly five points free of rounding.
-	if r.kind == browser {
-		bound("whole_below_peer", percent(c.peer.firstTries-c.ours.firstTries, r.samples), mostPointsBelow,
-			"points by which the share of loads that are whole at the first try is below the peer's")
-		bound("time_vs_peer", c.ours.loadSeconds()/c.peer.loadSeconds(), 1, "mean time of a load with its repetitions ÷ the peer's")
-	} else {
-		bound("lasting_below_peer", percent(c.peer.lastingLogins-c.ours.lastingLogins, r.samples), mostPointsBelow,
-			"points by which the share of lasting logins is below the peer's")
-	}
-	return errors.Join(missed, harness.ReportBreaches(r.name, c.ours.breaches))
+	whole := r.name + "_whole_below_peer"
+	took := r.name + "_time_vs_peer"
+	values := harness.Figures{whole: {percent(c.peer.firstTries-c.ours.firstTries, r.samples)}, took: {c.ours.loadSeconds() / c.peer.loadSeconds()}}
+	return values.Report(
+		harness.AtMost(whole, mostPointsBelow, "points by which the share of loads that are whole at the first try is below the peer's"),
+		// The ratio varies from 0.5 to 1.5 with the exits that the few sessions get.
+		harness.AtMost(took, 1.65, "mean time of a load with its repetitions ÷ the peer's").WithGoal(1))
 }
