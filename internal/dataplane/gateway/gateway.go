@@ -71,6 +71,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/affinity"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/cache"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
@@ -145,6 +146,8 @@ type Network struct {
 	Sites    transport.Sender
 	// Seed is as in inventory.Options.
 	Seed uint64
+	// Trace is told what the gateway concludes about sites, unless it is nil.
+	Trace blocks.Tracer
 }
 
 // Gateway implements forwardproxy.Backend.
@@ -202,7 +205,7 @@ func New(o Options) *Gateway {
 	g.exits = exits.New(exits.Options{
 		Lease: g.operator.Lease, Transport: g.transport, Pacing: g.pacing, Usage: g.usage, Budgets: g.budgets, Sites: &g.sites, CrawlDelay: robotsFiles.CrawlDelay,
 		ReportDue: reportDue, Patience: patience, MaxStale: o.MaxStale, MaxSessions: o.MaxSessions, Clock: o.Clock,
-		ClientStopping: o.ClientStopping, MayRefetch: g.history.MayRefetch, Seed: o.Network.Seed,
+		ClientStopping: o.ClientStopping, MayRefetch: g.history.MayRefetch, Seed: o.Network.Seed, Trace: o.Network.Trace,
 	})
 	g.sender = send.New(cmp.Or[transport.Sender](o.Network.Sites, g.transport), g.history)
 	g.controls = control.NewSender(control.Options{

@@ -165,12 +165,13 @@ func (l *login) resume(sent, now time.Time) {
 }
 
 // toldEnd stops the login of r until the end that r states. A URL that always gets such a response does that only once.
-func (all *Logins) toldEnd(r *Rejection, now time.Time) {
+func (all *Logins) toldEnd(r *Rejection, m moment) {
 	if r.Sign.Outcome != site.Limited || r.RetryAfter == 0 {
 		return
 	}
 	if l := all.open(&r.Request); l.phase == stopped || r.isFirst() {
-		l.stop(r, now)
+		l.stop(r, m.now)
+		m.traceLogin(l)
 	}
 }
 
@@ -228,13 +229,16 @@ func (all *Logins) rejected(r *Rejection, m moment) (isStopped bool) {
 	case l.phase == stopped && now.Sub(l.since) > forbiddenAfter && r.Sign.Outcome != site.Limited && !r.Sign.NamesEnd:
 		// Waiting has not helped, and the site has never called it a limit.
 		*l = login{phase: distrusted, since: now}
+		m.traceLogin(l)
 	case l.phase == stopped && l.sign != r.Sign:
 	// The rejection has another cause than the limit.
 	case l.phase == stopped && r.Sent.After(l.since) && !r.Sign.NamesEnd && len(l.inARow) < urlsToPause:
 		l.resume(r.Sent, now) // every client may hold a URL that never works
+		m.traceLogin(l)
 	case l.phase == stopped, l.phase != distrusted && many && l.accepted.count > 0 && !r.Sent.Before(l.since):
 		l.stop(r, now)
 		l.explained = true
+		m.traceLogin(l)
 		return true
 	}
 	return false

@@ -22,6 +22,7 @@ func (m moment) knows(f fact, sign site.Sign) bool {
 
 func (m moment) learn(f fact, sign site.Sign) {
 	key := m.keyOf(f, sign)
+	m.traceFact(key)
 	m.site.facts[key] = m.now.Add(f.lifetime())
 	m.site.table.shareFact(m.site, key, m.now)
 }
@@ -58,6 +59,7 @@ func (o *observation) emit(e Effect) { o.effects = append(o.effects, e) }
 // decide ends the wait for the judgement of r.
 func (o *observation) decide(r *Rejection, j Judgement) {
 	r.Judgement = o.judge.withEarlierTries(r, j)
+	o.traceVerdict(r)
 	o.emit(Wake{})
 }
 
@@ -144,6 +146,9 @@ func (o *observation) moveGroup(e Exit, event groupEvent) {
 	g := o.group(e.Group)
 	before := g.phase
 	g.breaker = g.next(event, g.asideLimit(e), o.now)
+	if g.phase != before {
+		o.traceGroup(g)
+	}
 	switch g.phase {
 	case before, open:
 	case blocked:

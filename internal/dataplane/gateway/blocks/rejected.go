@@ -31,7 +31,7 @@ func (o *observation) rejected(r *Rejection) {
 	}
 	how := o.judge.approachFor(r, x, g)
 	if r.Login != 0 && !o.knows(meansLimit, r.Sign) {
-		s.Logins.toldEnd(r, o.now)
+		s.Logins.toldEnd(r, o.moment)
 		if x.phase <= working && x.served && s.Logins.explains(r) {
 			o.decide(r, o.judge.blame(r, Judgement{Verdict: Guessed}))
 			return

@@ -15,7 +15,9 @@ func (o *observation) served(e *Served) {
 		delete(s.notes, gatewayapi.RejectsClient)
 	}
 	if s.Logins.served(&e.Request, o.now) {
-		o.note(gatewayapi.Limits, s.Logins.find(&e.Request).sign)
+		resumed := s.Logins.find(&e.Request)
+		o.traceLogin(resumed)
+		o.note(gatewayapi.Limits, resumed.sign)
 		o.emit(Wake{})
 	}
 	if q := s.controls.offer(e, o.now); q != nil {

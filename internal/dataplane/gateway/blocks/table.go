@@ -23,6 +23,9 @@ type Key struct{ Namespace, Site string }
 
 // Table has the sites that were used recently. When it is full, the principal that has added the most loses its least recently used ones.
 type Table struct {
+	// Trace is nil outside a simulation.
+	Trace Tracer
+
 	sites fair.LRU[Key, *Site]
 	// recent has the sites that were added last.
 	recent fair.LRU[Key, struct{}]

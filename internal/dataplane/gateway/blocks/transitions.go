@@ -49,6 +49,7 @@ func (o *observation) move(x *exit, e exitEvent, how approach) exitEffect {
 	if next == before {
 		return effect
 	}
+	o.traceExit(x, e)
 	x.tested = time.Time{}
 	if next.phase != confirming { // other gateways must leave the exit alone during its test too
 		delete(o.site.paused, x.ID)

@@ -242,6 +242,8 @@ func TestWhatAControlRequestShows(t *testing.T) {
 	}
 }
 
+var untraced = &Site{table: &Table{}}
+
 func TestALoginMovesBetweenItsPhases(t *testing.T) {
 	type step func(*Logins)
 	request := func(seconds float64) Request { return Request{Login: 1, Sent: at(seconds)} }
@@ -254,12 +256,12 @@ func TestALoginMovesBetweenItsPhases(t *testing.T) {
 	refused := func(urls int, seconds float64) step {
 		return func(all *Logins) {
 			for range urls {
-				all.rejected(&Rejection{Request: request(seconds), Sign: forbidden}, moment{&Site{}, at(seconds)})
+				all.rejected(&Rejection{Request: request(seconds), Sign: forbidden}, moment{untraced, at(seconds)})
 			}
 		}
 	}
 	limit := &Rejection{Request: request(1), Sign: tooManyTill, RetryAfter: time.Minute}
-	toldEnd := func(all *Logins) { all.toldEnd(limit, limit.Sent) }
+	toldEnd := func(all *Logins) { all.toldEnd(limit, moment{untraced, limit.Sent}) }
 	for _, c := range []struct {
 		name  string
 		steps []step
@@ -291,7 +293,7 @@ func TestALoginMovesBetweenItsPhases(t *testing.T) {
 func TestTheLoginsOfOnePrincipalAreBoundedAndLeaveThoseOfOthers(t *testing.T) {
 	var all Logins
 	modest := &Rejection{Request: Request{Login: 1, Origin: Origin{Audience: Audience{Principal: "modest"}}}, Sign: tooManyTill, RetryAfter: time.Minute}
-	all.toldEnd(modest, epoch)
+	all.toldEnd(modest, moment{untraced, epoch})
 	for n := range uint64(10_000) {
 		all.served(&Request{Login: n + 1}, epoch)
 	}

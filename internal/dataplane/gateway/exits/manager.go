@@ -11,6 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
@@ -23,7 +24,7 @@ import (
 // callTimeout is how long a request waits beyond its own limit for something that is already on its way from the operator.
 const callTimeout = operatorclient.CallTimeout
 
-// Options configure a Manager. All but ClientStopping and Seed are required.
+// Options configure a Manager. All but ClientStopping, Trace and Seed are required.
 type Options struct {
 	// Lease asks the operator for a lease.
 	Lease     func(context.Context, *gatewayapi.LeaseRequest) (*gatewayapi.LeaseResponse, error)
@@ -46,6 +47,8 @@ type Options struct {
 	ClientStopping func() bool
 	// MaxSessions bounds the sessions of one principal.
 	MaxSessions int
+	// Trace is nil outside a simulation.
+	Trace blocks.Tracer
 	// Seed is as in inventory.Options.
 	Seed  uint64
 	Clock clock.WithTickerAndDelayedExecution
@@ -79,6 +82,7 @@ func New(o Options) *Manager {
 	m.demand.byKey = map[demandKey]*demand{}
 	m.evidence = evidence.New(evidence.Options{
 		MayRefetch: o.MayRefetch, Waiting: m.waiting.forHost, IsGone: func(name, id string) bool { return m.view.Instance(name, id) == nil },
+		Trace: o.Trace,
 	})
 	m.inventory = inventory.New(inventory.Options{
 		Transport: o.Transport, Budgets: o.Budgets, Sites: o.Sites, MaxStale: o.MaxStale, ReportDue: o.ReportDue, Clock: o.Clock, Seed: o.Seed,

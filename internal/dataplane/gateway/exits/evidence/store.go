@@ -31,6 +31,8 @@ type Options struct {
 	Waiting func(host string) int
 	// IsGone reports whether the proxy with that name and ID has been removed or replaced.
 	IsGone func(name, id string) bool
+	// Trace is nil outside a simulation.
+	Trace blocks.Tracer
 }
 
 // Store is all evidence of one gateway.
@@ -48,6 +50,7 @@ type Store struct {
 // New returns a Store that knows nothing.
 func New(o Options) *Store {
 	known := blocks.NewTable(o.MayRefetch)
+	known.Trace = o.Trace
 	return &Store{
 		o: o, Sites: Sites{known: known}, Bans: Bans{known: known},
 		Performance: Performance{noticed: map[*Proxy]*gatewayapi.Proxy{}},
