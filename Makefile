@@ -310,8 +310,9 @@ bench-real: controlplane ## Crawl nginx, HAProxy and other real servers beside a
 	tools=$$(hack/python-env curl_cffi); $(GO) run ./hack/bench/real -python "$${tools:+$$tools/bin/}python3" -row '$(ROW)' $(REALFLAGS)
 
 .PHONY: bench-worlds
-bench-worlds: ## Crawl WORLDS (500) generated sites from SEED (0) on with the gateway and with a retry loop, in simulated time, and fail on a missed bound; FAMILY=Flaky, Impatient, Personal, Promises or Replicas selects those with flaky exits, short timeouts, cookies and keys, stated limits, or several gateways.
-	$(GO) test -C test/pushback -timeout 0 -run '^TestWorlds_$(FAMILY)' -seed $(or $(SEED),0) -worlds $(or $(WORLDS),500)
+bench-worlds: ## Crawl generated sites in simulated time, and fail on a missed bound; takes WORLDS, SEED, FAMILY, SCHEDULE, TRACE=1 and BASE=COMMIT.
+	@$(GO) run ./hack/worlds -base '$(BASE)' -- -test.run '^TestWorlds_$(FAMILY)' -seed $(or $(SEED),0) -worlds $(or $(WORLDS),$(if $(TRACE),1,$(if $(BASE),32,500))) \
+	  -schedule $(or $(SCHEDULE),0) -schedules $(or $(SCHEDULES),1) -saved dist/worlds $(if $(TRACE),-trace) $(if $(ALL),-all)
 
 .PHONY: bench-pace
 bench-pace: controlplane ## Measure a Site's total rate under faults, autoscaling for paced sites and the cost of 10,000 Sites, and fail on a missed bound.

@@ -16,7 +16,7 @@ import (
 const (
 	// A user looks at the first screen of epx top so often, and once more after the crawl.
 	lookInterval, screenRows = 10 * time.Second, 20
-	// mostFalse bounds the share of the worlds in which any look shows a false statement without a hedge. The families with flaky
+	// mostFalse is the goal for the share of the worlds in which any look shows a false statement without a hedge. The families with flaky
 	// exits, pools or personal requests have mostFalseElsewhere, because they have up to 3%.
 	mostFalse, mostFalseElsewhere = 0.02, 0.05
 )
@@ -108,14 +108,13 @@ func (s statement) sign() string {
 	return match[1]
 }
 
-// adviceScore counts the worlds of a family by what their users were told.
-type adviceScore struct{ worlds, falseCertain, falseHedged, trueCertain float64 }
+// adviceVerdict says which kinds of statement the user of a world has read.
+type adviceVerdict struct{ FalseCertain, FalseHedged, TrueCertain bool }
 
-// add fails the test for a statement that no claim covers, so that new words cannot escape the check.
-func (score *adviceScore) add(t *testing.T, seed int, r *result, known truths, about any) {
+// judgeAdvice fails the test for a statement that no claim covers, so that new words cannot escape the check.
+func (o *outcome) judgeAdvice(t *testing.T, seed int, r *result, known truths, about any) {
 	t.Helper()
 	var certain, hedged []string
-	var trueCertain bool
 	for _, s := range r.told {
 		i := slices.IndexFunc(claims, func(c claim) bool { return c.words.MatchString(s.text) })
 		line := s.host + " " + numbers.ReplaceAllString(s.text, "N")
@@ -124,33 +123,29 @@ func (score *adviceScore) add(t *testing.T, seed int, r *result, known truths, a
 			t.Errorf("seed %d: no claim covers %q", seed, s.text)
 		case claims[i].isTrue == nil:
 		case claims[i].isTrue(known[s.host], s.sign()):
-			trueCertain = trueCertain || !hedge.MatchString(s.text)
+			o.Advice.TrueCertain = o.Advice.TrueCertain || !hedge.MatchString(s.text)
 		case hedge.MatchString(s.text):
 			hedged = append(hedged, line)
 		default:
 			certain = append(certain, line)
 		}
 	}
-	score.worlds++
-	if trueCertain {
-		score.trueCertain++
+	o.Advice.FalseCertain = len(certain) > 0
+	o.Advice.FalseHedged = len(hedged) > 0
+	if o.Advice.FalseCertain {
+		o.FalseFindings++
+		o.Lines = append(o.Lines, fmt.Sprintf("false advice: seed %d: %q; %v", seed, slices.Compact(slices.Sorted(slices.Values(certain))), about))
 	}
-	if len(certain) > 0 {
-		score.falseCertain++
-		fmt.Printf("false advice: seed %d: %q; %v\n", seed, slices.Compact(slices.Sorted(slices.Values(certain))), about)
-	}
-	if len(hedged) > 0 {
-		score.falseHedged++
-	}
-	if len(hedged) > 0 && printsEveryWorld() {
-		fmt.Printf("false guess: seed %d: %q; %v\n", seed, slices.Compact(slices.Sorted(slices.Values(hedged))), about)
+	if o.Advice.FalseHedged && printsEveryWorld() {
+		o.Lines = append(o.Lines, fmt.Sprintf("false guess: seed %d: %q; %v", seed, slices.Compact(slices.Sorted(slices.Values(hedged))), about))
 	}
 }
 
-// check also prints the share of the worlds with a true and certain statement, which hedging everything would bring to 0.
-func (score adviceScore) check(t *testing.T, family string, bound float64) {
+// checkAdvice also prints the share of the worlds with a true and certain statement, which hedging everything would bring to 0.
+// usual and goal are for the share with a false and certain one, as in sampled.
+func (all outcomes) checkAdvice(t *testing.T, family string, usual, goal float64) {
 	t.Helper()
-	atMost(t, family+"_share_with_false_certain_finding", score.falseCertain/score.worlds, bound)
-	printFigure(family+"_share_with_false_hedged_finding", score.falseHedged/score.worlds)
-	printFigure(family+"_share_with_true_certain_finding", score.trueCertain/score.worlds)
+	all.shareAtMost(t, family+"_share_with_false_certain_finding", func(o outcome) bool { return o.Advice.FalseCertain }, usual, goal)
+	printFigure(family+"_share_with_false_hedged_finding", all.share(func(o outcome) bool { return o.Advice.FalseHedged }))
+	printFigure(family+"_share_with_true_certain_finding", all.share(func(o outcome) bool { return o.Advice.TrueCertain }))
 }

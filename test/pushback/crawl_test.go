@@ -85,6 +85,9 @@ func (w *world) note(page int, got fetchResult, took time.Duration) {
 	if got == gotPage {
 		w.result.deliver(page, time.Since(w.began))
 	}
+	if got != gotPage {
+		w.trace.add("client", "has not got page %d after %.1f s", page, took.Seconds())
+	}
 	if got == timedOut && !w.hopeless[page] {
 		w.requeued = append(w.requeued, page)
 	}
@@ -100,6 +103,7 @@ func (w *world) noteFailure(reason string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.result.failures[reason]++
+	w.trace.add("client", "gets %s", reason)
 }
 
 func (w *world) fetchWithRetries(client, page int) fetchResult {

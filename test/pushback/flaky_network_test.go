@@ -36,7 +36,9 @@ type flakyNetwork struct {
 	// versions counts the pages that were served.
 	versions atomic.Int64
 
-	mu        sync.Mutex
+	mu sync.Mutex
+	// random draws the addresses of a rotating endpoint.
+	random    *rand.Rand
 	byAddress map[string]*flakyproxy.Exit
 	idle      map[connectionKey][]connection
 }
@@ -62,6 +64,7 @@ func (s *setup) senderTo(sites *sites) transport.Sender {
 	}
 	return &flakyNetwork{
 		flakyExits: s.flaky, sites: sites, members: s.members, byAddress: map[string]*flakyproxy.Exit{}, idle: map[connectionKey][]connection{},
+		random: rand.New(rand.NewPCG(s.flaky.seed, 8)),
 	}
 }
 
@@ -86,7 +89,7 @@ func (n *flakyNetwork) acquire(host string, a *transport.Attempt) connection {
 	address := addressOf(a)
 	if n.Rotating {
 		// The site treats the new address like one of the members, so the same share of the addresses is refused or exempt.
-		address = fmt.Sprint(member(rand.IntN(n.members)), "#", len(n.byAddress))
+		address = fmt.Sprint(member(n.random.IntN(n.members)), "#", len(n.byAddress))
 	}
 	if n.byAddress[address] == nil {
 		n.byAddress[address] = n.newExit(address)

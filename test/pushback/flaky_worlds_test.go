@@ -39,18 +39,15 @@ func generateFlakyFleet(seed int) *fleetWorld {
 }
 
 func TestWorlds_FlakyExitsAreAsGoodAsWithARetryLoop(t *testing.T) {
-	got := compareWorlds(t, *worlds, generateFlaky)
-	atMost(t, "flaky_worlds_share_worse_than_loop", got.worse, 0.1)
-	printFigure("flaky_worlds_share_with_missing_page", got.incomplete)
-	printFigure("flaky_worlds_median_time_vs_loop", got.time)
-	printFigure("flaky_worlds_median_rejected_vs_loop", got.rejected)
-	got.advice.check(t, "flaky_worlds", mostFalseElsewhere)
+	all := compareWorlds(t, *worlds, generateFlaky)
+	all.shareAtMost(t, "flaky_worlds_share_worse_than_loop", fallsShort, 0.06, 0.1)
+	printFigure("flaky_worlds_share_with_missing_page", all.share(missesAPage))
+	printFigure("flaky_worlds_median_time_vs_loop", all.median(timeVsPeer))
+	printFigure("flaky_worlds_median_rejected_vs_loop", all.median(rejectionsVsPeer))
+	all.checkAdvice(t, "flaky_worlds", 0.02, mostFalseElsewhere)
 }
 
 func TestWorlds_FlakyPoolsAndVendorsCostOnlyWhatHelps(t *testing.T) {
-	got := crawlFleets(t, generateFlakyFleet)
-	atMost(t, "flaky_fleets_share_with_missing_page", got.incomplete, 0.04)
-	atMost(t, "flaky_fleets_with_needless_purchase", got.boughtInVain, 0)
-	atMost(t, "flaky_fleets_with_needless_vendor_page", got.paidInVain, 0)
-	got.advice.check(t, "flaky_fleets", mostFalseElsewhere)
+	all := crawlFleets(t, "flaky_fleets", generateFlakyFleet)
+	all.shareAtMost(t, "flaky_fleets_share_with_missing_page", missesAPage, 0.025, 0.04)
 }

@@ -83,50 +83,28 @@ func (f *fleetWorld) withOutage(random *rand.Rand) {
 	f.about = fmt.Sprintf("%d exits, %d clients; %d for %.0f s", f.members, f.clients, code, lasts.Seconds())
 }
 
-// fleetFigures has the share of the worlds that miss a page, and the numbers of the worlds that spend needlessly.
-type fleetFigures struct {
-	incomplete, boughtInVain, paidInVain float64
-	advice                               adviceScore
+// outcomeOf judges a crawl of f by its pages and by what it has spent.
+func (f *fleetWorld) outcomeOf(r *result) outcome {
+	return outcome{totals: r.totals(f.pages - f.lost), NeedlessPurchase: len(r.purchases) > f.bought, NeedlessVendorPage: f.free && r.vendorPages > 0}
 }
 
-func crawlFleets(t *testing.T, generate func(seed int) *fleetWorld) fleetFigures {
-	type crawl struct {
-		*fleetWorld
-		result *result
-	}
-	all := inEveryWorld(t, (*worlds+1)/2, func(t *testing.T, seed int) crawl {
+// crawlFleets checks the advice and the spending. The names of its figures begin with family.
+func crawlFleets(t *testing.T, family string, generate func(seed int) *fleetWorld) outcomes {
+	all := inEveryWorld(t, (*worlds+1)/2, func(t *testing.T, seed int) outcome {
 		f := generate(seed)
-		return crawl{f, crawlWithGateway(t, f.setup)}
+		r := crawlWithGateway(t, f.setup)
+		o := f.outcomeOf(r)
+		o.judgeAdvice(t, seed, r, f.truths, f.about)
+		o.FallsShort = o.Lost > 0 || o.NeedlessPurchase || o.NeedlessVendorPage
+		o.describe("within its bounds", "seed %d: %v %v; may lose %d and buy %d; may use a vendor: %t, sessions: %t, gateways: %d; %s",
+			seed, r, r.failures, f.lost, f.bought, !f.free, f.sessions, f.gateways, f.about)
+		return o
 	})
-	var incomplete, boughtInVain, paidInVain float64
-	var advice adviceScore
-	for i, c := range all {
-		advice.add(t, *firstSeed+i, c.result, c.truths, c.about)
-		before := incomplete + boughtInVain + paidInVain
-		if c.result.delivered < c.pages-c.lost {
-			incomplete++
-		}
-		if len(c.result.purchases) > c.bought {
-			boughtInVain++
-		}
-		if c.free && c.result.vendorPages > 0 {
-			paidInVain++
-		}
-		line := fmt.Sprintf("seed %d: %v %v; may lose %d and buy %d; may use a vendor: %t, sessions: %t, gateways: %d; %s",
-			*firstSeed+i, c.result, c.result.failures, c.lost, c.bought, !c.free, c.sessions, c.gateways, c.about)
-		if incomplete+boughtInVain+paidInVain > before {
-			fmt.Println("falls short:", line)
-		} else if printsEveryWorld() {
-			fmt.Println("within its bounds:", line)
-		}
-	}
-	return fleetFigures{incomplete / float64(len(all)), boughtInVain, paidInVain, advice}
+	all.noteSpending(family)
+	all.checkAdvice(t, family, 0.025, mostFalseElsewhere)
+	return all
 }
 
 func TestWorlds_PoolsAndVendorsCostOnlyWhatHelps(t *testing.T) {
-	got := crawlFleets(t, generateFleet)
-	atMost(t, "fleets_share_with_missing_page", got.incomplete, 0.02)
-	atMost(t, "fleets_with_needless_purchase", got.boughtInVain, 0)
-	atMost(t, "fleets_with_needless_vendor_page", got.paidInVain, 0)
-	got.advice.check(t, "fleets", mostFalseElsewhere)
+	crawlFleets(t, "fleets", generateFleet).shareAtMost(t, "fleets_share_with_missing_page", missesAPage, 0.006, 0.02)
 }

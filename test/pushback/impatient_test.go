@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
@@ -115,20 +114,17 @@ func generateImpatient(seed int) *traits {
 }
 
 func TestWorlds_ImpatientClientsGetAsManyPagesAsWithARetryLoop(t *testing.T) {
-	ratios := inEveryWorld(t, (*worlds+4)/5, func(t *testing.T, seed int) float64 {
+	pagesVsLoop := func(o outcome) float64 { return (o.Pages + 1) / (o.Peer.Pages + 1) }
+	all := inEveryWorld(t, (*worlds+4)/5, func(t *testing.T, seed int) outcome {
 		g := generateImpatient(seed)
-		r := crawlWithGateway(t, g.setup)
-		ours := pagesPerMinute(r, g.crawlTime)
-		var loop float64
-		synctest.Test(t, func(t *testing.T) {
-			loop = pagesPerMinute(crawlWithLoop(t.Context(), &generateImpatient(seed).setup, g.pages), g.crawlTime)
-		})
-		if ours < 0.8*loop || printsEveryWorld() {
-			fmt.Printf("seed %d: %.0f pages a minute; the loop: %.0f; %v\n", seed, ours, loop, g)
-		}
-		return (ours + 1) / (loop + 1)
+		ours, loop := crawlWithGateway(t, g.setup), crawlWithPeer(t, generateImpatient(seed).setup, g.pages)
+		o := outcome{totals: ours.totals(0)}
+		o.Pages = pagesPerMinute(ours, g.crawlTime)
+		o.Peer.Pages = pagesPerMinute(loop, g.crawlTime)
+		o.FallsShort = pagesVsLoop(o) < 0.8
+		o.describe("as good", "seed %d: %.0f pages a minute; the loop: %.0f; %v", seed, o.Pages, o.Peer.Pages, g)
+		return o
 	})
-	printFigure("impatient_worlds_median_pages_vs_loop", median(ratios))
-	short := slices.DeleteFunc(slices.Clone(ratios), func(ratio float64) bool { return ratio >= 0.8 })
-	atMost(t, "impatient_worlds_share_worse_than_loop", float64(len(short))/float64(len(ratios)), 0.1)
+	printFigure("impatient_worlds_median_pages_vs_loop", all.median(pagesVsLoop))
+	all.shareAtMost(t, "impatient_worlds_share_worse_than_loop", fallsShort, 0.08, 0.1)
 }

@@ -30,8 +30,11 @@ type sites struct {
 	delay      func(v *visit) time.Duration
 	pageFields func(v *visit) []message.Field
 	log        audit.Log
+	trace      *trace
 
 	mu sync.Mutex
+	// random draws the times of the pages.
+	random *rand.Rand
 	// busy counts by address and by cookie.
 	busy    map[string]int
 	allBusy int
@@ -46,7 +49,8 @@ type sites struct {
 func newSites(s *setup) *sites {
 	return &sites{
 		model: s.model, robotsModel: s.robotsModel, robots: s.robots, roundTrip: s.roundTrip, pageTime: s.pageTime, jitter: s.jitter, delay: s.delay,
-		pageFields: s.pageFields, busy: map[string]int{}, batches: map[string]int{},
+		pageFields: s.pageFields, busy: map[string]int{}, batches: map[string]int{}, trace: s.trace,
+		random: rand.New(rand.NewPCG(uint64(s.seed), 7)),
 	}
 }
 
@@ -153,7 +157,7 @@ func (s *sites) render(ctx context.Context, v *visit) *rejection {
 		page.fields = s.pageFields(v)
 	}
 	defer s.leave(v)
-	sleep(ctx, v.delay+seconds(s.pageTime.Seconds()*(1+s.jitter*(2*rand.Float64()-1))))
+	sleep(ctx, v.delay)
 	if v.batch > 0 {
 		return page.with(batchField, strconv.Itoa(v.batch))
 	}
@@ -189,6 +193,7 @@ func (s *sites) arrive(address string, req *message.Request) (*visit, *rejection
 		v.url = string(body.Content)
 	}
 	r := s.judgeLocked(v)
+	s.trace.visit(v, r)
 	if r != nil && r.turnsAway() {
 		s.turnedAway = true
 		s.log.ConnectionFailed(address)
@@ -215,8 +220,9 @@ func (s *sites) judgeLocked(v *visit) *rejection {
 		s.batches[cursor]++
 		v.batch = s.batches[cursor]
 	}
+	v.delay = seconds(s.pageTime.Seconds() * (1 + uniform(s.random, -s.jitter, s.jitter)))
 	if s.delay != nil {
-		v.delay = s.delay(v)
+		v.delay += s.delay(v)
 	}
 	return nil
 }

@@ -138,10 +138,13 @@ func generateDemanding(seed int) *personalWorld {
 }
 
 func auditDemanding(t *testing.T, count int) {
-	inEveryWorld(t, count, func(t *testing.T, seed int) *result {
+	inEveryWorld(t, count, func(t *testing.T, seed int) outcome {
 		p := generateDemanding(seed)
 		t.Log(p)
-		return crawlWithGateway(t, p.setup)
+		r := crawlWithGateway(t, p.setup)
+		o := outcome{totals: r.totals(0)}
+		o.describe("audited", "seed %d: %v; %v", seed, r, p)
+		return o
 	})
 }
 
@@ -152,48 +155,32 @@ func TestWorlds_PromisesHoldWhateverTheUserStates(t *testing.T) {
 
 func TestPromisesHoldInFixedWorlds(t *testing.T) { auditDemanding(t, 24) }
 
-// personalFigures has the percentage of the pages that were lost, and the number of worlds that have bought an exit needlessly.
-type personalFigures struct {
-	lostPercent, boughtInVain float64
-	advice                    adviceScore
-}
-
 // crawlPersonal has clients with that timeout and no retries.
-func crawlPersonal(t *testing.T, timeout time.Duration) (figures personalFigures) {
-	type crawl struct {
-		*personalWorld
-		result *result
-	}
-	all := inEveryWorld(t, (*worlds+1)/2, func(t *testing.T, seed int) crawl {
+func crawlPersonal(t *testing.T, timeout time.Duration) (all outcomes, lostPercent float64) {
+	all = inEveryWorld(t, (*worlds+1)/2, func(t *testing.T, seed int) outcome {
 		p := generatePersonal(seed)
 		p.timeout = timeout
-		return crawl{p, crawlWithGateway(t, p.setup)}
+		r := crawlWithGateway(t, p.setup)
+		o := outcome{totals: r.totals(p.wanted()), NeedlessPurchase: len(r.purchases) > p.mayBuy}
+		o.judgeAdvice(t, seed, r, p.truths(), p)
+		o.FallsShort = o.Lost > 0 || o.NeedlessPurchase
+		o.describe("whole", "seed %d, timeout %v: %.0f lost; bought needlessly: %t; %v %v; %v", seed, timeout, o.Lost, o.NeedlessPurchase, r, r.failures, p)
+		return o
 	})
-	var allWanted, allLost float64
-	for i, c := range all {
-		lost, boughtInVain := c.wanted()-c.result.delivered, len(c.result.purchases) > c.mayBuy
-		figures.advice.add(t, *firstSeed+i, c.result, c.truths(), c.personalWorld)
-		allWanted += float64(c.wanted())
-		allLost += float64(lost)
-		if boughtInVain {
-			figures.boughtInVain++
-		}
-		if lost > 0 || boughtInVain || printsEveryWorld() {
-			fmt.Printf("seed %d, timeout %v: %d lost; bought needlessly: %t; %v %v; %v\n", *firstSeed+i, timeout, lost, boughtInVain, c.result, c.result.failures, c.personalWorld)
-		}
-	}
-	figures.lostPercent = 100 * allLost / allWanted
-	return figures
+	lost := all.sum(func(o outcome) float64 { return o.Lost })
+	return all, 100 * lost / (lost + all.sum(func(o outcome) float64 { return o.Pages }))
 }
 
 func TestWorlds_PersonalCrawlsStillFindBansAndLimits(t *testing.T) {
 	t.Run("patient", func(t *testing.T) {
-		got := crawlPersonal(t, 180*time.Second)
-		atMost(t, "personal_worlds_lost_percent", got.lostPercent, 1)
-		atMost(t, "personal_worlds_share_with_needless_purchase", got.boughtInVain/float64((*worlds+1)/2), 0.005)
-		got.advice.check(t, "personal_worlds", mostFalseElsewhere)
+		all, lostPercent := crawlPersonal(t, 180*time.Second)
+		atMost(t, "personal_worlds_lost_percent", lostPercent, bound(1))
+		printFigure("personal_worlds_share_with_needless_purchase", all.share(func(o outcome) bool { return o.NeedlessPurchase }))
+		withPools = append(withPools, all...)
+		all.checkAdvice(t, "personal_worlds", 0.025, mostFalseElsewhere)
 	})
 	t.Run("impatient", func(t *testing.T) {
-		printFigure("personal_worlds_lost_percent_in_30s", crawlPersonal(t, 30*time.Second).lostPercent)
+		_, lostPercent := crawlPersonal(t, 30*time.Second)
+		printFigure("personal_worlds_lost_percent_in_30s", lostPercent)
 	})
 }

@@ -1,7 +1,6 @@
 package pushback_test
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"testing"
 
@@ -44,13 +43,10 @@ func (f *fleetWorld) withReplicas(gateways int) *fleetWorld {
 }
 
 func TestWorlds_ReplicasWithFlakyPoolsCostOnlyWhatHelps(t *testing.T) {
-	got := crawlFleets(t, func(seed int) *fleetWorld {
+	all := crawlFleets(t, "replica_fleets", func(seed int) *fleetWorld {
 		return generateFlakyFleet(seed).withReplicas(1 + rand.New(rand.NewPCG(uint64(seed), 9)).IntN(mostReplicas))
 	})
-	atMost(t, "replica_fleets_share_with_missing_page", got.incomplete, 0.04)
-	atMost(t, "replica_fleets_with_needless_purchase", got.boughtInVain, 0)
-	atMost(t, "replica_fleets_with_needless_vendor_page", got.paidInVain, 0)
-	got.advice.check(t, "replica_fleets", mostFalseElsewhere)
+	all.shareAtMost(t, "replica_fleets_share_with_missing_page", missesAPage, 0.025, 0.04)
 }
 
 func crawlFleetWith(t *testing.T, seed, gateways int) *result {
@@ -59,64 +55,32 @@ func crawlFleetWith(t *testing.T, seed, gateways int) *result {
 	return crawlWithGateway(t, f.setup)
 }
 
-// differences counts the worlds in which a crawl does better or worse than the same crawl through one gateway.
-type differences struct{ losingMore, losingFewer, buyingMore, buyingFewer float64 }
-
-func (d *differences) add(crawl, one *result) (isWorse bool) {
-	extraLost, extraExits := one.delivered-crawl.delivered, len(crawl.purchases)-len(one.purchases)
-	if extraLost > 0 {
-		d.losingMore++
-	} else if extraLost < 0 {
-		d.losingFewer++
-	}
-	if extraExits > 1 {
-		d.buyingMore++
-	} else if extraExits < -1 {
-		d.buyingFewer++
-	}
-	return extraLost > 0 || extraExits > 1
-}
-
-// A second crawl through one gateway shows how much of the difference is chance.
+// The bounds are on the totals, because two schedules of one gateway also differ by a page or by several exits in single worlds.
 func TestWorlds_ReplicasAreAsGoodAsOneGateway(t *testing.T) {
-	type crawls struct{ one, oneAgain, six *result }
-	all := inEveryWorld(t, (*worlds+1)/2, func(t *testing.T, seed int) crawls {
-		return crawls{crawlFleetWith(t, seed, 1), crawlFleetWith(t, seed, 1), crawlFleetWith(t, seed, mostReplicas)}
+	all := inEveryWorld(t, (*worlds+1)/2, func(t *testing.T, seed int) outcome {
+		f := generateFleet(seed)
+		six, one := crawlFleetWith(t, seed, mostReplicas), crawlFleetWith(t, seed, 1)
+		o := f.outcomeOf(six)
+		o.Peer = f.outcomeOf(one).totals
+		o.FallsShort = o.Lost > o.Peer.Lost || o.Purchases > o.Peer.Purchases+1 || o.NeedlessPurchase || o.NeedlessVendorPage
+		o.describe("as good", "seed %d: %v %v; with one gateway: %v; sessions: %t, vendor: %t; %s", seed, six, six.failures, one, f.sessions, f.vendor, f.about)
+		return o
 	})
-	var six, chance differences
-	var boughtByOne, boughtBySix, boughtInVain int
-	var rejections, times []float64
-	for i, c := range all {
-		f := generateFleet(*firstSeed + i)
-		boughtByOne += len(c.one.purchases)
-		boughtBySix += len(c.six.purchases)
-		isInVain := len(c.six.purchases) > f.bought
-		if isInVain {
-			boughtInVain++
-		}
-		if c.six.balancing == roundRobin {
-			rejections = append(rejections, float64(c.six.rejected+1)/float64(c.one.rejected+1))
-			times = append(times, c.six.took.Seconds()/c.one.took.Seconds())
-		}
-		chance.add(c.oneAgain, c.one)
-		line := fmt.Sprintf("seed %d: %v %v; with one gateway: %v; sessions: %t, vendor: %t; %s",
-			*firstSeed+i, c.six, c.six.failures, c.one, c.six.sessions, c.six.vendor, f.about)
-		if isWorse := six.add(c.six, c.one); isWorse || isInVain {
-			fmt.Println("falls short:", line)
-		} else if printsEveryWorld() {
-			fmt.Println("as good:", line)
+	all.noteSpending("replicas_worlds")
+	extraLost := all.sum(func(o outcome) float64 { return o.Lost - o.Peer.Lost })
+	wanted := all.sum(func(o outcome) float64 { return o.Pages + o.Lost })
+	atMost(t, "replicas_extra_lost_percent", 100*extraLost/wanted, limit{bound: 0.05})
+	bySix, byOne := all.sum(func(o outcome) float64 { return o.Purchases }), all.sum(func(o outcome) float64 { return o.Peer.Purchases })
+	atMost(t, "replicas_purchases_vs_one", bySix/max(byOne, 1), limit{bound: 1.1, goal: 1})
+
+	var spread outcomes // the requests of a login all go to one gateway
+	for i, o := range all {
+		if !generateFleet(*firstSeed + i).hasLogin {
+			spread = append(spread, o)
 		}
 	}
-	atMost(t, "replicas_worlds_losing_more_pages", six.losingMore, 0)
-	printFigure("replicas_worlds_losing_fewer_pages", six.losingFewer)
-	atMost(t, "replicas_worlds_buying_several_more_exits", six.buyingMore, 0)
-	printFigure("replicas_worlds_buying_several_fewer_exits", six.buyingFewer)
-	atMost(t, "replicas_worlds_with_needless_purchase", float64(boughtInVain), 0)
-	printFigure("replicas_purchases_vs_one", float64(boughtBySix)/float64(max(boughtByOne, 1)))
-	printFigure("one_gateway_twice_worlds_differing_in_pages", chance.losingMore+chance.losingFewer)
-	printFigure("one_gateway_twice_worlds_differing_by_several_exits", chance.buyingMore+chance.buyingFewer)
-	if len(rejections) > 0 {
-		printFigure("replicas_median_rejected_vs_one", median(rejections))
-		printFigure("replicas_median_time_vs_one", median(times))
+	if len(spread) > 0 {
+		atMost(t, "replicas_median_rejected_vs_one", spread.median(rejectionsVsPeer), limit{bound: 2.2, goal: 1.2})
+		printFigure("replicas_median_time_vs_one", spread.median(timeVsPeer))
 	}
 }

@@ -25,6 +25,8 @@ type visit struct {
 	// batch and delay are set for a visit that is served. batch is 0 unless the page is that of a cursor.
 	batch int
 	delay time.Duration
+	// cause says why a generated site has rejected the visit. It is only for the trace.
+	cause string
 }
 
 // member returns the address without the number that a rotating endpoint adds to it.

@@ -79,6 +79,8 @@ type setup struct {
 	perGB money.Amount
 	// perRequest is the price of each request through the vendor.
 	perRequest money.Amount
+	// trace is nil unless the crawl is traced.
+	trace *trace
 }
 
 // seedOf returns the seed of the operator, which is the part 0, or of a gateway. Seeds that are far apart give them different IDs of a vendor.

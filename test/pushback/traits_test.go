@@ -101,9 +101,14 @@ func (g *traits) drawLimit(alive int) {
 
 func (g *traits) judge(v *visit) *rejection {
 	if g.dead[v.member()] {
+		v.cause = "the exit never works"
 		return status(g.deadStatus)
 	}
-	switch left := g.limit(v); {
+	left := g.limit(v)
+	if left > 0 {
+		v.cause = "the limit"
+	}
+	switch {
 	case left > 0 && g.announces == saysTruth:
 		return status(g.status).with("Retry-After", fmt.Sprint(math.Ceil(left.Seconds())))
 	case left > 0 && g.announces == saysFiveSeconds:
@@ -111,8 +116,10 @@ func (g *traits) judge(v *visit) *rejection {
 	case left > 0:
 		return status(g.status)
 	case g.bad[v.page()]:
+		v.cause = "the URL never works"
 		return status(g.badStatus)
 	case g.random.Float64() < g.noise:
+		v.cause = "chance"
 		return status(g.noiseStatus)
 	}
 	return nil

@@ -165,6 +165,8 @@ func (w *world) stop() {
 }
 
 func newWorld(t *testing.T, s setup) *world {
+	s.trace = traceOf(&s)
+	s.trace.begin(s.gateways)
 	w := &world{T: t, setup: s, fleet: fleet.NewStore(), result: result{setup: s, failures: map[string]int{}, deliveredAt: map[int]time.Duration{}}}
 	w.lastBatch = map[int]int{}
 	w.connections = make([]atomic.Value, s.clients)
@@ -186,7 +188,7 @@ func newWorld(t *testing.T, s setup) *world {
 	for i := range s.gateways {
 		g := gateway.New(gateway.Options{
 			API: "http://operator", Token: gatewayToken, DialTimeout: 15 * time.Second, MaxStale: time.Hour, MaxPerPrincipal: 1000, MaxSessions: 1000,
-			MaxConnections: 2000, Network: gateway.Network{Operator: api, Sites: s.senderTo(w.sites), Seed: s.seedOf(1 + i)},
+			MaxConnections: 2000, Network: gateway.Network{Operator: api, Sites: s.senderTo(w.sites), Seed: s.seedOf(1 + i), Trace: s.trace.ofGateway(1 + i)},
 		})
 		w.background(g.Run)
 		w.replica = append(w.replica, g)
@@ -245,11 +247,11 @@ func (w *world) startOperator() http.RoundTripper {
 	}
 	api, err := server.New(options)
 	w.must(err)
-	var transport http.RoundTripper = inMemory{api, &w.running}
+	var transport http.RoundTripper = inMemory{w.trace.ofOperator(api), &w.running}
 	if w.newLeaderAfter > 0 {
 		next, err := server.New(options)
 		w.must(err)
-		transport = leaderChange{transport, inMemory{next, &w.running}, time.Now().Add(w.newLeaderAfter)}
+		transport = leaderChange{transport, inMemory{w.trace.ofOperator(next), &w.running}, time.Now().Add(w.newLeaderAfter)}
 	}
 	w.client = w.logIn(transport, apiToken)
 	for n := 1; n < w.principals; n++ {
@@ -320,6 +322,7 @@ func (w *world) replaceBanned(ctx context.Context) {
 			successor := w.members + len(replaced)
 			replaced[c.Proxy.UID] = true
 			w.notePurchase()
+			w.trace.add("pool", "%s is replaced by %s, because a gateway has banned it", c.Proxy.UID, member(successor))
 			successors.Go(func() {
 				if sleep(ctx, w.newExit) {
 					w.addMember(successor)

@@ -1,0 +1,98 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// addedSource becomes a further file of package runtime. A process has an exact schedule if SIMULATION_SCHEDULE is set, and the value is
+// the seed. Each synctest bubble begins again with that seed.
+const addedSource = `package runtime
+
+import _ "unsafe"
+
+var exactSchedule bool
+var scheduleState uint64
+
+func beginSchedule() {
+	seed := gogetenv("SIMULATION_SCHEDULE")
+	exactSchedule = seed != ""
+	scheduleState = 0
+	for i := range len(seed) {
+		scheduleState = 131*scheduleState + uint64(seed[i])
+	}
+}
+
+// scheduleRand is the generator SplitMix64 within a bubble.
+//
+//go:linkname scheduleRand
+func scheduleRand() uint64 {
+	if !exactSchedule || getg().bubble == nil {
+		return rand()
+	}
+	scheduleState += 0x9e3779b97f4a7c15
+	x := (scheduleState ^ scheduleState>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}
+`
+
+// edit replaces text that must occur exactly once in a file of the standard library.
+type edit struct{ file, from, to string }
+
+func insertAfter(file, text, addition string) edit { return edit{file, text, text + addition} }
+
+// edits remove the ways in which chance and real time reach the order of goroutines on one thread.
+var edits = []edit{
+	// The hash functions of maps, and the seeds that packages draw when the program starts, are the same in each process.
+	{"runtime/rand.go", "globalRand.state.Init(*seed)", "globalRand.state.Init([32]byte{})"},
+	insertAfter("runtime/synctest.go", "func synctestRun(f func()) {", " beginSchedule();"),
+	// Maps draw nothing, so that a further map, such as one of a trace, does not shift the other draws.
+	insertAfter("runtime/rand.go", "func rand() uint64 {", " if exactSchedule && getg().bubble != nil { return 1 };"),
+	{"math/rand/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.scheduleRand"},
+	{"math/rand/v2/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.scheduleRand"},
+	// These choose among the ready cases of a select, and among timers for the same moment.
+	{"runtime/select.go", "cheaprandn(uint32(norder + 1))", "uint32(scheduleRand() % uint64(norder+1))"},
+	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = uint32(scheduleRand())"},
+	// A goroutine is not preempted after some real time, and a mutex does not change its order after some real time.
+	insertAfter("runtime/proc.go", "func retake(now int64) uint32 {", " if exactSchedule { return 0 };"),
+	insertAfter("runtime/sema.go", "func internal_sync_nanotime() int64 {", " if exactSchedule { return 1 };"),
+	// The count of scheduled goroutines includes those of the garbage collector.
+	{"runtime/proc.go", "if pp.schedtick%61 == 0 &&", "if !exactSchedule && pp.schedtick%61 == 0 &&"},
+}
+
+// writeOverlay writes edited copies of the files in goroot to dir, and returns the file for go build -overlay.
+func writeOverlay(goroot, dir string) (string, error) {
+	library := filepath.Join(goroot, "src")
+	sources := map[string]string{"runtime/exact_schedule.go": addedSource}
+	for _, e := range edits {
+		if sources[e.file] == "" {
+			original, err := os.ReadFile(filepath.Join(library, e.file))
+			if err != nil {
+				return "", err
+			}
+			sources[e.file] = string(original)
+		}
+		if n := strings.Count(sources[e.file], e.from); n != 1 {
+			return "", fmt.Errorf("%s has %q %d times instead of once", e.file, e.from, n)
+		}
+		sources[e.file] = strings.Replace(sources[e.file], e.from, e.to, 1)
+	}
+	replacements := map[string]string{}
+	for file, source := range sources {
+		replacement := filepath.Join(dir, strings.ReplaceAll(file, "/", "_"))
+		replacements[filepath.Join(library, file)] = replacement
+		if err := os.WriteFile(replacement, []byte(source), 0o600); err != nil {
+			return "", err
+		}
+	}
+	encoded, err := json.Marshal(map[string]any{"Replace": replacements})
+	if err != nil {
+		return "", err
+	}
+	overlay := filepath.Join(dir, "overlay.json")
+	return overlay, os.WriteFile(overlay, encoded, 0o600)
+}

@@ -1,0 +1,243 @@
+package pushback_test
+
+import (
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+	"testing/cryptotest"
+	"testing/synctest"
+	"time"
+)
+
+// make bench-worlds sets these flags. A comparison starts the simulation of another commit as crawlInProcess does,
+// so the flags that it passes and the fields of totals must keep their meaning.
+var (
+	firstSeed   = flag.Int("seed", 0, "the seed of the first generated world")
+	worlds      = flag.Int("worlds", 0, "how many worlds the largest families have")
+	schedule    = flag.Int("schedule", 0, "the seed for the order of goroutines, and for what the gateway draws by chance")
+	everyLine   = flag.Bool("all", false, "print every generated world, and not only those that fall short")
+	outcomeFile = flag.String("outcome", "", "crawl only the first world, in this process, and write its outcome to this file")
+)
+
+// totals are what a comparison adds up. Lost is 0 in the families in which not every page can be had.
+type totals struct {
+	Pages, Lost, Rejections, Purchases, FalseFindings, Seconds float64
+}
+
+// outcome is what the crawls of one world have come to.
+type outcome struct {
+	totals
+	// Peer has the totals of the crawl that the family compares with, such as the retry loop's.
+	Peer   totals
+	Advice adviceVerdict
+	// FallsShort is decided by the family. NeedlessPurchase and NeedlessVendorPage apply to a world with a pool.
+	FallsShort, NeedlessPurchase, NeedlessVendorPage bool
+	// Lines describe the world. They are printed in the order of the seeds.
+	Lines []string
+}
+
+// totals counts the time until the last page, unless one of the wanted pages is missing.
+func (r *result) totals(wanted int) totals {
+	lost, took := max(wanted-r.delivered, 0), r.took
+	if lost == 0 && wanted > 0 {
+		took = r.lastPage
+	}
+	return totals{
+		Pages: float64(r.delivered), Lost: float64(lost), Rejections: float64(r.rejected), Purchases: float64(len(r.purchases)), Seconds: took.Seconds(),
+	}
+}
+
+// printsEveryWorld reports whether the worlds that do not fall short are printed too.
+func printsEveryWorld() bool { return *everyLine || *worlds == 1 }
+
+// describe keeps the line about a world if that falls short, or if every world is printed.
+func (o *outcome) describe(otherwise, format string, values ...any) {
+	if o.FallsShort {
+		o.Lines = append(o.Lines, "falls short: "+fmt.Sprintf(format, values...))
+	} else if printsEveryWorld() {
+		o.Lines = append(o.Lines, otherwise+": "+fmt.Sprintf(format, values...))
+	}
+}
+
+// familiesRun counts the calls of inEveryWorld, so that a FAMILY that selects nothing fails.
+var familiesRun int
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	if err := afterAllFamilies(); err != nil {
+		fmt.Println("FAIL:", err)
+		code = 1
+	}
+	os.Exit(code)
+}
+
+func afterAllFamilies() error {
+	switch {
+	case *worlds == 0, *outcomeFile != "":
+		return nil
+	case familiesRun == 0:
+		return errors.New("FAMILY selects no family; test/pushback/doc_test.go lists them")
+	case *baseProgram != "":
+		return compared.report(os.Stdout)
+	}
+	return checkNeedlessSpending()
+}
+
+// inEveryWorld returns the outcomes of so many seeds, in their order. In make bench-worlds, each world has a process of its own, which runs
+// the same test and ends here. A comparison also ends the test here, because the bounds do not apply to it.
+func inEveryWorld(t *testing.T, count int, crawl func(t *testing.T, seed int) outcome) outcomes {
+	if count <= 0 {
+		t.Skip("runs in make bench-worlds")
+	}
+	familiesRun++
+	switch {
+	case *outcomeFile != "":
+		writeOutcome(t, crawl)
+		t.SkipNow()
+	case *baseProgram != "":
+		compared.addFamily(t, count)
+		t.SkipNow()
+	case *worlds > 0:
+		crawl = func(t *testing.T, seed int) outcome {
+			return crawlInProcess(t, process{os.Args[0], *schedule}, seed, filepath.Join(t.TempDir(), "outcome"))
+		}
+	}
+	all := forEachSeed(t, count, crawl)
+	for _, o := range all {
+		for _, line := range o.Lines {
+			fmt.Println(line)
+		}
+	}
+	return all
+}
+
+// forEachSeed calls run side by side, in a subtest for each seed.
+func forEachSeed[T any](t *testing.T, count int, run func(t *testing.T, seed int) T) []T {
+	results, slots := make([]T, count), make(chan struct{}, runtime.GOMAXPROCS(0))
+	var running sync.WaitGroup
+	for i := range results {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			t.Run(fmt.Sprint("seed ", *firstSeed+i), func(t *testing.T) { results[i] = run(t, *firstSeed+i) })
+		})
+	}
+	running.Wait()
+	return results
+}
+
+func writeOutcome(t *testing.T, crawl func(t *testing.T, seed int) outcome) {
+	cryptotest.SetGlobalRandom(t, uint64(*firstSeed))
+	o := crawl(t, *firstSeed)
+	o.Lines = append(traced.lines, o.Lines...)
+	encoded, err := json.Marshal(o)
+	if err == nil {
+		err = os.WriteFile(*outcomeFile, encoded, 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// process is a built simulation with a seed for its schedule.
+type process struct {
+	program  string
+	schedule int
+}
+
+// familyOf returns the name of the test that has started the subtest of a seed.
+func familyOf(t *testing.T) string { return t.Name()[:strings.LastIndex(t.Name(), "/")] }
+
+// crawlInProcess also returns the outcome of a world that has failed its audit, so that a long run still prints its figures. It leaves
+// the outcome in file only if the world has passed.
+func crawlInProcess(t *testing.T, p process, seed int, file string) outcome {
+	cmd := exec.CommandContext(t.Context(), p.program, "-test.run=^"+strings.ReplaceAll(familyOf(t), "/", "$/^")+"$", "-outcome="+file+".new",
+		fmt.Sprint("-seed=", seed), "-worlds=2", fmt.Sprint("-all=", printsEveryWorld()), fmt.Sprint("-trace=", *tracing))
+	// The runtime of hack/worlds reads the seed. One thread and no collection at a real time keep the order of the goroutines the same.
+	cmd.Env = []string{fmt.Sprint("SIMULATION_SCHEDULE=", p.schedule, "/", seed), "GOMAXPROCS=1", "GOGC=off"}
+	printed, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Errorf("%v:\n%s", err, printed)
+	}
+	o, err := readOutcome(file + ".new")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !t.Failed() {
+		if err := os.Rename(file+".new", file); err != nil {
+			t.Error(err)
+		}
+	}
+	return o
+}
+
+func readOutcome(file string) (o outcome, err error) {
+	encoded, err := os.ReadFile(file)
+	if err == nil {
+		err = json.Unmarshal(encoded, &o)
+	}
+	return o, err
+}
+
+// inBubble runs f in simulated time. In the process of one world, it collects garbage at fixed times, while nothing else can run.
+func inBubble(t *testing.T, f func(t *testing.T)) {
+	const interval = 20*time.Second + 1
+	synctest.Test(t, func(t *testing.T) {
+		if *outcomeFile != "" {
+			go func() {
+				for sleep(t.Context(), interval) {
+					synctest.Wait()
+					collectIfGrown()
+				}
+			}()
+		}
+		f(t)
+	})
+}
+
+// collectAt is the size of the heap, in bytes, at which the next collection is due.
+var collectAt uint64 = leastGarbage
+
+const leastGarbage = 128 << 20
+
+func collectIfGrown() {
+	var heap runtime.MemStats
+	runtime.ReadMemStats(&heap)
+	if heap.HeapAlloc >= collectAt {
+		runtime.GC()
+		runtime.ReadMemStats(&heap)
+		collectAt = 2*heap.HeapAlloc + leastGarbage
+	}
+}
+
+// crawlWithGateway also returns the result of a crawl that has failed its audit. The functions of prepare run before the first request.
+func crawlWithGateway(t *testing.T, s setup, prepare ...func(*world)) (r *result) {
+	t.Run("gateway", func(t *testing.T) {
+		inBubble(t, func(t *testing.T) {
+			w := newWorld(t, s)
+			defer w.stop()
+			for _, f := range prepare {
+				f(w)
+			}
+			r = w.crawl()
+		})
+	})
+	if r == nil {
+		t.FailNow()
+	}
+	return r
+}
+
+// crawlWithPeer needs its own copy of the site, because a limiter has state.
+func crawlWithPeer(t *testing.T, s setup, wanted int) (r *result) {
+	inBubble(t, func(t *testing.T) { r = crawlWithLoop(t.Context(), &s, wanted) })
+	return r
+}
