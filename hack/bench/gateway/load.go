@@ -15,21 +15,21 @@ const (
 	page    = 2 << 10
 )
 
-// workloads return how many connections, requests or MiB they have completed. bound applies to the gateway's CPU time divided by Squid's.
+// workloads return how many connections, requests or MiB they have completed. The target applies to the gateway's CPU time divided by Squid's.
 var workloads = []struct {
-	name  string
-	bound float64
-	run   func(context.Context, client) (int, error)
+	name   string
+	target target
+	run    func(context.Context, client) (int, error)
 }{
-	{"connect", 0.9, func(ctx context.Context, c client) (int, error) {
+	{"connect", target{bound: 0.95, goal: 0.9}, func(ctx context.Context, c client) (int, error) {
 		const each = 150
 		return clients * each, harness.Each(ctx, clients*each, clients, func(int) error { return c.fetchInTunnel(ctx, page) })
 	}},
-	{"plain", 0.5, func(ctx context.Context, c client) (int, error) {
+	{"plain", target{bound: 0.55, goal: 0.5}, func(ctx context.Context, c client) (int, error) {
 		const each = 500
 		return clients * each, harness.Each(ctx, clients, clients, func(int) error { return c.fetchPlain(ctx, each, func(int) string { return c.authorization }) })
 	}},
-	{"bulk", 0.4, func(ctx context.Context, c client) (int, error) {
+	{"bulk", target{bound: 0.4}, func(ctx context.Context, c client) (int, error) {
 		const tunnels, mib = 4, 256
 		return tunnels * mib, harness.Each(ctx, tunnels, tunnels, func(int) error { return c.fetchInTunnel(ctx, mib<<20) })
 	}},

@@ -124,7 +124,7 @@ func figures() (all []harness.Figure) {
 		for _, name := range []string{"gateway", "squid", "haproxy"} {
 			all = append(all, harness.Unbounded(name+"_"+load.name+"_cpu_micros", "CPU time per connection, request or MiB"))
 		}
-		all = append(all, harness.AtMost("gateway_"+load.name+"_ratio_to_squid", load.bound, "the gateway's CPU time ÷ Squid's"))
+		all = append(all, load.target.figure("gateway_"+load.name+"_ratio_to_squid", "the gateway's CPU time ÷ Squid's"))
 	}
 	return append(all,
 		harness.Unbounded("gateway_added_p99_micros", "what the gateway adds to the 99th percentile of a new tunnel"),
