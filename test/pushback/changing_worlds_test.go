@@ -196,6 +196,7 @@ func TestWorlds_ChangingSitesAreCrawledAsFastAsTheyAllow(t *testing.T) {
 			seed, 100*share(o), r.rejected, c.demand, c.members, c.gateways, story)
 		return o
 	})
-	printFigure("changing_worlds_median_share_of_allowed_pages", all.median(share))
-	printFigure("changing_worlds_p5_share_of_allowed_pages", all.quantile(0.05, share))
+	missed := func(o outcome) float64 { return 1 - share(o) }
+	atMost(t, "changing_worlds_median_share_of_pages_missed", all.median(missed), limit{bound: 0.1, goal: 0.05})
+	atMost(t, "changing_worlds_p95_share_of_pages_missed", all.quantile(0.95, missed), limit{bound: 0.55, goal: 0.2})
 }
