@@ -178,7 +178,7 @@ func (t *timeline) learn(limits []gatewayapi.Limit, now time.Time) {
 		if l.Revoked {
 			t.estimate = nil
 		}
-		if l.Accepted <= 0 || l.Span < 0 || l.Pause <= 0 || l.Closed < 0 || t.estimate == nil && !showsRate(l) {
+		if l.Accepted <= 0 || l.Span < 0 || l.Pause <= 0 || l.Closed < 0 || l.Isolated && t.estimate == nil {
 			continue
 		}
 		if t.estimate == nil {
@@ -241,7 +241,7 @@ func (t *timeline) grantOne(bids []bid, now time.Time) bool {
 	best.granted.Turns = append(best.granted.Turns, gatewayapi.Turn{Exit: bestExit, After: gatewayapi.MillisOf(bestAt.Sub(now))})
 	best.claim.serve()
 	if e := t.estimate; e != nil && best.Inspected && e.reach.covers(best.Exits[bestExit], best.Vendor) {
-		e.turn()
+		e.payoff.turns++
 	}
 	return true
 }

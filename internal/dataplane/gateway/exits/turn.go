@@ -1,7 +1,6 @@
 package exits
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -16,10 +15,8 @@ type turnState struct {
 	queued time.Time
 	// receipt is for the turn of the current try.
 	receipt pacing.Receipt
-	// hasLoginTurn says that the next try has had its turn under a limit on the request's credentials.
-	hasLoginTurn bool
-	// rates are the learned rates of the last turns.
-	rates blocks.LearnedRates
+	// login is the turn under a limit on the request's credentials.
+	login blocks.Turn
 }
 
 // queue is a queue in which a try must get a turn.
@@ -70,7 +67,6 @@ func (t *Try) crawlDelay() time.Duration {
 // pace returns the try for the turn of the request, which has been given t. It returns nothing if the request must choose again.
 func (s *Search) pace(ctx context.Context, t *Try) (*Try, *Refusal) {
 	hasTurn := false
-	s.turns.rates.Site = 0
 	for q := range queues {
 		if isExempt := q == ofCrawlDelay && s.request.Undelayed; isExempt || !t.waitsIn(q) {
 			continue
@@ -93,7 +89,6 @@ func (s *Search) redeem(ctx context.Context, k *ticket) (*Try, *Refusal) {
 	turn := s.m.o.Pacing.Await(ctx, &k.Request, s.request.Peer.Left)
 	granted := s.takeTurn(k, turn)
 	s.turns.receipt = turn.Receipt
-	s.turns.rates.Site = cmp.Or(turn.Learned, s.turns.rates.Site)
 	switch turn.Result {
 	case pacing.MoveUp:
 		return nil, &Refusal{Reason: NothingFree, Advice: HigherTier, Tier: k.t.spec.Tier}
