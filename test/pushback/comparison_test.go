@@ -65,7 +65,7 @@ func (c *comparison) addFamily(t *testing.T, count int) {
 	}
 	all := forEachSeed(t, count, func(t *testing.T, seed int) comparedWorld {
 		w := comparedWorld{family: strings.TrimPrefix(familyOf(t), "TestWorlds_"), seed: seed}
-		for n := range max(*baseSchedules, 1) {
+		for n := range *baseSchedules {
 			w.before = append(w.before, savedOrCrawled(t, process{*baseProgram, *schedule + n}, seed))
 		}
 		w.after = savedOrCrawled(t, process{os.Args[0], *schedule}, seed)
@@ -152,7 +152,7 @@ func (c comparison) printRow(table io.Writer, name string) {
 func (c comparison) printLargestChanges(out io.Writer, m measure) {
 	slices.SortStableFunc(c, func(a, b comparedWorld) int { return cmp.Compare(b.change(m), a.change(m)) })
 	for i, w := range c {
-		if hasRisen, hasFallen := i < 3 && w.change(m) > 0, i == len(c)-1 && w.change(m) < 0; hasRisen || hasFallen {
+		if hasRisen, hasFallen := i < 3 && w.change(m) >= 1, i == len(c)-1 && w.change(m) <= -1; hasRisen || hasFallen {
 			fmt.Fprintf(out, "%s %.0f -> %.0f: FAMILY=%s SEED=%d\n", m.name, m.of(w.before[0]), m.of(w.after), w.family, w.seed)
 		}
 	}

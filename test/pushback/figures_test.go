@@ -63,9 +63,15 @@ func sampled(worlds int, usual, goal float64) limit {
 	return limit{bound: max(goal, usual+3*deviation), goal: goal}
 }
 
+// leastForBounds is the lowest WORLDS whose figures are checked. The median of a few worlds says little.
+const leastForBounds = 100
+
 // check prints a figure with its bound and its goal, and returns an error if it exceeds the bound.
 func (l limit) check(name string, value float64) error {
 	printFigure(name, value)
+	if *worlds < leastForBounds {
+		return nil
+	}
 	fmt.Printf("# %s: at most %.3g (goal: %.3g)\n", name, l.bound, l.goal)
 	if value > l.bound {
 		return fmt.Errorf("%s is %.3g, and its bound is %.3g", name, value, l.bound)

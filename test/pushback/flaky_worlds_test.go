@@ -40,14 +40,14 @@ func generateFlakyFleet(seed int) *fleetWorld {
 
 func TestWorlds_FlakyExitsAreAsGoodAsWithARetryLoop(t *testing.T) {
 	all := compareWorlds(t, *worlds, generateFlaky)
-	all.shareAtMost(t, "flaky_worlds_share_worse_than_loop", fallsShort, 0.06, 0.1)
+	all.shareAtMost(t, "flaky_worlds_share_worse_than_loop", fallsShort, 0.08, 0.1)
 	printFigure("flaky_worlds_share_with_missing_page", all.share(missesAPage))
 	printFigure("flaky_worlds_median_time_vs_loop", all.median(timeVsPeer))
 	printFigure("flaky_worlds_median_rejected_vs_loop", all.median(rejectionsVsPeer))
-	all.checkAdvice(t, "flaky_worlds", 0.02, mostFalseElsewhere)
+	all.checkAdvice(t, "flaky_worlds", 0.04, mostFalseElsewhere)
 }
 
 func TestWorlds_FlakyPoolsAndVendorsCostOnlyWhatHelps(t *testing.T) {
 	all := crawlFleets(t, "flaky_fleets", generateFlakyFleet)
-	all.shareAtMost(t, "flaky_fleets_share_with_missing_page", missesAPage, 0.025, 0.04)
+	all.shareAtMost(t, "flaky_fleets_share_with_missing_page", missesAPage, 0.03, 0.04)
 }

@@ -71,12 +71,34 @@ func (o *outcome) describe(otherwise, format string, values ...any) {
 var familiesRun int
 
 func TestMain(m *testing.M) {
+	flag.Parse()
+	if err := checkFlags(); err != nil {
+		fmt.Println("FAIL:", err)
+		os.Exit(2)
+	}
 	code := m.Run()
+	if *outcomeFile == "" && len(traced.lines) > 0 { // an ordinary test was run with -args -trace
+		fmt.Println(strings.Join(traced.lines, "\n"))
+	}
 	if err := afterAllFamilies(); err != nil {
 		fmt.Println("FAIL:", err)
 		code = 1
 	}
 	os.Exit(code)
+}
+
+func checkFlags() error {
+	hasWorlds := false
+	flag.Visit(func(f *flag.Flag) { hasWorlds = hasWorlds || f.Name == "worlds" })
+	switch {
+	case hasWorlds && *worlds < 1:
+		return errors.New("WORLDS must be at least 1")
+	case *baseSchedules < 1:
+		return errors.New("SCHEDULES must be at least 1")
+	case *tracing && *baseProgram != "":
+		return errors.New("TRACE does not work with BASE; trace the world in a checkout of each commit")
+	}
+	return nil
 }
 
 func afterAllFamilies() error {

@@ -34,7 +34,7 @@ func compareWorlds(t *testing.T, count int, generate func(seed int) *traits) out
 
 func TestWorlds_TheGatewayIsAsGoodAsARetryLoop(t *testing.T) {
 	all := compareWorlds(t, *worlds, generate)
-	all.shareAtMost(t, "worlds_share_worse_than_loop", fallsShort, 0.03, 0.05)
+	all.shareAtMost(t, "worlds_share_worse_than_loop", fallsShort, 0.02, 0.05)
 	all.shareAtMost(t, "worlds_share_with_missing_page", missesAPage, 0.006, 0.02)
 	atMost(t, "worlds_median_time_vs_loop", all.median(timeVsPeer), bound(1.1))
 	atMost(t, "worlds_median_rejected_vs_loop", all.median(rejectionsVsPeer), bound(0.4))
