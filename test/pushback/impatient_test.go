@@ -126,5 +126,5 @@ func TestWorlds_ImpatientClientsGetAsManyPagesAsWithARetryLoop(t *testing.T) {
 		return o
 	})
 	printFigure("impatient_worlds_median_pages_vs_loop", all.median(pagesVsLoop))
-	all.shareAtMost(t, "impatient_worlds_share_worse_than_loop", fallsShort, 0.08, 0.1)
+	all.shareAtMost(t, "impatient_worlds_share_worse_than_loop", fallsShort, 0.05, 0.1)
 }

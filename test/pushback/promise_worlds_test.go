@@ -177,7 +177,7 @@ func TestWorlds_PersonalCrawlsStillFindBansAndLimits(t *testing.T) {
 		atMost(t, "personal_worlds_lost_percent", lostPercent, bound(1))
 		printFigure("personal_worlds_share_with_needless_purchase", all.share(func(o outcome) bool { return o.NeedlessPurchase }))
 		withPools = append(withPools, all...)
-		all.checkAdvice(t, "personal_worlds", 0.025, mostFalseElsewhere)
+		all.checkAdvice(t, "personal_worlds", 0.04, mostFalseElsewhere)
 	})
 	t.Run("impatient", func(t *testing.T) {
 		_, lostPercent := crawlPersonal(t, 30*time.Second)
