@@ -63,13 +63,10 @@ func sampled(worlds int, usual, goal float64) limit {
 	return limit{bound: max(goal, usual+3*deviation), goal: goal}
 }
 
-// leastForBounds is the lowest WORLDS whose figures are checked. The median of a few worlds says little.
-const leastForBounds = 100
-
 // check prints a figure with its bound and its goal, and returns an error if it exceeds the bound.
 func (l limit) check(name string, value float64) error {
 	printFigure(name, value)
-	if *worlds < leastForBounds {
+	if *worlds == 1 { // one world is looked at to understand it, and has no share or median
 		return nil
 	}
 	fmt.Printf("# %s: at most %.3g (goal: %.3g)\n", name, l.bound, l.goal)
