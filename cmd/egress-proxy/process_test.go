@@ -24,6 +24,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/instancelock"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/programs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -207,9 +208,7 @@ func TestProcessEndsWhenItsRecordIsGone(t *testing.T) {
 }
 
 func TestProcessReportsWhyItCannotListen(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer l.Close()
+	l := servers.Listen(t, servers.AnyPort)
 	r := start(t, "--listen="+l.Addr().String())
 	if code := r.wait(); code != exitFailure || !strings.HasPrefix(r.report, "error: --listen") || strings.Count(r.report, "\n") != 1 {
 		t.Fatalf("exit code %d, report %q", code, r.report)
@@ -221,9 +220,7 @@ func TestProcessReportsWhyItCannotListen(t *testing.T) {
 }
 
 func TestProcessProxiesAndStopsGracefully(t *testing.T) {
-	origin, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer origin.Close()
+	origin := servers.Listen(t, servers.AnyPort)
 	auth := filepath.Join(t.TempDir(), "auth")
 	write(t, auth, "user:one", 0o600)
 	r := start(t, "--auth-file="+auth, "--allow-destinations=127.0.0.0/8", "--access-log")
@@ -253,7 +250,7 @@ func TestProcessProxiesAndStopsGracefully(t *testing.T) {
 		}
 		return err != nil
 	})
-	_, err = io.WriteString(client, "last words")
+	_, err := io.WriteString(client, "last words")
 	must(t, err)
 	got := make([]byte, len("last words"))
 	_, err = io.ReadFull(upstream, got)
@@ -266,9 +263,7 @@ func TestProcessProxiesAndStopsGracefully(t *testing.T) {
 }
 
 func TestProcessCutsAtTheEndOfTheGrace(t *testing.T) {
-	origin, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer origin.Close()
+	origin := servers.Listen(t, servers.AnyPort)
 	for _, second := range []bool{false, true} {
 		grace := "--shutdown-grace=100ms"
 		if second {

@@ -5,40 +5,42 @@ package main
 import (
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"strings"
 	"sync/atomic"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
+
+// crawlerOf starts a site on host. The result fetches a path through the pool de with inspection and further parameters, and returns the status.
+func (u *user) crawlerOf(host, parameters string, handler http.HandlerFunc) (get func(path string) int) {
+	site := servers.Site(u.t, host+":0", handler)
+	via, _ := url.Parse(strings.Replace(u.epx("url", "--inspect", "--pool", "de"), ",inspect", ",inspect"+parameters, 1))
+	crawler := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(via)}}
+	u.t.Cleanup(crawler.CloseIdleConnections)
+	return func(path string) int {
+		resp, err := crawler.Get(site + path)
+		if err != nil {
+			u.t.Fatal(err)
+		}
+		resp.Body.Close()
+		return resp.StatusCode
+	}
+}
 
 // statusShowsABlockedCrawl crawls a site that refuses every address, so the pool is blocked and nothing is in cooldown.
 func statusShowsABlockedCrawl(u *user) {
 	// The site has its own address, so that the block does not affect the other tests.
 	const host, pages = "127.0.82.2", 40
-	l, err := net.Listen("tcp", host+":0")
-	if err != nil {
-		u.t.Fatal(err)
-	}
-	site := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(http.StatusForbidden)
-	})}}
-	site.Start()
-	defer site.Close()
-	via, _ := url.Parse(strings.Replace(u.epx("url", "--inspect", "--pool", "de"), ",inspect", ",inspect,wait=0", 1))
-	crawler := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(via)}}
-	defer crawler.CloseIdleConnections()
+	get := u.crawlerOf(host, ",wait=0", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
 	for page := range pages {
-		resp, err := crawler.Get(fmt.Sprint(site.URL, "/", page))
-		if err != nil || resp.StatusCode != http.StatusForbidden {
-			u.t.Fatalf("page %d: %v, %v", page, resp, err)
+		if status := get(fmt.Sprint("/", page)); status != http.StatusForbidden {
+			u.t.Fatalf("page %d has the status %d", page, status)
 		}
-		resp.Body.Close()
 	}
 
 	type status struct {
@@ -73,30 +75,19 @@ func statusShowsABlockedCrawl(u *user) {
 // statusShowsALearnedRate crawls a host without a Site, which limits one request after it has accepted many.
 func statusShowsALearnedRate(u *user) {
 	const host = "127.0.82.9"
-	l, err := net.Listen("tcp", host+":0")
-	if err != nil {
-		u.t.Fatal(err)
-	}
 	var requests atomic.Int32
-	site := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	get := u.crawlerOf(host, "", func(w http.ResponseWriter, _ *http.Request) {
 		if requests.Add(1) == 30 {
 			w.Header().Set("Retry-After", "1")
 			w.WriteHeader(http.StatusTooManyRequests)
 		}
-	})}}
-	site.Start()
-	defer site.Close()
-	via, _ := url.Parse(u.epx("url", "--inspect", "--pool", "de"))
-	crawler := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(via)}}
-	defer crawler.CloseIdleConnections()
+	})
 	page := 0
 	fetch := func() {
 		page++
-		resp, err := crawler.Get(fmt.Sprint(site.URL, "/", page))
-		if err != nil || resp.StatusCode != http.StatusOK {
-			u.t.Fatalf("page %d: %v, %v", page, resp, err)
+		if status := get(fmt.Sprint("/", page)); status != http.StatusOK {
+			u.t.Fatalf("page %d has the status %d", page, status)
 		}
-		resp.Body.Close()
 	}
 	for range 31 {
 		fetch()
@@ -134,32 +125,19 @@ func statusShowsALearnedRate(u *user) {
 // topNamesForbiddenURLsAndBans crawls a site with one forbidden URL, which then starts to ban an address.
 func topNamesForbiddenURLsAndBans(u *user) {
 	const host = "127.0.82.17"
-	l, err := net.Listen("tcp", host+":0")
-	if err != nil {
-		u.t.Fatal(err)
-	}
 	var banned, latest atomic.Value
-	site := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		exit, _, _ := net.SplitHostPort(r.RemoteAddr)
+	get := u.crawlerOf(host, "", func(w http.ResponseWriter, r *http.Request) {
+		exit := servers.ExitOf(r)
 		if r.URL.Path == "/private" || banned.Load() == exit {
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}
 		latest.Store(exit)
-	})}}
-	site.Start()
-	defer site.Close()
-	via, _ := url.Parse(u.epx("url", "--inspect", "--pool", "de"))
-	crawler := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(via)}}
-	defer crawler.CloseIdleConnections()
+	})
 	crawlUntil := func(finding string, paths ...string) {
 		eventually.Succeeds(u.t, "epx top naming the cause", func() error {
 			for _, path := range paths {
-				resp, err := crawler.Get(site.URL + path)
-				if err != nil {
-					return err
-				}
-				resp.Body.Close()
+				get(path)
 			}
 			if text := u.epx("top", "--site", host); !strings.Contains(text, finding) {
 				return fmt.Errorf("%q is not in:\n%s", finding, text)

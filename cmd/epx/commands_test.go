@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // TestCommands shares one epx up among its subtests, which use different pools and sites.
@@ -139,17 +139,7 @@ func banAndUnban(u *user) {
 func repeatedSessionBan(u *user) {
 	// The site has its own address, so that the cooldown does not affect the other tests.
 	const host = "127.0.82.1"
-	l, err := net.Listen("tcp", host+":0")
-	if err != nil {
-		u.t.Fatal(err)
-	}
-	site := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		exit, _, _ := net.SplitHostPort(r.RemoteAddr)
-		fmt.Fprint(w, exit)
-	})}}
-	site.Start()
-	defer site.Close()
-	u.origin = site.URL
+	u.origin = servers.Site(u.t, host+":0", servers.EchoExit)
 	via := u.epx("url", "--pool", "de", "--session", "shared")
 	banned := u.mustExit(via)
 	proxies := u.ready(3, "--pool", "de")

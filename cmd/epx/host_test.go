@@ -3,7 +3,6 @@
 package main
 
 import (
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/isolated"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -20,11 +20,7 @@ func TestCreatePool_AvoidsOrNamesAPortThatAnotherProgramHas(t *testing.T) {
 		isolated.Rerun(t)
 		return
 	}
-	squid, err := net.Listen("tcp", ":3128")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer squid.Close()
+	servers.Listen(t, ":3128") // as Squid would
 	u := newUser(t)
 	if err := os.MkdirAll(u.dir, 0o700); err != nil {
 		t.Fatal(err)

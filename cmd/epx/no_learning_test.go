@@ -1,15 +1,15 @@
 package main
 
 import (
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 func TestRunWithAList_OnlyRetriesWithNoLearning(t *testing.T) {
@@ -17,7 +17,8 @@ func TestRunWithAList_OnlyRetriesWithNoLearning(t *testing.T) {
 	u, vendor := newUser(t), newListVendor(t, "127.0.76.11", "127.0.76.12")
 	var seen sync.Map
 	var served atomic.Int32
-	site := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	// Clients bypass the gateway for 127.0.0.1.
+	site := servers.Site(t, "127.0.0.2:0", func(w http.ResponseWriter, r *http.Request) {
 		_, isRetry := seen.LoadOrStore(r.URL.Path, true)
 		switch {
 		case r.URL.Path == "/probe":
@@ -26,20 +27,13 @@ func TestRunWithAList_OnlyRetriesWithNoLearning(t *testing.T) {
 		default:
 			served.Add(1)
 		}
-	}))
-	site.Listener.Close()
-	var err error
-	if site.Listener, err = net.Listen("tcp", "127.0.0.2:0"); err != nil { // clients bypass the gateway for 127.0.0.1
-		t.Fatal(err)
-	}
-	site.Start()
-	t.Cleanup(site.Close)
+	})
 	list := filepath.Join(t.TempDir(), "list.txt")
 	if err := os.WriteFile(list, []byte(vendor.list()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r := u.run("", "run", "--proxies", list, "--inspect", "--no-learning", "--probe-url", site.URL+"/probe", allowLoopback, "--",
-		"curl", "-sS", "--parallel", "--parallel-immediate", "--parallel-max", "8", "-w", "%{http_code}\n", site.URL+"/[1-60]")
+	r := u.run("", "run", "--proxies", list, "--inspect", "--no-learning", "--probe-url", site+"/probe", allowLoopback, "--",
+		"curl", "-sS", "--parallel", "--parallel-immediate", "--parallel-max", "8", "-w", "%{http_code}\n", site+"/[1-60]")
 	// With learning, the site would also get control requests.
 	if r.code != 0 || strings.Count(r.stdout, "200\n") != 60 || served.Load() != 60 {
 		t.Errorf("the site has served %d requests: %+v", served.Load(), r)

@@ -4,10 +4,7 @@ package main
 
 import (
 	"fmt"
-	"net"
 	"net/http"
-	"net/http/httptest"
-	"net/url"
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
@@ -16,28 +13,11 @@ import (
 // refusalsAndACrawlDelayAreShown crawls a site whose robots.txt allows one page a day.
 func refusalsAndACrawlDelayAreShown(u *user) {
 	const host = "127.0.82.64"
-	l, err := net.Listen("tcp", host+":0")
-	if err != nil {
-		u.t.Fatal(err)
-	}
-	site := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	get := u.crawlerOf(host, "", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/robots.txt" {
 			fmt.Fprint(w, "User-agent: ExampleBot\nDisallow: /private/\nCrawl-delay: 86400\n")
 		}
-	})}}
-	site.Start()
-	defer site.Close()
-	via, _ := url.Parse(u.epx("url", "--inspect", "--pool", "de"))
-	crawler := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(via)}}
-	defer crawler.CloseIdleConnections()
-	get := func(path string) int {
-		resp, err := crawler.Get(site.URL + path)
-		if err != nil {
-			u.t.Fatal(err)
-		}
-		resp.Body.Close()
-		return resp.StatusCode
-	}
+	})
 	u.epx("create", "site", "polite", "--host", host, "--robots", "examplebot", "--refuse", "image")
 	eventually.True(u.t, "the gateway knowing the Site", func() bool { return get("/logo.png") == http.StatusForbidden })
 	if got := fmt.Sprint(get("/private/1"), get("/1"), get("/2")); got != "403 200 503" {

@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
@@ -286,10 +286,6 @@ func TestUp_RefusesWhatItCannotUse(t *testing.T) {
 	u.expect(3, "found neither a running epx up nor a kubeconfig", "status")
 	u.expect(3, "this command needs the Kubernetes API", "get", "pools", "--api", "http://"+ports.Address(t))
 
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer taken.Close()
+	taken := servers.Listen(t, servers.AnyPort)
 	u.expect(1, "choose another with --listen", "up", "--detach", "--listen", taken.Addr().String())
 }

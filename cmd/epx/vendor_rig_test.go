@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // listVendor sells proxies that leave from their own loopback addresses, and serves their list.
@@ -88,41 +88,24 @@ func (v *listVendor) renew(exits ...string) {
 
 func (v *listVendor) start(exit string) (address string) {
 	policy := forwardproxy.DestinationPolicy{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}
-	proxy, err := forwardproxy.New(forwardproxy.Config{
+	l := servers.Listen(v.t, exit+":0")
+	v.proxies[exit] = servers.Proxy(v.t, l, forwardproxy.Config{
 		Dial: forwardproxy.NewDialer(policy, netip.MustParseAddr(exit), 5*time.Second),
 		Authorize: func(username, password string, _ bool) (ok bool) {
 			v.change(func() { ok = username == "customer" && password == v.password })
 			return ok
 		},
 	})
-	if err != nil {
-		v.t.Fatal(err)
-	}
-	l, err := net.Listen("tcp", exit+":0")
-	if err != nil {
-		v.t.Fatal(err)
-	}
-	go proxy.Serve(l)
-	v.proxies[exit] = proxy
 	return l.Addr().String()
 }
 
 // startSite serves the caller's address on 127.0.0.2. It closes each connection, so that every request needs a working proxy.
 func startSite(t *testing.T) (url string) {
-	site := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		host, _, _ := net.SplitHostPort(r.RemoteAddr)
+	return servers.Site(t, "127.0.0.2:0", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
 		if r.URL.Path == "/teapot" {
 			w.WriteHeader(http.StatusTeapot)
 		}
-		io.WriteString(w, host)
-	}))
-	site.Listener.Close()
-	var err error
-	if site.Listener, err = net.Listen("tcp", "127.0.0.2:0"); err != nil {
-		t.Fatal(err)
-	}
-	site.Start()
-	t.Cleanup(site.Close)
-	return site.URL
+		servers.EchoExit(w, r)
+	})
 }

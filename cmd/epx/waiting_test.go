@@ -3,7 +3,6 @@
 package main
 
 import (
-	"net"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/demosite"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // startHTTPS serves a site that the user's gateway trusts, and returns its URL.
@@ -67,7 +67,7 @@ func TestRun_CtrlCEndsTheWaitOfQueuedRequests(t *testing.T) {
 			})
 			// Like a crawler, the command finishes its requests after Ctrl-C. It then uploads its results to another host.
 			const script = `trap '' INT; curl -s "$0/[1-8]"; curl -fsS "$1" && echo " saved"`
-			store := httpServer(t, "127.0.0.3")
+			store := servers.Site(t, "127.0.0.3:0", func(http.ResponseWriter, *http.Request) {})
 			term := u.crawl("--inspect", "--wait=5m", c.flag, "sh", "-c", script, site, store)
 			term.prints("epx: no page for 10s")
 			term.press("\x03")
@@ -75,17 +75,6 @@ func TestRun_CtrlCEndsTheWaitOfQueuedRequests(t *testing.T) {
 			term.endsWith("exit status 0")
 		})
 	}
-}
-
-// httpServer serves empty pages on a loopback address, and returns its URL.
-func httpServer(t *testing.T, host string) string {
-	l, err := net.Listen("tcp", host+":0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	go http.Serve(l, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	return "http://" + l.Addr().String()
 }
 
 func TestRun_NamesAMistakeWhileTheCommandRuns(t *testing.T) {

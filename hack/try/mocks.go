@@ -3,16 +3,17 @@ package main
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"fmt"
 	"io"
 	"log"
 	"net"
 	"net/http"
 	"net/url"
-	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/host/publictls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/freeport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/selfsigned"
 	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
 )
 
@@ -34,17 +35,15 @@ type mocks struct {
 
 // startMocks serves on free loopback ports until ctx ends.
 func startMocks(ctx context.Context) (*mocks, error) {
-	certificate, authority, err := newCertificate()
-	if err != nil {
-		return nil, err
-	}
+	certificate := selfsigned.New(x509.Certificate{Subject: pkix.Name{CommonName: siteHost}, DNSNames: []string{siteHost}})
+	config := certificate.Config()
 	// A mock proxy could take a session ticket for the beginning of a response.
-	config := &tls.Config{Certificates: []tls.Certificate{certificate}, SessionTicketsDisabled: true}
+	config.SessionTicketsDisabled = true
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
-	m := &mocks{site: newSite(), authority: authority}
+	m := &mocks{site: newSite(), authority: certificate.PEM}
 	server := &http.Server{Handler: m.site, ErrorLog: log.New(io.Discard, "", 0)}
 	context.AfterFunc(ctx, func() { _ = server.Close() })
 	go server.Serve(tls.NewListener(listener, config)) //nolint:errcheck // it ends with ctx
@@ -68,18 +67,6 @@ func startMocks(ctx context.Context) (*mocks, error) {
 		OtherHosts: func(string) flakyproxy.ConnectFault { return flakyproxy.ConnectFault{} },
 	})
 	return m, err
-}
-
-func newCertificate() (pair tls.Certificate, certificatePEM []byte, err error) {
-	key, err := publictls.NewKey()
-	if err != nil {
-		return pair, nil, err
-	}
-	if certificatePEM, err = publictls.SelfSign(siteHost, key, time.Now()); err != nil {
-		return pair, nil, err
-	}
-	pair, err = tls.X509KeyPair(certificatePEM, key)
-	return pair, certificatePEM, err
 }
 
 func (m *mocks) description() string {

@@ -3,8 +3,6 @@
 package cli
 
 import (
-	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -13,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // loginSite is never dialled, because the proxies of listOfOwnSites respond in its place.
@@ -26,7 +26,7 @@ func listOfOwnSites(t *testing.T, site func(*httptest.Server, http.ResponseWrite
 		address := proxy.Listener.Addr().String()
 		proxy.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodConnect {
-				tunnelTo(t, w, address)
+				servers.Tunnel(w, address)
 				return
 			}
 			site(proxy, w, r)
@@ -40,24 +40,6 @@ func listOfOwnSites(t *testing.T, site func(*httptest.Server, http.ResponseWrite
 		t.Fatal(err)
 	}
 	return file
-}
-
-func tunnelTo(t *testing.T, w http.ResponseWriter, address string) {
-	site, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Error(err)
-		return
-	}
-	defer site.Close()
-	gateway, _, err := http.NewResponseController(w).Hijack()
-	if err != nil {
-		t.Error(err)
-		return
-	}
-	defer gateway.Close()
-	io.WriteString(gateway, "HTTP/1.1 200 OK\r\n\r\n")
-	go io.Copy(gateway, site)
-	io.Copy(site, gateway)
 }
 
 // keepEnvironment undoes what epx run sets for its command.

@@ -11,6 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxytls"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -23,17 +24,13 @@ func TestTransportAcceptsOnlyTheCertificateOfItsLease(t *testing.T) {
 	must(t, err)
 	pair, err := tls.X509KeyPair(own.Data["tls.crt"], own.Data["tls.key"])
 	must(t, err)
-	server, err := forwardproxy.New(forwardproxy.Config{Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+	l := tls.NewListener(servers.Listen(t, servers.AnyPort), &tls.Config{Certificates: []tls.Certificate{pair}})
+	servers.Proxy(t, l, forwardproxy.Config{Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 		if !strings.HasSuffix(address, ":443") {
 			return nil, &net.OpError{Op: "dial", Err: context.DeadlineExceeded}
 		}
 		return new(net.Dialer).DialContext(ctx, network, w.safe.Listener.Addr().String())
 	}})
-	must(t, err)
-	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{pair}})
-	must(t, err)
-	go server.Serve(l)
-	t.Cleanup(func() { server.Shutdown(t.Context()) })
 	through := func(name string, certificate []byte) *client.Transport {
 		w.at(name, l.Addr().String(), func(p *fleet.Proxy) {
 			p.Attributes = map[string]string{"name": name}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	clocktesting "k8s.io/utils/clock/testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 func closed(ch <-chan struct{}) bool {
@@ -59,32 +61,7 @@ func answering(t testing.TB, f http.HandlerFunc) string {
 
 // silent accepts connections and never answers; it returns its address.
 func silent(t testing.TB) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	var mu sync.Mutex
-	var open []net.Conn
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			mu.Lock()
-			open = append(open, conn)
-			mu.Unlock()
-		}
-	}()
-	t.Cleanup(func() {
-		_ = l.Close()
-		<-done
-		for _, conn := range open {
-			_ = conn.Close()
-		}
-	})
-	return l.Addr().String()
+	return servers.TCP(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) }).Addr().String()
 }
 
 func drain(body io.ReadCloser) {

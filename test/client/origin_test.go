@@ -17,6 +17,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -89,7 +90,8 @@ func (w *web) transport(o client.TransportOptions) *client.Transport {
 func (w *web) proxy(name, exit string, change ...func(*fleet.Proxy)) (stop func()) {
 	w.t.Helper()
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(exit)}}
-	server, err := forwardproxy.New(forwardproxy.Config{
+	l := servers.Listen(w.t, servers.AnyPort)
+	server := servers.Proxy(w.t, l, forwardproxy.Config{
 		Authorize: forwardproxy.StaticCredentials(testUser, testPassword),
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			host, port, _ := net.SplitHostPort(address)
@@ -103,18 +105,12 @@ func (w *web) proxy(name, exit string, change ...func(*fleet.Proxy)) (stop func(
 			return dialer.DialContext(ctx, network, to.Listener.Addr().String())
 		},
 	})
-	must(w.t, err)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(w.t, err)
-	served := make(chan error, 1)
-	go func() { served <- server.Serve(l) }()
-	stop = sync.OnceFunc(func() {
+	stop = func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
 		_ = server.Shutdown(ctx)
-		<-served
-	})
-	w.t.Cleanup(stop)
+		_ = l.Close()
+	}
 	w.at(name, l.Addr().String(), append([]func(*fleet.Proxy){func(p *fleet.Proxy) { p.ExitAddress = exit }}, change...)...)
 	return stop
 }

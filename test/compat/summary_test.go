@@ -2,12 +2,7 @@ package compat
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"io"
 	"net"
 	"net/http"
@@ -22,6 +17,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/selfsigned"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -64,19 +61,15 @@ func respondAsShop(w http.ResponseWriter, r *http.Request) {
 
 // startShop returns a proxy that leads every name to the shop, and the shop's certificate as PEM.
 func startShop(t *testing.T) (proxy, certificate string) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
-	template := &x509.Certificate{DNSNames: []string{"shop.test"}, NotAfter: time.Now().Add(time.Hour)}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	must(t, err)
-	shop := httptest.NewUnstartedServer(http.HandlerFunc(respondAsShop))
-	shop.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
+	signed := selfsigned.New(x509.Certificate{DNSNames: []string{"shop.test"}})
+	shop := servers.Unstarted(t, servers.AnyPort, respondAsShop)
+	shop.TLS = signed.Config()
 	shop.StartTLS()
-	t.Cleanup(shop.Close)
 	probed := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(probed.Close)
 
-	server, err := forwardproxy.New(forwardproxy.Config{
+	listener := servers.Listen(t, servers.AnyPort)
+	servers.Proxy(t, listener, forwardproxy.Config{
 		Authorize: forwardproxy.StaticCredentials("customer", "password"),
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			to := probed
@@ -86,12 +79,7 @@ func startShop(t *testing.T) (proxy, certificate string) {
 			return new(net.Dialer).DialContext(ctx, network, to.Listener.Addr().String())
 		},
 	})
-	must(t, err)
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	go server.Serve(listener)
-	t.Cleanup(func() { server.Shutdown(t.Context()) })
-	return listener.Addr().String() + ":customer:password", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	return listener.Addr().String() + ":customer:password", string(signed.PEM)
 }
 
 // keepEnvironment undoes what epx run sets in its own process for the command.

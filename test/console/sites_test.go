@@ -18,6 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // simulated selects the proxies that lead every host name to one server on loopback. The pool's members would resolve the names.
@@ -61,14 +62,9 @@ func (w *world) addSites(n int, refuses func(r *http.Request, exit string, byVen
 }
 
 func (w *world) serveProxy(at netip.AddrPort, site string) {
-	l, err := net.Listen("tcp", at.String())
-	w.must(err)
-	proxy, err := forwardproxy.New(forwardproxy.Config{Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+	servers.Proxy(w, servers.Listen(w, at.String()), forwardproxy.Config{Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return (&net.Dialer{LocalAddr: &net.TCPAddr{IP: at.Addr().AsSlice()}}).DialContext(ctx, network, site)
 	}})
-	w.must(err)
-	go proxy.Serve(l)
-	w.Cleanup(func() { proxy.Shutdown(w.Context()) })
 }
 
 // inspect fetches one of many pages below a URL, with inspection.

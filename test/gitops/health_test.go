@@ -2,7 +2,6 @@ package gitops
 
 import (
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 
@@ -13,6 +12,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/progress"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 const (
@@ -98,9 +98,7 @@ func TestHealth_OfEachKindWhenNewReadyChangingAndBroken(t *testing.T) {
 func TestHealth_APoolSaysThatItsPortIsTaken(t *testing.T) {
 	w := newWorld(t)
 	for i := range 4 {
-		l, err := net.Listen("tcp", w.variables.Replace(fmt.Sprintf("127.0.189.%d:$PORT", i+1)))
-		w.must(err)
-		t.Cleanup(func() { _ = l.Close() })
+		servers.Listen(t, w.variables.Replace(fmt.Sprintf("127.0.189.%d:$PORT", i+1)))
 	}
 	w.startOperator()
 	pool := w.object("ProxyPool", "pool", onePool)

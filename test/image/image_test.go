@@ -6,8 +6,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net"
-	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"os"
 	"os/exec"
@@ -18,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 func bench(name string, since time.Time) {
@@ -184,32 +184,23 @@ func checkOtherUsers(t *testing.T, h *host) {
 func TestImage_ExitsFromEachContainersAddressAsAnyUser(t *testing.T) {
 	h := newHost(t)
 	h.id = "4321"
-	site := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		address, _, _ := net.SplitHostPort(r.RemoteAddr)
-		fmt.Fprint(w, address)
-	}))
-	defer site.Close()
 	hostAddress := h.engine.address(1)
 	allow := "--gateway-arg=--allow-destinations=" + hostAddress + "/32"
 	c := h.run(allow)
-	l, err := net.Listen("tcp", hostAddress+":0")
-	must(t, err)
-	site.Listener.Close()
-	site.Listener = l
-	site.Start()
+	site := servers.Site(t, hostAddress+":0", servers.EchoExit)
 
 	// An edit of the providers file must not keep its exit from being updated.
 	h.shell(`echo "    allowDestinations: [$2/32]" >>"$1/epx/providers.yaml"`, h.engine.volume(), hostAddress)
 	c.end(syscall.SIGTERM)
 	checkOtherUsers(t, h)
 	c = h.run(allow)
-	c.epx("create", "pool", "own", "--probe-url", site.URL, "--timeout", "3m")
+	c.epx("create", "pool", "own", "--probe-url", site, "--timeout", "3m")
 	gateway := c.epx("url")
 	for _, h.keepAddress = range []bool{false, true} {
 		c.epx("ban", c.address, "--target", "shop.example", "--for", "1h")
 		c.end(syscall.SIGKILL)
 		c = h.run(allow)
-		if exit := c.fetch(gateway, site.URL); exit != c.address {
+		if exit := c.fetch(gateway, site); exit != c.address {
 			t.Errorf("the site saw %s, want %s", exit, c.address)
 		}
 	}
@@ -227,7 +218,7 @@ func TestImage_ExitsFromEachContainersAddressAsAnyUser(t *testing.T) {
 	if second := h.start("down"); second.wait() == 0 || !strings.Contains(second.printed(), "runs in another container") {
 		t.Errorf("epx down in a second container ended with %d", second.wait())
 	}
-	c.fetch(gateway, site.URL)
+	c.fetch(gateway, site)
 }
 
 func TestImage_DescribesEveryProgram(t *testing.T) {

@@ -25,7 +25,7 @@ func TestHTTPSAndNamedTokens(t *testing.T) {
 	o := kustomizeWith(t, "components/discovery-tls", "components/named-tokens")
 	o.install(t, c)
 	check(t, c, true, granted())
-	cert, key := pair(t)
+	cert, key := pair()
 	for name, data := range map[string]map[string]string{
 		"egress-proxies-discovery-tls": {"tls.crt": cert, "tls.key": key},
 		"egress-proxies-tokens":        {"tokens.yaml": "tokens:\n- name: shop-crawler\n  token: 0123456789abcdef0123\n"},

@@ -51,7 +51,7 @@ func gatewayToken(t *testing.T, c client.Client, pod *corev1.Pod) []string {
 func TestGateway_ConnectsToTheOperator(t *testing.T) {
 	c := newClient(t, config)
 	release(t, c, "--set", "gateway.enabled=true,gateway.tls.existingSecret=certificate,discovery.tls.existingSecret=certificate")
-	cert, key := pair(t)
+	cert, key := pair()
 	s := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: "certificate"},
 		StringData: map[string]string{"tls.crt": cert, "tls.key": key, "ca.crt": cert},

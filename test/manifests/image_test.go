@@ -3,26 +3,21 @@ package manifests
 import (
 	"archive/tar"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
-	"math/big"
 	"os"
 	"path/filepath"
 	"runtime"
 	"sync"
 	"testing"
-	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/image/images"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/selfsigned"
 )
 
 // operatorImage is what `make image` makes, built once for all tests of the package.
@@ -33,37 +28,17 @@ var operatorImage = sync.OnceValues(func() (v1.Image, error) {
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	bundle := filepath.Join(dir, "roots.pem")
-	if err := writeRoots(bundle); err != nil {
+	// Hosts that test need not have any root certificate.
+	if err := os.WriteFile(bundle, selfsigned.New(x509.Certificate{IsCA: true}).PEM, 0o600); err != nil {
 		return nil, err
 	}
 	return images.Operator(context.Background(), images.OperatorOptions{Arch: runtime.GOARCH, Stamp: images.Stamp{Version: "under-test"}, Roots: bundle})
 })
 
-// writeRoots writes a bundle with one certificate: hosts that test need not have any.
-func writeRoots(file string) error {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return err
-	}
-	c := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), IsCA: true}
-	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600)
-}
-
 // pair is a certificate with its key, as files have them.
-func pair(t *testing.T) (cert, key string) {
-	t.Helper()
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
-	c := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"localhost"}}
-	der, err := x509.CreateCertificate(rand.Reader, c, c, private.Public(), private)
-	must(t, err)
-	pkcs8, err := x509.MarshalPKCS8PrivateKey(private)
-	must(t, err)
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: pkcs8}))
+func pair() (cert, key string) {
+	c := selfsigned.New(x509.Certificate{DNSNames: []string{"localhost"}})
+	return string(c.PEM), string(c.KeyPEM)
 }
 
 func TestTheImageFitsTheManifest(t *testing.T) {

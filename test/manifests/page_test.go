@@ -57,7 +57,7 @@ func newReader(t *testing.T, kubeconfig string) *reader {
 	helm, err := helmProgram()
 	must(t, err)
 	must(t, os.Symlink(helm, filepath.Join(r.bin, "helm")))
-	cert, key := pair(t)
+	cert, key := pair()
 	for file, text := range map[string]string{
 		"Makefile": string(makefile), "id_ed25519": aKey, "known_hosts": aHost, "credentials.json": "{}", "tokens.yaml": "tokens: []\n", "tls.crt": cert, "tls.key": key,
 	} {

@@ -21,6 +21,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
@@ -103,9 +104,7 @@ func serve(t *testing.T, h http.HandlerFunc) *httptest.Server {
 // listen serves at an address until the test ends, and returns the address with its port.
 func listen(t *testing.T, address string, serve func(net.Listener) error) string {
 	t.Helper()
-	l, err := net.Listen("tcp", address)
-	fatal(t, err)
-	t.Cleanup(func() { l.Close() })
+	l := servers.Listen(t, address)
 	go serve(l)
 	return l.Addr().String()
 }

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // TestPython_PackagePassesItsTestsFromAWheel runs clients/python/tests with each interpreter of TEST_PYTHON. The first one builds
@@ -76,7 +76,8 @@ func installWheel(t *testing.T, python string) string {
 // createVendorProxy adds an External proxy whose credentials are not ASCII, and which refuses the host refused.test.
 func (x *crawl) createVendorProxy() {
 	const username, password = "jürgen", "pä€ss:w/rd@#"
-	server, err := forwardproxy.New(forwardproxy.Config{
+	l := servers.Listen(x.T, servers.AnyPort)
+	servers.Proxy(x.T, l, forwardproxy.Config{
 		Authorize: forwardproxy.StaticCredentials(username, password),
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			if strings.HasPrefix(address, "refused.test:") {
@@ -85,11 +86,8 @@ func (x *crawl) createVendorProxy() {
 			return new(net.Dialer).DialContext(ctx, network, address)
 		},
 	})
-	fatal(x.T, err)
-	port := netip.MustParseAddrPort(listen(x.T, "127.0.0.1:0", server.Serve)).Port()
-	x.Cleanup(func() { server.Shutdown(x.Context()) })
 	fatal(x.T, x.c.Create(x.Context(), x.credentials(username, password)))
-	spec := v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "127.0.0.1", Port: int32(port)}, MaxConcurrentLeases: new(int32(1))}
+	spec := v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "127.0.0.1", Port: servers.Port(l)}, MaxConcurrentLeases: new(int32(1))}
 	x.add("vendor", spec, rarelyProbed, authenticated, attribute("kind", "vendor"))
 }
 

@@ -2,13 +2,9 @@ package operator
 
 import (
 	"bytes"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
-	"math/big"
 	"net"
 	"net/http"
 	"os"
@@ -16,33 +12,22 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/selfsigned"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // writeCertificate makes a certificate for 127.0.0.1 and exchanges the files for it, each as a whole.
 func writeCertificate(t *testing.T, dir string) *x509.Certificate {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	fatal(t, err)
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(time.Now().UnixNano()), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	fatal(t, err)
-	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
-	fatal(t, err)
-	for name, block := range map[string]*pem.Block{"tls.key": {Type: "PRIVATE KEY", Bytes: keyDER}, "tls.crt": {Type: "CERTIFICATE", Bytes: der}} {
+	c := selfsigned.New(x509.Certificate{IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true})
+	for name, content := range map[string][]byte{"tls.key": c.KeyPEM, "tls.crt": c.PEM} {
 		file := filepath.Join(dir, name)
-		fatal(t, os.WriteFile(file+".new", pem.EncodeToMemory(block), 0o600))
+		fatal(t, os.WriteFile(file+".new", content, 0o600))
 		fatal(t, os.Rename(file+".new", file))
 	}
-	certificate, err := x509.ParseCertificate(der)
-	fatal(t, err)
-	return certificate
+	return c.Leaf
 }
 
 func trusting(certificate *x509.Certificate) *http.Client {

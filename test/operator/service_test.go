@@ -3,7 +3,6 @@ package operator
 import (
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"sync"
 
@@ -12,6 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/leaderlabel"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // service is what the Service of the manifests is in a cluster: it passes each new connection on to the Pod with the leader's
@@ -27,15 +27,8 @@ type service struct {
 
 func newService(w *world) *service {
 	s := &service{world: w}
-	s.front = &operatorProcess{api: listen(w.T, "127.0.0.1:0", func(l net.Listener) error {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return err
-			}
-			go s.pass(conn)
-		}
-	})}
+	front := servers.TCP(w.T, func(c net.Conn) { servers.Relay(c, s.leader(), nil) })
+	s.front = &operatorProcess{api: front.Addr().String()}
 	return s
 }
 
@@ -59,22 +52,4 @@ func (s *service) leader() string {
 	}
 	address, _ := s.apis.Load(list.Items[0].Name)
 	return fmt.Sprint(address)
-}
-
-func (s *service) pass(conn net.Conn) {
-	defer conn.Close()
-	to, err := (&net.Dialer{}).DialContext(context.Background(), "tcp", s.leader())
-	if err != nil {
-		return
-	}
-	defer to.Close()
-	var both sync.WaitGroup
-	for _, pair := range [][2]net.Conn{{conn, to}, {to, conn}} {
-		both.Go(func() {
-			_, _ = io.Copy(pair[0], pair[1])
-			_ = pair[0].Close() // either side's end is both's
-			_ = pair[1].Close()
-		})
-	}
-	both.Wait()
 }

@@ -2,9 +2,6 @@ package operator
 
 import (
 	"cmp"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -16,6 +13,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/selfsigned"
 )
 
 // slowPause is how long the slow site stops in the middle of each page, so that a killed proxy cuts some off.
@@ -58,7 +56,7 @@ func (s *soak) startWeb() *soakWeb {
 	var certificates []*x509.Certificate
 	start := func(site *inspectedSite) *inspectedSite {
 		site.host = fmt.Sprint("127.0.212.", 211+len(certificates))
-		certificate := s.certificateFor(site.host)
+		certificate := selfsigned.New(x509.Certificate{IPAddresses: []net.IP{net.ParseIP(site.host)}}).Certificate
 		certificates = append(certificates, certificate.Leaf)
 		web.roots.AddCert(certificate.Leaf)
 		s.serve(site, certificate)
@@ -112,17 +110,6 @@ func (l siteListener) Accept() (net.Conn, error) {
 		socket = l.site.guard(socket)
 	}
 	return newSiteConn(socket, l.certificate), nil
-}
-
-func (s *soak) certificateFor(address string) tls.Certificate {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	fatal(s.T, err)
-	template := &x509.Certificate{IPAddresses: []net.IP{net.ParseIP(address)}, NotAfter: time.Now().AddDate(1, 0, 0)}
-	encoded, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	fatal(s.T, err)
-	leaf, err := x509.ParseCertificate(encoded)
-	fatal(s.T, err)
-	return tls.Certificate{Certificate: [][]byte{encoded}, PrivateKey: key, Leaf: leaf}
 }
 
 // pages sends each page in two halves.

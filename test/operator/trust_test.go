@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -18,6 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // addSigningVendor adds a Proxy behind which every site has a certificate of the vendor's own CA, and returns that CA.
@@ -25,18 +24,7 @@ func (w *world) addSigningVendor(name string, change ...func(*v1alpha1.ProxySpec
 	signed := httptest.NewTLSServer(http.HandlerFunc(noContent))
 	w.Cleanup(signed.Close)
 	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed.Certificate().Raw}))
-	spec := w.external(func(rw http.ResponseWriter, _ *http.Request) {
-		far, err := net.Dial("tcp", signed.Listener.Addr().String())
-		if err != nil {
-			return
-		}
-		defer far.Close()
-		near, _, _ := http.NewResponseController(rw).Hijack()
-		defer near.Close()
-		io.WriteString(near, "HTTP/1.1 200 OK\r\n\r\n")
-		go io.Copy(near, far)
-		io.Copy(far, near)
-	})
+	spec := w.external(func(rw http.ResponseWriter, _ *http.Request) { servers.Tunnel(rw, signed.Listener.Addr().String()) })
 	spec.Endpoint.SiteCA = ca
 	w.add(name, spec, append(change, func(s *v1alpha1.ProxySpec) { s.HealthCheck.URL = signed.URL })...)
 	return ca

@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	api "github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -132,11 +133,9 @@ func (x *vendorCrawl) banEightTimes(session string, gateways ...*gatewayProcess)
 // addOrdinaryProxy creates a Proxy that does not rotate, and whose exit is 127.0.0.1.
 func (x *vendorCrawl) addOrdinaryProxy() {
 	loopback := forwardproxy.DestinationPolicy{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}
-	server, err := forwardproxy.New(forwardproxy.Config{Dial: forwardproxy.NewDialer(loopback, netip.MustParseAddr("127.0.0.1"), 0)})
-	fatal(x.T, err)
-	port := netip.MustParseAddrPort(listen(x.T, "127.0.0.1:0", server.Serve)).Port()
-	x.Cleanup(func() { server.Shutdown(x.Context()) })
-	x.add("ordinary", v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "127.0.0.1", Port: int32(port)}}, rarelyProbed)
+	l := servers.Listen(x.T, servers.AnyPort)
+	servers.Proxy(x.T, l, forwardproxy.Config{Dial: forwardproxy.NewDialer(loopback, netip.MustParseAddr("127.0.0.1"), 0)})
+	x.add("ordinary", v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "127.0.0.1", Port: servers.Port(l)}}, rarelyProbed)
 }
 
 // The vendor is probed every five minutes, so the operator learns of the exhausted account from the gateway.

@@ -19,6 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
@@ -103,7 +104,7 @@ func newHost(t *testing.T, release string) *host {
 func (h *host) forwardProxy(ip string, needsLogin bool) string {
 	login := "Basic " + base64.StdEncoding.EncodeToString([]byte("crawler:first-password"))
 	forward := &httputil.ReverseProxy{Rewrite: func(*httputil.ProxyRequest) {}, Transport: &http.Transport{}}
-	serve(h.t, net.JoinHostPort(ip, strconv.Itoa(h.port)), func(w http.ResponseWriter, r *http.Request) {
+	servers.Site(h.t, net.JoinHostPort(ip, strconv.Itoa(h.port)), func(w http.ResponseWriter, r *http.Request) {
 		if got := r.Header.Get("Proxy-Authorization"); got != login && (needsLogin || got != "") {
 			w.WriteHeader(http.StatusProxyAuthRequired)
 			return

@@ -16,6 +16,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -95,7 +96,7 @@ func (h *host) checkFieldsApplied() {
 // startHTTP2Site starts an HTTPS site that names the protocol of each request in X-Protocol. It aborts the first POST of each body.
 func startHTTP2Site(t *testing.T, ip string) *httptest.Server {
 	var posted sync.Map
-	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := servers.Unstarted(t, net.JoinHostPort(ip, "0"), func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		if _, repeated := posted.LoadOrStore(string(body), true); r.Method == http.MethodPost && !repeated {
 			panic(http.ErrAbortHandler)
@@ -107,11 +108,8 @@ func startHTTP2Site(t *testing.T, ip string) *httptest.Server {
 		}
 		_, _ = io.WriteString(w, "page")
 	})
-	listener, err := net.Listen("tcp", net.JoinHostPort(ip, "0"))
-	must(t, err)
-	s := &httptest.Server{Listener: listener, Config: &http.Server{Handler: handler}, EnableHTTP2: true}
+	s.EnableHTTP2 = true
 	s.StartTLS()
-	t.Cleanup(s.Close)
 	return s
 }
 

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // outcome is a line of the crawler's output.
@@ -47,17 +47,7 @@ type traffic struct {
 // startSite serves the page that the crawler and the probes fetch, and returns its URL.
 func startSite(t *testing.T, ip string) string {
 	t.Helper()
-	return serve(t, net.JoinHostPort(ip, "0"), func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "page") })
-}
-
-func serve(t *testing.T, address string, handler http.HandlerFunc) string {
-	t.Helper()
-	listener, err := net.Listen("tcp", address)
-	must(t, err)
-	s := &httptest.Server{Listener: listener, Config: &http.Server{Handler: handler}}
-	s.Start()
-	t.Cleanup(s.Close)
-	return s.URL
+	return servers.Site(t, net.JoinHostPort(ip, "0"), func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "page") })
 }
 
 // startTraffic runs the crawler, and returns when every kind of operation has succeeded on every proxy.

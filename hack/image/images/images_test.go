@@ -3,14 +3,11 @@ package images
 import (
 	"archive/tar"
 	"context"
-	"crypto/rand"
-	"crypto/rsa"
 	"crypto/x509"
 	"debug/elf"
 	"encoding/pem"
 	"errors"
 	"io"
-	"math/big"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,6 +21,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	fallback "golang.org/x/crypto/x509roots/fallback/bundle"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/selfsigned"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -136,7 +134,7 @@ func operatorOf(t *testing.T, o OperatorOptions, program string) v1.Image {
 
 func TestTheOperatorsImage(t *testing.T) {
 	bundle := filepath.Join(t.TempDir(), "ca.pem")
-	must(t, os.WriteFile(bundle, append([]byte("# a comment\n"), certificate(t)...), 0o600))
+	must(t, os.WriteFile(bundle, append([]byte("# a comment\n"), certificate()...), 0o600))
 	date := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	o := OperatorOptions{Arch: "amd64", Stamp: Stamp{Version: "v1.2.3", Revision: "abc", Date: date.Format(time.RFC3339)}, Roots: bundle}
 	img := operatorOf(t, o, "it: ")
@@ -203,7 +201,7 @@ func TestAnIndexHasEachArchitectureAndTheImagesAnnotations(t *testing.T) {
 }
 
 func TestOnlyCertificatesGetIntoTheImage(t *testing.T) {
-	one := certificate(t)
+	one := certificate()
 	noisy := append(append([]byte("# Some authority\nsubject=x\n"), one...), "\ntrailing\n"...)
 	if got, err := onlyCertificates(noisy); err != nil || string(got) != string(one) {
 		t.Errorf("got %q, %v", got, err)
@@ -263,12 +261,4 @@ func TestWhatIsNoStampIsRefused(t *testing.T) {
 	}
 }
 
-func certificate(t *testing.T) []byte {
-	t.Helper()
-	key, err := rsa.GenerateKey(rand.Reader, 2048)
-	must(t, err)
-	c := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), IsCA: true}
-	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
-	must(t, err)
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-}
+func certificate() []byte { return selfsigned.New(x509.Certificate{IsCA: true}).PEM }

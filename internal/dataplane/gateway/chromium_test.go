@@ -13,16 +13,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // withoutCredentials returns the address of a proxy that adds them, because Chromium takes none from its command line. It serves only
 // tunnels to rawHost and to hosts below .test.
 func (g inspector) withoutCredentials(parameters string) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	g.must(err)
-	g.Cleanup(func() { l.Close() })
-	relay := func(browser net.Conn) {
-		defer browser.Close()
+	l := servers.TCP(g, func(browser net.Conn) {
 		in := bufio.NewReader(browser)
 		req, err := http.ReadRequest(in)
 		if err != nil || req.Method != http.MethodConnect || !strings.HasSuffix(req.URL.Hostname(), ".test") && req.URL.Hostname() != rawHost {
@@ -37,12 +35,7 @@ func (g inspector) withoutCredentials(parameters string) string {
 		fmt.Fprintf(gateway, "CONNECT %s HTTP/1.1\r\nProxy-Authorization: Basic %s\r\n\r\n", req.Host, credentials)
 		go io.Copy(browser, gateway)
 		io.Copy(gateway, in)
-	}
-	go func() {
-		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			go relay(c)
-		}
-	}()
+	})
 	return l.Addr().String()
 }
 

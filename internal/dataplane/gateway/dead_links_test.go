@@ -13,6 +13,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // closesSocket is the status of a proxy that sends no response.
@@ -27,7 +28,7 @@ type terseProxy struct {
 
 func (w *web) addTerseProxy(name string, status int) *terseProxy {
 	w.addExit(name, listed)
-	p, behind := &terseProxy{}, fmt.Sprint("127.0.0.1:", w.fleet.Get(key(name)).Endpoint.Port)
+	p, behind := &terseProxy{}, w.addressOf(name)
 	w.intercept(name, func(_ int, c net.Conn) bool {
 		var read bytes.Buffer
 		req, err := http.ReadRequest(bufio.NewReader(io.TeeReader(c, &read)))
@@ -41,11 +42,7 @@ func (w *web) addTerseProxy(name string, status int) *terseProxy {
 			}
 			return true
 		}
-		if next, err := net.Dial("tcp", behind); err == nil {
-			defer next.Close()
-			go func() { io.Copy(next, io.MultiReader(&read, c)); next.Close() }()
-			io.Copy(c, next)
-		}
+		servers.Relay(c, behind, read.Bytes())
 		return true
 	})
 	return p

@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"net"
 	"net/http"
-	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,6 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxytls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // capture is a listener that records every byte of its connections, in both directions.
@@ -76,10 +76,12 @@ func (r *rig) newKeyPair() (pair *tls.Certificate, certificate string) {
 
 // addCapturedProxy starts a Managed proxy that presents pair, or speaks plain HTTP if that is nil. The fleet expects the certificate pinned.
 func (r *rig) addCapturedProxy(name string, pair *tls.Certificate, pinned string) *capture {
-	l, err := net.Listen("tcp", ports.Address(r))
-	r.must(err)
-	c := &capture{Listener: l}
-	s, err := forwardproxy.New(forwardproxy.Config{
+	c := &capture{Listener: servers.Listen(r, ports.Address(r))}
+	var served net.Listener = c
+	if pair != nil {
+		served = tls.NewListener(c, &tls.Config{Certificates: []tls.Certificate{*pair}})
+	}
+	servers.Proxy(r, served, forwardproxy.Config{
 		Authorize: func(_, password string, _ bool) bool {
 			c.logins.Add(1)
 			return password == "the-password"
@@ -88,18 +90,7 @@ func (r *rig) addCapturedProxy(name string, pair *tls.Certificate, pinned string
 			return new(net.Dialer).DialContext(ctx, network, r.site.Listener.Addr().String())
 		},
 	})
-	r.must(err)
-	var served net.Listener = c
-	if pair != nil {
-		served = tls.NewListener(c, &tls.Config{Certificates: []tls.Certificate{*pair}})
-	}
-	go s.Serve(served)
-	r.background(func(ctx context.Context) {
-		<-ctx.Done()
-		s.Shutdown(ctx)
-		l.Close()
-	})
-	endpoint := fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(l.Addr().String()).Port())}
+	endpoint := fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: servers.Port(c)}
 	if pinned != "" {
 		endpoint.Scheme, endpoint.Certificate = "https", pinned
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/mirrortls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -49,19 +50,11 @@ func (t *tapped) Read(p []byte) (int, error) { return io.TeeReader(t.Conn, &t.re
 
 // startFingerprinter starts a site that speaks only HTTP/2, and reports each connection whose first request is for /page.
 func (w *tlsWeb) startFingerprinter() <-chan fingerprint {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	w.must(err)
-	w.Cleanup(func() { l.Close() })
-	w.siteAddress = l.Addr().String()
 	config := presenting(w.issue("shop.test", w.root))
 	config.NextProtos = []string{"h2"}
 	config.SessionTicketsDisabled = true
 	seen := make(chan fingerprint, 16)
-	go func() {
-		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			go takeFingerprint(&tapped{Conn: c}, config, seen)
-		}
-	}()
+	w.siteAddress = servers.TCP(w, func(c net.Conn) { takeFingerprint(&tapped{Conn: c}, config, seen) }).Addr().String()
 	return seen
 }
 

@@ -8,8 +8,8 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,6 +17,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -135,27 +136,15 @@ func (w *web) awaitTrait(name, trait string) {
 
 // intercept puts a listener before the named proxy. It passes a connection on unless handle, which gets its number from 1 on, reports true.
 func (w *web) intercept(name string, handle func(n int, c net.Conn) bool) {
-	behind := net.JoinHostPort("127.0.0.1", strconv.Itoa(int(w.fleet.Get(key(name)).Endpoint.Port)))
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	w.must(err)
-	w.Cleanup(func() { l.Close() })
-	relay := &limitedProxy{slots: make(chan struct{}, 1000)}
-	go func() {
-		for n := 1; ; n++ {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go func() {
-				defer c.Close()
-				if !handle(n, c) {
-					relay.serve(c, behind, nil)
-				}
-			}()
+	behind := w.addressOf(name)
+	var accepted atomic.Int32
+	l := servers.TCP(w, func(c net.Conn) {
+		if !handle(int(accepted.Add(1)), c) {
+			servers.Relay(c, behind, nil)
 		}
-	}()
+	})
 	w.put(w.fleet.Get(key(name)), func(p *fleet.Proxy) {
-		p.Endpoint.Port = int32(l.Addr().(*net.TCPAddr).Port)
+		p.Endpoint.Port = servers.Port(l)
 		p.Price.PerGB = 1 // spare connections would take numbers too
 	})
 }

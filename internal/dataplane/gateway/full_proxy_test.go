@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,6 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // limitedProxy is a vendor that allows only so many connections.
@@ -35,23 +35,15 @@ func (w *web) addLimitedProxy(scheme string, limit int, refuse func(net.Conn)) *
 // addExitBehind adds a proxy whose connections go to serve, which is told the address of a working proxy.
 func (w *web) addExitBehind(name, scheme string, serve func(c net.Conn, behind string), change ...func(*fleet.Proxy)) {
 	w.addExit(name, change...)
-	behind := net.JoinHostPort("127.0.0.1", strconv.Itoa(int(w.fleet.Get(key(name)).Endpoint.Port)))
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	w.must(err)
-	w.Cleanup(func() { l.Close() })
-	go func() {
-		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			go serve(c, behind)
-		}
-	}()
+	behind := w.addressOf(name)
+	l := servers.TCP(w, func(c net.Conn) { serve(c, behind) })
 	w.put(w.fleet.Get(key(name)), func(p *fleet.Proxy) {
 		p.Endpoint.Scheme = scheme
-		p.Endpoint.Port = int32(l.Addr().(*net.TCPAddr).Port)
+		p.Endpoint.Port = servers.Port(l)
 	})
 }
 
 func (p *limitedProxy) serve(c net.Conn, behind string, refuse func(net.Conn)) {
-	defer c.Close()
 	select {
 	case p.slots <- struct{}{}:
 	default:
@@ -63,13 +55,7 @@ func (p *limitedProxy) serve(c net.Conn, behind string, refuse func(net.Conn)) {
 		p.slots <- struct{}{}
 	}
 	defer func() { <-p.slots }()
-	proxy, err := net.Dial("tcp", behind)
-	if err != nil {
-		return
-	}
-	defer proxy.Close()
-	go func() { io.Copy(c, proxy); c.Close() }()
-	io.Copy(proxy, c)
+	servers.Relay(c, behind, nil)
 }
 
 func refuseWith(status int) func(net.Conn) {

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/net/websocket"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -55,12 +56,8 @@ func serveAgentPage() func(http.ResponseWriter, visit) {
 
 // socksWithoutCredentials is withoutCredentials for SOCKS5. It passes the browser's request on as it is.
 func (g inspector) socksWithoutCredentials() string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	g.must(err)
-	g.Cleanup(func() { l.Close() })
 	user, password, _ := strings.Cut(g.credentials(""), ":")
-	relay := func(browser net.Conn) {
-		defer browser.Close()
+	l := servers.TCP(g, func(browser net.Conn) {
 		gateway, err := net.Dial("tcp", g.address)
 		if err != nil {
 			return
@@ -72,12 +69,7 @@ func (g inspector) socksWithoutCredentials() string {
 		io.WriteString(browser, "\x05\x00")
 		go func() { io.Copy(browser, gateway); browser.Close() }()
 		io.Copy(gateway, browser)
-	}
-	go func() {
-		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			go relay(c)
-		}
-	}()
+	})
 	return l.Addr().String()
 }
 

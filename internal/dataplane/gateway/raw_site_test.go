@@ -5,10 +5,13 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // rawHost is the name in the certificate of a raw site.
@@ -29,15 +32,7 @@ func newRawWeb(t *testing.T, respond func(rawRequest) bool) *web {
 	template := httptest.NewTLSServer(nil)
 	template.Close()
 	w.siteRoots.AddCert(template.Certificate())
-	l, err := tls.Listen("tcp", "127.0.0.1:0", template.TLS)
-	w.must(err)
-	w.Cleanup(func() { l.Close() })
-	w.secure = l
-	go func() {
-		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			go serveRaw(c.(*tls.Conn), respond)
-		}
-	}()
+	w.secure = servers.TCP(w, func(c net.Conn) { serveRaw(tls.Server(c, template.TLS), respond) })
 	w.addExit("a")
 	return w
 }

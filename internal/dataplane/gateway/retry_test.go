@@ -2,13 +2,10 @@ package gateway_test
 
 import (
 	"bufio"
-	"context"
 	"encoding/base64"
 	"fmt"
 	"net"
 	"net/http"
-	"net/netip"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -20,40 +17,30 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // addFaulty adds a proxy that passes its probes, and lets respond handle each request. It closes the connection if respond returns false.
 // The result counts the requests.
 func (r *rig) addFaulty(name string, respond func(c net.Conn, req *http.Request, earlier int) bool, change ...func(*fleet.Proxy)) *atomic.Int32 {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	r.must(err)
 	var requests atomic.Int32
-	var running sync.WaitGroup
-	running.Go(func() {
-		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			stop := context.AfterFunc(r.Context(), func() { c.Close() })
-			running.Go(func() {
-				defer stop()
-				defer c.Close()
-				in := bufio.NewReader(c)
-				for earlier := 0; ; earlier++ {
-					req, err := http.ReadRequest(in)
-					if err != nil {
-						return
-					}
-					requests.Add(1)
-					if !respond(c, req, earlier) {
-						return
-					}
-				}
-			})
+	l := servers.TCP(r, func(c net.Conn) {
+		in := bufio.NewReader(c)
+		for earlier := 0; ; earlier++ {
+			req, err := http.ReadRequest(in)
+			if err != nil {
+				return
+			}
+			requests.Add(1)
+			if !respond(c, req, earlier) {
+				return
+			}
 		}
 	})
-	r.Cleanup(func() { l.Close(); running.Wait() })
 	r.put(&fleet.Proxy{
 		Key: key(name), UID: name, Mode: v1alpha1.ModeExternal, Provisioned: true, Attributes: map[string]string{"name": name},
-		Endpoint: fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(l.Addr().String()).Port())},
+		Endpoint: fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: servers.Port(l)},
 	}, change...)
 	return &requests
 }

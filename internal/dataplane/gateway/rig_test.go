@@ -37,6 +37,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -180,13 +181,12 @@ func (r *rig) login(token string) (*client.Client, client.Access) {
 }
 
 func (r *rig) serve(config forwardproxy.Config) (s *forwardproxy.Server, address string, stop func()) {
-	s, err := forwardproxy.New(config)
-	r.must(err)
-	l, err := net.Listen("tcp", ports.Address(r))
-	r.must(err)
-	go s.Serve(l)
+	l := servers.Listen(r, ports.Address(r))
+	s = servers.Proxy(r, l, config)
 	return s, l.Addr().String(), r.background(func(ctx context.Context) { <-ctx.Done(); s.Shutdown(ctx); l.Close() })
 }
+
+func (r *rig) addressOf(proxy string) string { return r.fleet.Get(key(proxy)).Endpoint.Address() }
 
 // addProxy starts a proxy that leads every name but down.test to the site, and returns the function that kills it.
 func (r *rig) addProxy(name string, change ...func(*fleet.Proxy)) (kill func()) {

@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // refusals are the ways in which a proxy turns a connection away.
@@ -76,7 +77,7 @@ func TestSession_LosesNoScriptOfAnotherSiteToARefusedConnection(t *testing.T) {
 
 // forbidHost makes the named proxy turn every tunnel to host away.
 func (w *web) forbidHost(name, host, response string) {
-	behind := net.JoinHostPort("127.0.0.1", fmt.Sprint(w.fleet.Get(key(name)).Endpoint.Port))
+	behind := w.addressOf(name)
 	w.intercept(name, func(_ int, c net.Conn) bool {
 		head := make([]byte, 4096)
 		n, _ := c.Read(head)
@@ -84,14 +85,7 @@ func (w *web) forbidHost(name, host, response string) {
 			io.WriteString(c, response)
 			return true
 		}
-		proxy, err := net.Dial("tcp", behind)
-		if err != nil {
-			return true
-		}
-		defer proxy.Close()
-		proxy.Write(head[:n])
-		go func() { io.Copy(proxy, c); proxy.Close() }()
-		io.Copy(c, proxy)
+		servers.Relay(c, behind, head[:n])
 		return true
 	})
 }

@@ -9,9 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -23,6 +21,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // distantClock stands still, but whatever is timed with it has taken 20 ms. That makes a proxy on loopback a distant one.
@@ -49,10 +48,8 @@ func newFront(t *testing.T, scheme string, change ...func(*gateway.Options)) *fr
 	r := newRig(t)
 	f := &front{clock: clocktesting.NewFakeClock(time.Now()), unused: map[net.Conn]func(net.Conn){}}
 	r.addProxy("vendor")
-	behind := net.JoinHostPort("127.0.0.1", strconv.Itoa(int(r.fleet.Get(key("vendor")).Endpoint.Port)))
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	r.must(err)
-	r.Cleanup(func() { l.Close() })
+	behind := r.addressOf("vendor")
+	l := servers.Listen(r, servers.AnyPort)
 	var trust *v1alpha1.EndpointTLS
 	if scheme == "https" {
 		s := httptest.NewTLSServer(nil)
@@ -60,15 +57,13 @@ func newFront(t *testing.T, scheme string, change ...func(*gateway.Options)) *fr
 		l = tls.NewListener(l, s.TLS)
 		trust = &v1alpha1.EndpointTLS{CABundle: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})}
 	}
-	go func() {
-		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			f.accepted.Add(1)
-			go f.relay(c, behind, scheme)
-		}
-	}()
+	servers.Accept(r, l, func(c net.Conn) {
+		f.accepted.Add(1)
+		f.relay(c, behind, scheme)
+	})
 	r.put(r.fleet.Get(key("vendor")), func(p *fleet.Proxy) {
 		p.Endpoint.Scheme = scheme
-		p.Endpoint.Port = int32(netip.MustParseAddrPort(l.Addr().String()).Port())
+		p.Endpoint.Port = servers.Port(l)
 		p.TLS = trust
 	})
 	f.replica = r.startGateway(append([]func(*gateway.Options){func(o *gateway.Options) { o.Clock = distantClock{f.clock} }}, change...)...)

@@ -28,6 +28,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -217,11 +218,8 @@ func newFrameWeb(t *testing.T, respond func(site frames, request *framing.MetaHe
 	w := newTLSWeb(t, emptyPage)
 	config := presenting(w.issue("shop.test", w.root))
 	config.NextProtos = []string{"h2", "http/1.1"}
-	l, err := tls.Listen("tcp", "127.0.0.1:0", config)
-	w.must(err)
-	w.Cleanup(func() { l.Close() })
-	w.siteAddress = l.Addr().String()
-	serve := func(conn *tls.Conn) {
+	l := servers.TCP(w, func(c net.Conn) {
+		conn := tls.Server(c, config)
 		if conn.Handshake() != nil || conn.ConnectionState().NegotiatedProtocol != "h2" {
 			serveRaw(conn, func(r rawRequest) bool { return r.reply("HTTP/1.1") })
 			return
@@ -242,12 +240,8 @@ func newFrameWeb(t *testing.T, respond func(site frames, request *framing.MetaHe
 				respond(site, frame, opening)
 			}
 		}
-	}
-	go func() {
-		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			go serve(c.(*tls.Conn))
-		}
-	}()
+	})
+	w.siteAddress = l.Addr().String()
 	w.addExit("a")
 	return w
 }
@@ -364,9 +358,7 @@ func TestStreams_PassH2spec(t *testing.T) {
 	// One case opens 1,000 streams, which can still count against the principal when the next case connects.
 	g := w.startInspector(func(o *gateway.Options) { o.MaxPerPrincipal = 10_000 })
 	// h2spec knows no proxies, and offers no HTTP/1.1. It speaks in the clear to a port that leads into an inspected tunnel.
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	w.must(err)
-	defer l.Close()
+	l := servers.Listen(t, servers.AnyPort)
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
 			tunnel, _ := g.openHTTP2(",mirror")

@@ -32,6 +32,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -76,8 +77,7 @@ func newWeb(t *testing.T, respond func(http.ResponseWriter, visit)) *web {
 	w.must(names.Await(t.Context()))
 	handler := http.HandlerFunc(func(rw http.ResponseWriter, req *http.Request) { respond(rw, w.record(req)) })
 	start := func(config *tls.Config) net.Listener {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		w.must(err)
+		l := servers.Listen(t, servers.AnyPort)
 		s := &http.Server{Handler: handler, TLSConfig: config, ErrorLog: log.New(io.Discard, "", 0)}
 		if config == nil {
 			go s.Serve(l)

@@ -3,9 +3,6 @@ package mirrortls
 import (
 	"bytes"
 	"compress/zlib"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/binary"
@@ -29,16 +26,13 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/selfsigned"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 const page = "page"
 
-var siteCertificate = func() tls.Certificate {
-	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	template := &x509.Certificate{DNSNames: []string{"shop.test"}}
-	return tls.Certificate{PrivateKey: key, Certificate: [][]byte{must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))}}
-}()
+var siteCertificate = selfsigned.New(x509.Certificate{DNSNames: []string{"shop.test"}}).Certificate
 
 // recorded has two hellos of each client. make test-mirror TESTFLAGS=-record-hellos rewrites them.
 var recorded = func() map[string][2][]byte {

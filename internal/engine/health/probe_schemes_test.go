@@ -21,6 +21,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -56,23 +57,7 @@ func startProgram(t *testing.T, name, config string, args ...string) int32 {
 
 // terminateTLS puts TLS in front of a port.
 func terminateTLS(t *testing.T, config *tls.Config, port int32) int32 {
-	l, err := tls.Listen("tcp", "127.0.0.1:0", config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for front, err := l.Accept(); err == nil; front, err = l.Accept() {
-			back, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
-			if err != nil {
-				front.Close()
-				continue
-			}
-			go func() { io.Copy(back, front); back.Close() }()
-			go func() { io.Copy(front, back); front.Close() }()
-		}
-	}()
-	return int32(l.Addr().(*net.TCPAddr).Port)
+	return serve(t, func(c net.Conn) { servers.Relay(tls.Server(c, config), fmt.Sprint("127.0.0.1:", port), nil) }).Port
 }
 
 func TestProbe_WorksThroughRealProxiesOfEachScheme(t *testing.T) {

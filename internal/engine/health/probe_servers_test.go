@@ -4,16 +4,12 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"io"
 	"log"
-	"math/big"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -25,6 +21,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/selfsigned"
 )
 
 // dripPause is between two bytes of what drips.
@@ -131,7 +128,7 @@ func tlsOriginWith(t testing.TB, h http.HandlerFunc, sign func(*x509.Certificate
 	s := httptest.NewUnstartedServer(h)
 	s.EnableHTTP2 = true
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
-	s.TLS = &tls.Config{Certificates: []tls.Certificate{certificate(t, sign)}} // cheaper than the RSA one of httptest
+	s.TLS = &tls.Config{Certificates: []tls.Certificate{certificate(sign)}} // cheaper than the RSA one of httptest
 	s.StartTLS()
 	if configure != nil {
 		configure(s.TLS)
@@ -141,26 +138,15 @@ func tlsOriginWith(t testing.TB, h http.HandlerFunc, sign func(*x509.Certificate
 }
 
 // certificate returns a self-signed one, changed by sign.
-func certificate(t testing.TB, sign func(*x509.Certificate)) tls.Certificate {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := &x509.Certificate{
-		SerialNumber: big.NewInt(1),
-		DNSNames:     []string{"example.com"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+func certificate(sign func(*x509.Certificate)) tls.Certificate {
+	c := x509.Certificate{
+		DNSNames: []string{"example.com"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 	}
 	if sign != nil {
-		sign(c)
+		sign(&c)
 	}
-	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
+	return selfsigned.New(c).Certificate
 }
 
 // resolves returns a resolver that asks a name server of the test's own, which knows these names and no other.

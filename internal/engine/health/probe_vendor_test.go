@@ -37,7 +37,7 @@ func startVendor(t *testing.T, scheme string) (*demovendor.Vendor, Target) {
 	}
 	switch scheme {
 	case proxyspec.HTTPS:
-		options.Certificate = new(certificate(t, nil))
+		options.Certificate = new(certificate(nil))
 		target.TLS = &v1alpha1.EndpointTLS{CABundle: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: options.Certificate.Certificate[0]})}
 	case proxyspec.SOCKS5:
 		for i := range rules {

@@ -7,10 +7,10 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // serve runs handle for each connection to a loopback listener. The test ends when all of them have.
@@ -25,41 +25,7 @@ func serveOn(t testing.TB, address string, handle func(net.Conn)) fleet.Endpoint
 	if err != nil {
 		t.Skipf("cannot listen on %s: %v", address, err)
 	}
-	var (
-		mu     sync.Mutex
-		conns  []net.Conn
-		closed bool
-		wg     sync.WaitGroup
-	)
-	wg.Go(func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			mu.Lock()
-			if closed {
-				_ = c.Close()
-			} else {
-				conns = append(conns, c)
-				wg.Go(func() {
-					defer func() { _ = c.Close() }()
-					handle(c)
-				})
-			}
-			mu.Unlock()
-		}
-	})
-	t.Cleanup(func() {
-		mu.Lock()
-		closed = true
-		for _, c := range conns {
-			_ = c.Close()
-		}
-		mu.Unlock()
-		_ = l.Close()
-		wg.Wait()
-	})
+	servers.Accept(t, l, handle)
 	return endpointOf(t, l.Addr().String())
 }
 

@@ -66,7 +66,7 @@ func signingWith(ca *authority.Authority) func(*Options) {
 }
 
 func signBody(t *testing.T) string {
-	body, err := json.Marshal(gatewayapi.SignRequest{PublicKey: newCertificate(t).Leaf.RawSubjectPublicKeyInfo})
+	body, err := json.Marshal(gatewayapi.SignRequest{PublicKey: newCertificate().Leaf.RawSubjectPublicKeyInfo})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func TestSign_ChecksTheCallerTheKeyAndTheCA(t *testing.T) {
 }
 
 func TestSign_ServesOtherHostsOnTheHTTPSPort(t *testing.T) {
-	ca, certificate := newAuthority(t, epoch), newCertificate(t)
+	ca, certificate := newAuthority(t, epoch), newCertificate()
 	f := newFixture(t, signingWith(ca))
 	fromOtherHost := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.RemoteAddr = "192.0.2.2:1"

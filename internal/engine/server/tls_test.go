@@ -2,13 +2,9 @@ package server
 
 import (
 	"bufio"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"io"
-	"math/big"
 	"net"
 	"net/http"
 	"strings"
@@ -18,28 +14,12 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/connlimit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/selfsigned"
 )
 
 // newCertificate returns a certificate for 127.0.0.1 that signs itself.
-func newCertificate(t *testing.T) *tls.Certificate {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(time.Now().UnixNano()), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	leaf, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
+func newCertificate() *tls.Certificate {
+	return new(selfsigned.New(x509.Certificate{IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}).Certificate)
 }
 
 // secure is a fixture whose API speaks HTTPS with what certificate holds.
@@ -51,7 +31,7 @@ type secure struct {
 func newSecureFixture(t *testing.T, with func(*testing.T, ...func(*Options)) *fixture, change ...func(*Options)) *secure {
 	t.Helper()
 	s := &secure{}
-	s.certificate.Store(newCertificate(t))
+	s.certificate.Store(newCertificate())
 	s.fixture = with(t, change...)
 	s.listen(t, &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.certificate.Load(), nil }})
 	return s
@@ -149,7 +129,7 @@ func TestFailedHandshakesAreSeen(t *testing.T) {
 func TestANewCertificateIsShownAtOnce(t *testing.T) {
 	s := newSecureFixture(t, newFixture)
 	old, r := s.dialTLS(t)
-	next := newCertificate(t)
+	next := newCertificate()
 	s.certificate.Store(next)
 	conn, _ := s.dialTLS(t)
 	if !conn.ConnectionState().PeerCertificates[0].Equal(next.Leaf) {

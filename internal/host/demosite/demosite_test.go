@@ -2,11 +2,11 @@ package demosite
 
 import (
 	"io"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 func TestTheListedProxiesReachAServerOnAnyLoopbackAddress(t *testing.T) {
@@ -15,18 +15,11 @@ func TestTheListedProxiesReachAServerOnAnyLoopbackAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer demo.Close()
-	listener, err := net.Listen("tcp", "127.0.33.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	page := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "own page") })
-	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: page}}
-	server.Start()
-	defer server.Close()
+	site := servers.Site(t, "127.0.33.1:0", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "own page") })
 
 	proxy := &url.URL{Scheme: "http", Host: demo.address(vendorAddresses[0]), User: url.UserPassword(username, password)}
 	client := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(proxy), DisableKeepAlives: true}}
-	response, err := client.Get(server.URL)
+	response, err := client.Get(site)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/isolated"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -108,17 +109,7 @@ func (l *leaks) listen(t *testing.T, port int) {
 		l.add(fmt.Sprint("UDP to port ", port))
 		return nil
 	})
-	listener, err := net.Listen("tcp", fmt.Sprint(ownAddress, ":", port))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
-	go func() {
-		for c, err := listener.Accept(); err == nil; c, err = listener.Accept() {
-			l.add(fmt.Sprint("TCP to port ", port))
-			c.Close()
-		}
-	}()
+	servers.Accept(t, servers.Listen(t, fmt.Sprint(ownAddress, ":", port)), func(net.Conn) { l.add(fmt.Sprint("TCP to port ", port)) })
 }
 
 // resolve records a DNS query, and responds that the name does not exist.

@@ -2,7 +2,6 @@ package walk
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -11,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/isolated"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // TestFreeExits follows free-exits.md on the machines of testdata/free-exits.sh. The test's own namespace is their internet.
@@ -85,16 +85,11 @@ func TestFreeExits(t *testing.T) {
 
 // serveEchoSites responds with the caller's address. shop.example blocks the crawler's host.
 func serveEchoSites(t *testing.T) {
-	l, err := net.Listen("tcp", ":80")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	go http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		caller, _, _ := net.SplitHostPort(r.RemoteAddr)
+	servers.Site(t, ":80", func(w http.ResponseWriter, r *http.Request) {
+		caller := servers.ExitOf(r)
 		if r.Host == "shop.example" && caller == "11.9.0.2" {
 			w.WriteHeader(http.StatusForbidden)
 		}
 		fmt.Fprintln(w, caller)
-	}))
+	})
 }

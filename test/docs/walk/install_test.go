@@ -9,7 +9,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"os"
 	"os/exec"
@@ -24,6 +23,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // TestTheWaysToInstall follows each way of docs/getting-started/install.md on a real node, from an empty cluster to
@@ -116,14 +116,9 @@ type website struct{ ip, url string }
 
 func newWebsite(t *testing.T, ip string) website {
 	t.Helper()
-	l, err := net.Listen("tcp", net.JoinHostPort(ip, "8080"))
-	must(t, err)
-	s := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return website{ip, servers.Site(t, net.JoinHostPort(ip, "8080"), func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, "asked by "+r.RemoteAddr)
-	})}}
-	s.Start()
-	t.Cleanup(s.Close)
-	return website{ip, s.URL}
+	})}
 }
 
 // allowedIn lets the entries in text get to the website.

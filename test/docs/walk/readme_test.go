@@ -3,7 +3,6 @@ package walk
 import (
 	"crypto/tls"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/isolated"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // hostBehindNAT creates the namespace of a host with one private address. The test's own namespace is that host's internet.
@@ -56,13 +56,7 @@ func TestReadme_LeasesAProxyOnAHostWithOneAddress(t *testing.T) {
 // serveProbePage stands in for the default probe URL, and returns the file with its certificate.
 func serveProbePage(t *testing.T) string {
 	t.Helper()
-	site := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
-	l, err := net.Listen("tcp", ":443")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = site.Listener.Close()
-	site.Listener = l
+	site := servers.Unstarted(t, ":443", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
 	return startTLS(t, site, "www.gstatic.com")
 }
 
@@ -83,6 +77,5 @@ func startTLS(t *testing.T, site *httptest.Server, host string) string {
 	}
 	site.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
 	site.StartTLS()
-	t.Cleanup(site.Close)
 	return ca
 }

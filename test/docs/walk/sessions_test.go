@@ -4,15 +4,14 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"net"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 const sessionGuide = "docs/guides/sessions.md"
@@ -96,10 +95,7 @@ func installClients(t *testing.T) installed {
 // The site has a name because Crawlee cannot use HTTP/2 with an address.
 func httpsSite(t *testing.T) string {
 	t.Helper()
-	site := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		host, _, _ := net.SplitHostPort(r.RemoteAddr)
-		_, _ = fmt.Fprint(w, host)
-	}))
+	site := servers.Unstarted(t, servers.AnyPort, servers.EchoExit)
 	site.EnableHTTP2 = true
 	site.Config.ErrorLog = log.New(io.Discard, "", 0) // browsers abandon spare connections
 	ca := startTLS(t, site, "localhost")

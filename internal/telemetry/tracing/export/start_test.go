@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/base64"
-	"net"
 	"os"
 	"strings"
 	"sync"
@@ -25,6 +24,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/otlptest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
@@ -170,12 +170,7 @@ func TestASamplerIsKept(t *testing.T) {
 // A collector that accepts and says nothing, or is not there, delays the end by 5 s at most.
 func TestCollectorsThatDoNotAnswer(t *testing.T) {
 	tier.Standard(t)
-	var c net.ListenConfig
-	silent, err := c.Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = silent.Close() }()
+	silent := servers.Listen(t, servers.AnyPort)
 	nobody := ports.Address(t)
 	password := base64.RawURLEncoding.EncodeToString([]byte("sentinel"))
 	for _, tc := range []struct{ reason, protocol, address string }{
