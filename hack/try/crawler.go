@@ -11,15 +11,14 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/workers"
 	"github.com/egress-proxies/egress-proxies-operator/test/retryloop"
 )
 
 const (
-	pages, workers = 250, 8
+	pages, concurrency = 250, 8
 	// pageTimeout is Scrapy's default, which the guides recommend.
 	pageTimeout = 180 * time.Second
 
@@ -36,19 +35,8 @@ type result struct {
 // withoutRetries uses the clients in turn, and asks for each page once.
 func withoutRetries(ctx context.Context, clients ...*http.Client) (result, error) {
 	began := time.Now()
-	var asked, whole atomic.Int64
-	var running sync.WaitGroup
-	for range workers {
-		running.Go(func() {
-			for page := int(asked.Add(1)) - 1; page < pages && ctx.Err() == nil; page = int(asked.Add(1)) - 1 {
-				if get(ctx, clients[page%len(clients)], page) {
-					whole.Add(1)
-				}
-			}
-		})
-	}
-	running.Wait()
-	return result{WholePages: int(whole.Load()), Took: time.Since(began)}, ctx.Err()
+	whole := workers.Count(ctx, pages, concurrency, func(_, page int) bool { return get(ctx, clients[page%len(clients)], page) })
+	return result{WholePages: whole, Took: time.Since(began)}, ctx.Err()
 }
 
 // withRetries gives the retry loop one exit for each client. The site sends no Retry-After, and no page is slow.
@@ -56,7 +44,7 @@ func withRetries(ctx context.Context, clients ...*http.Client) (result, error) {
 	fetch := func(ctx context.Context, try retryloop.Try) retryloop.Outcome {
 		return retryloop.Outcome{Arrived: get(ctx, clients[try.Exit], try.Page)}
 	}
-	got := retryloop.New(retryloop.Options{Clients: workers, Exits: len(clients), Pages: pages, Fetch: fetch}).Run(ctx)
+	got := retryloop.New(retryloop.Options{Clients: concurrency, Exits: len(clients), Pages: pages, Fetch: fetch}).Run(ctx)
 	return result{WholePages: len(got.ArrivedAt), Took: got.LastPage}, ctx.Err()
 }
 
@@ -80,7 +68,7 @@ func get(ctx context.Context, client *http.Client, page int) bool {
 func newClient(proxy *url.URL, authorities []byte) *http.Client {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(authorities)
-	transport := &http.Transport{Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: roots}, MaxIdleConnsPerHost: workers}
+	transport := &http.Transport{Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: roots}, MaxIdleConnsPerHost: concurrency}
 	return &http.Client{Transport: transport, Timeout: pageTimeout}
 }
 

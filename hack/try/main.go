@@ -72,7 +72,7 @@ func run(ctx context.Context, epx string) (err error) {
 	if err := showLeases(ctx, w); err != nil {
 		return err
 	}
-	fmt.Printf("\n3. Crawl %d pages, %d at a time, without and with the gateway\n\n", pages, workers)
+	fmt.Printf("\n3. Crawl %d pages, %d at a time, without and with the gateway\n\n", pages, concurrency)
 	if err := compareCrawls(ctx, w, m); err != nil {
 		return err
 	}

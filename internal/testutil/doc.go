@@ -6,6 +6,7 @@
 //   - Many seconds, or Helm, kustomize or kubectl: tier.Full(t, reason), which leaves it to make test-full.
 //   - An address that the test does not own: isolated.Rerun(t), which runs it as root in a network namespace with only loopback.
 //   - A mock site, proxy or relay: the package servers, with a certificate of the package selfsigned.
+//   - Many requests from several clients at once: workers.Each.
 //   - To wait for a result: the package eventually, or testing/synctest; never sleep.
 //   - A bound on real time: timing.AtMost, which only make bench enforces.
 //   - A whole operator in a simulation: operator.NewCore.

@@ -2,12 +2,13 @@ package main
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"slices"
 	"sort"
 	"sync"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 // arrivals is a section that blocks nothing, and records when each request has come. The name of a page is the principal that asks for it.
@@ -25,8 +26,7 @@ func (a *arrivals) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.all = append(a.all, arrival{time.Now(), r.PathValue("principal")})
-	host, _, _ := net.SplitHostPort(r.RemoteAddr)
-	fmt.Fprint(w, host)
+	fmt.Fprint(w, harness.ExitOf(r))
 }
 
 // period has the requests between two times, in order.

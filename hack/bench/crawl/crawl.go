@@ -4,17 +4,17 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"math"
 	"net/netip"
 	"os"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/demosite"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/workers"
 	"github.com/egress-proxies/egress-proxies-operator/test/audit"
 )
 
@@ -189,39 +189,26 @@ func (c *crawl) fetchAll(ctx context.Context, s *system) int {
 	if c.tiers {
 		return c.web.fetchAll(ctx, c.route)
 	}
+	crawlers := make([]*crawler, clients)
+	for i := range crawlers {
+		crawlers[i] = newCrawler(c.route)
+		if c.twoGateways && i%2 == 1 {
+			crawlers[i].Gateway = s.second.address
+		}
+		defer crawlers[i].Disconnect()
+	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	var asked, got atomic.Int64
-	var running sync.WaitGroup
-	for i := range clients {
-		running.Go(func() {
-			own := newCrawler(c.route)
-			if c.twoGateways && i%2 == 1 {
-				own.Gateway = s.second.address
-			}
-			defer own.Disconnect()
-			for page := asked.Add(1); c.wants(ctx, int(page)); page = asked.Add(1) {
-				if own.fetch(ctx, fmt.Sprint(c.section, page)) {
-					got.Add(1)
-				}
-			}
-		})
+	fetch := func(client, page int) bool { return crawlers[client].fetch(ctx, fmt.Sprint(c.section, page+1)) }
+	if c.afterBlock == 0 {
+		return workers.Count(ctx, c.pages, clients, fetch)
 	}
-	if c.afterBlock > 0 {
+	go func() {
 		c.awaitBlock(ctx)
 		harness.Wait(ctx, c.afterBlock)
 		stop()
-	}
-	running.Wait()
-	return int(got.Load())
-}
-
-// wants reports whether the crawl includes a page, once it is time to ask for it.
-func (c *crawl) wants(ctx context.Context, page int) bool {
-	if c.afterBlock > 0 {
-		return harness.Wait(ctx, pause)
-	}
-	return page <= c.pages && ctx.Err() == nil
+	}()
+	return workers.Count(ctx, math.MaxInt, clients, func(client, page int) bool { return harness.Wait(ctx, pause) && fetch(client, page) })
 }
 
 func (c *crawl) awaitBlock(ctx context.Context) {

@@ -63,33 +63,10 @@ func measureLimits(ctx context.Context, sandbox *harness.Sandbox) error {
 	if err := s.startSecondGateway(ctx); err != nil {
 		return err
 	}
-	r := &results{values: harness.Figures{}}
-	if err := measureScaling(ctx, s, crawls[0], crawls[1], r); err != nil {
-		return err
-	}
-	if err := measureTotal(ctx, s, crawls[2:], r); err != nil {
-		return err
-	}
-	return r.values.Report(r.figures...)
+	return errors.Join(measureScaling(ctx, s, crawls[0], crawls[1]), measureTotal(ctx, s, crawls[2:]))
 }
 
-// results are figures with their values.
-type results struct {
-	values  harness.Figures
-	figures []harness.Figure
-}
-
-func (r *results) atMost(name string, value, limit float64, what string) {
-	r.values.Add(name, value)
-	r.figures = append(r.figures, harness.AtMost(name, limit, what))
-}
-
-func (r *results) atLeast(name string, value, limit float64, what string) {
-	r.values.Add(name, value)
-	r.figures = append(r.figures, harness.AtLeast(name, limit, what))
-}
-
-func measureScaling(ctx context.Context, s *system, perExit, total *crawl, r *results) error {
+func measureScaling(ctx context.Context, s *system, perExit, total *crawl) error {
 	harness.Note("crawling with autoscaling pools")
 	if err := errors.Join(s.autoscale(ctx, perExit.object()), s.autoscale(ctx, total.object())); err != nil {
 		return err
@@ -105,12 +82,12 @@ func measureScaling(ctx context.Context, s *system, perExit, total *crawl, r *re
 		return err
 	}
 	kept, err := s.createdIn(total.object())
-	r.atLeast("per_exit_members", float64(grown), 6, "members of a pool of 1 to 6 whose requests wait for perExit")
-	r.atMost("total_members", float64(kept), 1, "members of a pool of 1 to 6 whose requests wait for total")
 	requests := func(c *crawl) float64 { return float64(len(l.seen[c].between(time.Time{}, time.Now()).all)) }
-	r.atLeast("per_exit_requests", requests(perExit), 200, "requests through the first pool, of which one exit could send 100")
-	r.atLeast("total_requests", requests(total), 90, "requests through the second pool, of the 100 that the Site allows")
-	return err
+	return errors.Join(err,
+		harness.AtLeast("per_exit_members", 6, "members of a pool of 1 to 6 whose requests wait for perExit").Report(float64(grown)),
+		harness.AtMost("total_members", 1, "members of a pool of 1 to 6 whose requests wait for total").Report(float64(kept)),
+		harness.AtLeast("per_exit_requests", 200, "requests through the first pool, of which one exit could send 100").Report(requests(perExit)),
+		harness.AtLeast("total_requests", 90, "requests through the second pool, of the 100 that the Site allows").Report(requests(total)))
 }
 
 func (s *system) autoscale(ctx context.Context, name string) error {
@@ -123,7 +100,7 @@ func (s *system) autoscale(ctx context.Context, name string) error {
 	return c.Patch(ctx, pool, kube.RawPatch(types.MergePatchType, []byte(patch)))
 }
 
-func measureTotal(ctx context.Context, s *system, crawls []*crawl, r *results) error {
+func measureTotal(ctx context.Context, s *system, crawls []*crawl) (missed error) {
 	l, err := startLoad(ctx, s, crawls...)
 	if err != nil {
 		return err
@@ -148,20 +125,22 @@ func measureTotal(ctx context.Context, s *system, crawls []*crawl, r *results) e
 		harness.Note("crawling: %s", step.name)
 		began := time.Now()
 		if err := step.run(); err != nil {
-			return err
+			return errors.Join(missed, err)
 		}
 		for _, c := range crawls {
 			name, seen := c.row.name+"_"+step.name, l.seen[c].between(began, time.Now())
-			r.atMost(name+"_highest", seen.highestRate(time.Second), 22, "most requests in any second")
-			r.atLeast(name+"_lowest", seen.lowestRate(10*time.Second), 18, "fewest requests a second in any ten seconds")
+			missed = errors.Join(missed,
+				harness.AtMost(name+"_highest", 22, "most requests in any second").Report(seen.highestRate(time.Second)),
+				harness.AtLeast(name+"_lowest", 18, "fewest requests a second in any ten seconds").Report(seen.lowestRate(10*time.Second)))
 			for _, t := range teams() {
 				if step.fair {
-					r.atLeast(name+"_"+t.name+"_percent", seen.percentOf(t.name), 40, fmt.Sprintf("share of the principal with %d clients", t.clients))
+					share := harness.AtLeast(name+"_"+t.name+"_percent", 40, fmt.Sprintf("share of the principal with %d clients", t.clients))
+					missed = errors.Join(missed, share.Report(seen.percentOf(t.name)))
 				}
 			}
 		}
 	}
-	return nil
+	return missed
 }
 
 // load is the clients of all teams, which ask for pages until it is stopped.

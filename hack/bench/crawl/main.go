@@ -104,22 +104,19 @@ func measureRows(ctx context.Context, s *harness.Sandbox) error {
 }
 
 // report prints the figures of all crawls. Only those with inspection have bounds.
-func report(crawls []*crawl, outcomes []outcome) error {
-	values := harness.Figures{}
-	var figures []harness.Figure
+func report(crawls []*crawl, outcomes []outcome) (missed error) {
 	for i, c := range crawls {
 		for _, m := range c.measures {
 			name := c.name() + "_" + m.name
-			values.Add(name, m.of(outcomes[i]))
+			figure := harness.Unbounded(name, m.what)
 			if c.inspect && m.bound != nil {
-				figures = append(figures, m.bound(name, m.limit, m.what))
-			} else {
-				figures = append(figures, harness.Unbounded(name, m.what))
+				figure = m.bound(name, m.limit, m.what)
 			}
+			missed = errors.Join(missed, figure.Report(m.of(outcomes[i])))
 		}
 		if c.tiers && !c.inspect {
-			figures = append(figures, peerFigures(values)...)
+			missed = errors.Join(missed, reportPeers())
 		}
 	}
-	return values.Report(figures...)
+	return missed
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
@@ -64,12 +65,11 @@ func measureSites(ctx context.Context, sandbox *harness.Sandbox) error {
 		}
 	}
 	harness.Note("without Sites: %+v; with them: %+v", without, with)
-	r := &results{values: harness.Figures{}}
-	r.atLeast("sites_with_status", float64(len(before)), siteCount, "Sites whose status the operator has written")
-	r.atMost("sites_resident_mib", with.residentMiB-without.residentMiB, 20, "resident memory that the Sites add to the operator")
-	r.atMost("sites_idle_cpu_percent", with.cpuPercent-without.cpuPercent, 0.1, "share of a core that they add while idle, where 0.1 is the noise")
-	r.atMost("sites_idle_writes", float64(written), 0, "Sites that were written while idle")
-	return r.values.Report(r.figures...)
+	return errors.Join(
+		harness.AtLeast("sites_with_status", siteCount, "Sites whose status the operator has written").Report(float64(len(before))),
+		harness.AtMost("sites_resident_mib", 20, "resident memory that the Sites add to the operator").Report(with.residentMiB-without.residentMiB),
+		harness.AtMost("sites_idle_cpu_percent", 0.1, "share of a core that they add while idle, where 0.1 is the noise").Report(with.cpuPercent-without.cpuPercent),
+		harness.AtMost("sites_idle_writes", 0, "Sites that were written while idle").Report(float64(written)))
 }
 
 type idleCost struct{ residentMiB, cpuPercent float64 }

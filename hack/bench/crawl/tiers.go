@@ -3,17 +3,17 @@ package main
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"math"
 	"net/http"
 	"net/netip"
 	"strings"
-	"sync"
-	"sync/atomic"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/demosite"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/demovendor"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/workers"
 	"github.com/egress-proxies/egress-proxies-operator/test/audit"
 )
 
@@ -73,24 +73,15 @@ func (c *crawler) fetchPage(ctx context.Context, path string) bool {
 // fetchAll asks for every path once, taking the sites in turn, and returns how many pages arrived. Each client has a connection to each site.
 func (w web) fetchAll(ctx context.Context, r harness.Route) int {
 	paths := pathsOfSite(pagesPerSite)
-	var asked, got atomic.Int64
-	var running sync.WaitGroup
-	for range clients {
-		running.Go(func() {
-			own := make([]*crawler, len(w))
-			for i, site := range w {
-				own[i] = site.crawlerBy(r)
-				defer own[i].Disconnect()
-			}
-			for n := int(asked.Add(1) - 1); n < len(w)*len(paths) && ctx.Err() == nil; n = int(asked.Add(1) - 1) {
-				if own[n%len(w)].fetchPage(ctx, paths[n/len(w)]) {
-					got.Add(1)
-				}
-			}
-		})
+	crawlers := make([][]*crawler, clients)
+	for client := range crawlers {
+		for _, site := range w {
+			own := site.crawlerBy(r)
+			defer own.Disconnect()
+			crawlers[client] = append(crawlers[client], own)
+		}
 	}
-	running.Wait()
-	return int(got.Load())
+	return workers.Count(ctx, len(w)*len(paths), clients, func(client, n int) bool { return crawlers[client][n%len(w)].fetchPage(ctx, paths[n/len(w)]) })
 }
 
 // leastVendorBytes measures what a crawler would pay that knew which sites block the pool. It asks those for each page once, without a
@@ -148,17 +139,15 @@ func tiersRow() row {
 	}}
 }
 
-// peerFigures adds the simulated figures to values.
-func peerFigures(values harness.Figures) (figures []harness.Figure) {
+// reportPeers prints the simulated figures.
+func reportPeers() (missed error) {
 	for _, p := range peers() {
 		o := outcome{web: p.simulate()}
 		for _, m := range []measure{blockedInAll(), blockedPerHardSite(), vendorPages(), easyVendorPages()} {
-			name := "tiers_" + p.name + "_" + m.name
-			values.Add(name, m.of(o))
-			figures = append(figures, harness.Unbounded(name, "simulated: "+m.what))
+			missed = errors.Join(missed, harness.Unbounded("tiers_"+p.name+"_"+m.name, "simulated: "+m.what).Report(m.of(o)))
 		}
 	}
-	return figures
+	return missed
 }
 
 func blockedInAll() measure {

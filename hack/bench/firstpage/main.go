@@ -11,7 +11,6 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
-	"regexp"
 	"strconv"
 	"time"
 
@@ -37,9 +36,7 @@ func main() {
 	harness.MainInSandbox(run)
 }
 
-var peakField = regexp.MustCompile(`VmHWM:\s*(\d+) kB`)
-
-// crawl is the command of epx run. It prints when it has got its page, and the peak memory of its parent in KiB after the given time.
+// crawl is the command of epx run. It prints when it has got its page, and the peak memory of its parent in MiB after the given time.
 func crawl(ctx context.Context, page, settle string) error {
 	gateway, err := url.Parse(os.Getenv("EGRESS_GATEWAY"))
 	if err != nil {
@@ -59,11 +56,7 @@ func crawl(ctx context.Context, page, settle string) error {
 	}
 	pause, _ := time.ParseDuration(settle)
 	harness.Wait(ctx, pause)
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", os.Getppid()))
-	if err != nil {
-		return err
-	}
-	fmt.Printf("%d %s\n", arrived.UnixNano(), peakField.FindSubmatch(status)[1])
+	fmt.Println(arrived.UnixNano(), harness.Process(os.Getppid()).PeakMiB())
 	return nil
 }
 
@@ -96,13 +89,11 @@ func newWorld(ctx context.Context, s *harness.Sandbox) (*world, error) {
 	}
 	s.OnClose(l.Close)
 	go proxy.Serve(l) //nolint:errcheck // it ends with its listener
-	plain, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.2:0")
+	plain, err := harness.Listen(ctx, "127.0.0.2", &http.Server{Handler: demosite.NewPages()}, nil)
 	if err != nil {
 		return nil, err
 	}
-	s.OnClose(plain.Close)
-	go (&http.Server{Handler: demosite.NewPages(), ReadHeaderTimeout: time.Minute}).Serve(plain) //nolint:errcheck // as above
-	w := &world{System: epxup.New(s), site: site, proxy: l.Addr(), probe: "--probe-url=http://" + plain.Addr().String() + "/"}
+	w := &world{System: epxup.New(s), site: site, proxy: l.Addr(), probe: "--probe-url=" + plain.String() + "/"}
 	return w, os.WriteFile(s.File(epxup.SiteCertificates), site.Certificate, 0o600)
 }
 
@@ -129,9 +120,10 @@ func (w *world) crawl(ctx context.Context, began time.Time, settle time.Duration
 	if err != nil {
 		return measurement{}, err
 	}
-	var arrived, peak int64
+	var arrived int64
+	var peak float64
 	_, err = fmt.Sscan(out, &arrived, &peak)
-	return measurement{time.Unix(0, arrived).Sub(began).Seconds(), float64(peak) / 1024}, err
+	return measurement{time.Unix(0, arrived).Sub(began).Seconds(), peak}, err
 }
 
 func (w *world) withList(ctx context.Context, entries int, settle time.Duration) (measurement, error) {

@@ -123,16 +123,11 @@ func (r row) crawlRepeatedly(ctx context.Context) (sum result, err error) {
 }
 
 func (w *world) crawlWithGateway(ctx context.Context) (got result, err error) {
-	err = harness.InSandbox(func(s *harness.Sandbox) error {
-		mode := "--inspect"
-		if w.mirror {
-			mode = "--mirror"
-		}
-		g, err := epx.Run(ctx, s, w.upstream, mode)
-		if err != nil {
-			return err
-		}
-		var crawlErr error
+	mode := "--inspect"
+	if w.mirror {
+		mode = "--mirror"
+	}
+	summary, sent, err := epx.Crawl(ctx, w.upstream, []string{mode}, &w.log, func(g *harness.Gateway) (crawlErr error) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
@@ -143,12 +138,10 @@ func (w *world) crawlWithGateway(ctx context.Context) (got result, err error) {
 		<-done
 		got.diagnosis = seen
 		got.peakMiB = g.PeakMiB()
-		w.log.Close()
-		counts, countErr := harness.SentRequests(ctx, g.Metrics)
-		got.summary, err = g.Stop()
-		got.breaches = w.log.Check(w.terms(), counts)
-		return errors.Join(crawlErr, watchErr, countErr, err)
+		return errors.Join(crawlErr, watchErr)
 	})
+	got.summary = summary
+	got.breaches = w.log.Check(w.terms(), sent)
 	return got, err
 }
 

@@ -93,7 +93,7 @@ func (s *site) admit(req *http.Request) (status, number int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.requests++
-	address, _, _ := net.SplitHostPort(req.RemoteAddr)
+	address := harness.ExitOf(req)
 	if s.allAsOne {
 		address = ""
 	}

@@ -6,15 +6,12 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/test/audit"
 	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
 )
-
-const siteHost, probeHost = "127.85.0.1", "127.85.0.2"
 
 // world is the site and the proxies of one crawl.
 type world struct {
@@ -33,28 +30,23 @@ func startWorld(ctx context.Context, r row) (*world, error) {
 	w := &world{row: r, origin: newSite(r.site)}
 	empty := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
 	origin, siteCA, siteErr := w.serveSite(ctx)
-	probe, probeCA, probeErr := harness.Serve(ctx, probeHost, empty, false)
-	impostor, _, impostorErr := harness.Serve(ctx, siteHost, empty, r.site.plain)
-	err := errors.Join(siteErr, probeErr, impostorErr)
-	if err != nil {
+	impostor, _, impostorErr := harness.Serve(ctx, harness.SiteHost, empty, r.site.plain)
+	if err := errors.Join(siteErr, impostorErr); err != nil {
 		return nil, err
 	}
 	w.siteURL = origin.String()
-	w.upstream = harness.Upstream{Vendor: r.vendor, SOCKS: r.socks, ProbeURL: probe.String(), Authorities: slices.Concat(siteCA, probeCA)}
-	options := flakyproxy.Options{
-		Profile: r.profile, Seed: *seed, Site: origin.Host, Probe: probe.Host, Impostor: impostor.Host, AccountLimit: r.accountLimit,
-	}
+	w.upstream = harness.Upstream{Vendor: r.vendor, SOCKS: r.socks}
+	options := flakyproxy.Options{Profile: r.profile, Seed: *seed, Site: origin.Host, Impostor: impostor.Host, AccountLimit: r.accountLimit}
 	if w.web != nil {
 		options.OtherHosts = w.web.connect
 	}
-	w.upstream.Pool, err = flakyproxy.Start(ctx, options)
-	return w, err
+	return w, w.upstream.Start(ctx, siteCA, options)
 }
 
 // serveSite returns the URL and the CA of the site, or of the server that has all hosts of a broad crawl.
 func (w *world) serveSite(ctx context.Context) (*url.URL, []byte, error) {
 	if w.urlsPerHost == 0 {
-		return harness.Serve(ctx, siteHost, w.log.Site(w.origin, harness.ExitOf), w.site.plain)
+		return harness.Serve(ctx, harness.SiteHost, w.log.Site(w.origin, harness.ExitOf), w.site.plain)
 	}
 	authority, err := harness.NewAuthority()
 	if err != nil {
@@ -63,7 +55,7 @@ func (w *world) serveSite(ctx context.Context) (*url.URL, []byte, error) {
 	w.web = newOpenWeb(w.origin, w.urlsPerHost, authority)
 	// The idle timeout is Apache's default. Without it, this process would run out of sockets.
 	server := &http.Server{Handler: w.log.Site(w.web, harness.ExitOf), IdleTimeout: 5 * time.Second}
-	address, err := harness.Listen(ctx, siteHost, server, &tls.Config{GetCertificate: w.web.certificate})
+	address, err := harness.Listen(ctx, harness.SiteHost, server, &tls.Config{GetCertificate: w.web.certificate})
 	return address, authority.PEM, err
 }
 

@@ -46,7 +46,7 @@ func (w *world) startGateways(ctx context.Context) (all []*gateway, err error) {
 // browse opens tunnels through the gateways in turn until the load ends. Half of them belong to sessions, of which there is one for
 // every ten Proxies.
 func (w *world) browse(ctx context.Context, l *load, gateways []*gateway) (*results, error) {
-	body, err := get(ctx, "http://"+w.api+"/v1/access")
+	body, err := harness.Get(ctx, "http://"+w.api+"/v1/access")
 	var access struct{ Username, Password string }
 	if err := errors.Join(err, json.Unmarshal(body, &access)); err != nil {
 		return nil, err
@@ -77,16 +77,13 @@ func (w *world) visit(ctx context.Context, gateway, authorization string, tunnel
 		err = conn.Call([]byte("GET / HTTP/1.1\r\nHost: site\r\n\r\n"), http.StatusNoContent)
 	}
 	tunnels.add(time.Since(began), err)
-	select {
-	case <-ctx.Done():
-	case <-time.After(tunnelLife):
-	}
+	harness.Wait(ctx, tunnelLife)
 }
 
 // checkGateways fails unless the gateways know the whole fleet.
 func (w *world) checkGateways(ctx context.Context, gateways []*gateway) error {
 	for _, g := range gateways {
-		families, err := scrape(ctx, g.metrics)
+		families, err := harness.Scrape(ctx, g.metrics)
 		if err != nil {
 			return err
 		}

@@ -104,7 +104,7 @@ func (l *load) every(ctx context.Context, d time.Duration, f func()) {
 }
 
 func (l *load) read(ctx context.Context, url string) []byte {
-	body, err := get(ctx, url)
+	body, err := harness.Get(ctx, url)
 	if err != nil {
 		l.leases.add(0, err)
 	}

@@ -45,7 +45,7 @@ func (r *run) empty(ctx context.Context) error {
 	if err := op.Lives(ctx, 5*time.Second); err != nil {
 		return err
 	}
-	families, err := scrape(ctx, op.metrics)
+	families, err := harness.Scrape(ctx, op.metrics)
 	r.f.Add("fleet_empty_heap_mib", liveHeapMiB(families))
 	r.f.Add("fleet_empty_rss_mib", op.PeakMiB())
 	return errors.Join(err, op.Stop())

@@ -1,19 +1,13 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
-	"net/http"
 	"os"
-	"time"
 
 	dto "github.com/prometheus/client_model/go"
-	"github.com/prometheus/common/expfmt"
-	"github.com/prometheus/common/model"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
@@ -51,7 +45,7 @@ func (w *world) saveProfiles(ctx context.Context, o *operator, phase string) err
 		return nil
 	}
 	for name, path := range map[string]string{"heap": "heap?gc=1", "cpu": "profile?seconds=10"} {
-		profile, err := get(ctx, "http://"+o.pprof+"/debug/pprof/"+path)
+		profile, err := harness.Get(ctx, "http://"+o.pprof+"/debug/pprof/"+path)
 		if err != nil {
 			return err
 		}
@@ -60,36 +54,6 @@ func (w *world) saveProfiles(ctx context.Context, o *operator, phase string) err
 		}
 	}
 	return nil
-}
-
-// scrape reads the metrics at an address.
-func scrape(ctx context.Context, address string) (map[string]*dto.MetricFamily, error) {
-	text, err := get(ctx, "http://"+address+"/metrics")
-	if err != nil {
-		return nil, err
-	}
-	p := expfmt.NewTextParser(model.UTF8Validation)
-	return p.TextToMetricFamilies(bytes.NewReader(text))
-}
-
-func get(ctx context.Context, url string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
-	if err != nil {
-		return nil, err
-	}
-	req.Header.Set("Authorization", "Bearer "+harness.Token)
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = res.Body.Close() }()
-	body, err := io.ReadAll(res.Body)
-	if err == nil && res.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s", url, res.Status)
-	}
-	return body, err
 }
 
 // value is that of a family's first series.
@@ -107,7 +71,7 @@ func liveHeapMiB(families map[string]*dto.MetricFamily) float64 {
 // account records the operator's heap and garbage collection. It fails unless the operator holds and has done what the figures are
 // said to include.
 func (w *world) account(ctx context.Context, o *operator, f harness.Figures) error {
-	families, err := scrape(ctx, o.metrics)
+	families, err := harness.Scrape(ctx, o.metrics)
 	if err != nil {
 		return err
 	}

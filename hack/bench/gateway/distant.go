@@ -5,13 +5,9 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
-	"net/netip"
 	"os"
 	"time"
 
-	"k8s.io/apimachinery/pkg/types"
-
-	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
@@ -95,12 +91,8 @@ func (s step) withDistantProxy(ctx context.Context, roundTrip time.Duration) (st
 	if err != nil {
 		return s, nil, err
 	}
-	store, key := fleet.NewStore(), types.NamespacedName{Namespace: "bench", Name: "distant"}
-	store.Apply(&fleet.Proxy{
-		Key: key, UID: key.Name, Mode: v1alpha1.ModeManaged, Provisioned: true,
-		Endpoint: fleet.Endpoint{Scheme: "https", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(network.Addr().String()).Port()), Certificate: string(certificate)},
-	})
-	store.SetVerdict(key, fleet.Verdict{Subject: store.Get(key).Subject(), Health: fleet.Healthy})
+	store := fleet.NewStore()
+	addProxy(store, "distant", network.Addr().String(), certificate)
 	own := *s.world
 	s.world = &own
 	return s, network, s.startAPI(ctx, store)

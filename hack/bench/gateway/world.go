@@ -63,14 +63,20 @@ func newWorld(ctx context.Context, s *harness.Sandbox) (*world, error) {
 			return w, err
 		}
 		w.upstreams = append(w.upstreams, p.client.proxy)
-		key := types.NamespacedName{Namespace: "bench", Name: strconv.Itoa(i)}
-		store.Apply(&fleet.Proxy{
-			Key: key, UID: key.Name, Mode: v1alpha1.ModeManaged, Provisioned: true,
-			Endpoint: fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(p.client.proxy).Port())},
-		})
-		store.SetVerdict(key, fleet.Verdict{Subject: store.Get(key).Subject(), Health: fleet.Healthy})
+		addProxy(store, strconv.Itoa(i), p.client.proxy, nil)
 	}
 	return w, w.startAPI(ctx, store)
+}
+
+// addProxy adds a healthy proxy, which speaks TLS if it has a certificate.
+func addProxy(store *fleet.Store, name, address string, certificate []byte) {
+	endpoint := fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(address).Port()), Certificate: string(certificate)}
+	if certificate != nil {
+		endpoint.Scheme = "https"
+	}
+	key := types.NamespacedName{Namespace: "bench", Name: name}
+	store.Apply(&fleet.Proxy{Key: key, UID: name, Mode: v1alpha1.ModeManaged, Provisioned: true, Endpoint: endpoint})
+	store.SetVerdict(key, fleet.Verdict{Subject: store.Get(key).Subject(), Health: fleet.Healthy})
 }
 
 // Options in the query make the site close the connection, and reject other versions than HTTP/2.

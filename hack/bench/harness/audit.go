@@ -8,9 +8,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/prometheus/common/expfmt"
-	"github.com/prometheus/common/model"
-
 	"github.com/egress-proxies/egress-proxies-operator/test/audit"
 )
 
@@ -38,22 +35,7 @@ func SentRequests(ctx context.Context, addresses ...string) (audit.Counts, error
 }
 
 func addSentRequests(ctx context.Context, address string, counts audit.Counts) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/metrics", http.NoBody)
-	if err != nil {
-		return err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close() //nolint:errcheck // reading has reported any error
-	if resp.StatusCode != http.StatusOK {
-		return errors.New(resp.Status)
-	}
-	parser := expfmt.NewTextParser(model.UTF8Validation)
-	families, err := parser.TextToMetricFamilies(resp.Body)
+	families, err := Scrape(ctx, address)
 	if err != nil {
 		return err
 	}
@@ -77,7 +59,5 @@ func ReportBreaches(name string, result error) (missed error) {
 		cases += breach.Times
 		missed = errors.Join(missed, fmt.Errorf("%s: %w", name, breach))
 	}
-	name += "_breaches"
-	values := Figures{name: {float64(cases)}}
-	return errors.Join(values.Report(AtMost(name, 0, "cases in which the gateway has broken a promise")), missed)
+	return errors.Join(AtMost(name+"_breaches", 0, "cases in which the gateway has broken a promise").Report(float64(cases)), missed)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"os"
 	"os/exec"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+	"github.com/egress-proxies/egress-proxies-operator/test/audit"
 	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
 )
 
@@ -21,6 +23,9 @@ const script = `echo "$EGRESS_GATEWAY $EGRESS_API $DISCOVERY_TOKEN"; read -r lin
 
 // The mock proxies accept any credentials.
 const proxyUsername, proxyPassword = "customer", "secret"
+
+// SiteHost is the address for the site behind an Upstream.
+const SiteHost, probeHost = "127.85.0.1", "127.85.0.2"
 
 // Epx is the path of the program epx.
 type Epx string
@@ -50,6 +55,19 @@ type Upstream struct {
 	ProbeURL      string
 	// Authorities has the CAs of the sites and of the probe's host, in PEM form.
 	Authorities []byte
+}
+
+// Start serves the probe's host and the pool until ctx ends. siteCA is in PEM form.
+func (u *Upstream) Start(ctx context.Context, siteCA []byte, o flakyproxy.Options) error {
+	probe, probeCA, err := Serve(ctx, probeHost, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), false)
+	if err != nil {
+		return err
+	}
+	u.ProbeURL = probe.String()
+	u.Authorities = slices.Concat(siteCA, probeCA)
+	o.Probe = probe.Host
+	u.Pool, err = flakyproxy.Start(ctx, o)
+	return err
 }
 
 // URL returns the URL of an entry of the pool, with credentials.
@@ -104,16 +122,29 @@ type Gateway struct {
 	stderr strings.Builder
 }
 
-// Run starts epx run with further flags, such as --inspect, and blocks until it has started its command. The caller must stop the Gateway.
-func (e Epx) Run(ctx context.Context, s *Sandbox, u Upstream, more ...string) (*Gateway, error) {
-	flags, err := e.Flags(ctx, s, u)
-	if err != nil {
-		return nil, err
-	}
-	return e.Start(ctx, s, slices.Concat(more, flags)...)
+// Crawl calls crawl while epx run has the proxies and further flags, such as --inspect. It then closes the log, and returns what epx has
+// printed and counted.
+func (e Epx) Crawl(ctx context.Context, u Upstream, more []string, log *audit.Log, crawl func(*Gateway) error) (summary string, sent audit.Counts, err error) {
+	err = InSandbox(func(s *Sandbox) error {
+		flags, err := e.Flags(ctx, s, u)
+		if err != nil {
+			return err
+		}
+		g, err := e.Start(ctx, s, slices.Concat(more, flags)...)
+		if err != nil {
+			return err
+		}
+		crawlErr := crawl(g)
+		log.Close()
+		var countErr error
+		sent, countErr = SentRequests(ctx, g.Metrics)
+		summary, err = g.Stop()
+		return errors.Join(crawlErr, countErr, err)
+	})
+	return summary, sent, err
 }
 
-// Start is Run with any proxies, which the flags must name.
+// Start starts epx run with flags that name its proxies, and blocks until it has started its command. The caller must stop the Gateway.
 func (e Epx) Start(ctx context.Context, s *Sandbox, flags ...string) (*Gateway, error) {
 	metrics, err := s.Address()
 	if err != nil {

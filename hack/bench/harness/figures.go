@@ -53,6 +53,9 @@ func (f Figure) WithGoal(goal float64) Figure {
 	return f
 }
 
+// Report is Figures.Report for a figure that is measured once.
+func (f Figure) Report(value float64) error { return Figures{f.name: {value}}.Report(f) }
+
 // Print prints one figure.
 func Print(name string, value float64) { fmt.Printf("bench %s %.4g\n", name, value) }
 

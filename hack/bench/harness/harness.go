@@ -3,15 +3,13 @@ package harness
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/signal"
-	"sync/atomic"
 	"syscall"
 	"time"
 
-	"golang.org/x/sync/errgroup"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/workers"
 )
 
 // Main runs a benchmark until it ends or is interrupted, and exits with 1 if it returns an error.
@@ -44,20 +42,8 @@ func Longer[T int | time.Duration](n T) T {
 }
 
 // Each calls do for 0 to n-1 in so many goroutines. It stops at the first error, and returns it.
-func Each(ctx context.Context, n, workers int, do func(i int) error) error {
-	var next atomic.Int64
-	group, ctx := errgroup.WithContext(ctx)
-	for range workers {
-		group.Go(func() error {
-			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
-				if err := errors.Join(ctx.Err(), do(i)); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	}
-	return group.Wait()
+func Each(ctx context.Context, n, count int, do func(i int) error) error {
+	return workers.Each(ctx, n, count, func(_, i int) error { return do(i) })
 }
 
 // Wait reports whether d has passed before ctx ended.

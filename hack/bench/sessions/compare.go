@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 	"sync/atomic"
@@ -77,26 +76,22 @@ func (r row) runWithGateway(ctx context.Context, epx harness.Epx) (got *result, 
 	if err != nil {
 		return nil, err
 	}
-	err = harness.InSandbox(func(s *harness.Sandbox) error {
-		g, err := epx.Run(ctx, s, w.upstream, r.kind.flags()...)
-		if err != nil {
-			return err
-		}
-		var runErr error
-		got, runErr = w.runClients(ctx, &route{gatewayCA: g.Authority, proxyOf: func(number int) *url.URL {
+	summary, sent, err := epx.Crawl(ctx, w.upstream, r.kind.flags(), &w.log, func(g *harness.Gateway) (err error) {
+		got, err = w.runClients(ctx, &route{gatewayCA: g.Authority, proxyOf: func(number int) *url.URL {
 			return withSuffix(*g.URL, ",session="+sessionID(number))
 		}})
-		w.log.Close()
-		counts, countErr := harness.SentRequests(ctx, g.Metrics)
-		got.summary, err = g.Stop()
-		if r.kind == tunnels { // The gateway cannot count the requests in a tunnel.
-			got.breaches = w.log.CheckVisits(w.terms())
-		} else {
-			got.breaches = w.log.Check(w.terms(), counts)
-		}
-		return errors.Join(runErr, countErr, err)
+		return err
 	})
-	return got, err
+	if err != nil {
+		return nil, err
+	}
+	got.summary = summary
+	if r.kind == tunnels { // The gateway cannot count the requests in a tunnel.
+		got.breaches = w.log.CheckVisits(w.terms())
+	} else {
+		got.breaches = w.log.Check(w.terms(), sent)
+	}
+	return got, nil
 }
 
 // runClients returns a result even with an error. A page that fails is no error.

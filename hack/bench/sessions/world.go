@@ -13,8 +13,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
 )
 
-const siteAddress, probeAddress = "127.85.0.1", "127.85.0.2"
-
 // world is the sites and the proxies of one side of a row.
 type world struct {
 	row
@@ -34,19 +32,12 @@ func startWorld(ctx context.Context, r row) (*world, error) {
 	if w.certificate, err = x509.ParseCertificate(config.Certificates[0].Certificate[0]); err != nil {
 		return nil, err
 	}
-	origin, err := harness.Listen(ctx, siteAddress, &http.Server{Handler: w.log.Site(newSite(), w.exitOf)}, config)
+	origin, err := harness.Listen(ctx, harness.SiteHost, &http.Server{Handler: w.log.Site(newSite(), w.exitOf)}, config)
 	if err != nil {
 		return nil, err
 	}
-	probe, probeCA, err := harness.Serve(ctx, probeAddress, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), false)
-	if err != nil {
-		return nil, err
-	}
-	w.upstream = harness.Upstream{Vendor: r.profile.Rotating, ProbeURL: probe.String(), Authorities: slices.Concat(authority, probeCA)}
-	w.upstream.Pool, err = flakyproxy.Start(ctx, flakyproxy.Options{
-		Profile: r.profile, Seed: *seed, Site: origin.Host, Probe: probe.Host, OtherHosts: refuseUnknownHosts, Observer: &w.log,
-	})
-	return w, err
+	w.upstream.Vendor = r.profile.Rotating
+	return w, w.upstream.Start(ctx, authority, flakyproxy.Options{Profile: r.profile, Seed: *seed, Site: origin.Host, OtherHosts: refuseUnknownHosts, Observer: &w.log})
 }
 
 func (w *world) exitOf(req *http.Request) string {

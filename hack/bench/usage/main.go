@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"runtime"
 	"strconv"
-	"syscall"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -30,7 +29,6 @@ import (
 
 const (
 	mebibyte = 1 << 20
-	token    = "token-of-the-benchmark"
 	runs     = 7
 )
 
@@ -130,15 +128,15 @@ func timeCommand(ctx context.Context, box *harness.Sandbox, archive *usage.Archi
 			return err
 		}
 		cmd := exec.CommandContext(ctx, box.File("epx"), "usage", "--since", "35d", "--limit", "0")
-		cmd.Env = []string{"EGRESS_API=http://" + address, "DISCOVERY_TOKEN=" + token, "HOME=" + box.Dir}
+		cmd.Env = []string{"EGRESS_API=http://" + address, "DISCOVERY_TOKEN=" + harness.Token, "HOME=" + box.Dir}
 		began := time.Now()
-		before := ownCPU()
+		before := harness.CPUTime()
 		out, err := cmd.CombinedOutput()
 		took := time.Since(began)
 		if err != nil {
 			return fmt.Errorf("%w\n%s", err, out)
 		}
-		figures.Add("usage_epx_cpu_seconds", (ownCPU() - before + cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds())
+		figures.Add("usage_epx_cpu_seconds", (harness.CPUTime() - before + cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds())
 		figures.Add("usage_epx_seconds", took.Seconds())
 		figures.Add("usage_reference_seconds", referenceTook.Seconds())
 		figures.Add("usage_epx_ratio", took.Seconds()/referenceTook.Seconds())
@@ -149,19 +147,13 @@ func timeCommand(ctx context.Context, box *harness.Sandbox, archive *usage.Archi
 	return nil
 }
 
-func ownCPU() time.Duration {
-	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // it fails only on invalid arguments
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
-
 func serve(ctx context.Context, archive *usage.Archive) (address string, _ error) {
 	proxies := fleet.NewStore()
 	ledger, err := lease.New(lease.Options{Fleet: proxies, Clock: clock.RealClock{}})
 	if err != nil {
 		return "", err
 	}
-	api, err := server.New(server.Options{Token: token, Fleet: proxies, Ledger: ledger, Clock: clock.RealClock{}, Archive: archive})
+	api, err := server.New(server.Options{Token: harness.Token, Fleet: proxies, Ledger: ledger, Clock: clock.RealClock{}, Archive: archive})
 	if err != nil {
 		return "", err
 	}

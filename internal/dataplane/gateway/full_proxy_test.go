@@ -17,6 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/workers"
 )
 
 // limitedProxy is a vendor that allows only so many connections.
@@ -74,23 +75,17 @@ func refuseBySOCKS(c net.Conn) {
 
 // crawlHosts has four clients fetch one page from each host, and counts the responses.
 func (g inspector) crawlHosts(scheme string, hosts int) string {
-	var next atomic.Int32
 	var mu sync.Mutex
 	results := map[string]int{}
-	var clients sync.WaitGroup
-	for range 4 {
-		c := g.crawler("")
-		clients.Go(func() {
-			for n := int(next.Add(1)); n <= hosts; n = int(next.Add(1)) {
-				result := c.get(fmt.Sprintf("%s://host%d.test/", scheme, n)).String()
-				c.CloseIdleConnections()
-				mu.Lock()
-				results[result]++
-				mu.Unlock()
-			}
-		})
-	}
-	clients.Wait()
+	clients := []*crawler{g.crawler(""), g.crawler(""), g.crawler(""), g.crawler("")}
+	workers.Each(g.Context(), hosts, len(clients), func(client, i int) error {
+		result := clients[client].get(fmt.Sprintf("%s://host%d.test/", scheme, i+1)).String()
+		clients[client].CloseIdleConnections()
+		mu.Lock()
+		defer mu.Unlock()
+		results[result]++
+		return nil
+	})
 	return fmt.Sprint(results)
 }
 

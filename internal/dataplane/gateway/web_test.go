@@ -33,6 +33,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/workers"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -246,21 +247,15 @@ func (c *crawler) get(address string) got { return c.do(http.MethodGet, address,
 
 // crawl fetches so many pages with eight workers, and counts the responses by status.
 func (c *crawler) crawl(pages int, path func(n int) string) map[int]int {
-	var next atomic.Int32
 	var mu sync.Mutex
 	statuses := map[int]int{}
-	var workers sync.WaitGroup
-	for range 8 {
-		workers.Go(func() {
-			for n := int(next.Add(1)); n <= pages; n = int(next.Add(1)) {
-				status := c.get(path(n)).StatusCode
-				mu.Lock()
-				statuses[status]++
-				mu.Unlock()
-			}
-		})
-	}
-	workers.Wait()
+	workers.Each(c.t.Context(), pages, 8, func(_, i int) error {
+		status := c.get(path(i + 1)).StatusCode
+		mu.Lock()
+		defer mu.Unlock()
+		statuses[status]++
+		return nil
+	})
 	return statuses
 }
 
