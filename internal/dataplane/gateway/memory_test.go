@@ -23,8 +23,8 @@ func withMemory(limits memory.Limits) func(*gateway.Options) {
 // roomForOneRequest also leaves room for a few connections.
 var roomForOneRequest = withMemory(memory.Limits{Total: 2*memory.RequestCost - 1})
 
-// stalledBeginning is short enough to be held.
-var stalledBeginning = strings.Repeat("x", 1<<20)
+// stalledBeginning is short enough to be held. An eighth of it, which held bodies leave of a Budget of that size, has room for a request.
+var stalledBeginning = strings.Repeat("x", 7<<18)
 
 // newStallingWeb returns a site that sends the beginning of /stalled, and the rest once finish is closed.
 func newStallingWeb(t *testing.T) (_ *web, finish chan struct{}) {
