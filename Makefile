@@ -311,7 +311,7 @@ bench-real: controlplane ## Crawl nginx, HAProxy and other real servers beside a
 
 .PHONY: bench-worlds
 bench-worlds: ## Crawl generated sites in simulated time, and fail on a missed bound; takes WORLDS, SEED, FAMILY, SCHEDULE, TRACE=1 and BASE=COMMIT.
-	@$(GO) run ./hack/worlds -base '$(BASE)' -- -test.run '^TestWorlds_$(FAMILY)' -seed $(or $(SEED),0) -worlds $(or $(WORLDS),$(if $(filter 1,$(TRACE)),1,$(if $(BASE),32,500))) \
+	@$(GO) run ./hack/worlds -base '$(BASE)' -- -test.run '^TestWorlds_$(FAMILY)' -seed $(or $(SEED),0) -worlds $(or $(WORLDS),$(if $(filter 1,$(TRACE)),1,$(if $(BASE),30,500))) \
 	  -schedule $(or $(SCHEDULE),0) -schedules $(or $(SCHEDULES),1) -saved dist/worlds $(if $(filter 1,$(TRACE)),-trace) $(if $(filter 1,$(ALL)),-all)
 
 .PHONY: bench-pace

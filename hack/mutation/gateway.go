@@ -82,6 +82,8 @@ func gatewayMutants() []mutant {
 		{rule: "R61", what: "failing URLs count for all principals", file: dir + "blocks/bad_urls.go",
 			from: "hasOtherMeaning := ", to: "for _, n := range j.site.badURLs.inVain { if n >= urlsToDoubtRetries { return true } }; hasOtherMeaning := ",
 			pkg: worlds, test: "TestPrincipals_URLsThatAlwaysFailCostNoOtherItsTries"},
+		{rule: "R68", what: "an unused rate is never forgotten", file: "internal/crawl/pace/estimate.go",
+			from: "now.Sub(e.limitedAt) > quietTime\n", to: "now.Sub(e.limitedAt) > 100*quietTime\n", pkg: worlds, test: "TestACrawlReturnsToFullSpeed", sub: "/a_crawl_that_rests"},
 		{rule: "R61", what: "another principal sees a limit", file: dir + "blocks/findings.go",
 			from: "Principal: s.principal, Conclusion: c,", to: `Principal: "team-1", Conclusion: c,`, pkg: worlds, test: "TestPrincipals_OnlyTheOneThatHasAskedForASectionSeesIt"},
 		{rule: "R52", what: "a Site's maxTier is ignored", file: dir + "exits/inventory/view.go",

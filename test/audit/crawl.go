@@ -24,6 +24,8 @@ type Terms struct {
 	IDLifetime time.Duration
 	// FlawlessProxies says that the proxies neither fail nor delay.
 	FlawlessProxies bool
+	// Punishes says that rejections at Host cause bans or prolong a block.
+	Punishes bool
 	// Slack is how long a request or the end of a connection can be on its way from the gateway to the site. It is 0 in simulated time.
 	Slack time.Duration
 }
@@ -38,9 +40,10 @@ type crawl struct {
 	unclear []*Visit
 	// byURL has the requests in the order in which they were made.
 	byURL map[location][]*Request
-	// failures and ends are as in Log.
-	failures map[string][]time.Time
-	ends     map[string]time.Time
+	// failures, ends and statedEnd are as in Log.
+	statedEnd time.Time
+	failures  map[string][]time.Time
+	ends      map[string]time.Time
 }
 
 type location struct{ host, url string }
@@ -49,6 +52,7 @@ func newCrawl(l *Log, terms Terms) *crawl {
 	c := &crawl{Terms: terms, requests: l.requests, visits: slices.Clone(l.visits), byURL: map[location][]*Request{}}
 	c.failures = l.failures
 	c.ends = l.ends
+	c.statedEnd = l.statedEnd
 	slices.SortStableFunc(c.visits, func(a, b *Visit) int { return a.Sent.Compare(b.Sent) })
 	for _, r := range c.requests {
 		r.tries = nil

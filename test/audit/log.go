@@ -1,9 +1,9 @@
-// Package audit checks a crawl against the gateway's promises, which are R55 to R61 of docs/reference/guarantees.md. It sees what the
+// Package audit checks a crawl against the gateway's promises, which are R55 to R61 and R68 of docs/reference/guarantees.md. It sees what the
 // clients have sent and got, what the sites have got, and the gateway's counts. It imports nothing of the gateway, so that a mistake in
 // a rule cannot hide itself.
 //
 // A Log (log.go) records a crawl, in real or simulated time. http.go connects it to net/http. Log.Check finds out which request of a client
-// each visit belongs to (crawl.go), and then checks each promise (promises.go, sessions.go and principals.go).
+// each visit belongs to (crawl.go), and then checks each promise (promises.go, sessions.go, principals.go and recovery.go).
 package audit
 
 import (
@@ -69,6 +69,8 @@ type Log struct {
 	// failures has when connections through each exit have failed, and ends when each exit stops working.
 	failures map[string][]time.Time
 	ends     map[string]time.Time
+	// statedEnd is the latest end of a limit or an outage that a site has stated.
+	statedEnd time.Time
 }
 
 // Close makes the Log ignore later visits and failures. A gateway that still runs can send more, so close the Log before reading the Counts.
@@ -126,6 +128,13 @@ func (l *Log) ExitEnds(exit string, at time.Time) {
 		l.ends = map[string]time.Time{}
 	}
 	l.ends[exit] = at
+}
+
+// StatesEnd records that a site asks a client to wait until then.
+func (l *Log) StatesEnd(at time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.statedEnd = later(l.statedEnd, at)
 }
 
 // Arrive records that a site gets v now. It returns the value for VisitField.

@@ -46,6 +46,7 @@ func (l *Log) CheckVisits(terms Terms) error {
 		check("R58", c.ratesBind, c.maxTriesBinds),
 		check("R60", c.sessionsKeepTheirExits, c.movesAreTold),
 		check("R61", c.limitsStayWithTheirPrincipals, c.failingURLsStayWithTheirPrincipals),
+		check("R68", c.delaysEnd),
 	)
 }
 

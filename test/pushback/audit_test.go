@@ -57,6 +57,7 @@ func (w *world) audit() {
 		return
 	}
 	terms := audit.Terms{Host: mainHost, Secrets: []string{apiKey}, FlawlessProxies: w.flaky == nil && !w.sites.turnedAway}
+	terms.Punishes = w.punishes
 	if w.vendor {
 		terms.IDLifetime = idLifetime
 	}

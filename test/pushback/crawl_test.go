@@ -21,7 +21,7 @@ func (w *world) crawl() *result {
 			for page, ok := w.nextPage(); ok; page, ok = w.nextPage() {
 				began := time.Now()
 				w.note(page, w.fetchWithRetries(n, page), time.Since(began))
-				sleep(w.Context(), time.Millisecond)
+				sleep(w.Context(), w.timeUntilNextRequest(n, began))
 			}
 		})
 	}
@@ -50,6 +50,13 @@ func (w *world) crawl() *result {
 	}
 	r.requests, r.rejected, r.vendorPages, r.vendorBytes = s.requests, s.rejected, s.vendorPages, s.vendorBytes
 	return &r
+}
+
+func (w *world) timeUntilNextRequest(client int, last time.Time) time.Duration {
+	if w.nextRequest == nil {
+		return time.Millisecond
+	}
+	return max(w.nextRequest(client, last.Sub(w.began))-time.Since(w.began), time.Millisecond)
 }
 
 func (w *world) nextPage() (page int, ok bool) {

@@ -15,5 +15,6 @@
 //   - AFixedProxy measures what the test of rotation costs a list with one entry, in a quarter as many.
 //   - Personal gives the requests cookies, keys, UUIDs or one URL, so that few pages can be controls, and makes / useless at most sites.
 //   - Promises adds stated limits and sites that keep state. Package audit judges those crawls, as it does all others.
+//   - Changing crawls sites whose limits come, move and go, for up to three hours, in two fifths as many worlds.
 //   - Replicas spreads the requests over up to six gateways.
 package pushback_test

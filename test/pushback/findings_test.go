@@ -100,6 +100,9 @@ func TestAFindingIsCertainOnlyWithItsEvidence(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(s *setup) check {
 				s.pages = 300
+				if c.words == "limits the rate" && c.isCertain { // only a rate that has settled tells a limit from chance
+					s.pages = 900
+				}
 				s.crawlTime = 5 * time.Minute
 				s.watched = true
 				s.afterwards = 20 * time.Second

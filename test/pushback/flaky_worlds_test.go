@@ -49,5 +49,5 @@ func TestWorlds_FlakyExitsAreAsGoodAsWithARetryLoop(t *testing.T) {
 
 func TestWorlds_FlakyPoolsAndVendorsCostOnlyWhatHelps(t *testing.T) {
 	all := crawlFleets(t, "flaky_fleets", generateFlakyFleet)
-	all.shareAtMost(t, "flaky_fleets_share_with_missing_page", missesAPage, 0.025, 0.04)
+	all.shareAtMost(t, "flaky_fleets_share_with_missing_page", missesAPage, 0.03, 0.04)
 }

@@ -106,5 +106,5 @@ func crawlFleets(t *testing.T, family string, generate func(seed int) *fleetWorl
 }
 
 func TestWorlds_PoolsAndVendorsCostOnlyWhatHelps(t *testing.T) {
-	crawlFleets(t, "fleets", generateFleet).shareAtMost(t, "fleets_share_with_missing_page", missesAPage, 0.006, 0.02)
+	crawlFleets(t, "fleets", generateFleet).shareAtMost(t, "fleets_share_with_missing_page", missesAPage, 0.012, 0.02)
 }

@@ -22,13 +22,7 @@ func impatientCrawl() setup {
 // pagesPerMinute leaves out the first 30 seconds, in which a limiter allows a burst and no client has left yet.
 func pagesPerMinute(r *result, until time.Duration) float64 {
 	const from = 30 * time.Second
-	count := 0.0
-	for _, at := range r.deliveredAt {
-		if at >= from && at < until {
-			count++
-		}
-	}
-	return count / (until - from).Minutes()
+	return r.pagesBetween(from, until) / (until - from).Minutes()
 }
 
 func getsPagesPerMinute(least float64) check {

@@ -145,6 +145,9 @@ func (s *sites) respond(ctx context.Context, v *visit, r *rejection, seen audit.
 	if r == nil {
 		r = s.render(ctx, v)
 	}
+	if wait, err := strconv.Atoi(valueOf(&message.Response{Head: message.Head{Fields: r.fields}}, "Retry-After")); err == nil {
+		s.log.StatesEnd(time.Now().Add(time.Duration(wait) * time.Second))
+	}
 	return r.with(audit.VisitField, number)
 }
 

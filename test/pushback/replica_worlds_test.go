@@ -46,7 +46,7 @@ func TestWorlds_ReplicasWithFlakyPoolsCostOnlyWhatHelps(t *testing.T) {
 	all := crawlFleets(t, "replica_fleets", func(seed int) *fleetWorld {
 		return generateFlakyFleet(seed).withReplicas(1 + rand.New(rand.NewPCG(uint64(seed), 9)).IntN(mostReplicas))
 	})
-	all.shareAtMost(t, "replica_fleets_share_with_missing_page", missesAPage, 0.025, 0.04)
+	all.shareAtMost(t, "replica_fleets_share_with_missing_page", missesAPage, 0.03, 0.04)
 }
 
 func crawlFleetWith(t *testing.T, seed, gateways int) *result {

@@ -161,10 +161,12 @@ func banning(ban *limiter.Ban, r *rejection, m model) model {
 }
 
 // outage begins after 40 requests.
-func outage(d time.Duration, r *rejection) model {
+func outage(d time.Duration, r *rejection) model { return outageAfter(40, d, r) }
+
+func outageAfter(requests int, d time.Duration, r *rejection) model {
 	count, began := 0, time.Time{}
 	return when(func(v *visit) bool {
-		if count++; count > 40 {
+		if count++; count > requests {
 			began = cmp.Or(began, v.now)
 		}
 		return v.now.Sub(began) < d

@@ -18,6 +18,10 @@ type setup struct {
 	// Each client has one request at a time. crawlTime, unless it is 0, is when they stop taking further pages.
 	pages, clients int
 	crawlTime      time.Duration
+	// nextRequest, unless it is nil, returns the time of the crawl at which a client asks again. last is when it began its previous request.
+	nextRequest func(client int, last time.Duration) time.Duration
+	// punishes is audit.Terms.Punishes.
+	punishes bool
 	// timeout, unless it is 0, is how long a client waits for a whole page. It then leaves, and sends its next request at once.
 	timeout time.Duration
 	// retries is how often a client repeats a request after a timeout, a broken body, 429 or a server error.

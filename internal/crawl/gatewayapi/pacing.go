@@ -65,6 +65,8 @@ type LearnedRate struct {
 	// PerExit is in requests per second. Window is about how long the site takes to notice too high a rate.
 	PerExit float64 `json:"perExit"`
 	Window  Millis  `json:"window"`
+	// Punished says that a limit has cost an exit. Older gateways and operators leave it out.
+	Punished bool `json:"punished,omitzero"`
 }
 
 // Return says how a gateway has paced a site alone: with what part of the rates, and how far ahead its last turn is.
@@ -101,7 +103,7 @@ type Limit struct {
 	Punished bool `json:"punished,omitzero"`
 	// Unpaced says that the gateway was not yet keeping to a learned rate, so that the limit says nothing against that.
 	Unpaced bool `json:"unpaced,omitzero"`
-	// Revoked says that the earlier limits have turned out to be outages. No other field matters then, and older operators ignore it.
+	// Revoked says that the earlier limits have turned out to be outages or chance. No other field matters then, and older operators ignore it.
 	Revoked bool `json:"revoked,omitzero"`
 
 	Accepted int    `json:"accepted"`

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 )
 
 // The figures were tuned with the simulations in this package and with make bench-worlds.
@@ -14,22 +15,33 @@ const (
 	backOff, backOffSearching, backOffRepeated = 0.92, 0.87, 0.7
 	backOffAgain, steepestFall                 = 0.5, 0.2
 	repeatedWithin                             = 2
-	// A steady rate rises by creep per window, and ever faster, so that it has doubled after doublingWindows. Any other grows by searchGrowth.
-	creep, doublingWindows, searchGrowth = 0.002, 40, 1.12
+	// A steady rate rises by creep per window, and any other by the factor searchGrowth.
+	creep, searchGrowth = 0.002, 1.12
+	// An attempt doubles the rate within firstAttempt and half a window. Each one that meets the limit doubles that time, up to attemptWindows
+	// or slowestAttempt. At a site that bans those who exceed its limit, it always takes attemptWindows.
+	firstAttempt, slowestAttempt, attemptWindows = 30 * time.Second, 7 * time.Minute, 40
+	// slowestGuess is that time for a first estimate whose few requests make its windows long.
+	slowestGuess = 2 * time.Minute
+	// noticeable is the factor from which on an attempt counts as the cause of a limit.
+	noticeable = 1.05
+	// A fall costs about twice toleratedShare of the pages. So isolated rejections cause one only once they exceed that share by mostStrays.
+	toleratedShare, mostStrays = 0.04, 3
+	// So few pages in so long a time show no rate, unless the site has then limited the same exit again.
+	fewPages, longTime = 2, 20 * time.Second
 
 	minRate, maxRate     = 1.0 / 3600, 10_000
 	minWindow, maxWindow = time.Second, time.Minute
 	// longWindow is the shortest closure that shows a window, because a few short pauses add up to nearly as much. It also bounds the window
 	// of the first estimate, which is far too low if the site asks for longer pauses than it needs.
 	longWindow = 3 * time.Second
-	// quietTime is how long after the last limit a rate is forgotten, unless that is less than quietWindows.
-	quietTime, quietWindows = 10 * time.Minute, 60
+	// quietTime is how long after the last limit a rate is forgotten. The test that ends a pause can come over three minutes after the last
+	// rejection, and both together must not exceed the ten minutes of R68. quietTimeIfPunished is for a site that bans.
+	quietTime, quietTimeIfPunished = 6 * time.Minute, 55 * time.Minute
 )
 
 // phase says how an estimate grows, and what a further limit does to it.
 //
 //	guessed ── a later limit ──> steady ── a limit soon after the last ──> searching ── a limit, or its ceiling ──> steady
-//	steady or searching ── lower rates do not help ──> noisy ── more rejections than chance explains ──> steady
 type phase uint8
 
 const (
@@ -37,8 +49,6 @@ const (
 	guessed phase = iota
 	searching
 	steady
-	// noisy ignores the share of rejections that is chance.
-	noisy
 )
 
 // estimate is the rate that a site accepts from one exit. It falls with each incident, which is a number of limits with one cause, and rises
@@ -48,11 +58,15 @@ type estimate struct {
 	// base is the rate after the last incident, in requests per second. It applied to so many exits.
 	base  float64
 	exits int
+	// grewAt is when the exits were last found to have grown by half. An earlier cycle of all exits understates what each may send.
+	grewAt time.Time
 	// window is about how long the site takes to notice too high a rate.
 	window time.Duration
 	// strained is for how long requests have waited since that incident. ceiling is where a search ends, or 0.
 	strained time.Duration
-	ceiling  float64
+	// waited is like strained, but includes the time in which the incident could still cause limits.
+	waited  time.Duration
+	ceiling float64
 	// limitedAt is the time of the last limit. One after incidentEnds shows that the lowered rate is still too high.
 	limitedAt, incidentEnds time.Time
 	// first sums up the time before the first limits, and cycles the last few times from one limit to the next, which have no burst in them.
@@ -60,8 +74,14 @@ type estimate struct {
 	// gateways counts those that have shared the requests before the first limits. first has the part of one.
 	gateways int
 
-	reach  reach
-	payoff payoff
+	// lostAttempts counts those that have met the limit since the last one that has doubled the rate.
+	lostAttempts int
+	// strays counts the recent rejections beyond toleratedShare of the turns.
+	strays float64
+	// punished says that a limit has cost an exit.
+	punished bool
+
+	reach reach
 	scaling
 }
 
@@ -78,13 +98,31 @@ func (e *estimate) rate() float64 {
 	if e == nil {
 		return 0
 	}
+	return e.rateWith(e.attempt(e.waited))
+}
+
+// rateWith returns the rate that the phase or the attempt has reached, whichever is higher.
+func (e *estimate) rateWith(attempt float64) float64 {
 	windows := e.windows(e.strained)
 	growth := math.Pow(searchGrowth, windows)
 	if e.phase == steady {
-		progress := windows / doublingWindows
-		growth = 1 + creep*windows + progress*progress*progress
+		growth = 1 + creep*windows
 	}
-	return min(max(e.base*growth, minRate), maxRate)
+	return min(max(e.base*max(growth, attempt), minRate), maxRate)
+}
+
+// attempt returns the factor by which the rate is raised once requests have waited for d. It stays near 1 for a while, and then grows
+// ever faster. It goes by the clock, because a low rate has few requests.
+func (e *estimate) attempt(d time.Duration) float64 {
+	doubling := attemptWindows / e.windows(time.Second)
+	switch {
+	case e.punished:
+	case e.phase == guessed: // a guess also rises by its windows, and may be for a site that prolongs its blocks
+		doubling = min(doubling, slowestGuess.Seconds())
+	default:
+		doubling = min(doubling, math.Ldexp((firstAttempt+e.window/2).Seconds(), e.lostAttempts), slowestAttempt.Seconds())
+	}
+	return math.Exp2(min(math.Pow(max(d, 0).Seconds()/doubling, 3), 32))
 }
 
 // windows converts d. A window has at least one request.
@@ -98,10 +136,11 @@ func (e *estimate) windows(d time.Duration) float64 {
 
 // strain notes that requests have waited for their turn during d.
 func (e *estimate) strain(d time.Duration, now time.Time) {
+	e.waited += d
 	if now.After(e.incidentEnds) {
 		e.strained += d
 	}
-	if e.phase == searching && e.ceiling > 0 && e.rate() >= e.ceiling {
+	if e.phase == searching && e.ceiling > 0 && e.rateWith(1) >= e.ceiling {
 		e.restart(steady, max(e.ceiling, e.base))
 	}
 }
@@ -113,40 +152,79 @@ func (e *estimate) restart(p phase, base float64) {
 }
 
 func (e *estimate) stale(now time.Time) bool {
-	return e != nil && now.Sub(e.limitedAt) > quietTime && e.windows(now.Sub(e.limitedAt)) > quietWindows
+	if e != nil && e.punished {
+		return now.Sub(e.limitedAt) > quietTimeIfPunished
+	}
+	return e != nil && now.Sub(e.limitedAt) > quietTime
+}
+
+// turn notes that a request has got a turn at the rate.
+func (e *estimate) turn() { e.strays = max(e.strays-toleratedShare, 0) }
+
+// isStray counts the rejections of l, and reports whether they are too few to be worth a lower rate.
+func (e *estimate) isStray(l gatewayapi.Limit) bool {
+	if l.Unpaced {
+		return false
+	}
+	e.strays = min(e.strays+float64(max(l.Rejected, 1)), mostStrays+1)
+	return l.Isolated && !e.punished && e.strays < mostStrays
+}
+
+// showsRate reports whether l is enough for a first estimate. A crawler with only a page or two between its pauses needs no rate.
+// Nor does a site that was closed for longer than a rate lasts, as after a ban or under an hourly quota.
+func showsRate(l gatewayapi.Limit) bool {
+	isSlow := l.Accepted <= fewPages && (l.Span+l.Pause).Duration() >= longTime
+	switch {
+	case l.Isolated:
+		return false
+	case l.Punished:
+		return true
+	case l.Pause.Duration() > quietTime:
+		return false
+	}
+	return !isSlow || l.Cycle > 0
 }
 
 // limit takes one that a gateway has met, while so many gateways and exits were in use.
 func (e *estimate) limit(l gatewayapi.Limit, gateways, exits int, now time.Time) {
-	e.limitedAt = now
-	e.payoff.rejected += max(l.Rejected, 1)
+	if e.isStray(l) {
+		return
+	}
+	// A gateway reports a limit with its next request, which can be long after the site has reopened.
+	e.limitedAt = policy.Later(e.limitedAt, now.Add(-max(l.Age-max(l.Closed, l.Pause), 0).Duration()))
 	if e.reach.all {
-		e.exits = exits
+		e.setExits(exits, now)
 	}
 	m := measure(l, gateways)
-	e.addCycle(l, m)
+	if includesFewerExits := l.Exits > 0 && now.Add(-l.Cycle.Duration()).Before(e.grewAt); !includesFewerExits {
+		e.addCycle(l, m)
+	}
 	_, tooFast := e.cycleRate(backOffAgain * e.rate())
 	switch {
 	case l.Punished: // the rate must stay below the limit for long, because each search would cost exits
+		e.punished = true
+		e.waited = 0
 		e.window = maxWindow
 		e.incidentEnds = now.Add(Far)
 		e.restart(steady, min(cmp.Or(e.base, maxRate), backOffSearching*m.accepted/m.seconds))
 	case e.incidentEnds.IsZero():
 		e.incidentEnds = now.Add(Far + presence)
 	case l.Unpaced:
-	case l.Isolated && e.phase < steady && e.ceiling == 0: // chance must not end the search for the limit
-	case e.phase == noisy && !e.payoff.exceedsChance():
 	case tooFast, now.Add(-l.Age.Duration()).After(e.incidentEnds):
-		before := e.phase
-		e.lower(l, m, now)
+		e.lower(l, m)
 		e.incidentEnds = now.Add(Far + max(e.window, minWindow))
-		if before != noisy && e.phase != noisy { // a rate that ignores rejections is no measurement
-			e.compare(exits, e.base*float64(exits))
-		}
+		e.compare(exits, e.base*float64(exits))
 	}
 	if e.phase == guessed {
 		e.guess(l, gateways)
 	}
+}
+
+func (e *estimate) setExits(exits int, now time.Time) {
+	if e.exits > 0 && 2*exits >= 3*e.exits {
+		e.grewAt = now
+	}
+	e.exits = exits
 }
 
 // measure returns what the site has accepted before l. Each gateway has seen only its own part of the requests.
@@ -202,9 +280,19 @@ func (e *estimate) sustained(m measurement) float64 {
 }
 
 // lower follows the first limit of an incident.
-func (e *estimate) lower(l gatewayapi.Limit, m measurement, now time.Time) {
+func (e *estimate) lower(l gatewayapi.Limit, m measurement) {
 	e.strained = max(e.strained-l.Age.Duration(), 0)
-	limited, windows := e.rate(), e.windows(e.strained)
+	// The site takes a window to notice an attempt, so it has accepted only the part before that.
+	waited := e.waited - l.Age.Duration()
+	attempted, accepted := e.attempt(waited), e.attempt(waited-e.window)
+	limited, windows := e.rateWith(accepted), e.windows(e.strained)
+	if attempted >= noticeable {
+		e.lostAttempts = min(e.lostAttempts+1, attemptWindows)
+		windows = max(windows, repeatedWithin)
+	}
+	if accepted >= 2 {
+		e.lostAttempts = 0
+	}
 	next, factor := searching, backOffSearching
 	switch {
 	case e.phase != steady && windows >= repeatedWithin:
@@ -218,66 +306,14 @@ func (e *estimate) lower(l gatewayapi.Limit, m measurement, now time.Time) {
 		next, factor = steady, backOff
 	}
 	base := max(factor*limited, backOffSearching*min(e.sustained(m), limited))
-	if accepted, tooFast := e.cycleRate(backOffRepeated * base); tooFast { // as after a large burst
-		next, base = searching, max(accepted, steepestFall*limited)
+	if measured, tooFast := e.cycleRate(backOffRepeated * base); tooFast { // as after a large burst
+		next, base = searching, max(measured, steepestFall*limited)
 		e.cycles = measurement{}
 	}
 	// Until the rate has once grown into the limit, the rejections may be left over from before the site was paced.
 	if e.phase == steady || e.ceiling > 0 || windows >= repeatedWithin {
 		e.ceiling = backOffSearching * limited
 	}
-	if now.After(e.incidentEnds) && e.payoff.isChance(limited, now) { // otherwise the last rate has had no time to help
-		next, base = noisy, e.payoff.top
-	}
+	e.waited = 0
 	e.restart(next, base)
-}
-
-// scaling finds out whether more exits raise the rate of all exits together. Only the operator sees that rate, and it decides whether a pool grows.
-type scaling struct {
-	// exits and total are from the incidents before the exits had grown by half.
-	exits int
-	total float64
-	// notPerAddress says that the further exits have not helped.
-	notPerAddress bool
-}
-
-// compare takes the exits and their joint rate after an incident.
-func (s *scaling) compare(exits int, total float64) {
-	switch {
-	case s.exits == 0:
-		*s = scaling{exits: exits, total: total}
-	case 2*exits < 3*s.exits:
-		s.total = max(s.total, total)
-	case total < 1.1*s.total:
-		s.notPerAddress = true
-	case s.notPerAddress && total > 1.4*s.total:
-		*s = scaling{exits: exits, total: total}
-	}
-}
-
-// maxLimitedExits bounds the exits that a rate applies to by name. Beyond that, it applies to all.
-const maxLimitedExits = 256
-
-// reach says which exits a learned rate applies to. A conclusion reaches only as far as its evidence, which the gateways weigh.
-type reach struct {
-	all bool
-	// limited has the exits and rotating vendors that have met the limit.
-	limited map[string]bool
-}
-
-// add takes gatewayapi.Limit.Exit.
-func (r *reach) add(exit string) {
-	switch {
-	case r.all, exit == "", len(r.limited) == maxLimitedExits:
-		*r = reach{all: true}
-	case r.limited == nil:
-		r.limited = map[string]bool{exit: true}
-	default:
-		r.limited[exit] = true
-	}
-}
-
-// covers reports whether the rate applies to that exit. vendor is as in gatewayapi.Line.
-func (r *reach) covers(exit, vendor string) bool {
-	return r.all || r.limited[exit] || r.limited[vendor]
 }

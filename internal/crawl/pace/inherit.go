@@ -17,6 +17,7 @@ func (t *timeline) inherit(r *gatewayapi.LearnedRate, now time.Time) {
 	}
 	window := min(max(r.Window, gatewayapi.MillisOf(minWindow)), gatewayapi.MillisOf(maxWindow))
 	t.estimate = steadyEstimate(min(max(r.PerExit, minInheritedRate), maxRate), window.Duration(), now)
+	t.estimate.punished = r.Punished
 }
 
 // steadyEstimate returns an estimate for all exits that has not been learned here.
@@ -29,5 +30,5 @@ func (e *estimate) toRemember(scheduler string) *gatewayapi.LearnedRate {
 	if e == nil || !e.reach.all {
 		return nil
 	}
-	return &gatewayapi.LearnedRate{Scheduler: scheduler, PerExit: e.rate(), Window: gatewayapi.MillisOf(e.window)}
+	return &gatewayapi.LearnedRate{Scheduler: scheduler, PerExit: e.rate(), Window: gatewayapi.MillisOf(e.window), Punished: e.punished}
 }

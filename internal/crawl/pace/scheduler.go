@@ -3,10 +3,28 @@
 // Requests wait in their gateways. Each gateway regularly says how many wait and which exits they could use, and gets the turns of the next
 // moments (timeline.go). No turn is set aside for a gateway that has not asked, so one that dies costs the others nothing. Principals share
 // the turns evenly because the one that has had the fewest may book further ahead than the others (fairness.go).
-// estimate.go learns a rate and which exits it applies to, and payoff.go undoes it if it has not helped.
 //
 // The operator has the Scheduler of the fleet. While it is away, each gateway runs one of its own with its share of the rates.
 // Dividing the rates for good would need no calls, but the requests of several gateways would not be evenly spaced.
+//
+// # Learning a rate
+//
+// One algorithm serves a site, a section, a platform, a principal and a login. A gateway reports a limit once the site works again, with
+// the pages that the site had accepted before it. estimate.go has the steps 1 to 5, and reach.go says to which exits the rate applies.
+//
+//  1. Guess. The first rate is 87% of what the site has accepted, over a time that includes the closure. A page or two in 20 seconds
+//     or more show no rate, unless the same has happened again right away. Nor does a closure of over six minutes.
+//     The closure is also the window in which the site is assumed to count.
+//  2. Rise. While requests wait, a guess and a search grow by 12% per window, and a steady rate by 0.2%.
+//  3. Attempt. Beside that, the rate is the last one times 2^((t/T)^3), where t is how long requests have waited since the last fall.
+//     T is 30 seconds and half a window. It doubles with each attempt that meets the limit, up to 40 windows or seven minutes.
+//     For a guess it is 40 windows, but at most two minutes. It is 40 minutes once a limit has cost an exit.
+//  4. Fall. A limit lowers the rate by 8%, or by 13% during a search. If the last one was less than two windows ago, the rate falls by 30%
+//     or 50% and a search begins. Single rejections lower nothing until they are three more than 4% of the turns.
+//  5. Forget. A rate ends six minutes after the last limit, or 55 minutes if a limit has cost an exit.
+//  6. Compare (comparison.go). The gateway sums up pages and rejections in samples of at least eight rejections. If a lower rate has
+//     brought clearly fewer pages and about as many rejections for each, the rejections are chance and the rate is dropped. For five
+//     minutes, only rejections well beyond that measured share count as a limit.
 package pace
 
 import (

@@ -178,7 +178,7 @@ func (t *timeline) learn(limits []gatewayapi.Limit, now time.Time) {
 		if l.Revoked {
 			t.estimate = nil
 		}
-		if l.Accepted <= 0 || l.Span < 0 || l.Pause <= 0 || l.Closed < 0 || l.Isolated && t.estimate == nil {
+		if l.Accepted <= 0 || l.Span < 0 || l.Pause <= 0 || l.Closed < 0 || t.estimate == nil && !showsRate(l) {
 			continue
 		}
 		if t.estimate == nil {
@@ -190,6 +190,9 @@ func (t *timeline) learn(limits []gatewayapi.Limit, now time.Time) {
 		if t.estimate.reach.covers(l.Exit, "") {
 			measuredFor := presence + l.Age.Duration() + l.Span.Duration()
 			t.estimate.limit(l, max(t.claims.gatewaysSince(now.Add(-measuredFor)), 1), t.present, now)
+		}
+		if t.estimate.stale(now) { // the crawl has rested since the limit
+			t.estimate = nil
 		}
 	}
 }
@@ -241,7 +244,7 @@ func (t *timeline) grantOne(bids []bid, now time.Time) bool {
 	best.granted.Turns = append(best.granted.Turns, gatewayapi.Turn{Exit: bestExit, After: gatewayapi.MillisOf(bestAt.Sub(now))})
 	best.claim.serve()
 	if e := t.estimate; e != nil && best.Inspected && e.reach.covers(best.Exits[bestExit], best.Vendor) {
-		e.payoff.turns++
+		e.turn()
 	}
 	return true
 }

@@ -2,6 +2,7 @@ package pace
 
 import (
 	"fmt"
+	"math"
 	"testing"
 	"time"
 
@@ -16,8 +17,8 @@ func TestAnEstimateMovesBetweenItsPhases(t *testing.T) {
 	unpaced.Unpaced = true
 	isolated.Isolated = true
 	punished.Punished = true
-	in := func(p phase, strained time.Duration, history payoff) estimate {
-		return estimate{phase: p, base: 10, strained: strained, incidentEnds: start.Add(-time.Second), payoff: history}
+	in := func(p phase, strained time.Duration) estimate {
+		return estimate{phase: p, base: 10, strained: strained, incidentEnds: start.Add(-time.Second)}
 	}
 	for _, c := range []struct {
 		name    string
@@ -27,16 +28,14 @@ func TestAnEstimateMovesBetweenItsPhases(t *testing.T) {
 		lowered bool
 	}{
 		{"the first limit", estimate{}, limit, guessed, false},
-		{"a guess has grown into the limit", in(guessed, 5*time.Second, payoff{}), limit, steady, true},
-		{"a guess meets one rejection", in(guessed, 5*time.Second, payoff{}), isolated, guessed, false},
-		{"a search has grown into the limit", in(searching, 5*time.Second, payoff{}), limit, steady, true},
-		{"a search is limited at once", in(searching, 0, payoff{}), limit, searching, true},
-		{"a steady rate has grown into the limit", in(steady, 10*time.Second, payoff{}), limit, steady, true},
-		{"a steady rate is limited at once", in(steady, 0, payoff{}), limit, searching, true},
-		{"a gateway that was not yet paced meets the limit", in(steady, 0, payoff{}), unpaced, steady, false},
-		{"the site bans for a limit", in(searching, 0, payoff{}), punished, steady, true},
-		{"as many rejections as chance explains", in(noisy, 0, payoff{turns: 5, excess: 8, chance: 0.2}), limit, noisy, false},
-		{"more than that", in(noisy, 5*time.Second, payoff{turns: 1, excess: 8, chance: 0.2}), limit, steady, true},
+		{"a guess has grown into the limit", in(guessed, 5*time.Second), limit, steady, true},
+		{"a guess meets a stray rejection", in(guessed, 5*time.Second), isolated, guessed, false},
+		{"a search has grown into the limit", in(searching, 5*time.Second), limit, steady, true},
+		{"a search is limited at once", in(searching, 0), limit, searching, true},
+		{"a steady rate has grown into the limit", in(steady, 10*time.Second), limit, steady, true},
+		{"a steady rate is limited at once", in(steady, 0), limit, searching, true},
+		{"a gateway that was not yet paced meets the limit", in(steady, 0), unpaced, steady, false},
+		{"the site bans for a limit", in(searching, 0), punished, steady, true},
 	} {
 		e := c.from
 		e.limit(c.limit, 1, 1, start)
@@ -45,31 +44,8 @@ func TestAnEstimateMovesBetweenItsPhases(t *testing.T) {
 		}
 	}
 	search := estimate{phase: searching, base: 10, ceiling: 12}
-	if search.strain(time.Minute, start); search.phase != steady || search.rate() != 12 {
+	if search.strain(2*time.Second, start); search.phase != steady || search.base != 12 {
 		t.Errorf("a search that reaches its ceiling has phase %d at %.1f per second", search.phase, search.rate())
-	}
-}
-
-func TestRejectionsAreChanceOnlyIfLowerRatesDoNotEndThem(t *testing.T) {
-	for name, c := range map[string]struct {
-		rejectedShare func(rate float64) float64
-		want          bool
-	}{
-		"one in five at any rate":   {func(float64) float64 { return 0.2 }, true},
-		"everything above 30":       {func(rate float64) float64 { return max(1-30/rate, 0.01) }, false},
-		"two in three, at any rate": {func(float64) float64 { return 0.67 }, false},
-	} {
-		var p payoff
-		now, isChance := start, false
-		for rate := 100.0; rate > 25 && !isChance; rate *= 0.8 {
-			now = now.Add(time.Second)
-			p.turns += int(rate)
-			p.rejected += int(rate * c.rejectedShare(rate))
-			isChance = p.isChance(rate, now)
-		}
-		if isChance != c.want {
-			t.Errorf("%s: taken for chance: %t", name, isChance)
-		}
 	}
 }
 
@@ -106,5 +82,52 @@ func TestALongWindowKeepsTheRateNearWhatTheSiteHasJustAccepted(t *testing.T) {
 	e.limit(gatewayapi.Limit{Accepted: 45, Span: 59_000, Pause: 1000, Announced: true}, 1, 1, now)
 	if rate := e.rate(); rate < 0.6 || rate >= 0.75 {
 		t.Errorf("the rate is %.2f, and the site has accepted 0.75", rate)
+	}
+}
+
+func TestAnAttemptDoublesTheRateByTheClock(t *testing.T) {
+	for name, c := range map[string]struct {
+		estimate estimate
+		doubling time.Duration
+	}{
+		"a window of a minute":       {estimate{base: 1, window: time.Minute}, time.Minute},
+		"one request in ten minutes": {estimate{base: 1.0 / 600}, 30 * time.Second},
+		"after two lost attempts":    {estimate{base: 1, window: time.Minute, lostAttempts: 2}, 4 * time.Minute},
+		"after many":                 {estimate{base: 1, window: time.Minute, lostAttempts: 9}, 7 * time.Minute},
+		"after many, with a bucket":  {estimate{base: 10, lostAttempts: 9}, 40 * time.Second},
+		"at a site that bans":        {estimate{base: 1, window: time.Minute, punished: true}, 40 * time.Minute},
+	} {
+		e := c.estimate
+		e.phase = steady
+		e.strain(c.doubling, start)
+		if got := e.rate() / e.base; math.Abs(got-2) > 1e-9 {
+			t.Errorf("%s: the rate has risen by the factor %g after %v, want 2", name, got, c.doubling)
+		}
+	}
+}
+
+func TestStrayRejectionsLowerNothing(t *testing.T) {
+	stray := gatewayapi.Limit{Accepted: 10, Span: 1000, Pause: 250, Isolated: true}
+	for turnsBetween, want := range map[int]bool{200: false, 25: false, 5: true} {
+		e := estimate{phase: steady, base: 10, incidentEnds: start.Add(-time.Second)}
+		for range 4 {
+			for range turnsBetween {
+				e.turn()
+			}
+			e.limit(stray, 1, 1, start)
+		}
+		if lowered := e.base < 10; lowered != want {
+			t.Errorf("one rejection in %d turns has left the rate at %g", turnsBetween, e.base)
+		}
+	}
+}
+
+func TestAPageOrTwoOfASlowCrawlShowNoRateUnlessTheLimitIsMetAgain(t *testing.T) {
+	for limit, want := range map[gatewayapi.Limit]bool{
+		{Accepted: 2, Span: 60_000}: false, {Accepted: 3, Span: 60_000}: true, {Accepted: 1, Span: 60_000, Cycle: 60_000}: true, {Accepted: 1, Span: 1000}: true,
+	} {
+		if showsRate(limit) != want {
+			t.Errorf("%+v shows a rate: %t", limit, !want)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package site
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
@@ -11,6 +12,7 @@ const (
 	sectionKeyPrefix  = "section "
 	ownerKeyPrefix    = "owner "
 	platformKeyPrefix = "platform "
+	loginKeyPrefix    = "login "
 )
 
 // CrawlDelayKey is for the turns that the robots.txt of a host allows.
@@ -41,6 +43,14 @@ func ParseOwnerKey(key string) (siteKey string, ok bool) {
 	siteKey, _, _ = strings.Cut(rest, " ")
 	return siteKey, ok
 }
+
+// LoginKey is for the requests with one set of cookies and authorization, at the site or the scope with that key. login is a keyed hash.
+func LoginKey(key, principal string, login uint64) string {
+	return loginKeyPrefix + strconv.FormatUint(login, 16) + " " + principal + " " + key
+}
+
+// IsLoginKey reports whether key is a LoginKey.
+func IsLoginKey(key string) bool { return strings.HasPrefix(key, loginKeyPrefix) }
 
 // PlatformKey is for the requests of one principal to the hosts of a platform.
 func PlatformKey(platform, principal string) string {

@@ -35,6 +35,8 @@ type Sign struct {
 	Temporary bool `json:"temporary,omitzero"`
 	// NamesEnd says that the response has stated for how long to wait.
 	NamesEnd bool `json:"namesEnd,omitzero"`
+	// Quota says that the response has also stated that a quota is used up.
+	Quota bool `json:"quota,omitzero"`
 	// NeedsGET says that the response to a HEAD may not show the sign.
 	NeedsGET bool `json:"needsGET,omitzero"`
 	// Lacks is set if the page lacks one of the texts that its Site expects.
@@ -111,6 +113,7 @@ func (s Site) Summarize(path string, response *message.Response, now time.Time) 
 		if !summary.Final {
 			summary.RetryAfter = plausibleEnd(&response.Head, now)
 			summary.NamesEnd = summary.RetryAfter > 0
+			summary.Quota = summary.NamesEnd && quotaUsedUp(&response.Head)
 		}
 	default:
 	}

@@ -3,6 +3,7 @@ package gateway_test
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -45,6 +46,21 @@ func TestBlockedGroup_RequestsWaitForTheTrialOrAreSentOnce(t *testing.T) {
 	clock.Step(time.Minute)
 	crawl.Wait()
 	w.want("in cooldown", w.cooling(), "")
+}
+
+func TestBlockedGroup_OnlyAFewRequestsAreSent(t *testing.T) {
+	w, g, _, blocking := blockGroup(t)
+	c := g.crawler(",wait=0")
+	var statuses []string
+	for range 4 {
+		statuses = append(statuses, c.get("/page").String())
+	}
+	w.want("the responses", strings.Join(statuses, ", "), "403 1 banned, 403 1 banned, 403 1 banned, 503 no_match")
+	w.want("the requests at the site", fmt.Sprint(w.count("/page")), "3")
+
+	blocking.Store(false)
+	w.setSite(site.Spec{ControlPath: "/corrected"})
+	eventually.True(t, "a changed Site is tried at once", func() bool { return c.get("/page").StatusCode == http.StatusOK })
 }
 
 func TestBlockedGroup_OnlyATimedTrialBansAndANewMemberIsTriedOnce(t *testing.T) {

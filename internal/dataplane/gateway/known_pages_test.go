@@ -96,7 +96,7 @@ func TestKnownPages_ASiteThatChallengesEveryAddressBuysOnlyTrials(t *testing.T) 
 	w.setSite(site.Spec{ControlPath: "/control"})
 	g, clock := w.startStoppedInspector()
 	c := g.crawler(",wait=0")
-	for n := range 12 {
+	for n := range 4 { // further requests would not be sent
 		w.want("the result", c.get(numbered(n)).Header.Get("X-Egress-Result"), "banned")
 	}
 	clock.Step(time.Minute)

@@ -184,6 +184,7 @@ func TestRuleMatchesAll_IsReportedUntilAPagePasses(t *testing.T) {
 			return w.findingOf(w.client, "rule_matches_all").Sign == want
 		})
 		changed.Store(true)
+		w.must(w.client.ClearCooldowns(t.Context(), "ns", "a", "shop.test")) // the rule has blocked the pool
 	}
 }
 

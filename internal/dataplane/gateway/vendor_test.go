@@ -105,9 +105,10 @@ func TestVendor_ASiteThatBlocksEveryExitCostsABoundedNumberOfIDs(t *testing.T) {
 	w.setSite(site.Spec{ControlPath: "/"})
 	v := w.addVendor(sticky())
 	g := w.startInspector()
-	c := g.crawler(",wait=30")
+	w.want("the first page", g.crawler(",wait=30").get("/first").Status, "403 Forbidden")
+	c := g.crawler(",wait=0")
 	for n := range 30 {
-		if got := c.get(numbered(n)); got.StatusCode != http.StatusForbidden {
+		if got := c.get(numbered(n)); got.StatusCode != http.StatusForbidden && got.String() != "503 no_match" {
 			t.Errorf("page %d: %s", n, got)
 		}
 	}

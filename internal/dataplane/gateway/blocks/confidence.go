@@ -5,6 +5,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
 // confidence is how a finding is reported. It changes no decision.
@@ -21,8 +22,6 @@ const (
 	controlsForLogin = 4
 	// A firewall is certain after so many bans. One proxy can break, and slow pages or slow proxies also cause timeouts.
 	bansForFirewall, bansForSilentFirewall = 2, 3
-	// A rate has not helped if, after at least triesToJudgeRate tries, more than one in rejectedDespiteRate was rejected.
-	triesToJudgeRate, rejectedDespiteRate = 40, 5
 )
 
 // grounds is what is known about the sign of a finding.
@@ -39,8 +38,8 @@ type grounds struct {
 	onLogin bool
 	// hadOutage says that the site has had an outage, or that exits were paused since its last page.
 	hadOutage bool
-	// served counts the site's pages.
-	served int
+	// rateHelps says that the rejections have ceased after a limit.
+	rateHelps bool
 }
 
 // needs has the evidence that each conclusion needs. One that is missing only repeats what the site has said, and is certain.
@@ -89,10 +88,7 @@ func limitConfidence(g grounds) confidence {
 		return certain
 	}
 	// Bans, outages and chance have the same signs. Only a limit ends by itself again and again, and is avoided by a lower rate.
-	rejected := g.rejections - g.rejectionsAtLimit
-	tries := rejected + g.served - g.servedAtLimit
-	rateIsInVain := tries >= triesToJudgeRate && rejected*rejectedDespiteRate > tries
-	return certainIf(g.limits > 0 && !rateIsInVain && !g.hasOtherLimit)
+	return certainIf(g.limits > 0 && g.rateHelps && !g.hasOtherLimit)
 }
 
 // errorConfidence allows for the first signs of a limit, a ban or an outage, which look like chance, and for faults of the proxies.
@@ -118,8 +114,9 @@ func groundsOf(s *Site, sign site.Sign, now time.Time) grounds {
 	_, onLogin := s.Logins.statedEnd(sign)
 	g := grounds{
 		tally: s.tallies.get(sign, now), sign: sign, hasEnded: s.facts.haveEnded(sign, now), onLogin: onLogin || s.Scope.IsCredentials,
-		hadOutage: s.history.outages > 0 || s.history.trouble.paused != site.Sign{}, served: s.rates.served,
+		hadOutage: s.history.outages > 0 || s.history.trouble.paused != site.Sign{},
 	}
+	g.rateHelps = g.comparison.Confirms(g.counts(s.rates.served), now) || s.Scope.Dimension != scopes.NoDimension
 	for key, until := range s.facts {
 		switch {
 		case key.fact != meansLimit, !until.After(now):

@@ -29,9 +29,9 @@ func TestEachConclusionNeedsItsEvidence(t *testing.T) {
 
 		"a stated end":          {gatewayapi.Limits, grounds{sign: statedEnd}, certain},
 		"a 429 has not ended":   {gatewayapi.Limits, grounds{sign: tooMany}, unsure},
-		"a rate helps":          {gatewayapi.Limits, grounds{sign: tooMany, served: 100, tally: tally{limits: 2, rejections: 10}}, certain},
-		"a rate does not help":  {gatewayapi.Limits, grounds{sign: tooMany, served: 100, tally: tally{limits: 2, rejections: 33}}, unsure},
-		"two signs of a limit":  {gatewayapi.Limits, grounds{sign: tooMany, hasOtherLimit: true, tally: tally{limits: 2}}, unsure},
+		"a rate helps":          {gatewayapi.Limits, grounds{sign: tooMany, rateHelps: true, tally: tally{limits: 2}}, certain},
+		"a rate does not help":  {gatewayapi.Limits, grounds{sign: tooMany, tally: tally{limits: 2}}, unsure},
+		"two signs of a limit":  {gatewayapi.Limits, grounds{sign: tooMany, hasOtherLimit: true, rateHelps: true, tally: tally{limits: 2}}, unsure},
 		"only a login is hit":   {gatewayapi.Limits, grounds{onLogin: true, tally: tally{controlsPassed: 4, urlsWorked: 3}}, certain},
 		"a control is hit too":  {gatewayapi.Limits, grounds{onLogin: true, tally: tally{controlsPassed: 4, urlsWorked: 3, controlsRejected: 1}}, unsure},
 		"one control has luck":  {gatewayapi.Limits, grounds{onLogin: true, tally: tally{controlsPassed: 1, urlsWorked: 3}}, unsure},

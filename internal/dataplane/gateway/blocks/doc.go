@@ -3,7 +3,7 @@
 //
 // A Site (site.go) takes events and returns effects (events.go). A Table (table.go) holds a bounded number of Sites.
 // An observation (observation.go) applies one event: it feeds the pure state machines, and stores their next states. It asks a judge
-// (judge.go) about the client's request, and a rateLearner (rates.go) about limits.
+// (judge.go) about the client's request, and a limitFinder (rates.go) about limits.
 //
 // A status is only a hint: the same 403 or 429 can be a ban, a rate limit, chance or a URL that never works. A short pause costs little, so
 // an exit is paused on suspicion. Giving a URL back, learning a rate and buying an exit need evidence. Every sign gets the same three
@@ -12,7 +12,7 @@
 //  1. Is it the URL? A Check (check.go) sends a control request (control.go) through the same exit, unless a cheaper
 //     approach (approach.go) will do. If that is normal, the URL, the request's credentials (login.go) or chance is to blame.
 //  2. Is it lasting? Otherwise the exit is paused, and tested after growing times (exit.go). If it works again, the rejection was a limit,
-//     from which a rate is learned (rates.go).
+//     from which package pace learns a rate (rates.go).
 //  3. Is it the address? A lasting rejection bans the exit if others are served meanwhile. purchase.go alone decides that.
 //
 // Each exit is in one phase for each site. A normal response leads back to working from all of them.
@@ -62,8 +62,8 @@
 //   - If a page lacks a text that its Site expects, only a page that had the text can be the control (expected.go).
 //
 // Is it lasting? The exit is paused until the end that the site states, for at most a day, or else tested after pauses of 0.25, 1, 4 and 11
-// seconds. Later pauses last from 11 seconds to five minutes. If the exit works again, the gateway learns a rate. A stated end bans nothing
-// until it has twice proved false, and one request for the site tests it every five minutes.
+// seconds. Later pauses last from 11 seconds to five minutes (streak.nextPause). If the exit works again, the gateway learns a rate, except under a stated quota.
+// A stated end bans nothing until it has twice proved false, and one request for the site tests it every five minutes.
 //
 // Is it the address? A lasting rejection bans the exit if others are served meanwhile. A refusal or a firewall is lasting after 15 seconds,
 // and 429 or 503 after 90, but never before the first pause. After a recent limit, a rejection must last at least a minute.
@@ -92,6 +92,7 @@
 //     and more if the site refuses many of that vendor's addresses anyway (first_tries.go).
 //   - One request tries a blocked group after a minute, and at doubling intervals up to an hour. If no other group is left, a refused trial
 //     bans its exit if that is a member of a pool, so that the next trial has a new address.
-//   - If every group is blocked, a request waits for the next trial. If that comes after its wait, the request is sent once without retries.
+//   - If every group is blocked, a request waits for the next trial. If that comes after its wait, one request in two minutes is sent
+//     without retries, and the others get an error once they have waited (package exits).
 //   - Uninspected tunnels and leases skip a blocked group only if another is usable.
 package blocks

@@ -39,7 +39,11 @@ type Request struct {
 	BestEffort bool
 	// Earlier has the last rejections of the same request.
 	Earlier []*Rejection
+	Rates   LearnedRates
 }
+
+// LearnedRates are those at which a try was sent, for its site or scope and for its login. Each is 0 if there was none.
+type LearnedRates struct{ Site, Login float64 }
 
 var urlSeed = maphash.MakeSeed()
 
@@ -236,8 +240,11 @@ type Lift struct{ Exit Exit }
 // Drop gives up an ID of a rotating vendor.
 type Drop struct{ Exit Exit }
 
-// LearnRate has the site paced.
-type LearnRate struct{ Limit Limit }
+// LearnRate has the site paced, or else the login with the key Login.
+type LearnRate struct {
+	Limit Limit
+	Login Key
+}
 
 // Probe asks for a health check of a proxy that cannot reach the site, because the proxy itself may be frozen.
 type Probe struct{ Exit Exit }

@@ -339,12 +339,7 @@ func (x exitState) pause(e exitEvent, f exitFacts) exitState {
 	if k.pauses == 0 && !f.hasWorked && f.groupHasWorked { // such an exit rarely recovers within a moment
 		k.pauses++
 	}
-	d := pauses[min(k.pauses, len(pauses)-1)]
-	// While no exit works, the group's circuit breaker keeps the tests rare, and they must notice the end of an outage soon.
-	mayGrow := f.othersServed || k.sign.Outcome == site.Limited
-	if k.pauses >= len(pauses) && mayGrow {
-		d = min(max(d, e.now.Sub(k.since)/3), longestPause)
-	}
+	d := k.nextPause(f, e.now)
 	x.phase = paused
 	x.until = e.now.Add(d)
 	if e.retryAfter > 0 {
@@ -356,4 +351,19 @@ func (x exitState) pause(e exitEvent, f exitFacts) exitState {
 	}
 	k.pauses++
 	return x
+}
+
+// nextPause returns how long the exit is paused if the site has stated no end.
+func (k *streak) nextPause(f exitFacts, now time.Time) time.Duration {
+	lasted := now.Sub(k.since)
+	switch {
+	case k.pauses < len(pauses):
+		return pauses[k.pauses]
+	case f.othersServed, k.sign.Outcome == site.Limited:
+		return min(max(quietPause, lasted/3), longestPause)
+	case k.sign.Outcome == site.Refused: // the site may have banned every exit, and its first page ends the pauses of all
+		return min(max(quietPause, lasted/8), slowestRetest)
+	}
+	// While no exit works, the group's circuit breaker keeps the tests rare, and they must notice the end of an outage soon.
+	return quietPause
 }

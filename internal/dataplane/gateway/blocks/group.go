@@ -45,6 +45,8 @@ type breaker struct {
 	interval time.Duration
 	// onTrial says that a timed trial is under way.
 	onTrial bool
+	// byVendor says that the group is blocked because its vendor has prohibited the site.
+	byVendor bool
 	// boughtAt is when an exit was last banned as a trial, and nextPurchase when the next one may be.
 	boughtAt, nextPurchase time.Time
 }
@@ -90,6 +92,7 @@ func (b breaker) next(e groupEvent, asideLimit int, now time.Time) breaker {
 	case trialBegun:
 		b.onTrial = true
 	case trialFailed:
+		b.byVendor = false
 		b.onTrial = false
 		b.interval = min(2*b.interval, longestInterval)
 		b.until = now.Add(b.interval)
@@ -106,6 +109,7 @@ func (b breaker) next(e groupEvent, asideLimit int, now time.Time) breaker {
 			b.nextPurchase = now.Add(b.interval)
 		}
 	case prohibited:
+		b.byVendor = true
 		return b.block(longestInterval, now)
 	}
 	return b

@@ -32,6 +32,8 @@ type incident struct {
 	together bool
 	// servedBefore is rates.served when it began.
 	servedBefore int
+	// rate is the learned rate of the first rejected request, or 0.
+	rate float64
 	// used says that a rate has been learned from the incident.
 	used bool
 }

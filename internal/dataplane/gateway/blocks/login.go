@@ -1,10 +1,12 @@
 package blocks
 
 import (
-	"math"
+	"cmp"
 	"slices"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
@@ -16,8 +18,8 @@ const (
 	maxLogins = 64
 	// urlsToPause is how many different URLs in a row must be rejected through exits that work to pause their login.
 	urlsToPause = 4
-	// A login's rate grows by loginGrowth in each second without a pause, and is forgotten after loginMemory.
-	loginGrowth, loginMemory = 1.04, 5 * time.Minute
+	// loginMemory is how long a login stays paced after its last pause.
+	loginMemory = 5 * time.Minute
 	// forbiddenAfter is when a pause that has not helped is taken for a run of forbidden URLs, unless the site says that it is a limit.
 	forbiddenAfter = 75 * time.Second
 )
@@ -33,7 +35,7 @@ const (
 	free loginPhase = iota
 	// stopped lets one test through at a time, after login.next.
 	stopped
-	// paced spaces the requests by what the site has accepted between the last two pauses.
+	// paced sends the requests through a queue of their own, whose rate package pace learns.
 	paced
 	// distrusted is for a site that forbids runs of URLs. They stop nothing.
 	distrusted
@@ -41,20 +43,27 @@ const (
 
 type login struct {
 	phase loginPhase
-	// since is when the phase began, and next when the next request may go. end is the one that the site has stated, or zero.
+	// since is when the phase began, and next when the next test may go. end is the one that the site has stated, or zero.
 	since, next, end time.Time
 	// sign is that of the limit. explained says that a control request has shown the limit not to be on the exit.
 	sign      site.Sign
 	explained bool
-	// rate is that at the start of paced.
-	rate     float64
-	accepted run
-	recent   marks
+	// rate is the learned one at which the login was last stopped, or 0.
+	rate float64
+	// ended is the last pause, until it is known to have been a limit.
+	ended *Limit
+	// counts has all pages and rejections of the login, for the comparison.
+	counts     pace.Counts
+	comparison pace.Comparison
+	accepted   run
+	recent     marks
 	// inARow has when the URLs were first rejected that were sent after served, the last request with a normal response.
 	inARow []time.Time
 	served time.Time
 	// toldToWait counts the responses since then that have said that they are a limit, also those to one URL.
 	toldToWait int
+	// longestClosure is the longest time without a page in which a URL was rejected that has worked afterwards.
+	longestClosure time.Duration
 }
 
 // Logins has the limits that a site puts on credentials. Control requests carry none, so only the clients' requests can test those.
@@ -81,11 +90,17 @@ func (all *Logins) open(r *Request) *login {
 
 // Turn is when a request with a limited login may go.
 type Turn struct {
-	// At is zero if it may go now. With Booked it may go then, and otherwise it must ask again.
-	At     time.Time
-	Booked bool
+	// At is when the request must ask again, or zero if the login is not stopped.
+	At time.Time
 	// End is the one that the site has stated, or zero.
 	End time.Time
+	// Paced says that the request needs a turn in the queue with the LoginKey.
+	Paced bool
+}
+
+// LoginKey returns the key of the queue for the login of r.
+func (r *Request) LoginKey() Key {
+	return Key{Namespace: r.Origin.Site.Namespace, Site: site.LoginKey(r.Origin.Site.Site, r.Origin.Principal, r.Login)}
 }
 
 // Limited reports whether the requests of that login must be passed to Admit.
@@ -97,34 +112,28 @@ func (all *Logins) Limited(principal string, id uint64) bool {
 	return l.phase == stopped || l.phase == paced
 }
 
-// Admit returns the turn of r, and counts it. earlier is the last turn that r has got.
-func (all *Logins) Admit(r *Request, earlier Turn, deadline, now time.Time) Turn {
-	switch l := all.open(r); {
-	case l.phase == stopped:
-		next := l.next
-		if len(r.Earlier) > 0 { // a URL that has not been rejected is the better test
-			next = next.Add(pauses[0])
-		}
-		if next.After(now) {
-			return Turn{At: next, End: l.end}
-		}
-		l.next = now.Add(testTime)
-	case l.phase == paced && earlier.Booked && earlier.At.After(l.since):
-	case l.phase == paced:
-		at := policy.Later(l.next, now)
-		if at.After(now) && at.After(deadline) {
-			return Turn{At: at}
-		}
-		l.next = at.Add(time.Duration(float64(time.Second) / l.rateAt(at)))
-		if at.After(now) {
-			return Turn{At: at, Booked: true}
-		}
+// Admit returns the turn of r. If that tests a stopped login, other requests wait for it.
+func (all *Logins) Admit(r *Request, now time.Time) Turn {
+	l := all.open(r)
+	if l.phase != stopped {
+		return Turn{Paced: l.phase == paced}
 	}
+	next := l.next
+	if len(r.Earlier) > 0 { // a URL that has not been rejected is the better test
+		next = next.Add(pauses[0])
+	}
+	if next.After(now) {
+		return Turn{At: next, End: l.end}
+	}
+	l.next = now.Add(testTime)
 	return Turn{}
 }
 
-func (l *login) rateAt(at time.Time) float64 {
-	return l.rate * math.Pow(loginGrowth, min(at.Sub(l.since), loginMemory).Seconds())
+// loginPause is a pause of a login that a limit or chance has caused.
+type loginPause struct {
+	// limit is what the site has accepted before it.
+	limit   Limit
+	verdict pace.Verdict
 }
 
 // served counts a normal response, and reports whether that ends a pause.
@@ -136,15 +145,19 @@ func (all *Logins) served(r *Request, now time.Time) (resumed bool) {
 	switch {
 	case l.phase == stopped && !r.Sent.Before(l.since):
 		resumed = true
-		l.resume(r.Sent, now)
+		l.resume(l.since, r.Sent, now)
 	case l.phase == free && l.toldToWait >= several && !r.isFirst() && l.accepted.count > 0: // few clients hold too few URLs to stop it
 		l.sign = r.Earlier[len(r.Earlier)-1].Sign
 		l.explained = true
 		resumed = true
-		l.resume(r.Sent, now)
+		l.resume(policy.Later(l.served, r.Earlier[0].Sent), r.Sent, now)
 	case l.phase == paced && now.Sub(l.since) > loginMemory, l.phase == distrusted && now.Sub(l.since) > meansBadURL.lifetime():
 		*l = login{}
 	}
+	if len(l.inARow) > 0 && len(r.Earlier) > 0 {
+		l.longestClosure = max(l.longestClosure, r.Earlier[len(r.Earlier)-1].Sent.Sub(l.inARow[0]))
+	}
+	l.counts.Pages++
 	l.accepted.add(r.Sent, time.Time{})
 	l.recent <<= 1
 	l.toldToWait = 0
@@ -153,15 +166,50 @@ func (all *Logins) served(r *Request, now time.Time) (resumed bool) {
 	return resumed
 }
 
-// resume ends a pause after the test that was sent at that time.
-func (l *login) resume(sent, now time.Time) {
-	l.rate = float64(max(l.accepted.count, 1)) / max(sent.Sub(l.accepted.since), pauses[0]).Seconds()
+// resume ends a pause that has lasted from began until the test that was sent at that time.
+func (l *login) resume(began, sent, now time.Time) {
+	accepted := l.accepted
+	if last := l.ended; last != nil { // no rejected URL has worked after that pause, so the limit has counted the pages before it too
+		accepted = run{count: last.Accepted + l.accepted.count, since: last.Began.Add(-last.Span.Duration()), afterLimit: last.Cycle > 0}
+	}
+	if l.resumedTooEarly() { // both pauses are one closure
+		began = l.ended.Began
+	}
+	shown := gatewayapi.Limit{
+		Accepted: max(accepted.count, 1), Span: gatewayapi.MillisOf(max(began.Sub(cmp.Or(accepted.since, began)), 0)),
+		Pause: gatewayapi.MillisOf(max(sent.Sub(began), pauses[0])), Announced: true,
+	}
+	if accepted.afterLimit {
+		shown.Cycle = shown.Span + shown.Pause
+	}
+	l.ended = &Limit{Limit: shown, At: began, Began: began}
 	l.phase = paced
 	l.since = now
 	l.next = now
 	l.end = time.Time{}
-	l.accepted = run{since: sent}
+	l.accepted = run{since: sent, afterLimit: true}
 	l.recent = 0
+}
+
+// resumedTooEarly reports whether the login has had no page since its last pause.
+func (l *login) resumedTooEarly() bool { return l.ended != nil && l.accepted.count == 0 }
+
+// pauseShownBy returns the last pause of the login if the served request r shows that bad URLs were not its cause. Otherwise it returns nil.
+// A URL that was rejected must have worked, unless the pause was as long as a limit's. It lasts far longer if every client holds a bad URL.
+func (all *Logins) pauseShownBy(r *Request, now time.Time) *loginPause {
+	l := all.find(r)
+	if r.Login == 0 || l == nil || l.ended == nil {
+		return nil
+	}
+	closed := l.ended.Pause.Duration()
+	wasRejected := slices.ContainsFunc(r.Earlier, func(earlier *Rejection) bool { return earlier.Sign == l.sign && earlier.Sent.Before(l.since) })
+	if looksLikeLimit := closed >= outageTime && closed <= forbiddenAfter; !wasRejected && !looksLikeLimit {
+		return nil
+	}
+	before := pace.Counts{Pages: l.counts.Pages - l.accepted.count, Rejections: l.counts.Rejections}
+	pause := &loginPause{limit: *l.ended, verdict: l.comparison.Judge(pace.Incident{Counts: before, Rate: l.rate, Began: l.ended.Began, Closed: closed}, now)}
+	l.ended = nil
+	return pause
 }
 
 // toldEnd stops the login of r until the end that r states. A URL that always gets such a response does that only once.
@@ -181,6 +229,7 @@ func (l *login) stop(r *Rejection, now time.Time) {
 		l.since = now
 		l.next = now.Add(pauses[0])
 		l.sign = r.Sign
+		l.rate = r.Rates.Login
 	}
 	if r.Sent.After(l.since) { // a test has failed
 		l.next = now.Add(min(max(now.Sub(l.since)/2, pauses[0]), quietPause))
@@ -211,6 +260,7 @@ func (r *Request) isFirst() bool {
 // rejected counts a rejection through an exit that works, and reports whether the login is stopped because of its sign.
 func (all *Logins) rejected(r *Rejection, m moment) (isStopped bool) {
 	l, now := all.open(&r.Request), m.now
+	l.counts.Rejections++
 	if r.isFirst() || !m.knows(meansBadURL, r.Sign) {
 		l.recent.mark(1)
 	}
@@ -222,9 +272,13 @@ func (all *Logins) rejected(r *Rejection, m moment) (isStopped bool) {
 	}
 	known, needed := l.phase == paced && l.sign == r.Sign, urlsToPause
 	if known { // the rejections come without a control request then, and so before the responses to the requests that are under way
-		needed = urlsToPause/2 + int(l.rateAt(now)*m.site.history.slowest.Seconds()/3)
+		rate := float64(l.accepted.count) / max(now.Sub(l.accepted.since), time.Second).Seconds()
+		needed = urlsToPause/2 + int(rate*m.site.history.slowest.Seconds()/3)
 	}
-	many := len(l.inARow) >= needed || l.recent.count() >= frequentAtSite
+	many := l.accepted.count > 0 && (len(l.inARow) >= needed || l.recent.count() >= frequentAtSite)
+	if l.resumedTooEarly() { // only further URLs show that those of the last pause were not to blame
+		many = len(l.inARow) >= urlsToPause
+	}
 	switch {
 	case l.phase == stopped && now.Sub(l.since) > forbiddenAfter && r.Sign.Outcome != site.Limited && !r.Sign.NamesEnd:
 		// Waiting has not helped, and the site has never called it a limit.
@@ -232,16 +286,22 @@ func (all *Logins) rejected(r *Rejection, m moment) (isStopped bool) {
 		m.traceLogin(l)
 	case l.phase == stopped && l.sign != r.Sign:
 	// The rejection has another cause than the limit.
-	case l.phase == stopped && r.Sent.After(l.since) && !r.Sign.NamesEnd && len(l.inARow) < urlsToPause:
-		l.resume(r.Sent, now) // every client may hold a URL that never works
+	case l.phase == stopped && r.Sent.After(l.since) && !r.Sign.NamesEnd && l.mayHoldOnlyBadURLs(now):
+		l.resume(l.since, r.Sent, now)
 		m.traceLogin(l)
-	case l.phase == stopped, l.phase != distrusted && many && l.accepted.count > 0 && !r.Sent.Before(l.since):
+	case l.phase == stopped, l.phase != distrusted && many && !r.Sent.Before(l.since):
 		l.stop(r, now)
 		l.explained = true
 		m.traceLogin(l)
 		return true
 	}
 	return false
+}
+
+// mayHoldOnlyBadURLs reports whether every client of a stopped login may hold a URL that never works. A few URLs that keep failing show
+// nothing else, unless the login's limit has lasted about as long before.
+func (l *login) mayHoldOnlyBadURLs(now time.Time) bool {
+	return len(l.inARow) < urlsToPause && now.Sub(l.since) > 2*l.longestClosure
 }
 
 // limitedBy reports whether the login of r is known to be limited with the sign of r.
@@ -277,6 +337,7 @@ func (all *Logins) handOver(section *Logins, e *scopes.Separation) {
 		copied := *l
 		copied.inARow = slices.Clone(l.inARow)
 		copied.accepted = l.accepted.part(e.Share)
+		copied.accepted.afterLimit = false // the queue of the scope has not been told of that limit
 		section.byKey.Put(key.principal, key, &copied, 1)
 		if l.phase == free || l.sign.Name == e.Sign.Name {
 			*l = login{accepted: l.accepted}

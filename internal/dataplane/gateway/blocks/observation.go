@@ -50,7 +50,6 @@ func (m moment) note(c gatewayapi.Conclusion, sign site.Sign) {
 type observation struct {
 	moment
 	judge   judge
-	learner rateLearner
 	effects []Effect
 }
 
@@ -61,12 +60,6 @@ func (o *observation) decide(r *Rejection, j Judgement) {
 	r.Judgement = o.judge.withEarlierTries(r, j)
 	o.traceVerdict(r)
 	o.emit(Wake{})
-}
-
-func (o *observation) learnFrom(i *incident) {
-	if limit, found := o.learner.limitIn(i); found {
-		o.emit(LearnRate{limit})
-	}
 }
 
 func (o *observation) take(event Event) {

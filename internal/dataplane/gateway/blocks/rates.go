@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
@@ -11,8 +12,8 @@ import (
 const (
 	// idleGap is a time without requests that says nothing about the site's limit, so the counts start again after it.
 	idleGap = 10 * time.Second
-	// A limit is assumed if so many of the recent tries were rejected although their URLs work. If one response in twenty fails at random,
-	// that happens about once in a million for a site, and once in a thousand for an exit.
+	// A limit is suspected if so many of the recent tries were rejected although their URLs work. A pace.Comparison then finds out whether
+	// they are chance.
 	frequentAtSite, frequentAtExit, recentTries = 8, 6, 20
 	// rejectionsToLimit is how many rejections of one exit in a row show a limit by themselves.
 	rejectionsToLimit = 3
@@ -33,10 +34,10 @@ func (l Limit) Message(now time.Time) gatewayapi.Limit {
 	return l.Limit
 }
 
-// rateLearner finds out from incidents what a site accepts, through one exit or through all.
-type rateLearner struct{ moment }
+// limitFinder measures what a site has accepted before an incident, through one exit or through all. Package pace learns the rate.
+type limitFinder struct{ moment }
 
-func (r rateLearner) isEvidence(i *incident) bool {
+func (r limitFinder) isEvidence(i *incident) bool {
 	h := &r.site.history
 	switch {
 	case h.first.IsZero(), i.began.Before(h.first): // the site had accepted nothing that could have exceeded a limit
@@ -51,15 +52,16 @@ func (r rateLearner) isEvidence(i *incident) bool {
 	return false
 }
 
-// limitIn returns the limit that i shows, if that is complete and shows one.
-func (r rateLearner) limitIn(i *incident) (_ Limit, found bool) {
+// showsSomething reports whether i is complete, and has rejections that have not been counted yet.
+func (i *incident) showsSomething() bool {
+	return !i.used && !i.isExcused() && i.proven != i.marked && !i.reopened.IsZero()
+}
+
+// limitIn returns the limit that i shows, if any.
+func (r limitFinder) limitIn(i *incident) (_ Limit, found bool) {
 	s, x, sign := r.site, i.exit, i.sign
-	if i.used || i.isExcused() || i.proven == i.marked || i.reopened.IsZero() {
-		return Limit{}, false
-	}
 	isNew, marks := i.marked == 0, min(i.proven, 2)-min(i.marked, 2)
 	i.marked = i.proven
-	r.learn(meansChance, sign)
 	if !r.isEvidence(i) {
 		return Limit{}, false
 	}
@@ -109,13 +111,13 @@ func (r rateLearner) limitIn(i *incident) (_ Limit, found bool) {
 	// A single proxy may rotate, and a ban then seems to end with its next address.
 	mayBeNewAddress := traitsOf(sign).mostlyBans && x.GroupSize <= 1
 	if !l.Isolated && !mayBeOutage && !mayBeNewAddress {
-		r.countLimit(sign)
+		r.tally(sign).limits++
 	}
 	return l, true
 }
 
 // limitsExit reports whether the exit of i has been rejected more than chance explains, or was told so.
-func (r rateLearner) limitsExit(i *incident) bool {
+func (r limitFinder) limitsExit(i *incident) bool {
 	inARow, frequent := rejectionsToLimit, frequentAtExit
 	if t := traitsOf(i.sign); t.oftenChance && t.lastingAfter == 0 { // errors such as 502 come in clusters
 		inARow, frequent = rejectionsToLimit+2, frequentAtSite
@@ -128,7 +130,7 @@ func (r rateLearner) limitsExit(i *incident) bool {
 }
 
 // limitOfExit measures what the exit of i has accepted, and begins its next run.
-func (r rateLearner) limitOfExit(i *incident) gatewayapi.Limit {
+func (r limitFinder) limitOfExit(i *incident) gatewayapi.Limit {
 	s, x := r.site, i.exit
 	l := i.limit(i.accepted)
 	x.meter.run = run{count: max(x.meter.run.count-i.accepted.count, 0), since: i.reopened, afterLimit: true}
@@ -147,7 +149,7 @@ func (r rateLearner) limitOfExit(i *incident) gatewayapi.Limit {
 }
 
 // limitOfSite measures what all exits together have accepted, and begins their next run.
-func (r rateLearner) limitOfSite(i *incident) gatewayapi.Limit {
+func (r limitFinder) limitOfSite(i *incident) gatewayapi.Limit {
 	s := r.site
 	ended, next := s.rates.run, run{since: s.history.last, afterLimit: true}
 	if s.history.inOutage(i.began) { // the pages since the outage belong to the next run
@@ -176,7 +178,7 @@ func (r rateLearner) limitOfSite(i *incident) gatewayapi.Limit {
 }
 
 // reachOf returns gatewayapi.Limit.Exit for a limit that x has met.
-func (r rateLearner) reachOf(x *exit, sign site.Sign) string {
+func (r limitFinder) reachOf(x *exit, sign site.Sign) string {
 	switch _, g := r.site.records(x.Exit); {
 	case r.knows(limitsMostExits, sign):
 		return ""
@@ -200,3 +202,57 @@ func (s *Site) exitsSince(then time.Time, sign site.Sign) (inUse, limited int) {
 	}
 	return inUse, limited
 }
+
+// shortestQuota is the shortest period of a stated quota that is used at full speed. A shorter one would cause a rejection every few pages.
+const shortestQuota = 5 * time.Second
+
+// isWorthARate is false for a quota whose reset the site states. Pacing gets no more pages from that, and only delays them.
+func isWorthARate(l *Limit, sign site.Sign) bool {
+	return !sign.Quota || l.Accepted < several || (l.Span+l.Pause).Duration() < shortestQuota
+}
+
+// learnFrom has the site paced if i shows a limit, and drops its rate once such limits have turned out to be chance.
+func (o *observation) learnFrom(i *incident) {
+	if !i.showsSomething() {
+		return
+	}
+	o.learn(meansChance, i.sign)
+	isCompared := o.knows(meansLimit, i.sign) || o.expectsChance(i.sign)
+	if isCompared && o.isChance(i) {
+		i.marked = i.proven
+		return
+	}
+	limit, found := limitFinder{o.moment}.limitIn(i)
+	if found && !isCompared {
+		o.isChance(i) // the comparison begins
+	}
+	if found && isWorthARate(&limit, i.sign) {
+		o.emit(LearnRate{Limit: limit})
+	}
+}
+
+func (m moment) expectsChance(sign site.Sign) bool {
+	t := m.site.tallies.get(sign, m.now)
+	return t.comparison.ExpectsChance(m.now)
+}
+
+// isChance passes i to the comparison for its sign.
+func (o *observation) isChance(i *incident) bool {
+	t := o.tally(i.sign)
+	verdict := t.comparison.Judge(pace.Incident{Counts: t.counts(i.servedBefore), Rate: i.rate, Began: i.began, Closed: i.reopened.Sub(i.began)}, o.now)
+	if verdict == pace.ShownToBeChance {
+		o.learn(endsByItself, i.sign)
+		o.revokeLimit(i.sign, "lower rates have only brought fewer pages")
+	}
+	return verdict != pace.MayBeLimit
+}
+
+// revokeLimit drops the limit with that sign, and the learned rate.
+func (o *observation) revokeLimit(sign site.Sign, reason string) {
+	o.traceRevocation(sign, reason)
+	o.site.facts.forget(meansLimit, sign)
+	delete(o.site.notes, gatewayapi.Limits)
+	o.emit(LearnRate{Limit: revocation(o.now)})
+}
+
+func revocation(now time.Time) Limit { return Limit{Limit: gatewayapi.Limit{Revoked: true}, At: now} }

@@ -52,9 +52,9 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		s := newScene(c.sign)
 		i := &incident{exit: s.exit, sign: c.sign, began: epoch, last: at(1), reopened: at(2), proven: c.proven, accepted: run{count: 30, since: at(-10)}}
 		c.change(s, i)
-		got := "none"
-		switch limit, found := (rateLearner{s.moment}).limitIn(i); {
-		case !found:
+		got, isComplete := "none", i.showsSomething()
+		switch limit, found := (limitFinder{s.moment}).limitIn(i); {
+		case !isComplete, !found:
 		case limit.Isolated:
 			got = "isolated"
 		case limit.Exits > 0:
@@ -91,7 +91,7 @@ func TestTheRateOfTheFirstExitToReopenCoversAllOnlyIfMostAreStillLimited(t *test
 			s.site.exits[id] = &exit{exitState: state, served: true, seen: s.now}
 		}
 		i := &incident{exit: s.exit, sign: tooMany, began: epoch, last: at(1), reopened: at(2), proven: rejectionsToLimit}
-		limit, found := rateLearner{s.moment}.limitIn(i)
+		limit, found := limitFinder{s.moment}.limitIn(i)
 		if coversAll := limit.Exit == ""; !found || coversAll != c.wantCoversAll {
 			t.Errorf("%s: found a limit: %t, for the exit %q; want it for all: %t", name, found, limit.Exit, c.wantCoversAll)
 		}

@@ -79,7 +79,7 @@ func (o *observation) count(r *Rejection, x *exit, g *group, before exitState) {
 		return
 	}
 	if x.incident == nil {
-		x.incident = &incident{exit: x, began: r.Sent, unserved: !x.served, servedBefore: s.rates.served}
+		x.incident = &incident{exit: x, began: r.Sent, unserved: !x.served, servedBefore: s.rates.served, rate: r.Rates.Site}
 		if before.streak.elsewhere { // otherwise an old block would count against the present rate
 			x.incident.began = before.streak.since
 		}

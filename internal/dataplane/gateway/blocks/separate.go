@@ -22,7 +22,7 @@ func (s *Site) Separate(e scopes.Separation, now time.Time) []Effect {
 	s.Logins.handOver(&part.Logins, &e)
 	if e.Proven {
 		moment{part, now}.note(gatewayapi.Limits, e.Sign)
-		moment{part, now}.countLimit(e.Sign)
+		moment{part, now}.tally(e.Sign).limits++
 	}
 
 	o := s.observation(now)
@@ -88,7 +88,7 @@ func (o *observation) handOver(x *exit, part *Site, e *scopes.Separation) {
 func (o *observation) forgetLimit(sign site.Sign) {
 	s := o.site
 	if o.knows(meansLimit, sign) {
-		o.emit(LearnRate{Limit{Limit: gatewayapi.Limit{Revoked: true}, At: o.now}})
+		o.emit(LearnRate{Limit: revocation(o.now)})
 	}
 	maps.DeleteFunc(s.facts, func(key factKey, _ time.Time) bool { return key.sign.Name == sign.Name })
 	maps.DeleteFunc(s.notes, func(_ gatewayapi.Conclusion, n note) bool { return n.sign.Name == sign.Name })

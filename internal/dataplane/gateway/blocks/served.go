@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
@@ -15,10 +16,11 @@ func (o *observation) served(e *Served) {
 		delete(s.notes, gatewayapi.RejectsClient)
 	}
 	if s.Logins.served(&e.Request, o.now) {
-		resumed := s.Logins.find(&e.Request)
-		o.traceLogin(resumed)
-		o.note(gatewayapi.Limits, resumed.sign)
+		o.traceLogin(s.Logins.find(&e.Request))
 		o.emit(Wake{})
+	}
+	if pause := s.Logins.pauseShownBy(&e.Request, o.now); pause != nil {
+		o.learnFromLogin(&e.Request, pause)
 	}
 	if q := s.controls.offer(e, o.now); q != nil {
 		o.emit(SendControls{q})
@@ -26,6 +28,22 @@ func (o *observation) served(e *Served) {
 	s.badURLs.served(&e.Request)
 	for _, r := range e.Earlier {
 		o.urlWorks(r, e)
+	}
+}
+
+// learnFromLogin is learnFrom for a pause of the login of r.
+func (o *observation) learnFromLogin(r *Request, pause *loginPause) {
+	l := o.site.Logins.find(r)
+	switch pause.verdict {
+	case pace.MayBeLimit:
+		o.note(gatewayapi.Limits, l.sign)
+		if isWorthARate(&pause.limit, l.sign) {
+			o.emit(LearnRate{Limit: pause.limit, Login: r.LoginKey()})
+		}
+	case pace.ShownToBeChance:
+		o.traceRevocation(l.sign, "lower rates have only brought the login fewer pages")
+		o.emit(LearnRate{Limit: revocation(o.now), Login: r.LoginKey()})
+	case pace.WithinChance:
 	}
 }
 
@@ -129,9 +147,7 @@ func (o *observation) recovered(sign site.Sign) {
 	}
 	o.learn(meansOutage, sign)
 	if o.knows(meansLimit, sign) {
-		s.facts.forget(meansLimit, sign)
-		delete(s.notes, gatewayapi.Limits)
-		o.emit(LearnRate{Limit{Limit: gatewayapi.Limit{Revoked: true}, At: o.now}})
+		o.revokeLimit(sign, "an outage has come at a lower rate")
 	}
 }
 

@@ -110,7 +110,7 @@ func (s *Site) ObserveServed(e *Served, now time.Time) []Effect {
 
 func (s *Site) observation(now time.Time) observation {
 	m := moment{s, now}
-	return observation{moment: m, judge: judge{m}, learner: rateLearner{m}}
+	return observation{moment: m, judge: judge{m}}
 }
 
 // Overview is what a request needs to know about its site.

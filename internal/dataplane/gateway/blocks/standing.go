@@ -14,6 +14,8 @@ type GroupStanding struct {
 	Blocked, HasWorked, Unpromising bool
 	// Unexplored says that it has never worked, but that too few of its exits were tried to give up on the others.
 	Unexplored bool
+	// Prohibited says that the group is blocked by its vendor, and not by the site.
+	Prohibited bool
 }
 
 // Group returns the standing of the named group.
@@ -22,11 +24,12 @@ func (s *Site) Group(name string) GroupStanding {
 		return GroupStanding{}
 	}
 	g := s.groups[name]
-	if g.hasWorked() {
-		return GroupStanding{Blocked: g.phase == blocked, HasWorked: true}
+	standing := GroupStanding{Blocked: g.phase == blocked, Prohibited: g.byVendor, HasWorked: g.hasWorked()}
+	if !standing.HasWorked {
+		standing.Unpromising = g.refusals >= rejectionsToBan
+		standing.Unexplored = g.firstTries.inARow < asideToGiveUp
 	}
-	unpromising := g.refusals >= rejectionsToBan
-	return GroupStanding{Blocked: g.phase == blocked, Unpromising: unpromising, Unexplored: g.firstTries.inARow < asideToGiveUp}
+	return standing
 }
 
 // Access says whether an exit may take a request for a site.

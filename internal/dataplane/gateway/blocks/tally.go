@@ -4,22 +4,23 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 // tallyMemory is how long a tally lasts without a change.
 const tallyMemory = time.Hour
 
-// tally counts what has followed the rejections with one sign. Only the confidence of findings depends on it.
+// tally counts what has followed the rejections with one sign.
 type tally struct {
 	// rejections counts those of exits that had worked, and of a vendor's IDs. urlsWorked counts the rejected requests that have succeeded
 	// later, and givenBack those whose URL was blamed for good after a control.
 	rejections, urlsWorked, givenBack int
 	// controlsPassed and controlsRejected count the controls through exits that had worked.
 	controlsPassed, controlsRejected int
-	// limits counts the limits that neither chance, a single outage nor a new address explains. The next two fields are the counts
-	// at the first of them.
-	limits, rejectionsAtLimit, servedAtLimit int
+	// limits counts the limits that neither chance, a single outage nor a new address explains.
+	limits     int
+	comparison pace.Comparison
 	// soundBans counts the bans of exits that had worked, in groups whose connections are reliable.
 	soundBans int
 	// comebacks counts the outages that were ended by an exit which had worked and then got the sign.
@@ -59,11 +60,7 @@ func (m moment) tally(sign site.Sign) *tally {
 	return &s.tallies[i].tally
 }
 
-func (m moment) countLimit(sign site.Sign) {
-	t := m.tally(sign)
-	if t.limits == 0 {
-		t.rejectionsAtLimit = t.rejections
-		t.servedAtLimit = m.site.rates.served
-	}
-	t.limits++
+// counts takes the pages that the site has served.
+func (t *tally) counts(served int) pace.Counts {
+	return pace.Counts{Pages: served, Rejections: t.rejections + t.controlsRejected}
 }

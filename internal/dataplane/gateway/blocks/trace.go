@@ -3,6 +3,8 @@ package blocks
 import (
 	"fmt"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
 // Tracer gets a sentence for each verdict and each change of state, so that a simulated crawl can be explained. The sentences have
@@ -73,11 +75,13 @@ func (m moment) traceFact(key factKey) {
 }
 
 func (m moment) traceLogin(l *login) {
-	switch {
-	case !m.isTraced():
-	case l.phase == paced:
-		m.trace("the login is paced at %.3g/s", l.rate)
-	default:
+	if m.isTraced() {
 		m.trace("the login is %s%s", loginPhaseNames[l.phase], m.timeUntil(l.next))
+	}
+}
+
+func (m moment) traceRevocation(sign site.Sign, reason string) {
+	if m.isTraced() {
+		m.trace("%s shows no limit, because %s", sign.Name, reason)
 	}
 }

@@ -181,7 +181,7 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 		o.note(gatewayapi.Bans, sign)
 	}
 	if limit, punished := x.meter.punishment(x.streak, o.now); punished {
-		o.emit(LearnRate{limit})
+		o.emit(LearnRate{Limit: limit})
 	}
 	if !trial { // the operator may decline a trial
 		x.served = false

@@ -188,7 +188,7 @@ func TestAGroupsCircuitBreakerMovesBetweenItsPhases(t *testing.T) {
 		{"an exit is bought as a trial", breaker{}, trialBought, breaker{boughtAt: epoch, nextPurchase: at(600)}},
 		{"its successor is refused", breaker{boughtAt: at(-90)}, newcomerRefused, breaker{interval: time.Minute, nextPurchase: at(60)}},
 		{"any other new exit is refused", breaker{}, newcomerRefused, breaker{}},
-		{"the vendor forbids the site", breaker{}, prohibited, breaker{phase: blocked, since: epoch, until: at(3600), interval: time.Hour}},
+		{"the vendor forbids the site", breaker{}, prohibited, breaker{phase: blocked, since: epoch, until: at(3600), interval: time.Hour, byVendor: true}},
 	} {
 		if got := c.from.next(c.event, asideLimit, epoch); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", c.name, got, c.want)

@@ -71,9 +71,13 @@ func (t *Try) described() blocks.Request {
 	if t.m.evidence.Sites.Scopes(t.subject.SiteKey()).MayBeSection(r.classes.Path) {
 		origin.Class = r.classes.Path
 	}
+	var rates blocks.LearnedRates
+	if t.search != nil {
+		rates = t.search.turns.rates
+	}
 	return blocks.Request{
 		Exit: t.m.view.Describe(t.exit), Origin: origin, Sent: t.sent, Path: page.Path, Use: page.Use, OwnExit: page.OwnExit, ID: r.id, Login: page.Login,
-		BestEffort: page.BestEffort, Earlier: t.earlier.rejections,
+		BestEffort: page.BestEffort, Earlier: t.earlier.rejections, Rates: rates,
 	}
 }
 

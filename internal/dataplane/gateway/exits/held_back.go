@@ -29,7 +29,7 @@ func (c *chooser) heldBack(s *survey) choice {
 	case !s.groupLeft && s.unpaid != nil:
 		return c.awaitBudget(s.unpaid)
 	case noTrialInTime && !c.need.Responded:
-		return rejectWith(advising(LastResort))
+		return c.awaitLastResort(s)
 	case noTrialInTime:
 		return rejectWith(because(NothingFree))
 	case s.pause.until.IsZero():
@@ -71,16 +71,19 @@ type pause struct {
 	down time.Time
 }
 
+// isOutage reports whether the site is down, and has not said for how long.
+func (p pause) isOutage() bool { return !p.down.IsZero() && !p.stated }
+
 func (c *candidates) pauseOf(p *inventory.Proxy, s blocks.Standing) pause {
 	namespace := p.Spec.Namespace
 	site := cmp.Or(c.request.crawled.Platform().KeyIn(namespace), c.siteKey(namespace).Site)
 	return pause{until: s.Until, stated: s.Stated, site: site, down: c.known(namespace).Overview().DownSince}
 }
 
-// forPause returns how long the request may wait for p. A site that is down, and has not said for how long, holds its clients only once.
+// forPause returns how long the request may wait for p. An outage holds its clients only once.
 func (c *chooser) forPause(p pause) time.Duration {
 	deadline := c.request.Page.Deadline
-	if !p.down.IsZero() && !p.stated {
+	if p.isOutage() {
 		deadline = timing.Earliest(deadline, p.down.Add(c.client.Wait))
 	}
 	return deadline.Sub(c.now)
@@ -90,17 +93,17 @@ func (c *chooser) forPause(p pause) time.Duration {
 func (c *chooser) awaitPause(p pause) choice {
 	left, patience := p.until.Sub(c.now), c.forPause(p)
 	refusal := rateLimited(left)
-	if !p.down.IsZero() && !p.stated {
+	if p.isOutage() {
 		refusal.Reason = SiteDown
 	}
-	isWorthWaiting := left <= patience || p.stated && c.waitsOut(p.site, p.until)
+	isWorthWaiting := left <= patience || !p.isOutage() && c.waitsOut(p.site, p.until)
 	if c.request.Page.BestEffort || !isWorthWaiting {
 		return rejectWith(refusal)
 	}
 	return c.awaitChange(patience-c.left(), refusal)
 }
 
-// waitsOut reports whether the request should wait for as long as it may, although the site has stated a later end. A crawler that gets its
+// waitsOut reports whether the request should wait for as long as it may, although its exits are held back until later. A crawler that gets its
 // errors at once would use up its whole list in seconds. But a crawler that other sites serve has better uses for its connections.
 func (c *candidates) waitsOut(site string, end time.Time) bool {
 	isNear := !end.IsZero() && end.Sub(c.now) <= nearEnd

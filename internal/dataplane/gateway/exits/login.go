@@ -1,52 +1,88 @@
 package exits
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
+// wholeLogin takes the place of an exit in the queue of a login, whose rate is for all exits together.
+var wholeLogin = []pacing.Exit{{ID: "login"}}
+
+// loginAdmission is what a request must wait for because of a limit on its login.
+type loginAdmission struct {
+	blocks.Turn
+	queue blocks.Key
+	// changed is closed if a stopped login may have resumed.
+	changed <-chan struct{}
+}
+
 // awaitLogin returns t if the limit on its login lets it go. Otherwise it ends t and waits, and the request must choose again.
 func (s *Search) awaitLogin(ctx context.Context, t *Try) (*Try, *Refusal) {
-	changed, refusal := s.admitLogin(t)
-	turn := s.turns.login
-	switch {
-	case refusal != nil:
-		return nil, refusal
-	case turn.At.IsZero():
+	a := s.admitLogin(t)
+	mustQueue := a.Paced && !s.turns.hasLoginTurn && s.m.o.Pacing.Applies(a.queue, site.RateLimit{}, true)
+	s.turns.hasLoginTurn = false
+	if a.At.IsZero() && !mustQueue {
 		return t, nil
 	}
-	defer s.stopWaiting()
-	until := timing.Earliest(turn.At, s.request.Page.Deadline)
-	for timing.Wait(ctx, s.m.o.Clock, changed, until) && turn.Booked && s.keepsWaiting() {
+	if refusal := s.beginLoginWait(t, a.Turn); refusal != nil {
+		return nil, refusal
 	}
+	defer s.stopWaiting()
+	if mustQueue {
+		return nil, s.awaitLoginTurn(ctx, t, a.queue)
+	}
+	timing.Wait(ctx, s.m.o.Clock, a.changed, timing.Earliest(a.At, s.request.Page.Deadline))
 	if ctx.Err() != nil || !s.keepsWaiting() {
 		return nil, because(NothingFree)
 	}
 	return nil, nil
 }
 
-// admitLogin sets the request's turn, and ends t unless that turn is now. The channel is closed if the turn may have changed.
-func (s *Search) admitLogin(t *Try) (<-chan struct{}, *Refusal) {
+func (s *Search) admitLogin(t *Try) loginAdmission {
 	m := s.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now, deadline, described := m.o.Clock.Now(), s.request.Page.Deadline, t.described()
-	turn := m.evidence.Sites.Open(&t.subject, now).Logins.Admit(&described, s.turns.login, deadline, now)
-	s.turns.login = turn
-	if turn.At.IsZero() {
-		return nil, nil
-	}
+	now, described := m.o.Clock.Now(), t.described()
+	turn := m.evidence.Sites.Open(&t.subject, now).Logins.Admit(&described, now)
+	return loginAdmission{Turn: turn, queue: described.LoginKey(), changed: m.waiting.changed}
+}
+
+// beginLoginWait ends t, and refuses the request if its login is stopped for too long.
+func (s *Search) beginLoginWait(t *Try, turn blocks.Turn) *Refusal {
+	m := s.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now, deadline := m.o.Clock.Now(), s.request.Page.Deadline
 	m.unregister(t, now)
 	waitsOut := now.Before(deadline) && s.chooser.at(now).waitsOut(t.Site().Key, turn.End)
 	if turn.At.After(deadline) && !waitsOut {
-		return nil, rateLimited(policy.Later(turn.At, turn.End).Sub(now))
+		return rateLimited(policy.Later(turn.At, turn.End).Sub(now))
 	}
 	m.waiting.add(s, gatewayapi.ForPause, now)
-	if turn.Booked {
-		return nil, nil
+	return nil
+}
+
+// awaitLoginTurn queues the request of t, which has ended, for the learned rate of its login.
+func (s *Search) awaitLoginTurn(ctx context.Context, t *Try, queue blocks.Key) *Refusal {
+	s.turns.queued = cmp.Or(s.turns.queued, s.m.o.Clock.Now())
+	turn := s.m.o.Pacing.Await(ctx, &pacing.Request{
+		Site: queue, Host: t.subject.Host, Principal: t.client.Principal, Line: pacing.Line{Exit: wholeLogin[0].ID, Inspected: true},
+		Arrived: s.turns.queued, Deadline: s.request.Page.Deadline, Received: s.request.Received,
+		Offer:   func(int) ([]pacing.Exit, bool) { return wholeLogin, false },
+		GivesUp: func() bool { return s.m.delaysStop(s.request.Received) },
+	}, s.request.Peer.Left)
+	if turn.Result != pacing.Granted {
+		return rateLimited(turn.RetryAfter)
 	}
-	return m.waiting.changed, nil
+	s.turns.receipt = turn.Receipt
+	s.turns.hasLoginTurn = true
+	s.turns.rates.Login = turn.Learned
+	return nil
 }

@@ -70,6 +70,8 @@ type Manager struct {
 	surveys  surveyCache
 	demand   tierDemand
 	acks     acknowledgements
+	// lastResorts is for the sites that refuse every exit.
+	lastResorts lastResorts
 	// queued counts the requests in the operator's queue.
 	queued fair.Counts
 	// lastRequestID is the latest blocks.Request.ID that has been given out.

@@ -57,6 +57,7 @@ func (s *Search) Acquire(ctx context.Context, need *Need) (*Try, *Refusal) {
 			t.sent = s.m.o.Clock.Now()
 			t.hasTurn = true
 			return t, nil
+		case s.turns.hasLoginTurn: // the request chooses again, and then goes
 		case len(s.chooser.beside) > 0: // the race asks again if it still needs a second try
 			return nil, because(NothingFree)
 		}

@@ -31,6 +31,8 @@ type survey struct {
 	// pause is the pause that ends first, and trial is the first trial of a blocked group. Each is zero if there is none.
 	pause pause
 	trial time.Time
+	// refusingSite is the site.Site.Key under which a group is blocked, unless only its vendor has prohibited the site.
+	refusingSite string
 	// replacing says that a member of a pool is in cooldown, so that a new member may be on its way.
 	replacing bool
 	// unpaid is a Budget that keeps the request from some exit, or nil. Such exits count for nothing else.
@@ -122,7 +124,11 @@ func (c *candidates) takeSurvey(tiers policy.Tiers) *survey {
 
 // addToSurvey counts a proxy that the request could afford. found is its first obstacle, apart from its standing.
 func (c *candidates) addToSurvey(s *survey, p *inventory.Proxy, found obstacle) {
-	s.groupLeft = s.groupLeft || !c.known(p.Spec.Namespace).Group(p.Spec.Group).Blocked
+	group := c.known(p.Spec.Namespace).Group(p.Spec.Group)
+	s.groupLeft = s.groupLeft || !group.Blocked
+	if group.Blocked && !group.Prohibited && s.refusingSite == "" {
+		s.refusingSite = c.siteKey(p.Spec.Namespace).Site
+	}
 	standing := c.standing(anyExitOf(p))
 	if standing.Access == blocks.GroupBlocked {
 		s.trial = timing.Earliest(s.trial, standing.Until)

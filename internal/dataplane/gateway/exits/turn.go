@@ -1,6 +1,7 @@
 package exits
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -15,8 +16,10 @@ type turnState struct {
 	queued time.Time
 	// receipt is for the turn of the current try.
 	receipt pacing.Receipt
-	// login is the turn under a limit on the request's credentials.
-	login blocks.Turn
+	// hasLoginTurn says that the next try has had its turn under a limit on the request's credentials.
+	hasLoginTurn bool
+	// rates are the learned rates of the last turns.
+	rates blocks.LearnedRates
 }
 
 // queue is a queue in which a try must get a turn.
@@ -67,6 +70,7 @@ func (t *Try) crawlDelay() time.Duration {
 // pace returns the try for the turn of the request, which has been given t. It returns nothing if the request must choose again.
 func (s *Search) pace(ctx context.Context, t *Try) (*Try, *Refusal) {
 	hasTurn := false
+	s.turns.rates.Site = 0
 	for q := range queues {
 		if isExempt := q == ofCrawlDelay && s.request.Undelayed; isExempt || !t.waitsIn(q) {
 			continue
@@ -89,6 +93,7 @@ func (s *Search) redeem(ctx context.Context, k *ticket) (*Try, *Refusal) {
 	turn := s.m.o.Pacing.Await(ctx, &k.Request, s.request.Peer.Left)
 	granted := s.takeTurn(k, turn)
 	s.turns.receipt = turn.Receipt
+	s.turns.rates.Site = cmp.Or(turn.Learned, s.turns.rates.Site)
 	switch turn.Result {
 	case pacing.MoveUp:
 		return nil, &Refusal{Reason: NothingFree, Advice: HigherTier, Tier: k.t.spec.Tier}

@@ -24,6 +24,7 @@ func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 	}
 	if u.Sites != nil {
 		m.evidence.Bans.Unlearn(m.o.Sites.Index(), now)
+		m.lastResorts = lastResorts{} // the user may have corrected a rule that has rejected every page
 	}
 	if slices.ContainsFunc(u.Proxies, func(p gatewayapi.Proxy) bool { return p.PerRequest > 0 }) {
 		m.tries.cut(isUncounted)

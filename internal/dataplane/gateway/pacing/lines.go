@@ -20,7 +20,7 @@ const (
 	// pacedRetention is how long such a site is remembered. Only a site with a learned rate needs more than a moment.
 	pacedRetention, learningRetention = time.Minute, time.Hour
 	// rememberedFor is how long a learned rate is offered to a new leader. The old one would have forgotten an unused rate by then.
-	rememberedFor = 10 * time.Minute
+	rememberedFor = 6 * time.Minute
 )
 
 // pacedSites has the requests that wait for their turn.
@@ -199,8 +199,8 @@ func (all *pacedSites) sort(lines []*line, now time.Time) {
 	}
 }
 
-// serve gives turns to the requests of ln.
-func (all *pacedSites) serve(ln *line, turns []gatewayapi.Turn, now time.Time) {
+// serve gives turns to the requests of ln. learned is as in Turn.
+func (all *pacedSites) serve(ln *line, turns []gatewayapi.Turn, learned float64, now time.Time) {
 	for len(turns) > 0 && ln.tickets.Len() > 0 {
 		delay := turns[0].After.Duration()
 		k := all.departures.next(ln, delay, now).ticket
@@ -211,7 +211,7 @@ func (all *pacedSites) serve(ln *line, turns []gatewayapi.Turn, now time.Time) {
 		at := now.Add(delay)
 		ln.site.known.LastTurn = policy.Later(ln.site.known.LastTurn, at)
 		all.departures.addTurn(k.Request)
-		all.dismiss(k, Turn{Result: Granted, Exit: ln.offered[turns[0].Exit], Receipt: Receipt{k.Request, at}})
+		all.dismiss(k, Turn{Result: Granted, Exit: ln.offered[turns[0].Exit], Receipt: Receipt{k.Request, at}, Learned: learned})
 		turns = turns[1:]
 	}
 }

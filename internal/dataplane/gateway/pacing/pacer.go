@@ -107,7 +107,7 @@ func (p *pacer) addSiteLocked(r *round, s *pacedSite, now time.Time) int {
 	p.q.sites.sort(lines, now)
 	s.askAt = now.Add(pace.MaxSilence)
 	stated := p.q.o.Sites.Index().Find(s.key.Namespace, s.host).RateLimit()
-	if _, isPlatform := site.ParsePlatformKey(s.key.Site); isPlatform { // a stated rate is for each of its hosts
+	if _, isPlatform := site.ParsePlatformKey(s.key.Site); isPlatform || site.IsLoginKey(s.key.Site) { // a stated rate has its own queue
 		stated = site.RateLimit{}
 	}
 	if s.rate != (site.Rate{}) {
@@ -233,7 +233,7 @@ func (p *pacer) settle(r *round, turns []gatewayapi.SiteTurns) {
 			s.aloneShare = 0
 		}
 		for j, ln := range r.lines[i] {
-			q.sites.serve(ln, granted.Lines[j].Turns, now)
+			q.sites.serve(ln, granted.Lines[j].Turns, granted.Learned, now)
 			if ln.tickets.Len() == 0 {
 				continue
 			}

@@ -119,6 +119,8 @@ type Turn struct {
 	Exit       Exit
 	RetryAfter time.Duration
 	Receipt    Receipt
+	// Learned is the learned rate at which the turn was granted, or 0.
+	Learned float64
 }
 
 // Receipt identifies a granted turn for Finish. The zero value is for a request that has had none.

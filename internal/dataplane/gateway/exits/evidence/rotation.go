@@ -156,12 +156,14 @@ func doubtRotation(t *Try, earlier, load int, now time.Time) (Renewal, Effects) 
 
 // learnRate has the site of t paced, unless t is on a connection that is only assumed to be an exit. A rate per exit would then be far too
 // low, so the assumption is dropped instead, unless new connections get past the limit.
-func (s *Store) learnRate(t *Try, limit blocks.Limit, effects *Effects, now time.Time) {
+func (s *Store) learnRate(t *Try, e *blocks.LearnRate, effects *Effects, now time.Time) {
 	rotation := &t.Proxy.quality.Rotation
 	isProven := rotation.Found() && !rotation.Unproven()
 	switch {
+	case e.Login != blocks.Key{}:
+		effects.Rates = append(effects.Rates, Rate{Key: e.Login, Limit: e.Limit})
 	case t.VendorID == nil, t.Spec.Rotating != nil, isProven:
-		effects.Rates = append(effects.Rates, Rate{Key: t.Scope.Key, Limit: limit})
+		effects.Rates = append(effects.Rates, Rate{Key: t.Scope.Key, Limit: e.Limit})
 	case rotation.Unproven() && !s.Performance.Site(t, now).AddressLimit.Holds():
 		rotation.Disprove(now)
 		effects.MayBeFixed = true

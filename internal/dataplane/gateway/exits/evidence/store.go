@@ -115,7 +115,7 @@ func (s *Store) take(t *Try, known *blocks.Site, observed []blocks.Effect, now t
 		case blocks.Drop:
 			effects.RefusedIDs = append(effects.RefusedIDs, e.Exit.ID)
 		case blocks.LearnRate:
-			s.learnRate(t, e.Limit, &effects, now)
+			s.learnRate(t, &e, &effects, now)
 		case blocks.Probe:
 			s.Health.failing[e.Exit.Name] = struct{}{}
 		case blocks.Wake:

@@ -1,0 +1,67 @@
+package audit
+
+import (
+	"cmp"
+	"time"
+)
+
+const (
+	// A learned rate or a pause ends recoveryTime after a site's last rejection, or slowRecoveryTime if Terms.Punishes is set.
+	recoveryTime, slowRecoveryTime = 10 * time.Minute, time.Hour
+	// promptStart is how soon a request that nothing delays is sent.
+	promptStart = 250 * time.Millisecond
+)
+
+// recoveredAt returns from when on nothing may delay a request for the host. It is zero if the host has rejected nothing.
+func (c *crawl) recoveredAt() time.Time {
+	wait := recoveryTime
+	if c.Punishes {
+		wait = slowRecoveryTime
+	}
+	var closedSince, lastRejection time.Time
+	for _, v := range c.visits {
+		switch {
+		case v.Host != c.Host:
+		case v.rejected:
+			closedSince = cmp.Or(closedSince, v.Sent)
+			lastRejection = v.left
+		case !closedSince.IsZero():
+			wait = max(wait, lastRejection.Sub(closedSince))
+			closedSince = time.Time{}
+		}
+	}
+	if lastRejection.IsZero() {
+		return time.Time{}
+	}
+	return later(lastRejection, c.statedEnd).Add(wait)
+}
+
+// delaysEnd judges only the end of a crawl, after the site's last rejection. Stated rates and failing proxies may delay a request at any time.
+func (c *crawl) delaysEnd(breach report) {
+	if !c.FlawlessProxies || c.Total > 0 || c.PerExit > 0 || c.CrawlDelay > 0 {
+		return
+	}
+	recovered := c.recoveredAt()
+	if recovered.IsZero() {
+		return
+	}
+	for _, r := range c.requests {
+		if r.Host != c.Host || r.asked.Before(recovered) {
+			continue
+		}
+		sent := r.answered
+		if len(r.tries) > 0 {
+			sent = r.tries[0].Sent
+		}
+		if delay := sent.Sub(r.asked); delay > promptStart+c.Slack {
+			breach("%s%s has waited for %v, %v after the site had recovered", r.Host, r.URL, delay, r.asked.Sub(recovered).Round(time.Second))
+		}
+	}
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

@@ -1,0 +1,43 @@
+package audit_test
+
+import (
+	"net/http"
+	"testing"
+	"time"
+)
+
+// askLate makes a request after that time, which the gateway holds for a second.
+func (c *crawl) askLate(after time.Duration) {
+	c.terms.Host = host
+	c.terms.FlawlessProxies = true
+	pass(after)
+	r := c.ask("/late")
+	pass(time.Second)
+	r.finish("a", http.StatusOK)
+}
+
+func TestCheck_NothingDelaysARequestOnceTheSiteHasRecovered(t *testing.T) {
+	playPairs(t, "R68", map[string]pair{
+		"ten minutes after the last rejection": func(c *crawl, bad bool) {
+			c.ask("/1").finish("a", http.StatusForbidden)
+			c.askLate(pick(bad, 11*time.Minute, 9*time.Minute))
+		},
+		"ten minutes after a stated end": func(c *crawl, bad bool) {
+			c.ask("/1").finish("a", http.StatusForbidden)
+			c.StatesEnd(time.Now().Add(time.Hour))
+			c.askLate(pick(bad, 71*time.Minute, 69*time.Minute))
+		},
+		"an hour at a site that bans": func(c *crawl, bad bool) {
+			c.terms.Punishes = true
+			c.ask("/1").finish("a", http.StatusForbidden)
+			c.askLate(pick(bad, 61*time.Minute, 59*time.Minute))
+		},
+		"as long as the site was closed": func(c *crawl, bad bool) {
+			c.ask("/1").finish("a", http.StatusForbidden)
+			pass(30 * time.Minute)
+			c.ask("/2").finish("a", http.StatusForbidden)
+			c.ask("/3").finish("a", http.StatusOK)
+			c.askLate(pick(bad, 31*time.Minute, 29*time.Minute))
+		},
+	})
+}
