@@ -36,8 +36,10 @@ type baseline struct {
 	err   error
 }
 
-// hasBaseline is false if a row has no page that the retry loop's client could get, or if it is compared with what its paths allow.
-func (r row) hasBaseline() bool { return len(r.servers()) > 0 && r.Client == "" && r.Search.Pages == 0 }
+// hasBaseline is false if a row has no page that the retry loop's client could get, or if it is compared with what its server allows.
+func (r row) hasBaseline() bool {
+	return len(r.servers()) > 0 && r.Client == "" && r.Search.Pages == 0 && !r.isTimed()
+}
 
 // begin starts the retry loop in the background.
 func (b *baseline) begin(ctx context.Context) error {

@@ -53,6 +53,7 @@ type crawl struct {
 	baseline *baseline
 	// access is for the crawl, and tunnel for a plain tunnel through the same pool. prepare sets both.
 	access, tunnel access
+	began          time.Time
 	// mu guards result and log while the clients run.
 	mu     sync.Mutex
 	result result
@@ -111,6 +112,9 @@ func (c *crawl) run(ctx context.Context) error {
 	if c.variant == unmirrored {
 		limit = unmirroredTime
 	}
+	if c.isTimed() {
+		limit = c.Window.From + c.Window.For
+	}
 	crawling, stop := context.WithTimeout(ctx, limit)
 	defer stop()
 	if c.baseline != nil {
@@ -123,7 +127,7 @@ func (c *crawl) run(ctx context.Context) error {
 	outage := make(chan error, 1)
 	go func() { outage <- c.runOutage(crawling, ctx) }()
 	c.result.statuses = tally{}
-	began := time.Now()
+	c.began = time.Now()
 	if c.Client == "" {
 		var searching sync.WaitGroup
 		searching.Go(func() { c.result.searchRate = c.fetchAll(crawling, c.searchPaths()) })
@@ -132,7 +136,7 @@ func (c *crawl) run(ctx context.Context) error {
 	} else {
 		err = c.runClient(crawling, c.access, paths, c.recordResponse)
 	}
-	c.result.seconds = time.Since(began).Seconds()
+	c.result.seconds = time.Since(c.began).Seconds()
 	stop()
 	return errors.Join(err, <-outage, ctx.Err(), os.WriteFile(filepath.Join(c.Logs, "client.log"), c.log, 0o644))
 }
@@ -155,14 +159,20 @@ func (c *crawl) fetchAll(ctx context.Context, paths []string) float64 {
 	began := time.Now()
 	var next, arrived atomic.Int64
 	var running sync.WaitGroup
-	for range clients {
+	connections := clients
+	if c.Every > 0 {
+		connections = 1
+	}
+	for range connections {
 		running.Go(func() {
 			own := &harness.Crawler{Route: c.access.route(), Cookie: c.Cookie}
 			defer own.Disconnect()
 			for i := int(next.Add(1)) - 1; i < len(paths) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
+				asked := time.Now()
 				if c.fetch(ctx, own, c.host(i), paths[i]) {
 					arrived.Add(1)
 				}
+				harness.Wait(ctx, c.Every-time.Since(asked))
 			}
 		})
 	}
@@ -203,6 +213,9 @@ func (c *crawl) record(arrived bool, status string, seconds float64, line string
 	defer c.mu.Unlock()
 	if arrived {
 		c.result.pages++
+	}
+	if arrived && time.Since(c.began) >= c.Window.From {
+		c.result.inWindow++
 	}
 	c.result.statuses[status]++
 	c.result.slowest = max(c.result.slowest, seconds)

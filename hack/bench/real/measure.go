@@ -21,7 +21,7 @@ import (
 
 const (
 	// longestRun bounds a run, apart from building the programs. longestCrawl leaves enough of it for the start.
-	longestRun   = 9 * time.Minute
+	longestRun   = 15 * time.Minute
 	longestCrawl = 7 * time.Minute
 	// preparers is how many crawls are prepared at a time.
 	preparers = 12
@@ -113,7 +113,7 @@ func replaceFile(target, file string, text []byte) error {
 
 func (r row) variants(o options) []variant {
 	all := []variant{measured}
-	if o.tunnels {
+	if o.tunnels && !r.isTimed() {
 		all = append(all, tunnels)
 	}
 	if r.Median {

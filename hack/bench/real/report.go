@@ -38,7 +38,8 @@ func (t tally) String() string {
 
 // result is what the crawler, the servers and the pool have seen of one crawl.
 type result struct {
-	pages            int
+	// inWindow counts the pages that have arrived in the row's Window.
+	pages, inWindow  int
 	statuses         tally
 	seconds, slowest float64
 	// pageRate and searchRate are the pages a second of the row's two paths.
@@ -68,7 +69,7 @@ func (r result) replacedInVain(banned []string) (n int) {
 // mostSeconds returns the bound on the time of a crawl. A retry loop that is still running has taken longer than the crawl, and lowers no bound.
 func (r row) mostSeconds(loop *loopResult) float64 {
 	if r.KeepUp && loop.Finished {
-		return min(r.Bounds.Seconds, 1.5*loop.LastPage.Seconds()+30)
+		return min(r.Bounds.Seconds, r.Margin.Times*loop.LastPage.Seconds()+r.Margin.Seconds)
 	}
 	return r.Bounds.Seconds
 }
@@ -88,6 +89,10 @@ func (r row) figures(got result) []figure {
 		{"bought", float64(got.bought()), 0, r.Bounds.Bought},
 		{"seconds", got.seconds, 0, r.mostSeconds(got.loop)},
 		{"slowest_seconds", got.slowest, 0, r.Bounds.Slowest},
+	}
+	if r.isTimed() {
+		all[0].least = 0
+		all = append(all, figure{"share_in_window", float64(got.inWindow) / r.Window.Possible, r.Window.Share, none})
 	}
 	if r.Search.Pages > 0 {
 		const leastShare = 2.0 / 3

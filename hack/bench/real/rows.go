@@ -57,6 +57,13 @@ type row struct {
 		Pages   int
 		Seconds float64
 	}
+	// Window makes the crawl a timed one. In the time For that begins at From, it must get Share of the Possible pages.
+	Window struct {
+		From, For       time.Duration
+		Possible, Share float64
+	}
+	// Every makes the crawler a monitor, which has one connection and asks at most once in that time.
+	Every time.Duration
 	// PageTime is how long the application takes.
 	PageTime time.Duration `yaml:"pageTime"`
 	// Cookie is sent with each request.
@@ -67,8 +74,9 @@ type row struct {
 	Rotate bool
 	// Bans says that the server rejects only exits that are used up, so the pool may replace no other exit.
 	Bans bool
-	// KeepUp lowers Bounds.Seconds to 1.5 times the retry loop's time plus 30 seconds, if the loop finishes.
+	// KeepUp lowers Bounds.Seconds to Margin.Times the retry loop's time plus Margin.Seconds, if the loop finishes.
 	KeepUp bool `yaml:"keepUp"`
+	Margin struct{ Times, Seconds float64 }
 	// LoopSpeed is the least share of the retry loop's pages a second that the crawl must get, and the share that it should get.
 	LoopSpeed struct{ Least, Goal float64 } `yaml:"loopSpeed"`
 	// Median crawls two more copies of the site, and applies Bounds.Rejected to the median of the three crawls.
@@ -79,6 +87,8 @@ type row struct {
 
 func defaultRow() row {
 	r := row{Pages: 200, Hosts: 1, Path: "/page/{{.}}", PageTime: 40 * time.Millisecond, Rotate: true}
+	r.Margin.Times = 1.5
+	r.Margin.Seconds = 30
 	r.Bounds.Rejected = 80
 	r.Bounds.Seconds = 150
 	r.Bounds.Slowest = math.Inf(1)
@@ -148,10 +158,12 @@ func (r row) validate(earlier []row) error {
 		return fmt.Errorf("listed must be 0 to %d", mostListed)
 	case r.Search.Pages > 0 && (r.Search.Seconds <= 0 || r.Client != ""):
 		return errors.New("search needs seconds, and no client")
+	case r.isTimed() && (r.Window.Possible <= 0 || r.Client != ""):
+		return errors.New("window needs possible, and no client")
 	case r.KeepUp && !r.hasBaseline():
-		return errors.New("keepUp needs a server, and no client or search")
+		return errors.New("keepUp needs a server, and no client, search or window")
 	case r.LoopSpeed.Least > 0 && !r.hasBaseline():
-		return errors.New("loopSpeed needs a server, and no client or search")
+		return errors.New("loopSpeed needs a server, and no client, search or window")
 	case r.Median && r.Client != "":
 		return errors.New("only one of median and client can be set")
 	case r.Cookie != "" && r.Client != "":
@@ -168,6 +180,8 @@ func (r row) validate(earlier []row) error {
 	_, err := r.paths()
 	return err
 }
+
+func (r row) isTimed() bool { return r.Window.For > 0 }
 
 func (r row) allPages() int { return r.Pages + r.Search.Pages }
 

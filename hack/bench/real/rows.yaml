@@ -298,6 +298,7 @@ nginx:
   location: proxy_set_header X-Forwarded-For $remote_addr;
 express: "windowMs: 60000, limit: 60"
 keepUp: true
+margin: {times: 1.1, seconds: 10}
 bounds: {seconds: 300, rejected: .inf}
 ---
 # The filter and the three numbers are those of fail2ban's shipped jail nginx-limit-req. The goal is that no exit is banned.
@@ -314,6 +315,49 @@ fail2ban: |
   action = nftables[table=%(__name__)s, port=443]
 keepUp: true
 bounds: {seconds: 300, rejected: .inf, bought: 4}
+---
+# The eight connections can fetch ten pages a second. The overload rejects three requests in five, and the window begins a minute after it.
+name: after_overload
+pages: 5000
+pageTime: 800ms
+outage: {after: 40, for: 100s}
+nginx:
+  http: split_clients $request_id $unlucky { 60% 1; * 0; }
+  location: set $rejects 0; if (-f {{.Dir}}/outage) { set $rejects $unlucky; } if ($rejects) { return 503; }
+window: {from: 165s, for: 20s, possible: 200, share: 0.7}
+bounds: {seconds: 300, rejected: .inf}
+---
+# The window begins two minutes after the limit is lifted.
+name: after_brief_limit
+pages: 5000
+pageTime: 800ms
+outage: {after: 40, for: 100s}
+nginx:
+  http: limit_req_zone $limited zone=one:1m rate=60r/m;
+  server: set $limited ""; if (-f {{.Dir}}/outage) { set $limited all; }
+  location: limit_req zone=one burst=30 nodelay; limit_req_status 429;
+window: {from: 225s, for: 20s, possible: 200, share: 0.7}
+bounds: {seconds: 300, rejected: .inf}
+---
+name: limit_with_strays
+pages: 5000
+pageTime: 200ms
+nginx:
+  http: |
+    limit_req_zone $host zone=one:1m rate=12r/s;
+    split_clients $request_id $unlucky { 2% 1; * 0; }
+  location: if ($unlucky) { return 429; } limit_req zone=one burst=10 nodelay; limit_req_status 429;
+window: {from: 90s, for: 120s, possible: 1440, share: 0.7}
+bounds: {seconds: 300, rejected: .inf}
+---
+# The outage lasts from the third page until the window. The monitor may lose one of the five pages after it.
+name: slow_monitor
+every: 30s
+outage: {after: 2, for: 120s}
+nginx:
+  location: if (-f {{.Dir}}/outage) { return 429; }
+window: {from: 150s, for: 150s, possible: 5, share: 0.8}
+bounds: {seconds: 310}
 ---
 name: mirror_chromium
 client: chromium
