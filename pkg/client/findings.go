@@ -30,6 +30,9 @@ type SiteFinding struct {
 	EndsInSeconds float64 `json:"endsInSeconds,omitempty"`
 	// Login reports that the limit applies to a client's cookies or authorization, so more proxies do not help.
 	Login bool `json:"login,omitempty"`
+	// ForbiddenPath is set if the only evidence is a run of refused URLs, which may simply be forbidden. It is the prefix of their
+	// paths, as epx create site --forbidden-path takes it.
+	ForbiddenPath string `json:"forbiddenPath,omitempty"`
 	// Site names the Site resource whose rules apply to Target. It is empty if there is none, or only the one for every other host.
 	Site string `json:"site,omitempty"`
 	// Section is set if the finding applies only to a part of the site. See PacedTarget.Section.

@@ -114,6 +114,11 @@ func (w *world) noteFailure(reason string) {
 }
 
 func (w *world) fetchWithRetries(client, page int) fetchResult {
+	if w.headFirst {
+		head := w.request(client, page)
+		head.Method = http.MethodHead
+		w.sendRequest(w.Context(), client, page, head, message.NoClient{})
+	}
 	for retries := 0; ; retries++ {
 		got := w.fetch(client, page)
 		if got == gotPage || got == gotFinalError || retries == w.retries {
@@ -150,7 +155,11 @@ func (w *world) fetch(client, page int) fetchResult {
 
 // send blocks until the gateway has finished with the request, which can be after its client has left.
 func (w *world) send(ctx context.Context, client, page int, peer message.Client) fetchResult {
-	req, login := w.request(client, page), w.logins[client%len(w.logins)]
+	return w.sendRequest(ctx, client, page, w.request(client, page), peer)
+}
+
+func (w *world) sendRequest(ctx context.Context, client, page int, req *message.Request, peer message.Client) fetchResult {
+	login := w.logins[client%len(w.logins)]
 	req.Client = peer
 	req.Memo = &w.connections[client]
 	user, session := login.Username+",inspect"+w.parameters, w.sessionOf(client, req)

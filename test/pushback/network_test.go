@@ -188,7 +188,7 @@ func (s *sites) arrive(address string, req *message.Request) (*visit, *rejection
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	cookie := cookieOf(req)
-	v := &visit{address: address, host: req.Authority, url: req.Path, now: time.Now(), cookie: cookie, busy: s.busy[address], allBusy: s.allBusy, cookieBusy: s.busy[cookie]}
+	v := &visit{address: address, method: req.Method, host: req.Authority, url: req.Path, now: time.Now(), cookie: cookie, busy: s.busy[address], allBusy: s.allBusy, cookieBusy: s.busy[cookie]}
 	if key := cmp.Or(req.Find("X-Api-Key"), req.Find("User-Agent")); key != nil {
 		v.key = key.Value
 	}

@@ -17,6 +17,7 @@ import (
 type visit struct {
 	// address is the exit, and url has the query. For a POST it is the body, which names the page.
 	address, host, url string
+	method             string
 	now                time.Time
 	// cookie is empty for a request without one. key is its X-Api-Key, or else its User-Agent.
 	cookie, key string
@@ -40,10 +41,10 @@ func (v *visit) path() string {
 	return path
 }
 
-// page returns the number in which the path ends, or -1.
+// page returns the number in which the path ends, apart from the extension of an image. It is -1 if there is none.
 func (v *visit) page() int {
-	prefix := strings.TrimRight(v.path(), "0123456789")
-	n, err := strconv.Atoi(v.path()[len(prefix):])
+	name := strings.TrimSuffix(v.path(), ".jpg")
+	n, err := strconv.Atoi(name[len(strings.TrimRight(name, "0123456789")):])
 	if err != nil {
 		return -1
 	}

@@ -65,6 +65,8 @@ type setup struct {
 	unaudited bool
 	// posts asks for each page with a POST to one URL, and repeatable lists that in a Site.
 	posts, repeatable bool
+	// headFirst makes the client a link checker, which sends a HEAD before each GET.
+	headFirst bool
 	// robots, unless it is empty, is a robots.txt that a Site obeys. The model does not see the requests for it, but robotsModel can
 	// reject them.
 	robots      string

@@ -33,8 +33,10 @@ type System struct {
 	// Up and Authority, the CA for inspection in PEM form, are set by Start.
 	Up        standalone.Running
 	Authority []byte
-	kube      dynamic.Interface
-	members   *members
+	// Env has further variables for epx and the programs that it starts.
+	Env     []string
+	kube    dynamic.Interface
+	members *members
 }
 
 // New returns a system that is not started yet. The sandbox must have the programs.
@@ -106,7 +108,7 @@ func (s *System) Destroy(ctx context.Context) error {
 // Epx returns the output of a command. It passes on no variable that could lead epx to another installation or tune the programs.
 func (s *System) Epx(ctx context.Context, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, s.Sandbox.File("epx"), args...)
-	cmd.Env = []string{"EPX_DATA_DIR=" + string(s.Dir)}
+	cmd.Env = append([]string{"EPX_DATA_DIR=" + string(s.Dir)}, s.Env...)
 	for _, name := range []string{"HOME", "PATH", "XDG_CACHE_HOME", "KUBEBUILDER_ASSETS"} {
 		cmd.Env = append(cmd.Env, name+"="+os.Getenv(name))
 	}

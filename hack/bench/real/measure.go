@@ -52,6 +52,8 @@ func measureServers(ctx context.Context, o options, p plan, rows []row) error {
 		return err
 	}
 	system := epxup.New(&harness.Sandbox{Dir: p.Dir})
+	// epx up saves memory with frequent garbage collections. With so many pools, those of its API server would take the crawls' CPU time.
+	system.Env = []string{"GOGC=200"}
 	defer func() {
 		if err := os.CopyFS(filepath.Join(p.Logs, "epx"), os.DirFS(system.Dir.Logs())); err != nil {
 			harness.Note("cannot keep the logs of epx up: %v", err)

@@ -350,13 +350,13 @@ nginx:
 window: {from: 90s, for: 120s, possible: 1440, share: 0.7}
 bounds: {seconds: 300, rejected: .inf}
 ---
-# The outage lasts from the third page until the window. The monitor may lose one of the five pages after it.
+# The outage lasts from the third page until the window. The monitor may lose one page, of the one that has waited and the five after it.
 name: slow_monitor
 every: 30s
 outage: {after: 2, for: 120s}
 nginx:
   location: if (-f {{.Dir}}/outage) { return 429; }
-window: {from: 150s, for: 150s, possible: 5, share: 0.8}
+window: {from: 150s, for: 150s, possible: 6, share: 0.8}
 bounds: {seconds: 310}
 ---
 name: mirror_chromium

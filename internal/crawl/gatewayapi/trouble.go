@@ -32,6 +32,8 @@ type Finding struct {
 	EndsIn Millis `json:"endsIn,omitzero"`
 	// Login says that the limit applies to a client's cookies or authorization, so more exits do not help.
 	Login bool `json:"login,omitzero"`
+	// ForbiddenPath is set if the evidence is only a run of refused URLs, which may simply be forbidden. It is their site.PlainPrefix.
+	ForbiddenPath string `json:"forbiddenPath,omitzero"`
 	// Section is set if the finding is about a part of the site. "/" is the whole of Host, when a Site covers several hosts, and "/search"
 	// is a first path segment. A segment that could be a secret is replaced by a hash, as in "/#1a2b3c4d".
 	Section string `json:"section,omitzero"`

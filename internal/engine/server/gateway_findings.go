@@ -30,6 +30,7 @@ type siteFindingView struct {
 
 	EndsInSeconds float64 `json:"endsInSeconds,omitzero"`
 	Login         bool    `json:"login,omitzero"`
+	ForbiddenPath string  `json:"forbiddenPath,omitzero"`
 	Site          string  `json:"site,omitzero"`
 	Section       string  `json:"section,omitzero"`
 	Hosts         int     `json:"hosts,omitzero"`
@@ -49,7 +50,7 @@ func findingViewOf(f *gatewayapi.Finding, age time.Duration) siteFindingView {
 	return siteFindingView{
 		Namespace: f.Namespace, Target: f.Host, Section: f.Section, Conclusion: string(f.Conclusion), Sign: f.Sign, Login: f.Login,
 		Seconds: f.For.Duration().Seconds(), PausedExits: f.Exits, Hosts: f.Hosts, Responses: f.Responses, Page: f.Page,
-		Platform: f.Platform, Header: f.Header, Unsure: f.Unsure,
+		Platform: f.Platform, Header: f.Header, Unsure: f.Unsure, ForbiddenPath: f.ForbiddenPath,
 		EndsInSeconds:        max(f.EndsIn.Duration()-age, 0).Round(time.Millisecond).Seconds(),
 		TimeoutSeconds:       f.Timeout.Duration().Seconds(),
 		EnoughTimeoutSeconds: f.EnoughTimeout.Duration().Seconds(),
@@ -233,6 +234,9 @@ func findingsOf(r *gatewayapi.Report) (findings []gatewayapi.Finding) {
 			f.Header = ""
 		} else if !gatewayapi.IsHeaderText(f.Header) { // A site has written it, and epx puts it into a command.
 			continue
+		}
+		if f.ForbiddenPath != site.PlainPrefix(f.ForbiddenPath) { // epx puts it into a command
+			f.ForbiddenPath = ""
 		}
 		f.Sign = clipped(f.Sign, maxWordBytes)
 		f.For = min(max(f.For, 0), maxReportedSpan)

@@ -196,6 +196,18 @@ func TestFindings_AreMergedAndShownOnlyToTheirPrincipal(t *testing.T) {
 	}
 }
 
+func TestFindings_HaveOnlyAForbiddenPathThatIsSafeInACommand(t *testing.T) {
+	f := newPacedFixture(t)
+	for sent, want := range map[string]string{"/admin/auth/": "/admin/auth/", "/a/$(reboot)/": "", "--dry-run": ""} {
+		finding := gatewayapi.Finding{Namespace: "ns", Host: "shop.example", Principal: "a", Conclusion: gatewayapi.Forbids, ForbiddenPath: sent}
+		f.reportAs(t, "g", gatewayapi.Report{Findings: []gatewayapi.Finding{finding}})
+		got, err := f.clientOf(t, "a").SiteStatus(t.Context())
+		if err != nil || len(got.Findings) != 1 || got.Findings[0].ForbiddenPath != want {
+			t.Errorf("%q: got %+v and %v, want the path %q", sent, got.Findings, err, want)
+		}
+	}
+}
+
 func TestActivity_CountsRejectionsAndNamesBannedGroups(t *testing.T) {
 	f := newFixture(t, withGateways)
 	f.put("a", member("own", "192.0.2.1"))

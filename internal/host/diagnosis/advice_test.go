@@ -85,6 +85,8 @@ func TestASlowdownNamesTheWayToOverruleIt(t *testing.T) {
 		"a login":             {client.SiteFinding{Conclusion: "limits", Login: true}, "", Files, "--no-learning --dry-run > site-shop.example.yaml"},
 		"paused exits":        {client.SiteFinding{Conclusion: "testing", PausedExits: 2, Site: "shop"}, "", Kubernetes, "to Disabled with: epx edit site shop"},
 		"a Site in a file":    {client.SiteFinding{Conclusion: "failing", PausedExits: 2, Site: "shop"}, "", Files, "in the file with the Site shop."},
+		"refused URLs":        {client.SiteFinding{Conclusion: "limits", Login: true, ForbiddenPath: "/admin/"}, "", Files, "--forbidden-path /admin/ --dry-run"},
+		"refused files":       {client.SiteFinding{Conclusion: "forbids", ForbiddenPath: "/img/", Site: "shop"}, "", Kubernetes, "pathPrefix: /img/}, result: ok} with"},
 		"a stated end":        {finding: client.SiteFinding{Conclusion: "limits", PausedExits: 2, EndsInSeconds: 60}},
 		"a probable ban":      {finding: client.SiteFinding{Conclusion: "testing", PausedExits: 2, Seconds: 60}},
 		"only forbidden URLs": {finding: client.SiteFinding{Conclusion: "forbids"}},

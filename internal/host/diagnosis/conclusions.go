@@ -65,6 +65,9 @@ func (d describer) conclusion(f client.SiteFinding) string {
 	if f.PausedExits > 0 {
 		exits = counted(f.PausedExits, "exit", "exits")
 	}
+	if f.ForbiddenPath != "" {
+		return mayBeForbidden(f)
+	}
 	switch c := gatewayapi.Conclusion(f.Conclusion); c {
 	case gatewayapi.Down, gatewayapi.Failing, gatewayapi.Recovered, gatewayapi.Bans, gatewayapi.Firewalls, gatewayapi.Forbids, gatewayapi.Errs:
 		return findingWords[c].say(confidenceOf(f), "{sign}", sign, "{span}", span(f.Seconds), "{exits}", exits, "{bans}", cmp.Or(d.pagesPerBan(), "bans addresses"))
@@ -89,6 +92,15 @@ func (d describer) conclusion(f client.SiteFinding) string {
 		return "challenges the crawler itself" + sign + ", so other exits do not help"
 	}
 	return "has the finding " + f.Conclusion + sign
+}
+
+// mayBeForbidden names all causes of a run of refused URLs.
+func mayBeForbidden(f client.SiteFinding) string {
+	run := "has refused a run of URLs below " + f.ForbiddenPath + note(f.Sign)
+	if f.Login {
+		return run + ", so they may be forbidden, or the login may have expired or met a rate limit"
+	}
+	return run + ", so they may be forbidden or missing, or the exits may be banned or limited"
 }
 
 // probableBanAfter is from when on a refusal is called a probable ban. Most limits end sooner.

@@ -18,6 +18,9 @@ type Slowdown client.SiteFinding
 
 // slowdown returns nil if only what the user or the site has stated holds requests back.
 func (d describer) slowdown() *Slowdown {
+	if i := slices.IndexFunc(d.row.Findings, func(f client.SiteFinding) bool { return f.ForbiddenPath != "" }); i >= 0 {
+		return new(Slowdown(d.row.Findings[i]))
+	}
 	hasLearned := slices.ContainsFunc(d.row.Pacing, func(p client.PacedTarget) bool { return LearnedRate(p) != "" })
 	for _, f := range d.row.Findings {
 		c := gatewayapi.Conclusion(f.Conclusion)
@@ -34,8 +37,13 @@ func (d describer) slowdown() *Slowdown {
 
 var slowing = []gatewayapi.Conclusion{gatewayapi.Limits, gatewayapi.Failing, gatewayapi.Testing, gatewayapi.Down}
 
-// Remedy turns learning off for the host.
+// Remedy declares the refused URLs as forbidden, or else turns learning off for the host.
 func (s Slowdown) Remedy(in Installation) Remedy {
+	if s.ForbiddenPath != "" {
+		rule := "add the rule {match: {status: [403], pathPrefix: " + s.ForbiddenPath + "}, result: ok}"
+		condition := "If those URLs of " + s.Target + " are forbidden and you want their 403 at once, "
+		return changeSite(client.SiteFinding(s), in, condition, rule, "--forbidden-path "+s.ForbiddenPath)
+	}
 	condition := "If the gateway slows " + s.Target + " by mistake, "
 	return changeSite(client.SiteFinding(s), in, condition, "set spec.learning to Disabled", "--no-learning")
 }

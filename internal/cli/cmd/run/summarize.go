@@ -99,7 +99,11 @@ func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Doc
 	summarizeWarnings(notes, diagnosis.Warnings(found.Findings))
 	report.WriteSharedLimits(notes, "epx: ", found.Findings, diagnosis.Files) // It can explain the lines of single hosts.
 	summarizeSites(notes, sites)
-	if sites.Slowdown() != nil && !w.gaveUp.Load() { // A site that serves nothing has not merely been slowed.
+	switch slowdown := sites.Slowdown(); {
+	case slowdown == nil:
+	case slowdown.ForbiddenPath != "":
+		report.WriteRemedy(notes, "epx: ", slowdown.Remedy(diagnosis.Files))
+	case !w.gaveUp.Load(): // A site that serves nothing has not merely been slowed.
 		fmt.Fprintln(notes, "epx:", diagnosis.OverruleInRun)
 	}
 	return summarizeBudgets(ctx, in, c, notes)

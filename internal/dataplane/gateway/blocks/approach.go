@@ -19,6 +19,8 @@ const (
 	insist
 	// guess takes the rejection for chance, and leaves the exit in use.
 	guess
+	// moveOn leaves it to the request's next exit to show the cause.
+	moveOn
 	// presume pauses the exit without a control request. neverAsk also sends none when the rejection has become lasting.
 	presume
 	neverAsk
@@ -41,6 +43,9 @@ func (j judge) approachFor(r *Rejection, x *exit, g *group) approach {
 	case r.NeedsProof && !x.incident.isProven():
 		// Without a control, the request would be given back although its exit may be the cause.
 		return insist
+	case j.needsNoControl(r, x):
+		// The exit can rest meanwhile.
+		return moveOn
 	case j.losesExitAtOnce(r.Sign, x), r.OldCookies:
 		// No later test could correct a mistake.
 		return ask

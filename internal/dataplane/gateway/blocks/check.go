@@ -117,6 +117,8 @@ const (
 	exitRejected
 	// noAnswer means that the control shows nothing, so that only other requests can.
 	noAnswer
+	// fileWorks excuses a refused file of the same kind. It does not clear the exit, because a cache may have served it.
+	fileWorks
 	// frontPageWorks does not clear the exit, because sites also ban from single sections. frontPageRefused does not blame it, because some
 	// sites refuse that page to everybody.
 	frontPageWorks

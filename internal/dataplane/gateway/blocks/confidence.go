@@ -51,8 +51,7 @@ var needs = map[gatewayapi.Conclusion]func(g grounds) confidence{
 	// The sign may be that of exits which never work, or of forbidden URLs.
 	gatewayapi.Recovered: func(g grounds) confidence { return certainIf(g.comebacks > 0 && g.givenBack == 0 && !g.hasOtherLimit) },
 	gatewayapi.Limits:    limitConfidence,
-	// A limit can have a long penalty.
-	gatewayapi.Bans: func(g grounds) confidence { return certainIf(g.sign.Final || !g.meansLimit) },
+	gatewayapi.Bans:      banConfidence,
 	gatewayapi.Firewalls: func(g grounds) confidence {
 		if g.sign == site.Timeout {
 			return certainIf(g.soundBans >= bansForSilentFirewall && !g.hasEnded)
@@ -76,6 +75,14 @@ func certainIf(isProven bool) confidence {
 		return certain
 	}
 	return unsure
+}
+
+// banConfidence allows for a limit with a long penalty. An exit that only rests has not been tested, and may have been unlucky.
+func banConfidence(g grounds) confidence {
+	if g.bans == 0 && g.urlsWorked > 0 && !g.sign.Final {
+		return unsaid
+	}
+	return certainIf(g.sign.Final || g.bans > 0 && !g.meansLimit)
 }
 
 func limitConfidence(g grounds) confidence {

@@ -3,6 +3,7 @@ package blocks
 import (
 	"cmp"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
@@ -69,7 +70,15 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 	if x.incident == nil {
 		x.incident = &incident{exit: x, began: x.streak.since}
 	}
+	if o.hasMetGuestQuota(x, q, c) {
+		x.guestQuotaEnds = o.now.Add(min(max(c.RetryAfter, shortestGuestPause), longestEnd))
+		o.withoutGuestQuota(x, q)
+		return
+	}
 	a := q.weigh(c, q.sign(x), o.judge.controlsNeeded(x, q, c))
+	if a == noAnswer && o.judge.showsMissingFile(q, c, q.sign(x)) {
+		a = fileWorks
+	}
 	if a == exitRejected || a == askAgain || a == askAsFetched {
 		q.rejected++
 		x.incident.add(c.Sign, c.RetryAfter, o.now)
@@ -91,6 +100,7 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 		o.exitWorks(x, q, c)
 	case exitRejected:
 		q.trusted = true
+		s.refused.doubt = doubt{}
 		if q.Control.Source == FrontPage {
 			x.incident.frontPage = c.Sign
 		}
@@ -101,9 +111,9 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 	case askAgain:
 	case mayBeCached:
 		o.behindCache(x, q, c)
-	case frontPageWorks:
+	case frontPageWorks, fileWorks:
 		x.incident.urls = nil
-		o.unexplained(x, q, Judgement{Verdict: Forbidden, Unproven: true})
+		o.unexplained(x, q, Judgement{Verdict: Forbidden, Unproven: true, Missing: a == fileWorks && x.served})
 	case frontPageRefused:
 		o.group(x.Group).frontPageRefused = true
 		x.incident.rejections++
@@ -192,6 +202,9 @@ func (o *observation) withoutControl(x *exit, q *Check) {
 	case isTooMany, x.role != noRole:
 		// So many URLs in a row are not all forbidden, and a blocked group needs no more evidence.
 		q.Control = Control{}
+		if isTooMany && x.served {
+			o.doubtRefusals(r, gatewayapi.Forbids)
+		}
 		o.confirm(x, q, exitEvent{sign: sign, retryAfter: r.RetryAfter, sent: r.Sent})
 	case q.lacksControl && s.LimitsWith(sign, o.now), q.lacksControl && refusedByChance:
 		// Such refusals have passed before.

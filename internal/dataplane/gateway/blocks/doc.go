@@ -56,6 +56,9 @@
 //     Cached responses and static files do not count, because banned addresses often get those.
 //   - Once three URLs were given back with a sign against which no retry has helped, further URLs get two tries. A URL that was just given
 //     back with a server error or 429 gets one (bad_urls.go). Neither rule applies to a response that states an end.
+//   - A working static file excuses a refused one with the same extension, for up to 20 in a row and until a retry has helped
+//     (refused_urls.go). A HEAD gets one try once GET has worked for three URLs whose HEAD had failed (heads.go).
+//   - A control's 429 says nothing about a login whose exit has worked, unless clients get 429 too (guest_quota.go).
 //   - If several URLs with the same cookies or credentials are rejected, only those requests are paused and paced.
 //   - If the control is rejected, the exit is to blame. If no control is possible, that takes ten different refused URLs in a row. Up to 32
 //     such tries within the request's wait do not count against maxTries.
@@ -76,6 +79,7 @@
 //   - For an hour after the ban of an exit that had worked, the same refusal or firewall bans without waiting, unless that sign has ended by
 //     itself in the last ten minutes. A trial does not count as such a ban. The timeouts of a flaky proxy must always last.
 //   - A challenge and a Site's rule with the result banned also ban without waiting. A rule with the result rate_limited never bans.
+//   - A refused exit that no ban would replace rests instead of being tested. In a long list, it needs no control for that (rest.go).
 //   - An ID of a rotating vendor is dropped as soon as it is shown to be refused, unless the refusal states an end.
 //   - A member of a pool is banned only for a site that is still being crawled. Any other exit is never banned because of one section.
 //   - While requests wait, a banned exit is tested every 15 to 120 seconds. Its cooldown ends if it works, unless the Site sets cooldown.

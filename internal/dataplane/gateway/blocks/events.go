@@ -35,8 +35,9 @@ type Request struct {
 	ID uint64
 	// Login is as in ownership.Traits.
 	Login uint64
-	// BestEffort says that the request must cause neither a control request nor a ban.
-	BestEffort bool
+	// BestEffort says that the request must cause neither a control request nor a ban. KeepsExit says that it has a session or follows another.
+	BestEffort, KeepsExit bool
+	IsHead                bool
 	// Earlier has the last rejections of the same request.
 	Earlier []*Rejection
 	Rates   LearnedRates
@@ -87,7 +88,9 @@ type Rejection struct {
 	// incident is nil if the rejection has not counted against the exit.
 	incident *incident
 	// blamed says that the exit works, so that the URL, the credentials or chance was the cause.
-	blamed    bool
+	blamed bool
+	// movedOn says that the request has left its exit without a control.
+	movedOn   bool
 	frequency frequency
 }
 
@@ -103,6 +106,8 @@ type Judgement struct {
 	Verdict Verdict
 	// Unproven says that the exit may still be the cause. ServedElsewhere must follow if the request succeeds.
 	Unproven bool
+	// Missing says that the URL is probably that of a missing file, so that it is not worth a search through all exits.
+	Missing bool
 	// Strikes counts the earlier tries with the verdict Presumed or Guessed for which the exit has not turned out to be the cause.
 	Strikes int
 	// Excused counts the tries, this one included, that prove little because the site was rejecting many URLs that work.

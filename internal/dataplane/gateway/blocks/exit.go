@@ -69,6 +69,7 @@ type streak struct {
 	elsewhere bool
 	// trial says that the exit was banned as a trial.
 	trial bool
+	rest  rest
 }
 
 // namesEnd reports whether the site has stated an end that is still believed.
@@ -85,7 +86,7 @@ type exitEvent struct {
 	sign       site.Sign
 	retryAfter time.Duration
 	sent, now  time.Time
-	// until is set for controlSent and excluded.
+	// until is set for controlSent, retriedElsewhere and excluded.
 	until time.Time
 	// endsPassed is set for testedElsewhere, and is as in streak.
 	endsPassed int
@@ -113,6 +114,9 @@ const (
 	// trialSent is a request through a blocked group, and testDue ends a pause early.
 	trialSent
 	testDue
+	// restDue begins the next rest, and retriedElsewhere a short one, which lasts until exitEvent.until.
+	restDue
+	retriedElsewhere
 	// excluded says until when a banned exit stays out of use.
 	excluded
 	// outageEnded means that the time so far does not count towards a ban. testedElsewhere means that another gateway tests the exit, and
@@ -237,7 +241,7 @@ func (x exitState) afterRejected(e exitEvent, f exitFacts) (exitState, exitEffec
 	case mayBeBan && f.approach != neverAsk, f.approach == ask, f.approach == insist:
 		x.phase = confirming
 		return x, sendControl
-	case f.approach == guess:
+	case f.approach == guess, f.approach == moveOn:
 		x.phase = suspected
 		return x, noEffect
 	}

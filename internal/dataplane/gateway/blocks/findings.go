@@ -112,6 +112,7 @@ func findingsOf(s *Site, now time.Time) (all []gatewayapi.Finding) {
 			f.Login = known.onLogin
 			f.EndsIn = gatewayapi.MillisOf(policy.Later(policy.Later(p.end, loginEnd), now).Sub(now))
 		}
+		s.refused.doubt.qualify(&f)
 		all = append(all, f)
 	}
 	limit, down := s.notes[gatewayapi.Limits], s.Overview().DownSince

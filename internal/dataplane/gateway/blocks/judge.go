@@ -78,7 +78,7 @@ func (j judge) blame(r *Rejection, found Judgement) Judgement {
 		return found
 	}
 	if r.Login != 0 && canBeLimit(r.Sign) && j.site.Logins.rejected(r, j.moment) {
-		j.note(gatewayapi.Limits, r.Sign)
+		j.doubtRefusals(r, gatewayapi.Limits)
 		found = Judgement{Verdict: Paused, OnLogin: true}
 	}
 	if found.Verdict == Forbidden && j.mayHaveMetLimit(r, found) {
@@ -138,6 +138,9 @@ func (j judge) withEarlierTries(r *Rejection, found Judgement) Judgement {
 	if found.Verdict == Unknown && !r.Sign.NamesEnd && j.knows(meansBadURL, r.Sign) { // further tries have not helped other URLs
 		return found
 	}
+	if j.site.heads.areDoubtful(r) || r.Origin.NoLearning && j.isProbablyMissing(r) {
+		return found
+	}
 	found.Excused = min(tries[sometimes], most) + min(tries[often], excusedOften)
 	if canBeLimit(r.Sign) && !j.knows(meansBadURL, r.Sign) {
 		found.Excused = max(found.Excused, min(r.repeatedDoubts(), excusedSometimes))
@@ -191,9 +194,10 @@ func (j judge) frequency(sign site.Sign) frequency {
 // givenBack follows a request that has failed for good. If its URL was to blame, a limiter has counted its tries like any others.
 func (j judge) givenBack(rejections []*Rejection) {
 	s, last := j.site, rejections[len(rejections)-1]
-	if last.Verdict < Forbidden || last.OldCookies {
+	if last.Verdict < Forbidden || last.OldCookies || s.heads.explain(last) {
 		return
 	}
+	s.heads.add(last)
 	if i := last.incident; last.LacksControl() && !last.blamed && i != nil && i.reopened.IsZero() {
 		i.givenBack = last.Sign // the exit may still turn out to be the cause
 	} else {

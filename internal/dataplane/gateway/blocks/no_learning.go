@@ -70,7 +70,14 @@ func (s *Site) Unlearn(now time.Time) (lifted []Exit) {
 	clear(s.notes)
 	s.history.trouble = trouble{}
 	s.badURLs = badURLs{}
+	s.refused = refusedURLs{}
 	s.Logins = Logins{}
 	s.Scopes = scopes.Tracker{}
 	return lifted
+}
+
+// isProbablyMissing reports whether r gets no more than the usual tries, however many other URLs are refused. Its exit has worked, and no
+// retry has helped so far.
+func (j judge) isProbablyMissing(r *Rejection) bool {
+	return isBareRefusal(r.Sign) && j.site.HasServed(r.Exit.ID) && !j.knows(retryHelps, r.Sign)
 }

@@ -9,6 +9,10 @@ import (
 )
 
 func (o *observation) rejected(r *Rejection) {
+	if o.site.heads.explain(r) {
+		o.decide(r, Judgement{Verdict: Occasional, Final: true})
+		return
+	}
 	if r.Origin.NoLearning {
 		takeAtFaceValue(o, r)
 		return
@@ -29,6 +33,7 @@ func (o *observation) rejected(r *Rejection) {
 	if x.phase != paused && !r.isSuspect() && !r.OldCookies {
 		s.history.rejections.mark(1)
 	}
+	s.refused.add(r)
 	how := o.judge.approachFor(r, x, g)
 	if r.Login != 0 && !o.knows(meansLimit, r.Sign) {
 		s.Logins.toldEnd(r, o.moment)
@@ -49,6 +54,10 @@ func (o *observation) rejected(r *Rejection) {
 		o.beginCheck(x, r)
 	case x.phase == confirming:
 		x.check.waiting = append(x.check.waiting, r)
+	case how == moveOn:
+		r.movedOn = true
+		x.reschedule(exitEvent{kind: retriedElsewhere, until: o.now.Add(untilRetried + s.history.slowest)})
+		o.decide(r, Judgement{Verdict: Guessed})
 	case x.phase == suspected && !s.history.hasServed():
 		o.decide(r, Judgement{Verdict: Occasional})
 	case x.phase == suspected:
@@ -137,6 +146,10 @@ func (o *observation) beginCheck(x *exit, r *Rejection) {
 	}
 	x.reschedule(sent)
 	x.check = q
+	if o.sparesGuestQuota(x, r) {
+		o.withoutGuestQuota(x, q)
+		return
+	}
 	if !o.isWorthSending(control, x, r) {
 		q.Control = Control{}
 		o.withoutControl(x, q)

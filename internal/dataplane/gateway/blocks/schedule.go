@@ -17,6 +17,10 @@ func (x exitState) rescheduled(e exitEvent) exitState {
 		x.until = time.Time{}
 	case e.kind == testDue:
 		x.until = e.now
+	case e.kind == restDue:
+		x.streak.rest = x.streak.rest.next(e.now)
+	case e.kind == retriedElsewhere && e.until.After(x.streak.rest.ends):
+		x.streak.rest.ends = e.until
 	case e.kind == outageEnded:
 		x.streak.restart(e.now)
 	case e.kind == rejectedElsewhere && x.phase > working && e.now.After(x.streak.last):

@@ -26,6 +26,8 @@ func (o *observation) served(e *Served) {
 		o.emit(SendControls{q})
 	}
 	s.badURLs.served(&e.Request)
+	s.heads.served(&e.Request)
+	s.refused.endRun()
 	for _, r := range e.Earlier {
 		o.urlWorks(r, e)
 	}
@@ -53,7 +55,15 @@ func (o *observation) urlWorks(r *Rejection, e *Served) {
 	if r.Origin.Site != e.Origin.Site || r.Exit.Group != e.Exit.Group { // a site can forbid a URL to a whole network
 		return
 	}
-	if x, _ := s.records(r.Exit); r.blamed || x.phase == working {
+	x, _ := s.records(r.Exit)
+	if r.Sign.Outcome == site.Refused {
+		o.learn(retryHelps, r.Sign)
+		s.refused.doubt = doubt{}
+	}
+	if r.movedOn && x.phase == suspected && x.ID != e.Exit.ID {
+		o.beginRest(x)
+	}
+	if r.blamed || x.phase == working {
 		o.tally(r.Sign).urlsWorked++
 		o.learn(meansChance, r.Sign)
 		s.history.falseRejections.mark(1)

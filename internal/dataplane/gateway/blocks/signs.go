@@ -71,6 +71,8 @@ const (
 	addressIsKey
 	// addressIsNotKey says that the old exits came back by themselves after a trial, and that the new one did no better.
 	addressIsNotKey
+	// retryHelps says that a refused request has succeeded later, through any exit of the same group.
+	retryHelps
 )
 
 // lifetime is for how long a fact holds after it was last seen.
@@ -78,7 +80,7 @@ func (f fact) lifetime() time.Duration {
 	return cmp.Or(otherLifetimes[f], 10*time.Minute)
 }
 
-var otherLifetimes = map[fact]time.Duration{meansChance: time.Minute, addressIsKey: time.Hour, addressIsNotKey: time.Hour}
+var otherLifetimes = map[fact]time.Duration{meansChance: time.Minute, addressIsKey: time.Hour, addressIsNotKey: time.Hour, retryHelps: time.Hour}
 
 type factKey struct {
 	fact fact

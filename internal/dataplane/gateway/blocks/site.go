@@ -55,6 +55,8 @@ type Site struct {
 	guardsStatic bool
 	doubted      doubtedRequests
 	badURLs      badURLs
+	refused      refusedURLs
+	heads        failingHeads
 }
 
 // exit is the record of one exit at one site.
@@ -75,6 +77,8 @@ type exit struct {
 	events        exitEvents
 	// excused is when the proxy was last found to fail its probes.
 	excused time.Time
+	// guestQuotaEnds is until when the site limits the controls through the exit, although it serves the clients' logins.
+	guestQuotaEnds time.Time
 	// role is that of the try that the exit has under way in a blocked group.
 	role role
 	// incident is that of the streak, or nil.

@@ -59,6 +59,10 @@ type Standing struct {
 	Unreliable, Unusable bool
 	// OnlyRejected says that the exit has had tries, of which none was served.
 	OnlyRejected bool
+	// Untried says that it has had none.
+	Untried bool
+	// Rests says that the exit should take a request only if no other can.
+	Rests bool
 	// OnlyFor, unless it is empty, is the only principal that the exit is held back for. Another gateway has paused it.
 	OnlyFor string
 }
@@ -88,6 +92,8 @@ func (s *Site) Standing(e Exit, now time.Time) Standing {
 		Unreliable:   neverWorked || x.streak.pauses > 2,
 		Unusable:     !x.served && x.phase == paused && g.hasWorked(),
 		OnlyRejected: !x.served && x.phase != untried,
+		Untried:      x.phase == untried,
+		Rests:        x.streak.rest.ends.After(now) && moment{s, now}.mayRest(x, x.streak.sign),
 	}
 	resume := s.resume(x, g, e, now)
 	outlivesBlock := x.phase == working && !e.Disposable

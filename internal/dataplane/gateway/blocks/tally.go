@@ -21,8 +21,8 @@ type tally struct {
 	// limits counts the limits that neither chance, a single outage nor a new address explains.
 	limits     int
 	comparison pace.Comparison
-	// soundBans counts the bans of exits that had worked, in groups whose connections are reliable.
-	soundBans int
+	// bans counts all bans but trials, and soundBans those of exits that had worked, in groups whose connections are reliable.
+	bans, soundBans int
 	// comebacks counts the outages that were ended by an exit which had worked and then got the sign.
 	comebacks int
 }

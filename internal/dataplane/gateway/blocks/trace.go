@@ -28,7 +28,7 @@ var (
 	factNames = [...]string{
 		meansLimit: "means a limit", endsByItself: "ends by itself", statesTrueEnds: "states true ends", limitsMostExits: "limits most exits",
 		meansChance: "can be chance", meansBadURL: "can mean a bad URL", meansOutage: "means an outage",
-		addressIsKey: "depends on the address", addressIsNotKey: "does not depend on the address",
+		addressIsKey: "depends on the address", addressIsNotKey: "does not depend on the address", retryHelps: "has passed with a retry",
 	}
 	breakerNames    = [...]string{closed: "closed", open: "open", blocked: "blocked"}
 	loginPhaseNames = [...]string{free: "free", stopped: "stopped", paced: "paced", distrusted: "no longer stopped by rejections"}
@@ -59,6 +59,12 @@ func (m moment) traceExit(x *exit, e exitEvent) {
 	if m.isTraced() {
 		m.trace("%s is %s%s, because %s (lasting: %t, trial: %t)",
 			x.Name, phaseNames[x.phase], m.timeUntil(x.until), reasons[e.kind], x.streak.lasting, x.streak.trial)
+	}
+}
+
+func (m moment) traceRest(x *exit) {
+	if m.isTraced() {
+		m.trace("%s rests%s", x.Name, m.timeUntil(x.streak.rest.ends))
 	}
 }
 

@@ -78,6 +78,9 @@ func (o *observation) reopen(x *exit, before exitState, sent time.Time) {
 	if before.phase == untried {
 		return
 	}
+	if before.streak.rest.count > 0 {
+		o.endRest(before.streak.sign)
+	}
 	if g := o.group(x.Group); g.tried && before.streak.lasting {
 		g.tried = false
 		o.learn(addressIsNotKey, before.streak.sign)
@@ -115,6 +118,9 @@ func (o *observation) keepPaused(x *exit, f exitFacts) {
 	s.paused[x.ID] = x
 	s.table.troubled[s] = struct{}{}
 	s.notePause(k.sign, o.now)
+	if k.confirmed && o.mayRest(x, k.sign) {
+		o.beginRest(x)
+	}
 	// An exit that has never worked, unlike its group, says nothing about the others.
 	unusable := !x.served && f.groupHasWorked
 	countsForGroup := !unusable && x.GroupSize > smallGroup
@@ -171,6 +177,9 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 	case f.hasWorked && !x.Disposable:
 		x.events.ban = o.now
 		o.learnOfBan(g, sign)
+	}
+	if !trial {
+		o.tally(sign).bans++
 	}
 	if !trial && f.hasWorked && !f.flaky {
 		o.tally(sign).soundBans++
@@ -235,7 +244,7 @@ func (o *observation) scheduleTests(x *exit, q *Check, last bool) {
 	q.question = whyRejected
 	q.step.Kind = Test
 	q.step.Elsewhere = decisive && x.phase == paused
-	q.step.IfWanted = o.now.Sub(k.since) >= unwantedAfter
+	q.step.IfWanted = o.now.Sub(k.since) >= unwantedAfter || k.rest.ends.After(o.now)
 	if x.phase == banned {
 		q.step.AfterBan = true
 		q.step.IfWanted = true

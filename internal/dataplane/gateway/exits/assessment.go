@@ -86,6 +86,8 @@ func isUnexplored(t *Try, known evidence.Assessment) bool {
 	switch r := t.request(); {
 	case t.Site().StatesMaxTries(), r.isRobots():
 		return false
+	case !t.Site().Learns() && known.HasServed: // the group's record counts no files, and no control can show that this one is missing
+		return false
 	case t.suspicion == nil: // no record is kept of failed connections to such a site, so only one request may go through the exits
 		return r.isFirstURL && t.exit.Vendor == nil && !known.Reached
 	}

@@ -71,7 +71,8 @@ type Manager struct {
 	demand   tierDemand
 	acks     acknowledgements
 	// lastResorts is for the sites that refuse every exit.
-	lastResorts lastResorts
+	lastResorts    lastResorts
+	queuedControls queuedControls
 	// queued counts the requests in the operator's queue.
 	queued fair.Counts
 	// lastRequestID is the latest blocks.Request.ID that has been given out.
@@ -81,6 +82,7 @@ type Manager struct {
 // New returns a Manager that has no exit until it gets a snapshot.
 func New(o Options) *Manager {
 	m := &Manager{o: o, started: o.Clock.Now(), tries: openTries{}, silent: silentTries{}, waiting: newWaitingRequests()}
+	m.queuedControls = queuedControls{}
 	m.demand.byKey = map[demandKey]*demand{}
 	m.evidence = evidence.New(evidence.Options{
 		MayRefetch: o.MayRefetch, Waiting: m.waiting.forHost, IsGone: func(name, id string) bool { return m.view.Instance(name, id) == nil },

@@ -3,6 +3,8 @@ package exits
 import (
 	"slices"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
@@ -11,19 +13,31 @@ type proxyTest func(*inventory.Proxy) bool
 
 // isSecondChoice reports whether the request should use p only if no other proxy of its tier is eligible.
 func (c *candidates) isSecondChoice(p *inventory.Proxy) bool {
+	return c.isDistrusted(p) || c.isRisky(c.standing(anyExitOf(p)))
+}
+
+// isSecondChoiceInQueue is isSecondChoice at a paced site. The exits that have worked may have no turn for long, so the first retries of
+// a request may also take an untried exit.
+func (c *candidates) isSecondChoiceInQueue(p *inventory.Proxy) bool {
+	standing := c.standing(anyExitOf(p))
+	isWorthATry := standing.Untried && len(c.need.Rejections) < site.DefaultMaxTries-1
+	return c.isDistrusted(p) || c.isRisky(standing) && !isWorthATry
+}
+
+// isDistrusted reports whether p has forged a certificate, or has been slow or has failed for this request.
+func (c *candidates) isDistrusted(p *inventory.Proxy) bool {
 	switch {
 	case c.m.evidence.Performance.Forges(&p.Record, c.now):
 		return true
 	case slices.ContainsFunc(c.beside, func(t *Try) bool { return t.exit.Proxy == p }):
 		return true
-	case slices.ContainsFunc(c.need.Doubts.Setbacks, func(s Setback) bool { return s.Try.exit.Proxy == p }):
-		return true
-	case len(c.need.Rejections) == 0:
-		return false
 	}
-	// A request that has been rejected is not the test of an unreliable exit.
-	standing := c.standing(anyExitOf(p))
-	return standing.Unreliable || standing.OnlyRejected
+	return slices.ContainsFunc(c.need.Doubts.Setbacks, func(s Setback) bool { return s.Try.exit.Proxy == p })
+}
+
+// isRisky reports whether the site will probably reject an exit. A request that has been rejected is not the test of an unreliable exit.
+func (c *candidates) isRisky(standing blocks.Standing) bool {
+	return standing.Rests || len(c.need.Rejections) > 0 && (standing.Unreliable || standing.OnlyRejected)
 }
 
 // isAvoided reports whether p has recently failed, for the host of the request or for all hosts.

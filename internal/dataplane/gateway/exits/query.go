@@ -54,6 +54,7 @@ type Page struct {
 	HasCookies bool
 	// IsPost says that the request may begin a login.
 	IsPost bool
+	IsHead bool
 	// HasBody says that the URL does not tell the request from others. JustWorked is as in ownership.Traits, for a request without a body.
 	HasBody, JustWorked bool
 	// BestEffort says that a page of another site waits for the request. It is not held for a pause, a learned rate or a new exit, and it

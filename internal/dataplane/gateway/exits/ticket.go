@@ -183,7 +183,7 @@ func (k *ticket) offerAny(most int) (offered []pacing.Exit, more bool) {
 	for p := range c.m.view.ClassOf(c.client).Members(policy.Only(k.Line.Tier)) {
 		switch {
 		case !k.suits(p):
-		case c.isAvoided(p), p.Record.Backlog.IsStalled(c.request.Host, c.now), c.isSecondChoice(p):
+		case c.isAvoided(p), p.Record.Backlog.IsStalled(c.request.Host, c.now), c.isSecondChoiceInQueue(p):
 			avoided = append(avoided, pacedExit(anyExitOf(p)))
 		default:
 			preferred = append(preferred, p)

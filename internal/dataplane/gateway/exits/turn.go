@@ -148,6 +148,8 @@ func (t *Try) TakeTurn(ctx context.Context) bool {
 }
 
 func (t *Try) awaitControlTurn(ctx context.Context) bool {
+	t.m.queueControl(t)
+	defer t.m.dequeueControl(t)
 	for q := range queues {
 		if t.waitsIn(q) && t.m.o.Pacing.Await(ctx, &t.newControlTicket().in(q).Request, nobody.Left).Result != pacing.Granted {
 			return false

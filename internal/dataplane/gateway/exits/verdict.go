@@ -18,6 +18,8 @@ const maxSearched = 1024
 type suspicion struct {
 	t         *Try
 	rejection *blocks.Rejection
+	// began is when the rejection was recorded.
+	began time.Time
 	// rotation is nil unless the proxy may turn out to rotate, and the connection is kept to test that.
 	rotation *evidence.RotationCheck
 	// overlapping has the tries that shared the exit when the site refused this try, before the site had served the group. The verdict waits
@@ -36,6 +38,7 @@ func newRotationCheck(t *Try, sign site.Sign, now time.Time) *evidence.RotationC
 // judge records the rejection. Its try is still registered.
 func (s *suspicion) judge(now time.Time) (checks []*Check) {
 	m, t, rejection := s.t.m, s.t, s.rejection
+	s.began = now
 	if !m.view.SiteOf(t.spec.Namespace, t.subject.Host).Learns() {
 		return s.judgeWithoutLearning(now)
 	}
@@ -135,6 +138,8 @@ const (
 	// EarlierExit means that an exit which the request has passed has turned out to be the cause. Without a control, a request could otherwise
 	// use up its tries before the other requests have shown that.
 	EarlierExit
+	// IdleExit means that the control is queued behind a rate or late, and that another exit could take the request.
+	IdleExit
 )
 
 // AwaitVerdict follows End for a suspected try, and blocks until it is clear what the try means. The verdict is blocks.Undecided if the
@@ -180,6 +185,8 @@ func (s *suspicion) judgement(need *Need, now time.Time) (blocks.Judgement, Basi
 		return blocks.Judgement{}, OwnRejection
 	case rejection.Verdict == blocks.Unknown && rejection.LacksControl() && t.search.candidatesLocked(need, now).passedExitIsAtFault():
 		return blocks.Judgement{Verdict: blocks.Paused}, EarlierExit
+	case rejection.Verdict == blocks.Undecided && isBetterOffElsewhere(t, need, now):
+		return blocks.Judgement{Verdict: blocks.Paused}, IdleExit
 	}
 	return rejection.Judgement, OwnRejection
 }

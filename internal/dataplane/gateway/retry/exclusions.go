@@ -41,7 +41,7 @@ func (x *exclusions) pass(e *Event, was tryKind) {
 // addVerdict has further tries avoid an exit that is not the cause of its rejection, because that exit has not helped.
 func (x *exclusions) addVerdict(e *Event, was tryKind) {
 	switch e.Basis {
-	case exits.ConcurrentPage:
+	case exits.ConcurrentPage, exits.IdleExit:
 		return
 	case exits.EarlierExit:
 		*x = exclusions{exits.Exclusions{Failed: x.Failed}}

@@ -61,7 +61,7 @@ func pageOf(req *pipeline.Request) exits.Page {
 	}
 	page := exits.Page{
 		Address: req.Address, ServerName: req.ServerName, Path: req.Path, Use: req.Traits.Refetch(), OwnExit: req.BelongsToExit(),
-		IsPost: req.Method == http.MethodPost, HasBody: req.Length != 0, JustWorked: req.Traits.JustWorked && req.Length == 0,
+		IsPost: req.Method == http.MethodPost, IsHead: req.Method == http.MethodHead, HasBody: req.Length != 0, JustWorked: req.Traits.JustWorked && req.Length == 0,
 		Key: req.Traits.Key, HasCookies: req.Traits.HasCookies(), BestEffort: req.IsThirdParty(), Decoration: isDecoration(req.Request), Deadline: req.Record.Arrived.Add(req.From.Wait),
 	}
 	if page.Decoration {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"hash/maphash"
-	"regexp"
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
@@ -96,15 +95,12 @@ func (c Class) scope(r *Response) Scope {
 	return s
 }
 
-// plainWord matches the segments that users are shown. Some APIs have their token in the path.
-var plainWord = regexp.MustCompile(`^[A-Za-z_][a-z._-]{0,19}[0-9]{0,2}$`)
-
 // name returns gatewayapi.Finding.Section for c, to which path belongs. It is the same in every gateway.
 func (c Class) name(path string) string {
 	switch segment := firstSegment(path); {
 	case c.isWide():
 		return "/"
-	case plainWord.MatchString(segment):
+	case site.IsPlainWord(segment):
 		return "/" + segment
 	default:
 		return fmt.Sprintf("/#%08x", crc32.ChecksumIEEE([]byte(segment)))

@@ -1,0 +1,81 @@
+package blocks
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+)
+
+// This file has the rules for a refused exit that no ban would replace, such as an entry of a list. Doing without it costs nothing while
+// other exits work, so it rests instead of being tested: it takes a request only if no other exit can.
+
+const (
+	// Each rest is four times as long as the one before. The first is firstRest, and none exceeds longestRest.
+	firstRest, longestRest = time.Minute, time.Hour
+	// restsWithoutControl is after how many rests a refusal gets a control again, so that a lasting one ends in a ban.
+	restsWithoutControl = 2
+	// untilRetried is how long an exit rests while its refused request is tried elsewhere, beyond the site's usual delay.
+	untilRetried = 2 * time.Second
+)
+
+// rest is a part of a streak.
+type rest struct {
+	// count leaves out the short rest before the request has been retried.
+	count int
+	ends  time.Time
+}
+
+// next returns the rest that follows r. It is r itself if that has only just begun.
+func (r rest) next(now time.Time) rest {
+	if r.ends.Sub(now) > firstRest/2 {
+		return r
+	}
+	return rest{count: r.count + 1, ends: now.Add(min(firstRest<<(2*min(r.count, 3)), longestRest))}
+}
+
+// mayRest reports whether a rejection of x with that sign may begin a rest. Where such refusals have ended by themselves, an exit that has
+// worked has probably met a limit, and the crawl needs it back soon.
+func (m moment) mayRest(x *exit, sign site.Sign) bool {
+	mayHaveMetLimit := x.served && m.site.facts.haveEnded(sign, m.now)
+	return !x.Replaceable && !x.Disposable && isBareRefusal(sign) && !mayHaveMetLimit
+}
+
+// othersServe reports whether another exit than x has just got a page.
+func (m moment) othersServe(x *exit) bool {
+	h := &m.site.history
+	lastIsOther := h.lastExit != x.ID || x.GroupSize > smallGroup
+	return lastIsOther && m.now.Sub(h.last) < justBefore+h.slowest
+}
+
+// needsNoControl reports whether r can go on to another exit of a long list, whose response shows as much as a control. That does not hold
+// if a limit, chance or a forbidden URL is suspected, because the request would then make one working exit after the other rest.
+func (j judge) needsNoControl(r *Rejection, x *exit) bool {
+	mayMove := !r.KeepsExit && !r.Last && !r.OldCookies && !r.hasNoGuessLeft() && len(r.Earlier) < several
+	isInUse := x.phase <= suspected && x.role == noRole && x.streak.rest.count < restsWithoutControl
+	mayBeURL := x.served && (r.isSuspect() || j.knows(meansBadURL, r.Sign))
+	hasPassedBefore := j.site.facts.haveEnded(r.Sign, j.now) || j.knows(meansChance, r.Sign)
+	switch {
+	case x.GroupSize <= smallGroup, !j.mayRest(x, r.Sign), r.Sign.Final, !j.othersServe(x):
+		return false
+	case mayBeURL, hasPassedBefore:
+		return false
+	}
+	return mayMove && isInUse
+}
+
+// beginRest follows the evidence that x is the cause of its refusals.
+func (o *observation) beginRest(x *exit) {
+	x.reschedule(exitEvent{kind: restDue, now: o.now})
+	o.traceRest(x)
+	if o.othersServe(x) {
+		o.note(gatewayapi.Bans, x.streak.sign)
+	}
+}
+
+// endRest follows a page for an exit that has rested because of that sign, which therefore was no ban.
+func (o *observation) endRest(sign site.Sign) {
+	if o.site.tallies.get(sign, o.now).bans == 0 {
+		delete(o.site.notes, gatewayapi.Bans)
+	}
+}

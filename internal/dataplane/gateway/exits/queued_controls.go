@@ -1,0 +1,56 @@
+package exits
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+)
+
+// A request goes on without the verdict of a control that has waited for its turn for longInQueue, or that has brought none lateVerdict
+// after the rejection. The control of a silent proxy can take minutes.
+const longInQueue, lateVerdict = time.Second, 30 * time.Second
+
+// queuedControls has since when a control has been waiting for a turn at a paced site.
+type queuedControls map[exitAtSite]time.Time
+
+type exitAtSite struct {
+	exit string
+	site blocks.Key
+}
+
+func (t *Try) exitAtSite() exitAtSite { return exitAtSite{t.subject.ExitID, t.subject.SiteKey()} }
+
+func (m *Manager) queueControl(t *Try) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.queuedControls[t.exitAtSite()] = m.o.Clock.Now()
+}
+
+func (m *Manager) dequeueControl(t *Try) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.queuedControls, t.exitAtSite())
+}
+
+// isBetterOffElsewhere reports whether the request of the rejected try t should take another exit of its tier, because the control for t
+// is queued behind a rate or is late. After a few rejections it waits, because a forbidden URL would use up the turns of one exit after the other.
+func isBetterOffElsewhere(t *Try, need *Need, now time.Time) bool {
+	since, isQueued := t.m.queuedControls[t.exitAtSite()]
+	isLate := now.Sub(t.suspicion.began) >= lateVerdict
+	switch {
+	case t.request().keepsExit(), len(t.earlier.rejections) >= site.DefaultMaxTries-1:
+		return false
+	case !isLate && (!isQueued || now.Sub(since) < longInQueue):
+		return false
+	}
+	c := t.search.candidatesLocked(need, now)
+	for p := range t.m.view.ClassOf(c.client).Members(policy.Only(t.spec.Tier)) {
+		isIdle := p.Load() == 0
+		if p != t.exit.Proxy && (isIdle || isLate) && c.isEligible(anyExitOf(p), forUseWithoutLease) {
+			return true
+		}
+	}
+	return false
+}
