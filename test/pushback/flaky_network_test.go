@@ -35,6 +35,8 @@ type flakyNetwork struct {
 	members int
 	// versions counts the pages that were served.
 	versions atomic.Int64
+	// firstVersions has the version with which each path was first served.
+	firstVersions sync.Map
 
 	mu sync.Mutex
 	// random draws the addresses of a rotating endpoint.
@@ -195,7 +197,17 @@ func (n *flakyNetwork) exchange(ctx context.Context, c connection, req *message.
 	return r
 }
 
-// respond gives every page a new version, and sends every other page without a length.
+// versionOf gives one path in four a new version with each response. The other pages never change.
+func (n *flakyNetwork) versionOf(path string) int64 {
+	version := n.versions.Add(1)
+	if crc32.ChecksumIEEE([]byte(path))%4 == 0 {
+		return version
+	}
+	first, _ := n.firstVersions.LoadOrStore(path, version)
+	return first.(int64)
+}
+
+// respond sends every other version without a length.
 func (n *flakyNetwork) respond(c connection, req *message.Request, r *rejection, body *slowBody) *message.Response {
 	head := message.Head{Status: r.status, Fields: r.with("Content-Type", "text/html").fields}
 	switch {
@@ -204,7 +216,7 @@ func (n *flakyNetwork) respond(c connection, req *message.Request, r *rejection,
 		body.content = []byte(n.sites.robots)
 		head.Length = int64(len(body.content))
 	default:
-		version := n.versions.Add(1)
+		version := n.versionOf(req.Path)
 		head.Fields = append(head.Fields, message.Field{Name: versionField, Value: fmt.Sprint(version)})
 		body.content = pageContent(req.Path, fmt.Sprint(version))
 		head.Length = pageBytes
