@@ -49,6 +49,7 @@ func (c *chooser) begin(p *inventory.Proxy, l *inventory.Lease) *Try {
 		t.session.Stays()
 	}
 	t.subject.Crawled = r.crawled
+	t.subject.Bound = r.Page.OwnExit
 	t.subject.Site = m.view.SiteOf(t.spec.Namespace, r.Host)
 	t.subject.Scope = m.evidence.Sites.ScopeOf(t.subject.SiteKey(), r.classes)
 	t.earlier = earlierTries{rejections: c.need.Rejections, forbiddenBelow: c.need.Tiers.Extra.Has(p.Tier)}

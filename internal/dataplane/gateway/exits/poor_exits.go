@@ -47,8 +47,5 @@ func slownessOf(c *candidates, p *inventory.Proxy) float64 {
 	if c.isAvoided(p) {
 		return math.Inf(1)
 	}
-	if speeds := c.m.evidence.Performance.Speeds(c.siteKey(p.Spec.Namespace), p.Tier); speeds != nil {
-		return speeds.KnownSlowness(p.Spec.ID)
-	}
-	return 0
+	return c.m.evidence.Performance.SlownessForSession(c.siteKey(p.Spec.Namespace), p.Tier, p.Spec.ID)
 }

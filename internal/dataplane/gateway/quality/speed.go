@@ -2,6 +2,7 @@ package quality
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"time"
 )
@@ -133,3 +134,7 @@ func (s *Speeds) IsClearlySlow(exit string) bool {
 
 // Forget drops an exit that will never be used again.
 func (s *Speeds) Forget(exit string) { delete(s.byExit, exit) }
+
+func (s *Speeds) forgetBefore(old time.Time) {
+	maps.DeleteFunc(s.byExit, func(_ string, x *exitSpeed) bool { return x.measured.Before(old) })
+}

@@ -26,7 +26,11 @@ type Key struct {
 
 // Site is what is known about the tries for one Key.
 type Site struct {
-	Speeds       Speeds
+	// Speeds is about the requests that may use any exit, so that all exits get similar pages.
+	Speeds Speeds
+	// BoundSpeeds is about sessions and logins. Each of them has its own pages, which may be heavy,
+	// so BoundSpeeds only guides the choice for a new session.
+	BoundSpeeds  Speeds
 	AddressLimit AddressLimit
 
 	// recent has the results through all proxies, and byProxy those of the proxies that have failed lately, by ID.
@@ -72,7 +76,7 @@ func (t *Table) Site(key Key, principal string, now time.Time) *Site {
 		s = &Site{}
 	}
 	s.seen = now
-	t.sites.Put(principal, key, s, siteBytes+exitBytes*(len(s.byProxy)+len(s.Speeds.byExit)))
+	t.sites.Put(principal, key, s, siteBytes+exitBytes*(len(s.byProxy)+len(s.Speeds.byExit)+len(s.BoundSpeeds.byExit)))
 	return s
 }
 
@@ -109,6 +113,7 @@ func (t *Table) Sweep(now time.Time) {
 		if s.seen.Before(old) {
 			t.sites.Delete(key)
 		}
-		maps.DeleteFunc(s.Speeds.byExit, func(_ string, x *exitSpeed) bool { return x.measured.Before(old) })
+		s.Speeds.forgetBefore(old)
+		s.BoundSpeeds.forgetBefore(old)
 	}
 }

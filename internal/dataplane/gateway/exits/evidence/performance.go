@@ -47,6 +47,15 @@ func (p *Performance) Speeds(site blocks.Key, tier policy.Tier) *quality.Speeds 
 	return &record.Speeds
 }
 
+// SlownessForSession is quality.Speeds.KnownSlowness for a fixed exit, by the pages of any requests.
+func (p *Performance) SlownessForSession(site blocks.Key, tier policy.Tier, exit string) float64 {
+	record := p.table.Find(quality.Key{Namespace: site.Namespace, Site: site.Site, Tier: tier})
+	if record == nil {
+		return 0
+	}
+	return max(record.Speeds.KnownSlowness(exit), record.BoundSpeeds.KnownSlowness(exit))
+}
+
 // Forges reports whether a proxy has recently shown a false certificate.
 func (p *Performance) Forges(proxy *Proxy, now time.Time) bool {
 	return len(p.noticed) > 0 && proxy.quality.Forges(now) // not reading the record saves a cache miss
@@ -107,6 +116,12 @@ func (p *Performance) Overtaken(t *Try, waited time.Duration, now time.Time) {
 }
 
 func (p *Performance) addSpeed(t *Try, record *quality.Site, took quality.Timing, now time.Time) {
+	if t.Bound {
+		if t.VendorID == nil { // a new session gets a new ID anyway
+			record.BoundSpeeds.Add(t.ExitID, took, now)
+		}
+		return
+	}
 	record.Speeds.Add(t.ExitID, took, now)
 	switch {
 	case t.VendorID != nil:

@@ -16,6 +16,8 @@ type Try struct {
 	Scope Scope
 	// Crawled is nil unless the request is a part of a crawl.
 	Crawled *breadth.Host
+	// Bound says that the request has a session or a login, so that no other exit gets its pages.
+	Bound bool
 
 	// Spec is the state of the proxy when it was chosen. GroupKey has its namespace and its group.
 	Spec     *gatewayapi.Proxy
