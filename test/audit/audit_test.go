@@ -90,6 +90,19 @@ func (r request) race(after time.Duration, status int) {
 	r.log.Leave(first, false)
 }
 
+// refetch gives the client a response after so long, and then sends the request again.
+func (r request) refetch(held time.Duration, whileReading bool) {
+	first := r.visit("a", http.StatusOK)
+	pass(held)
+	r.log.Answer(r.number, http.StatusOK, first)
+	if !whileReading {
+		r.log.BodyEnded(first)
+	}
+	pass(time.Second)
+	r.visit("b", http.StatusOK)
+	r.log.BodyEnded(first)
+}
+
 // wantRules fails unless the result has breaches of exactly these rules.
 func wantRules(t *testing.T, result error, rules string) {
 	t.Helper()
@@ -183,6 +196,15 @@ func TestCheck_TheGatewaysOwnRequestsAreNobodys(t *testing.T) {
 		},
 		"they have no key in any field": func(c *crawl, bad bool) {
 			c.get("/1").own("/", "X-Custom: "+pick(bad, secret, "public")).visit("a", http.StatusOK)
+		},
+		"a slow page is fetched again only while its client reads it": func(c *crawl, bad bool) {
+			c.ask("/1", "Cookie: a=b").refetch(8*time.Second, !bad)
+		},
+		"a prompt page is not fetched again": func(c *crawl, bad bool) {
+			c.ask("/1", "Cookie: a=b").refetch(pick(bad, moment, 8*time.Second), true)
+		},
+		"a page with credentials is not fetched again": func(c *crawl, bad bool) {
+			c.ask("/1", pick(bad, "Authorization: a", "Cookie: a=b")).refetch(8*time.Second, true)
 		},
 		"they use the controlPath": func(c *crawl, bad bool) {
 			c.terms.ControlPath = "/health"

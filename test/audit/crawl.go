@@ -82,7 +82,7 @@ func (c *crawl) isSame(v *Visit, r *Request) bool {
 // isUnclear reports whether v, which looks like r, has come just when the client got its page. Over real sockets, a try that has lost
 // can arrive after that moment, and a control request for the same page can arrive before it.
 func (c *crawl) isUnclear(v *Visit, r *Request) bool {
-	if r.answer == nil || r.answer.rejected || c.isPersonal(&v.Message) || isResume(v) {
+	if r.answer == nil || r.answer.rejected || c.isPersonal(&v.Message) || isResume(v) || c.isRefetch(v, r) {
 		return false
 	}
 	return v.arrived.After(r.answer.arrived) && v.Sent.Sub(r.answered).Abs() < c.Slack
@@ -104,7 +104,7 @@ func (c *crawl) mayBeOwnControl(v *Visit, r *Request) bool {
 
 // isTry reports whether v, which looks like r, was made for it.
 func (c *crawl) isTry(v *Visit, r *Request) bool {
-	if r.answered.IsZero() || v == r.answer || v.Sent.Before(r.answered) || isResume(v) {
+	if r.answered.IsZero() || v == r.answer || v.Sent.Before(r.answered) || isResume(v) || c.isRefetch(v, r) {
 		return true
 	}
 	// A try that has lost can arrive after the response, and one whose client has left can go on.
@@ -112,6 +112,15 @@ func (c *crawl) isTry(v *Visit, r *Request) bool {
 }
 
 func isResume(v *Visit) bool { return v.Header.Get("If-Range") != "" }
+
+// isRefetch reports whether v, which looks like r, may complete a slow page that the client of r is
+// still reading. Only a request that may get a second try may be sent again for that.
+func (c *crawl) isRefetch(v *Visit, r *Request) bool {
+	if !r.wasServed() || r.answered.Sub(r.answer.Sent) <= prompt || v.Sent.Before(r.answered) || !v.Sent.Before(r.answer.read) {
+		return false
+	}
+	return isStaticFile(r.Header) || !c.hasCredentials(&r.Message) && !c.repeats(r) && r.Session == ""
+}
 
 // isPersonal reports whether m has cookies or credentials.
 func (c *crawl) isPersonal(m *Message) bool {

@@ -3,6 +3,7 @@ package audit
 import (
 	"bytes"
 	"cmp"
+	"io"
 	"net"
 	"net/http"
 	"slices"
@@ -33,7 +34,21 @@ func (c *client) RoundTrip(req *http.Request) (*http.Response, error) {
 	if resp.Header.Get(MovedField) != "" {
 		c.log.Told(number)
 	}
+	resp.Body = &clientsBody{ReadCloser: resp.Body, log: c.log, visit: resp.Header.Get(VisitField)}
 	return resp, nil
+}
+
+// clientsBody records when its client is done with it.
+type clientsBody struct {
+	io.ReadCloser
+	log   *Log
+	visit string
+}
+
+// Close implements io.Closer.
+func (b *clientsBody) Close() error {
+	b.log.BodyEnded(b.visit)
+	return b.ReadCloser.Close()
 }
 
 // Site returns a handler that records the requests which it passes to next. exitOf returns Visit.Exit. A response in which

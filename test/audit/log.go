@@ -58,6 +58,8 @@ type Visit struct {
 	arrived, left time.Time
 	// rejected says that the site has refused or failed the request.
 	rejected bool
+	// read is when the client was done with the body of the response. It is zero until then.
+	read time.Time
 }
 
 // Log records one crawl. It is safe for concurrent use, and the zero value is empty.
@@ -97,6 +99,15 @@ func (l *Log) Answer(request string, status int, visit string) {
 	r.answered = time.Now()
 	r.status = status
 	r.answer = numbered(l.visits, visit)
+}
+
+// BodyEnded records that a client is done with the body of a response. visit is the value of VisitField.
+func (l *Log) BodyEnded(visit string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if v := numbered(l.visits, visit); v != nil && v.read.IsZero() {
+		v.read = time.Now()
+	}
 }
 
 // Told records that the response to a request has the MovedField.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/test/audit"
 	"github.com/egress-proxies/egress-proxies-operator/test/flakyproxy"
 )
 
@@ -55,6 +56,12 @@ func (s *setup) readPage(path string, resp *message.Response) error {
 		return errWrongBody
 	}
 	return nil
+}
+
+// readPage also tells the auditor for how long the client has read.
+func (w *world) readPage(path string, resp *message.Response) error {
+	defer w.sites.log.BodyEnded(valueOf(resp, audit.VisitField))
+	return w.setup.readPage(path, resp)
 }
 
 // slowBody is a message.Body that arrives at the speed of its exit, and can break off or fall silent.
