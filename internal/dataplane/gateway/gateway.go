@@ -23,7 +23,7 @@
 //     quality knows about the proxy and what blocks knows about the site.
 //  8. retry.Decide says whether the client gets the response, or another try follows.
 //  9. After a blocked response, control sends the control requests that exits asks for, and the loop waits for the verdict.
-//  10. resume continues or repeats a file that breaks off, and pagewatch looks for block pages that no rule knows.
+//  10. resume continues or repeats a body that breaks off, and pagewatch looks for block pages that no rule knows.
 //     Once the client has the body, the try ends, and accounting and requestlog record the request.
 //
 // A tunnel takes the same path as a request with the method CONNECT, without steps 7 and 9.

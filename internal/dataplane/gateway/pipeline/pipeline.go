@@ -97,6 +97,8 @@ type Progress struct {
 	Classification site.Classification
 	// Received is how many bytes of the last response's body had arrived when its hold ended. It is 0 if the body was not held.
 	Received int64
+	// Unfinished says that the body was still arriving when its hold ended.
+	Unfinished bool
 	// Took is how long it was until the client got the response to an inspected request.
 	Took time.Duration
 }

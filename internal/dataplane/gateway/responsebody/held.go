@@ -104,6 +104,13 @@ func (h *Held) Err() error {
 	return h.err
 }
 
+// IsComplete reports whether all of the body has arrived.
+func (h *Held) IsComplete() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.complete
+}
+
 // Transfer says how the body has arrived so far.
 func (h *Held) Transfer() quality.Transfer {
 	h.mu.Lock()

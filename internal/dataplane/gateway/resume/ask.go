@@ -25,7 +25,7 @@ func (d *download) resume(broken *exits.Try) *segment {
 	return nil
 }
 
-func (d *download) mayAsk() bool { return !d.hopeless && d.maySend() }
+func (d *download) mayAsk() bool { return !d.hopeless && !d.joiner.isTooLong() && d.maySend() }
 
 func (d *download) maySend() bool {
 	return d.budget.allows() && d.ctx.Err() == nil && !d.req.Client.Left()
@@ -35,7 +35,7 @@ func (d *download) maySend() bool {
 // nil. ctx bounds only the wait for the response.
 func (d *download) ask(ctx context.Context, broken *exits.Try) *segment {
 	next := &segment{seam: d.joiner.seam()}
-	next.request = requestFor(d.req, d.whole, next.seam.start, d.stage.clock.Now())
+	next.request = d.requestFrom(next.seam.start)
 	next.request.Continues = broken
 	next.request.MaxTries = d.budget.maxTries()
 	next.request.Responses = d.history.responses
@@ -52,6 +52,14 @@ func (d *download) ask(ctx context.Context, broken *exits.Try) *segment {
 		d.budget.waste(max(tries, 1))
 	}
 	return next
+}
+
+// requestFrom returns a request whose response should have the body from start on.
+func (d *download) requestFrom(start int64) *pipeline.Request {
+	if d.page != nil {
+		return refetchOf(d.req, d.stage.clock.Now())
+	}
+	return requestFor(d.req, d.whole, start, d.stage.clock.Now())
 }
 
 // send returns nil if req fails. The response does not end with ctx or with d, because it may replace d.
@@ -71,6 +79,11 @@ func (d *download) send(ctx context.Context, req *pipeline.Request) *message.Res
 // locate finds out whether the response of s continues the body.
 func (d *download) locate(s *segment) {
 	head := &s.response.Head
+	if d.page != nil {
+		s.continues = head.Status == d.status && pageOf(head) == *d.page
+		d.hopeless = !s.continues
+		return
+	}
 	part, sameVersion := d.whole.PartIn(head)
 	hasSeam := part.Start <= s.seam.start && s.seam.start < part.End
 	isWithin := d.whole.Start <= part.Start && part.End <= d.whole.End

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +30,8 @@ type download struct {
 	status int
 	whole  responsebody.Part
 	budget *budget
+	// page is nil unless the body is continued by refetches.
+	page *page
 
 	current *segment
 	joiner  joiner
@@ -44,7 +47,7 @@ type download struct {
 	replacement *segment
 }
 
-// newDownload takes over the body of resp, which has a stated length.
+// newDownload takes over the body of resp, which has a stated length unless it is a page.
 func (s *Stage) newDownload(ctx context.Context, req *pipeline.Request, resp *message.Response, b *budget) *download {
 	whole, resumable := responsebody.PartOf(req.Request, &resp.Head)
 	if !resumable {
@@ -55,6 +58,18 @@ func (s *Stage) newDownload(ctx context.Context, req *pipeline.Request, resp *me
 	d.ctx, d.interrupt = context.WithCancel(ctx)
 	d.current = &segment{response: resp, try: req.LastTry, start: whole.Start}
 	d.history.responses = req.Responses
+	return d
+}
+
+// newPageDownload takes over the body of resp, for which mayRefetch holds.
+func (s *Stage) newPageDownload(ctx context.Context, req *pipeline.Request, resp *message.Response) *download {
+	d := s.newDownload(ctx, req, resp, newBudget(req))
+	d.page = new(pageOf(&resp.Head))
+	d.hopeless = false
+	d.budget.waste(0) // a page gets no request beyond the limit
+	if resp.Length < 0 {
+		d.whole.End = math.MaxInt64
+	}
 	return d
 }
 
@@ -77,10 +92,13 @@ func (d *download) Close() {
 func (d *download) Stream(sink message.Sink) error {
 	j := &d.joiner
 	*j = joiner{sink: sink, clock: d.stage.clock, delivered: d.whole.Start, end: d.whole.End}
+	if d.page != nil {
+		j.page = newComparison()
+	}
 	for {
 		before := j.delivered
 		next, err := d.streamCurrent()
-		if j.delivered >= j.end || j.sinkErr != nil {
+		if j.complete || j.delivered >= j.end || j.sinkErr != nil {
 			if next != nil {
 				d.end(next, gatewayapi.CodeIncomplete)
 			}
@@ -89,7 +107,7 @@ func (d *download) Stream(sink message.Sink) error {
 		if d.ctx.Err() != nil && next == nil {
 			return d.ctx.Err()
 		}
-		if j.delivered-before < leastProgress {
+		if j.delivered-before < leastProgress || d.page != nil { // each refetch costs the whole page
 			d.countFruitless(err)
 		}
 		switch {
@@ -119,7 +137,7 @@ func (d *download) streamCurrent() (next *segment, err error) {
 	return watching.stop(), err
 }
 
-// countFruitless follows a current segment that has delivered almost nothing, and has ended with err.
+// countFruitless follows a current segment that has delivered too little for its cost, and has ended with err.
 func (d *download) countFruitless(err error) {
 	if d.current.request == nil {
 		d.budget.waste(0)
@@ -127,6 +145,7 @@ func (d *download) countFruitless(err error) {
 	}
 	d.budget.waste(1)
 	if isSitesDoing := err == nil || d.joiner.mismatch; isSitesDoing {
+		d.hopeless = d.hopeless || d.page != nil
 		d.giveUp()
 	}
 }

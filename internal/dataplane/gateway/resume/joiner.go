@@ -32,11 +32,12 @@ func (s seam) fits(content []byte, position int64) bool {
 	return from >= to || bytes.Equal(s.content[from-s.start:to-s.start], content[from-position:to-position])
 }
 
-// joiner passes the segments of one body to the client's sink. It implements message.Sink. Any goroutine may call seam and transfer.
+// joiner passes the segments of one body to the client's sink. It implements message.Sink. Any goroutine may call seam, sent,
+// isTooLong and transfer.
 type joiner struct {
 	sink  message.Sink
 	clock clock.PassiveClock
-	// end is the position in the file after the last byte of the body.
+	// end is the position in the file after the last byte of the body. It is never reached if the length is unknown.
 	end int64
 
 	mu sync.Mutex
@@ -48,6 +49,8 @@ type joiner struct {
 	expected seam
 	mismatch bool
 	meter    responsebody.Meter
+	// page is nil unless each segment must have all the bytes that the sink has.
+	page *comparison
 
 	// complete says that the sink has been ended, and sinkErr is its error.
 	complete bool
@@ -61,6 +64,20 @@ func (j *joiner) seam() seam {
 	return seam{start: j.delivered - int64(len(j.tail)), content: slices.Clone(j.tail)}
 }
 
+// sent returns the digest of what the sink has of a page.
+func (j *joiner) sent() digest {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.page.sent
+}
+
+// isTooLong reports whether the body is a page that has outgrown what the gateway would hold.
+func (j *joiner) isTooLong() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.page != nil && j.delivered > responsebody.MaxSize
+}
+
 // switchTo precedes the streaming of s.
 func (j *joiner) switchTo(s *segment) {
 	j.mu.Lock()
@@ -69,6 +86,9 @@ func (j *joiner) switchTo(s *segment) {
 	j.expected = s.seam
 	j.mismatch = false
 	j.meter = responsebody.NewMeter(j.end-s.start, j.clock.Now())
+	if j.page != nil {
+		j.page.restart()
+	}
 }
 
 // transfer says how the current segment arrives.
@@ -78,7 +98,7 @@ func (j *joiner) transfer() quality.Transfer {
 	return j.meter.Transfer(j.clock.Now())
 }
 
-// Begin implements message.Sink. A body with a length has no framing.
+// Begin implements message.Sink. The client gets the content in the pieces in which it arrives.
 func (*joiner) Begin(int64) {}
 
 // Append implements message.Sink.
@@ -95,6 +115,9 @@ func (j *joiner) accept(content []byte) (unseen []byte) {
 	defer j.mu.Unlock()
 	j.meter.Arrived(len(content), j.clock.Now())
 	j.mismatch = j.mismatch || !j.expected.fits(content, j.position)
+	if j.page != nil && !j.mismatch {
+		j.mismatch = !j.page.add(content)
+	}
 	if j.mismatch {
 		return nil
 	}
@@ -110,7 +133,8 @@ func (j *joiner) accept(content []byte) (unseen []byte) {
 
 // End implements message.Sink.
 func (j *joiner) End(trailer []message.Field) {
-	if j.delivered >= j.end {
+	endsPage := j.page != nil && !j.mismatch && j.position == j.delivered
+	if j.delivered >= j.end || endsPage {
 		j.complete = true
 		j.sink.End(trailer)
 	}

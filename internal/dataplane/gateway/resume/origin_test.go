@@ -2,6 +2,7 @@ package resume_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -58,6 +59,14 @@ type reply struct {
 	// cutAfter, unless it is 0, is where the body breaks off. With fallsSilent, the body waits there until its try is cut.
 	cutAfter    int
 	fallsSilent bool
+	// pause, unless it is 0, is how long the body waits at cutAfter before it goes on.
+	pause time.Duration
+	// status and field, unless they are zero, replace those of the response. chunked hides its length.
+	status  int
+	field   message.Field
+	chunked bool
+	// unfinished is as in pipeline.Progress.
+	unfinished bool
 }
 
 // serve leaves ranges and validators to net/http.
@@ -87,7 +96,13 @@ func (r reply) serve(req *message.Request) (message.Head, []byte) {
 	}
 	http.ServeContent(w, asked, "", modified, bytes.NewReader(r.file))
 	w.Header().Del(r.omits)
-	head := message.Head{Status: w.Code, Length: int64(w.Body.Len())}
+	if r.field.Name != "" {
+		w.Header().Set(r.field.Name, r.field.Value)
+	}
+	head := message.Head{Status: cmp.Or(r.status, w.Code), Length: int64(w.Body.Len())}
+	if r.chunked {
+		head.Length = message.Chunked
+	}
 	for name, values := range w.Header() {
 		head.Fields = append(head.Fields, message.Field{Name: name, Value: values[0]})
 	}
@@ -123,6 +138,7 @@ func (o *origin) RoundTrip(_ context.Context, req *pipeline.Request) (*message.R
 	o.mostOpen = max(o.mostOpen, o.open)
 
 	r := o.replies(len(o.requests))
+	req.Unfinished = r.unfinished
 	head, sent := r.serve(req.Request)
 	b := &body{Buffer: message.Buffer{Content: sent}, origin: o, reply: r, cut: make(chan struct{})}
 	req.LastTry.Attach(b)
@@ -138,7 +154,7 @@ func (o *origin) download(req *pipeline.Request) ([]byte, error) {
 	}
 	var got message.Buffer
 	err := resp.Body.Stream(&got)
-	if err == nil && resp.Length != int64(len(got.Content)) {
+	if err == nil && resp.Length >= 0 && resp.Length != int64(len(got.Content)) {
 		o.t.Errorf("the head announces %d bytes, and the body has %d", resp.Length, len(got.Content))
 	}
 	resp.Body.Close()
@@ -172,12 +188,19 @@ func (b *body) Stream(sink message.Sink) error {
 	if b.reply.cutAfter > 0 {
 		sent = sent[:min(len(sent), b.reply.cutAfter)]
 	}
-	for piece := range slices.Chunk(sent, 700) { // the overlap spans two pieces
-		sink.Begin(int64(len(piece)))
-		sink.Append(piece)
-		if err := sink.Flush(); err != nil {
+	if err := sendPieces(sink, sent); err != nil {
+		return err
+	}
+	if b.reply.pause > 0 {
+		select {
+		case <-b.cut:
+			return io.ErrUnexpectedEOF
+		case <-time.After(b.reply.pause):
+		}
+		if err := sendPieces(sink, b.Content[len(sent):]); err != nil {
 			return err
 		}
+		sent = b.Content
 	}
 	if len(sent) == len(b.Content) {
 		sink.End(nil)
@@ -187,6 +210,17 @@ func (b *body) Stream(sink message.Sink) error {
 		<-b.cut
 	}
 	return io.ErrUnexpectedEOF
+}
+
+func sendPieces(sink message.Sink, content []byte) error {
+	for piece := range slices.Chunk(content, 700) { // the overlap spans two pieces
+		sink.Begin(int64(len(piece)))
+		sink.Append(piece)
+		if err := sink.Flush(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (b *body) Close() {

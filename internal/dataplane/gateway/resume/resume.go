@@ -2,6 +2,9 @@
 // (hold.go), so that the client can get another response if the body cannot be continued: the 200 that the site has sent in place of the
 // rest, or else the response to a repetition of the request. One budget (budget.go) bounds all of these requests. Each of them passes the
 // next stage like any other, so it is retried, paced and billed.
+//
+// A page without ranges is continued too if it breaks after the retry loop has passed it on. It is
+// then fetched again as a whole (page.go), and compared with what the client has (comparison.go).
 package resume
 
 import (
@@ -40,7 +43,11 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	if failed != nil || !req.Inspected {
 		return resp, failed
 	}
-	if _, resumable := responsebody.PartOf(req.Request, &resp.Head); !resumable || !mayComplete(req, resp) {
+	_, resumable := responsebody.PartOf(req.Request, &resp.Head)
+	if !resumable && mayRefetch(req, resp) {
+		return &message.Response{Head: resp.Clone(), Body: s.newPageDownload(ctx, req, resp), Informed: resp.Informed}, nil
+	}
+	if !resumable || !mayComplete(req, resp) {
 		return resp, nil
 	}
 	b := newBudget(req)
@@ -99,7 +106,6 @@ func mayRepeat(req *pipeline.Request) bool {
 // requestFor returns req for the bytes of a part from start on.
 func requestFor(req *pipeline.Request, part responsebody.Part, start int64, now time.Time) *pipeline.Request {
 	m := *req.Request
-	m.Inform = nil
 	if m.Window != nil {
 		m.Window = &shiftedWindow{Window: m.Window, by: start - part.Start}
 	}
@@ -108,8 +114,14 @@ func requestFor(req *pipeline.Request, part responsebody.Part, start int64, now 
 		message.Field{Name: "Range", Value: fmt.Sprintf("bytes=%d-%d", start, part.End-1)},
 		message.Field{Name: "If-Range", Value: part.Validator},
 	)
+	return furtherRequest(req, &m, now)
+}
+
+// furtherRequest returns the request that sends m in order to continue the body of req.
+func furtherRequest(req *pipeline.Request, m *message.Request, now time.Time) *pipeline.Request {
+	m.Inform = nil
 	rest := *req
-	rest.Request = &m
+	rest.Request = m
 	rest.Reason = send.Resume
 	rest.Progress = pipeline.Progress{}
 	rest.Record.Begin(m.Method, m.Path, now)

@@ -45,9 +45,17 @@ func (d *download) watch() *watcher {
 }
 
 func (w *watcher) run(ctx context.Context) {
-	d, c := w.d, w.d.stage.clock
 	defer w.running.Done()
-	defer failure.Recover(d.stage.log, "resuming a response")
+	defer failure.Recover(w.d.stage.log, "resuming a response")
+	if w.d.page != nil {
+		w.watchPage(ctx)
+		return
+	}
+	w.watchFile(ctx)
+}
+
+func (w *watcher) watchFile(ctx context.Context) {
+	d, c := w.d, w.d.stage.clock
 	try := d.current.try
 	// A capped proxy may have no second lease.
 	mayDuplicate := d.req.Overlap().Allowed() && !try.Proxy().Capped

@@ -102,6 +102,7 @@ func (r *run) takeInspected() {
 	t := r.last
 	r.req.Classification = t.Summary.Classification
 	r.req.Received = t.Timing.Size
+	r.req.Unfinished = t.Unfinished
 	t.Response.Fields = slices.DeleteFunc(t.Response.Fields, isOwnField)
 	r.record(t, r.countResponse(t))
 }

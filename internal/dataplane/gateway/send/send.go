@@ -26,7 +26,7 @@ const (
 	First Reason = iota
 	Retry
 	SecondTry
-	// Resume asks for the rest of a body.
+	// Resume asks for the rest of a body, or for a whole page of which the client has the beginning.
 	Resume
 	// Control follows a rejection or a silence. PageCheck needs neither, so it can also go to a healthy site.
 	Control

@@ -30,6 +30,8 @@ type Try struct {
 	Summary  site.Summary
 	Status   int
 	Timing   quality.Timing
+	// Unfinished says that the body was held, and that the hold has ended before the body did.
+	Unfinished bool
 
 	race    *race
 	request *message.Request
@@ -151,6 +153,7 @@ func (t *Try) hold(began time.Time) error {
 	select {
 	case <-held.Over():
 		t.received(held.Transfer().Size, began)
+		t.Unfinished = !held.IsComplete()
 	case <-timeout:
 	}
 	return held.Err()

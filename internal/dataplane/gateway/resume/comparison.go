@@ -1,0 +1,53 @@
+package resume
+
+import (
+	"crypto/sha256"
+	"hash"
+)
+
+// comparison checks that each response for a page begins with the bytes that the client has. It
+// keeps only hashes, and is not safe for concurrent use.
+type comparison struct {
+	// sent is the digest of the bytes that the client has.
+	sent digest
+	// current has hashed the first position bytes of the current response.
+	current  hash.Hash
+	position int64
+}
+
+func newComparison() *comparison {
+	return &comparison{sent: digest{sum: sha256.Sum256(nil)}, current: sha256.New()}
+}
+
+// restart precedes each response.
+func (c *comparison) restart() {
+	c.current.Reset()
+	c.position = 0
+}
+
+// add takes the next content of the current response, and reports false if that response differs
+// from what the client has. Otherwise the client must get all content beyond what it has.
+func (c *comparison) add(content []byte) (fits bool) {
+	known := min(c.sent.size-c.position, int64(len(content)))
+	c.write(content[:known])
+	if c.position < c.sent.size {
+		return true
+	}
+	if c.digest() != c.sent {
+		return false
+	}
+	c.write(content[known:])
+	c.sent = c.digest()
+	return true
+}
+
+func (c *comparison) write(content []byte) {
+	c.current.Write(content)
+	c.position += int64(len(content))
+}
+
+func (c *comparison) digest() digest {
+	d := digest{size: c.position}
+	c.current.Sum(d.sum[:0])
+	return d
+}
