@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func signedLink(exit string, n int) string {
@@ -34,6 +36,8 @@ func TestTiedLinks_StayOnTheExitThatHasGotTheirPlaylist(t *testing.T) {
 				c, origin := g.crawler(""), scheme+"://shop.test"
 				exit := c.get(origin + "/playlist").body
 				for n := range links {
+					// A request for a full proxy looks again only when time passes.
+					eventually.True(t, "the last lease is given back", func() bool { return w.ledger.Live() == 0 })
 					w.want("a link", fmt.Sprint(c.get(origin+signedLink(exit, n)).StatusCode), "200")
 				}
 				if got := rejections.Load(); got > 2 {
