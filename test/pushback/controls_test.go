@@ -164,7 +164,7 @@ func TestAHeadThatNeverWorksCostsAtMostTwiceTheRequests(t *testing.T) {
 	for _, c := range []struct{ code, clients int }{{http.StatusForbidden, 1}, {http.StatusForbidden, 8}, {http.StatusInternalServerError, 1}, {http.StatusInternalServerError, 8}} {
 		t.Run(fmt.Sprintf("%d with %d connections", c.code, c.clients), func(t *testing.T) {
 			simulate(t, func(s *setup) check {
-				listOf(s, 4)
+				listOf(s, 50)
 				s.clients = c.clients
 				s.pages = 20
 				s.headFirst = true

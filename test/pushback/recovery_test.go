@@ -136,6 +136,7 @@ func TestWhileEveryExitIsBannedTheSiteGetsNoMoreRequestsThanFromTheLoop(t *testi
 	for name, c := range map[string]struct{ members, pagesBefore, code int }{
 		"four exits that have worked": {4, 40, http.StatusForbidden},
 		"four exits from the start":   {4, 0, http.StatusForbidden},
+		"a long list from the start":  {200, 0, http.StatusForbidden},
 		"one exit that has worked":    {1, 40, http.StatusForbidden},
 		"a ban with 429":              {4, 40, http.StatusTooManyRequests},
 	} {

@@ -96,11 +96,11 @@ func (d describer) conclusion(f client.SiteFinding) string {
 
 // mayBeForbidden names all causes of a run of refused URLs.
 func mayBeForbidden(f client.SiteFinding) string {
-	run := "has refused a run of URLs below " + f.ForbiddenPath + note(f.Sign)
+	refused := "has refused several URLs below " + f.ForbiddenPath + note(f.Sign)
 	if f.Login {
-		return run + ", so they may be forbidden, or the login may have expired or met a rate limit"
+		return refused + ", so they may be forbidden, or the login may have expired or met a rate limit"
 	}
-	return run + ", so they may be forbidden or missing, or the exits may be banned or limited"
+	return refused + ", so they may be forbidden or missing, or the exits may be banned or limited"
 }
 
 // probableBanAfter is from when on a refusal is called a probable ban. Most limits end sooner.

@@ -48,10 +48,12 @@ var needs = map[gatewayapi.Conclusion]func(g grounds) confidence{
 	gatewayapi.Down: func(g grounds) confidence { return certainIf(!MayBeBan(g.sign) && !g.meansLimit) },
 	// Without a response, the proxies can be the cause.
 	gatewayapi.Failing: func(g grounds) confidence { return certainIf(g.sign.Outcome != site.Unreachable) },
-	// The sign may be that of exits which never work, or of forbidden URLs.
-	gatewayapi.Recovered: func(g grounds) confidence { return certainIf(g.comebacks > 0 && g.givenBack == 0 && !g.hasOtherLimit) },
-	gatewayapi.Limits:    limitConfidence,
-	gatewayapi.Bans:      banConfidence,
+	// The sign may be that of exits which never work, or of forbidden URLs. Chance alone can pause one or two exits for seconds.
+	gatewayapi.Recovered: func(g grounds) confidence {
+		return certainIf(g.comebacks > 0 && g.givenBack == 0 && g.controlsPassed < several && !g.hasOtherLimit)
+	},
+	gatewayapi.Limits: limitConfidence,
+	gatewayapi.Bans:   banConfidence,
 	gatewayapi.Firewalls: func(g grounds) confidence {
 		if g.sign == site.Timeout {
 			return certainIf(g.soundBans >= bansForSilentFirewall && !g.hasEnded)

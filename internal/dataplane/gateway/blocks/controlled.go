@@ -113,7 +113,7 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 		o.behindCache(x, q, c)
 	case frontPageWorks, fileWorks:
 		x.incident.urls = nil
-		o.unexplained(x, q, Judgement{Verdict: Forbidden, Unproven: true, Missing: a == fileWorks && x.served})
+		o.unexplained(x, q, Judgement{Verdict: Forbidden, Unproven: true, NoSearch: a == fileWorks && x.served})
 	case frontPageRefused:
 		o.group(x.Group).frontPageRefused = true
 		x.incident.rejections++
@@ -189,6 +189,9 @@ func (o *observation) withoutControl(x *exit, q *Check) {
 	}
 	r := q.waiting[0]
 	urls := s.doubted.others(x.incident.urls)
+	if o.group(x.Group).wasRefusedThroughout(x.Exit) { // a long list would otherwise need that many URLs for each of its exits
+		urls = max(urls, s.doubted.others(s.history.trouble.urls))
+	}
 	doubted := s.doubted.has(r)
 	isTooMany := !doubted && o.judge.areTooManyInARow(urls, x, q)
 	refusedByChance := doubted && o.knows(meansChance, sign) && o.judge.frequency(sign) != rarely

@@ -106,8 +106,8 @@ type Judgement struct {
 	Verdict Verdict
 	// Unproven says that the exit may still be the cause. ServedElsewhere must follow if the request succeeds.
 	Unproven bool
-	// Missing says that the URL is probably that of a missing file, so that it is not worth a search through all exits.
-	Missing bool
+	// NoSearch says that the request is not worth a search through all exits, because its file is probably missing or its method unsupported.
+	NoSearch bool
 	// Strikes counts the earlier tries with the verdict Presumed or Guessed for which the exit has not turned out to be the cause.
 	Strikes int
 	// Excused counts the tries, this one included, that prove little because the site was rejecting many URLs that work.

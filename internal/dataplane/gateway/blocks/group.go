@@ -156,6 +156,11 @@ type group struct {
 
 func (g *group) hasWorked() bool { return !g.served.IsZero() }
 
+// wasRefusedThroughout reports whether the group of e has never worked, and each of its members has been rejected.
+func (g *group) wasRefusedThroughout(e Exit) bool {
+	return !g.hasWorked() && !e.Disposable && e.GroupSize > smallGroup && g.firstTries.inARow >= e.GroupSize
+}
+
 // waitedForTrial returns for how long no gateway should have bought a trial, if this one buys another now. One that came before the group's
 // last page does not count, because it may have helped.
 func (g *group) waitedForTrial(now time.Time) time.Duration {

@@ -138,7 +138,11 @@ func (j judge) withEarlierTries(r *Rejection, found Judgement) Judgement {
 	if found.Verdict == Unknown && !r.Sign.NamesEnd && j.knows(meansBadURL, r.Sign) { // further tries have not helped other URLs
 		return found
 	}
-	if j.site.heads.areDoubtful(r) || r.Origin.NoLearning && j.isProbablyMissing(r) {
+	if j.site.heads.areDoubtful(r) {
+		found.NoSearch = true
+		return found
+	}
+	if r.Origin.NoLearning && j.isProbablyMissing(r) {
 		return found
 	}
 	found.Excused = min(tries[sometimes], most) + min(tries[often], excusedOften)
