@@ -27,6 +27,8 @@ const (
 	preparers = 12
 	// spacing is the time between the starts of two crawls. If all began at once, they would be too short of CPU time to exceed the limits.
 	spacing = 750 * time.Millisecond
+	// quietAfter is when most crawls have ended. A row with LoopSpeed begins then, because its many handshakes would measure the CPU.
+	quietAfter = 170 * time.Second
 )
 
 // measureAll runs inside the namespaces. It stops nothing, because every process ends with them.
@@ -181,7 +183,11 @@ func crawlTogether(ctx context.Context, o options, system *epxup.System, crawls 
 	slices.SortStableFunc(longestFirst, func(a, b *crawl) int { return cmp.Compare(b.Bounds.Seconds, a.Bounds.Seconds) })
 	return harness.Each(ctx, len(crawls), len(crawls), func(i int) error {
 		c := longestFirst[i]
-		if !harness.Wait(ctx, time.Duration(i)*spacing) {
+		start := time.Duration(i) * spacing
+		if c.LoopSpeed.Least > 0 && slices.ContainsFunc(crawls, func(other *crawl) bool { return other.LoopSpeed.Least == 0 }) {
+			start = quietAfter
+		}
+		if !harness.Wait(ctx, start) {
 			return ctx.Err()
 		}
 		if c.variant != measured {
