@@ -14,7 +14,7 @@
 //   - With keepUp: true, the crawl may take at most 1.5 times the retry loop's time plus 30 seconds. If the loop does not finish, only
 //     bounds.seconds applies, which is 300 in these rows. margin changes both numbers.
 //   - With window, the crawl has more pages than it can get, and must get a share of the possible ones in its last seconds. No retry loop runs.
-//   - With loopSpeed: {least: 0.65, goal: 0.8}, the crawl must get 0.65 times the retry loop's pages a second. The goal fails nothing.
+//   - With loopSpeed: {least: 0.8, goal: 1}, the crawl must get 0.8 times the retry loop's pages a second. The goal fails nothing.
 //   - With median: true, three crawls run side by side, and the median of their rejections counts.
 //   - With bans: true, the pool may replace only exits that the server has rejected.
 //   - With search, further connections crawl /search, and both paths must reach two thirds of their possible speed. No retry loop runs.

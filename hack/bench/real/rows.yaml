@@ -196,7 +196,7 @@ pages: 900
 nginx:
   http: limit_req_zone $binary_remote_addr zone=shops:1m rate=4r/s;
   location: limit_req zone=shops burst=10 nodelay; limit_req_status 429; add_header Powered-By Shopify;
-loopSpeed: {least: 0.65, goal: 0.8}
+loopSpeed: {least: 0.8, goal: 1}
 bounds: {lost: 18, rejected: 150}
 ---
 name: platform_430
@@ -205,7 +205,7 @@ pages: 900
 nginx:
   http: limit_req_zone $binary_remote_addr zone=shops:1m rate=4r/s;
   location: limit_req zone=shops burst=10 nodelay; limit_req_status 430; add_header Powered-By Shopify;
-loopSpeed: {least: 0.65, goal: 0.8}
+loopSpeed: {least: 0.8, goal: 1}
 bounds: {lost: 18, rejected: 150}
 ---
 name: most_exits_503
