@@ -17,7 +17,7 @@ func crawlerRows() []row {
 	distant := flakyproxy.Profile{Entries: 20, RoundTripMillis: flakyproxy.LogNormal{Median: 250, Sigma: 0.3}, Silence: 30 * time.Second}
 	// With shorter round trips, two copies of Scrapy with 100 connections each would measure the CPU.
 	slow := distant
-	slow.RoundTripMillis.Median = 600
+	slow.RoundTripMillis.Median = 1200
 	near := distant
 	near.RoundTripMillis.Median = 20
 
