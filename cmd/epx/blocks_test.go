@@ -37,10 +37,19 @@ func statusShowsABlockedCrawl(u *user) {
 	// The site has its own address, so that the block does not affect the other tests.
 	const host, pages = "127.0.82.2", 40
 	get := u.crawlerOf(host, ",wait=0", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
+	// Once the pool is blocked, the gateway sends only a few more requests to the site, and fails the others itself.
+	var refused int64
 	for page := range pages {
-		if status := get(fmt.Sprint("/", page)); status != http.StatusForbidden {
+		switch status := get(fmt.Sprint("/", page)); status {
+		case http.StatusForbidden:
+			refused++
+		case http.StatusServiceUnavailable:
+		default:
 			u.t.Fatalf("page %d has the status %d", page, status)
 		}
+	}
+	if refused == pages {
+		u.t.Fatalf("all %d requests were sent to a site that blocks the pool", pages)
 	}
 
 	type status struct {
@@ -50,10 +59,10 @@ func statusShowsABlockedCrawl(u *user) {
 	eventually.Succeeds(u.t, "the status showing the block", func() error {
 		var s status
 		// The totals include the other subtests, so only the site's own line has an exact count.
-		if u.decode(&s, "status"); s.LastHour.Results.Banned < pages || len(s.BlockedGroups) != 1 {
+		if u.decode(&s, "status"); s.LastHour.Results.Banned < refused || len(s.BlockedGroups) != 1 {
 			return fmt.Errorf("%+v", s)
 		}
-		if text := u.epx("status"); !strings.Contains(text, host+" has blocked 40 of 40 recent requests") {
+		if text := u.epx("status"); !strings.Contains(text, fmt.Sprintf("%s has blocked %d of %d recent requests", host, refused, refused)) {
 			return errors.New(text)
 		}
 		return nil
