@@ -62,7 +62,7 @@ func gatewayMutants() []mutant {
 			from: "own == nil || !own.repeated.has(url, time.Time{})", to: "own == nil || url != 0", pkg: worlds, test: "TestPromises", sub: "/a_403_elsewhere"},
 		{rule: "R57", what: "a repeated URL gets a second try", file: dir + "ownership/ownership.go",
 			from: "t.url.hasCredentials, t.Repeated:", to: "t.url.hasCredentials:", pkg: worlds, test: "TestPromises", sub: "/a_slow_batch"},
-		{rule: "R57", what: "the 410 of a second try beats the first", file: dir + "tries/try.go",
+		{rule: "R57", what: "the 410 of a second try beats the first", file: dir + "tries/round_trip.go",
 			from: "t.Status >= http.StatusBadRequest", to: "t.Status >= http.StatusInternalServerError", pkg: worlds, test: "TestPromises", sub: "/a_slow_link"},
 		{rule: "R58", what: "two requests share a turn", file: dir + "exits/turn.go",
 			from: "t.hasTurn = false\n\t} else if !t.awaitControlTurn(ctx) {", to: "t.hasTurn = true\n\t} else if t.hasTurn = true; !t.awaitControlTurn(ctx) {",

@@ -11,8 +11,9 @@ import (
 // Assessment is what package retry needs to know about a try that has failed or was rejected: what its site has shown so far, and which
 // other exits its request has.
 type Assessment struct {
-	// Watched says that the site has worked, so that control requests can tell why it is unreachable.
-	Watched bool
+	// SiteHasWorked says that the site has given a normal response, so that control requests can tell why it is
+	// unreachable. It is false for a session on an ID of a vendor.
+	SiteHasWorked bool
 	// GroupHasWorked and Unpromising are as in blocks.GroupStanding.
 	GroupHasWorked, Unpromising bool
 	// Flaky says that connections through the try's group often fail by chance.
@@ -44,7 +45,7 @@ func assess(t *Try, need *Need, now time.Time) Assessment {
 	// The single exits of a vendor often fail, and a session finds a better exit sooner by a tunnel test.
 	isSessionOnID := t.exit.Vendor != nil && t.client.Session != ""
 	a := Assessment{
-		Watched: known.Reached && !isSessionOnID, GroupHasWorked: known.Group.HasWorked, Unpromising: known.Group.Unpromising,
+		SiteHasWorked: known.Reached && !isSessionOnID, GroupHasWorked: known.Group.HasWorked, Unpromising: known.Group.Unpromising,
 		Flaky: t.m.evidence.Performance.Group(&t.subject, now).IsFlaky(), Effort: c.effort(t.spec.Namespace),
 		Unexplained: countUnexplained(t), Renewal: t.earlier.renewal, OutsideSession: isOutsideSession(t),
 		HasDearer: c.hasDearer(t.spec.Tier), CanExplore: isUnexplored(t, known) && c.hasBetterExit(t), SessionIsNew: isOfNewSession(t, known),

@@ -35,7 +35,7 @@ type Try struct {
 	// session is nil unless the try is for one.
 	session *inventory.Session
 	// subject describes the try to package evidence.
-	subject evidence.Try
+	subject evidence.Subject
 	// platform is the key of the host's platform when the try began, or zero.
 	platform blocks.Key
 	// corroborated is nil unless the platform of the host has rejected the try.
@@ -80,7 +80,7 @@ const (
 // newTry returns a try of client through e, whose spec it is given. The try is not under way yet.
 func (m *Manager) newTry(client *Client, host string, e inventory.Exit, spec *inventory.Spec) *Try {
 	t := &Try{m: m, client: client, exit: e, spec: spec, generation: e.Proxy.Record.Generation()}
-	t.subject = evidence.Try{Principal: client.Principal, Host: host, Spec: &spec.Proxy, GroupKey: spec.GroupKey, ExitID: e.ID(), Proxy: &e.Proxy.Record}
+	t.subject = evidence.Subject{Principal: client.Principal, Host: host, Spec: &spec.Proxy, GroupKey: spec.GroupKey, ExitID: e.ID(), Proxy: &e.Proxy.Record}
 	if e.Vendor != nil {
 		t.subject.VendorID = &e.Vendor.Record
 	}

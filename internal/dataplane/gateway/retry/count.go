@@ -9,7 +9,7 @@ import (
 )
 
 // countResponse adds the inspected response of t to the usage, and returns its ending.
-func (r *run) countResponse(t *tries.Try) gatewayapi.Ending {
+func (r *run) countResponse(t *tries.RoundTrip) gatewayapi.Ending {
 	r.req.Responses++
 	reported := t.Summary
 	if reported.Outcome == site.Failed && t.Exit.LimitsWith(reported.Sign) { // the usage and the log count such a server error as the limit that it is
@@ -48,21 +48,21 @@ func (r *run) countOthers(result *tries.Result) {
 		if t.WasSent() {
 			r.state.stated.unjudged++
 		}
-		if t.WasSent() && result.Try.Fault != nil {
+		if t.WasSent() && result.Trip.Fault != nil {
 			r.state.blocked.spent++
 		}
 	}
 }
 
 // record notes how t has ended, unless it was a tunnel test.
-func (r *run) record(t *tries.Try, e gatewayapi.Ending) {
+func (r *run) record(t *tries.RoundTrip, e gatewayapi.Ending) {
 	if isTunnelTest := t == r.last && t.Exit != r.req.LastTry; !isTunnelTest {
 		r.req.Record.AddTry(t.Exit.Proxy(), t.Exit.ExitName(), t.Kind, e)
 	}
 }
 
 // failedEnding describes a try with a fault for the log of requests.
-func failedEnding(t *tries.Try, cause *message.Failure) gatewayapi.Ending {
+func failedEnding(t *tries.RoundTrip, cause *message.Failure) gatewayapi.Ending {
 	switch {
 	case t.Stopped == tries.ClientLeft:
 		return gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeClientLeft}

@@ -34,8 +34,8 @@ func mayBeDeadLink(e *Event) bool {
 	return closedTunnel(&e.Fault) || e.Fault.Sign() == site.NoConnection
 }
 
-// hasWorked reports whether the host is known to have worked. Watched alone leaves out the sessions of a vendor.
-func hasWorked(a *exits.Assessment) bool { return a.Watched || a.GroupHasWorked }
+// hasWorked reports whether the host is known to have worked. SiteHasWorked alone leaves out the sessions of a vendor.
+func hasWorked(a *exits.Assessment) bool { return a.SiteHasWorked || a.GroupHasWorked }
 
 // readAsDeadLink turns a closed tunnel into a refused one, unless the proxy is the likelier cause. Only an inspected request can wait for
 // a probe, so any other needs a proxy that serves other hosts.

@@ -55,7 +55,7 @@ func Decide(s State, e Event) (State, Action) {
 }
 
 func (s *State) applyRules(e *Event) Action {
-	if e.Watched { // the tries from before the site had ever worked say nothing about the URL
+	if e.SiteHasWorked { // the tries from before the site had ever worked say nothing about the URL
 		s.blocked.spent -= s.blocked.early
 		s.blocked.early = 0
 	}
@@ -82,7 +82,7 @@ func (s *State) applyRules(e *Event) Action {
 	case HostServes, HostStillFails:
 		a.Step = Retry
 	}
-	if !e.Watched && e.Verdict != blocks.Forbidden && e.Verdict != blocks.Unknown {
+	if !e.SiteHasWorked && e.Verdict != blocks.Forbidden && e.Verdict != blocks.Unknown {
 		s.blocked.early += s.blocked.spent - spent
 	}
 	if s.probeWait.outlasts(e, &a, &s.Request) {

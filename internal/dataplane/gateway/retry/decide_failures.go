@@ -40,7 +40,7 @@ type failedTry struct {
 }
 
 // mayBeForged reports whether the try has met a bad certificate at a site that has worked.
-func (t *failedTry) mayBeForged() bool { return t.blame == exits.BlameCertificate && t.Watched }
+func (t *failedTry) mayBeForged() bool { return t.blame == exits.BlameCertificate && t.SiteHasWorked }
 
 func (s *State) afterFailure(e *Event) Action {
 	if s.isBrief(e) {
@@ -53,7 +53,7 @@ func (s *State) afterFailure(e *Event) Action {
 	if e.Setback.Ordinary {
 		return s.afterOrdinary(e)
 	}
-	if e.Kind == Failed && e.Sign.Outcome == site.Unreachable && e.Watched && !s.phase.isLast() && !s.BestEffort && !e.PerRequest {
+	if e.Kind == Failed && e.Sign.Outcome == site.Unreachable && e.SiteHasWorked && !s.phase.isLast() && !s.BestEffort && !e.PerRequest {
 		return s.afterUnreachable(e)
 	}
 	switch t := s.assess(e); {
@@ -76,7 +76,7 @@ func (s *State) afterFailure(e *Event) Action {
 	case noRemedy:
 		a = s.giveUp(e, t.cause)
 	case sameExit:
-		if t.cause == failure.SiteReset && s.blocked.spent > 1 && !e.Watched {
+		if t.cause == failure.SiteReset && s.blocked.spent > 1 && !e.SiteHasWorked {
 			a.NotBefore = s.resumeAfter(forLimit.after(s.blocked.spent-1), e.Now) // the site may limit by closing connections
 		}
 	case otherExit:

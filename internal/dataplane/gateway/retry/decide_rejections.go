@@ -142,7 +142,7 @@ func (s *State) afterForbidden(e *Event) Action {
 		b.extra |= policy.Above(e.Tier)
 		b.forbidden++
 	}
-	rejectsMany := e.Excused > 0 && e.Watched && !e.Unpromising && !s.HasBody
+	rejectsMany := e.Excused > 0 && e.SiteHasWorked && !e.Unpromising && !s.HasBody
 	looksLikeLimit := b.sign.NamesEnd || rejectsMany
 	mayBeLimit := e.Verdict == blocks.Unknown && looksLikeLimit
 	excused := 0
@@ -174,7 +174,7 @@ func (s *State) afterForbidden(e *Event) Action {
 	case tierHasFailed && !staysInTier, e.HasDearer && b.spent+1 == e.MaxTries+excused:
 		// A site can forbid a URL to a whole network, so a higher tier gets at least the last try.
 		b.inTier = 0
-		b.leftWorkingGroup = e.Watched && !e.Unpromising
+		b.leftWorkingGroup = e.SiteHasWorked && !e.Unpromising
 		return Action{Step: Retry, next: higherTier}
 	case e.Verdict == blocks.Unknown && b.forbidden < maxForbidden && staysInTier:
 		// It may be a limit that the controls have met too.

@@ -141,14 +141,14 @@ func TestDecide(t *testing.T) {
 		untried                 = chance.with(func(e *played) { e.CanExplore = true })
 		brief                   = func(e played) played { return e.with(func(e *played) { e.Effort = breadth.Brief }) }
 		single                  = func(e played) played { return e.with(func(e *played) { e.Effort = breadth.Single }) }
-		reached                 = func(e played) played { return e.with(func(e *played) { e.Watched = true }) }
+		reached                 = func(e played) played { return e.with(func(e *played) { e.SiteHasWorked = true }) }
 		forbiddenHost           = fault(transport.TunnelRefused, transport.Connected).with(func(e *played) { e.Fault.Status = 403 })
 		newSession              = func(e played) played {
 			return e.with(func(e *played) { e.Assessment = exits.Assessment{SessionHasDearerExit: true, Unpromising: true} })
 		}
 		serverError    = blocked.with(func(e *played) { e.Sign.Outcome = site.Failed })
 		deadHost       = unreachable.with(func(e *played) { e.Sign = site.NoConnection })
-		downSite       = deadHost.with(func(e *played) { e.Watched = true })
+		downSite       = deadHost.with(func(e *played) { e.SiteHasWorked = true })
 		untrusted      = fault(transport.Untrusted, transport.Connected)
 		ordinary       = downSite.with(func(e *played) { e.Setback.Ordinary = true })
 		unknown, short = judged(blocks.Unknown), limited(time.Second)

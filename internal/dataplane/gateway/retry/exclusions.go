@@ -19,7 +19,7 @@ func (x *exclusions) addFailure(e *Event, blame exits.Blame, was tryKind) {
 	case blame == exits.BlameNobody, blame == exits.BlameChance, blame == exits.BlameID:
 	case e.Rotating && !isWholeProxy:
 		// Single exits of a vendor often fail, so its proxy stays a candidate.
-	case blame == exits.BlameUnclear && was.inspected && !e.Watched:
+	case blame == exits.BlameUnclear && was.inspected && !e.SiteHasWorked:
 		x.exclude(e.Try, exits.SiteWorks)
 	default:
 		x.exclude(e.Try, exits.NeverLapses)

@@ -177,7 +177,7 @@ var (
 )
 
 func withDearer(e *Event)   { e.HasDearer = true }
-func atKnownSite(e *Event)  { e.Watched, e.GroupHasWorked = true, true }
+func atKnownSite(e *Event)  { e.SiteHasWorked, e.GroupHasWorked = true, true }
 func inBroadCrawl(e *Event) { e.Effort = breadth.Brief }
 func unproven(e *Event)     { e.Unproven = true }
 func ofNewSession(e *Event) { e.SessionIsNew, e.SessionHasBetterExit = true, true }

@@ -108,7 +108,7 @@ func (r *run) takeInspected() {
 }
 
 // mayBeErrorPage reports whether the response to t may be how a proxy refuses a connection for a plain request. Most proxies do not mark that page.
-func (r *run) mayBeErrorPage(t *tries.Try) bool {
+func (r *run) mayBeErrorPage(t *tries.RoundTrip) bool {
 	if t.Summary.Outcome == site.Unreachable {
 		return true
 	}

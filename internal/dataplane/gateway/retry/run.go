@@ -22,7 +22,7 @@ type run struct {
 	need exits.Need
 
 	// last is the latest try, and current is its exit.
-	last    *tries.Try
+	last    *tries.RoundTrip
 	current *exits.Try
 	// conclusion is for current once the client has its response.
 	conclusion exits.Conclusion

@@ -22,7 +22,7 @@ func (r *run) try(ctx context.Context) Event {
 		return r.refused(ctx, refusal)
 	}
 	if r.prepareQuery(t) != nil {
-		r.adopt(&tries.Try{Exit: t, Fault: &transport.Fault{Cause: transport.BadRequestBody}})
+		r.adopt(&tries.RoundTrip{Exit: t, Fault: &transport.Fault{Cause: transport.BadRequestBody}})
 		return r.failed(ctx)
 	}
 	plan := r.plan(t)
@@ -34,7 +34,7 @@ func (r *run) try(ctx context.Context) Event {
 		r.reason = r.reason.Again()
 	}
 	r.countOthers(&result)
-	r.adopt(result.Try)
+	r.adopt(result.Trip)
 	switch {
 	case r.last.Fault != nil:
 		return r.failed(ctx)
@@ -58,7 +58,7 @@ func (r *run) AcquireSecond(ctx context.Context, beside []*exits.Try, losses []t
 	return r.search.AcquireSecond(ctx, &need, beside)
 }
 
-func (r *run) adopt(t *tries.Try) {
+func (r *run) adopt(t *tries.RoundTrip) {
 	r.last = t
 	r.current = t.Exit
 	if !r.state.testsTunnel() {

@@ -21,7 +21,7 @@ import (
 type race struct {
 	o     *Runner
 	plan  Plan
-	first Try
+	first RoundTrip
 	// ctx is the context of the request. firstCtx is the context of the first try, and ends with ctx until unwatch is called.
 	ctx, firstCtx context.Context //nolint:containedctx // a race lasts as long as its request
 	cancelFirst   context.CancelFunc
@@ -36,7 +36,7 @@ type race struct {
 
 	mu sync.Mutex
 	// running has the tries that have not ended, the oldest first. The newest may still be waiting for its exit.
-	running []*Try
+	running []*RoundTrip
 	result  Result
 	// duplicates counts the tries that have sent the request after another try, and rejections counts the duplicates that the site has rejected.
 	duplicates, rejections int
@@ -45,7 +45,7 @@ type race struct {
 }
 
 // connected follows the opening of the connection of t. It ends the tries that are still connecting, so that only one of them sends the request.
-func (r *race) connected(t *Try) {
+func (r *race) connected(t *RoundTrip) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if t.Stopped != NotStopped || t.Step != quality.Connecting {
@@ -59,7 +59,7 @@ func (r *race) connected(t *Try) {
 }
 
 // responded follows the head of the response to t, and returns the time.
-func (r *race) responded(t *Try) time.Time {
+func (r *race) responded(t *RoundTrip) time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t.Timing.Wait = r.enterLocked(t, quality.Receiving)
@@ -67,14 +67,14 @@ func (r *race) responded(t *Try) time.Time {
 	return t.entered[quality.Receiving]
 }
 
-func (r *race) holds(t *Try, body *responsebody.Held) {
+func (r *race) holds(t *RoundTrip, body *responsebody.Held) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t.held = body
 }
 
 // enterLocked moves t to its next step, and returns how long the last step has taken.
-func (r *race) enterLocked(t *Try, step quality.Step) time.Duration {
+func (r *race) enterLocked(t *RoundTrip, step quality.Step) time.Duration {
 	t.entered[step] = r.o.Clock.Now()
 	took := t.entered[step].Sub(t.entered[t.Step])
 	t.Step = step
@@ -82,7 +82,7 @@ func (r *race) enterLocked(t *Try, step quality.Step) time.Duration {
 }
 
 // stopOthersLocked ends the tries beside winner that have got no further than a step.
-func (r *race) stopOthersLocked(winner *Try, upTo quality.Step) {
+func (r *race) stopOthersLocked(winner *RoundTrip, upTo quality.Step) {
 	why := Overtaken
 	for _, t := range r.running {
 		if t == winner {
@@ -94,7 +94,7 @@ func (r *race) stopOthersLocked(winner *Try, upTo quality.Step) {
 }
 
 // finish follows the run of t. Unless t ends the race, it gives its exit back.
-func (r *race) finish(t *Try) {
+func (r *race) finish(t *RoundTrip) {
 	defer r.changed.Send()
 	isResult := r.settle(t)
 	switch {
@@ -132,12 +132,12 @@ func (r *race) addLoss(l Loss) {
 }
 
 // settle takes t out of the race, and reports whether it is the result.
-func (r *race) settle(t *Try) (isResult bool) {
+func (r *race) settle(t *RoundTrip) (isResult bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch isResult = r.endsRaceLocked(t); {
 	case isResult:
-		r.result.Try = t
+		r.result.Trip = t
 		r.stopOthersLocked(t, quality.Receiving)
 	case t.Exit == nil:
 		r.notBefore = r.o.Clock.Now().Add(quality.LeastSilence)
@@ -151,13 +151,13 @@ func (r *race) settle(t *Try) (isResult bool) {
 			r.plan.Duplicates = 0
 		}
 	}
-	r.running = slices.DeleteFunc(r.running, func(other *Try) bool { return other == t })
+	r.running = slices.DeleteFunc(r.running, func(other *RoundTrip) bool { return other == t })
 	return isResult
 }
 
 // endsRaceLocked reports whether the request goes on with the response or the fault of t.
-func (r *race) endsRaceLocked(t *Try) bool {
-	if t.Exit == nil || t.Stopped == Overtaken || t.Stopped == Needless || r.result.Try != nil {
+func (r *race) endsRaceLocked(t *RoundTrip) bool {
+	if t.Exit == nil || t.Stopped == Overtaken || t.Stopped == Needless || r.result.Trip != nil {
 		return false
 	}
 	isOlder := true

@@ -75,16 +75,16 @@ type Loss struct {
 
 // Result is the end of a race.
 type Result struct {
-	// Try has the response or the fault that counts. Its receiver must close it, and give its exit back.
-	Try *Try
+	// Trip has the response or the fault that counts. Its receiver must close it, and give its exit back.
+	Trip *RoundTrip
 	// Others have ended already. Losses is about the tries among them that have failed or were overtaken.
-	Others []*Try
+	Others []*RoundTrip
 	Losses []Loss
 }
 
 // WasSent reports whether any try has sent the request.
 func (r Result) WasSent() bool {
-	return r.Try.WasSent() || slices.ContainsFunc(r.Others, (*Try).WasSent)
+	return r.Trip.WasSent() || slices.ContainsFunc(r.Others, (*RoundTrip).WasSent)
 }
 
 // Run blocks until one try has a response that the client could get, or until none is worth waiting for. It returns soon after ctx ends.
@@ -105,7 +105,7 @@ func (o *Runner) Run(ctx context.Context, plan *Plan) Result {
 		r.supervised.Wait()
 		r.late = nil
 	}
-	if t := r.result.Try; !t.duplicate {
+	if t := r.result.Trip; !t.duplicate {
 		plan.Request.Inform = t.request.Inform // the client gets the interim responses of one try
 	}
 	return r.result
@@ -125,14 +125,14 @@ func (o *Runner) newRace(ctx context.Context, plan *Plan) *race {
 	}
 	r.plan = *plan
 	r.template = *plan.Request
-	r.first = Try{Exit: plan.Exit, Attempt: plan.Attempt, race: r, request: plan.Request, cancel: r.cancelFirst}
+	r.first = RoundTrip{Exit: plan.Exit, Attempt: plan.Attempt, race: r, request: plan.Request, cancel: r.cancelFirst}
 	r.first.entered[quality.Connecting] = o.Clock.Now()
 	r.running = append(r.running, &r.first)
 	return r
 }
 
 // Release follows the closing of the body by a receiver that has taken the response, or the opening of a tunnel. t must not be used afterwards.
-func (t *Try) Release() {
+func (t *RoundTrip) Release() {
 	r := t.race
 	if intact := r.unwatch() && r.firstCtx.Err() == nil; !intact || r.late == nil {
 		t.cancel()
@@ -141,6 +141,6 @@ func (t *Try) Release() {
 	r.plan = Plan{}
 	r.template = message.Request{}
 	r.result = Result{}
-	r.first = Try{}
+	r.first = RoundTrip{}
 	r.o.unused.Put(r)
 }

@@ -38,9 +38,9 @@ func (s *supervisor) run(ctx context.Context) {
 func (s *supervisor) review(ctx context.Context) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	live := slices.DeleteFunc(slices.Clone(s.running), func(t *Try) bool { return t.Exit == nil || t.Stopped != NotStopped })
+	live := slices.DeleteFunc(slices.Clone(s.running), func(t *RoundTrip) bool { return t.Exit == nil || t.Stopped != NotStopped })
 	switch {
-	case s.result.Try != nil, len(live) == 0:
+	case s.result.Trip != nil, len(live) == 0:
 		return false
 	case !s.plan.Inspected && (!s.plan.Races || live[0].Step > quality.Connecting):
 		return false
@@ -67,7 +67,7 @@ func (s *supervisor) review(ctx context.Context) bool {
 	return true
 }
 
-func (s *supervisor) situationLocked(live []*Try, now time.Time) situation {
+func (s *supervisor) situationLocked(live []*RoundTrip, now time.Time) situation {
 	mayConnect := s.plan.Races && s.started < maxSecondTries
 	found := situation{
 		Expectation: s.plan.Exit.SecondTries().Expectation(), holdTime: s.o.Bodies.Timeouts.HoldTime(s.plan.Principal),
@@ -107,9 +107,9 @@ func (s *supervisor) abandonLocked() {
 	}
 }
 
-func (s *supervisor) startLocked(ctx context.Context, live []*Try, why action) {
+func (s *supervisor) startLocked(ctx context.Context, live []*RoundTrip, why action) {
 	ctx, cancel := context.WithCancel(ctx)
-	t := &Try{Kind: gatewayapi.SecondTry, Attempt: s.plan.Attempt, race: s.race, request: new(s.template), cancel: cancel, duplicate: why == duplicate}
+	t := &RoundTrip{Kind: gatewayapi.SecondTry, Attempt: s.plan.Attempt, race: s.race, request: new(s.template), cancel: cancel, duplicate: why == duplicate}
 	if t.duplicate { // both belong to the try that has sent the request first
 		t.request.Inform = nil
 		t.request.Window = nil
@@ -123,7 +123,7 @@ func (s *supervisor) startLocked(ctx context.Context, live []*Try, why action) {
 	s.supervised.Go(func() { s.runSecond(ctx, t, beside, losses) })
 }
 
-func (s *supervisor) runSecond(ctx context.Context, t *Try, beside []*exits.Try, losses []Loss) {
+func (s *supervisor) runSecond(ctx context.Context, t *RoundTrip, beside []*exits.Try, losses []Loss) {
 	defer s.finish(t)
 	defer failure.Recover(s.o.Log, "a second try")
 	t.Fault = &transport.Fault{Progress: transport.Sent} // in case of a panic
@@ -137,7 +137,7 @@ func (s *supervisor) runSecond(ctx context.Context, t *Try, beside []*exits.Try,
 }
 
 // admit gives t its exit, and reports false if t is not needed any more.
-func (s *supervisor) admit(t *Try, exit *exits.Try) bool {
+func (s *supervisor) admit(t *RoundTrip, exit *exits.Try) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t.Stopped != NotStopped {

@@ -38,24 +38,24 @@ type pendingBan struct {
 	until time.Time
 }
 
-// add bans an exit for the site of t, whose record is known. The ban takes effect in this gateway at once, even while the operator is away.
-func (b *Bans) add(t *Try, known *blocks.Site, ban blocks.Ban, now time.Time) {
+// add bans an exit for the site of sub, whose record is known. The ban takes effect in this gateway at once, even while the operator is away.
+func (b *Bans) add(sub *Subject, known *blocks.Site, ban blocks.Ban, now time.Time) {
 	cooldown := b.Cooldown
-	if t.Site.Spec != nil {
-		cooldown = cmp.Or(t.Site.Spec.Cooldown(), cooldown)
+	if sub.Site.Spec != nil {
+		cooldown = cmp.Or(sub.Site.Spec.Cooldown(), cooldown)
 	}
 	until := now.Add(cooldown)
 	known.Observe(blocks.Exclusion{ID: ban.Exit.ID, Until: until}, now)
 	if len(b.pending) < gatewayapi.MaxBans {
-		reported := gatewayapi.Ban{Name: ban.Exit.Name, ID: ban.Exit.ID, Principal: t.Principal, Host: t.Host, Trial: ban.Trial}
+		reported := gatewayapi.Ban{Name: ban.Exit.Name, ID: ban.Exit.ID, Principal: sub.Principal, Host: sub.Host, Trial: ban.Trial}
 		reported.TrialAfter = gatewayapi.MillisOf(ban.TrialAfter)
-		b.pending = append(b.pending, pendingBan{Ban: reported, site: t.Scope.Key, until: until})
+		b.pending = append(b.pending, pendingBan{Ban: reported, site: sub.Scope.Key, until: until})
 	}
 }
 
-func (b *Bans) lift(t *Try) {
+func (b *Bans) lift(sub *Subject) {
 	if len(b.lifted) < gatewayapi.MaxBans {
-		b.lifted = append(b.lifted, gatewayapi.Ban{Name: t.Spec.Name, ID: t.Spec.ID, Principal: t.Principal, Host: t.Host})
+		b.lifted = append(b.lifted, gatewayapi.Ban{Name: sub.Spec.Name, ID: sub.Spec.ID, Principal: sub.Principal, Host: sub.Host})
 	}
 }
 

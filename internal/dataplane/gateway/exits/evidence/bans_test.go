@@ -17,17 +17,17 @@ var (
 	challenge = site.Sign{Outcome: site.Refused, Name: "challenge", Final: true}
 )
 
-func requestOf(try *evidence.Try, path string) blocks.Request {
+func requestOf(try *evidence.Subject, path string) blocks.Request {
 	origin := blocks.Origin{Site: try.Scope.Key, Audience: blocks.Audience{Principal: try.Principal, Group: exitA.Group}, ControlPath: "/control"}
 	return blocks.Request{Exit: exitA, Origin: origin, Sent: start, Path: path, Use: ownership.AsSent}
 }
 
-func serve(s *evidence.Store, try *evidence.Try) {
+func serve(s *evidence.Store, try *evidence.Subject) {
 	s.RecordServed(try, &blocks.Served{Request: requestOf(try, "/known"), Grade: site.Served}, start)
 }
 
 // ban makes the site of try refuse an exit that has worked, and then its control requests. It returns the check, which goes on to test the exit.
-func ban(t *testing.T, s *evidence.Store, try *evidence.Try) *blocks.Check {
+func ban(t *testing.T, s *evidence.Store, try *evidence.Subject) *blocks.Check {
 	t.Helper()
 	serve(s, try)
 	effects := s.Record(try, &blocks.Rejection{Request: requestOf(try, "/page"), Sign: challenge}, start)
@@ -61,7 +61,7 @@ func wantBans(t *testing.T, got []gatewayapi.Ban, hosts ...string) {
 	}
 }
 
-func wantOpen(t *testing.T, s *evidence.Store, try *evidence.Try, after time.Duration, want bool) {
+func wantOpen(t *testing.T, s *evidence.Store, try *evidence.Subject, after time.Duration, want bool) {
 	t.Helper()
 	if got := s.Sites.Of(try).Standing(exitA, start.Add(after)); (got.Access == blocks.Open) != want {
 		t.Errorf("after %v, the standing at %s is %+v, want the exit to be open: %t", after, try.Host, got, want)

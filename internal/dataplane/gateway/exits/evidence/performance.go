@@ -17,26 +17,28 @@ type Performance struct {
 	noticed map[*Proxy]*gatewayapi.Proxy
 }
 
-// Site returns the record of the site of t, and adds it if it is new.
-func (p *Performance) Site(t *Try, now time.Time) *quality.Site {
-	return p.table.Site(t.qualityKey(), t.Principal, now)
+// Site returns the record of the site of sub, and adds it if it is new.
+func (p *Performance) Site(sub *Subject, now time.Time) *quality.Site {
+	return p.table.Site(sub.qualityKey(), sub.Principal, now)
 }
 
-// Group returns the record of the group of t, and adds it if it is new.
-func (p *Performance) Group(t *Try, now time.Time) *quality.Group {
-	return p.table.Group(t.GroupKey, now)
+// Group returns the record of the group of sub, and adds it if it is new.
+func (p *Performance) Group(sub *Subject, now time.Time) *quality.Group {
+	return p.table.Group(sub.GroupKey, now)
 }
 
 // Budget returns the budget of a principal for second tries.
 func (p *Performance) Budget(principal string) *quality.Budget { return p.table.Budget(principal) }
 
-// Expect says how long tries like t usually take.
-func (p *Performance) Expect(t *Try, now time.Time) quality.Expectation {
-	return quality.Expect(p.Group(t, now), p.table.Find(t.qualityKey()))
+// Expect says how long tries like sub usually take.
+func (p *Performance) Expect(sub *Subject, now time.Time) quality.Expectation {
+	return quality.Expect(p.Group(sub, now), p.table.Find(sub.qualityKey()))
 }
 
-// Slowest is quality.Site.Slowest for the site of t.
-func (p *Performance) Slowest(t *Try) time.Duration { return p.table.Find(t.qualityKey()).Slowest() }
+// Slowest is quality.Site.Slowest for the site of sub.
+func (p *Performance) Slowest(sub *Subject) time.Duration {
+	return p.table.Find(sub.qualityKey()).Slowest()
+}
 
 // Speeds returns what is known about the fixed exits of a tier at a site, or nil.
 func (p *Performance) Speeds(site blocks.Key, tier policy.Tier) *quality.Speeds {
@@ -61,16 +63,18 @@ func (p *Performance) Forges(proxy *Proxy, now time.Time) bool {
 	return len(p.noticed) > 0 && proxy.quality.Forges(now) // not reading the record saves a cache miss
 }
 
-// Opened notes that t has opened a tunnel.
-func (p *Performance) Opened(t *Try, took quality.Timing, now time.Time) { p.connected(t, took, now) }
+// Opened notes that sub has opened a tunnel.
+func (p *Performance) Opened(sub *Subject, took quality.Timing, now time.Time) {
+	p.connected(sub, took, now)
+}
 
-func (p *Performance) connected(t *Try, took quality.Timing, now time.Time) *quality.Group {
-	group := p.Group(t, now)
+func (p *Performance) connected(sub *Subject, took quality.Timing, now time.Time) *quality.Group {
+	group := p.Group(sub, now)
 	if !took.Reused {
 		group.Connected(took.Connect)
 	}
-	t.Proxy.quality.Responded()
-	t.Proxy.quality.Reached(t.Host)
+	sub.Proxy.quality.Responded()
+	sub.Proxy.quality.Reached(sub.Host)
 	return group
 }
 
@@ -84,102 +88,102 @@ type Response struct {
 	Renewal Renewal
 }
 
-// Responded notes the response to t.
-func (p *Performance) Responded(t *Try, r *Response, now time.Time) Effects {
-	group, record := p.connected(t, r.Timing, now), p.Site(t, now)
+// Responded notes the response to sub.
+func (p *Performance) Responded(sub *Subject, r *Response, now time.Time) Effects {
+	group, record := p.connected(sub, r.Timing, now), p.Site(sub, now)
 	if !r.Timing.Reused {
-		record.Passed(group, t.Spec.ID, quality.Connecting)
+		record.Passed(group, sub.Spec.ID, quality.Connecting)
 	}
-	record.Passed(group, t.Spec.ID, quality.Waiting)
+	record.Passed(group, sub.Spec.ID, quality.Waiting)
 	if r.Verified {
-		t.Proxy.quality.Verified(t.Host)
+		sub.Proxy.quality.Verified(sub.Host)
 	}
 	if r.Summary.Outcome != site.Normal {
 		return Effects{}
 	}
-	record.Passed(group, t.Spec.ID, quality.Receiving)
+	record.Passed(group, sub.Spec.ID, quality.Receiving)
 	record.Served(r.Timing, now)
-	t.Proxy.quality.Rotation.AddPage()
-	p.table.Budget(t.Principal).Earn()
+	sub.Proxy.quality.Rotation.AddPage()
+	p.table.Budget(sub.Principal).Earn()
 	if r.Summary.Grade == site.Served {
-		p.addSpeed(t, record, r.Timing, now)
+		p.addSpeed(sub, record, r.Timing, now)
 	}
-	if t.VendorID == nil {
+	if sub.VendorID == nil {
 		return Effects{}
 	}
-	return servedID(t, record, r.Renewal, now)
+	return servedID(sub, record, r.Renewal, now)
 }
 
-// Overtaken notes that t was cut after it had waited so long.
-func (p *Performance) Overtaken(t *Try, waited time.Duration, now time.Time) {
-	p.addSpeed(t, p.Site(t, now), quality.Timing{Wait: waited}, now)
+// Overtaken notes that sub was cut after it had waited so long.
+func (p *Performance) Overtaken(sub *Subject, waited time.Duration, now time.Time) {
+	p.addSpeed(sub, p.Site(sub, now), quality.Timing{Wait: waited}, now)
 }
 
-func (p *Performance) addSpeed(t *Try, record *quality.Site, took quality.Timing, now time.Time) {
-	if t.Bound {
-		if t.VendorID == nil { // a new session gets a new ID anyway
-			record.BoundSpeeds.Add(t.ExitID, took, now)
+func (p *Performance) addSpeed(sub *Subject, record *quality.Site, took quality.Timing, now time.Time) {
+	if sub.Bound {
+		if sub.VendorID == nil { // a new session gets a new ID anyway
+			record.BoundSpeeds.Add(sub.ExitID, took, now)
 		}
 		return
 	}
-	record.Speeds.Add(t.ExitID, took, now)
+	record.Speeds.Add(sub.ExitID, took, now)
 	switch {
-	case t.VendorID != nil:
-	case record.Speeds.Slowness(t.ExitID, now) == 0:
-		t.Proxy.quality.FoundOrdinary(t.Site.Key)
-	case record.Speeds.IsClearlySlow(t.ExitID):
-		t.Proxy.quality.FoundSlow(t.Site.Key, now)
-		p.notice(t)
+	case sub.VendorID != nil:
+	case record.Speeds.Slowness(sub.ExitID, now) == 0:
+		sub.Proxy.quality.FoundOrdinary(sub.Site.Key)
+	case record.Speeds.IsClearlySlow(sub.ExitID):
+		sub.Proxy.quality.FoundSlow(sub.Site.Key, now)
+		p.notice(sub)
 	}
 }
 
-// Failed notes that t has failed at a step. It reports whether that is ordinary for such proxies, and so says nothing about the site.
-func (p *Performance) Failed(t *Try, step quality.Step, now time.Time) (ordinary bool) {
-	return p.Site(t, now).Failed(p.Group(t, now), t.Spec.ID, step)
+// Failed notes that sub has failed at a step. It reports whether that is ordinary for such proxies, and so says nothing about the site.
+func (p *Performance) Failed(sub *Subject, step quality.Step, now time.Time) (ordinary bool) {
+	return p.Site(sub, now).Failed(p.Group(sub, now), sub.Spec.ID, step)
 }
 
-// Blame counts a failure against the proxy of t, because a later try has shown that neither the site nor the URL was the cause.
-func (p *Performance) Blame(t *Try, now time.Time) {
-	t.Proxy.quality.Failed(now)
-	p.notice(t)
+// Blame counts a failure against the proxy of sub, because a later try has shown that neither the site nor the URL was the cause.
+func (p *Performance) Blame(sub *Subject, now time.Time) {
+	sub.Proxy.quality.Failed(now)
+	p.notice(sub)
 }
 
-// BrokeOff notes that the body of t has broken off on its way to the client. No retry shows the cause, so the proxy is avoided only if that
+// BrokeOff notes that the body of sub has broken off on its way to the client. No retry shows the cause, so the proxy is avoided only if that
 // keeps happening to it, and not to most other proxies.
-func (p *Performance) BrokeOff(t *Try, now time.Time) {
-	if t.VendorID != nil || p.Failed(t, quality.Receiving, now) || p.Site(t, now).MostProxiesFail() {
+func (p *Performance) BrokeOff(sub *Subject, now time.Time) {
+	if sub.VendorID != nil || p.Failed(sub, quality.Receiving, now) || p.Site(sub, now).MostProxiesFail() {
 		return
 	}
-	t.Proxy.Reputation.AvoidFor(t.Host, now)
-	p.Blame(t, now)
+	sub.Proxy.Reputation.AvoidFor(sub.Host, now)
+	p.Blame(sub, now)
 }
 
-// Forged notes that the proxy of t has shown a bad certificate for a host that another proxy has then verified.
-func (p *Performance) Forged(t *Try, now time.Time) {
-	t.Proxy.quality.Forged(t.Host, now)
-	p.notice(t)
+// Forged notes that the proxy of sub has shown a bad certificate for a host that another proxy has then verified.
+func (p *Performance) Forged(sub *Subject, now time.Time) {
+	sub.Proxy.quality.Forged(sub.Host, now)
+	p.notice(sub)
 }
 
 // maxResets bounds how often a control request is repeated after a reset, because those requests may have reached the site.
 const maxResets = 2
 
-// ControlReached notes that a control request of t has not found the site unreachable.
-func (p *Performance) ControlReached(t *Try) { t.Proxy.quality.Reached(t.Host) }
+// ControlReached notes that a control request of sub has not found the site unreachable.
+func (p *Performance) ControlReached(sub *Subject) { sub.Proxy.quality.Reached(sub.Host) }
 
-// ControlFailed notes that the control requests of t have now found the site unreachable so often in a row, and last with that sign. It
+// ControlFailed notes that the control requests of sub have now found the site unreachable so often in a row, and last with that sign. It
 // reports whether such proxies often fail in that way, so that the failures show nothing yet.
-func (p *Performance) ControlFailed(t *Try, sign site.Sign, inARow int, now time.Time) (mayBeChance bool) {
+func (p *Performance) ControlFailed(sub *Subject, sign site.Sign, inARow int, now time.Time) (mayBeChance bool) {
 	mayRepeat := sign != site.Reset || inARow <= maxResets
-	if mayRepeat && !t.Proxy.quality.IsShutOut(t.Host) && p.Group(t, now).MayFailInARow(inARow) {
+	if mayRepeat && !sub.Proxy.quality.IsShutOut(sub.Host) && p.Group(sub, now).MayFailInARow(inARow) {
 		return true
 	}
 	if inARow > 1 {
-		t.Proxy.quality.ShutOut(t.Host)
+		sub.Proxy.quality.ShutOut(sub.Host)
 	}
 	return false
 }
 
-func (p *Performance) notice(t *Try) { p.noticed[t.Proxy] = t.Spec }
+func (p *Performance) notice(sub *Subject) { p.noticed[sub.Proxy] = sub.Spec }
 
 // findings returns what users are told about the noticed proxies, and forgets those about which there is nothing to tell.
 func (p *Performance) findings(isGone func(name, id string) bool, now time.Time) (found []gatewayapi.ProxyFinding) {

@@ -18,38 +18,40 @@ type PlatformResponse struct {
 }
 
 // describe reports false for a try that platforms do not concern. The ID of a vendor is used for only one site.
-func (r *PlatformResponse) describe(t *Try) (_ platforms.Response, concerns bool) {
-	if t.Crawled == nil || t.VendorID != nil || !t.Site.Learns() {
+func (r *PlatformResponse) describe(sub *Subject) (_ platforms.Response, concerns bool) {
+	if sub.Crawled == nil || sub.VendorID != nil || !sub.Site.Learns() {
 		return platforms.Response{}, false
 	}
 	return platforms.Response{
-		Principal: t.Principal, Namespace: t.Spec.Namespace, Exit: t.ExitID, Host: &t.Crawled.Membership, Name: t.Host,
-		Named: r.Fields.Platform(r.Sites, t.Spec.Namespace), Fields: r.Fields, Sign: r.Summary.Sign, RetryAfter: r.Summary.RetryAfter, Sent: r.Sent,
+		Principal: sub.Principal, Namespace: sub.Spec.Namespace, Exit: sub.ExitID, Host: &sub.Crawled.Membership, Name: sub.Host,
+		Named: r.Fields.Platform(r.Sites, sub.Spec.Namespace), Fields: r.Fields, Sign: r.Summary.Sign, RetryAfter: r.Summary.RetryAfter, Sent: r.Sent,
 	}, true
 }
 
-// PlatformKey returns the key of the platform whose pauses and rate apply to t, or zero.
-func (t *Try) PlatformKey() blocks.Key {
-	key := t.Crawled.Platform().KeyIn(t.Spec.Namespace)
-	if key == "" || t.VendorID != nil {
+// PlatformKey returns the key of the platform whose pauses and rate apply to sub, or zero.
+func (sub *Subject) PlatformKey() blocks.Key {
+	key := sub.Crawled.Platform().KeyIn(sub.Spec.Namespace)
+	if key == "" || sub.VendorID != nil {
 		return blocks.Key{}
 	}
-	return blocks.Key{Namespace: t.Spec.Namespace, Site: key}
+	return blocks.Key{Namespace: sub.Spec.Namespace, Site: key}
 }
 
-// isLimitedWithPlatform reports whether the rejections of the host of t are likely to end by themselves.
-func (t *Try) isLimitedWithPlatform(now time.Time) bool { return t.Crawled.Platform().IsLimiting(now) }
+// isLimitedWithPlatform reports whether the rejections of the host of sub are likely to end by themselves.
+func (sub *Subject) isLimitedWithPlatform(now time.Time) bool {
+	return sub.Crawled.Platform().IsLimiting(now)
+}
 
-// onPlatform returns t as the record of its platform sees it.
-func (t *Try) onPlatform() *Try {
-	shared := *t
-	shared.Scope = Scope{Key: t.PlatformKey()}
+// onPlatform returns sub as the record of its platform sees it.
+func (sub *Subject) onPlatform() *Subject {
+	shared := *sub
+	shared.Scope = Scope{Key: sub.PlatformKey()}
 	return &shared
 }
 
-// shareOrigin makes r a request to the platform of t. Control requests and logins stay with each host.
-func shareOrigin(t *Try, r *blocks.Request) {
-	r.Origin.Site = t.PlatformKey()
+// shareOrigin makes r a request to the platform of sub. Control requests and logins stay with each host.
+func shareOrigin(sub *Subject, r *blocks.Request) {
+	r.Origin.Site = sub.PlatformKey()
 	r.Origin.NoControls = true
 	r.Login = 0
 }
@@ -64,23 +66,23 @@ func (s Sites) OfPlatform(p *platforms.Platform, namespace string) *blocks.Site 
 }
 
 // PlatformServed follows RecordServed.
-func (s *Store) PlatformServed(t *Try, r PlatformResponse, served *blocks.Served, now time.Time) Effects {
-	response, concerns := r.describe(t)
+func (s *Store) PlatformServed(sub *Subject, r PlatformResponse, served *blocks.Served, now time.Time) Effects {
+	response, concerns := r.describe(sub)
 	if !concerns {
 		return Effects{}
 	}
 	s.Platforms.Served(&response, r.Summary.Grade == site.Served && !blocks.IsRobots(served.Path), now)
-	if t.PlatformKey() == (blocks.Key{}) {
+	if sub.PlatformKey() == (blocks.Key{}) {
 		return Effects{}
 	}
 	shared := *served
-	shareOrigin(t, &shared.Request)
-	return s.RecordServed(t.onPlatform(), &shared, now)
+	shareOrigin(sub, &shared.Request)
+	return s.RecordServed(sub.onPlatform(), &shared, now)
 }
 
 // PlatformRejected returns nil unless the rejection r counts for the platform of its host. RecordOnPlatform then takes the place of Record.
-func (s *Store) PlatformRejected(t *Try, r PlatformResponse, now time.Time) *platforms.Rejection {
-	response, concerns := r.describe(t)
+func (s *Store) PlatformRejected(sub *Subject, r PlatformResponse, now time.Time) *platforms.Rejection {
+	response, concerns := r.describe(sub)
 	if !concerns || !blocks.MayBeLimit(r.Summary.Sign) {
 		return nil
 	}
@@ -88,18 +90,18 @@ func (s *Store) PlatformRejected(t *Try, r PlatformResponse, now time.Time) *pla
 }
 
 // RecordOnPlatform judges r as a limit, whatever its sign. Without control requests, nothing could show that it is a ban.
-func (s *Store) RecordOnPlatform(t *Try, r *blocks.Rejection, shared *platforms.Rejection, now time.Time) Effects {
-	shareOrigin(t, &r.Request)
+func (s *Store) RecordOnPlatform(sub *Subject, r *blocks.Rejection, shared *platforms.Rejection, now time.Time) Effects {
+	shareOrigin(sub, &r.Request)
 	r.Corroborated = true
-	r.FromGuest = t.Crawled.Membership.IsGuest()
+	r.FromGuest = sub.Crawled.Membership.IsGuest()
 	r.RetryAfter = shared.RetryAfter
 	r.Sign = site.Sign{Outcome: site.Limited, Name: r.Sign.Name, Temporary: true, NamesEnd: shared.RetryAfter > 0}
-	return s.Record(t.onPlatform(), r, now)
+	return s.Record(sub.onPlatform(), r, now)
 }
 
-// BeginPlatformTest counts t as the test of an exit that is paused for its platform. It reports false if another request has been quicker.
-func (s *Store) BeginPlatformTest(t *Try, e blocks.Exit, now time.Time) bool {
-	known := s.Sites.OfPlatform(t.Crawled.Platform(), t.Spec.Namespace)
+// BeginPlatformTest counts sub as the test of an exit that is paused for its platform. It reports false if another request has been quicker.
+func (s *Store) BeginPlatformTest(sub *Subject, e blocks.Exit, now time.Time) bool {
+	known := s.Sites.OfPlatform(sub.Crawled.Platform(), sub.Spec.Namespace)
 	standing := known.Standing(e, now)
 	if standing.Test {
 		known.Observe(blocks.Sending{Exit: e}, now)

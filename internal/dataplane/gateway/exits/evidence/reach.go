@@ -23,31 +23,31 @@ type groupReach struct {
 	unreached []string
 }
 
-func (h *Health) noteResponse(t *Try, now time.Time) {
-	g := h.byGroup[t.GroupKey]
+func (h *Health) noteResponse(sub *Subject, now time.Time) {
+	g := h.byGroup[sub.GroupKey]
 	if g == nil {
 		g = &groupReach{}
-		h.byGroup[t.GroupKey] = g
+		h.byGroup[sub.GroupKey] = g
 	}
 	*g = groupReach{responded: now}
-	delete(h.doubted, t.Spec.Name)
+	delete(h.doubted, sub.Spec.Name)
 }
 
-// Unreached notes that the proxy of t has failed in a way that can also mean that the host is down. It reports whether the proxy's group
+// Unreached notes that the proxy of sub has failed in a way that can also mean that the host is down. It reports whether the proxy's group
 // serves other hosts.
-func (h *Health) Unreached(t *Try, now time.Time) (servesOthers bool) {
-	g := h.byGroup[t.GroupKey]
+func (h *Health) Unreached(sub *Subject, now time.Time) (servesOthers bool) {
+	g := h.byGroup[sub.GroupKey]
 	if g == nil {
 		return false
 	}
-	if len(g.unreached) < maxUnreached && !slices.Contains(g.unreached, t.Host) {
-		g.unreached = append(g.unreached, strings.Clone(t.Host))
+	if len(g.unreached) < maxUnreached && !slices.Contains(g.unreached, sub.Host) {
+		g.unreached = append(g.unreached, strings.Clone(sub.Host))
 	}
 	return len(g.unreached) < maxUnreached && now.Sub(g.responded) < vouchTime
 }
 
-// Doubt asks the operator whether the proxy of t still works, unless a site responds through it before the next report.
-func (h *Health) Doubt(t *Try) { h.doubted[t.Spec.Name] = struct{}{} }
+// Doubt asks the operator whether the proxy of sub still works, unless a site responds through it before the next report.
+func (h *Health) Doubt(sub *Subject) { h.doubted[sub.Spec.Name] = struct{}{} }
 
 func (h *Health) sweep(now time.Time) {
 	maps.DeleteFunc(h.byGroup, func(_ string, g *groupReach) bool { return now.Sub(g.responded) >= vouchTime })

@@ -18,7 +18,7 @@ var (
 // replica is the Store of one of several gateways, with the try of exitA.
 type replica struct {
 	*evidence.Store
-	try *evidence.Try
+	try *evidence.Subject
 }
 
 func newReplica() replica { return replica{newStore(), tryOf(&evidence.Proxy{}, "shop.test")} }

@@ -60,40 +60,40 @@ type Health struct {
 	byGroup                   map[string]*groupReach
 }
 
-// Avoid avoids the proxy of t for every host, and asks the operator to probe it.
-func (h *Health) Avoid(t *Try, now time.Time) {
-	t.Proxy.Reputation.everywhere.Fail(now)
-	h.failing[t.Spec.Name] = struct{}{}
+// Avoid avoids the proxy of sub for every host, and asks the operator to probe it.
+func (h *Health) Avoid(sub *Subject, now time.Time) {
+	sub.Proxy.Reputation.everywhere.Fail(now)
+	h.failing[sub.Spec.Name] = struct{}{}
 }
 
-// Strike avoids the proxy of t for its host, or for every host if it has failed several hosts in a row.
-func (h *Health) Strike(t *Try, now time.Time) {
-	r := &t.Proxy.Reputation
-	if r.byHost[t.Host] == nil {
+// Strike avoids the proxy of sub for its host, or for every host if it has failed several hosts in a row.
+func (h *Health) Strike(sub *Subject, now time.Time) {
+	r := &sub.Proxy.Reputation
+	if r.byHost[sub.Host] == nil {
 		r.strikes++
 	}
-	r.AvoidFor(t.Host, now)
+	r.AvoidFor(sub.Host, now)
 	if r.strikes >= maxStrikes {
-		h.Avoid(t, now)
+		h.Avoid(sub, now)
 	}
 }
 
-// Responded notes that the first data of the site has arrived through t. That ends no backoff, because t may be older than the failure.
-func (h *Health) Responded(t *Try, now time.Time) {
-	r := &t.Proxy.Reputation
+// Responded notes that the first data of the site has arrived through sub. That ends no backoff, because sub may be older than the failure.
+func (h *Health) Responded(sub *Subject, now time.Time) {
+	r := &sub.Proxy.Reputation
 	r.strikes = 0
-	h.noteResponse(t, now)
+	h.noteResponse(sub, now)
 	r.everywhere.Succeed(now)
-	if backoff := r.byHost[t.Host]; backoff != nil && !backoff.Active(now) {
-		delete(r.byHost, t.Host)
+	if backoff := r.byHost[sub.Host]; backoff != nil && !backoff.Active(now) {
+		delete(r.byHost, sub.Host)
 	}
 }
 
-// Works tells the operator that data flows through the proxy of t. While new connections to a proxy fail, an old connection does not
+// Works tells the operator that data flows through the proxy of sub. While new connections to a proxy fail, an old connection does not
 // vouch for it.
-func (h *Health) Works(t *Try, now time.Time) {
-	if !t.Proxy.Reputation.everywhere.Active(now) {
-		h.working[t.Spec.Name] = struct{}{}
+func (h *Health) Works(sub *Subject, now time.Time) {
+	if !sub.Proxy.Reputation.everywhere.Active(now) {
+		h.working[sub.Spec.Name] = struct{}{}
 	}
 }
 

@@ -26,8 +26,8 @@ func newStore() *evidence.Store {
 }
 
 // tryOf describes a try through the proxy ns/a, whose record it is given.
-func tryOf(record *evidence.Proxy, host string) *evidence.Try {
-	return &evidence.Try{
+func tryOf(record *evidence.Proxy, host string) *evidence.Subject {
+	return &evidence.Subject{
 		Principal: "team", Host: host, Site: site.Site{Key: host}, Scope: evidence.Scope{Key: blocks.Key{Namespace: "ns", Site: host}},
 		Spec: &gatewayapi.Proxy{Namespace: "ns", Name: "ns/a", ID: "a", Group: "pool/main"}, GroupKey: "ns/pool/main", ExitID: "a", Proxy: record,
 	}

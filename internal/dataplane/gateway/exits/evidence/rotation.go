@@ -42,14 +42,14 @@ type RotationCheck struct {
 	first ControlResult
 }
 
-// NewRotationCheck returns nil unless a rejection of t with that sign is an occasion for a test. The proxy of t is an entry of a list of
+// NewRotationCheck returns nil unless a rejection of sub with that sign is an occasion for a test. The proxy of sub is an entry of a list of
 // that size, and counts as fixed.
-func (s *Store) NewRotationCheck(t *Try, sign site.Sign, listSize int, now time.Time) *RotationCheck {
-	occasion := quality.Occasion{Outcome: sign.Outcome, SiteHasWorked: s.Assess(t).Reached}
-	if listSize > occasion.LongestList() || t.Site.MaxTries() == 1 || !mayDependOnAddress(sign) {
+func (s *Store) NewRotationCheck(sub *Subject, sign site.Sign, listSize int, now time.Time) *RotationCheck {
+	occasion := quality.Occasion{Outcome: sign.Outcome, SiteHasWorked: s.Assess(sub).Reached}
+	if listSize > occasion.LongestList() || sub.Site.MaxTries() == 1 || !mayDependOnAddress(sign) {
 		return nil
 	}
-	budget := s.Performance.Group(t, now).RotationBudget(occasion)
+	budget := s.Performance.Group(sub, now).RotationBudget(occasion)
 	return &RotationCheck{
 		budget: budget, listSize: listSize, outcome: sign.Outcome, mayTest: budget.HasRoom(now),
 		neverServed: !occasion.SiteHasWorked && sign.Outcome == site.Refused,
@@ -122,30 +122,30 @@ func (c *RotationCheck) StopTesting() {
 	}
 }
 
-// AcceptRotation takes the result of a RotationCheck of t, and reports whether each connection of its proxy is an exit from now on. If so,
+// AcceptRotation takes the result of a RotationCheck of sub, and reports whether each connection of its proxy is an exit from now on. If so,
 // it forgets what is held against the proxy as a whole.
-func (s *Store) AcceptRotation(t *Try, result quality.RotationResult, now time.Time) (rotates bool, _ Effects) {
-	if !t.Proxy.quality.Rotation.Accept(result, t.Site.Key, now) {
+func (s *Store) AcceptRotation(sub *Subject, result quality.RotationResult, now time.Time) (rotates bool, _ Effects) {
+	if !sub.Proxy.quality.Rotation.Accept(result, sub.Site.Key, now) {
 		return false, Effects{}
 	}
-	s.Performance.notice(t)
+	s.Performance.notice(sub)
 	for _, known := range s.Sites.known.All() {
-		known.Observe(blocks.Rotation{ID: t.Spec.ID}, now)
+		known.Observe(blocks.Rotation{ID: sub.Spec.ID}, now)
 	}
 	var effects Effects
-	if s.Assess(t).Group.Blocked {
-		effects = s.Record(t, blocks.Unban{Exits: map[string]bool{t.Spec.ID: true}, Groups: map[string]bool{t.Spec.Group: true}}, now)
+	if s.Assess(sub).Group.Blocked {
+		effects = s.Record(sub, blocks.Unban{Exits: map[string]bool{sub.Spec.ID: true}, Groups: map[string]bool{sub.Spec.Group: true}}, now)
 	}
 	effects.Wake = true
 	return true, effects
 }
 
-// doubtRotation follows a rejection of t, whose connection has had so many earlier responses. While it is only assumed that the proxy
+// doubtRotation follows a rejection of sub, whose connection has had so many earlier responses. While it is only assumed that the proxy
 // rotates, the next try takes a new connection to see whether that helps. That costs the site less than control requests on each connection.
-func doubtRotation(t *Try, earlier, load int, now time.Time) (Renewal, Effects) {
-	switch rotation := &t.Proxy.quality.Rotation; {
+func doubtRotation(sub *Subject, earlier, load int, now time.Time) (Renewal, Effects) {
+	switch rotation := &sub.Proxy.quality.Rotation; {
 	case earlier == 0:
-		rotation.RejectedNew(t.Site.Key, now)
+		rotation.RejectedNew(sub.Site.Key, now)
 		return Renewal{RejectedNew: true}, Effects{MayBeFixed: true}
 	case rotation.Unproven():
 		rotation.RejectedOld(load)
@@ -154,17 +154,17 @@ func doubtRotation(t *Try, earlier, load int, now time.Time) (Renewal, Effects) 
 	return Renewal{}, Effects{}
 }
 
-// learnRate has the site of t paced, unless t is on a connection that is only assumed to be an exit. A rate per exit would then be far too
+// learnRate has the site of sub paced, unless sub is on a connection that is only assumed to be an exit. A rate per exit would then be far too
 // low, so the assumption is dropped instead, unless new connections get past the limit.
-func (s *Store) learnRate(t *Try, e *blocks.LearnRate, effects *Effects, now time.Time) {
-	rotation := &t.Proxy.quality.Rotation
+func (s *Store) learnRate(sub *Subject, e *blocks.LearnRate, effects *Effects, now time.Time) {
+	rotation := &sub.Proxy.quality.Rotation
 	isProven := rotation.Found() && !rotation.Unproven()
 	switch {
 	case e.Login != blocks.Key{}:
 		effects.Rates = append(effects.Rates, Rate{Key: e.Login, Limit: e.Limit})
-	case t.VendorID == nil, t.Spec.Rotating != nil, isProven:
-		effects.Rates = append(effects.Rates, Rate{Key: t.Scope.Key, Limit: e.Limit})
-	case rotation.Unproven() && !s.Performance.Site(t, now).AddressLimit.Holds():
+	case sub.VendorID == nil, sub.Spec.Rotating != nil, isProven:
+		effects.Rates = append(effects.Rates, Rate{Key: sub.Scope.Key, Limit: e.Limit})
+	case rotation.Unproven() && !s.Performance.Site(sub, now).AddressLimit.Holds():
 		rotation.Disprove(now)
 		effects.MayBeFixed = true
 	}

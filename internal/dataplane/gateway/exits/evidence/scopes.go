@@ -46,8 +46,8 @@ type ClassResponse struct {
 	Tests scopes.Dimension
 }
 
-// RecordClass passes the response to t to package scopes, and separates the scopes that turn out to have a limit of their own.
-func (s Sites) RecordClass(t *Try, r *ClassResponse, now time.Time) (effects Effects) {
+// RecordClass passes the response to sub to package scopes, and separates the scopes that turn out to have a limit of their own.
+func (s Sites) RecordClass(sub *Subject, r *ClassResponse, now time.Time) (effects Effects) {
 	isNormal := r.Summary.Outcome == site.Normal
 	switch {
 	case isNormal:
@@ -58,17 +58,17 @@ func (s Sites) RecordClass(t *Try, r *ClassResponse, now time.Time) (effects Eff
 	default:
 		return effects
 	}
-	r.Site = t.Site.Key
-	r.Host = t.Host
-	r.Principal = t.Principal
-	tracker := &s.known.Open(t.SiteKey(), t.Host, t.Principal, now).Scopes
+	r.Site = sub.Site.Key
+	r.Host = sub.Host
+	r.Principal = sub.Principal
+	tracker := &s.known.Open(sub.SiteKey(), sub.Host, sub.Principal, now).Scopes
 	if r.Tests != scopes.NoDimension && isNormal {
 		tracker.TestServed(r.Tests)
 		effects.Wake = true
 	}
 	for _, separation := range tracker.Observe(&r.Response, now) {
 		// The record of a scope must not pass to the principal whose page has caused the separation, because it names a path.
-		from := blocks.Key{Namespace: t.Spec.Namespace, Site: cmp.Or(separation.From, t.Site.Key)}
+		from := blocks.Key{Namespace: sub.Spec.Namespace, Site: cmp.Or(separation.From, sub.Site.Key)}
 		for _, effect := range s.known.Open(from, separation.Host, separation.Principal, now).Separate(separation, now) {
 			if revoked, isRate := effect.(blocks.LearnRate); isRate {
 				effects.Rates = append(effects.Rates, Rate{Key: from, Limit: revoked.Limit})

@@ -13,8 +13,8 @@ type Sites struct{ known *blocks.Table }
 // Get returns the record with that key, which can be nil. It is valid until the next call that records something.
 func (s Sites) Get(key blocks.Key) *blocks.Site { return s.known.Get(key) }
 
-// Of is Get for the scope of t.
-func (s Sites) Of(t *Try) *blocks.Site { return s.known.Get(t.Scope.Key) }
+// Of is Get for the scope of sub.
+func (s Sites) Of(sub *Subject) *blocks.Site { return s.known.Get(sub.Scope.Key) }
 
 // ForClasses is Get for the scope of a request with those classes.
 func (s Sites) ForClasses(key blocks.Key, classes scopes.Classes) *blocks.Site {
@@ -29,10 +29,10 @@ func (s Sites) ForClasses(key blocks.Key, classes scopes.Classes) *blocks.Site {
 }
 
 // Open is Of, but adds the record if it is new.
-func (s Sites) Open(t *Try, now time.Time) *blocks.Site {
-	known := s.known.Open(t.Scope.Key, t.Host, t.Principal, now)
-	if t.Scope.Separate != nil {
-		known.Scope = *t.Scope.Separate
+func (s Sites) Open(sub *Subject, now time.Time) *blocks.Site {
+	known := s.known.Open(sub.Scope.Key, sub.Host, sub.Principal, now)
+	if sub.Scope.Separate != nil {
+		known.Scope = *sub.Scope.Separate
 	}
 	return known
 }

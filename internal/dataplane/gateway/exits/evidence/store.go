@@ -81,41 +81,41 @@ type Rate struct {
 }
 
 // Record passes an event of a try to package blocks, and keeps the bans and probes that follow from it for the next report.
-func (s *Store) Record(t *Try, event blocks.Event, now time.Time) Effects {
-	known := s.open(t, now)
-	return s.take(t, known, known.Observe(event, now), now)
+func (s *Store) Record(sub *Subject, event blocks.Event, now time.Time) Effects {
+	known := s.open(sub, now)
+	return s.take(sub, known, known.Observe(event, now), now)
 }
 
 // RecordServed is Record for a normal response. It sets the Slowest of served.
-func (s *Store) RecordServed(t *Try, served *blocks.Served, now time.Time) Effects {
-	served.Slowest = s.Performance.Slowest(t)
-	known := s.open(t, now)
-	return s.take(t, known, known.ObserveServed(served, now), now)
+func (s *Store) RecordServed(sub *Subject, served *blocks.Served, now time.Time) Effects {
+	served.Slowest = s.Performance.Slowest(sub)
+	known := s.open(sub, now)
+	return s.take(sub, known, known.ObserveServed(served, now), now)
 }
 
-func (s *Store) open(t *Try, now time.Time) *blocks.Site {
-	known := s.Sites.Open(t, now)
-	known.NeedsNoExit = t.Scope.mayBeForbidden() || t.isLimitedWithPlatform(now) || !t.Crawled.IsStillCrawled(s.o.Waiting(t.Host), now)
+func (s *Store) open(sub *Subject, now time.Time) *blocks.Site {
+	known := s.Sites.Open(sub, now)
+	known.NeedsNoExit = sub.Scope.mayBeForbidden() || sub.isLimitedWithPlatform(now) || !sub.Crawled.IsStillCrawled(s.o.Waiting(sub.Host), now)
 	return known
 }
 
 // take carries out the effects of package blocks that only change the Store, and returns the others.
-func (s *Store) take(t *Try, known *blocks.Site, observed []blocks.Effect, now time.Time) (effects Effects) {
+func (s *Store) take(sub *Subject, known *blocks.Site, observed []blocks.Effect, now time.Time) (effects Effects) {
 	for _, effect := range observed {
 		switch e := effect.(type) {
 		case blocks.SendControls:
 			effects.Checks = append(effects.Checks, e.Check)
 		case blocks.Ban:
-			s.Bans.add(t, known, e, now)
+			s.Bans.add(sub, known, e, now)
 			effects.Wake = true
 			effects.ReportDue = true
 		case blocks.Lift:
-			s.Bans.lift(t)
+			s.Bans.lift(sub)
 			effects.ReportDue = true
 		case blocks.Drop:
 			effects.RefusedIDs = append(effects.RefusedIDs, e.Exit.ID)
 		case blocks.LearnRate:
-			s.learnRate(t, &e, &effects, now)
+			s.learnRate(sub, &e, &effects, now)
 		case blocks.Probe:
 			s.Health.failing[e.Exit.Name] = struct{}{}
 		case blocks.Wake:
@@ -133,9 +133,9 @@ type Assessment struct {
 }
 
 // Assess changes nothing.
-func (s *Store) Assess(t *Try) Assessment {
-	known := s.Sites.Of(t)
-	return Assessment{Reached: known.Overview().Reached, HasServed: known.HasServed(t.ExitID), Group: known.Group(t.Spec.Group)}
+func (s *Store) Assess(sub *Subject) Assessment {
+	known := s.Sites.Of(sub)
+	return Assessment{Reached: known.Overview().Reached, HasServed: known.HasServed(sub.ExitID), Group: known.Group(sub.Spec.Group)}
 }
 
 // Report adds the findings, the learned limits and the pauses to r. shared says that several principals share the room.

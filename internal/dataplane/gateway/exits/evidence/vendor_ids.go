@@ -46,19 +46,19 @@ type Renewal struct {
 	RejectedNew bool
 }
 
-// servedID follows a normal response through the ID of t. The ID is renewed if it is slow, or about to meet the site's limit.
-func servedID(t *Try, record *quality.Site, earlier Renewal, now time.Time) Effects {
-	id, rotation := t.VendorID, &t.Proxy.quality.Rotation
+// servedID follows a normal response through the ID of sub. The ID is renewed if it is slow, or about to meet the site's limit.
+func servedID(sub *Subject, record *quality.Site, earlier Renewal, now time.Time) Effects {
+	id, rotation := sub.VendorID, &sub.Proxy.quality.Rotation
 	id.responses++
 	rotation.Served(id.responses)
 	if earlier.RejectedNew {
-		rotation.URLWorks(t.Site.Key, now)
+		rotation.URLWorks(sub.Site.Key, now)
 	}
 	if earlier.Escapes {
 		record.AddressLimit.Escaped()
 	}
 	isUsedUp := record.AddressLimit.Served(id.responses)
-	return Effects{RenewID: isUsedUp || record.Speeds.IsClearlySlow(t.ExitID), MayBeFixed: earlier.RejectedNew}
+	return Effects{RenewID: isUsedUp || record.Speeds.IsClearlySlow(sub.ExitID), MayBeFixed: earlier.RejectedNew}
 }
 
 // IDRejection is a rejection through an ID of a vendor.
@@ -72,10 +72,10 @@ type IDRejection struct {
 	Load int
 }
 
-// RejectedID follows a rejection through the ID of t. If the site is known to limit each address, the ID is renewed, so that nothing is paused.
-func (p *Performance) RejectedID(t *Try, r IDRejection, now time.Time) (next Renewal, effects Effects) {
-	earlier := t.VendorID.responses
-	t.VendorID.responses++
+// RejectedID follows a rejection through the ID of sub. If the site is known to limit each address, the ID is renewed, so that nothing is paused.
+func (p *Performance) RejectedID(sub *Subject, r IDRejection, now time.Time) (next Renewal, effects Effects) {
+	earlier := sub.VendorID.responses
+	sub.VendorID.responses++
 
 	// A URL that always fails must not count again and again.
 	isRepeated := slices.ContainsFunc(r.Earlier, func(before *blocks.Rejection) bool {
@@ -85,12 +85,12 @@ func (p *Performance) RejectedID(t *Try, r IDRejection, now time.Time) (next Ren
 		return next, effects
 	}
 	if mayDependOnAddress(r.Sign) || r.Sign.Outcome == site.Unreachable {
-		next, effects = doubtRotation(t, earlier, r.Load, now)
+		next, effects = doubtRotation(sub, earlier, r.Load, now)
 	}
 	if !isUsualForLimits(r.Sign) || r.KeepsExit {
 		return next, effects
 	}
-	limit := &p.Site(t, now).AddressLimit
+	limit := &p.Site(sub, now).AddressLimit
 	limit.Limited(earlier)
 	if earlier > 0 && limit.IsPossible() {
 		next.Escapes = true

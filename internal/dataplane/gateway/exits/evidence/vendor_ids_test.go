@@ -21,7 +21,7 @@ type vendor struct {
 
 const quota = 5
 
-func (v *vendor) newID() *evidence.Try {
+func (v *vendor) newID() *evidence.Subject {
 	v.ids++
 	try := tryOf(&v.record, "shop.test")
 	try.ExitID = strconv.Itoa(v.ids)
@@ -30,7 +30,7 @@ func (v *vendor) newID() *evidence.Try {
 }
 
 // serve gives the ID so many pages. It returns after which page the ID should first be renewed, or 0.
-func (v *vendor) serve(id *evidence.Try, pages int, renewal evidence.Renewal) (renewedAfter int) {
+func (v *vendor) serve(id *evidence.Subject, pages int, renewal evidence.Renewal) (renewedAfter int) {
 	for page := 1; page <= pages; page++ {
 		effects := v.store.Performance.Responded(id, &evidence.Response{Summary: &site.Summary{Grade: site.Served}, Renewal: renewal}, start)
 		if effects.RenewID {
@@ -40,7 +40,7 @@ func (v *vendor) serve(id *evidence.Try, pages int, renewal evidence.Renewal) (r
 	return 0
 }
 
-func (v *vendor) reject(id *evidence.Try, r evidence.IDRejection) (evidence.Renewal, evidence.Effects) {
+func (v *vendor) reject(id *evidence.Subject, r evidence.IDRejection) (evidence.Renewal, evidence.Effects) {
 	return v.store.Performance.RejectedID(id, r, start)
 }
 

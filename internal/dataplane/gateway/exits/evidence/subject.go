@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
 
-// Try describes one use of one exit for one host, which is what every piece of evidence is about.
-type Try struct {
+// Subject is what a piece of evidence is about: the principal, the host and the exit of one try.
+type Subject struct {
 	Principal, Host string
 	Site            site.Site
 	// Scope is where the evidence is kept. Sites.RecordClass can change it.
@@ -30,12 +30,14 @@ type Try struct {
 }
 
 // SiteKey returns the key of the whole site, even if the try belongs to a narrower scope.
-func (t *Try) SiteKey() blocks.Key { return blocks.Key{Namespace: t.Spec.Namespace, Site: t.Site.Key} }
+func (sub *Subject) SiteKey() blocks.Key {
+	return blocks.Key{Namespace: sub.Spec.Namespace, Site: sub.Site.Key}
+}
 
-func (t *Try) qualityKey() quality.Key {
-	key := quality.Key{Namespace: t.Spec.Namespace, Site: t.Site.Key, Tier: t.Spec.Tier}
-	if t.VendorID != nil {
-		key.Vendor = t.Spec.ID
+func (sub *Subject) qualityKey() quality.Key {
+	key := quality.Key{Namespace: sub.Spec.Namespace, Site: sub.Site.Key, Tier: sub.Spec.Tier}
+	if sub.VendorID != nil {
+		key.Vendor = sub.Spec.ID
 	}
 	return key
 }

@@ -1,5 +1,6 @@
-// Package tries carries out the tries of a request. A Try (try.go) owns its exit, its connection, its response and its cancellation. A race
-// (race.go) starts a second try beside a late one, and keeps the one that ends first. The pure function advise (advise.go) says when.
+// Package tries carries out the tries of a request. A RoundTrip (round_trip.go) owns the exit, the connection, the
+// response and the cancellation of one try. A race (race.go) starts a second try beside a late one, and keeps the one
+// that ends first. The pure function advise (advise.go) says when.
 package tries
 
 import (
@@ -18,8 +19,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// Try is one attempt to get a response through one exit. Its exported fields are final once Runner.Run has returned.
-type Try struct {
+// RoundTrip is the network side of an exits.Try: it sends the request, and holds the response or the fault. Its exported
+// fields are final once Runner.Run has returned.
+type RoundTrip struct {
 	Exit    *exits.Try
 	Kind    gatewayapi.TryKind
 	Attempt transport.Attempt
@@ -68,7 +70,7 @@ const (
 )
 
 // run blocks until the client could get the response, or the try has failed.
-func (t *Try) run(ctx context.Context) {
+func (t *RoundTrip) run(ctx context.Context) {
 	o, plan := t.race.o, &t.race.plan
 	t.Attempt.Connected = func() { t.race.connected(t) }
 	order := send.Order{Reason: plan.Reason, Request: t.request, Exit: t.Exit, Attempt: &t.Attempt, Page: t.request.Path, Overlap: plan.Overlap}
@@ -97,13 +99,13 @@ func (t *Try) run(ctx context.Context) {
 	t.Summary = t.Exit.Site().CheckExpected(t.Summary, t.request, &t.Response.Head, func() message.Prefix { return t.page(now) })
 }
 
-func (t *Try) summarize(now time.Time) {
+func (t *RoundTrip) summarize(now time.Time) {
 	t.Summary = control.Summarize(t.Exit, &t.Attempt, t.request, t.Response, now)
 	t.Summary.Unmirrored = t.Attempt.Unmirrored()
 }
 
 // page returns as much of the body as can be held. A page that will not be fetched again is held too, because it must still be marked.
-func (t *Try) page(began time.Time) message.Prefix {
+func (t *RoundTrip) page(began time.Time) message.Prefix {
 	if !t.race.plan.Repeatable {
 		_ = t.hold(began) // the client gets the body as far as it has come, and then the error
 	}
@@ -115,7 +117,7 @@ func (t *Try) page(began time.Time) message.Prefix {
 
 // hold keeps the body from the client for as long as it may, and returns an error if it breaks off meanwhile. A body that passes
 // is not timed, because it may be a stream.
-func (t *Try) hold(began time.Time) error {
+func (t *RoundTrip) hold(began time.Time) error {
 	o, resp := t.race.o, t.Response
 	var peeked int64
 	if resp.Length <= site.BodyLimit { // a short body needs no goroutine, and keeps its framing
@@ -159,16 +161,16 @@ func (t *Try) hold(began time.Time) error {
 	return held.Err()
 }
 
-func (t *Try) received(size int64, began time.Time) {
+func (t *RoundTrip) received(size int64, began time.Time) {
 	t.Timing.Size = size
 	t.Timing.Receive = t.race.o.Clock.Since(began)
 }
 
 // WasSent reports whether t has got as far as sending its request.
-func (t *Try) WasSent() bool { return t.Step > quality.Connecting }
+func (t *RoundTrip) WasSent() bool { return t.Step > quality.Connecting }
 
 // Close closes the response, if there is one. The exit must still be given back.
-func (t *Try) Close() {
+func (t *RoundTrip) Close() {
 	if t.Response != nil {
 		t.Response.Body.Close()
 		t.Response = nil
@@ -183,7 +185,7 @@ func (t *Try) Close() {
 }
 
 // stopLocked makes the try fail. If it has not sent the request yet, it never will.
-func (t *Try) stopLocked(why Stop) {
+func (t *RoundTrip) stopLocked(why Stop) {
 	if t.Stopped != NotStopped {
 		return
 	}
@@ -195,6 +197,6 @@ func (t *Try) stopLocked(why Stop) {
 }
 
 // isError reports whether the response is a rejection, or any other 4xx or 5xx.
-func (t *Try) isError() bool {
+func (t *RoundTrip) isError() bool {
 	return t.Summary.Outcome != site.Normal || t.Status >= http.StatusBadRequest
 }
