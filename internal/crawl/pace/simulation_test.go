@@ -107,7 +107,7 @@ type crawler struct {
 	// busy is until when it waits for a response or a pause. Its turn is at sendAt through exit, which is -1 if it has none.
 	busy, sendAt time.Duration
 	exit         int
-	rejections   []*blocks.Rejection
+	rejections   []*blocks.Case
 	request      retry.State
 }
 
@@ -224,8 +224,9 @@ func (w *world) send(g *replica, c *crawler) {
 		return
 	}
 	w.limited++
-	r := &blocks.Rejection{Request: request, Sign: limited(retryAfter), RetryAfter: retryAfter, Guesses: site.DefaultMaxTries - 1}
-	w.observe(g, r)
+	rejection := blocks.Rejection{Request: request, Sign: limited(retryAfter), RetryAfter: retryAfter, Guesses: site.DefaultMaxTries - 1}
+	r, effects := g.known.Judge(rejection, w.time())
+	w.carryOut(g, effects)
 	c.rejections = append(c.rejections, r)
 	c.request.Request = retry.Request{Mode: retry.InspectedInTunnel, Repeat: retry.Always, Page: exits.Page{Deadline: w.time().Add(time.Hour)}}
 	var next retry.Action

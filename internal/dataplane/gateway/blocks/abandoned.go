@@ -4,7 +4,7 @@ import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 
 // abandoned follows a request whose client has left before a retry could show that its URL works. If pauses outlast the clients' timeout,
 // every rejected request ends so, and no rate would be learned or lowered. So a rejection counts without that proof if only a limit is likely.
-func (o *observation) abandoned(rejections []*Rejection) {
+func (o *observation) abandoned(rejections []*Case) {
 	for _, r := range rejections {
 		isKnownLimit := o.knows(meansLimit, r.Sign)
 		switch {

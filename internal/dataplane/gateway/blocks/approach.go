@@ -27,7 +27,7 @@ const (
 )
 
 // approachFor chooses the cheapest approach that r allows. Control requests use up a tight limit, and many are rejected themselves.
-func (j judge) approachFor(r *Rejection, x *exit, g *group) approach {
+func (j judge) approachFor(r *Case, x *exit, g *group) approach {
 	t := traitsOf(r.Sign)
 	saysLimit := r.Sign.Outcome == site.Limited
 	knownLimit := j.knows(meansLimit, r.Sign)
@@ -105,14 +105,14 @@ func (j judge) losesExitAtOnce(sign site.Sign, x *exit) bool {
 }
 
 // hasNoGuessLeft reports whether too many rejections of the request have gone without a control. One that has paused an exit for long is enough.
-func (r *Rejection) hasNoGuessLeft() bool {
+func (r *Case) hasNoGuessLeft() bool {
 	doubts, longEnds := r.doubts()
 	repeatsLongEnd := longEnds > 0 && r.RetryAfter >= longEnd
 	return doubts >= r.Guesses || repeatsLongEnd
 }
 
 // approachForTest is approachFor if r has tested a paused exit. If every client holds a URL that never works, only a control can clear the exit.
-func (j judge) approachForTest(r *Rejection, x *exit) approach {
+func (j judge) approachForTest(r *Case, x *exit) approach {
 	doubts, _ := r.doubts()
 	isNewSign := r.Sign.Outcome != x.streak.sign.Outcome || r.Sign.Name != x.streak.sign.Name
 	switch {
@@ -130,12 +130,12 @@ func (j judge) approachForTest(r *Rejection, x *exit) approach {
 }
 
 // keepsTesting reports whether the request has tested x both before and after a long pause, as that of a session does.
-func (r *Rejection) keepsTesting(x *exit) bool {
+func (r *Case) keepsTesting(x *exit) bool {
 	return x.streak.pauses >= len(pauses) && len(r.Earlier) > 0 && r.Earlier[len(r.Earlier)-1].incident == x.incident
 }
 
 // isDueForControl reports whether the URL of r should be checked because of a stated end, which pauses each exit that the request tries.
-func (r *Rejection) isDueForControl() bool {
+func (r *Case) isDueForControl() bool {
 	if !r.Sign.NamesEnd {
 		return false
 	}
@@ -143,7 +143,7 @@ func (r *Rejection) isDueForControl() bool {
 }
 
 // isFourthTry picks the tries that get a control although their cause seems to be known.
-func (r *Rejection) isFourthTry() bool { return len(r.Earlier)%4 == 3 }
+func (r *Case) isFourthTry() bool { return len(r.Earlier)%4 == 3 }
 
 // keepsFailing reports whether the URL of r is due for a control although it has met only exits that were never served.
-func (r *Rejection) keepsFailing() bool { return !r.isFirst() || len(r.Earlier)%3 == 2 }
+func (r *Case) keepsFailing() bool { return !r.isFirst() || len(r.Earlier)%3 == 2 }

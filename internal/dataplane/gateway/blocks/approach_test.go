@@ -12,7 +12,7 @@ type scene struct {
 	moment
 	exit      *exit
 	group     *group
-	rejection *Rejection
+	rejection *Case
 }
 
 func newScene(sign site.Sign) scene {
@@ -20,7 +20,7 @@ func newScene(sign site.Sign) scene {
 	s.history.first = at(-60)
 	x := &exit{Exit: Exit{ID: "a"}, exitState: exitState{phase: working}, served: true, servedPage: true}
 	s.exits[x.ID] = x
-	return scene{moment{s, at(2)}, x, &group{}, &Rejection{Sign: sign, Guesses: 3}}
+	return scene{moment{s, at(2)}, x, &group{}, &Case{Rejection: Rejection{Sign: sign, Guesses: 3}}}
 }
 
 func TestTheCheapestApproachIsChosenThatIsSafe(t *testing.T) {
@@ -30,7 +30,7 @@ func TestTheCheapestApproachIsChosenThatIsSafe(t *testing.T) {
 		return func(s scene) { s.exit.exitState = exitState{phase: p, streak: streak{sign: s.rejection.Sign}} }
 	}
 	rejectedBefore := func(s scene) {
-		s.rejection.Earlier = append(s.rejection.Earlier, &Rejection{Sign: s.rejection.Sign, RetryAfter: s.rejection.RetryAfter, Judgement: Judgement{Verdict: Guessed}})
+		s.rejection.Earlier = append(s.rejection.Earlier, Settled(Rejection{Sign: s.rejection.Sign, RetryAfter: s.rejection.RetryAfter}, Judgement{Verdict: Guessed}))
 	}
 	longEnd := func(s scene) { s.rejection.RetryAfter = time.Minute }
 	newID := func(s scene) { *s.exit = exit{Exit: Exit{Disposable: true}} }
@@ -105,7 +105,7 @@ func TestRequestsWaitForTheFirstTestOfAnExitOnlyIfMostOfItsGroupIsPaused(t *test
 		s := newScene(tooMany).site
 		for _, id := range c.paused {
 			request := Request{Exit: Exit{ID: id, GroupSize: c.groupSize}, Sent: epoch}
-			s.Observe(&Rejection{Request: request, Sign: tooMany, Guesses: 3}, epoch)
+			s.Judge(Rejection{Request: request, Sign: tooMany, Guesses: 3}, epoch)
 		}
 		tested := Exit{ID: "a", GroupSize: c.groupSize}
 		s.Observe(Sending{Exit: tested}, at(1))

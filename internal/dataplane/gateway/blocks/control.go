@@ -355,7 +355,7 @@ func (b *controlBook) find(origin Origin, e Exit, now time.Time) Control {
 }
 
 // controlFor returns the control for r. A limit may cover only the class of r, so that a page of another class would blame the URL.
-func (m moment) controlFor(r *Rejection) Control {
+func (m moment) controlFor(r *Case) Control {
 	narrow := r.Origin
 	narrow.Audience = r.Origin.inClass()
 	control := m.site.controls.find(narrow, r.Exit, m.now)

@@ -1,7 +1,8 @@
 // Package blocks draws conclusions from how a site treats inspected requests. It does no I/O and is given the time, so that it can be
 // simulated. Nothing in it is safe for concurrent use. The responses that count as rejections are listed in package site (builtin.go).
 //
-// A Site (site.go) takes events and returns effects (events.go). A Table (table.go) holds a bounded number of Sites.
+// A Site (site.go) takes events and returns effects (events.go). For a Rejection, it also returns a Case (case.go) with the verdict.
+// A Table (table.go) holds a bounded number of Sites.
 // An observation (observation.go) applies one event: it feeds the pure state machines, and stores their next states. It asks a judge
 // (judge.go) about the client's request, and a limitFinder (rates.go) about limits.
 //

@@ -9,7 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 )
 
-// Event is one of the types from here to Disposal. A Rejection is passed as a pointer, and Served has Site.ObserveServed.
+// Event is one of the types from here to Disposal. Served has Site.ObserveServed, and Rejection has Site.Judge.
 type Event any
 
 // Sending says that a request or a control is about to go through an exit whose Standing has Test or Trial.
@@ -39,7 +39,7 @@ type Request struct {
 	BestEffort, KeepsExit bool
 	IsHead                bool
 	// Earlier has the last rejections of the same request.
-	Earlier []*Rejection
+	Earlier []*Case
 	Rates   LearnedRates
 }
 
@@ -82,23 +82,6 @@ type Rejection struct {
 	// OldCookies says that the cookies of the request may belong to another address. Unless the exit turns out to be the cause, the
 	// verdict is final, and shows nothing about the site.
 	OldCookies bool
-	// Judgement is set by Observe, either at once or when a control request has ended. The effect Wake follows.
-	Judgement
-
-	// incident is nil if the rejection has not counted against the exit.
-	incident *incident
-	// blamed says that the exit works, so that the URL, the credentials or chance was the cause.
-	blamed bool
-	// movedOn says that the request has left its exit without a control.
-	movedOn   bool
-	frequency frequency
-}
-
-// IsExplained reports whether the exit has been shown to be the cause of r, or r has not got as far as the site.
-func (r *Rejection) IsExplained() bool {
-	wasBannedMeanwhile := r.Verdict == ExitRefused && r.incident == nil
-	isProven := !r.blamed && r.incident.isProven()
-	return isProven || wasBannedMeanwhile || r.Sign == site.NoConnection
 }
 
 // Judgement is what a Rejection has turned out to mean.
@@ -114,8 +97,8 @@ type Judgement struct {
 	Excused int
 	// OnLogin says that the request's credentials are limited, so that no other tier helps.
 	OnLogin bool
-	// OldCookies says that the exit works, and that the request's cookies are a likelier cause than its URL. See Rejection.OldCookies.
-	OldCookies bool
+	// BlamesCookies says that the exit works, and that the request's cookies are a likelier cause than its URL. See Rejection.OldCookies.
+	BlamesCookies bool
 	// Final says that further tries have not helped such requests, so that this one gets none.
 	Final bool
 }
@@ -144,13 +127,13 @@ const (
 // ServedElsewhere says that the request of an unproven Rejection has succeeded through another exit. That request is the control now,
 // unless Control is zero.
 type ServedElsewhere struct {
-	Rejection *Rejection
-	Control   Control
+	Case    *Case
+	Control Control
 }
 
 // GivenBack says that the client has got a rejection, after those tries.
 type GivenBack struct {
-	Rejections []*Rejection
+	Rejections []*Case
 	// ClientLeft says that the client has not waited for the end of the tries.
 	ClientLeft bool
 }

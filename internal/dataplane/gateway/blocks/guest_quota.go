@@ -22,7 +22,7 @@ func (o *observation) hasMetGuestQuota(x *exit, q *Check, c *ControlResult) bool
 }
 
 // sparesGuestQuota reports whether r gets no control. Several refused URLs in a row get one again, because the exit may have been banned.
-func (o *observation) sparesGuestQuota(x *exit, r *Rejection) bool {
+func (o *observation) sparesGuestQuota(x *exit, r *Case) bool {
 	return x.guestQuotaEnds.After(o.now) && r.Login != 0 && r.Sign.Outcome != site.Limited && len(x.incident.urls) < rejectionsToBan
 }
 

@@ -23,15 +23,15 @@ type failingHeads struct {
 func hashOfURL(r *Request) uint64 { return maphash.String(urlSeed, r.Origin.Host+r.Path) }
 
 // mayBeMethod reports whether HEAD may be the cause of r. A limit applies to every method.
-func (r *Rejection) mayBeMethod() bool {
+func (r *Case) mayBeMethod() bool {
 	return r.IsHead && r.Sign.Outcome != site.Limited && !r.Sign.NamesEnd
 }
 
 // areDoubtful reports whether r gets no more than the usual tries, because no HEAD has worked so far.
-func (h *failingHeads) areDoubtful(r *Rejection) bool { return r.mayBeMethod() && !h.hasWorked }
+func (h *failingHeads) areDoubtful(r *Case) bool { return r.mayBeMethod() && !h.hasWorked }
 
 // add takes a request that has failed for good.
-func (h *failingHeads) add(r *Rejection) {
+func (h *failingHeads) add(r *Case) {
 	if !r.mayBeMethod() {
 		return
 	}
@@ -56,6 +56,6 @@ func (h *failingHeads) served(r *Request) {
 }
 
 // explain reports whether the method is the cause of r, which then says nothing about its exit or its URL.
-func (h *failingHeads) explain(r *Rejection) bool {
+func (h *failingHeads) explain(r *Case) bool {
 	return r.IsHead && r.Sign == h.sign && h.gotByGET >= urlsToDoubtHeads
 }

@@ -67,7 +67,7 @@ type statedEnd struct {
 
 // endVaries notes the end that r states, and reports whether that differs from the last one with its sign. A limiter computes its ends,
 // while a cache puts the same value on every error.
-func (h *history) endVaries(r *Rejection) bool {
+func (h *history) endVaries(r *Case) bool {
 	last := h.lastEnd
 	h.lastEnd = statedEnd{r.Sign, r.RetryAfter}
 	return last.sign == r.Sign && (last.after-r.RetryAfter).Abs() >= time.Second
@@ -158,7 +158,7 @@ func (d *doubtedRequests) add(i *incident) {
 	}
 }
 
-func (d *doubtedRequests) has(r *Rejection) bool {
+func (d *doubtedRequests) has(r *Case) bool {
 	return r.LacksControl() && slices.Contains(*d, r.hash())
 }
 

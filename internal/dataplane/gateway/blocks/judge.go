@@ -39,7 +39,7 @@ func (j judge) areTooManyInARow(requests int, x *exit, q *Check) bool {
 
 // doubts counts the earlier rejections of the request that have got no control request, and that the exit has not turned out to have
 // caused. longEnds counts those among them that have paused their exit for long.
-func (r *Rejection) doubts() (all, longEnds int) {
+func (r *Case) doubts() (all, longEnds int) {
 	for _, earlier := range r.Earlier {
 		if earlier.doubtful() {
 			all++
@@ -52,7 +52,7 @@ func (r *Rejection) doubts() (all, longEnds int) {
 }
 
 // doubtful reports whether r has got no control request, and its URL may still be the cause.
-func (r *Rejection) doubtful() bool {
+func (r *Case) doubtful() bool {
 	if r.Verdict != Presumed && r.Verdict != Guessed {
 		return false
 	}
@@ -64,15 +64,15 @@ func (r *Rejection) doubtful() bool {
 }
 
 // mayBeURL reports whether the exit has been cleared of r, or has not been shown to be its cause.
-func (r *Rejection) mayBeURL() bool { return r.blamed || r.doubtful() }
+func (r *Case) mayBeURL() bool { return r.blamed || r.doubtful() }
 
 // isSuspect reports whether the URL of r is a likelier cause than the exit, because the request was rejected in the same way before.
-func (r *Rejection) isSuspect() bool {
-	return slices.ContainsFunc(r.Earlier, func(earlier *Rejection) bool { return earlier.Sign == r.Sign && earlier.mayBeURL() })
+func (r *Case) isSuspect() bool {
+	return slices.ContainsFunc(r.Earlier, func(earlier *Case) bool { return earlier.Sign == r.Sign && earlier.mayBeURL() })
 }
 
 // blame completes the judgement of a rejection of which the exit is not the cause. Many such URLs pause their login.
-func (j judge) blame(r *Rejection, found Judgement) Judgement {
+func (j judge) blame(r *Case, found Judgement) Judgement {
 	r.blamed = true
 	if r.OldCookies {
 		return found
@@ -97,7 +97,7 @@ func (j judge) blame(r *Rejection, found Judgement) Judgement {
 func canBeLimit(sign site.Sign) bool { return sign.Temporary || traitsOf(sign).lastingAfter > 0 }
 
 // mayHaveMetLimit reports whether a URL that seems forbidden may only have met a limit, which its control has just got past.
-func (j judge) mayHaveMetLimit(r *Rejection, found Judgement) bool {
+func (j judge) mayHaveMetLimit(r *Case, found Judgement) bool {
 	looksLikeLimit := r.Sign.NamesEnd || j.frequency(r.Sign) != rarely
 	if !looksLikeLimit || j.knows(meansBadURL, r.Sign) {
 		return false
@@ -108,7 +108,7 @@ func (j judge) mayHaveMetLimit(r *Rejection, found Judgement) bool {
 }
 
 // withEarlierTries adds to the judgement of r what the earlier tries of the request are worth.
-func (j judge) withEarlierTries(r *Rejection, found Judgement) Judgement {
+func (j judge) withEarlierTries(r *Case, found Judgement) Judgement {
 	r.frequency = j.frequency(r.Sign)
 	if j.site.Logins.limitedBy(r) && j.knows(meansChance, r.Sign) {
 		r.frequency = max(r.frequency, sometimes)
@@ -129,7 +129,7 @@ func (j judge) withEarlierTries(r *Rejection, found Judgement) Judgement {
 	}
 	if r.OldCookies && found.Verdict >= Forbidden {
 		found.Final = true
-		found.OldCookies = r.blamed
+		found.BlamesCookies = r.blamed
 	}
 	most := excusedSometimes
 	if r.Sign.Outcome == site.Failed { // repeating an error provokes no ban
@@ -154,7 +154,7 @@ func (j judge) withEarlierTries(r *Rejection, found Judgement) Judgement {
 
 // repeatedDoubts counts the doubtful tries that were repeated through the same working exit, with no page in between. They add no evidence
 // against the URL: a limit may have rejected them all, and have let the control after them pass.
-func (r *Rejection) repeatedDoubts() (n int) {
+func (r *Case) repeatedDoubts() (n int) {
 	next := r
 	for _, earlier := range slices.Backward(r.Earlier) {
 		if i := earlier.incident; i != nil && i == next.incident && !i.unserved && earlier.doubtful() {
@@ -196,7 +196,7 @@ func (j judge) frequency(sign site.Sign) frequency {
 }
 
 // givenBack follows a request that has failed for good. If its URL was to blame, a limiter has counted its tries like any others.
-func (j judge) givenBack(rejections []*Rejection) {
+func (j judge) givenBack(rejections []*Case) {
 	s, last := j.site, rejections[len(rejections)-1]
 	if last.Verdict < Forbidden || last.OldCookies || s.heads.explain(last) {
 		return

@@ -202,7 +202,7 @@ func (all *Logins) pauseShownBy(r *Request, now time.Time) *loginPause {
 		return nil
 	}
 	closed := l.ended.Pause.Duration()
-	wasRejected := slices.ContainsFunc(r.Earlier, func(earlier *Rejection) bool { return earlier.Sign == l.sign && earlier.Sent.Before(l.since) })
+	wasRejected := slices.ContainsFunc(r.Earlier, func(earlier *Case) bool { return earlier.Sign == l.sign && earlier.Sent.Before(l.since) })
 	if looksLikeLimit := closed >= outageTime && closed <= forbiddenAfter; !wasRejected && !looksLikeLimit {
 		return nil
 	}
@@ -213,7 +213,7 @@ func (all *Logins) pauseShownBy(r *Request, now time.Time) *loginPause {
 }
 
 // toldEnd stops the login of r until the end that r states. A URL that always gets such a response does that only once.
-func (all *Logins) toldEnd(r *Rejection, m moment) {
+func (all *Logins) toldEnd(r *Case, m moment) {
 	if r.Sign.Outcome != site.Limited || r.RetryAfter == 0 {
 		return
 	}
@@ -223,7 +223,7 @@ func (all *Logins) toldEnd(r *Rejection, m moment) {
 	}
 }
 
-func (l *login) stop(r *Rejection, now time.Time) {
+func (l *login) stop(r *Case, now time.Time) {
 	if l.phase != stopped {
 		l.phase = stopped
 		l.since = now
@@ -241,7 +241,7 @@ func (l *login) stop(r *Rejection, now time.Time) {
 }
 
 // release follows a control request that was rejected like r, so that the limit is not on the login.
-func (all *Logins) release(r *Rejection) {
+func (all *Logins) release(r *Case) {
 	l := all.find(&r.Request)
 	if l == nil || l.phase == distrusted || l.sign != r.Sign {
 		return
@@ -254,11 +254,11 @@ func (all *Logins) release(r *Rejection) {
 
 // isFirst reports whether no exit that works has rejected the request before.
 func (r *Request) isFirst() bool {
-	return !slices.ContainsFunc(r.Earlier, func(earlier *Rejection) bool { return earlier.blamed })
+	return !slices.ContainsFunc(r.Earlier, func(earlier *Case) bool { return earlier.blamed })
 }
 
 // rejected counts a rejection through an exit that works, and reports whether the login is stopped because of its sign.
-func (all *Logins) rejected(r *Rejection, m moment) (isStopped bool) {
+func (all *Logins) rejected(r *Case, m moment) (isStopped bool) {
 	l, now := all.open(&r.Request), m.now
 	l.counts.Rejections++
 	if r.isFirst() || !m.knows(meansBadURL, r.Sign) {
@@ -305,13 +305,13 @@ func (l *login) mayHoldOnlyBadURLs(now time.Time) bool {
 }
 
 // limitedBy reports whether the login of r is known to be limited with the sign of r.
-func (all *Logins) limitedBy(r *Rejection) bool {
+func (all *Logins) limitedBy(r *Case) bool {
 	l := all.find(&r.Request)
 	return l != nil && l.explained && l.sign == r.Sign
 }
 
 // explains reports whether r can be put down to its login without a control request. While the login is stopped, every fourth try gets one.
-func (all *Logins) explains(r *Rejection) bool {
+func (all *Logins) explains(r *Case) bool {
 	if !all.limitedBy(r) {
 		return false
 	}

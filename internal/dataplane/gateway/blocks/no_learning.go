@@ -31,7 +31,7 @@ func (x *exit) keepEnd(principal string, end time.Time) {
 }
 
 // takeAtFaceValue judges r by its response alone: a stated end is a limit, and anything else is chance.
-func takeAtFaceValue(o *observation, r *Rejection) {
+func takeAtFaceValue(o *observation, r *Case) {
 	x := o.exit(r.Exit)
 	if len(r.Earlier) == 0 { // the more URLs are rejected, the more tries each gets
 		o.site.history.rejections.mark(1)
@@ -78,6 +78,6 @@ func (s *Site) Unlearn(now time.Time) (lifted []Exit) {
 
 // isProbablyMissing reports whether r gets no more than the usual tries, however many other URLs are refused. Its exit has worked, and no
 // retry has helped so far.
-func (j judge) isProbablyMissing(r *Rejection) bool {
+func (j judge) isProbablyMissing(r *Case) bool {
 	return isBareRefusal(r.Sign) && j.site.HasServed(r.Exit.ID) && !j.knows(retryHelps, r.Sign)
 }

@@ -56,7 +56,7 @@ type observation struct {
 func (o *observation) emit(e Effect) { o.effects = append(o.effects, e) }
 
 // decide ends the wait for the judgement of r.
-func (o *observation) decide(r *Rejection, j Judgement) {
+func (o *observation) decide(r *Case, j Judgement) {
 	r.Judgement = o.judge.withEarlierTries(r, j)
 	o.traceVerdict(r)
 	o.emit(Wake{})
@@ -69,8 +69,6 @@ func (o *observation) take(event Event) {
 		o.sending(e)
 	case TrialOver:
 		o.endTrial(o.exit(e.Exit))
-	case *Rejection:
-		o.rejected(e)
 	case ServedElsewhere:
 		o.servedElsewhere(e)
 	case GivenBack:

@@ -44,8 +44,8 @@ func TestPurchase_ARefusalWhoseStatedEndsVaryMustLastLonger(t *testing.T) {
 	sign := site.Sign{Outcome: site.Refused, Name: "403", NamesEnd: true}
 	for second, want := range map[time.Duration]time.Duration{5 * time.Second: banAfter, 3 * time.Second: time.Minute} {
 		s := newScene(sign).site
-		s.Observe(&Rejection{Request: Request{Exit: Exit{ID: "a"}}, Sign: sign, RetryAfter: 5 * time.Second}, epoch)
-		s.Observe(&Rejection{Request: Request{Exit: Exit{ID: "b"}}, Sign: sign, RetryAfter: second}, epoch)
+		s.Judge(Rejection{Request: Request{Exit: Exit{ID: "a"}}, Sign: sign, RetryAfter: 5 * time.Second}, epoch)
+		s.Judge(Rejection{Request: Request{Exit: Exit{ID: "b"}}, Sign: sign, RetryAfter: second}, epoch)
 		if got := s.lastingAfter(&streak{since: epoch, sign: sign}, epoch); got != want {
 			t.Errorf("after ends of 5s and %v, a ban takes %v, want %v", second, got, want)
 		}
@@ -88,7 +88,7 @@ func TestPurchase_TheFirstPageOfAnUnluckyExitExcusesTheTestsOfOthers(t *testing.
 	for singledOut, want := range map[int]exitEffect{0: banExit, 1: noEffect} {
 		s := NewTable(anyPage).Open(Key{}, "shop.test", "team", epoch)
 		lucky := Exit{ID: "lucky"}
-		s.Observe(&Rejection{Request: Request{Exit: lucky, Sent: at(119)}, Sign: sign}, at(119))
+		s.Judge(Rejection{Request: Request{Exit: lucky, Sent: at(119)}, Sign: sign}, at(119))
 		s.exits[lucky.ID].streak.singledOut = singledOut
 		s.ObserveServed(&Served{Request: Request{Exit: lucky, Sent: at(120)}}, at(120))
 

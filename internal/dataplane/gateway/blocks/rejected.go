@@ -8,7 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-func (o *observation) rejected(r *Rejection) {
+func (o *observation) rejected(r *Case) {
 	if o.site.heads.explain(r) {
 		o.decide(r, Judgement{Verdict: Occasional, Final: true})
 		return
@@ -82,7 +82,7 @@ func (x *exit) verdict() Verdict {
 }
 
 // count adds r to the evidence against its exit, whose state was before.
-func (o *observation) count(r *Rejection, x *exit, g *group, before exitState) {
+func (o *observation) count(r *Case, x *exit, g *group, before exitState) {
 	s := o.site
 	if x.phase == banned {
 		return
@@ -126,10 +126,10 @@ func (o *observation) count(r *Rejection, x *exit, g *group, before exitState) {
 }
 
 // beginCheck begins to find out whether x is the cause of r.
-func (o *observation) beginCheck(x *exit, r *Rejection) {
+func (o *observation) beginCheck(x *exit, r *Case) {
 	control := o.controlFor(r)
 	q := newCheck(whyRejected, r.Exit, r.Origin, control)
-	q.waiting = []*Rejection{r}
+	q.waiting = []*Case{r}
 	isCrawlOfSuch := x.hasWorked(o.site.guardsStatic) || o.site.controls.hasOnlyUnfitPages()
 	q.lacksControl = r.LacksControl() && control.Source == FrontPage && isCrawlOfSuch
 	q.step.Full = r.Sign.Final
@@ -159,7 +159,7 @@ func (o *observation) beginCheck(x *exit, r *Rejection) {
 }
 
 // isWorthSending reports whether a control could tell anything about x. The front page cannot if it is refused to the whole group.
-func (o *observation) isWorthSending(control Control, x *exit, r *Rejection) bool {
+func (o *observation) isWorthSending(control Control, x *exit, r *Case) bool {
 	if control.Source != FrontPage {
 		return control.Source != None
 	}
@@ -171,7 +171,7 @@ func (o *observation) isWorthSending(control Control, x *exit, r *Rejection) boo
 
 // servedElsewhere suspects an exit again, unless the question has been settled since.
 func (o *observation) servedElsewhere(e ServedElsewhere) {
-	r := e.Rejection
+	r := e.Case
 	x := o.exit(r.Exit)
 	if x.phase != suspected || x.incident == nil {
 		return

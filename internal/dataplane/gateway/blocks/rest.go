@@ -50,7 +50,7 @@ func (m moment) othersServe(x *exit) bool {
 
 // needsNoControl reports whether r can go on to another exit of a long list, whose response shows as much as a control. That does not hold
 // if a limit, chance or a forbidden URL is suspected, because the request would then make one working exit after the other rest.
-func (j judge) needsNoControl(r *Rejection, x *exit) bool {
+func (j judge) needsNoControl(r *Case, x *exit) bool {
 	mayMove := !r.KeepsExit && !r.Last && !r.OldCookies && !r.hasNoGuessLeft() && len(r.Earlier) < several
 	isInUse := x.phase <= suspected && x.role == noRole && x.streak.rest.count < restsWithoutControl
 	mayBeURL := x.served && (r.isSuspect() || j.knows(meansBadURL, r.Sign))

@@ -50,7 +50,7 @@ func (o *observation) learnFromLogin(r *Request, pause *loginPause) {
 }
 
 // urlWorks follows the success e of the request that has met r.
-func (o *observation) urlWorks(r *Rejection, e *Served) {
+func (o *observation) urlWorks(r *Case, e *Served) {
 	s := o.site
 	if r.Origin.Site != e.Origin.Site || r.Exit.Group != e.Exit.Group { // a site can forbid a URL to a whole network
 		return

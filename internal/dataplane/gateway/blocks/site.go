@@ -23,8 +23,8 @@ type Exit struct {
 	Flaky bool
 }
 
-// Site is what is known about the exits of one namespace for one site. Observe, Separate and Logins.Admit change it. A nil *Site knows nothing,
-// and ignores events.
+// Site is what is known about the exits of one namespace for one site. Observe, Judge, Separate and Logins.Admit change it. A nil *Site
+// knows nothing, and ignores events.
 type Site struct {
 	table *Table
 	key   Key
@@ -110,6 +110,13 @@ func (s *Site) ObserveServed(e *Served, now time.Time) []Effect {
 	o := s.observation(now)
 	o.served(e)
 	return o.effects
+}
+
+// Judge is Observe for a rejection. The verdict of its case is Undecided while a control request is under way. s must not be nil.
+func (s *Site) Judge(r Rejection, now time.Time) (*Case, []Effect) {
+	c, o := &Case{Rejection: r}, s.observation(now)
+	o.rejected(c)
+	return c, o.effects
 }
 
 func (s *Site) observation(now time.Time) observation {

@@ -34,7 +34,7 @@ func refuse(s *blocks.Site, e blocks.Exit, now time.Time) []blocks.Effect {
 
 // reject gives a request through e and its control requests that sign, and returns the effects.
 func reject(s *blocks.Site, e blocks.Exit, sign site.Sign, now time.Time) []blocks.Effect {
-	effects := s.Observe(&blocks.Rejection{Request: request(e, now), Sign: sign}, now)
+	_, effects := s.Judge(blocks.Rejection{Request: request(e, now), Sign: sign}, now)
 	for _, effect := range effects {
 		send, ok := effect.(blocks.SendControls)
 		for ok && s.NextStep(send.Check, now).Kind == blocks.Urgent {

@@ -48,7 +48,7 @@ func (m moment) timeUntil(end time.Time) string {
 	return fmt.Sprintf(" for %v", end.Sub(m.now).Round(time.Millisecond))
 }
 
-func (m moment) traceVerdict(r *Rejection) {
+func (m moment) traceVerdict(r *Case) {
 	if m.isTraced() {
 		m.trace("verdict on %s for %s through %s: %s (login: %t, final: %t, excused tries: %d)",
 			r.Sign.Name, r.Path, r.Exit.Name, verdictNames[r.Verdict], r.OnLogin, r.Final, r.Excused)

@@ -256,11 +256,11 @@ func TestALoginMovesBetweenItsPhases(t *testing.T) {
 	refused := func(urls int, seconds float64) step {
 		return func(all *Logins) {
 			for range urls {
-				all.rejected(&Rejection{Request: request(seconds), Sign: forbidden}, moment{untraced, at(seconds)})
+				all.rejected(&Case{Rejection: Rejection{Request: request(seconds), Sign: forbidden}}, moment{untraced, at(seconds)})
 			}
 		}
 	}
-	limit := &Rejection{Request: request(1), Sign: tooManyTill, RetryAfter: time.Minute}
+	limit := &Case{Rejection: Rejection{Request: request(1), Sign: tooManyTill, RetryAfter: time.Minute}}
 	toldEnd := func(all *Logins) { all.toldEnd(limit, moment{untraced, limit.Sent}) }
 	for _, c := range []struct {
 		name  string
@@ -292,7 +292,7 @@ func TestALoginMovesBetweenItsPhases(t *testing.T) {
 
 func TestTheLoginsOfOnePrincipalAreBoundedAndLeaveThoseOfOthers(t *testing.T) {
 	var all Logins
-	modest := &Rejection{Request: Request{Login: 1, Origin: Origin{Audience: Audience{Principal: "modest"}}}, Sign: tooManyTill, RetryAfter: time.Minute}
+	modest := &Case{Rejection: Rejection{Request: Request{Login: 1, Origin: Origin{Audience: Audience{Principal: "modest"}}}, Sign: tooManyTill, RetryAfter: time.Minute}}
 	all.toldEnd(modest, moment{untraced, epoch})
 	for n := range uint64(10_000) {
 		all.served(&Request{Login: n + 1}, epoch)

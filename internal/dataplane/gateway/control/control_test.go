@@ -100,15 +100,15 @@ func (s scene) play(t *testing.T) (o outcome) {
 		served := fleet.Try(t, "", "/known")
 		served.Report(&exits.Outcome{Kind: exits.Inspected, Earlier: &exits.Need{}, Summary: &site.Summary{Grade: site.Served, Large: s.largePage}})
 		served.End(exits.Conclusion{})
-		rejection := &blocks.Rejection{Sign: site.Sign{Outcome: site.Refused, Name: "403"}}
-		sender.Start(fleet.Try(t, "", "/secret").End(exits.Conclusion{Suspect: rejection}), &message.Request{
+		rejected, suspect := fleet.Try(t, "", "/secret"), &exits.Suspect{Sign: site.Sign{Outcome: site.Refused, Name: "403"}}
+		sender.Start(rejected.End(exits.Conclusion{Suspect: suspect}), &message.Request{
 			Head:        message.Head{Method: http.MethodPost, Fields: s.fields, Length: 2},
 			Destination: message.Destination{Host: exitstest.Host, Address: exitstest.Address, Inside: message.TLSTunnel},
 			Authority:   exitstest.Host, Path: "/secret", Body: &message.Buffer{Content: []byte("{}")},
 		})
 		synctest.Wait()
 		sender.Stop(fleet.Manager.CutChecks)
-		o.verdict = rejection.Verdict
+		o.verdict = rejected.Case().Verdict
 		o.counted = fleet.Usage.Totals().Controls
 	})
 	return o

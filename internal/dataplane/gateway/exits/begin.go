@@ -31,7 +31,7 @@ func (a *admission) testsScope() bool { return a.scopeTest != scopes.NoDimension
 
 // earlierTries is the part of its Need on which the meaning of a try's response depends.
 type earlierTries struct {
-	rejections []*blocks.Rejection
+	rejections []*blocks.Case
 	// renewal is replaced once the try's own rejection has been judged.
 	renewal evidence.Renewal
 	// forbiddenBelow says that a lower tier has found the URL forbidden.

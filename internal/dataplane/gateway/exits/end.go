@@ -3,17 +3,26 @@ package exits
 import (
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
 // Conclusion is what package retry has made of a try. The zero value holds nothing against its exit.
 type Conclusion struct {
-	// Suspect, unless it is nil, asks what the try means for its exit. End completes it, and AwaitVerdict may follow.
-	Suspect *blocks.Rejection
+	// Suspect, unless it is nil, asks what the try means for its exit. AwaitVerdict may follow.
+	Suspect *Suspect
 	// Blame is for a try that has got no usable response, and is not suspected.
 	Blame Blame
 	// Passed says that the request leaves the exit after a rejection that is not judged.
 	Passed bool
+}
+
+// Suspect is what package retry knows about a rejected try. Its fields are as in blocks.Rejection.
+type Suspect struct {
+	Sign             site.Sign
+	RetryAfter       time.Duration
+	Guesses          int
+	Last, NeedsProof bool
 }
 
 // Blame says who has caused a try to fail. A site that is down counts against no proxy.
@@ -56,8 +65,8 @@ func (t *Try) End(c Conclusion) (checks []*Check) {
 	now := m.o.Clock.Now()
 	t.subject.Crawled.Tried(now)
 	if c.Suspect != nil {
-		t.suspicion = &suspicion{t: t, rejection: c.Suspect}
-		checks = t.suspicion.judge(now)
+		t.suspicion = &suspicion{t: t, began: now}
+		checks = t.suspicion.judge(c.Suspect, now)
 	}
 	if c.Passed && !t.request().isRobots() {
 		t.subject.Crawled.Rejected++

@@ -43,7 +43,7 @@ func TestSweep_ForgetsAProxyThatIsGoneAndWasNotUsedSinceThePreviousOne(t *testin
 			m.Apply(&start, true)
 			now, exit := time.Now().Add(-time.Second), blocks.Exit{ID: "a", Name: "ns/a", Group: "pool", GroupSize: 10}
 			known := m.evidence.Sites.Open(&evidence.Subject{Scope: evidence.Scope{Key: blocks.Key{Site: "shop.test"}}, Host: "shop.test", Principal: "team"}, now)
-			known.Observe(&blocks.Rejection{Request: blocks.Request{Exit: exit, Sent: now}, Sign: site.Sign{Outcome: site.Limited}, Guesses: 1}, now)
+			known.Judge(blocks.Rejection{Request: blocks.Request{Exit: exit, Sent: now}, Sign: site.Sign{Outcome: site.Limited}, Guesses: 1}, now)
 
 			m.Apply(&c.first, c.snapshot)
 			m.Sweep()

@@ -11,7 +11,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
@@ -53,7 +52,7 @@ func TestVendor_MemoryIsFlatOverAMillionBannedIDs(t *testing.T) {
 			if n%3 == 2 {
 				m.Apply(&gatewayapi.Update{Epoch: "e", Spent: []gatewayapi.SpentExit{{Name: try.ExitName(), Banned: true}}}, false)
 			} else {
-				conclusion.Suspect = &blocks.Rejection{Sign: challenge.Sign}
+				conclusion.Suspect = &Suspect{Sign: challenge.Sign}
 			}
 			for _, check := range try.End(conclusion) {
 				for check.Next(t.Context()) != nil {

@@ -16,8 +16,9 @@ const maxSearched = 1024
 
 // suspicion finds out what the rejection of one try means for its exit.
 type suspicion struct {
-	t         *Try
-	rejection *blocks.Rejection
+	t *Try
+	// rejection is set once the try has ended.
+	rejection *blocks.Case
 	// began is when the rejection was recorded.
 	began time.Time
 	// rotation is nil unless the proxy may turn out to rotate, and the connection is kept to test that.
@@ -36,15 +37,24 @@ func newRotationCheck(t *Try, sign site.Sign, now time.Time) *evidence.RotationC
 }
 
 // judge records the rejection. Its try is still registered.
-func (s *suspicion) judge(now time.Time) (checks []*Check) {
-	m, t, rejection := s.t.m, s.t, s.rejection
-	s.began = now
+func (s *suspicion) judge(suspect *Suspect, now time.Time) []*Check {
+	rejection := blocks.Rejection{
+		Sign: suspect.Sign, RetryAfter: suspect.RetryAfter, Guesses: suspect.Guesses, Last: suspect.Last, NeedsProof: suspect.NeedsProof,
+	}
+	judged, effects := s.record(rejection, now)
+	s.rejection = judged
+	return s.t.m.carryOut(s.t, effects, now)
+}
+
+// record completes the rejection, and passes it to the record of its site, its scope or its platform.
+func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.Case, evidence.Effects) {
+	m, t := s.t.m, s.t
 	if !m.view.SiteOf(t.spec.Namespace, t.subject.Host).Learns() {
-		return s.judgeWithoutLearning(now)
+		return s.recordWithoutLearning(rejection, now)
 	}
 	if t.corroborated != nil && !t.isOutdated() {
 		rejection.Request = t.described()
-		return m.carryOut(t, m.evidence.RecordOnPlatform(&t.subject, rejection, t.corroborated, now), now)
+		return m.evidence.RecordOnPlatform(&t.subject, rejection, t.corroborated, now)
 	}
 	rejection.Sign = t.subject.Crawled.Platform().Interpret(rejection.Sign)
 	s.rotation = newRotationCheck(t, rejection.Sign, now)
@@ -53,7 +63,7 @@ func (s *suspicion) judge(now time.Time) (checks []*Check) {
 	}
 	m.recordClass(t, &site.Summary{Sign: rejection.Sign, RetryAfter: rejection.RetryAfter}, now)
 	if scope := t.subject.Scope; scope.Separate != nil { // the separation explains what the request has met before
-		t.earlier.rejections = slices.DeleteFunc(slices.Clone(t.earlier.rejections), func(r *blocks.Rejection) bool { return r.Origin.Site != scope.Key })
+		t.earlier.rejections = slices.DeleteFunc(slices.Clone(t.earlier.rejections), func(r *blocks.Case) bool { return r.Origin.Site != scope.Key })
 	}
 	rejection.Request = t.described()
 	if mayRefuseOldCookies(t, rejection.Sign) && !t.known().LimitsWith(rejection.Sign, now) {
@@ -65,29 +75,27 @@ func (s *suspicion) judge(now time.Time) (checks []*Check) {
 		s.overlapping = overlapping(t)
 	}
 	if t.exit.Vendor != nil {
-		s.recordForID(now)
+		s.recordForID(rejection, now)
 	}
 	switch {
 	case wasBannedMeanwhile(t, now), t.isOutdated():
-		rejection.Verdict = blocks.ExitRefused
+		return blocks.Settled(rejection, blocks.Judgement{Verdict: blocks.ExitRefused}), evidence.Effects{}
 	case t.earlier.forbiddenBelow && isRefusedAsNewGroup: // the response is no evidence against this group
 		m.inventory.Vendor.GiveUp(t.exit.Vendor)
-		rejection.Judgement = blocks.Judgement{Verdict: blocks.Unknown, Unproven: true}
-	default:
-		checks = m.record(t, rejection, now)
+		return blocks.Settled(rejection, blocks.Judgement{Verdict: blocks.Unknown, Unproven: true}), evidence.Effects{}
 	}
-	return checks
+	return m.evidence.RecordRejection(&t.subject, rejection, now)
 }
 
-// judgeWithoutLearning keeps the rejection from the evidence about scopes, platforms and rotation. A vendor's next ID costs no time.
-func (s *suspicion) judgeWithoutLearning(now time.Time) []*Check {
+// recordWithoutLearning keeps the rejection from the evidence about scopes, platforms and rotation. A vendor's next ID costs no time.
+func (s *suspicion) recordWithoutLearning(rejection blocks.Rejection, now time.Time) (*blocks.Case, evidence.Effects) {
 	t := s.t
-	s.rejection.Request = t.described()
-	s.rejection.Origin.NoLearning = true // the Site may have changed during the try
+	rejection.Request = t.described()
+	rejection.Origin.NoLearning = true // the Site may have changed during the try
 	if !t.request().keepsExit() {
 		t.m.inventory.Vendor.Renew(t.exit.Vendor, now)
 	}
-	return t.m.record(t, s.rejection, now)
+	return t.m.evidence.RecordRejection(&t.subject, rejection, now)
 }
 
 // overlapping returns the open inspected tries with the exit and the host of t, including t. It returns nil if the proxy has no other try.
@@ -100,10 +108,10 @@ func overlapping(t *Try) []*Try {
 	})
 }
 
-func (s *suspicion) recordForID(now time.Time) {
+func (s *suspicion) recordForID(rejection blocks.Rejection, now time.Time) {
 	t := s.t
 	renewal, effects := t.m.evidence.Performance.RejectedID(&t.subject, evidence.IDRejection{
-		Rejection: s.rejection, Escaped: t.earlier.renewal.Escapes, KeepsExit: t.request().keepsExit(), Load: t.exit.Proxy.Load(),
+		Rejection: rejection, Escaped: t.earlier.renewal.Escapes, KeepsExit: t.request().keepsExit(), Load: t.exit.Proxy.Load(),
 	}, now)
 	t.earlier.renewal = renewal
 	t.m.carryOut(t, effects, now)
@@ -119,7 +127,7 @@ type Explanation struct {
 	blocks.Judgement
 	Basis Basis
 	// Rejections has the rejections of the request that still count, ending with that of the try.
-	Rejections []*blocks.Rejection
+	Rejections []*blocks.Case
 	// LacksControl is as in blocks.Request.
 	LacksControl bool
 	// MayRotate says that the proxy is the only entry of its list, and that its next connection may have another address.
@@ -141,6 +149,10 @@ const (
 	// IdleExit means that the control is queued behind a rate or late, and that another exit could take the request.
 	IdleExit
 )
+
+// Case follows End for a suspected try. The caller must only pass the result back, in Need.Rejections or to GiveBack,
+// because its verdict changes under the Manager's mutex.
+func (t *Try) Case() *blocks.Case { return t.suspicion.rejection }
 
 // AwaitVerdict follows End for a suspected try, and blocks until it is clear what the try means. The verdict is blocks.Undecided if the
 // deadline passes, ctx ends or the client leaves first.
@@ -192,8 +204,8 @@ func (s *suspicion) judgement(need *Need, now time.Time) (blocks.Judgement, Basi
 }
 
 // GiveBack says that the request ends without a page after those rejections. last is its last try.
-func (s *Search) GiveBack(last *Try, rejections []*blocks.Rejection) {
-	rejections = slices.DeleteFunc(slices.Clone(rejections), func(r *blocks.Rejection) bool { return r.Corroborated }) // those are proven already
+func (s *Search) GiveBack(last *Try, rejections []*blocks.Case) {
+	rejections = slices.DeleteFunc(slices.Clone(rejections), func(r *blocks.Case) bool { return r.Corroborated }) // those are proven already
 	if len(rejections) == 0 {
 		return
 	}

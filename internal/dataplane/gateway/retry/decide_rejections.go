@@ -38,9 +38,9 @@ func (s *State) afterRejection(e *Event) Action {
 	return a
 }
 
-// suspicion returns the rejection that package blocks judges. It spares control requests, except on the last try of a request that waits for
+// suspicion describes the rejection that package blocks judges. It spares control requests, except on the last try of a request that waits for
 // its verdict, and for an image that has too little time for further tries.
-func (s *State) suspicion(e *Event, awaited bool) *blocks.Rejection {
+func (s *State) suspicion(e *Event, awaited bool) *exits.Suspect {
 	b := &s.blocked
 	b.sign = e.Sign
 	b.retryAfter = e.RetryAfter
@@ -51,7 +51,7 @@ func (s *State) suspicion(e *Event, awaited bool) *blocks.Rejection {
 	case !awaited:
 		guesses = 1
 	}
-	return &blocks.Rejection{Sign: e.Sign, RetryAfter: e.RetryAfter, Guesses: guesses, Last: !awaited, NeedsProof: awaited && !s.stated.hasLeft(2)}
+	return &exits.Suspect{Sign: e.Sign, RetryAfter: e.RetryAfter, Guesses: guesses, Last: !awaited, NeedsProof: awaited && !s.stated.hasLeft(2)}
 }
 
 func (s *State) afterVerdict(e *Event) Action {

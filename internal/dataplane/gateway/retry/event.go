@@ -6,7 +6,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
@@ -85,7 +84,7 @@ type Action struct {
 	NotBefore time.Time
 	Response  *message.Failure
 	// Suspect, Blame and PassExit are the exits.Conclusion of the try. Cause explains a try that has failed.
-	Suspect  *blocks.Rejection
+	Suspect  *exits.Suspect
 	Blame    exits.Blame
 	PassExit bool
 	Cause    *message.Failure

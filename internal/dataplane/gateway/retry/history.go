@@ -23,7 +23,7 @@ type history struct {
 	session    sessionMove
 	renewal    idRenewal
 	link       tiedLink
-	rejections []*blocks.Rejection
+	rejections []*blocks.Case
 	// misrouted is as in exits.Need.
 	misrouted *exits.Try
 }
@@ -101,7 +101,7 @@ func (h *history) follow(e *Event, a *Action, was tryKind) {
 }
 
 // addSuspicion follows a try that is about to be judged. The site has got that try, so the earlier failures of the request count no more.
-func (h *history) addSuspicion(e *Event, r *blocks.Rejection) {
+func (h *history) addSuspicion(e *Event, r *exits.Suspect) {
 	if !e.SessionIsNew { // a new session must not return to the exits that it has left
 		h.exclusions.Failed = nil
 	}
@@ -112,6 +112,10 @@ func (h *history) addSuspicion(e *Event, r *blocks.Rejection) {
 	if r.Sign.Outcome == site.Unreachable { // the site may have caused the setbacks too
 		h.doubts.Setbacks = nil
 	}
+}
+
+// addRejection follows the end of a suspected try.
+func (h *history) addRejection(r *blocks.Case) {
 	if len(h.rejections) < maxRejections {
 		h.rejections = with(h.rejections, r)
 	}

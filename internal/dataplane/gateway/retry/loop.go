@@ -57,6 +57,9 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 			return r.relay(conclusion), nil
 		}
 		r.endTry(event.Kind, next.Cause, conclusion)
+		if next.Suspect != nil {
+			r.state.history.addRejection(r.current.Case())
+		}
 		if givesUp := next.Step == Replay || next.Step == LastResort || next.Step == Fail; givesUp {
 			r.search.GiveBack(r.current, r.state.history.rejections)
 		}
@@ -101,7 +104,7 @@ func (r *run) awaitVerdict(ctx context.Context) Event {
 	began := r.o.Clock.Now()
 	explanation, assessment := r.current.AwaitVerdict(ctx, r.currentNeed(), policy.Later(r.state.Deadline, began.Add(r.o.DialTimeout)))
 	r.req.Record.SetVerdict(explanation.Verdict)
-	if explanation.OldCookies {
+	if explanation.BlamesCookies {
 		r.req.Record.BlameOldCookies()
 	}
 	event := r.event(ctx, Judged)

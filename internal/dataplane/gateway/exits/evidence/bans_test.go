@@ -30,7 +30,7 @@ func serve(s *evidence.Store, try *evidence.Subject) {
 func ban(t *testing.T, s *evidence.Store, try *evidence.Subject) *blocks.Check {
 	t.Helper()
 	serve(s, try)
-	effects := s.Record(try, &blocks.Rejection{Request: requestOf(try, "/page"), Sign: challenge}, start)
+	_, effects := s.RecordRejection(try, blocks.Rejection{Request: requestOf(try, "/page"), Sign: challenge}, start)
 	if len(effects.Checks) != 1 {
 		t.Fatalf("the rejection has caused %+v, want a check", effects)
 	}

@@ -33,7 +33,8 @@ func (r replica) serveSession(path string) string {
 
 // rejectSession rejects a page with one sign, and its first control with another. It returns the check.
 func (r replica) rejectSession(page, control site.Sign, now time.Time) *blocks.Check {
-	check := r.Record(r.try, &blocks.Rejection{Request: r.inSession("/page", now), Sign: page}, now).Checks[0]
+	_, effects := r.RecordRejection(r.try, blocks.Rejection{Request: r.inSession("/page", now), Sign: page}, now)
+	check := effects.Checks[0]
 	r.Record(r.try, blocks.ControlResult{Check: check, Exit: check.Exit, Summary: site.Summary{Sign: control, Grade: site.Served}, Sent: now}, now)
 	return check
 }

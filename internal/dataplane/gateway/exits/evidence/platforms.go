@@ -80,7 +80,8 @@ func (s *Store) PlatformServed(sub *Subject, r PlatformResponse, served *blocks.
 	return s.RecordServed(sub.onPlatform(), &shared, now)
 }
 
-// PlatformRejected returns nil unless the rejection r counts for the platform of its host. RecordOnPlatform then takes the place of Record.
+// PlatformRejected returns nil unless the rejection r counts for the platform of its host. RecordOnPlatform then takes the place of
+// RecordRejection.
 func (s *Store) PlatformRejected(sub *Subject, r PlatformResponse, now time.Time) *platforms.Rejection {
 	response, concerns := r.describe(sub)
 	if !concerns || !blocks.MayBeLimit(r.Summary.Sign) {
@@ -90,13 +91,13 @@ func (s *Store) PlatformRejected(sub *Subject, r PlatformResponse, now time.Time
 }
 
 // RecordOnPlatform judges r as a limit, whatever its sign. Without control requests, nothing could show that it is a ban.
-func (s *Store) RecordOnPlatform(sub *Subject, r *blocks.Rejection, shared *platforms.Rejection, now time.Time) Effects {
+func (s *Store) RecordOnPlatform(sub *Subject, r blocks.Rejection, shared *platforms.Rejection, now time.Time) (*blocks.Case, Effects) {
 	shareOrigin(sub, &r.Request)
 	r.Corroborated = true
 	r.FromGuest = sub.Crawled.Membership.IsGuest()
 	r.RetryAfter = shared.RetryAfter
 	r.Sign = site.Sign{Outcome: site.Limited, Name: r.Sign.Name, Temporary: true, NamesEnd: shared.RetryAfter > 0}
-	return s.Record(sub.onPlatform(), r, now)
+	return s.RecordRejection(sub.onPlatform(), r, now)
 }
 
 // BeginPlatformTest counts sub as the test of an exit that is paused for its platform. It reports false if another request has been quicker.

@@ -26,10 +26,11 @@ func newReplica() replica { return replica{newStore(), tryOf(&evidence.Proxy{}, 
 // refuse has the site refuse a request through exitA and its controls. It reports whether that has banned the exit.
 func (r replica) refuse(after time.Duration) (isBanned bool) {
 	now := start.Add(after)
-	rejection := &blocks.Rejection{Request: requestOf(r.try, "/page"), Sign: forbidden, NeedsProof: true}
+	rejection := blocks.Rejection{Request: requestOf(r.try, "/page"), Sign: forbidden, NeedsProof: true}
 	rejection.Sent = now
 	rejection.Exit.Replaceable = true
-	for _, check := range r.Record(r.try, rejection, now).Checks {
+	_, effects := r.RecordRejection(r.try, rejection, now)
+	for _, check := range effects.Checks {
 		for r.Sites.Of(r.try).NextStep(check, now).Kind == blocks.Urgent {
 			r.Record(r.try, blocks.ControlResult{Check: check, Exit: rejection.Exit, Summary: site.Summary{Sign: forbidden}, Sent: now}, now)
 		}
@@ -187,9 +188,9 @@ func TestReplicas_ThePagesOfAnotherEndNoPauseEarly(t *testing.T) {
 func (r replica) limit(after time.Duration) {
 	sign := tooMany
 	sign.NamesEnd = true
-	rejection := &blocks.Rejection{Request: requestOf(r.try, "/page"), Sign: sign, RetryAfter: time.Second, Corroborated: true}
+	rejection := blocks.Rejection{Request: requestOf(r.try, "/page"), Sign: sign, RetryAfter: time.Second, Corroborated: true}
 	rejection.Sent = start.Add(after)
-	r.Record(r.try, rejection, rejection.Sent)
+	r.RecordRejection(r.try, rejection, rejection.Sent)
 }
 
 func (r replica) serve(after time.Duration) evidence.Effects {

@@ -93,6 +93,13 @@ func (s *Store) RecordServed(sub *Subject, served *blocks.Served, now time.Time)
 	return s.take(sub, known, known.ObserveServed(served, now), now)
 }
 
+// RecordRejection is Record for a rejection. It also returns the case, which has the verdict.
+func (s *Store) RecordRejection(sub *Subject, r blocks.Rejection, now time.Time) (*blocks.Case, Effects) {
+	known := s.open(sub, now)
+	judged, effects := known.Judge(r, now)
+	return judged, s.take(sub, known, effects, now)
+}
+
 func (s *Store) open(sub *Subject, now time.Time) *blocks.Site {
 	known := s.Sites.Open(sub, now)
 	known.NeedsNoExit = sub.Scope.mayBeForbidden() || sub.isLimitedWithPlatform(now) || !sub.Crawled.IsStillCrawled(s.o.Waiting(sub.Host), now)

@@ -63,7 +63,7 @@ func servedID(sub *Subject, record *quality.Site, earlier Renewal, now time.Time
 
 // IDRejection is a rejection through an ID of a vendor.
 type IDRejection struct {
-	*blocks.Rejection
+	blocks.Rejection
 	// Escaped says that the try has taken a new ID because of Renewal.Escapes.
 	Escaped bool
 	// KeepsExit says that the request has a session, a login or a redirect to follow.
@@ -78,7 +78,7 @@ func (p *Performance) RejectedID(sub *Subject, r IDRejection, now time.Time) (ne
 	sub.VendorID.responses++
 
 	// A URL that always fails must not count again and again.
-	isRepeated := slices.ContainsFunc(r.Earlier, func(before *blocks.Rejection) bool {
+	isRepeated := slices.ContainsFunc(r.Earlier, func(before *blocks.Case) bool {
 		return before.Exit.Disposable && before.Sign == r.Sign && before.Verdict != blocks.ExitRefused
 	})
 	if isRepeated && !r.Escaped {

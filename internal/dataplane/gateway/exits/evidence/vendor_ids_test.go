@@ -44,8 +44,8 @@ func (v *vendor) reject(id *evidence.Subject, r evidence.IDRejection) (evidence.
 	return v.store.Performance.RejectedID(id, r, start)
 }
 
-func rejection(sign site.Sign, earlier ...*blocks.Rejection) evidence.IDRejection {
-	return evidence.IDRejection{Rejection: &blocks.Rejection{Request: blocks.Request{Exit: blocks.Exit{Disposable: true}, Earlier: earlier}, Sign: sign}}
+func rejection(sign site.Sign, earlier ...*blocks.Case) evidence.IDRejection {
+	return evidence.IDRejection{Rejection: blocks.Rejection{Request: blocks.Request{Exit: blocks.Exit{Disposable: true}, Earlier: earlier}, Sign: sign}}
 }
 
 // escape lets an ID meet the limit, after which a new ID serves the request.
@@ -71,7 +71,7 @@ func TestPerformance_TriesANewIDOnlyForALimitThatMayBePerAddress(t *testing.T) {
 		"not for a refusal":                  {pages: quota, rejection: rejection(challenge)},
 		"not for an ID without pages":        {rejection: rejection(limited)},
 		"not for a session":                  {pages: quota, rejection: ofSession},
-		"not for a URL that always fails":    {pages: quota, rejection: rejection(limited, rejection(limited).Rejection)},
+		"not for a URL that always fails":    {pages: quota, rejection: rejection(limited, &blocks.Case{Rejection: rejection(limited).Rejection})},
 		"not if new IDs are limited as well": {limitedNewIDs: 2, pages: quota, rejection: rejection(limited)},
 	} {
 		t.Run(name, func(t *testing.T) {
