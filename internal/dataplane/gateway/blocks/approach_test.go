@@ -18,7 +18,7 @@ type scene struct {
 func newScene(sign site.Sign) scene {
 	s := NewTable(anyPage).Open(Key{}, "shop.test", "team", at(-60))
 	s.history.first = at(-60)
-	x := &exit{Exit: Exit{ID: "a"}, exitState: exitState{phase: working}, served: true, servedPage: true}
+	x := &exit{Exit: Exit{ID: "a"}, exitState: exitState{phase: working, served: true, servedPage: true}}
 	s.exits[x.ID] = x
 	return scene{moment{s, at(2)}, x, &group{}, &Case{Rejection: Rejection{Sign: sign, Guesses: 3}}}
 }
@@ -27,7 +27,7 @@ func TestTheCheapestApproachIsChosenThatIsSafe(t *testing.T) {
 	type given []func(scene)
 	known := func(f fact) func(scene) { return func(s scene) { s.learn(f, s.rejection.Sign) } }
 	in := func(p phase) func(scene) {
-		return func(s scene) { s.exit.exitState = exitState{phase: p, streak: streak{sign: s.rejection.Sign}} }
+		return func(s scene) { s.exit.phase, s.exit.streak = p, streak{sign: s.rejection.Sign} }
 	}
 	rejectedBefore := func(s scene) {
 		s.rejection.Earlier = append(s.rejection.Earlier, Settled(Rejection{Sign: s.rejection.Sign, RetryAfter: s.rejection.RetryAfter}, Judgement{Verdict: Guessed}))

@@ -56,20 +56,17 @@ func (o *observation) silenceChecked(x *exit, q *Check, c *ControlResult) {
 	}
 	h.trouble.since = cmp.Or(h.trouble.since, o.now)
 	q.trusted = true
-	x.check = q
 	since := q.silentSince
 	if x.meter.latest.After(since) || x.meter.warnedAt.After(since) { // the site has responded meanwhile, so that silence had another cause
 		since = o.now
 	}
-	o.confirm(x, q, exitEvent{sign: site.Timeout, sent: since})
+	o.confirm(x, q, exitEvent{sign: site.Timeout, sent: since, check: q})
 }
 
 // answered acts on what a control shows about the rejections of x.
 func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 	s := o.site
-	if x.incident == nil {
-		x.incident = &incident{exit: x, began: x.streak.since}
-	}
+	x.apply(exitEvent{kind: rejectionCounted, incident: &incident{exit: x, began: x.streak.since}})
 	if o.hasMetGuestQuota(x, q, c) {
 		x.guestQuotaEnds = o.now.Add(min(max(c.RetryAfter, shortestGuestPause), longestEnd))
 		o.withoutGuestQuota(x, q)
@@ -83,7 +80,7 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 		q.rejected++
 		x.incident.add(c.Sign, c.RetryAfter, o.now)
 		x.incident.prove(c.Sign)
-		x.reschedule(exitEvent{kind: controlRejected})
+		x.apply(exitEvent{kind: controlRejected})
 		if x.served {
 			o.tally(c.Sign).controlsRejected++
 		}
@@ -157,8 +154,7 @@ func (o *observation) exitWorks(x *exit, q *Check, c *ControlResult) {
 		o.decide(r, o.judge.blame(r, j))
 		for _, earlier := range r.Earlier {
 			if i := earlier.incident; earlier.doubtful() && earlier.RetryAfter >= longEnd && i != nil && i.exit.incident == i && i.exit.phase == paused {
-				i.exit.incident = nil
-				o.move(i.exit, exitEvent{kind: cleared, sent: o.now, now: o.now}, ask)
+				o.move(i.exit, exitEvent{kind: exonerated, sent: o.now, now: o.now}, ask)
 			}
 		}
 	}
@@ -270,7 +266,6 @@ func (o *observation) unexplained(x *exit, q *Check, j Judgement) {
 	if o.move(x, e, ask) == beginPause && j.Verdict != Forbidden {
 		j = Judgement{Verdict: Paused}
 	}
-	x.check = nil
 	o.finish(x, q, j)
 }
 

@@ -30,6 +30,8 @@
 //	                                  ├───┘ test is rejected                                │
 //	                                  └──── lasting, and the address is the cause ──────────┘
 //
+// The same state machine holds what the exit has been served, its check and its incident (record.go).
+//
 // Each group of exits has a circuit breaker (group.go). What has been learned about the site as a whole is in signs.go and history.go, and
 // findings.go reports it to the operator, with the confidence that confidence.go allows.
 // A section or an owner with a limit of its own is a Site too (separate.go), and so is a platform.

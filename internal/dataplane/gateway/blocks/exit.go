@@ -41,12 +41,28 @@ const (
 	banned
 )
 
-// exitState is the state machine of one exit at one site.
+// exitState is the state machine of one exit at one site. Only next changes it.
 type exitState struct {
 	phase phase
 	// until is when paused, setAside and banned let the next request through.
 	until  time.Time
 	streak streak
+	// served says that the exit has got a normal response since its last ban, and servedPage that one was not static.
+	served, servedPage bool
+	// check is the one that is under way, or nil.
+	check *Check
+	// incident is that of the streak, or nil.
+	incident *incident
+}
+
+// hasMovedFrom reports whether x is in another phase, pause or streak than before.
+func (x exitState) hasMovedFrom(before exitState) bool {
+	return x.phase != before.phase || x.until != before.until || x.streak != before.streak
+}
+
+// afresh returns an exit in phase p that has no streak, no check and no incident, and has been served like x.
+func (x exitState) afresh(p phase) exitState {
+	return exitState{phase: p, served: x.served, servedPage: x.servedPage}
 }
 
 // streak is about the rejections of an exit since its last normal response.
@@ -90,6 +106,10 @@ type exitEvent struct {
 	until time.Time
 	// endsPassed is set for testedElsewhere, and is as in streak.
 	endsPassed int
+	// check is set for urlWorksElsewhere, controlSent and testLeftToCheck, and for confirmed if the check began with a silence.
+	check *Check
+	// incident is set for rejectionCounted, and for copiedToScope if the streak goes on only in the scope.
+	incident *incident
 }
 
 type exitEventKind uint8
@@ -102,10 +122,26 @@ const (
 	cleared
 	confirmed
 	unexplained
+	// exonerated is like cleared, but a URL or the limit of a scope has caused the streak, so its incident shows nothing.
+	exonerated
 	// groupServed means that another exit of the group has been served.
 	groupServed
 	// urlWorksElsewhere means that another exit has fetched the rejected URL, which can be the control now.
 	urlWorksElsewhere
+	// record.go has the transitions of the kinds from here to forgotten.
+	//
+	// gotPage and gotStaticFile are normal responses through the exit, whether or not they end a streak.
+	gotPage
+	gotStaticFile
+	// rejectionCounted begins an incident, unless the streak has one.
+	rejectionCounted
+	// testLeftToCheck and testLeftToRequest say who sends the next test of an exit that is held back.
+	testLeftToCheck
+	testLeftToRequest
+	// copiedToScope is the first event of an exit in a scope that has just been separated from its site.
+	copiedToScope
+	// forgotten drops all that is held against the exit.
+	forgotten
 	// The remaining kinds leave the phase as it is, except that testedElsewhere pauses an exit. schedule.go has their transitions.
 	//
 	// controlSent and controlRejected are about the check of a confirming exit.
@@ -176,11 +212,11 @@ func (x exitState) next(e exitEvent, f exitFacts) (exitState, exitEffect) {
 		return x.afterServed(e), noEffect
 	case requestRejected:
 		return x.afterRejected(e, f)
-	case cleared:
+	case cleared, exonerated:
 		if x.phase == banned {
-			return exitState{phase: working}, liftBan
+			return x.afresh(working), liftBan
 		}
-		return exitState{phase: working}, noEffect
+		return x.afresh(working), noEffect
 	case confirmed:
 		return x.afterConfirmed(e, f)
 	case unexplained:
@@ -189,8 +225,13 @@ func (x exitState) next(e exitEvent, f exitFacts) (exitState, exitEffect) {
 		return x.afterGroupServed(e, f)
 	case urlWorksElsewhere:
 		if x.phase == suspected {
-			return exitState{phase: confirming, streak: x.streak}, sendControl
+			x.phase = confirming
+			x.until = time.Time{}
+			x.check = e.check
+			return x, sendControl
 		}
+	case gotPage, gotStaticFile, rejectionCounted, testLeftToCheck, testLeftToRequest, copiedToScope, forgotten:
+		return x.recorded(e), noEffect
 	default:
 		return x.rescheduled(e), noEffect
 	}
@@ -212,7 +253,7 @@ func (x exitState) afterServed(e exitEvent) exitState {
 		}
 	case untried, working, setAside: // a limit on connections can reject a request before the first one has succeeded
 	}
-	return exitState{phase: working}
+	return x.afresh(working)
 }
 
 func (x exitState) afterRejected(e exitEvent, f exitFacts) (exitState, exitEffect) {
@@ -229,7 +270,9 @@ func (x exitState) afterRejected(e exitEvent, f exitFacts) (exitState, exitEffec
 			x.phase = paused
 		}
 		if x.phase != paused {
-			x = exitState{}
+			x.phase = untried
+			x.until = time.Time{}
+			x.streak = streak{}
 		}
 	case untried, working, suspected:
 	}
@@ -252,6 +295,9 @@ func (x exitState) afterConfirmed(e exitEvent, f exitFacts) (exitState, exitEffe
 	if x.phase == banned {
 		return x, noEffect
 	}
+	if e.check != nil {
+		x.check = e.check
+	}
 	x.streak.add(e, f)
 	x.streak.confirmed = true
 	t := traitsOf(e.sign)
@@ -261,13 +307,11 @@ func (x exitState) afterConfirmed(e exitEvent, f exitFacts) (exitState, exitEffe
 	groupNeverWorked := t.mostlyBans && !x.streak.namesEnd() && !f.groupHasWorked
 	switch effect := purchase(x.streak, f, e.now); {
 	case effect != noEffect:
-		x.phase = banned
 		x.streak.trial = effect == banAsTrial
-		return x, effect
+		return x.ban(effect), effect
 	case f.disposable && f.hasWorked && hopeless:
 		// A new ID costs less than a pause.
-		x.phase = banned
-		return x, banExit
+		return x.ban(banExit), banExit
 	case refusedFromStart, groupNeverWorked, f.disposable && hopeless, f.role != noRole && t.mostlyBans:
 		// The site may refuse the whole network, so that neither a pause nor a new address would help.
 		x.phase = setAside
@@ -277,8 +321,20 @@ func (x exitState) afterConfirmed(e exitEvent, f exitFacts) (exitState, exitEffe
 	return x.pause(e, f), beginPause
 }
 
-// afterUnexplained still pauses an exit that was told to slow down.
+// ban ends the incident, and takes back what the exit has been served. effect is banExit or banAsTrial.
+func (x exitState) ban(effect exitEffect) exitState {
+	x.phase = banned
+	x.incident = nil
+	if effect != banAsTrial { // the operator may decline a trial
+		x.served = false
+		x.servedPage = false
+	}
+	return x
+}
+
+// afterUnexplained ends the check. It still pauses an exit that was told to slow down.
 func (x exitState) afterUnexplained(e exitEvent, f exitFacts) (exitState, exitEffect) {
+	x.check = nil
 	if x.phase != confirming {
 		return x, noEffect
 	}
@@ -295,8 +351,7 @@ func (x exitState) afterGroupServed(e exitEvent, f exitFacts) (exitState, exitEf
 		return x, noEffect
 	}
 	if effect := purchase(x.streak, f, e.now); effect != noEffect {
-		x.phase = banned
-		return x, effect
+		return x.ban(effect), effect
 	}
 	return x.pause(e, f), beginPause
 }

@@ -59,7 +59,10 @@ func (s *Site) Unlearn(now time.Time) (lifted []Exit) {
 		if x.streak.end.After(now) {
 			x.keepEnd(x.rejectedFor, x.streak.end)
 		}
-		*x = exit{Exit: x.Exit, seen: x.seen, served: x.served, servedPage: x.servedPage, ends: x.ends}
+		ends := x.ends
+		x.forget()
+		x.meter = exitMeter{}
+		x.ends = ends
 	}
 	for name, g := range s.groups {
 		delete(s.table.blocked, g)

@@ -91,7 +91,7 @@ func (o *observation) take(event Event) {
 		o.note(gatewayapi.RejectsClient, e.Sign)
 	case Exclusion:
 		if x := s.exits[e.ID]; x != nil {
-			x.reschedule(exitEvent{kind: excluded, until: e.Until})
+			x.apply(exitEvent{kind: excluded, until: e.Until})
 		}
 	case SharedPause:
 		o.share(e)
@@ -103,7 +103,7 @@ func (o *observation) take(event Event) {
 		o.unban(e)
 	case Rotation:
 		if x := s.exits[e.ID]; x != nil {
-			*x = exit{Exit: x.Exit, seen: x.seen, served: x.served, servedPage: x.servedPage, meter: x.meter}
+			x.forget()
 			delete(s.paused, e.ID)
 		}
 	case Disposal:
@@ -154,7 +154,7 @@ func (o *observation) sending(e Sending) {
 	x, g, h := o.exit(e.Exit), o.group(e.Exit.Group), &o.site.history
 	if g.phase == blocked && x.check == nil {
 		x.role = g.roleFor(e.Exit, x, o.now)
-		x.reschedule(exitEvent{kind: trialSent})
+		x.apply(exitEvent{kind: trialSent})
 		if x.role == timedTrial {
 			o.moveGroup(e.Exit, trialBegun)
 		}
@@ -164,7 +164,7 @@ func (o *observation) sending(e Sending) {
 		return
 	}
 	if x.phase == paused && x.until.After(o.now) { // the request tests a stated end
-		x.reschedule(exitEvent{kind: testDue, now: o.now})
+		x.apply(exitEvent{kind: testDue, now: o.now})
 		h.nextEndTest = o.now.Add(longestPause)
 	}
 	// After a first pause on suspicion, the exit most likely works, and other requests need not wait for its test.
@@ -203,7 +203,8 @@ func (o *observation) unban(e Unban) {
 	s.Logins = Logins{}
 	for id, x := range s.exits {
 		if e.Exits[id] && x.phase != confirming {
-			*x = exit{Exit: x.Exit, seen: x.seen, served: x.served, servedPage: x.servedPage}
+			x.forget()
+			x.meter = exitMeter{}
 			delete(s.paused, id)
 		}
 	}

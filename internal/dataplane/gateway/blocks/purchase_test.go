@@ -12,7 +12,7 @@ func TestPurchase_ARequestThatHasOvertakenTheFirstRejectionPreventsNoTrial(t *te
 	now := began.Add(2 * slowBanAfter)
 	for servedAfter, want := range map[time.Duration]exitEffect{5 * time.Millisecond: banAsTrial, time.Minute: noEffect} {
 		s := NewTable(anyPage).Open(Key{}, "shop.test", "team", began)
-		x := &exit{Exit: Exit{Replaceable: true}, servedPage: true}
+		x := &exit{Exit: Exit{Replaceable: true}, exitState: exitState{servedPage: true}}
 		x.streak = streak{since: began, sign: sign, lasting: true}
 		known := moment{s, now}.factsAbout(x, &group{served: began.Add(servedAfter)}, exitEvent{kind: confirmed, sign: sign, sent: now})
 		if got := purchase(x.streak, known, now); got != want {

@@ -10,7 +10,7 @@ import (
 func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 	outages := func(n int) func(scene, *incident) {
 		return func(s scene, _ *incident) {
-			s.site.exits["b"] = &exit{served: true}
+			s.site.exits["b"] = &exit{exitState: exitState{served: true}}
 			s.site.history.outages = n
 			s.site.history.outage = period{epoch, at(2)}
 		}
@@ -88,7 +88,8 @@ func TestTheRateOfTheFirstExitToReopenCoversAllOnlyIfMostAreStillLimited(t *test
 		s := newScene(tooMany)
 		s.exit.seen = s.now
 		for id, state := range c.others {
-			s.site.exits[id] = &exit{exitState: state, served: true, seen: s.now}
+			state.served = true
+			s.site.exits[id] = &exit{exitState: state, seen: s.now}
 		}
 		i := &incident{exit: s.exit, sign: tooMany, began: epoch, last: at(1), reopened: at(2), proven: rejectionsToLimit}
 		limit, found := limitFinder{s.moment}.limitIn(i)

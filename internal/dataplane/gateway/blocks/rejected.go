@@ -56,7 +56,7 @@ func (o *observation) rejected(r *Case) {
 		x.check.waiting = append(x.check.waiting, r)
 	case how == moveOn:
 		r.movedOn = true
-		x.reschedule(exitEvent{kind: retriedElsewhere, until: o.now.Add(untilRetried + s.history.slowest)})
+		x.apply(exitEvent{kind: retriedElsewhere, until: o.now.Add(untilRetried + s.history.slowest)})
 		o.decide(r, Judgement{Verdict: Guessed})
 	case x.phase == suspected && !s.history.hasServed():
 		o.decide(r, Judgement{Verdict: Occasional})
@@ -87,12 +87,11 @@ func (o *observation) count(r *Case, x *exit, g *group, before exitState) {
 	if x.phase == banned {
 		return
 	}
-	if x.incident == nil {
-		x.incident = &incident{exit: x, began: r.Sent, unserved: !x.served, servedBefore: s.rates.served, rate: r.Rates.Site}
-		if before.streak.elsewhere { // otherwise an old block would count against the present rate
-			x.incident.began = before.streak.since
-		}
+	begun := &incident{exit: x, began: r.Sent, unserved: !x.served, servedBefore: s.rates.served, rate: r.Rates.Site}
+	if before.streak.elsewhere { // otherwise an old block would count against the present rate
+		begun.began = before.streak.since
 	}
+	x.apply(exitEvent{kind: rejectionCounted, incident: begun})
 	if before.phase == untried {
 		g.firstTries.inARow++
 	}
@@ -140,12 +139,11 @@ func (o *observation) beginCheck(x *exit, r *Case) {
 		o.note(gatewayapi.NoControl, r.Sign)
 	}
 	// A rejection comes sooner than a page. If the control takes much longer, it probably works, and other requests need not wait for it.
-	sent := exitEvent{kind: controlSent}
+	sent := exitEvent{kind: controlSent, check: q}
 	if o.knows(meansBadURL, r.Sign) && !r.Sign.Final {
 		sent.until = o.now.Add(2*o.now.Sub(r.Sent) + time.Millisecond)
 	}
-	x.reschedule(sent)
-	x.check = q
+	x.apply(sent)
 	if o.sparesGuestQuota(x, r) {
 		o.withoutGuestQuota(x, q)
 		return
@@ -182,8 +180,7 @@ func (o *observation) servedElsewhere(e ServedElsewhere) {
 	case x.incident.rejections >= rejectionsToBan && controlAddsNothing:
 		o.confirm(x, q, exitEvent{sign: x.streak.sign, sent: o.now})
 	case e.Control.Source != None:
-		o.move(x, exitEvent{kind: urlWorksElsewhere}, ask)
-		x.check = q
+		o.move(x, exitEvent{kind: urlWorksElsewhere, check: q}, ask)
 		o.emit(SendControls{q})
 	}
 }

@@ -149,7 +149,7 @@ func takeSharedEvent(o *observation, e SharedEvent) {
 	case gatewayapi.ExitRejected:
 		// Other principals do not keep to this one's pauses, so the exit would never count as rested.
 		if x != nil && e.Principal == o.site.principal {
-			x.reschedule(exitEvent{kind: rejectedElsewhere, now: e.At})
+			x.apply(exitEvent{kind: rejectedElsewhere, now: e.At})
 		}
 	case gatewayapi.ExitTried:
 		if x != nil && x.phase == paused && e.Principal == o.site.principal {
@@ -190,15 +190,14 @@ func restartStreak(o *observation, x *exit, served time.Time) {
 	if lasted >= o.site.lastingAfter(k, o.now) { // waiting has helped after all
 		o.site.facts.forget(addressIsKey, k.sign)
 	}
-	x.reschedule(exitEvent{kind: outageEnded, now: served})
+	x.apply(exitEvent{kind: outageEnded, now: served})
 }
 
 // acceptSharedPage is observation.accept for a page that another gateway has got. That ends a pause only if it was sent after the pause, and
 // this gateway has not tested the exit since. So a gateway whose own URLs keep being rejected still backs off.
 func acceptSharedPage(o *observation, x *exit, e SharedEvent) {
 	h, g := &o.site.history, o.group(e.Group)
-	x.served = true
-	x.servedPage = true
+	x.apply(exitEvent{kind: gotPage})
 	switch lasted := e.At.Sub(h.trouble.since); {
 	case h.trouble.since.IsZero(), lasted <= pauses[0]:
 	case lasted < outageTime:

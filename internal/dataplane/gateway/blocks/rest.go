@@ -66,7 +66,7 @@ func (j judge) needsNoControl(r *Case, x *exit) bool {
 
 // beginRest follows the evidence that x is the cause of its refusals.
 func (o *observation) beginRest(x *exit) {
-	x.reschedule(exitEvent{kind: restDue, now: o.now})
+	x.apply(exitEvent{kind: restDue, now: o.now})
 	o.traceRest(x)
 	if o.othersServe(x) {
 		o.note(gatewayapi.Bans, x.streak.sign)

@@ -5,13 +5,13 @@ import "time"
 // pausesWhenShared is how many pauses an exit has usually had when other gateways first hear of them.
 const pausesWhenShared = 2
 
-// reschedule takes an event from which nothing follows for the group and the site of x.
-func (x *exit) reschedule(e exitEvent) { x.exitState, _ = x.next(e, exitFacts{}) }
-
-// rescheduled is exitState.next for those events.
+// rescheduled is exitState.next for the events that change when an exit is used or tested.
 func (x exitState) rescheduled(e exitEvent) exitState {
 	switch {
-	case e.kind == controlSent, e.kind == excluded && x.phase == banned:
+	case e.kind == controlSent:
+		x.until = e.until
+		x.check = e.check
+	case e.kind == excluded && x.phase == banned:
 		x.until = e.until
 	case e.kind == trialSent, e.kind == controlRejected && x.phase == confirming:
 		x.until = time.Time{}
@@ -30,6 +30,7 @@ func (x exitState) rescheduled(e exitEvent) exitState {
 			x.phase = paused
 			x.streak = streak{sign: e.sign, pauses: pausesWhenShared}
 		}
+		x.check = nil
 		x.until = e.now
 		x.streak.elsewhere = true
 		x.streak.restart(e.sent)

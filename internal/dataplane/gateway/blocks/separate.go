@@ -59,29 +59,30 @@ func (r run) part(share float64) run {
 
 // handOver copies x to part. If the scope's limit has held x back, that goes on only there.
 func (o *observation) handOver(x *exit, part *Site, e *scopes.Separation) {
-	copied := &exit{Exit: x.Exit, seen: x.seen, served: x.served, servedPage: x.servedPage, meter: x.meter}
-	copied.rejectedFor = x.rejectedFor
+	// An exit that has never been served may be unusable for all paths, but only this owner has tried it.
+	mayBeUnusable := !x.served && e.Dimension == scopes.ByPath
+	isHeldByScope := !mayBeUnusable && x.streak.sign.Name == e.Sign.Name
+
+	copied := &exit{exitState: x.exitState, Exit: x.Exit, seen: x.seen, rejectedFor: x.rejectedFor, meter: x.meter}
 	copied.meter.run = x.meter.run.part(e.Share)
-	copied.exitState, _ = x.next(exitEvent{kind: unexplained, sent: o.now, now: o.now}, exitFacts{}) // no check continues there
+	first := exitEvent{kind: copiedToScope, sent: o.now, now: o.now}
+	if isHeldByScope && x.incident != nil {
+		first.incident = x.incident
+		first.incident.exit = copied
+	}
+	copied.apply(first)
 	part.exits[x.ID] = copied
 	if copied.phase == paused {
 		part.paused[x.ID] = copied
 	}
 	x.meter.recent = 0
-	// An exit that has never been served may be unusable for all paths, but only this owner has tried it.
-	mayBeUnusable := !x.served && e.Dimension == scopes.ByPath
-	if mayBeUnusable || x.streak.sign.Name != e.Sign.Name {
+	if !isHeldByScope {
 		return
-	}
-	if x.incident != nil {
-		copied.incident = x.incident
-		copied.incident.exit = copied
-		x.incident = nil
 	}
 	if x.check != nil {
 		o.finish(x, x.check, Judgement{Verdict: Paused})
 	}
-	o.move(x, exitEvent{kind: cleared, sent: o.now, now: o.now}, ask)
+	o.move(x, exitEvent{kind: exonerated, sent: o.now, now: o.now}, ask)
 }
 
 // forgetLimit drops what the site was thought to do with that sign.

@@ -97,8 +97,7 @@ func (o *observation) accept(x *exit, e exitEvent, origin Origin, static bool) {
 	if x.phase == untried {
 		g.firstTries.addServed()
 	}
-	x.served = true
-	x.servedPage = x.servedPage || !static
+	x.apply(responseEvent(static))
 	if s.history.trouble.since.IsZero() && e.sent.Sub(s.history.last) > idleGap {
 		s.rates.activeSince = e.sent
 	}
@@ -124,8 +123,7 @@ func (o *observation) accept(x *exit, e exitEvent, origin Origin, static bool) {
 	}
 	s.rates.count(&x.meter, e.sent)
 	if entry := s.exits[x.Vendor]; entry != nil && !entry.Disposable { // see Rotation
-		entry.served = true
-		entry.servedPage = entry.servedPage || !static
+		entry.apply(responseEvent(static))
 		entry.meter.run.add(e.sent, s.rates.activeSince)
 	}
 	if g.breaker != (breaker{}) {
@@ -171,11 +169,11 @@ func (o *observation) cameBack(group string) {
 			continue
 		}
 		if x.served || k.lasting {
-			x.reschedule(exitEvent{kind: outageEnded, now: o.now})
+			x.apply(exitEvent{kind: outageEnded, now: o.now})
 		}
 		testIsHarmless := k.sign.Outcome == site.Failed || cannotConnect(k.sign)
 		if x.served && testIsHarmless && k.end.IsZero() && x.until.After(o.now) {
-			x.reschedule(exitEvent{kind: testDue, now: o.now})
+			x.apply(exitEvent{kind: testDue, now: o.now})
 		}
 	}
 }
@@ -188,7 +186,7 @@ func (o *observation) retestLasting(fresh *exit, origin Origin) {
 			continue
 		}
 		fresh.tested = o.now.Add(testTime)
-		x.reschedule(exitEvent{kind: testDue, now: o.now})
+		x.apply(exitEvent{kind: testDue, now: o.now})
 		x.tested = time.Time{}
 		q := newCheck(whyRejected, x.Exit, origin, o.site.controls.findFor(x.streak.sign, origin, x.Exit, o.now))
 		if x.check != nil && x.check.trusted {

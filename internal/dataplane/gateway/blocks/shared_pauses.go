@@ -48,8 +48,7 @@ func (o *observation) share(e SharedPause) {
 	isSameCrawl := e.Principal == o.site.principal && !x.meter.latest.After(told.sent.Add(pauses[1]))
 	joinsStreak := x.phase <= suspected && e.Sign.Outcome != site.Normal && isSameCrawl
 	if x.phase == paused || joinsStreak { // only the other gateway knows when the pause ends, and whether the exit has worked meanwhile
-		x.check = nil
-		x.reschedule(told)
+		x.apply(told)
 	}
 	if !joinsStreak || !x.served {
 		return

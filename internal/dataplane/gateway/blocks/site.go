@@ -64,10 +64,6 @@ type exit struct {
 	exitState
 	Exit
 	seen time.Time
-	// served says that the exit has got a normal response since its last ban, and servedPage that one was not static.
-	served, servedPage bool
-	// check is the one that is under way, or nil.
-	check *Check
 	// tested is until when a request tests the exit, and shared until when another gateway has it paused.
 	tested, shared time.Time
 	// rejectedFor is the principal of the last request that was rejected, and sharedFor that of the other gateway's pause.
@@ -80,10 +76,8 @@ type exit struct {
 	// guestQuotaEnds is until when the site limits the controls through the exit, although it serves the clients' logins.
 	guestQuotaEnds time.Time
 	// role is that of the try that the exit has under way in a blocked group.
-	role role
-	// incident is that of the streak, or nil.
-	incident *incident
-	meter    exitMeter
+	role  role
+	meter exitMeter
 	// ends is nil unless learning is off.
 	ends statedEnds
 }

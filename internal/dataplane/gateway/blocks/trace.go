@@ -19,7 +19,8 @@ var (
 	reasons = map[exitEventKind]string{
 		requestServed: "a request was served", requestRejected: "a request was rejected", cleared: "a control was served",
 		confirmed: "it was shown to be the cause", unexplained: "no control could tell", groupServed: "another exit was served",
-		urlWorksElsewhere: "another exit got the URL", testedElsewhere: "another gateway tests it",
+		exonerated: "its rejections had another cause", urlWorksElsewhere: "another exit got the URL",
+		testedElsewhere: "another gateway tests it",
 	}
 	verdictNames = [...]string{
 		Undecided: "undecided", ExitRefused: "the exit is refused", Paused: "the exit or the login is paused", Presumed: "presumably the exit",

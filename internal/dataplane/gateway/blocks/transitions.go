@@ -40,13 +40,13 @@ func (m moment) factsAbout(x *exit, g *group, e exitEvent) exitFacts {
 // move passes e to the state machine of x, and records what follows for the exit's group and site. Control requests are left to the caller.
 func (o *observation) move(x *exit, e exitEvent, how approach) exitEffect {
 	before, f := x.exitState, exitFacts{}
-	if e.kind != requestServed && e.kind != cleared {
+	if e.kind != requestServed && e.kind != cleared && e.kind != exonerated {
 		f = o.factsAbout(x, o.group(x.Group), e)
 		f.approach = how
 	}
 	next, effect := x.next(e, f)
 	x.exitState = next
-	if next == before {
+	if !next.hasMovedFrom(before) {
 		return effect
 	}
 	o.traceExit(x, e)
@@ -56,7 +56,7 @@ func (o *observation) move(x *exit, e exitEvent, how approach) exitEffect {
 	}
 	switch next.phase {
 	case working:
-		o.reopen(x, before, e.sent)
+		o.reopen(x, before, e)
 	case paused:
 		o.keepPaused(x, f)
 	case setAside:
@@ -73,8 +73,8 @@ func (o *observation) move(x *exit, e exitEvent, how approach) exitEffect {
 }
 
 // reopen follows the end of a streak.
-func (o *observation) reopen(x *exit, before exitState, sent time.Time) {
-	x.check = nil
+func (o *observation) reopen(x *exit, before exitState, e exitEvent) {
+	sent := e.sent
 	if before.phase == untried {
 		return
 	}
@@ -97,8 +97,7 @@ func (o *observation) reopen(x *exit, before exitState, sent time.Time) {
 	if before.streak.sign.NamesEnd && before.streak.pauses > 0 && before.phase != banned {
 		o.learn(statesTrueEnds, before.streak.sign)
 	}
-	if i := x.incident; i != nil {
-		x.incident = nil
+	if i := before.incident; i != nil && e.kind != exonerated {
 		if sent.After(i.last) { // a request that was under way may have arrived before the refusals began
 			o.site.doubted.add(i)
 		}
@@ -192,14 +191,9 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 	if limit, punished := x.meter.punishment(x.streak, o.now); punished {
 		o.emit(LearnRate{Limit: limit})
 	}
-	if !trial { // the operator may decline a trial
-		x.served = false
-		x.servedPage = false
-	}
-	x.incident = nil
 	x.meter = exitMeter{}
 	if x.Disposable {
-		x.reschedule(exitEvent{kind: excluded, until: o.now.Add(asideTime)})
+		x.apply(exitEvent{kind: excluded, until: o.now.Add(asideTime)})
 		o.emit(Drop{x.Exit})
 	} else {
 		o.emit(ban)
@@ -233,14 +227,14 @@ func (o *observation) scheduleTests(x *exit, q *Check, last bool) {
 	mayBeCached := k.sign.Outcome == site.Refused && !o.knows(meansLimit, k.sign)
 	requestWillNotDo := decisive || mayBeCached || k.sign == site.Timeout || last
 	running := x.check == q
-	x.check = nil
-	q.step.Kind = Stop
 	pauseNeedsControl := x.phase == paused && requestWillNotDo && k.end.Sub(o.now) <= longestPause
 	needsControl := x.phase == banned || pauseNeedsControl
 	if !usable || !needsControl || x.Disposable {
+		x.apply(exitEvent{kind: testLeftToRequest})
+		q.step.Kind = Stop
 		return
 	}
-	x.check = q
+	x.apply(exitEvent{kind: testLeftToCheck, check: q})
 	q.question = whyRejected
 	q.step.Kind = Test
 	q.step.Elsewhere = decisive && x.phase == paused
@@ -263,8 +257,8 @@ func (o *observation) skipTest(e TestSkipped) {
 	case e.Later && q.step.AfterBan:
 		q.step.At = o.now.Add(banAfter)
 		return
-	case x != nil && x.check == q: // the next request is the test
-		x.check = nil
+	case x != nil && x.check == q:
+		x.apply(exitEvent{kind: testLeftToRequest})
 		o.emit(Wake{})
 	}
 	q.step.Kind = Stop

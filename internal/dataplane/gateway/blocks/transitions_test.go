@@ -97,6 +97,64 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 	}
 }
 
+func TestAnExitsRecordFollowsItsEvents(t *testing.T) {
+	type record struct {
+		phase              phase
+		served, servedPage bool
+		check              *Check
+		incident           *incident
+	}
+	running, other := &Check{}, &Check{}
+	open, later := &incident{}, &incident{}
+	// troubled is an exit that has got a page, and then rejections with a check.
+	troubled := func(p phase) record { return record{p, true, true, running, open} }
+	healthy := record{phase: working, served: true, servedPage: true}
+	others := exitFacts{approach: ask, hasWorked: true, groupHasWorked: true, othersServed: true, lastingAfter: banAfter}
+	alone := exitFacts{hasWorked: true, groupHasWorked: true, mayTry: true, lastingAfter: banAfter}
+	for _, c := range []struct {
+		name  string
+		from  record
+		event exitEvent
+		facts exitFacts
+		want  record
+	}{
+		{"a static file is no page", record{}, exitEvent{kind: gotStaticFile}, others, record{served: true}},
+		{"a static file takes no page back", healthy, exitEvent{kind: gotStaticFile}, others, healthy},
+		{"a page counts during a check", record{phase: confirming, check: running}, exitEvent{kind: gotPage}, others, record{confirming, true, true, running, nil}},
+		{"the first rejection begins an incident", record{phase: suspected}, exitEvent{kind: rejectionCounted, incident: open}, others, record{phase: suspected, incident: open}},
+		{"further rejections join it", troubled(paused), exitEvent{kind: rejectionCounted, incident: later}, others, troubled(paused)},
+		{"a control begins a check", record{phase: confirming}, exitEvent{kind: controlSent, check: running}, others, record{phase: confirming, check: running}},
+		{"a URL that works elsewhere begins one", record{phase: suspected}, exitEvent{kind: urlWorksElsewhere, check: running}, others, record{phase: confirming, check: running}},
+		{"but replaces none", troubled(confirming), exitEvent{kind: urlWorksElsewhere, check: other}, others, troubled(confirming)},
+		{"a confirmed silence brings its check", healthy, exitEvent{kind: confirmed, sign: site.Timeout, check: other}, others, record{paused, true, true, other, nil}},
+		{"a confirmed limit keeps its check", troubled(confirming), exitEvent{kind: confirmed, sign: tooMany}, others, troubled(paused)},
+		{"a control that shows nothing ends the check", troubled(confirming), exitEvent{kind: unexplained}, others, record{suspected, true, true, nil, open}},
+		{"so does a test that shows nothing", troubled(paused), exitEvent{kind: unexplained}, others, record{paused, true, true, nil, open}},
+		{"a check takes over the tests", troubled(paused), exitEvent{kind: testLeftToCheck, check: other}, others, record{paused, true, true, other, open}},
+		{"a request takes them over", troubled(paused), exitEvent{kind: testLeftToRequest}, others, record{paused, true, true, nil, open}},
+		{"another gateway takes them over", troubled(paused), exitEvent{kind: testedElsewhere}, others, record{paused, true, true, nil, open}},
+		{"a served test ends the check and the incident", troubled(paused), exitEvent{kind: requestServed}, others, healthy},
+		{"so does a served control", troubled(confirming), exitEvent{kind: cleared}, others, healthy},
+		{"so does another cause", troubled(paused), exitEvent{kind: exonerated}, others, healthy},
+		{"a ban takes the pages back", troubled(confirming), exitEvent{kind: confirmed, sign: forbidden}, others, record{phase: banned, check: running}},
+		{"a trial does not", troubled(confirming), exitEvent{kind: confirmed, sign: forbidden}, alone, record{banned, true, true, running, nil}},
+		{"a new streak after a ban keeps the record", troubled(banned), exitEvent{kind: requestRejected, sign: forbidden}, others, troubled(confirming)},
+		{"a scope gets no check", troubled(confirming), exitEvent{kind: copiedToScope}, others, record{suspected, true, true, nil, nil}},
+		{"a scope gets the incident of its limit", troubled(paused), exitEvent{kind: copiedToScope, incident: open}, others, record{paused, true, true, nil, open}},
+		{"only the pages are not forgotten", troubled(banned), exitEvent{kind: forgotten}, others, record{untried, true, true, nil, nil}},
+	} {
+		x := exitState{phase: c.from.phase, served: c.from.served, servedPage: c.from.servedPage, check: c.from.check, incident: c.from.incident}
+		if x.phase > working {
+			x.streak = streak{since: epoch, last: epoch, sign: forbidden, pauses: len(pauses)}
+		}
+		c.event.sent, c.event.now = at(20), at(20)
+		x, _ = x.next(c.event, c.facts)
+		if got := (record{x.phase, x.served, x.servedPage, x.check, x.incident}); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", c.name, got, c.want)
+		}
+	}
+}
+
 func TestPausesGrowAndFollowAStatedEndUntilItHasProvedFalse(t *testing.T) {
 	pausesAfter := func(sign site.Sign, retryAfter time.Duration) (all [4]time.Duration, last streak) {
 		x, now := exitState{phase: working}, epoch

@@ -27,7 +27,7 @@ func excuse(s *Site, x *exit, now time.Time) {
 		delete(s.notes, gatewayapi.Errs)
 	}
 	if x.phase == paused && mayBeProxys(x.streak.sign) {
-		*x = exit{Exit: x.Exit, seen: x.seen, served: x.served, servedPage: x.servedPage, meter: x.meter}
+		x.forget()
 		delete(s.paused, x.ID)
 	}
 	x.excused = now
