@@ -120,7 +120,7 @@ func confidenceOf(c gatewayapi.Conclusion, g grounds) confidence {
 
 // groundsOf collects what s knows about sign.
 func groundsOf(s *Site, sign site.Sign, now time.Time) grounds {
-	_, onLogin := s.Logins.statedEnd(sign)
+	onLogin := s.Logins.areLimitedWith(sign)
 	g := grounds{
 		tally: s.tallies.get(sign, now), sign: sign, hasEnded: s.facts.haveEnded(sign, now), onLogin: onLogin || s.Scope.IsCredentials,
 		hadOutage: s.history.outages > 0 || s.history.trouble.paused != site.Sign{},

@@ -106,9 +106,11 @@ func findingsOf(s *Site, now time.Time) (all []gatewayapi.Finding) {
 			f.Unsure = true
 		case certain:
 		}
-		f.Platform, _ = site.ParsePlatformKey(s.key.Site)
+		if platform, isPlatform := site.ParsePlatformKey(s.key.Site); isPlatform {
+			f.Platform = platform
+		}
 		if c == gatewayapi.Limits {
-			loginEnd, _ := s.Logins.statedEnd(sign)
+			loginEnd := s.Logins.statedEnd(sign)
 			f.Login = known.onLogin
 			f.EndsIn = gatewayapi.MillisOf(policy.Later(policy.Later(p.end, loginEnd), now).Sub(now))
 		}

@@ -307,7 +307,7 @@ func (l *login) mayHoldOnlyBadURLs(now time.Time) bool {
 // limitedBy reports whether the login of r is known to be limited with the sign of r.
 func (all *Logins) limitedBy(r *Case) bool {
 	l := all.find(&r.Request)
-	return l != nil && l.explained && l.sign == r.Sign
+	return l != nil && l.isLimitedWith(r.Sign)
 }
 
 // explains reports whether r can be put down to its login without a control request. While the login is stopped, every fourth try gets one.
@@ -320,16 +320,27 @@ func (all *Logins) explains(r *Case) bool {
 	return doubts < r.Guesses || testsLogin
 }
 
-// statedEnd returns the last end of a stopped login, and whether there is such a login.
-func (all *Logins) statedEnd(sign site.Sign) (end time.Time, limited bool) {
+// areLimitedWith reports whether any login is known to be limited with that sign.
+func (all *Logins) areLimitedWith(sign site.Sign) bool {
 	for _, l := range all.byKey.All() {
-		if l.explained && l.sign == sign {
-			end = policy.Later(end, l.end)
-			limited = true
+		if l.isLimitedWith(sign) {
+			return true
 		}
 	}
-	return end, limited
+	return false
 }
+
+// statedEnd returns the last end that the site has stated to such a login, or zero.
+func (all *Logins) statedEnd(sign site.Sign) (end time.Time) {
+	for _, l := range all.byKey.All() {
+		if l.isLimitedWith(sign) {
+			end = policy.Later(end, l.end)
+		}
+	}
+	return end
+}
+
+func (l *login) isLimitedWith(sign site.Sign) bool { return l.explained && l.sign == sign }
 
 // handOver copies the logins to a scope, and frees those that its limit has held back.
 func (all *Logins) handOver(section *Logins, e *scopes.Separation) {

@@ -140,7 +140,7 @@ func (r limitFinder) limitOfExit(i *incident) gatewayapi.Limit {
 	if g := s.groups[x.Group]; isNew && x.Disposable && g != nil {
 		g.limitedIDs++
 	} else if isNew && !x.Disposable && !r.knows(limitsMostExits, i.sign) {
-		if inUse, limited := s.exitsSince(r.now.Add(-time.Minute), i.sign); 2*limited > inUse {
+		if mostAreLimited(s.exitsSince(r.now.Add(-time.Minute)), i.sign) {
 			r.learn(limitsMostExits, i.sign)
 		}
 	}
@@ -171,7 +171,7 @@ func (r limitFinder) limitOfSite(i *incident) gatewayapi.Limit {
 		l.Pause = gatewayapi.MillisOf(closed * 2 / 3)
 		l.Closed = gatewayapi.MillisOf(closed)
 	}
-	l.Exits, _ = s.exitsSince(s.rates.run.since, i.sign)
+	l.Exits = len(s.exitsSince(s.rates.run.since))
 	s.rates = rates{run: next, served: s.rates.served, activeSince: s.rates.activeSince}
 	r.learn(limitsMostExits, i.sign)
 	return l
@@ -188,19 +188,27 @@ func (r limitFinder) reachOf(x *exit, sign site.Sign) string {
 	return x.ID
 }
 
-// exitsSince counts the exits that have worked and were in use since then, and those among them that have met a limit.
-// Those include the exits that still keep getting the limit's sign, because all waiting requests would rush to them when they reopen.
-func (s *Site) exitsSince(then time.Time, sign site.Sign) (inUse, limited int) {
+// exitsSince returns the exits that have worked and were in use since then.
+func (s *Site) exitsSince(then time.Time) (inUse []*exit) {
 	for _, x := range s.exits {
 		if x.served && !x.seen.Before(then) {
-			inUse++
-			isStillLimited := x.phase == paused && x.streak.sign == sign && x.streak.pauses >= rejectionsToLimit
-			if x.meter.limited() || isStillLimited {
-				limited++
-			}
+			inUse = append(inUse, x)
 		}
 	}
-	return inUse, limited
+	return inUse
+}
+
+// mostAreLimited reports whether more than half of the exits have met a limit. Those include the exits that still keep
+// getting the limit's sign, because all waiting requests would rush to them when they reopen.
+func mostAreLimited(exits []*exit, sign site.Sign) bool {
+	limited := 0
+	for _, x := range exits {
+		isStillLimited := x.phase == paused && x.streak.sign == sign && x.streak.pauses >= rejectionsToLimit
+		if x.meter.limited() || isStillLimited {
+			limited++
+		}
+	}
+	return 2*limited > len(exits)
 }
 
 // shortestQuota is the shortest period of a stated quota that is used at full speed. A shorter one would cause a rejection every few pages.
