@@ -1,8 +1,8 @@
 // Command worlds is make bench-worlds. It builds the simulation of test/pushback so that one seed gives one crawl, and runs it with the
 // arguments after --. With -base, it also builds the simulation of that commit, and has the two compared.
 //
-// Exact crawls need a few changes to Go's runtime (overlay.go). They are made in temporary copies of the installed toolchain's files, and
-// no other command uses them. If they do not fit the toolchain, the simulation runs without them.
+// Exact crawls need a few changes to Go's runtime (hack/overlay). They are made in temporary copies of the installed toolchain's files, and
+// only the simulation uses them. If they do not fit the toolchain, the simulation runs without them.
 package main
 
 import (
@@ -16,6 +16,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/overlay"
 )
 
 func main() {
@@ -77,14 +79,18 @@ func exactBuildFlags(ctx context.Context, dir string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	overlay, err := writeOverlay(goroot, dir)
+	sources, err := overlay.ExactSchedule(goroot)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := output(ctx, "go", "build", "-overlay", overlay, "math/rand", "math/rand/v2"); err != nil {
+	file, err := sources.Write(dir)
+	if err != nil {
 		return nil, err
 	}
-	return []string{"-overlay", overlay}, nil
+	if _, err := output(ctx, "go", "build", "-overlay", file, "math/rand", "math/rand/v2"); err != nil {
+		return nil, err
+	}
+	return []string{"-overlay", file}, nil
 }
 
 func build(ctx context.Context, tree, program string, buildFlags []string) error {

@@ -1,4 +1,4 @@
-package main
+package overlay
 
 import (
 	"os"
@@ -20,7 +20,7 @@ func TestAToolchainThatDoesNotFitIsNamedAndLeftUnchanged(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(goroot, "src", edits[1].file), []byte(source), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := writeOverlay(goroot, t.TempDir()); err == nil || !strings.Contains(err.Error(), edits[1].file) {
+	if _, err := ExactSchedule(goroot); err == nil || !strings.Contains(err.Error(), edits[1].file) {
 		t.Errorf("got %v, want an error that names %s", err, edits[1].file)
 	}
 	if content, err := os.ReadFile(file); err != nil || string(content) != source+edits[0].from {

@@ -1,7 +1,6 @@
-package main
+package overlay
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -64,35 +63,23 @@ var edits = []edit{
 	{"runtime/proc.go", "if pp.schedtick%61 == 0 &&", "if !exactSchedule && pp.schedtick%61 == 0 &&"},
 }
 
-// writeOverlay writes edited copies of the files in goroot to dir, and returns the file for go build -overlay.
-func writeOverlay(goroot, dir string) (string, error) {
+// ExactSchedule returns the changes to the standard library in goroot with which one seed gives one order of goroutines.
+func ExactSchedule(goroot string) (Sources, error) {
 	library := filepath.Join(goroot, "src")
-	sources := map[string]string{"runtime/exact_schedule.go": addedSource}
+	sources := Sources{filepath.Join(library, "runtime/exact_schedule.go"): addedSource}
 	for _, e := range edits {
-		if sources[e.file] == "" {
-			original, err := os.ReadFile(filepath.Join(library, e.file))
+		path := filepath.Join(library, e.file)
+		if sources[path] == "" {
+			original, err := os.ReadFile(path)
 			if err != nil {
-				return "", err
+				return nil, err
 			}
-			sources[e.file] = string(original)
+			sources[path] = string(original)
 		}
-		if n := strings.Count(sources[e.file], e.from); n != 1 {
-			return "", fmt.Errorf("%s has %q %d times instead of once", e.file, e.from, n)
+		if n := strings.Count(sources[path], e.from); n != 1 {
+			return nil, fmt.Errorf("%s has %q %d times instead of once", e.file, e.from, n)
 		}
-		sources[e.file] = strings.Replace(sources[e.file], e.from, e.to, 1)
+		sources[path] = strings.Replace(sources[path], e.from, e.to, 1)
 	}
-	replacements := map[string]string{}
-	for file, source := range sources {
-		replacement := filepath.Join(dir, strings.ReplaceAll(file, "/", "_"))
-		replacements[filepath.Join(library, file)] = replacement
-		if err := os.WriteFile(replacement, []byte(source), 0o600); err != nil {
-			return "", err
-		}
-	}
-	encoded, err := json.Marshal(map[string]any{"Replace": replacements})
-	if err != nil {
-		return "", err
-	}
-	overlay := filepath.Join(dir, "overlay.json")
-	return overlay, os.WriteFile(overlay, encoded, 0o600)
+	return sources, nil
 }
