@@ -1,0 +1,115 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"runtime"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// trials run tests without the chosen conditions.
+type trials struct {
+	conditions []condition
+	// chosen has the number of each chosen condition by its key.
+	chosen   map[string]int
+	progress *progress
+}
+
+// run begins with the quickest tests, because a condition that one has noticed is not tried again. The worlds come last.
+func (tr *trials) run(ctx context.Context, tests []test, longest time.Duration) error {
+	if err := sideBySide(ctx, tests, tr.addBaseline); err != nil {
+		return err
+	}
+	took := func(t test) time.Duration {
+		b, _ := tr.progress.baselineOf(t)
+		return b.Took
+	}
+	var ordinary, worlds []test
+	for _, t := range slices.SortedFunc(slices.Values(tests), func(a, b test) int { return cmp.Compare(took(a), took(b)) }) {
+		switch {
+		case took(t) > longest:
+		case t.isWorld:
+			worlds = append(worlds, t)
+		default:
+			ordinary = append(ordinary, t)
+		}
+	}
+	return sideBySide(ctx, append(ordinary, worlds...), tr.try)
+}
+
+func sideBySide(ctx context.Context, tests []test, do func(context.Context, test) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(runtime.GOMAXPROCS(0))
+	for _, t := range tests {
+		group.Go(func() error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			return do(ctx, t)
+		})
+	}
+	return group.Wait()
+}
+
+func (tr *trials) addBaseline(ctx context.Context, t test) error {
+	if _, known := tr.progress.baselineOf(t); known {
+		return nil
+	}
+	start := time.Now()
+	printed, decided, err := t.runUnchanged(ctx)
+	if err != nil {
+		return err
+	}
+	b := baseline{Took: time.Since(start), Untried: tr.keysOf(decided)}
+	if t.isWorld {
+		b.Outcome = string(printed)
+	}
+	tr.progress.addBaseline(t, b)
+	return nil
+}
+
+func (tr *trials) try(ctx context.Context, t test) error {
+	unchanged, _ := tr.progress.baselineOf(t)
+	var open []int
+	for _, key := range unchanged.Untried {
+		number, isChosen := tr.chosen[key]
+		f := tr.progress.findingOf(key)
+		isSettled := f.NoticedBy != "" || (t.isWorld && f.Changes != "")
+		if isChosen && !isSettled {
+			open = append(open, number)
+		}
+	}
+	limit := 3*time.Second + 4*unchanged.Took
+	needed := neededAmong(open, func(off []int) bool { return t.differsWithout(ctx, off, unchanged, limit) })
+	// A second run with more time keeps a busy machine or an unlucky schedule from counting as a test.
+	needed = slices.DeleteFunc(needed, func(number int) bool { return !t.differsWithout(ctx, []int{number}, unchanged, 2*limit) })
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	tr.progress.addTrial(t, tr.keysOf(open), tr.keysOf(needed))
+	return nil
+}
+
+// neededAmong returns the conditions that make a test differ when they alone are off. Most tests need none of them, so it first
+// switches off all at once, and halves the set only if the test then differs.
+func neededAmong(conditions []int, differsWithout func([]int) bool) []int {
+	if len(conditions) == 0 || !differsWithout(conditions) {
+		return nil
+	}
+	if len(conditions) == 1 {
+		return slices.Clone(conditions)
+	}
+	half := len(conditions) / 2
+	return append(neededAmong(conditions[:half], differsWithout), neededAmong(conditions[half:], differsWithout)...)
+}
+
+func (tr *trials) keysOf(numbers []int) []string {
+	keys := make([]string, len(numbers))
+	for i, number := range numbers {
+		keys[i] = tr.conditions[number].key
+	}
+	return keys
+}
