@@ -12,7 +12,7 @@ DATE ?= $(shell TZ=UTC git log -1 --date=iso-strict-local --format=%cd 2>/dev/nu
 LDFLAGS := -s -w $(foreach v,version=$(VERSION) revision=$(REVISION) date=$(DATE),-X $(MODULE)/internal/platform/version.$(v))
 STAMP = -version '$(VERSION)' -revision '$(REVISION)' -date '$(DATE)'
 
-# Programs, tools, vet and the linter all use the release's build settings: static linking and trimmed paths. Each different set of
+# Programs, tools and the linter all use the release's build settings: static linking and trimmed paths. Each different set of
 # flags would recompile the Kubernetes libraries, which takes minutes. Trimmed paths also let all clones on a machine share the build
 # cache. Debug information is off, because it is a fifth of the compiler's work and the linker discards it anyway.
 # Without grpcnotrace, gRPC's trace pages make the linker keep every exported method of every SDK, a third of the operator's size.
@@ -117,7 +117,7 @@ controlplane: ## Download or build etcd and kube-apiserver for epx up and the be
 controlplane-for-tests:
 	@$(GO) run ./hack/controlplane -tests >/dev/null
 
-# Most tests wait more than they compute, so more of them run at once than there are cores. make verify runs go vet.
+# Most tests wait more than they compute, so more of them run at once than there are cores. make lint has the checks of go vet.
 GOTEST = $(GO) test -json -vet=off -timeout 30m -p 4 -parallel 6
 # The race detector needs cgo, but the programs that the tests build do not. Race detection is off for bcrypt's cipher, which shares
 # no state and would otherwise take a second for each password.
@@ -361,7 +361,6 @@ verify: ## Check that generated files, modules and formatting are up to date, an
 	$(GO) mod verify
 	$(GO) mod tidy -diff
 	@test -z "$$(gofmt -l api cmd docs hack internal pkg test 2>/dev/null)" || { echo 'not formatted:'; gofmt -l api cmd docs hack internal pkg test; exit 1; }
-	$(GO) vet ./...
 	@# This compiles without linking, into the cache that make epx-clients uses.
 	for client in darwin_arm64 windows_amd64; do GOOS=$${client%_*} GOARCH=$${client#*_} $(GO) list -export ./cmd/epx >/dev/null; done
 	@before=$$(hack/checksum); $(MAKE) --no-print-directory generate; after=$$(hack/checksum); \
