@@ -357,12 +357,11 @@ generate: ## Generate deep copies, CRDs, RBAC and the references of objects, fla
 	$(GO) run ./hack/reference
 
 .PHONY: verify
-verify: ## Check that generated files, modules and formatting are up to date, and that epx compiles for macOS and Windows.
+verify: ## Check that generated files, modules and formatting are up to date, and the types of epx for macOS and Windows.
 	$(GO) mod verify
 	$(GO) mod tidy -diff
 	@test -z "$$(gofmt -l api cmd docs hack internal pkg test 2>/dev/null)" || { echo 'not formatted:'; gofmt -l api cmd docs hack internal pkg test; exit 1; }
-	@# This compiles without linking, into the cache that make epx-clients uses.
-	for client in darwin_arm64 windows_amd64; do GOOS=$${client%_*} GOARCH=$${client#*_} $(GO) list -export ./cmd/epx >/dev/null; done
+	printf '%s\n' darwin_arm64 windows_amd64 | xargs -P 2 -I PLATFORM $(GO) run ./hack/typecheck PLATFORM ./cmd/epx
 	@before=$$(hack/checksum); $(MAKE) --no-print-directory generate; after=$$(hack/checksum); \
 	  test "$$before" = "$$after" || { echo 'generated files were out of date; they are regenerated now:'; git --no-pager diff --stat -- api charts config docs; exit 1; }
 
