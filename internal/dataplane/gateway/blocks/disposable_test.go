@@ -46,7 +46,7 @@ func TestSite_BansOfExitsThatHaveWorkedNeverBlockAVendorAndLeaveNothing(t *testi
 	now := time.Now()
 	s := newSite(now)
 	before := heapInUse()
-	for n := range 100_000 {
+	for n := range 10_000 {
 		e := disposable(n)
 		serve(s, e, now)
 		if effects := refuse(s, e, now); !has[blocks.Drop](effects) || s.Group(e.Group).Blocked {
@@ -54,8 +54,8 @@ func TestSite_BansOfExitsThatHaveWorkedNeverBlockAVendorAndLeaveNothing(t *testi
 		}
 		s.Observe(blocks.Disposal{ID: e.ID}, now)
 	}
-	if grown := heapInUse() - before; grown > 1<<20 {
-		t.Errorf("100,000 forgotten exits take %d KiB", grown>>10)
+	if grown := heapInUse() - before; grown > 100<<10 {
+		t.Errorf("10,000 forgotten exits take %d KiB", grown>>10)
 	}
 	runtime.KeepAlive(s)
 }

@@ -55,19 +55,22 @@ func visitOnce(table *blocks.Table, host, principal string, now time.Time) {
 	serve(table.Open(blocks.Key{Site: host}, host, principal, now), blocks.Exit{ID: "a", Group: "own"}, now)
 }
 
+// Each host serves two pages, because those that serve only one are forgotten long before the table is full.
 func TestTable_ABroadCrawlStaysBoundedAndLeavesTheSitesOfOthers(t *testing.T) {
 	table, now := blocks.NewTable(anyPage), time.Now()
 	visitOnce(table, "shop.test", "modest", now)
 	before := heapInUse()
-	for n := range 100_000 {
-		visitOnce(table, fmt.Sprintf("host-%d.test", n), "broad", now)
+	for n := range 8000 {
+		host := fmt.Sprintf("host-%d.test", n)
+		visitOnce(table, host, "broad", now)
+		visitOnce(table, host, "broad", now)
 	}
 	if grown := heapInUse() - before; grown > 48<<20 {
-		t.Errorf("100,000 hosts take %d MiB", grown>>20)
+		t.Errorf("a full table takes %d MiB", grown>>20)
 	}
-	for _, host := range []string{"shop.test", "host-99999.test"} {
-		if table.Get(blocks.Key{Site: host}) == nil {
-			t.Errorf("%s was forgotten", host)
+	for host, want := range map[string]bool{"shop.test": true, "host-0.test": false, "host-7999.test": true} {
+		if kept := table.Get(blocks.Key{Site: host}) != nil; kept != want {
+			t.Errorf("%s: kept is %t", host, kept)
 		}
 	}
 }
