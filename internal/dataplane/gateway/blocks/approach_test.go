@@ -37,6 +37,40 @@ func TestTheCheapestApproachIsChosenThatIsSafe(t *testing.T) {
 	inVain := func(s scene) {
 		s.site.badURLs.inVain = map[principalSign]int{s.rejection.principalSign(): urlsToDoubtRetries}
 	}
+	metPausedExit := func(s scene) {
+		earlier := Settled(Rejection{Sign: s.rejection.Sign}, Judgement{Verdict: Paused})
+		s.rejection.Earlier = append(s.rejection.Earlier, earlier)
+	}
+	blamedBefore := func(s scene) {
+		earlier := Settled(Rejection{Sign: s.rejection.Sign}, Judgement{Verdict: Occasional})
+		earlier.blamed = true
+		s.rejection.Earlier = append(s.rejection.Earlier, earlier)
+	}
+	strayError := func(s scene) {
+		s.rejection.Earlier = append(s.rejection.Earlier, Settled(Rejection{Sign: badGateway}, Judgement{Verdict: Guessed}))
+	}
+	lastTry := func(s scene) { s.rejection.Guesses = 0 }
+	oneTry := func(s scene) { s.rejection.Origin.NoControls = true }
+	withLogin := func(s scene) { s.rejection.Login = 1 }
+	needsProof := func(s scene) { s.rejection.NeedsProof = true }
+	shortEnd := func(s scene) { s.rejection.RetryAfter = time.Second }
+	endConfirmed := func(s scene) { s.site.history.nextEndTest = at(60) }
+	deadHost := func(s scene) { s.site.history = history{} }
+	allFail := func(s scene) { s.group.phase = open }
+	neverServed := func(s scene) { s.exit.served = false }
+	vendorsID := func(s scene) { s.exit.Disposable = true }
+	proven := func(s scene) { s.exit.incident = &incident{proven: 1} }
+	pausedLong := func(s scene) {
+		in(paused)(s)
+		s.exit.streak.pauses = len(pauses)
+	}
+	testedBefore := func(s scene) {
+		metPausedExit(s)
+		proven(s)
+		s.rejection.Earlier[0].incident = s.exit.incident
+	}
+	maintenance := site.Sign{Outcome: site.Failed, Name: "503", NamesEnd: true}
+	quotaUsedUp := site.Sign{Outcome: site.Limited, Name: "403", Temporary: true}
 	for _, c := range []struct {
 		name  string
 		sign  site.Sign
@@ -47,17 +81,17 @@ func TestTheCheapestApproachIsChosenThatIsSafe(t *testing.T) {
 		{"a refusal that is known as a limit", forbidden, given{known(meansLimit)}, presume},
 		{"a challenge, even then", challenge, given{known(meansLimit)}, ask},
 		{"a limit", tooMany, nil, presume},
-		{"a limit that may be on the login", tooMany, given{func(s scene) { s.rejection.Login = 1 }}, ask},
+		{"a limit that may be on the login", tooMany, given{withLogin}, ask},
 		{"a limit on a URL that has met it before", tooMany, given{rejectedBefore}, guess},
-		{"the last try", tooMany, given{func(s scene) { s.rejection.Guesses = 0 }}, ask},
+		{"the last try", tooMany, given{lastTry}, ask},
 		{"a subresource", tooMany, given{func(s scene) { s.rejection.BestEffort = true }}, neverAsk},
 		{"a first long end", tooManyTill, given{longEnd}, presume},
 		{"a second one for the same URL", tooManyTill, given{longEnd, rejectedBefore}, ask},
-		{"unless one was just confirmed", tooManyTill, given{longEnd, rejectedBefore, func(s scene) { s.site.history.nextEndTest = at(60) }}, presume},
+		{"unless one was just confirmed", tooManyTill, given{longEnd, rejectedBefore, endConfirmed}, presume},
 		{"a server error", badGateway, nil, guess},
 		{"a second in a row", badGateway, given{in(suspected)}, ask},
-		{"at a host that has never worked", badGateway, given{in(suspected), func(s scene) { s.site.history = history{} }}, guess},
-		{"while all exits fail", badGateway, given{func(s scene) { s.group.phase = open }}, presume},
+		{"at a host that has never worked", badGateway, given{in(suspected), deadHost}, guess},
+		{"while all exits fail", badGateway, given{allFail}, presume},
 		{"a failed test", unavailable, given{in(paused)}, presume},
 		{"with another server error than before", unavailable, given{in(paused), func(s scene) { s.rejection.Sign = badGateway }}, ask},
 		{"whose URL may be bad", unavailable, given{in(paused), known(meansBadURL)}, ask},
@@ -65,6 +99,58 @@ func TestTheCheapestApproachIsChosenThatIsSafe(t *testing.T) {
 		{"its second try", tooMany, given{known(meansBadURL), inVain, rejectedBefore}, ask},
 		{"a limited new ID", tooMany, given{newID}, presume},
 		{"the third for one URL", tooMany, given{newID, rejectedBefore, rejectedBefore}, ask},
+		{"a new ID for a URL that a control has blamed", tooMany, given{newID, blamedBefore}, ask},
+		{"a URL meets the limit of three IDs that have worked", tooMany, given{vendorsID, metPausedExit, metPausedExit}, presume},
+		{"a URL meets the third unusable entry of a list", tooMany, given{neverServed, rejectedBefore, rejectedBefore}, presume},
+
+		// A mistake would cost an exit.
+		{"a reset at a site without a firewall", site.Reset, nil, guess},
+		{"a reset at a site whose firewall has just banned an exit", site.Reset, given{known(addressIsKey)}, ask},
+		{"a 429 must last, even after a ban with that status", tooMany, given{known(addressIsKey)}, presume},
+		{"a refused ID is dropped, even while all are refused", forbidden, given{vendorsID, allFail}, ask},
+		{"a refused member of a pool is only paused then", forbidden, given{allFail}, presume},
+		{"the trial of a blocked group", tooMany, given{func(s scene) { s.exit.role = timedTrial }}, ask},
+
+		// One URL must not pause every exit that works.
+		{"a URL gets a known limit's 403 again", forbidden, given{known(meansLimit), rejectedBefore}, guess},
+		{"a URL gets 502 again", badGateway, given{in(suspected), rejectedBefore}, guess},
+		{"a URL gets a 403 again, which waiting does not end", forbidden, given{rejectedBefore}, ask},
+		{"a 403 that only forbidden URLs have had", forbidden, given{known(meansBadURL), inVain}, ask},
+		{"the 429 of bad URLs hits one exit twice in a row", tooMany, given{known(meansBadURL), inVain, in(suspected)}, presume},
+
+		// A stated end pauses each exit that the request tries.
+		{"a URL that a control has blamed states an end again", tooManyTill, given{blamedBefore}, ask},
+		{"the same under a known limit", tooManyTill, given{known(meansLimit), blamedBefore}, presume},
+		{"a URL is told to wait by its fourth exit", tooManyTill, given{metPausedExit, metPausedExit, metPausedExit}, ask},
+		{"a long end is followed by a short one", tooManyTill, given{longEnd, rejectedBefore, shortEnd}, presume},
+		{"a cache puts the same long end on each 503", maintenance, given{longEnd, rejectedBefore, endConfirmed}, ask},
+		{"a confirmed end does not explain a bare 429", tooMany, given{lastTry, endConfirmed}, ask},
+		{"nor the quota of a login", tooManyTill, given{longEnd, withLogin, endConfirmed}, ask},
+		{"a Site that allows one try is told an end", tooManyTill, given{oneTry}, neverAsk},
+		{"the same Site is refused", forbidden, given{oneTry}, ask},
+
+		// The limit may be on the login.
+		{"a login meets the known limit of the exits", tooMany, given{withLogin, known(meansLimit)}, presume},
+		{"a login gets one 503", unavailable, given{withLogin}, guess},
+		{"a login gets many", unavailable, given{withLogin, known(meansChance)}, ask},
+		{"but through an exit that has never worked", unavailable, given{withLogin, known(meansChance), neverServed}, guess},
+
+		// The host has never served a page.
+		{"a dead host times out", site.Timeout, given{deadHost}, guess},
+		{"a crawl begins during announced maintenance", maintenance, given{deadHost, in(suspected)}, ask},
+
+		// The request has tested a paused exit.
+		{"a request that is repeated only if the exit is the cause", tooMany, given{in(paused), needsProof}, insist},
+		{"the same after a control has shown that", tooMany, given{in(paused), needsProof, proven}, presume},
+		{"a used-up quota turns into a bare 403", quotaUsedUp, given{in(paused), func(s scene) { s.rejection.Sign = forbidden }}, ask},
+		{"a URL is told an end for the second time", tooManyTill, given{in(paused), rejectedBefore}, presume},
+		{"for the third time", tooManyTill, given{in(paused), rejectedBefore, rejectedBefore}, ask},
+		{"for the first time, after stray errors", tooManyTill, given{in(paused), strayError, strayError}, presume},
+		{"a bad URL cannot explain an exit that has never worked", unavailable, given{in(paused), known(meansBadURL), neverServed}, presume},
+		{"a session tests its exit again after a short pause", tooMany, given{in(paused), testedBefore}, presume},
+		{"after a long one", tooMany, given{pausedLong, testedBefore}, ask},
+		{"but the exit has never worked", tooMany, given{pausedLong, testedBefore, neverServed}, presume},
+		{"a request comes from another paused exit", tooMany, given{pausedLong, proven, metPausedExit}, presume},
 	} {
 		s := newScene(c.sign)
 		for _, change := range c.given {

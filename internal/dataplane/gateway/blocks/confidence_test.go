@@ -14,6 +14,8 @@ func TestEachConclusionNeedsItsEvidence(t *testing.T) {
 		statedEnd   = site.Sign{Outcome: site.Limited, Name: "429", NamesEnd: true}
 		badGateway  = site.Sign{Outcome: site.Failed, Name: "502"}
 		unavailable = site.Sign{Outcome: site.Failed, Name: "503"}
+		maintenance = site.Sign{Outcome: site.Failed, Name: "503", NamesEnd: true}
+		usersRule   = site.Sign{Outcome: site.Limited, Name: "slow-down", Temporary: true}
 	)
 	for name, c := range map[string]struct {
 		conclusion gatewayapi.Conclusion
@@ -52,6 +54,29 @@ func TestEachConclusionNeedsItsEvidence(t *testing.T) {
 		"429 among pages":            {gatewayapi.Errs, grounds{sign: tooMany}, unsure},
 		"refusals without a control": {gatewayapi.NoControl, grounds{sign: refusal}, certain},
 		"refusals of a login":        {gatewayapi.NoControl, grounds{sign: refusal, onLogin: true}, unsaid},
+
+		"an overloaded site is closed by our own rate": {gatewayapi.Down, grounds{sign: badGateway, meansLimit: true}, unsure},
+		"broken URLs have paused the only exit":        {gatewayapi.Recovered, grounds{tally: tally{comebacks: 1, givenBack: 1}}, unsure},
+		"an outage beside a limit with another sign":   {gatewayapi.Recovered, grounds{hasOtherLimit: true, tally: tally{comebacks: 1}}, unsure},
+
+		"a Site's rule calls it a limit":       {gatewayapi.Limits, grounds{sign: usersRule}, certain},
+		"a cache puts Retry-After on each 503": {gatewayapi.Limits, grounds{sign: maintenance}, unsure},
+		"pages follow a single outage":         {gatewayapi.Limits, grounds{sign: unavailable, rateHelps: true}, unsure},
+		"no URL of the login has worked later": {gatewayapi.Limits, grounds{onLogin: true, tally: tally{controlsPassed: 4}}, unsure},
+		"some URLs of the login never work":    {gatewayapi.Limits, grounds{onLogin: true, tally: tally{controlsPassed: 4, urlsWorked: 3, givenBack: 1}}, unsure},
+		"the exits have that limit too":        {gatewayapi.Limits, grounds{onLogin: true, meansLimit: true, tally: tally{controlsPassed: 4, urlsWorked: 3}}, unsure},
+
+		"a banned exit's URL works elsewhere":     {gatewayapi.Bans, grounds{sign: refusal, tally: tally{bans: 1, urlsWorked: 1}}, certain},
+		"a challenged exit's URL works elsewhere": {gatewayapi.Bans, grounds{sign: challenge, tally: tally{urlsWorked: 1}}, certain},
+		"one proxy has broken":                    {gatewayapi.Firewalls, grounds{sign: site.NoConnection, tally: tally{soundBans: 1}}, unsure},
+		"a site that flaps refuses connections":   {gatewayapi.Firewalls, grounds{sign: site.NoConnection, hasEnded: true, tally: tally{soundBans: 2}}, unsure},
+		"a site that flaps times out":             {gatewayapi.Firewalls, grounds{sign: site.Timeout, hasEnded: true, tally: tally{soundBans: 3}}, unsure},
+
+		"a refused URL still has tries left":    {gatewayapi.Forbids, grounds{sign: refusal}, unsure},
+		"a URL is given back beside a limit":    {gatewayapi.Forbids, grounds{sign: refusal, hasEnded: true, tally: tally{givenBack: 1}}, unsure},
+		"some URLs always get 503":              {gatewayapi.Errs, grounds{sign: unavailable, tally: tally{givenBack: 1}}, certain},
+		"other URLs have got past their 503":    {gatewayapi.Errs, grounds{sign: unavailable, tally: tally{givenBack: 1, urlsWorked: 1}}, unsure},
+		"503 has also paused exits for a while": {gatewayapi.Errs, grounds{sign: unavailable, hasEnded: true, tally: tally{givenBack: 1}}, unsure},
 	} {
 		if got := confidenceOf(c.conclusion, c.grounds); got != c.want {
 			t.Errorf("%s: the confidence is %d, want %d", name, got, c.want)

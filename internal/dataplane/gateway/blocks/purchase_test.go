@@ -176,3 +176,68 @@ func TestPurchase_OnlyTheBuyingTrialOfABlockedGroupBuysAnExit(t *testing.T) {
 		}
 	}
 }
+
+func TestPurchase_TheTrialOfABlockedGroupBuysNoExitForALimitOrAnOutage(t *testing.T) {
+	for _, sign := range []site.Sign{tooMany, unavailable, site.NoConnection} {
+		if got := purchase(streak{since: epoch, sign: sign, lasting: true}, exitFacts{role: buyingTrial}, at(600)); got != noEffect {
+			t.Errorf("for %s, the effect is %d", sign.Name, got)
+		}
+	}
+}
+
+func TestPurchase_WeighsWhatTheOtherExitsAndEarlierBansHaveShown(t *testing.T) {
+	lasting := func(sign site.Sign) streak {
+		return streak{since: epoch, sign: sign, lasting: true, pauses: len(pauses)}
+	}
+	for _, c := range []struct {
+		crawl  string
+		streak streak
+		facts  exitFacts
+		want   exitEffect
+	}{
+		{
+			"a new member gets 429, and its group was last served long before that test",
+			lasting(tooMany), exitFacts{groupServed: true}, noEffect,
+		},
+		{
+			"a site that has banned one exit with 429 does so with the last one",
+			lasting(tooMany), exitFacts{hasWorked: true, addressIsKey: true}, banExit,
+		},
+		{
+			"a site bans a pool's exits one after the other, until none is served",
+			lasting(forbidden), exitFacts{hasWorked: true, groupServed: true, mayTry: true}, banAsTrial,
+		},
+		{
+			"an exit misses the end of an outage, while only another tier is served",
+			lasting(unavailable), exitFacts{hasWorked: true, othersServed: true, reopened: at(30)}, noEffect,
+		},
+		{
+			"a new member misses each opening of a limit with 403, which its group gets",
+			lasting(forbidden), exitFacts{groupServed: true, endsByItself: true, mayTry: true}, noEffect,
+		},
+		{
+			"a challenge for a new member, at a site that also has outages",
+			streak{since: epoch, sign: challenge}, exitFacts{groupServed: true, reopened: at(30)}, banExit,
+		},
+		{
+			"a trial has not helped, but the site has never reopened by itself since",
+			lasting(forbidden), exitFacts{hasWorked: true, othersServed: true, addressIsNotKey: true}, banExit,
+		},
+		{
+			"a challenge, although one has once ended by itself after a trial",
+			streak{since: epoch, sign: challenge}, exitFacts{hasWorked: true, addressIsNotKey: true, endsByItself: true}, banExit,
+		},
+		{
+			"a new pool is challenged from its first request on",
+			streak{since: epoch, sign: challenge}, exitFacts{mayTry: true}, noEffect,
+		},
+		{
+			"a flaky proxy that has never worked is refused, which chance does not explain",
+			lasting(forbidden), exitFacts{flaky: true, groupServed: true, othersServed: true}, banExit,
+		},
+	} {
+		if got := purchase(c.streak, c.facts, at(600)); got != c.want {
+			t.Errorf("%s: the effect is %d, want %d", c.crawl, got, c.want)
+		}
+	}
+}
