@@ -1,164 +1,18 @@
 package retry
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-var start = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-
-const dialTimeout = 15 * time.Second
-
-// played is an event, with what the loop adds after it: whether a withheld response has fitted in memory.
-type played struct {
-	Event
-	tooLarge bool
-}
-
-func (e played) with(change func(*played)) played {
-	change(&e)
-	return e
-}
-
-func (e played) dearer() played    { return e.with(func(e *played) { e.HasDearer = true }) }
-func (e played) left() played      { return e.with(func(e *played) { e.ClientLeft = true }) }
-func (e played) large() played     { return e.with(func(e *played) { e.tooLarge = true }) }
-func (e played) outside() played   { return e.with(func(e *played) { e.OutsideSession = true }) }
-func (e played) mayReturn() played { return e.with(func(e *played) { e.MayReturn = true }) }
-func (e played) after(d time.Duration) played {
-	return e.with(func(e *played) { e.Now = start.Add(d) })
-}
-
-// thrice is what a session does after the first three events of fourTimes.
-const thrice = "retry (chance), retry (chance), retry (chance), "
-
-func fourTimes(e played, then ...played) []played { return append([]played{e, e, e, e}, then...) }
-
-func fault(cause transport.Cause, progress transport.Progress) played {
-	return played{Event: Event{Kind: Failed, Fault: transport.Fault{Cause: cause, Progress: progress}}}
-}
-
-func vendor(m proxyspec.Meaning) played {
-	return fault(transport.Explained, transport.Connected).with(func(e *played) { e.Fault.Vendor = &proxyspec.VendorError{Meaning: m} })
-}
-
-func judged(v blocks.Verdict) played {
-	return played{Event: Event{Kind: Judged, Explanation: exits.Explanation{Judgement: blocks.Judgement{Verdict: v}}}}
-}
-
-func limited(end time.Duration) played {
-	return played{Event: Event{Kind: Rejected, Sign: site.Sign{Outcome: site.Limited, NamesEnd: end > 0}, RetryAfter: end}}
-}
-
-func (e played) strikes(n int) played { return e.with(func(e *played) { e.Strikes = n }) }
-
-var (
-	stepNames  = map[Step]string{Fail: "fail", Relay: "relay", Replay: "replay", Retry: "retry", LastResort: "last resort", AwaitVerdict: "verdict"}
-	blameNames = map[exits.Blame]string{
-		exits.BlameNobody: "nobody", exits.BlameSite: "site", exits.BlameUnclear: "unclear", exits.BlameSuspected: "suspected", exits.BlameProxy: "proxy",
-		exits.BlameID: "ID", exits.BlameAllIDs: "all IDs", exits.BlameProhibition: "prohibition", exits.BlameChance: "chance", exits.BlameCertificate: "certificate",
-	}
-)
-
-// play passes events to Decide as the loop does, and describes each action.
-func play(r Request, maxTries int, events []played) string {
-	r.Deadline = start.Add(time.Minute)
-	r.DialTimeout = dialTimeout
-	s := NewState(r)
-	var steps []string
-	for _, e := range events {
-		s.attempt(start)
-		e.MaxTries = maxTries
-		e.Now = policy.Later(e.Now, start)
-		var a Action
-		s, a = Decide(s, e.Event)
-		if e.Kind == Rejected && a.Step != Relay {
-			s.withheld(!e.tooLarge)
-		}
-		if a.Step == AwaitFirstPage {
-			steps = append(steps, "first page")
-			cause, blame := a.Cause, a.Blame
-			s, a = Decide(s, Event{Kind: HostStillFails})
-			a.Cause, a.Blame = cause, blame
-		}
-		words := stepNames[a.Step]
-		add := func(applies bool, text ...any) {
-			if applies {
-				words += " " + fmt.Sprint(text...)
-			}
-		}
-		if a.Step == Fail {
-			add(true, a.Response.Code)
-		}
-		add(a.NotBefore.After(e.Now), "in ", a.NotBefore.Sub(e.Now))
-		add(a.next == higherTier, "higher")
-		add(a.next == lowerTier, "lower")
-		add(a.Step == Retry && s.Need().TunnelTest, "testing")
-		add(a.Step == Retry && s.Need().Returns, "returning")
-		add(a.Step == Retry && s.Need().Wait == exits.NoWait, "if free")
-		add(a.Cause != nil, "(", blameNames[a.Blame], ")")
-		steps = append(steps, words)
-	}
-	return strings.Join(steps, ", ")
-}
-
 func TestDecide(t *testing.T) {
-	var (
-		tunnel = Request{Mode: Tunnel}
-		get    = Request{Mode: Plain, Repeat: Always}
-		post   = Request{Mode: Plain}
-		page   = Request{Mode: InspectedInTunnel, Repeat: Always}
-		order  = Request{Mode: InspectedInTunnel}
-		bound  = func(r Request, b Binding) Request { r.Binding = b; return r }
-
-		opened, normal, blocked = played{Event: Event{Kind: Opened}}, played{Event: Event{Kind: Normal}}, played{Event: Event{Kind: Rejected, Sign: site.Sign{Outcome: site.Refused}}}
-		noExit                  = played{Event: Event{Kind: NoExit, Refusal: failure.NothingFree}}
-		noMoney                 = played{Event: Event{Kind: NoExit, Refusal: &message.Failure{Code: failure.CodeBudgetExhausted}}}
-		dead, reset, silence    = fault(transport.Closed, transport.Dialing), fault(transport.Closed, transport.Sent), fault(transport.TimedOut, transport.Sent)
-		unreachable             = fault(transport.TunnelRefused, transport.Connected).with(func(e *played) { e.Fault.Status = 502 })
-		stale                   = reset.with(func(e *played) { e.Fault.Reused = true })
-		cut                     = reset.with(func(e *played) { e.Cut = true })
-		brokenOff               = reset.with(func(e *played) { e.Kind = BrokenOff })
-		listed                  = dead.with(func(e *played) { e.Listed = true })
-		noID                    = vendor(proxyspec.NoExit)
-		refused, forbidden      = judged(blocks.ExitRefused), judged(blocks.Forbidden)
-		held, chance            = judged(blocks.Paused), judged(blocks.Occasional)
-		crowded                 = chance.with(func(e *played) { e.Excused = 3 })
-		guessed                 = judged(blocks.Guessed)
-		untried                 = chance.with(func(e *played) { e.CanExplore = true })
-		brief                   = func(e played) played { return e.with(func(e *played) { e.Effort = breadth.Brief }) }
-		single                  = func(e played) played { return e.with(func(e *played) { e.Effort = breadth.Single }) }
-		reached                 = func(e played) played { return e.with(func(e *played) { e.SiteHasWorked = true }) }
-		forbiddenHost           = fault(transport.TunnelRefused, transport.Connected).with(func(e *played) { e.Fault.Status = 403 })
-		newSession              = func(e played) played {
-			return e.with(func(e *played) { e.Assessment = exits.Assessment{SessionHasDearerExit: true, Unpromising: true} })
-		}
-		serverError    = blocked.with(func(e *played) { e.Sign.Outcome = site.Failed })
-		deadHost       = unreachable.with(func(e *played) { e.Sign = site.NoConnection })
-		downSite       = deadHost.with(func(e *played) { e.SiteHasWorked = true })
-		untrusted      = fault(transport.Untrusted, transport.Connected)
-		ordinary       = downSite.with(func(e *played) { e.Setback.Ordinary = true })
-		unknown, short = judged(blocks.Unknown), limited(time.Second)
-	)
-	for name, c := range map[string]struct {
-		request  Request
-		maxTries int
-		events   []played
-		want     string
-	}{
+	checkStories(t, map[string]story{
 		"a tunnel that opens":                        {tunnel, 4, []played{opened}, "relay"},
 		"no exit":                                    {tunnel, 4, []played{noExit}, "fail no_match"},
 		"three dead proxies":                         {tunnel, 4, []played{dead, dead, dead}, "retry if free (proxy), retry if free (proxy), fail upstream_failed (proxy)"},
@@ -248,9 +102,5 @@ func TestDecide(t *testing.T) {
 		"nor repeat a POST":                         {order, 4, []played{brief(reset)}, "fail connection_terminated (unclear)"},
 		"a host that was given up gets one try":     {page, 4, []played{single(dead), single(blocked).dearer()}, "retry (proxy), relay"},
 		"early failures are forgiven":               {page, 2, []played{reset, reached(serverError), reached(chance)}, "retry (unclear), verdict, retry in 250ms"},
-	} {
-		if got := play(c.request, c.maxTries, c.events); got != c.want {
-			t.Errorf("%s:\n got %s\nwant %s", name, got, c.want)
-		}
-	}
+	})
 }

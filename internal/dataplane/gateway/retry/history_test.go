@@ -131,6 +131,7 @@ func (s *script) describe(need *exits.Need) string {
 		list("setback", setback.Try)
 	}
 	list("move to", need.Successor)
+	list("IPv4 after", need.Misrouted)
 	add(need.TunnelTest, "test for %s", s.names[need.Leaving])
 	add(need.Tiers.Floor > 0, "from tier %d", need.Tiers.Floor)
 	for tier := range policy.TopTier {
@@ -205,6 +206,27 @@ func TestHistory_ExcludesTheExitsThatHaveNotHelped(t *testing.T) {
 	})
 }
 
+func TestHistory_RemembersWhatEachKindOfFailureSaysAboutItsExit(t *testing.T) {
+	throughIPv6 := func(e *Event) { e.IPv6 = true }
+	lacksControl := func(e *Event) { e.LacksControl = true }
+	full := func(e *Event) { e.MadeRoom = true }
+	checkHistories(t, map[string]historyCase{
+		"a vendor without a route is left as a whole":   {aTunnel, []step{fails("id0", unroutable.Fault)}, "not id0, IPv4 after id0"},
+		"a vague refusal through IPv6 asks for IPv4":    {aTunnel, []step{fails("a0", noRoute, throughIPv6)}, "not a0, suspect a0, IPv4 after a0, if free"},
+		"a dead proxy with IPv6 does not":               {aTunnel, []step{fails("a0", deadProxy, throughIPv6)}, "not a0, if free"},
+		"a failure at a site that works does not lapse": {aPage, []step{fails("a0", forbiddenHost.Fault, atKnownSite)}, "not a0, suspect a0, if free"},
+		"a presumed limit readmits the passed proxies":  {aPage, []step{refuses("a0", blocks.Unknown), refuses("b0", blocks.Presumed)}, ""},
+		"an exit without a control stays a candidate":   {aPage, []step{refuses("a0", blocks.Unknown, lacksControl)}, "unproven a0, if free"},
+		"unless the URL is known to be forbidden":       {aPage, []step{refuses("a0", blocks.Forbidden, lacksControl)}, "passed a0, if free"},
+		"a page waits for a paused exit":                {aPage, []step{refuses("a0", blocks.Paused, atKnownSite)}, ""},
+		"a proxy that may have been full is not passed": {aPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl, full)}, "if free"},
+		"a session in a broad crawl keeps its exit":     {aSessionPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl)}, "if free"},
+		"even a new one, after a server error": {
+			aSessionPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl, ofNewSession, func(e *Event) { e.Sign = serverError.Sign })}, "if free",
+		},
+	})
+}
+
 func TestHistory_MovesASessionOnlyWhenThatCanHelp(t *testing.T) {
 	checkHistories(t, map[string]historyCase{
 		"one refusal excludes nothing":               {aSessionTunnel, []step{fails("a0", noRoute)}, "setback a0"},
@@ -231,6 +253,7 @@ func TestHistory_MovesBetweenTiers(t *testing.T) {
 		"a long queue moves up":             {aPage, []step{findsNone(exits.HigherTier, 1)}, "from tier 2"},
 		"a limit on the login moves down":   {aPage, []step{findsNone(exits.HigherTier, 0), refuses("a1", blocks.Paused, func(e *Event) { e.OnLogin = true })}, ""},
 		"a tunnel test moves up alone":      {aSessionTunnel, []step{keepsFailing("a0", noRoute), fails("b0", deadProxy, withDearer), opens("c1")}, "not a0, not b0, suspect a0, move to c1, if free"},
+		"and stays there while it lasts":    {aSessionTunnel, []step{keepsFailing("a0", noRoute), fails("b0", deadProxy, withDearer)}, "not a0, not b0, suspect a0, test for a0, from tier 1, if free"},
 		"a new session tries a higher tier": {aSessionPage, fourRefusals, "from tier 1, if free"},
 		"and returns for good":              {aSessionPage, with(fourRefusals, refuses("b1", blocks.Unknown)), "up to tier 0, if free"},
 	})
@@ -238,10 +261,12 @@ func TestHistory_MovesBetweenTiers(t *testing.T) {
 
 func TestHistory_HasOneLastResort(t *testing.T) {
 	tooLarge := []step{findsNone(exits.HigherTier, 0), rejects("a1", false, blocks.Unknown, unproven), findsNone(exits.NoAdvice, 0)}
+	finalLink := func(e *Event) { e.MayReturn, e.Final = true, true }
 	twoStated := func(e *Event) { e.MaxTries, e.StatesMaxTries, e.Unexplained = 2, true, 1 }
 	checkHistories(t, map[string]historyCase{
 		"a response that fits needs none":              {aPage, []step{refuses("a0", blocks.Unknown), findsNone(exits.NoAdvice, 0)}, "replay"},
 		"a larger response readmits all exits":         {aPage, tooLarge, "unproven a1, last resort, if free"},
+		"also for a link that may be tied to an exit":  {aPage, []step{findsNone(exits.HigherTier, 0), rejects("a1", false, blocks.Forbidden, finalLink)}, "last resort, if free"},
 		"the client gets the response to that try":     {aPage, with(tooLarge, refuses("b0", blocks.Undecided)), "relay"},
 		"or the failure to find an exit":               {aPage, with(tooLarge, findsNone(exits.NoAdvice, 0)), "fail"},
 		"a site that refuses all exits readmits none":  {aPage, []step{fails("a0", deadProxy), findsNone(exits.LastResort, 0)}, "not a0, last resort"},

@@ -18,12 +18,13 @@ func (e played) stated(unexplained int) played {
 
 func TestDecide_AStatedMaxTriesBinds(t *testing.T) {
 	var (
-		page     = Request{Mode: InspectedInTunnel, Repeat: Always}
 		rejected = limited(0)
 		paused   = judged(blocks.Paused)
 		broken   = played{Event: Event{Kind: BrokenOff, Fault: transport.Fault{Progress: transport.Sent}}}
 		reset    = fault(transport.Closed, transport.Sent).with(func(e *played) { e.Sign = site.Reset })
 		idle     = fault(transport.Closed, transport.Sent).with(func(e *played) { e.Fault.Reused = true })
+		byChance = reset.with(func(e *played) { e.Setback.Ordinary = true })
+		ofFlaky  = func(e played) played { return e.with(func(e *played) { e.Flaky = true }) }
 	)
 	for name, c := range map[string]struct {
 		events []played
@@ -40,6 +41,24 @@ func TestDecide_AStatedMaxTriesBinds(t *testing.T) {
 		},
 		"an idle connection that was closed does not count": {
 			[]played{idle.stated(0), rejected.stated(0), paused.stated(1)}, "retry (nobody), verdict, retry",
+		},
+		"it does at a site that limits by closing connections": {
+			[]played{idle.signed().stated(0), idle.signed().stated(0)}, "retry (nobody), fail upstream_failed (nobody)",
+		},
+		"a try that the gateway has cut was at the site": {
+			[]played{cut.reused().stated(0), cut.reused().stated(0)}, "retry (nobody), fail upstream_failed (nobody)",
+		},
+		"a proxy that is full is not the site": {
+			times(2, fault(transport.Rejected, transport.Sent).stated(0)), "retry (proxy), retry (proxy)",
+		},
+		"a reset by chance counts": {
+			[]played{byChance.stated(0), byChance.stated(0)}, "retry (chance), fail connection_terminated (chance)",
+		},
+		"unless the proxy has shown itself to be flaky": {
+			times(2, ofFlaky(byChance).stated(0)), "retry (chance), retry (chance)",
+		},
+		"a flaky proxy does not excuse every failure": {
+			[]played{ofFlaky(reset).stated(0), rejected.stated(0), paused.stated(1)}, "retry (unclear), verdict, replay",
 		},
 		"the last try takes the place of the last resort": {
 			[]played{rejected.large().stated(0), paused.stated(1), rejected.large().stated(1)}, "verdict, retry, relay",

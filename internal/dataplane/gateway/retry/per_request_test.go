@@ -1,0 +1,30 @@
+package retry
+
+import (
+	"testing"
+	"time"
+)
+
+func TestPerRequest_APageIsPaidForAtMostTwice(t *testing.T) {
+	paid := func(e played) played { return e.with(func(e *played) { e.PerRequest, e.Paid = true, true }) }
+	checkStories(t, map[string]story{
+		"a block page that the vendor bills": {
+			page, 4, times(2, paid(blocked)), "retry, relay",
+		},
+		"a limit that ends within the wait": {
+			page, 4, []played{paid(short)}, "retry in 1s",
+		},
+		"but not one that ends later": {
+			page, 4, []played{paid(limited(time.Hour))}, "relay",
+		},
+		"a slow vendor gets its second try after the wait": {
+			page, 4, []played{paid(blocked).after(90 * time.Second)}, "retry",
+		},
+		"a silent page gets no last resort": {
+			page, 2, times(2, paid(silence)), "retry if free (unclear), fail http_response_timeout (unclear)",
+		},
+		"a broad crawl waits for no first page": {
+			page, 4, []played{paid(blocked), paid(brief(deadHost))}, "retry, fail destination_unavailable (unclear)",
+		},
+	})
+}

@@ -1,0 +1,30 @@
+package retry
+
+import (
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+)
+
+func TestSameExit_IsKeptThroughAFailedConnection(t *testing.T) {
+	checkStories(t, map[string]story{
+		"by a login": {
+			bound(page, Login), 4, []played{dead}, "retry (chance)",
+		},
+		"by a plain GET, which an HTTP proxy gets before it connects": {
+			bound(get, Session), 4, []played{reset}, "retry (chance)",
+		},
+		"but not by a plain POST": {
+			bound(post, Session), 4, []played{reset}, "fail upstream_failed (suspected)",
+		},
+		"only twice in a broad crawl, whose hosts are often dead": {
+			bound(page, Session), 4, times(3, brief(deadHost)), "retry (chance), retry (chance), retry testing if free (unclear)",
+		},
+		"for another site's host, if the proxy closes the socket": {
+			bound(tunnel, Session), 4, times(3, closedSocket.outside()), "retry (chance), retry (chance), fail upstream_failed (proxy)",
+		},
+		"but not if the proxy refuses the credentials": {
+			bound(tunnel, Session), 4, []played{fault(transport.Rejected, transport.Connected).outside()}, "retry if free (proxy)",
+		},
+	})
+}
