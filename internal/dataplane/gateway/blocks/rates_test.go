@@ -15,6 +15,22 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 			s.site.history.outage = period{epoch, at(2)}
 		}
 	}
+	outageAt := func(began, ended float64) func(scene, *incident) {
+		return func(s scene, i *incident) {
+			outages(1)(s, i)
+			s.site.history.outage = period{at(began), at(ended)}
+		}
+	}
+	knownLimit := func(recent marks, paced func(scene, *incident)) func(scene, *incident) {
+		return func(s scene, i *incident) {
+			s.learn(meansLimit, i.sign)
+			s.site.rates.recent = recent
+			paced(s, i)
+		}
+	}
+	exitIsPaced := func(s scene, _ *incident) { s.exit.meter.limitedAt = at(-30) }
+	allArePaced := func(s scene, i *incident) { s.learn(limitsMostExits, i.sign) }
+	together := func(_ scene, i *incident) { i.together = true }
 	unchanged := func(scene, *incident) {}
 	for _, c := range []struct {
 		name   string
@@ -48,6 +64,38 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 			s.site.rates.run = run{since: at(2), afterLimit: true}
 		}, "none"},
 		{"no firewall is that strict", site.NoConnection, 3, func(_ scene, i *incident) { i.accepted.count = 2 }, "none"},
+		{"a firewall that limits connections", site.NoConnection, 3, unchanged, "exit"},
+		{"three that a Site's rule calls a limit", site.Sign{Outcome: site.Limited, Name: "slow-down", Temporary: true}, 3, unchanged, "exit"},
+		{"one 503 with its cache's Retry-After", site.Sign{Outcome: site.Failed, Name: "503", NamesEnd: true}, 1, unchanged, "none"},
+
+		{"a limit after a restart", unavailable, 3, outageAt(-50, -40), "exit"},
+		{"a limit whose URL is repeated only after a restart", unavailable, 3, outageAt(10, 20), "exit"},
+		{"no restart causes 403", forbidden, 3, outages(1), "site"},
+		{"a site that has outages at any rate has another", unavailable, 3, func(s scene, i *incident) {
+			outages(2)(s, i)
+			s.learn(meansOutage, i.sign)
+		}, "none"},
+		{"it limits one exit in between", unavailable, 3, func(s scene, i *incident) { s.learn(meansOutage, i.sign) }, "exit"},
+		{"the only exit is closed out", tooMany, 3, func(s scene, i *incident) {
+			outages(1)(s, i)
+			delete(s.site.exits, "b")
+		}, "exit"},
+		{"one exit is limited after all were", tooMany, 3, func(s scene, _ *incident) { s.site.rates.run = run{since: at(-10), afterLimit: true} }, "exit"},
+
+		{"each exit of a large pool is told to wait once", tooMany, 1, together, "site"},
+		{"each gets one 503", unavailable, 1, together, "none"},
+		{"two stray errors", unavailable, 1, func(s scene, i *incident) { s.site.rates = rates{recent: 1, sign: i.sign} }, "none"},
+		{"one error after many of another kind", unavailable, 1, func(s scene, _ *incident) { s.site.rates = rates{recent: 0x7f, sign: tooMany} }, "none"},
+		{"its URL works only after many pages of other exits", unavailable, 1, func(s scene, i *incident) {
+			s.site.rates = rates{recent: 0x7f, sign: i.sign, served: 100}
+		}, "none"},
+
+		{"a stray rejection of a paced exit", tooMany, 1, knownLimit(0, exitIsPaced), "isolated"},
+		{"the third in a short time", tooMany, 1, knownLimit(0b11, exitIsPaced), "exit"},
+		{"the same while all exits are paced", tooMany, 1, knownLimit(0b11, allArePaced), "exit"},
+		{"the same at an exit without a rate", tooMany, 1, knownLimit(0b11, unchanged), "isolated"},
+		{"a second URL of one incident works", tooMany, 2, knownLimit(0, func(_ scene, i *incident) { i.marked = 1 }), "none"},
+		{"a further URL works after the limit was learned", tooMany, 4, func(_ scene, i *incident) { i.used = true }, "none"},
 	} {
 		s := newScene(c.sign)
 		i := &incident{exit: s.exit, sign: c.sign, began: epoch, last: at(1), reopened: at(2), proven: c.proven, accepted: run{count: 30, since: at(-10)}}
@@ -111,6 +159,7 @@ func TestPagesThatALimitSavesUpDuringALongPauseDoNotMakeItAnOutage(t *testing.T)
 	}{
 		"a bucket that refills while it is closed": {cycle{16, 8}, cycle{6, 4}, false},
 		"a site that fails at any rate":            {cycle{6, 8}, cycle{6, 4}, true},
+		"a quota whose penalty grows":              {cycle{6, 8}, cycle{30, 8}, false},
 	} {
 		var h history
 		seconds := 0.0

@@ -1,0 +1,124 @@
+package blocks_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
+)
+
+var (
+	searchSection = scopes.Scope{Dimension: scopes.ByPath, Key: "shop.test/search", Section: "/search", Host: "shop.test", Principal: "team", Sign: "429"}
+	teamsKey      = scopes.Scope{Dimension: scopes.ByOwner, Key: "shop.test key", IsCredentials: true, Host: "shop.test", Principal: "team", Sign: "429"}
+)
+
+// separate gives a scope that is limited with 429 a record of its own.
+func (s *story) separate(scope scopes.Scope) *blocks.Site {
+	s.carryOut(s.site.Separate(scopes.Separation{Scope: scope, Sign: status429.Sign, Share: 0.5}, s.now))
+	return s.table.Get(blocks.Key{Namespace: storyKey.Namespace, Site: scope.Key})
+}
+
+func TestSeparate_FreesTheExitsThatOnlyTheScopesLimitHasPaused(t *testing.T) {
+	for name, c := range map[string]struct {
+		scope     scopes.Scope
+		hasWorked bool
+		response  site.Summary
+		want      blocks.Access
+	}{
+		"the limit of a section":                  {searchSection, true, status429, blocks.Open},
+		"another sign":                            {searchSection, true, status502, blocks.AwaitsTest},
+		"an exit that may be unusable everywhere": {searchSection, false, status429, blocks.AwaitsTest},
+		"an exit that only one key has tried":     {teamsKey, false, status429, blocks.Open},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, exits := newStory(t), pool(2)
+			a := exits[0]
+			s.warmUp(exits[1])
+			if c.hasWorked {
+				s.warmUp(a)
+			}
+			s.reply(c.response)
+			s.get(a, "/search", noGuess)
+			part := s.separate(c.scope)
+			s.wantAccess(a, c.want)
+			if got := part.Standing(a, s.now).Access; got != blocks.AwaitsTest {
+				t.Errorf("within the scope, the exit has the access %s", accessNames[got])
+			}
+		})
+	}
+}
+
+func TestSeparate_LeavesALimitWithAnotherSignToTheSite(t *testing.T) {
+	s, a := newStory(t), pool(2)[0]
+	s.crawl(10, time.Second, a)
+	s.reply(status503, times(3))
+	f := s.request("", noGuess)
+	f.try(a)
+	f.try(a)
+	s.separate(searchSection)
+	f.untilServed(a)
+	s.crawl(1, 0, a)
+	if !s.site.LimitsWith(status503.Sign, s.now) {
+		t.Error("the site has not learned its limit")
+	}
+}
+
+func TestSeparate_FreesALoginThatOnlyTheScopesLimitHasStopped(t *testing.T) {
+	for name, c := range map[string]struct {
+		before       site.Summary
+		urls         int
+		after        int
+		site, inPart string
+	}{
+		"the scope's 429": {before: status429, urls: 4, site: "free", inPart: "stopped"},
+		"a 403":           {before: status403, urls: 4, site: "stopped", inPart: "stopped"},
+		"three of its 429s, and then a single other": {before: status429, urls: 3, after: 1, site: "free", inPart: "free"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newLoginStory(t)
+			s.rejectURLs(c.urls, c.before)
+			part := s.separate(searchSection)
+			s.rejectURLs(c.after, status403)
+			s.wantLogin(c.site)
+			if got := s.loginOf(part); got != c.inPart {
+				t.Errorf("within the scope, the login is %s, want %s", got, c.inPart)
+			}
+		})
+	}
+}
+
+func TestSeparate_AProvenLimitIsCertainAndSaysWhoseItIs(t *testing.T) {
+	for _, scope := range []scopes.Scope{searchSection, teamsKey} {
+		s := newStory(t)
+		scope.Proven = true
+		s.separate(scope)
+		f := s.wantFinding(gatewayapi.Limits)
+		if f.Section != scope.Section || f.Login != scope.IsCredentials || !scope.IsCredentials && f.Unsure {
+			t.Errorf("the finding for %+v is %+v", scope, f)
+		}
+	}
+}
+
+func TestSeparate_ASectionBansOnlyAnExitThatWouldBeReplaced(t *testing.T) {
+	for name, c := range map[string]struct {
+		scope scopes.Scope
+		exits []blocks.Exit
+		bans  int
+	}{
+		"a member of a pool":                {searchSection, pool(2), 1},
+		"an entry of a list":                {searchSection, list(2), 0},
+		"an entry that the whole site bans": {scopes.Scope{}, list(2), 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStory(t)
+			s.site.Scope = c.scope
+			s.warmUp(c.exits...)
+			s.reply(captcha)
+			s.get(c.exits[0], "")
+			wantEffects[blocks.Ban](s, c.bans)
+		})
+	}
+}
