@@ -65,6 +65,14 @@ func newStory(t *testing.T, defaults ...option) *story {
 	return s
 }
 
+// tell runs a story as a subtest.
+func tell(t *testing.T, name string, run func(s *story), defaults ...option) {
+	t.Run(name, func(t *testing.T) { run(newStory(t, defaults...)) })
+}
+
+// exitA, exitB and exitC are the members of a small pool.
+var exitA, exitB, exitC = pool(3)[0], pool(3)[1], pool(3)[2]
+
 // pool returns the members of a pool, which a ban replaces.
 func pool(n int) []blocks.Exit { return members("pool", n, true) }
 
@@ -324,6 +332,43 @@ func (f *fetch) failThrough(exits ...blocks.Exit) (last *blocks.Case) {
 	return last
 }
 
+// The facts that gateways tell each other.
+const (
+	factLimit   = "limit"
+	factEnds    = "ends_by_itself"
+	factChance  = "chance"
+	factBadURLs = "bad_url"
+)
+
+// hear lets the Site know what the sign of a response has meant at another gateway, which is shorter than the story of finding out.
+func (s *story) hear(response site.Summary, meanings ...string) {
+	for _, meaning := range meanings {
+		s.observe(blocks.SharedFacts{Principal: "team", Facts: []gatewayapi.SiteFact{{Sign: response.Sign, Meaning: meaning}}})
+	}
+}
+
+// meet is the first try of a new request that gets that response. Its controls are not affected.
+func (s *story) meet(response site.Summary, e blocks.Exit, options ...option) *blocks.Case {
+	return s.request("", options...).meet(response, e)
+}
+
+// meet is a try that gets that response.
+func (f *fetch) meet(response site.Summary, e blocks.Exit) *blocks.Case {
+	f.story.reply(response, times(1))
+	return f.try(e)
+}
+
+// banThrough has the site ban e with that response, while it serves the other exit for twenty seconds.
+func (s *story) banThrough(response site.Summary, e, other blocks.Exit) {
+	s.t.Helper()
+	s.warmUp(e, other)
+	s.reply(response, through(e))
+	s.get(e, "", noGuess)
+	s.crawl(40, time.Second/2, e, other)
+	s.wantAccess(e, blocks.Excluded)
+	s.forget()
+}
+
 // announce tells the Site about a test or a trial through e.
 func (s *story) announce(e blocks.Exit) (isTrial bool) {
 	standing := s.standing(e)
@@ -400,7 +445,7 @@ func (s *story) sendControl(q *blocks.Check, step blocks.Step) {
 	s.controls = append(s.controls, v)
 	result := blocks.ControlResult{Check: q, Exit: e, Summary: s.responseTo(v), Sent: s.now}
 	if result.Sign == proxyFails.Sign {
-		result = blocks.ControlResult{Check: q, Exit: e}
+		result.Sent = time.Time{}
 	}
 	s.now = s.now.Add(s.latency)
 	s.observe(result)
@@ -485,5 +530,12 @@ func (s *story) wantControls(want ...string) {
 	}
 	if !slices.Equal(got, want) {
 		s.t.Errorf("the control requests are %q, want %q", got, want)
+	}
+}
+
+func wantEqual[T comparable](s *story, what string, got, want T) {
+	s.t.Helper()
+	if got != want {
+		s.t.Errorf("after %v, %s: %+v, want %+v", s.now.Sub(storyStart), what, got, want)
 	}
 }
