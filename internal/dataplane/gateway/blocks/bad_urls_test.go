@@ -77,8 +77,8 @@ func TestURLsGetTwoTriesOnceRetriesHaveNeverHelped(t *testing.T) {
 	}{
 		{"a shop with many broken pages", status503, 3, nil, true},
 		{"two broken pages", status503, 2, nil, false},
-		{"the site also fails by chance", status503, 3, func(s *story) { s.hear(status503, factChance) }, false},
-		{"the site also limits with that status", status503, 3, func(s *story) { s.hear(status503, factLimit) }, false},
+		{"the site also fails by chance", status503, 3, func(s *story) { s.knows(status503, factChance) }, false},
+		{"the site also limits with that status", status503, 3, func(s *story) { s.knows(status503, factLimit) }, false},
 		{"the site states an end", retryAfter(status503, time.Second), 3, nil, false},
 		{"forbidden pages have their own number of tries", status403, 3, nil, false},
 		{"a quarter of an hour later", status503, 3, func(s *story) {

@@ -82,7 +82,7 @@ func TestASecondControlIsSentOnlyIfAMistakeWouldBeCostly(t *testing.T) {
 			s.meet(captcha, exitA)
 		}, one},
 		{"a limit may be on the login", status429, login, nil, two},
-		{"unless it is known to be on the exits", status429, login, func(s *story) { s.hear(status429, factLimit) }, one},
+		{"unless it is known to be on the exits", status429, login, func(s *story) { s.knows(status429, factLimit) }, one},
 		{"or the site has asked to be left alone", retryAfter(status429, time.Second), login, nil, one},
 		{"which the end of a refusal does not say", retryAfter(status403, time.Second), login, nil, two},
 	} {

@@ -37,8 +37,8 @@ func TestARefusedURLIsNotForbiddenIfTheSiteAlsoRefusesByChance(t *testing.T) {
 		want   blocks.Verdict
 	}{
 		{"no such refusal is known", func(*story) {}, blocks.Forbidden},
-		{"refused URLs have worked later", func(s *story) { s.hear(status403, factChance) }, blocks.Occasional},
-		{"the site limits with 403", func(s *story) { s.hear(status403, factLimit) }, blocks.Occasional},
+		{"refused URLs have worked later", func(s *story) { s.knows(status403, factChance) }, blocks.Occasional},
+		{"the site limits with 403", func(s *story) { s.knows(status403, factLimit) }, blocks.Occasional},
 		{"a control was just refused through an exit that had worked", func(s *story) {
 			s.warmUp(exitB)
 			s.reply(status403, through(exitB))
@@ -58,7 +58,7 @@ func TestARefusedURLIsNotForbiddenIfTheSiteAlsoRefusesByChance(t *testing.T) {
 	} {
 		tell(t, c.name, func(s *story) {
 			s.warmUp(exitA)
-			s.hear(status403, factBadURLs)
+			s.knows(status403, factBadURLs)
 			c.before(s)
 			s.wantVerdict(s.meet(status403, exitA, noGuess), c.want)
 		})
@@ -125,7 +125,7 @@ func TestARequestIsBlamedIfOnlyItsControlHasMetALimit(t *testing.T) {
 		tell(t, c.name, func(s *story) {
 			s.warmUp(exitA)
 			for _, limit := range c.limits {
-				s.hear(limit, factLimit)
+				s.knows(limit, factLimit)
 			}
 			s.reply(c.control, toControls)
 			s.wantVerdict(s.meet(c.request, exitA, noGuess), c.want)

@@ -50,7 +50,7 @@ func TestAHeadGetsOneTryAtASiteThatServesOnlyGET(t *testing.T) {
 		s.wait(15 * time.Minute)
 		s.crawl(20, 0, exitA)
 		s.request("", asHead).failThrough(exitA)
-		s.hear(status403, factChance)
+		s.knows(status403, factChance)
 		wantEqual(s, "excused tries", s.meet(status403, exitA).Excused, 1)
 	})
 }

@@ -340,8 +340,8 @@ const (
 	factBadURLs = "bad_url"
 )
 
-// hear lets the Site know what the sign of a response has meant at another gateway, which is shorter than the story of finding out.
-func (s *story) hear(response site.Summary, meanings ...string) {
+// knows lets the Site know what the sign of a response has meant at another gateway, which is shorter than the story of finding out.
+func (s *story) knows(response site.Summary, meanings ...string) {
 	for _, meaning := range meanings {
 		s.observe(blocks.SharedFacts{Principal: "team", Facts: []gatewayapi.SiteFact{{Sign: response.Sign, Meaning: meaning}}})
 	}

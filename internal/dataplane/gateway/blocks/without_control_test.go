@@ -44,7 +44,7 @@ func TestWithoutAControlARunOfDifferentRequestsHoldsAnExitBack(t *testing.T) {
 	} {
 		tell(t, c.name, func(s *story) {
 			s.crawl(4, 0, exitA)
-			s.hear(c.response, c.facts...)
+			s.knows(c.response, c.facts...)
 			s.reply(c.frontPage, toFrontPage)
 			wantEqual(s, "rejections", rejectionsToHold(s, c.response, c.exit, noGuess), c.want)
 		}, c.crawl)
@@ -98,14 +98,14 @@ func TestRequestsThatWereRefusedThroughAWorkingExitAreNoEvidenceAgain(t *testing
 	tell(t, "such a request at a site that refuses by chance", func(s *story) {
 		s.crawl(4, 0, exitA)
 		refuseOnce(s, "/x")
-		s.hear(status403, factChance)
+		s.knows(status403, factChance)
 		s.wantVerdict(s.request("/x").meet(status403, exitA), blocks.Occasional)
 		s.wantVerdict(s.meet(status403, exitA), blocks.Unknown)
 	}, asPost)
 	tell(t, "chance is rare beside the forbidden requests", func(s *story) {
 		s.crawl(4, 0, exitA)
 		refuseOnce(s, "/x")
-		s.hear(status403, factChance, factBadURLs)
+		s.knows(status403, factChance, factBadURLs)
 		s.wantVerdict(s.request("/x").meet(status403, exitA), blocks.Forbidden)
 	}, asPost)
 	tell(t, "many forbidden requests are no chance", func(s *story) {
@@ -133,12 +133,12 @@ func TestRequestsThatWereRefusedThroughAWorkingExitAreNoEvidenceAgain(t *testing
 func TestARefusalWithoutAControlIsOccasionalOnlyUnderAKnownLimitOnSuchRequests(t *testing.T) {
 	tell(t, "an API for POSTs limits with 403", func(s *story) {
 		s.crawl(4, 0, exitA)
-		s.hear(status403, factLimit)
+		s.knows(status403, factLimit)
 		s.wantVerdict(s.meet(status403, exitA, noGuess), blocks.Occasional)
 	}, asPost)
 	tell(t, "a page's control has only failed", func(s *story) {
 		s.warmUp(exitA)
-		s.hear(status403, factLimit)
+		s.knows(status403, factLimit)
 		s.reply(proxyFails, toControls)
 		s.wantVerdict(s.meet(status403, exitA, noGuess), blocks.Unknown)
 	})
@@ -187,7 +187,7 @@ func TestARandomLinkIsFetchedAgainOnlyToKeepARunOfRefusalsFromPausingItsExit(t *
 	}, asRandomLink)
 	tell(t, "a refused link confirms three refusals, even at a site with forbidden requests", func(s *story) {
 		s.warmUp(exitA)
-		s.hear(status403, factBadURLs)
+		s.knows(status403, factBadURLs)
 		s.reply(status403, under("/page"))
 		wantEqual(s, "rejections", rejectionsToHold(s, status403, exitA), 3)
 	}, asRandomLink)
@@ -264,7 +264,7 @@ func TestALimitThatHasCoveredTheFrontPageEndsWhenThatWorks(t *testing.T) {
 	s.reply(status429, times(2))
 	trap := s.request("/trap")
 	s.wantVerdict(trap.try(exitA), blocks.Paused)
-	s.hear(status429, factBadURLs)
+	s.knows(status429, factBadURLs)
 	s.wait(time.Second)
 	s.wantVerdict(trap.try(exitA), blocks.Occasional)
 	s.wantAccess(exitA, blocks.Open)
