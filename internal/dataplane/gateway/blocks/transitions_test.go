@@ -40,6 +40,12 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 	withBadURLs.meansBadURL = true
 	oftenTested := justRejected(tooMany)
 	oftenTested.streak.pauses = 5
+	onTrial := in(banned, forbidden)
+	onTrial.streak.trial = true
+	shownBefore := in(confirming, forbidden)
+	shownBefore.streak.confirmed = true
+	usedID := exitFacts{disposable: true, hasWorked: true, groupHasWorked: true, lastingAfter: slowBanAfter}
+	forbiddenTill := site.Sign{Outcome: site.Refused, Name: "403", NamesEnd: true}
 	var none site.Sign
 	for _, c := range []struct {
 		name   string
@@ -89,6 +95,21 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 		{"the group of a working exit is served", exitState{phase: working}, event(groupServed, none, 2), exitFacts{}, working, noEffect},
 		{"a banned exit is banned once", in(banned, challenge), event(confirmed, challenge, 2), worked(ask), banned, noEffect},
 		{"a banned exit passes its test", in(banned, forbidden), event(cleared, none, 0.5), exitFacts{}, working, liftBan},
+		{"a request that needs proof gets a control during a pause", in(paused, tooMany), event(requestRejected, tooMany, 0.5), worked(insist), confirming, sendControl},
+		{"but ends no ban", in(banned, forbidden), event(requestRejected, forbidden, 0.5), worked(insist), banned, noEffect},
+		{"a declined trial goes on with its streak", onTrial, event(requestRejected, forbidden, 20), worked(presume), confirming, sendControl},
+		{"a trial's cooldown ends that streak", onTrial, event(requestRejected, forbidden, 600), worked(presume), paused, beginPause},
+		{"so does the short cooldown of a ban", in(banned, forbidden), event(requestRejected, forbidden, 20), worked(presume), paused, beginPause},
+		{"a stated end is believed however long it lasts", in(paused, tooManyTill), event(requestRejected, tooManyTill, 100), worked(presume), paused, beginPause},
+		{"a control shows nothing about an exit that is known to be refused", shownBefore, event(unexplained, none, 1), worked(ask), paused, beginPause},
+		{"a vendor's ID waits for a limit", in(confirming, tooMany), event(confirmed, tooMany, 20), usedID, paused, beginPause},
+		{"and for the end of a refusal", in(confirming, forbiddenTill), event(confirmed, forbiddenTill, 1), usedID, paused, beginPause},
+		{"but not for a limit that lasts", in(confirming, tooMany), event(confirmed, tooMany, 100), usedID, banned, banExit},
+		{"a server error never costs an ID", in(confirming, badGateway), event(confirmed, badGateway, 100), exitFacts{disposable: true, hasWorked: true}, paused, beginPause},
+		{"a new ID waits for a limit too", in(confirming, tooMany), event(confirmed, tooMany, 1), exitFacts{disposable: true}, paused, beginPause},
+		{"a new exit is refused while its group is served", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{groupHasWorked: true, groupServed: true}, paused, beginPause},
+		{"a new group is told an end", in(confirming, forbiddenTill), event(confirmed, forbiddenTill, 1), exitFacts{}, paused, beginPause},
+		{"a trial meets only a limit", in(confirming, tooMany), event(confirmed, tooMany, 1), exitFacts{role: timedTrial}, paused, beginPause},
 		{"a refusal after the cooldown begins a new streak", in(banned, forbidden), event(requestRejected, forbidden, 600), worked(presume), paused, beginPause},
 	} {
 		if got, effect := c.from.next(c.event, c.facts); got.phase != c.phase || effect != c.effect {

@@ -201,7 +201,6 @@ func TestARandomLinkIsFetchedAgainOnlyToKeepARunOfRefusalsFromPausingItsExit(t *
 }
 
 func TestTheOperatorIsToldOfACrawlThatNeedsAControlPath(t *testing.T) {
-	oldCookies := func(f *fetch) { f.OldCookies = true }
 	for _, c := range []struct {
 		name     string
 		pages    int
@@ -213,7 +212,7 @@ func TestTheOperatorIsToldOfACrawlThatNeedsAControlPath(t *testing.T) {
 		{"a refused POST", 4, status403, exitA, nil, true},
 		{"an error", 4, status503, exitA, nil, false},
 		{"an exit that has never worked", 4, status403, exitB, nil, false},
-		{"cookies of another address", 4, status403, exitA, []option{oldCookies}, false},
+		{"cookies of another address", 4, status403, exitA, []option{withOldCookies}, false},
 		{"a Site that has one", 4, status403, exitA, []option{controlPath("/health")}, false},
 		{"a refusal after the first POST", 1, status403, exitA, nil, false},
 	} {

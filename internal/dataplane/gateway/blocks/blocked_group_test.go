@@ -1,0 +1,100 @@
+package blocks_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+)
+
+// blockPool has the site refuse the three members of the pool, which have never worked.
+func blockPool(s *story) {
+	s.reply(status403)
+	for _, e := range pool(3) {
+		s.get(e, "", controlPath("/health"))
+	}
+	s.wantAccess(exitA, blocks.GroupBlocked)
+	s.forget()
+}
+
+func TestOneExitThatIsSetAsideAgainAndAgainBlocksNoGroup(t *testing.T) {
+	s := newStory(t, controlPath("/health"))
+	s.reply(status403)
+	s.crawl(5, 2*time.Minute, exitA)
+	s.wantAccess(exitB, blocks.Open)
+}
+
+func TestOnlyTheTimedTrialOfTheLastGroupBuysAnExit(t *testing.T) {
+	newcomer := pool(4)[3]
+	for _, c := range []struct {
+		name   string
+		exit   blocks.Exit
+		mayBuy bool
+		bans   int
+	}{
+		{"no other group is left", exitA, true, 1},
+		{"another group is", exitA, false, 0},
+		{"the first try of a new member", newcomer, true, 0},
+	} {
+		tell(t, c.name, func(s *story) {
+			blockPool(s)
+			s.mayBuy = c.mayBuy
+			s.wait(time.Minute)
+			s.wantVerdict(s.get(c.exit, ""), blocks.ExitRefused)
+			s.wantControls()
+			wantEffects[blocks.Ban](s, c.bans)
+		})
+	}
+}
+
+func TestARefusedTrialNeedsNoMoreEvidence(t *testing.T) {
+	for _, response := range []site.Summary{status403, withoutPrice} {
+		tell(t, response.Name, func(s *story) {
+			blockPool(s)
+			s.wait(time.Minute)
+			s.wantVerdict(s.meet(response, exitA), blocks.ExitRefused)
+			wantEqual(s, "the time until the next trial", s.standing(exitB).Until.Sub(s.now), 2*time.Minute)
+		})
+	}
+	tell(t, "a trial with a control gets it", func(s *story) {
+		blockPool(s)
+		s.wait(time.Minute)
+		wantControlFor(s, status403, exitA, "/health")
+	}, controlPath("/health"))
+}
+
+func TestTheTryOfANewMemberDoesNotEndATrialThatIsUnderWay(t *testing.T) {
+	s := newStory(t)
+	blockPool(s)
+	s.wait(time.Minute)
+	s.request("").send(exitA)
+	s.get(pool(4)[3], "")
+	s.wait(10 * time.Second)
+	s.wantAccess(exitB, blocks.GroupBlocked)
+}
+
+func TestARefusalThatWasUnderWayWhenItsGroupWasBlockedNeedsNoControl(t *testing.T) {
+	late := pool(4)[3]
+	for _, c := range []struct {
+		name      string
+		response  site.Summary
+		hasWorked bool
+		controls  int
+	}{
+		{"a refusal", status403, false, 0},
+		{"an exit that has got files", status403, true, 1},
+		{"a limit", status429, false, 1},
+	} {
+		tell(t, c.name, func(s *story) {
+			if c.hasWorked {
+				s.meet(okFile, late)
+			}
+			s.reply(c.response)
+			arrive := s.request("", noGuess).send(late)
+			blockPool(s)
+			arrive()
+			wantEqual(s, "controls", len(s.controls), c.controls)
+		}, controlPath("/health"))
+	}
+}
