@@ -110,11 +110,13 @@ func TestFindings_LeaveOutPausesThatAreShortOrOver(t *testing.T) {
 }
 
 func TestFindings_CountTheExitsThatWaitForTheTestOfTheirGroup(t *testing.T) {
-	s, exits := newStory(t), pool(12)
+	s, exits := newStory(t), pool(6)
 	s.warmUp(exits...)
 	s.reply(status502)
-	s.crawlFor(time.Minute, exits...)
-	if f := s.wantFinding(gatewayapi.Down); f.Exits < 6 {
+	for _, e := range exits {
+		s.failTests(3, e)
+	}
+	if f := s.wantFinding(gatewayapi.Down); f.Exits != len(exits) {
 		t.Errorf("only %d exits count as paused during the outage", f.Exits)
 	}
 	s.wait(time.Minute)
@@ -134,9 +136,6 @@ func TestFindings_ALimitLastsFromItsFirstRejectionUntilTheNextStatedEnd(t *testi
 	for i, end := range []time.Duration{5 * time.Second, time.Minute, time.Hour, time.Hour, time.Hour} {
 		s.reply(retryAfter(status429, end))
 		s.get(exits[i], "")
-		if i == 0 {
-			s.wantFindings() // it may be a single URL
-		}
 		s.wait(1200 * time.Millisecond)
 	}
 	for range 10 { // the exits are summed up in any order
@@ -145,6 +144,21 @@ func TestFindings_ALimitLastsFromItsFirstRejectionUntilTheNextStatedEnd(t *testi
 			t.Fatalf("the limit has lasted for %v, and ends in %v", f.For.Duration(), f.EndsIn.Duration())
 		}
 	}
+}
+
+func TestFindings_NameAStatedEndASecondLaterWithoutAFurtherRequest(t *testing.T) {
+	s, exits := newStory(t), pool(5)
+	s.warmUp(exits...)
+	s.reply(status429)
+	s.crawl(4, 0, exits[1:]...)
+	s.wait(time.Minute)
+	s.reply(retryAfter(status429, time.Hour))
+	s.get(exits[0], "")
+	for range 10 { // the exits are looked at in any order
+		s.wantFindings()
+	}
+	s.wait(time.Second)
+	s.wantFindings(gatewayapi.Limits)
 }
 
 func TestFindings_NameNoEndThatHasProvedFalse(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
@@ -43,6 +44,35 @@ func TestGroup_ThatIsBlockedHasOneTrialAtATime(t *testing.T) {
 	s.wantAccess(exits[1], blocks.Open)
 	s.sendMany(1, exits[0])
 	s.wantAccess(exits[1], blocks.GroupBlocked)
+}
+
+func TestGroup_ThatIsBlockedAfterAPurchaseDoublesItsIntervalOnlyWithEachTrial(t *testing.T) {
+	exits := pool(4)
+	s := refusingStory(t)
+	s.get(exits[0], "", bestEffort)
+	s.hear(gatewayapi.ExitTried, exits[0], "team")
+	for _, e := range exits[1:] {
+		s.get(e, "")
+	}
+	successor := blocks.Exit{ID: "successor", Group: "pool", GroupSize: len(exits), Joined: s.now}
+	s.get(successor, "")
+	s.wait(time.Minute)
+	s.get(exits[1], "")
+	if next := s.standing(exits[1]).Until.Sub(s.now); next.Round(time.Second) != 2*time.Minute {
+		t.Errorf("the second trial follows the first after %v", next)
+	}
+}
+
+func TestGroup_APageDoesNotInterruptTheCheckOfAnExitThatWasSetAsideBefore(t *testing.T) {
+	exits := pool(4)
+	s := refusingStory(t, exits[0])
+	s.wait(time.Minute)
+	s.holdsControls = true
+	rejection := s.get(exits[0], "")
+	s.reply(okPage)
+	s.warmUp(exits[1])
+	s.sendControls()
+	s.wantVerdict(rejection, blocks.Occasional)
 }
 
 func TestGroup_ThatIsBlockedKeepsOnlyItsFixedExitsThatWork(t *testing.T) {
@@ -91,10 +121,22 @@ func TestGroup_ALongListThatIsRefusedThroughoutNeedsTenURLsInAll(t *testing.T) {
 	}
 }
 
+func TestGroup_OneURLThatIsRefusedAgainAndAgainSetsNoExitAside(t *testing.T) {
+	s, a := newStory(t), list(1)[0]
+	s.reply(status403)
+	for range 20 {
+		s.get(a, "/admin")
+	}
+	s.wantAccess(a, blocks.Open)
+}
+
 func TestGroup_WorksWithStaticFilesOnlyAtASiteThatRefusesThemToo(t *testing.T) {
 	s, exits, listed := newStory(t), pool(3), list(1)[0]
 	s.reply(okFile)
 	s.warmUp(exits[:2]...)
+	s.reply(captcha, through(exits[1]))
+	s.get(exits[1], "", controlPath("/control"))
+	wantEffects[blocks.Ban](s, 0)
 	if s.site.Group("pool").HasWorked {
 		t.Error("a file shows that the pool works, although many sites serve those to banned addresses")
 	}

@@ -72,6 +72,29 @@ func TestLimit_CoversAVendorOnceThreeOfItsIDsHaveMetIt(t *testing.T) {
 	}
 }
 
+func TestLimit_CoversAPoolOnceMostOfItsMembersHaveMetIt(t *testing.T) {
+	s, exits := newStory(t), pool(3)
+	for i, want := range []string{exits[0].ID, ""} {
+		s.crawlFor(3*time.Second, exits...)
+		s.reply(retryAfter(status429, time.Second), times(1))
+		s.request("").untilServed(exits[i])
+		if got := s.lastLimit().Exit; got != want {
+			t.Errorf("limit %d is for %q, want %q", i+1, got, want)
+		}
+	}
+}
+
+func TestLimit_OnAllExitsHasTheStatedEndAsItsPauseOnlyIfTheSiteWasClosed(t *testing.T) {
+	for end, want := range map[time.Duration]bool{time.Second: false, 10 * time.Second: true} {
+		s, exits := newStory(t), pool(8)
+		s.crawlFor(3*time.Second, exits...)
+		s.closeSite(500*time.Millisecond, retryAfter(status429, end), exits...)
+		if l := s.lastLimit(); l.Exits == 0 || l.Announced != want {
+			t.Errorf("for an end of %v, the limit is %+v", end, l.Limit)
+		}
+	}
+}
+
 func TestLimit_AQuotaWithAStatedResetIsUsedAtFullSpeed(t *testing.T) {
 	for name, c := range map[string]struct {
 		pages   int
@@ -213,8 +236,8 @@ func TestLimit_IsRevokedForGoodIfALowerRateOnlyBringsFewerPages(t *testing.T) {
 		t.Fatalf("at one rate, the gateway has learned %+v", rates)
 	}
 	crawlAt(2)
-	if !s.lastLimit().Revoked {
-		t.Errorf("the last limit is %+v, want its revocation", s.lastLimit())
+	if rates := effectsOf[blocks.LearnRate](s); slices.IndexFunc(rates, isRevoked) != len(rates)-1 {
+		t.Errorf("the gateway has learned %+v, want one revocation, and nothing after it", rates)
 	}
 }
 

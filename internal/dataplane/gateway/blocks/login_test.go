@@ -238,7 +238,7 @@ func TestLogin_WaitsForAnEndThatOnlyItsTestIsTold(t *testing.T) {
 func TestLogin_IsPacedForFiveMinutesByWhatItHadBeforeTheLimit(t *testing.T) {
 	s := newLoginStory(t)
 	s.pace(status429, 5*time.Second)
-	if rate := wantEffects[blocks.LearnRate](s.story, 1)[0]; rate.Login == (blocks.Key{}) || rate.Limit.Accepted != pagesOfLogin {
+	if rate := wantEffects[blocks.LearnRate](s.story, 1)[0]; rate.Login == (blocks.Key{}) || rate.Limit.Accepted != pagesOfLogin || rate.Limit.Span == 0 {
 		t.Errorf("the gateway has learned %+v, want %d pages for the login", rate, pagesOfLogin)
 	}
 	if f := s.wantFinding(gatewayapi.Limits); !f.Login {
@@ -337,7 +337,7 @@ func TestLogin_SlowsDownOtherLoginsOnlyIfTheLimitIsOnTheExit(t *testing.T) {
 		isKnownLimit bool
 		wantSiteRate bool
 	}{
-		"429 for the login":                {response: status429},
+		"429 for the login":                {response: status429, options: []option{noGuess}},
 		"503 for the login":                {response: status503, options: []option{manyTries}},
 		"an end for a browser's image":     {response: retryAfter(status429, time.Second), options: []option{bestEffort}},
 		"429 for controls too":             {response: status429, hitsControls: true, wantSiteRate: true},

@@ -156,6 +156,18 @@ func TestOutage_OnlyTheReturnOfARejectedExitEndsThePausesOfOthers(t *testing.T) 
 	}
 }
 
+func TestOutage_ASlowPageFromBeforeItEndsNoPause(t *testing.T) {
+	s, exits := newStory(t), pool(8)
+	s.warmUp(exits...)
+	slowPage := s.sendMany(1, exits[0])
+	s.reply(status502)
+	for _, e := range exits[:4] {
+		s.get(e, "", noGuess)
+	}
+	slowPage()
+	s.wantAccess(exits[3], blocks.AwaitsTest)
+}
+
 func TestOutage_DoesNotCountTowardsTheBanOfAnExitThatIsSlowToReturn(t *testing.T) {
 	exits := list(2)
 	a, b := exits[0], exits[1]

@@ -95,6 +95,7 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		{"the same while all exits are paced", tooMany, 1, knownLimit(0b11, allArePaced), "exit"},
 		{"the same at an exit without a rate", tooMany, 1, knownLimit(0b11, unchanged), "isolated"},
 		{"a second URL of one incident works", tooMany, 2, knownLimit(0, func(_ scene, i *incident) { i.marked = 1 }), "none"},
+		{"the proxy has failed its probes since", unavailable, 3, func(s scene, _ *incident) { s.exit.excused = at(1) }, "none"},
 		{"a further URL works after the limit was learned", tooMany, 4, func(_ scene, i *incident) { i.used = true }, "none"},
 	} {
 		s := newScene(c.sign)

@@ -54,16 +54,13 @@ func TestSeparate_FreesTheExitsThatOnlyTheScopesLimitHasPaused(t *testing.T) {
 func TestSeparate_LeavesALimitWithAnotherSignToTheSite(t *testing.T) {
 	s, a := newStory(t), pool(2)[0]
 	s.crawl(10, time.Second, a)
-	s.reply(status503, times(3))
-	f := s.request("", noGuess)
-	f.try(a)
-	f.try(a)
-	s.separate(searchSection)
-	f.untilServed(a)
-	s.crawl(1, 0, a)
-	if !s.site.LimitsWith(status503.Sign, s.now) {
-		t.Error("the site has not learned its limit")
-	}
+	s.reply(retryAfter(ruleSaysLimit, time.Second), times(2))
+	s.get(a, "", noGuess)
+	part := s.separate(searchSection)
+	s.wait(time.Second)
+	serve(part, a, s.now)
+	s.warmUp(a)
+	wantEffects[blocks.LearnRate](s, 1)
 }
 
 func TestSeparate_FreesALoginThatOnlyTheScopesLimitHasStopped(t *testing.T) {

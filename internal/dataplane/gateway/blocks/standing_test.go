@@ -94,6 +94,16 @@ func TestStanding_ABannedExitReturnsOnlyAfterItsCooldown(t *testing.T) {
 	s.wantStanding("after its next page", a, blocks.Standing{})
 }
 
+func TestStanding_ABannedExitReturnsEarlyIfItsControlWorks(t *testing.T) {
+	s, a := newStory(t), pool(2)[0]
+	s.warmUp(a)
+	s.reply(captcha, s.during(time.Second))
+	s.get(a, "")
+	s.wait(20 * time.Second)
+	wantEffects[blocks.Lift](s, 1)
+	s.wantStanding("after its control", a, blocks.Standing{})
+}
+
 func TestStanding_AnExitThatWasSetAsideGetsAnotherTryAfterAMinute(t *testing.T) {
 	s, a := newStory(t), pool(4)[0]
 	s.reply(captcha)
@@ -118,13 +128,6 @@ func TestStanding_AListedExitRestsOnlyWhileItsRefusalMayBeABan(t *testing.T) {
 		"the exit has had a page meanwhile": {status403, func(s *story, f *fetch) {
 			s.warmUp(a)
 			f.try(b)
-		}, false},
-		"it gets the URL itself, but that page is slower than the next refusal": {status403, func(s *story, f *fetch) {
-			arrive := f.send(a)
-			s.wait(time.Millisecond)
-			s.reply(status502, times(1))
-			s.get(a, "")
-			arrive()
 		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -198,6 +201,12 @@ func TestStanding_TheTestThatDecidesOnABanDoesNotWaitForItsGroup(t *testing.T) {
 			s.wait(c.after)
 			s.get(exits[0], "")
 			s.wantAccess(exits[1], c.want)
+
+			// Once its rejections have lasted, the exit waits for the group's tests again.
+			s.get(exits[1], "")
+			s.wait(5 * time.Second)
+			s.get(exits[2], "")
+			s.wantAccess(exits[1], blocks.AwaitsTest)
 		})
 	}
 }
@@ -241,6 +250,7 @@ func TestNextStep_AnotherExitIsAskedBeforeABanUnlessOneWasJustServed(t *testing.
 	}{
 		"another exit is served until the test": {servedFor: 15 * time.Second},
 		"the crawl has left ten seconds before": {servedFor: 5 * time.Second, want: 1},
+		"the crawl has left at once":            {want: 1},
 		"the other exit has just failed too":    {servedFor: 15 * time.Second, thenFails: true, want: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
