@@ -1,4 +1,4 @@
-# Targets for people and CI alike; `make help` lists them.
+# `make help` lists each target that has a ## comment, under the heading of the ##@ line above it.
 SHELL := /usr/bin/env bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
@@ -28,45 +28,110 @@ export GOGC ?= 300
 PKG ?= ./...
 export GO_TEST_FLAGS := $(subst ",,$(subst ',,$(value TESTFLAGS)))
 
+##@ Build and run
+
 .PHONY: help
 help: ## List the targets.
-	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F ':.*## ' '{printf "  %-16s %s\n", $$1, $$2}'
+	@awk -F ':.*## ' '/^##@ / {printf "\n%s\n", substr($$0, 5)} /^[a-z0-9-]+:.*## / {printf "  %-19s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: build
-build: ## Build epx, operator, egress-gateway and egress-proxy into bin/.
+build: ## Build the four programs into bin/.
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./cmd/...
 
 .PHONY: epx
 epx: ## Build only epx into bin/.
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./cmd/epx
 
+# This also checks a list of mock proxies and leases one. It needs only Go.
 .PHONY: try
-try: epx ## Check a list of mock proxies, lease one, and crawl without and with the gateway. This needs only Go.
+try: epx ## Crawl a mock site without and with the gateway.
 	@$(GO) run ./hack/try -epx bin/epx
 
 .PHONY: run
-run: build controlplane ## Build, then run everything on this host with epx up; ARGS=--demo adds exits and a site to try.
+run: build controlplane ## Build and start epx up; ARGS=--demo adds exits and a site.
 	@# The GOGC above is meant for builds and tests, and would multiply the memory of epx up.
 	@$(if $(filter file,$(origin GOGC)),unset GOGC;) exec bin/epx up $(ARGS)
 
+.PHONY: demo
+demo: build controlplane-for-tests ## Show the whole system; DEMO=once exits at the end.
+	@KUBEBUILDER_ASSETS=$$($(GO) run ./hack/controlplane -tests) DEMO=$(DEMO) exec hack/demo
+
+.PHONY: demo-gcp
+demo-gcp: build controlplane-for-tests ## Show a pool of VMs on an emulated Compute Engine.
+	@KUBEBUILDER_ASSETS=$$($(GO) run ./hack/controlplane -tests) exec hack/demo gcp
+
+# epx up and the benchmarks need these programs. Building them takes five to fifteen minutes.
+.PHONY: controlplane
+controlplane: ## Download or build etcd and kube-apiserver, once.
+	@$(GO) run ./hack/controlplane >/dev/null
+
+# The control plane's cache stays.
+.PHONY: clean
+clean: ## Remove bin/ and dist/.
+	rm -rf bin dist
+
+##@ Secrets for a cluster
+
+# These targets create Secrets in NAMESPACE (egress-proxies-system). This Secret is named kvm-ssh.
+.PHONY: kvm-ssh-secret
+kvm-ssh-secret: ## Store the files KEY and KNOWN_HOSTS for the kvm provider.
+	@check() { \
+	  test -n "$$2" || { echo "kvm-ssh-secret: $$1 names no file; usage: make kvm-ssh-secret KEY=FILE KNOWN_HOSTS=FILE [NAMESPACE=…]"; exit 2; }; \
+	  test -f "$$2" || { echo "kvm-ssh-secret: $$1: no file $$2"; exit 2; }; \
+	  test -r "$$2" || { echo "kvm-ssh-secret: $$1: $$2 cannot be read"; exit 2; }; \
+	  test -s "$$2" || { echo "kvm-ssh-secret: $$1: $$2 is empty"; exit 2; }; \
+	  if test $$1 = KEY; then grep -q -e '-----BEGIN .*PRIVATE KEY-----' "$$2" || { echo "kvm-ssh-secret: KEY: $$2 is no private key"; exit 2; }; \
+	  elif grep -q -e '-----BEGIN ' "$$2"; then echo "kvm-ssh-secret: $$1: $$2 is no known_hosts file"; exit 2; fi; \
+	} >&2; check KEY '$(KEY)'; check KNOWN_HOSTS '$(KNOWN_HOSTS)'
+	@# Server-side apply keeps the key out of the last-applied-configuration annotation.
+	kubectl create secret generic kvm-ssh --namespace='$(or $(NAMESPACE),egress-proxies-system)' --from-file=key='$(KEY)' \
+	  --from-file=known_hosts='$(KNOWN_HOSTS)' --dry-run=client -o yaml | kubectl apply --server-side --force-conflicts -f -
+
+# TOKEN_SECRET names the Secret (egress-proxies-discovery).
+.PHONY: token-secret
+token-secret: ## Generate the API's token, unless it exists.
+	@# kubectl create fails if the Secret exists. The token never appears in an argument, a file or the output.
+	@token() { head -c 24 /dev/urandom | od -An -v -tx1 | tr -d ' \n'; }; \
+	  token | kubectl create secret generic '$(or $(TOKEN_SECRET),egress-proxies-discovery)' --namespace='$(or $(NAMESPACE),egress-proxies-system)' --from-file=token=/dev/stdin
+
+# These are the two Secrets of the kustomize component inspection. The target needs openssl.
+.PHONY: inspection-secrets
+inspection-secrets: ## Generate the certificates for inspection, unless they exist.
+	@namespace='$(or $(NAMESPACE),egress-proxies-system)'; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; \
+	  generate() { \
+	    found=$$(kubectl get secret "$$1" --namespace="$$namespace" --ignore-not-found -o name); \
+	    if [ -n "$$found" ]; then echo "$$found already exists"; return; fi; \
+	    openssl req -config /dev/null -x509 -days 3650 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$$dir/tls.key" -out "$$dir/tls.crt" \
+	      -subj "/CN=$$1 $$(openssl rand -hex 6)" -addext subjectKeyIdentifier=hash -addext "$$2" -addext "$$3"; \
+	    kubectl create secret generic "$$1" --namespace="$$namespace" --type=kubernetes.io/tls --from-file="$$dir" $${4:+--from-file="$$4=$$dir/tls.crt"}; \
+	  }; \
+	  generate egress-proxies-inspection-ca basicConstraints=critical,CA:true,pathlen:1 keyUsage=critical,keyCertSign; \
+	  generate egress-proxies-gateway-api-tls "subjectAltName=DNS:egress-proxies-discovery.$$namespace.svc" extendedKeyUsage=serverAuth ca.crt
+
+##@ Images and releases
+
+# The images need no container engine. ARCH=arm64 selects another platform.
 .PHONY: image
-image: ## Write the operator's image to dist/operator-image.tar, without a container engine; ARCH=arm64 for another platform.
+image: ## Write the operator's image to dist/; takes ARCH.
 	$(GO) run ./hack/image operator $(STAMP) $(if $(ARCH),-arch $(ARCH)) -o dist/operator-image.tar
 
 .PHONY: image-all-in-one
-image-all-in-one: ## Write the image that runs epx up to dist/all-in-one-image.tar, without a container engine; ARCH=arm64 for another platform.
+image-all-in-one: ## Write the image that runs epx up to dist/; takes ARCH.
 	$(GO) run ./hack/image all-in-one $(STAMP) $(if $(ARCH),-arch $(ARCH)) -o dist/all-in-one-image.tar
 
+# This needs hack/install image. It uses Podman, or else namespaces. ENGINE=podman or ENGINE=namespaces selects one.
 .PHONY: test-image
-test-image: image-all-in-one ## Start, kill and restart the all-in-one image in Podman, or else in namespaces; ENGINE=podman or namespaces selects one (needs root and hack/install image).
+test-image: image-all-in-one ## Start, kill and restart the all-in-one image (needs root).
 	TEST_IMAGE_ENGINE='$(ENGINE)' TEST_IMAGE=$(CURDIR)/dist/all-in-one-image.tar $(GO) test -count=1 -v -timeout 20m ./test/image
 
+# ARCHIVE is an OCI layout from make release.
 .PHONY: push
-push: ## Push ARCHIVE, an OCI layout from make release, to IMAGE:VERSION, and print its digest.
+push: ## Push ARCHIVE to IMAGE:VERSION, and print its digest.
 	@hack/push '$(ARCHIVE)' '$(IMAGE):$(VERSION)'
 
+# The builds use different directories. COLD=1 gives the second an empty build cache.
 .PHONY: reproducible
-reproducible: ## Build the images twice in different directories and compare them; COLD=1 uses an empty build cache the second time.
+reproducible: ## Build the images twice, and compare them.
 	COLD=$(COLD) hack/reproducible '$(VERSION)' '$(REVISION)' '$(DATE)'
 
 SUPPLY := $(GO) -C hack/supply run .
@@ -75,42 +140,45 @@ SUPPLY := $(GO) -C hack/supply run .
 CLIENTS := darwin_amd64 darwin_arm64 windows_amd64
 DIST := dist
 
+# Each build comes with licences and a bill of materials. CLIENTS=darwin_arm64 selects one.
 .PHONY: epx-clients
-epx-clients: ## Build epx for macOS and Windows into dist/<os>_<arch>, with licences and bills of materials; CLIENTS=darwin_arm64 selects one.
+epx-clients: ## Build epx for macOS and Windows into dist/.
 	for client in $(CLIENTS); do at='$(abspath $(DIST))'/$$client; \
 	  GOOS=$${client%_*} GOARCH=$${client#*_} $(GO) build -buildvcs=false -ldflags '$(LDFLAGS)' -o "$$at/" ./cmd/epx; cp LICENSE "$$at/"; \
 	  $(SUPPLY) describe -root '$(CURDIR)' -o "$$at" -version '$(VERSION)' -date '$(DATE)' "$$at"/epx*; \
 	  $(SUPPLY) verify -sbom "$$at/sbom.cdx.json" "$$at"/epx*; done
 
+# This writes to dist/linux_<arch>, and fails on a licence that does not fit Apache-2.0.
 .PHONY: sbom
-sbom: ## Write and check the bills of materials in dist/linux_<arch>, print the licences, and fail on one that does not fit Apache-2.0.
+sbom: ## Write and check the bills of materials and licences.
 	for arch in amd64 arm64; do at=$(CURDIR)/dist/linux_$$arch; \
 	  $(GO) run ./hack/image programs $(STAMP) -arch $$arch -o $$at; \
 	  $(SUPPLY) verify -sbom $$at/sbom.cdx.json $$at/{epx,operator,egress-proxy,egress-gateway}; \
 	  $(SUPPLY) licences $$at/{epx,operator,egress-proxy,egress-gateway}; done
 
+# With REQUIRED=1, this also fails if the database cannot be reached.
 .PHONY: vulncheck
-vulncheck: ## Look for known vulnerabilities in what the code calls; REQUIRED=1 fails when the database cannot be reached.
+vulncheck: ## Look for known vulnerabilities.
 	REQUIRED=$(REQUIRED) hack/vulncheck ./cmd/... ./pkg/... ./api/...
 
 .PHONY: supply
-supply: ## Check the supply chain: reproducible images, bills of materials, licences, vulnerabilities and a snapshot release.
+supply: ## Run reproducible, sbom, vulncheck and test-release.
 	$(GO) -C hack/supply vet ./...
 	$(GO) -C hack/supply test -timeout 30m ./...
 	$(MAKE) --no-print-directory reproducible sbom vulncheck test-release
 
+# VERSION must be the tag of this commit. SNAPSHOT=1 builds a trial release instead.
 .PHONY: release
-release: ## Write the release VERSION, which must be the tag of this commit, to dist/release; SNAPSHOT=1 builds a trial release.
+release: ## Write the release VERSION to dist/release.
 	SNAPSHOT=$(SNAPSHOT) IMAGE='$(IMAGE)' hack/release '$(if $(SNAPSHOT),v0.0.0-snapshot,$(VERSION))' '$(REVISION)' '$(DATE)'
 
+# This pushes the image to a registry on loopback, runs the archive, and tries go install.
 .PHONY: test-release
-test-release: ## Build a snapshot release, push its image to a registry on loopback, and run its archive and go install as a user.
+test-release: ## Build a trial release, and install it as a user would.
 	$(MAKE) --no-print-directory release SNAPSHOT=1
 	SNAPSHOT=1 $(GO) test -count=1 -timeout 30m -run '^(TestASnapshot.*|TestInstall_.*)$$' ./test/forge
 
-.PHONY: controlplane
-controlplane: ## Download or build etcd and kube-apiserver for epx up and the benchmarks (once; five to fifteen minutes when built).
-	@$(GO) run ./hack/controlplane >/dev/null
+##@ Tests
 
 # The tests and the demo throw their data away, so they can use conda-forge's older programs instead of compiling them.
 .PHONY: controlplane-for-tests
@@ -146,13 +214,15 @@ over = $(if $(2),'$(1) -count=1 $$GO_TEST_FLAGS $(2)')
 # Property tests get a fixed seed here, so that a change does not fail on an unrelated bug. make test-full uses a new seed each time.
 test-quick test: export RAPID_SEED ?= 1
 
+# Unchanged packages come from Go's test cache.
 .PHONY: test-quick
-test-quick: ## Run the tests that need no control plane and no child process. Unchanged packages come from Go's cache.
+test-quick: ## Run the tests that need no control plane or child process.
 	@$(COUNT) '$(GOTEST) -short $$GO_TEST_FLAGS $(PKG)'
 
 # Go's test cache is off, because it does not notice changes to the programs that these tests build.
+# These tests use a real API server. RACE=1 or CI adds the race detector for the packages in CONCURRENT.
 .PHONY: test
-test: controlplane-for-tests ## Also test against a real API server and the built programs; RACE=1 or CI adds the race detector where it matters.
+test: controlplane-for-tests ## Also test the built programs; takes PKG, TESTFLAGS and RACE=1.
 	@$(COUNT) $(call over,$(GOTEST),$(filter-out $(RACED),$(LONGEST_FIRST))) $(call over,$(GOTEST_RACE),$(RACED))
 
 # These packages test separately built programs, which the race detector does not instrument.
@@ -161,33 +231,45 @@ PROGRAM_TESTS := $(addprefix $(MODULE)/,cmd/epx test/manifests test/operator tes
 slowest = moto=$(if $(filter %/test/clouds,$(2)),$$(hack/python-env moto)); PATH=$$PATH$${moto:+:$$moto/bin} TEST_ALL=1 $(COUNT) $(call over,$(1) -timeout 75m,$(2))
 
 .PHONY: test-full
-test-full: controlplane-for-tests ## Also run the slowest tier, with the upgrades from every release, and without the race detector.
+test-full: controlplane-for-tests ## Also run the slowest tests and the upgrades from each release.
 	@# Compile the tools first, so that their build time does not count towards a test's timeout.
 	@$(if $(filter %/test/manifests %/test/upgrade,$(TESTED)),{ hack/tool -n helm; hack/tool -n kustomize; $(GO) run ./hack/controlplane -kubectl; } >/dev/null)
 	@$(call slowest,$(GOTEST),$(LONGEST_FIRST))
 
+# The packages in PROGRAM_TESTS are left out.
 .PHONY: test-race
-test-race: controlplane-for-tests ## Run all tiers under the race detector, except the packages that only test built programs.
+test-race: controlplane-for-tests ## Run all tiers under the race detector.
 	@$(call slowest,$(GOTEST_RACE),$(filter-out $(PROGRAM_TESTS),$(LONGEST_FIRST)))
 
 ALL_PARTS := test-full test-race test-mutation test-python test-docs test-console test-mirror demo-gcp monitoring supply test-image e2e-kubernetes e2e-kvm
 
 .PHONY: test-all
-test-all: ## Run every test. Each part is a target of its own; the end-to-end tests need root and hack/install.
+test-all: ## Run every test (needs root and hack/install).
 	@DEMO=once hack/steps $(ALL_PARTS)
 
+.PHONY: fuzz
+fuzz: ## Run each fuzz test for FUZZTIME (10s).
+	@for pkg in $(TESTED); do \
+	  for name in $$(grep -hoE '^func (Fuzz[A-Za-z0-9_]+)' $$($(GO) list -f '{{range .TestGoFiles}}{{$$.Dir}}/{{.}} {{end}}{{range .XTestGoFiles}}{{$$.Dir}}/{{.}} {{end}}' $$pkg) /dev/null 2>/dev/null | awk '{print $$2}'); do \
+	    $(GO) test -run '^$$' -fuzz "^$$name$$" -fuzztime $${FUZZTIME:-10s} $$pkg; done; done
+
+##@ Slow tests, which test-all includes
+
+# The guarantees are the numbered rules of docs/reference/guarantees.md.
 .PHONY: test-mutation
-test-mutation: controlplane-for-tests ## Break each numbered rule of docs/reference/guarantees.md in turn and check that its test fails.
+test-mutation: controlplane-for-tests ## Break each guarantee, and check that a test fails.
 	$(GO) run ./hack/mutation
 
+# This tests the wheel against the operator, with Debian's and conda-forge's Scrapy.
 .PHONY: test-python
-test-python: controlplane-for-tests ## Test the wheel of clients/python with Debian's and conda-forge's Scrapy against the operator (needs hack/install python).
+test-python: controlplane-for-tests ## Test the Python package (needs hack/install python).
 	@tools=$$(hack/python-env); TEST_PYTHON="/usr/bin/python3 $${tools:+$$tools/bin/python}" $(COUNT) $(call over,$(GOTEST) -run ^TestPython_,./test/operator)
 
 E2E := dist/e2e-kubernetes
 
+# This uses the cluster of KUBECONFIG, or else a temporary one, which needs root and hack/install cluster.
 .PHONY: e2e-kubernetes
-e2e-kubernetes: ## Test the kubernetes provider on the cluster of KUBECONFIG, or on a temporary one (needs root and hack/install cluster).
+e2e-kubernetes: ## Test the kubernetes provider in a cluster.
 	$(GO) build -o $(E2E)/epx ./cmd/epx
 ifdef KUBECONFIG
 	test/e2e/kubernetes/run
@@ -206,8 +288,9 @@ else
 	  $(GO) run ./hack/cluster -logs $(E2E)/logs $(patsubst %,-image $(E2E)/%.tar,operator released/operator squid target) -- test/e2e/kubernetes/run
 endif
 
+# This boots guests on a temporary libvirt.
 .PHONY: e2e-kvm
-e2e-kvm: ## Test the kvm provider on a temporary libvirt with guests that boot (needs root and hack/install hypervisor).
+e2e-kvm: ## Test the kvm provider (needs root and hack/install hypervisor).
 	$(GO) run ./hack/hypervisor -check
 	@# Compile first, because modules cannot be downloaded from inside the hypervisor's network.
 	$(GO) test -c -tags e2e -o /dev/null ./internal/providers/kvm ./test/crash ./test/e2e/kvm
@@ -216,77 +299,37 @@ e2e-kvm: ## Test the kvm provider on a temporary libvirt with guests that boot (
 	  E2E_OPERATOR=$(CURDIR)/dist/e2e-kvm/operator KUBEBUILDER_ASSETS=$$assets \
 	  $(GO) run ./hack/hypervisor -logs dist/e2e-kvm/logs -hosts 2 -image "$$image" -- test/e2e/kvm/run
 
-.PHONY: kvm-ssh-secret
-kvm-ssh-secret: ## Store the files KEY and KNOWN_HOSTS in the Secret kvm-ssh in NAMESPACE (egress-proxies-system), for the kvm provider.
-	@check() { \
-	  test -n "$$2" || { echo "kvm-ssh-secret: $$1 names no file; usage: make kvm-ssh-secret KEY=FILE KNOWN_HOSTS=FILE [NAMESPACE=…]"; exit 2; }; \
-	  test -f "$$2" || { echo "kvm-ssh-secret: $$1: no file $$2"; exit 2; }; \
-	  test -r "$$2" || { echo "kvm-ssh-secret: $$1: $$2 cannot be read"; exit 2; }; \
-	  test -s "$$2" || { echo "kvm-ssh-secret: $$1: $$2 is empty"; exit 2; }; \
-	  if test $$1 = KEY; then grep -q -e '-----BEGIN .*PRIVATE KEY-----' "$$2" || { echo "kvm-ssh-secret: KEY: $$2 is no private key"; exit 2; }; \
-	  elif grep -q -e '-----BEGIN ' "$$2"; then echo "kvm-ssh-secret: $$1: $$2 is no known_hosts file"; exit 2; fi; \
-	} >&2; check KEY '$(KEY)'; check KNOWN_HOSTS '$(KNOWN_HOSTS)'
-	@# Server-side apply keeps the key out of the last-applied-configuration annotation.
-	kubectl create secret generic kvm-ssh --namespace='$(or $(NAMESPACE),egress-proxies-system)' --from-file=key='$(KEY)' \
-	  --from-file=known_hosts='$(KNOWN_HOSTS)' --dry-run=client -o yaml | kubectl apply --server-side --force-conflicts -f -
-
-.PHONY: token-secret
-token-secret: ## Generate a token into the Secret TOKEN_SECRET (egress-proxies-discovery) in NAMESPACE (egress-proxies-system), unless that exists.
-	@# kubectl create fails if the Secret exists. The token never appears in an argument, a file or the output.
-	@token() { head -c 24 /dev/urandom | od -An -v -tx1 | tr -d ' \n'; }; \
-	  token | kubectl create secret generic '$(or $(TOKEN_SECRET),egress-proxies-discovery)' --namespace='$(or $(NAMESPACE),egress-proxies-system)' --from-file=token=/dev/stdin
-
-.PHONY: inspection-secrets
-inspection-secrets: ## Generate the two Secrets of the component inspection in NAMESPACE (egress-proxies-system), unless they exist (needs openssl).
-	@namespace='$(or $(NAMESPACE),egress-proxies-system)'; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; \
-	  generate() { \
-	    found=$$(kubectl get secret "$$1" --namespace="$$namespace" --ignore-not-found -o name); \
-	    if [ -n "$$found" ]; then echo "$$found already exists"; return; fi; \
-	    openssl req -config /dev/null -x509 -days 3650 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$$dir/tls.key" -out "$$dir/tls.crt" \
-	      -subj "/CN=$$1 $$(openssl rand -hex 6)" -addext subjectKeyIdentifier=hash -addext "$$2" -addext "$$3"; \
-	    kubectl create secret generic "$$1" --namespace="$$namespace" --type=kubernetes.io/tls --from-file="$$dir" $${4:+--from-file="$$4=$$dir/tls.crt"}; \
-	  }; \
-	  generate egress-proxies-inspection-ca basicConstraints=critical,CA:true,pathlen:1 keyUsage=critical,keyCertSign; \
-	  generate egress-proxies-gateway-api-tls "subjectAltName=DNS:egress-proxies-discovery.$$namespace.svc" extendedKeyUsage=serverAuth ca.crt
-
-.PHONY: demo
-demo: build controlplane-for-tests ## Show the whole system on this machine; DEMO=once exits after the last step.
-	@KUBEBUILDER_ASSETS=$$($(GO) run ./hack/controlplane -tests) DEMO=$(DEMO) exec hack/demo
-
-.PHONY: demo-gcp
-demo-gcp: build controlplane-for-tests ## Show a pool of VMs on an emulated Compute Engine.
-	@KUBEBUILDER_ASSETS=$$($(GO) run ./hack/controlplane -tests) exec hack/demo gcp
-
+# The dashboards, alerts and runbooks are tested against a running operator and Prometheus.
 .PHONY: monitoring
-monitoring: controlplane-for-tests ## Test the dashboards, alerts and runbooks against a running operator and Prometheus (needs hack/install monitoring).
+monitoring: controlplane-for-tests ## Test dashboards and alerts (needs hack/install monitoring).
 	$(GO) test -count=1 -v -timeout 15m ./test/operator -run '^TestMonitoring$$' -monitoring
 	$(GO) -C hack/monitoring/schema test ./...
 
 .PHONY: test-docs
-test-docs: build controlplane ## Run the commands of the quickstart and the Kubernetes, gateway, inspection, browser, Java, pool, vendor, cost, free-exit, diagnosis, Scrapy, cron and cloud guides as written (needs hack/install docs).
+test-docs: build controlplane ## Run the guides' commands (needs hack/install docs).
 	WALK=1 $(GO) test -count=1 -v -timeout 50m -parallel 4 ./test/docs/walk
 
 .PHONY: test-console
-test-console: controlplane-for-tests ## Use every page and action of the web console in Chromium, against epx up (needs hack/install docs).
+test-console: controlplane-for-tests ## Test the web console in Chromium (needs hack/install docs).
 	@command -v chromium >/dev/null || { echo 'test-console needs chromium; run hack/install docs'; exit 1; }
 	BENCH=1 $(GO) test -count=1 -v -timeout 20m ./test/console -run TestConsole
 
+# A site must see Chromium, Firefox, curl, httpx, curl_cffi, Node and Go as it does through a tunnel.
 .PHONY: test-mirror
-test-mirror: ## Check that a site sees Chromium, Firefox, curl, httpx, curl_cffi, Node and Go with mirror as through a tunnel (needs hack/install mirror).
+test-mirror: ## Test mirror with real clients (needs hack/install mirror).
 	@clients=$$(hack/python-env curl_cffi); test -n "$$clients"; TEST_ALL=1 TEST_CURL_CFFI=$$clients/bin/python \
 	  $(COUNT) '$(GOTEST) -parallel 3 -count=1 -run ^TestFingerprint_ ./internal/dataplane/gateway $$GO_TEST_FLAGS'
 
-.PHONY: console-screenshot
-console-screenshot: controlplane-for-tests ## Crawl for five minutes, write pictures of the console to dist/console, and update docs/images/console.png.
-	$(GO) test -count=1 -timeout 20m ./test/console -run TestScreenshots -screenshots $(CURDIR)/dist/console
-	cp dist/console/overview-light.png docs/images/console.png
+##@ Benchmarks
 
+# Every benchmark prints `bench <name> <value>` for each figure, and fails on a missed bound.
 .PHONY: bench
-bench: controlplane ## Run the benchmarks, print `bench <name> <value>`, and fail on a missed bound.
+bench: controlplane ## Measure leases, probes, usage reports and startup.
 	GOGC=100 $(GO) run ./hack/bench
 
+# This needs hack/install bench.
 .PHONY: bench-gateway
-bench-gateway: ## Compare the gateway's CPU time and memory with those of Squid, HAProxy and mitmproxy, and fail on a missed bound; needs hack/install bench.
+bench-gateway: ## Compare CPU time and memory with Squid, HAProxy and mitmproxy.
 	tools=$$(hack/python-env mitmproxy); GOGC=100 $(GO) run ./hack/bench/gateway -mitmdump "$${tools:+$$tools/bin/}mitmdump" $(GATEWAYFLAGS)
 
 # The rows whose names begin with "flaky", and those of the family "crawlers", have their own program, which needs no control plane.
@@ -298,37 +341,45 @@ BLOCK_ROWS = $(filter-out flaky% sessions% $(CRAWLER_ROWS),$(CRAWL_ROWS))
 FLAKY_ROWS = $(filter flaky%,$(CRAWL_ROWS))
 SESSION_ROWS = $(filter sessions%,$(CRAWL_ROWS))
 
+# ROW also takes a family: blocks (sites that block), flaky (flaky proxies), crawlers (other kinds of
+# crawl) or sessions (logins and Chromium). The last three take SEED, and a built epx in EPX.
 .PHONY: bench-crawl
-bench-crawl: $(if $(BLOCK_ROWS),controlplane) ## Crawl sites that block (ROW=blocks), through flaky proxies (ROW=flaky, with SEED and a built EPX), with other crawlers (ROW=crawlers, likewise) and with logins and Chromium (ROW=sessions, likewise), and fail on a missed bound; ROW=a,b selects rows.
+bench-crawl: $(if $(BLOCK_ROWS),controlplane) ## Crawl mock sites through mock proxies; ROW=a,b selects rows.
 	$(if $(BLOCK_ROWS),$(GO) run ./hack/bench/crawl -row '$(BLOCK_ROWS)')
 	$(if $(FLAKY_ROWS),$(GO) run ./hack/bench/flaky -row '$(FLAKY_ROWS)' -seed $(or $(SEED),0) -epx '$(EPX)')
 	$(if $(CRAWLER_ROWS),tools=$$(hack/python-env); $(GO) run ./hack/bench/flaky -family crawlers -row '$(CRAWLER_ROWS)' -seed $(or $(SEED),0) -epx '$(EPX)' -python "$${tools:+$$tools/bin/}python3")
 	$(if $(SESSION_ROWS),$(GO) run ./hack/bench/sessions -row '$(SESSION_ROWS)' -seed $(or $(SEED),0) -epx '$(EPX)')
 
+# This crawls nginx, HAProxy and other servers beside a retry loop, and needs hack/install servers.
 .PHONY: bench-real
-bench-real: controlplane ## Crawl nginx, HAProxy and other real servers beside a retry loop, and fail on a missed bound; ROW=a,b selects rows (needs root and hack/install servers).
+bench-real: controlplane ## Crawl real servers (needs root); ROW=a,b selects rows.
 	tools=$$(hack/python-env curl_cffi); $(GO) run ./hack/bench/real -python "$${tools:+$$tools/bin/}python3" -row '$(ROW)' $(REALFLAGS)
 
+# docs/development/testing.md explains WORLDS, SEED, FAMILY, SCHEDULE, TRACE=1 and BASE=COMMIT.
 .PHONY: bench-worlds
-bench-worlds: ## Crawl generated sites in simulated time, and fail on a missed bound; takes WORLDS, SEED, FAMILY, SCHEDULE, TRACE=1 and BASE=COMMIT.
+bench-worlds: ## Crawl generated sites in simulated time.
 	@$(GO) run ./hack/worlds -base '$(BASE)' -- -test.run '^TestWorlds_$(FAMILY)' -seed $(or $(SEED),0) -worlds $(or $(WORLDS),$(if $(filter 1,$(TRACE)),1,$(if $(BASE),30,500))) \
 	  -schedule $(or $(SCHEDULE),0) -schedules $(or $(SCHEDULES),1) -saved dist/worlds $(if $(filter 1,$(TRACE)),-trace) $(if $(filter 1,$(ALL)),-all)
 
 .PHONY: bench-pace
-bench-pace: controlplane ## Measure a Site's total rate under faults, autoscaling for paced sites and the cost of 10,000 Sites, and fail on a missed bound.
+bench-pace: controlplane ## Measure pacing under faults, and the cost of 10,000 Sites.
 	$(GO) run ./hack/bench/crawl -mode limits
 	$(GO) run ./hack/bench/crawl -mode sites
 
+# This also runs two gateways, and repeats with a tenth of the fleet. It needs hack/install bench.
 .PHONY: bench-fleet
-bench-fleet: controlplane ## Measure the operator and two gateways with FLEET (2000) Proxies and a tenth of that; needs hack/install bench.
+bench-fleet: controlplane ## Measure the operator with FLEET (2000) Proxies.
 	GOGC=100 $(GO) run ./hack/bench/fleet -n $(or $(FLEET),2000) $(FLEETFLAGS)
 
+# Proxies, gateways, the leader and Valkey are killed, and a loss or a leak fails. SOAK is at least 4m.
 .PHONY: soak
-soak: controlplane ## Crawl for SOAK (30m, at least 4m) while proxies, gateways, the leader and Valkey are killed, and fail on a loss or leak.
+soak: controlplane ## Crawl for SOAK (30m) while processes are killed.
 	GOGC=100 $(GO) test -count=1 -v -timeout 0 ./test/operator -run '^TestSoak$$' -soak $(or $(SOAK),30m)
 
+##@ Checks and generated files
+
 .PHONY: lint
-lint: ## Run the linters of .golangci.yml and of .github/workflows, and ruff and mypy on clients/python.
+lint: ## Lint the Go code, the workflows and the Python package.
 	hack/tool golangci-lint run $(PKG)
 	cd hack/supply && ../tool golangci-lint run
 	hack/tool actionlint
@@ -337,7 +388,7 @@ lint: ## Run the linters of .golangci.yml and of .github/workflows, and ruff and
 	  "$$tools/bin/python" bundle.py --check
 
 .PHONY: generate
-generate: ## Generate deep copies, CRDs, RBAC and the references of objects, flags, metrics, configuration and Helm values.
+generate: ## Generate deep copies, CRDs, RBAC and the reference pages.
 	hack/tool controller-gen object crd paths=./api/... output:crd:dir=config/crd
 	hack/tool controller-gen rbac:roleName=egress-proxies-operator paths=./internal/operator/... paths=./internal/controller/... paths=./internal/engine/fleet/informers \
 	  output:rbac:dir=config/rbac
@@ -356,8 +407,9 @@ generate: ## Generate deep copies, CRDs, RBAC and the references of objects, fla
 	$(GO) test ./internal/cli -run TestReference -update
 	$(GO) run ./hack/reference
 
+# This also checks the types of epx for macOS and Windows.
 .PHONY: verify
-verify: ## Check that generated files, modules and formatting are up to date, and the types of epx for macOS and Windows.
+verify: ## Check generated files, modules and formatting.
 	$(GO) mod verify
 	$(GO) mod tidy -diff
 	@test -z "$$(gofmt -l api cmd docs hack internal pkg test 2>/dev/null)" || { echo 'not formatted:'; gofmt -l api cmd docs hack internal pkg test; exit 1; }
@@ -365,12 +417,8 @@ verify: ## Check that generated files, modules and formatting are up to date, an
 	@before=$$(hack/checksum); $(MAKE) --no-print-directory generate; after=$$(hack/checksum); \
 	  test "$$before" = "$$after" || { echo 'generated files were out of date; they are regenerated now:'; git --no-pager diff --stat -- api charts config docs; exit 1; }
 
-.PHONY: fuzz
-fuzz: ## Fuzz every fuzz test for FUZZTIME (10s) each.
-	@for pkg in $(TESTED); do \
-	  for name in $$(grep -hoE '^func (Fuzz[A-Za-z0-9_]+)' $$($(GO) list -f '{{range .TestGoFiles}}{{$$.Dir}}/{{.}} {{end}}{{range .XTestGoFiles}}{{$$.Dir}}/{{.}} {{end}}' $$pkg) /dev/null 2>/dev/null | awk '{print $$2}'); do \
-	    $(GO) test -run '^$$' -fuzz "^$$name$$" -fuzztime $${FUZZTIME:-10s} $$pkg; done; done
-
-.PHONY: clean
-clean: ## Remove what was built here; the control plane's cache stays.
-	rm -rf bin dist
+# This crawls for five minutes, and writes more pictures to dist/console.
+.PHONY: console-screenshot
+console-screenshot: controlplane-for-tests ## Update docs/images/console.png.
+	$(GO) test -count=1 -timeout 20m ./test/console -run TestScreenshots -screenshots $(CURDIR)/dist/console
+	cp dist/console/overview-light.png docs/images/console.png
