@@ -1,51 +1,51 @@
-# Every linter is here for a reason, stated beside it. What has none is off.
+# Only the linters in this list run. The comment beside each says what it finds.
 version: "2"
 run:
   timeout: 45m # the first run analyses the Kubernetes libraries
 linters:
   default: none
   enable:
-    - bidichk       # text that reads other than it compiles
-    - bodyclose     # a leaked response body is a leaked connection
-    - containedctx  # a context in a struct outlives its call
-    - copyloopvar   # leftovers of a trap that Go has mended
-    - depguard      # the layers of the layout, as docs/development/architecture.md states them
-    - durationcheck # multiplied durations
-    - errcheck      # an error nobody looked at
-    - errchkjson    # JSON that cannot be encoded
-    - errname       # errors are named as such
-    - errorlint     # a type assertion misses a wrapped error
-    - exhaustive    # a new enum value must be decided everywhere
-    - exptostd      # the standard library has it by now
-    - forbidigo     # fixed sleeps, printing, wall clocks where one is injected
-    - forcetypeassert # a bare assertion panics
-    - gocheckcompilerdirectives # a directive with a typo is a comment
-    - gochecknoinits # no init()
-    - gosec         # known-dangerous calls
-    - govet         # what the compiler lets pass
-    - ineffassign   # a value nobody reads
-    - makezero      # append after make with a length
-    - misspell      # names people search for
-    - nilerr        # an error turned into nil
-    - noctx         # a request without a deadline
-    - nolintlint    # an exception names its linter and its reason
-    - nosprintfhostport # IPv6 addresses need brackets
-    - predeclared   # shadowing a builtin
-    - reassign      # package variables of others
-    - revive        # exported names are documented
-    - spancheck     # spans that never end
-    - staticcheck   # the largest set of real faults
-    - tparallel     # parallel tests that are not
-    - unconvert     # conversions without effect
-    - unparam       # parameters nobody needs
-    - unused        # code nobody calls
-    - usetesting    # contexts and folders that end with the test
-    - wastedassign  # assignments nobody reads
+    - bidichk       # Unicode characters that make code display differently from how it compiles
+    - bodyclose     # unclosed response bodies, which leak connections
+    - containedctx  # contexts in structs, where they outlive their call
+    - copyloopvar   # copies of loop variables, which Go 1.22 made unnecessary
+    - depguard      # imports that break the layers in docs/development/architecture.md
+    - durationcheck # a duration multiplied by a duration
+    - errcheck      # unchecked errors
+    - errchkjson    # values that cannot be encoded as JSON
+    - errname       # errors that are not named ErrX or XError
+    - errorlint     # type assertions that miss a wrapped error
+    - exhaustive    # switches that miss a value of an enum
+    - exptostd      # uses of golang.org/x/exp that the standard library covers
+    - forbidigo     # sleeps, print calls, and the real clock where one is injected
+    - forcetypeassert # unchecked type assertions, which can panic
+    - gocheckcompilerdirectives # mistyped //go: directives, which the compiler ignores
+    - gochecknoinits # init functions
+    - gosec         # insecure calls
+    - govet         # the mistakes that go vet finds
+    - ineffassign   # assignments that have no effect
+    - makezero      # appends to a slice that was made with a length
+    - misspell      # misspelled words, which a search would miss
+    - nilerr        # returning nil after an error
+    - noctx         # requests without a context
+    - nolintlint    # nolint comments without a linter and a reason
+    - nosprintfhostport # host:port built with Sprintf, which breaks for IPv6
+    - predeclared   # names that shadow a builtin
+    - reassign      # assignments to another package's variables
+    - revive        # undocumented exported names, and the other rules listed below
+    - spancheck     # trace spans that are never ended
+    - staticcheck   # many kinds of bug, and deprecated APIs
+    - tparallel     # wrong use of t.Parallel
+    - unconvert     # unnecessary conversions
+    - unparam       # unused parameters and results
+    - unused        # unused code
+    - usetesting    # tests that should use t.Context or t.TempDir
+    - wastedassign  # values that are overwritten before they are read
   settings:
     depguard:
       rules:
-        # Each directory of internal is denied to those that come before it in docs/development/architecture.md.
-        # The rules "reconcilers" and "providers" are stricter for those two.
+        # A directory of internal may import only the directories above it in docs/development/architecture.md.
+        # The rules "reconcilers" and "providers" further restrict who imports controller and providers.
         order-telemetry:
           files: ["**/internal/platform/**", "!$test"]
           deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/telemetry}]
@@ -76,7 +76,7 @@ linters:
         order-testutil:
           files: ["**/internal/{platform,telemetry,crawl,provider,providers,dataplane,input,engine,controller,host,operator,cli}/**", "!$test"]
           deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/testutil}]
-        cli-basics: # they know no installation
+        cli-basics: # these packages must work without an installation
           files: ["**/internal/cli/{output,exit,child,cmdline,cluster,logs}/**", "!$test"]
           deny: [{pkg: github.com/egress-proxies/egress-proxies-operator/internal/cli/factory}]
         commands: # a command may use only its own subpackages
@@ -193,16 +193,16 @@ linters:
           deny:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/controller/, desc: a provider depends on no controller}
     errcheck:
-      exclude-functions: # to a terminal, a hash or a buffer
+      exclude-functions: # these write to a terminal, a hash or a buffer
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln
     errorlint:
-      comparison: false # an error's class is the very sentinel that provider.Class returns
+      comparison: false # an error's class is exactly the sentinel that provider.Class returns
     gosec:
       excludes:
         - G304 # files are named by the operator's own configuration
-        - G101 # takes the names of fields for credentials
+        - G101 # it mistakes the names of fields for credentials
     exhaustive:
       default-signifies-exhaustive: true
     forbidigo:
