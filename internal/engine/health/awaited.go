@@ -16,9 +16,10 @@ const (
 	roundInterval, probesPerRound = time.Second, 5
 	// filtersPerRound bounds how often a round goes through the fleet while the lock is held.
 	filtersPerRound = 8
-	// restartTime is for how long after it has become Unhealthy a proxy may just be restarting.
+	// restartTime is how long a proxy that has become Unhealthy is assumed to be restarting.
 	restartTime = time.Minute
-	// costlyInterval is the least time between the probes of a proxy after that, if they cost money or may lock an account.
+	// costlyInterval is the minimum time between probes after restartTime, if they cost money or may lock an
+	// account.
 	costlyInterval = 15 * time.Second
 )
 

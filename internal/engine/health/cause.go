@@ -9,18 +9,19 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// minFailing is how many must fail at one time before their failures may have one cause.
+// minFailing is how many proxies must fail together before a shared cause is suspected.
 const minFailing = 5
 
-// confirmations is how often in a row the judge URL must fail: one lost packet is no outage.
+// confirmations is how often in a row the control URL must fail, so that one lost packet does not count as an
+// outage.
 const confirmations = 2
 
-// messageHeld never names what is held: it must not change while the cause lasts.
+// messageHeld contains no details, because it must not change while the shared cause lasts.
 const messageHeld = "most proxies that probe this URL are failing and so is the control URL (--judge-url); " +
 	"the proxy keeps its previous health state until that ends"
 
-// causeKey is what probes have in common whose failures may have one cause. Those with another interval are others: what
-// they last found may be of long ago.
+// causeKey groups the proxies whose probes can fail for one reason. It includes the interval, because the last
+// result of a rarely probed proxy may be too old to compare.
 type causeKey struct {
 	url      string
 	interval time.Duration
@@ -28,29 +29,33 @@ type causeKey struct {
 
 func causeOf(p *fleet.Proxy) causeKey { return causeKey{p.Probe.URL, interval(p)} }
 
-// cause is a probe URL whose failures may all come from the same fault: its target's, or the operator's own network.
+// cause tracks whether the probes of one URL fail for a shared reason, such as an outage of that URL or of the
+// operator's network.
 //
-//	             over half, and at least 5, fail          the judge url fails, too, twice
+//	             over half, and at least 5, fail          the control URL fails twice
 //	not suspected ───────────────────────► suspected ───────────────────────► confirmed
 //	      ▲                                    │ it works: not held                │
 //	      └───── two fifths or fewer fail ─────┴───────────────────────────────────┘
 //
-// Verdicts do not become Unhealthy from the moment of the suspicion until the judge URL has worked, as far as it is known
-// to have worked at all. Once it has failed they are held visibly.
+// While a shared cause is suspected, no proxy becomes Unhealthy until a fetch of the control URL succeeds. This
+// applies only if the control URL has ever worked. Once the cause is confirmed, the held verdicts report
+// SharedCauseSuspected.
 //
-// Whoever was failing already when the judge URL worked does so by its own fault and is left out of all of this.
+// A proxy that was already failing while the control URL worked has a fault of its own, and is not counted.
 type cause struct {
-	// members have had a result. failing of them have been failing since the judge URL last worked, dead since before.
-	members       map[*state]struct{}
+	// members are the proxies that have a probe result.
+	members map[*state]struct{}
+	// failing counts the members that began to fail after the control URL last worked, and dead counts those
+	// that began before.
 	failing, dead int
-	// since is when over half began to fail, never while they do not.
+	// since is when the suspicion began, or never.
 	since time.Duration
-	// held: no verdict becomes Unhealthy now. confirmed: the judge URL has failed since.
+	// held says that no member may become Unhealthy. confirmed says that the control URL is failing too.
 	held, confirmed bool
 	outage          urlEvidence
 }
 
-// count takes in the latest result of st.
+// count records the latest result of st in its cause.
 func (e *Engine) count(st *state, ok bool) {
 	if st.cause == nil {
 		key := causeOf(st.proxy)
@@ -72,7 +77,7 @@ func (e *Engine) count(st *state, ok bool) {
 	}
 }
 
-// recovered takes in that st does not fail.
+// recovered stops counting st as failing or dead.
 func (c *cause) recovered(st *state) {
 	switch {
 	case st.badSince == never:
@@ -84,7 +89,7 @@ func (c *cause) recovered(st *state) {
 	st.badSince, st.dead = never, false
 }
 
-// uncount takes st out of what it was counted in: it is gone, or probes another URL or at another interval.
+// uncount removes st from its cause, for example because the Proxy is gone or its URL or interval has changed.
 func (e *Engine) uncount(st *state) {
 	c := st.cause
 	if c == nil {
@@ -101,7 +106,7 @@ func (e *Engine) uncount(st *state) {
 	}
 }
 
-// absolve takes in that the judge URL worked at the given time.
+// absolve counts as dead the members that were already failing when the control URL worked at the given time.
 func (c *cause) absolve(at time.Duration) {
 	if c.failing == 0 {
 		return
@@ -117,14 +122,14 @@ func (c *cause) absolve(at time.Duration) {
 
 func (c *cause) suspicious() bool {
 	alive := len(c.members) - c.dead
-	if c.since != never { // less, lest it comes and goes at the border
+	if c.since != never { // a lower threshold, so that the suspicion does not flap
 		return c.failing >= minFailing && 5*c.failing > 2*alive
 	}
 	return c.failing >= minFailing && 2*c.failing > alive
 }
 
-// weigh brings c up to date after its counts or what is known of the judge URL have changed, and returns the Proxies whose
-// verdicts that changes.
+// weigh updates c after its counts or the state of the control URL have changed. It returns the Proxies whose
+// verdicts have changed as a result.
 func (e *Engine) weigh(c *cause, now time.Duration) (told []types.NamespacedName) {
 	switch suspicious := c.suspicious(); {
 	case suspicious && c.since == never:
@@ -159,7 +164,7 @@ func (e *Engine) weigh(c *cause, now time.Duration) (told []types.NamespacedName
 	return told
 }
 
-// weighAll is weigh for every cause.
+// weighAll calls weigh for every cause.
 func (e *Engine) weighAll(now time.Duration) (told []types.NamespacedName) {
 	for _, c := range e.causes {
 		told = append(told, e.weigh(c, now)...)
@@ -167,7 +172,7 @@ func (e *Engine) weighAll(now time.Duration) (told []types.NamespacedName) {
 	return told
 }
 
-// each calls f for every member of c, and returns those for which it wants the reconciler told.
+// each calls f for every member of c, and returns the members for which f returns true.
 func (e *Engine) each(c *cause, f func(*state) bool) (told []types.NamespacedName) {
 	for st := range c.members {
 		if f(st) {
@@ -177,8 +182,8 @@ func (e *Engine) each(c *cause, f func(*state) bool) (told []types.NamespacedNam
 	return told
 }
 
-// hold keeps a verdict that would be Unhealthy by now, and takes back one that became so in the run of failures that led
-// to the suspicion.
+// hold marks the verdict of st as held if the proxy would otherwise be Unhealthy. If the failures that led to the
+// suspicion have already made it Unhealthy, the earlier verdict is restored.
 func (e *Engine) hold(st *state) bool {
 	by := e.rulesFor(st.proxy)
 	run := st.cause.since - time.Duration(by.failureThreshold)*interval(st.proxy)
@@ -186,7 +191,7 @@ func (e *Engine) hold(st *state) bool {
 	return st.judge.hold(by, e.opts.Clock.Now(), fell) && e.publish(st)
 }
 
-// resume ends that; a full run of failures is needed from now on.
+// resume ends the hold on st. The proxy needs failureThreshold new failures to become Unhealthy.
 func (e *Engine) resume(st *state) bool {
 	if st.judge.seeded {
 		st.seededAt = e.now()
@@ -195,7 +200,7 @@ func (e *Engine) resume(st *state) bool {
 	return st.judge.resume(e.opts.Clock.Now()) && e.publish(st)
 }
 
-// probeOverdue probes at once what was kept from becoming Unhealthy for nothing.
+// probeOverdue probes st at once if only the hold has kept it from becoming Unhealthy.
 func (e *Engine) probeOverdue(st *state) bool {
 	if st.running == nil && st.judge.verdict.Health != fleet.Unhealthy && st.judge.fails >= e.rulesFor(st.proxy).failureThreshold {
 		e.schedule(st, e.now())
@@ -204,7 +209,7 @@ func (e *Engine) probeOverdue(st *state) bool {
 	return false
 }
 
-// showCauses tells the metrics.
+// showCauses publishes the number of confirmed causes as a metric.
 func (e *Engine) showCauses() {
 	m, ok := e.opts.Metrics.(SharedCauseRecorder)
 	if !ok {
@@ -219,9 +224,9 @@ func (e *Engine) showCauses() {
 	m.SetSharedCauses(urls)
 }
 
-// Replaceable reports whether the Proxy under key may be replaced for being Unhealthy: the engine says so of exactly this
-// subject, after a full run of failures since the start of which none looks like having a cause outside of the proxy.
-// unsure is true when it is Unhealthy, but not surely so by its own fault.
+// Replaceable reports whether the Proxy under key may be replaced for being Unhealthy. That needs an Unhealthy
+// verdict for exactly this subject, and failureThreshold consecutive failures without a suspected shared cause.
+// unsure is true if the proxy is Unhealthy, but the cause may lie elsewhere.
 func (e *Engine) Replaceable(key types.NamespacedName, subject fleet.Subject) (replaceable, unsure bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -239,8 +244,8 @@ func (e *Engine) suspected(st *state) bool {
 	return c != nil && c.since != never && !e.control.worksSince(c.since)
 }
 
-// countAlone takes in a result after it has been weighed. Those that most others share are forgotten with the suspicion:
-// who recovers later than the others, or is the first to be probed after a start, is not dead for that.
+// countAlone updates st.alone, and must be called after weigh. A suspected shared cause resets the count, so that
+// a proxy is not replaced merely because it recovers later than the others or is probed first after a start.
 func (e *Engine) countAlone(st *state, ok bool) {
 	if ok || e.suspected(st) {
 		st.alone = 0
@@ -249,8 +254,8 @@ func (e *Engine) countAlone(st *state, ok bool) {
 	st.alone++
 }
 
-// hold marks the verdict as held where the failures so far would have made it Unhealthy, or where that has just happened:
-// fell.
+// hold marks the verdict as held if the failures so far would have made it Unhealthy. fell says that they have
+// just done so, in which case the earlier verdict is restored first.
 func (j *judge) hold(by rules, at time.Time, fell bool) (report bool) {
 	switch {
 	case j.verdict.Held:
@@ -266,7 +271,7 @@ func (j *judge) hold(by rules, at time.Time, fell bool) (report bool) {
 	return true
 }
 
-// resume gives the verdict back as it was before it was held.
+// resume restores the verdict from before the hold.
 func (j *judge) resume(at time.Time) (report bool) {
 	if !j.verdict.Held {
 		return false

@@ -21,11 +21,11 @@ const (
 type controlCheck struct {
 	url   string
 	fetch func(ctx context.Context, url string) error
-	// worked: it has done so since the start, or the status of a Proxy shows that it did before.
+	// worked says that a fetch has succeeded since the start, or that a Proxy's status shows an earlier success.
 	worked bool
-	// lastWorked and lastFailed are when the last fetch of either kind began, never before the first.
+	// lastWorked and lastFailed are when the last successful and the last failed fetch began, or never.
 	lastWorked, lastFailed time.Duration
-	// inRow counts the latest fetches that failed.
+	// inRow counts the consecutive failed fetches.
 	inRow int
 	// asked ends the pause between two fetches.
 	asked chan struct{}
@@ -35,7 +35,7 @@ func newControlCheck(url string, fetch func(context.Context, string) error) *con
 	return &controlCheck{url: url, fetch: fetch, lastWorked: never, lastFailed: never, asked: make(chan struct{}, 1)}
 }
 
-// ask has the URL fetched soon.
+// ask requests an early fetch. It does not block.
 func (c *controlCheck) ask() {
 	select {
 	case c.asked <- struct{}{}:
@@ -53,7 +53,7 @@ func (c *controlCheck) failedSince(since time.Duration) bool {
 	return c.lastFailed >= since && c.lastFailed > c.lastWorked
 }
 
-// judge fetches the control URL again and again until ctx ends.
+// judge fetches the control URL periodically until ctx ends.
 func (e *Engine) judge(ctx context.Context) {
 	check := e.control
 	timer := e.opts.Clock.NewTimer(controlInterval)
@@ -99,7 +99,7 @@ func (e *Engine) judge(ctx context.Context) {
 	}
 }
 
-// CheckJudgeURL says what is wrong with a control URL. The error does not repeat it.
+// CheckJudgeURL validates a control URL. The error does not contain the URL, which may hold a token.
 func CheckJudgeURL(raw string) error {
 	u, err := url.Parse(raw)
 	switch {
@@ -113,7 +113,7 @@ func CheckJudgeURL(raw string) error {
 	return nil
 }
 
-// fetchDirectly succeeds when url is answered with a 2xx status within ten seconds, without any proxy.
+// fetchDirectly fetches url without a proxy, and succeeds if it gets a 2xx status within ten seconds.
 func fetchDirectly(ctx context.Context, url string) error {
 	ctx, cancel := context.WithTimeout(ctx, controlTimeout)
 	defer cancel()
@@ -123,7 +123,7 @@ func fetchDirectly(ctx context.Context, url string) error {
 	}
 	req.Header.Set("User-Agent", userAgent)
 	client := &http.Client{
-		Transport:     &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeaderBytes}, // Proxy is nil: none, whatever the environment says
+		Transport:     &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeaderBytes}, // a nil Proxy ignores HTTP_PROXY
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	resp, err := client.Do(req)

@@ -139,8 +139,8 @@ func (e *Engine) followLatency(st *state, tookBefore time.Duration) {
 	}
 }
 
-// wakeFor makes the loop look now if it would otherwise look too late: for a probe that is due at the given time, or
-// because the slot just given back is waited for.
+// wakeFor wakes the scheduling loop if it would otherwise sleep past at, or if due probes are waiting for a
+// worker.
 func (e *Engine) wakeFor(at time.Duration) {
 	if (at == never || at >= e.nextLook) && !e.blocked[fast] && !e.blocked[slow] {
 		return

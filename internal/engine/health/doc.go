@@ -1,4 +1,4 @@
-// Package health probes every proxy of the fleet through the proxy itself and says which of them carry traffic.
+// Package health fetches a URL through each proxy of the fleet, and decides which proxies are healthy.
 //
 //	fleet.Watch ──► intake ──► one state per Proxy ──► due queues ──► worker pools ──► Prober
 //	                                  ▲                                                  │
@@ -6,8 +6,8 @@
 //	                                                │
 //	                     fleet.SetVerdict, then OnTransition(key) or OnLatency(key)
 //
-// The judge decides alone and without I/O. A verdict speaks of one fleet.Subject; whatever a probe finds about an older
-// subject, an older probe target or a Proxy that is gone is dropped.
+// A judge turns the results of one proxy into a verdict, without I/O. A verdict applies to one fleet.Subject. A
+// result is dropped if the subject or the health check has changed since the probe began, or if the Proxy is gone.
 //
 // A probe result can arrive after an address has been reassigned, so the subject has the UID, attempt, endpoint and credential revision. A
 // timeout occupies a worker for seconds, so slow proxies have their own pool of probe workers.

@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// doubtsPerInterval bounds the doubts about a working proxy that get a probe. A site can be down for hours.
+	// doubtsPerInterval bounds the extra probes of a working proxy in each interval, because a site can be down
+	// for hours.
 	doubtsPerInterval = 3
 	// doubtInterval is the time between the failed probes of a doubted proxy, for whose verdict requests wait.
 	doubtInterval = time.Second
@@ -52,7 +53,7 @@ func (st *state) nextDoubtProbe() time.Duration {
 	}
 }
 
-// settleDoubt follows a result of st.
+// settleDoubt closes the doubt about st if the result r answers it.
 func (e *Engine) settleDoubt(st *state, r Result) {
 	isAnswered := r.OK || st.judge.verdict.Health != fleet.Healthy || st.judge.fails >= e.rulesFor(st.proxy).failureThreshold
 	if st.doubt.open && isAnswered {

@@ -16,12 +16,12 @@ import (
 // Engine probes the fleet and owns its verdicts. It is a Runnable of the manager, for the leader only.
 type Engine struct {
 	opts Options
-	// base is what all scheduling times are counted from.
+	// base is the origin of all scheduling times.
 	base time.Time
 	// wake ends the wait of the loop early.
 	wake chan struct{}
 	jobs sync.WaitGroup
-	// syncedAt is nil until the fleet as it was at the start has been taken in.
+	// syncedAt is nil until the initial state of the fleet has been loaded.
 	syncedAt atomic.Pointer[time.Time]
 
 	mu      sync.Mutex
@@ -30,16 +30,16 @@ type Engine struct {
 	due     [poolCount]*queue
 	lapses  *queue
 	workers *workerPools
-	// causes are the probe URLs of those that have had a result.
+	// causes has an entry for each probe URL and interval that has a result.
 	causes  map[causeKey]*cause
 	control *controlCheck
 	// suspensions are the Proxies that are not probed because their credentials are missing.
 	suspensions suspensions
 	lists       lists
 	awaited     awaited
-	// blocked: the last look left due probes waiting for a slot in the worker pool.
+	// blocked says for each worker pool whether due probes are waiting for a slot.
 	blocked [poolCount]bool
-	// nextLook is when the loop will look again by itself.
+	// nextLook is when the scheduling loop wakes up next.
 	nextLook time.Duration
 }
 
@@ -71,8 +71,8 @@ func New(o Options) (*Engine, error) {
 // NeedLeaderElection implements manager.LeaderElectionRunnable.
 func (e *Engine) NeedLeaderElection() bool { return true }
 
-// Start probes until ctx ends; probes under way are then cut off and have no effect. It returns once the last of them
-// has ended, and can be called only once.
+// Start probes until ctx ends. Running probes are then cancelled and their results are dropped. Start returns when
+// the last probe has ended, and can be called only once.
 func (e *Engine) Start(ctx context.Context) error {
 	e.mu.Lock()
 	again := e.started
@@ -104,7 +104,8 @@ func (e *Engine) Start(ctx context.Context) error {
 	}
 }
 
-// Synced reports whether the verdicts that were on record at the start are in the store. It does not block.
+// Synced reports whether the verdicts from the Proxies' statuses have been loaded into the store. It does not
+// block.
 func (e *Engine) Synced() bool { return e.syncedAt.Load() != nil }
 
 // SyncedAt returns when Synced became true, or the zero time. It does not block.
@@ -115,10 +116,10 @@ func (e *Engine) SyncedAt() time.Time {
 	return time.Time{}
 }
 
-// Verdict returns what the engine says of the Proxy under key. It is false until the fleet has been taken in after the
-// start: the status then still says the latest that is known. Afterwards a Proxy that is not being probed is answered
-// with NotProbed about the empty subject. Callers must compare the subject with the one they speak of; while credentials
-// are rotated, a verdict about the old ones is the one about the Proxy as its spec now is, and names them in StandIn.
+// Verdict returns the verdict for the Proxy under key. It returns false until Synced is true, because until then
+// the status has the latest verdict. A Proxy that is not being probed gets NotProbed with an empty subject.
+// Callers must compare the subject with their own. While credentials are being rotated, the subject has the new
+// credentials, and StandIn names the old ones with which the verdict was reached.
 func (e *Engine) Verdict(key types.NamespacedName) (fleet.Verdict, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -148,7 +149,7 @@ func (e *Engine) AwaitsProbe(key types.NamespacedName, probe v1alpha1.Probe) boo
 	return st.targetChanged || !sameProbeTarget(st.proxy.Probe, probe)
 }
 
-// now returns the time since the engine was made.
+// now returns the time since the engine was created.
 func (e *Engine) now() time.Duration { return e.opts.Clock.Since(e.base) }
 
 func (e *Engine) rulesFor(p *fleet.Proxy) rules {
@@ -159,7 +160,7 @@ func (e *Engine) rulesFor(p *fleet.Proxy) rules {
 	}
 }
 
-// rulesIn are the rules for the next result of st, given the failures of others.
+// rulesIn returns the rules for the next result of st, which depend on the failures of other proxies.
 func (e *Engine) rulesIn(st *state) rules {
 	by := e.rulesFor(st.proxy)
 	if c := st.cause; c != nil {
@@ -172,10 +173,10 @@ func (e *Engine) rulesIn(st *state) rules {
 	return by
 }
 
-// publish puts the verdict of st into the store. It is called with e.mu held, so that the store never has an older one
-// than the engine; it returns whether the reconciler is to be told.
+// publish stores the verdict of st, and reports whether the reconciler must be notified. The caller holds e.mu, so
+// that the store never has an older verdict than the engine.
 func (e *Engine) publish(st *state) bool {
-	// Refused when the subject has just changed; the watcher will bring that change.
+	// The store rejects the verdict if the subject has just changed. The watch will deliver that change.
 	return e.opts.Store.SetVerdict(st.proxy.Key, st.judge.verdict)
 }
 

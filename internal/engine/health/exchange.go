@@ -20,11 +20,12 @@ const userAgent = "egress-proxies-operator"
 
 var errBudget = errors.New("larger than 64 KiB")
 
-// Bounds of what a probe reads. A larger header is a BadResponse; of a larger body the rest is left unread.
+// These constants bound what a probe reads. A larger header is a BadResponse, and the rest of a larger body is not
+// read.
 const (
 	maxHeaderBytes = 64 << 10
 	maxBodyBytes   = 64 << 10
-	// maxInterim is how many 1xx answers may precede the real one.
+	// maxInterim is how many 1xx responses may precede the final response.
 	maxInterim = 5
 )
 
@@ -32,7 +33,7 @@ const (
 type exchange struct {
 	conn   *wire.Conn
 	via    *proxyspec.Proxy
-	answer *bufio.Reader // for that of the target
+	answer *bufio.Reader // reads the probe URL's response
 	url    probeURL
 	target Target
 	roots  *upstream.Roots
@@ -69,8 +70,8 @@ func (x *exchange) run() (got answer, failed *failure) {
 		return answer{}, &failure{reason: v1alpha1.ReasonTLSFailed, message: "spec.healthCheck.tls.caBundle contains no PEM certificate"}
 	}
 	inner := tls.Client(x.conn, conf)
-	// Not HandshakeContext, which starts a goroutine: the deadline is on the connection. And inner is never closed:
-	// its Close would wait for a last alert to be written; closing the connection below is enough.
+	// HandshakeContext would start a goroutine, and the connection already has a deadline. inner is never closed,
+	// because its Close would wait to write an alert. Closing the underlying connection is enough.
 	if err := inner.Handshake(); err != nil { //nolint:noctx // the deadline is on the connection, as said above
 		return answer{}, tlsFailure(x.url.host, err)
 	}
@@ -96,7 +97,7 @@ func (x *exchange) tlsConfig() (*tls.Config, error) {
 	}, nil
 }
 
-// get asks for uri over rw and judges the answer. authorization is empty inside a tunnel.
+// get requests uri over rw and checks the response. authorization is empty inside a tunnel.
 func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer, failed *failure) {
 	inTunnel := x.tunnelled()
 	fields := authorization
@@ -148,7 +149,7 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 	return got, nil
 }
 
-// readResponse reads the first answer that is final.
+// readResponse reads the final response, and skips 1xx responses before it.
 func readResponse(r *bufio.Reader) (*http.Response, error) {
 	for range maxInterim + 1 {
 		resp, err := http.ReadResponse(r, nil)
@@ -179,7 +180,7 @@ func success(status int) bool { return status >= 200 && status <= 299 }
 type budget struct {
 	r    io.Reader
 	left int
-	// failed is what the last Read ended with.
+	// failed is the error of the last Read.
 	failed error
 }
 
@@ -194,8 +195,8 @@ func (b *budget) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-// cause returns why reading ended where a parser of what was read says err. bufio.Reader.ReadLine returns the part of
-// a line that came before an error without that error, so that a timeout would pass for a malformed line.
+// cause returns the read error behind the parser's error err, if there is one. bufio.Reader.ReadLine returns a
+// partial line without its error, so a timeout would otherwise look like a malformed line.
 func (b *budget) cause(err error) error {
 	if b.failed != nil {
 		return b.failed

@@ -116,7 +116,7 @@ func (st *state) mayPostpone(now time.Duration) bool {
 func (e *Engine) scheduleNext(st *state) {
 	if isProbedRarely(st.proxy) && st.hasPassedBilledProbe() {
 		e.schedule(st, st.began+perRequestInterval)
-		e.uncount(st) // for the same reason as below
+		e.uncount(st) // An old success must not outvote the proxies that see an outage.
 		return
 	}
 	now := e.now()

@@ -12,36 +12,38 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// never is a time at which nothing is due.
+// never stands for a missing time.
 const never time.Duration = -1
 
 // state is what the engine keeps for one probeable Proxy. e.mu guards it.
 type state struct {
-	// proxy is the latest snapshot. All of the same subject.
+	// proxy is the latest snapshot. A Proxy whose subject changes gets a new state.
 	proxy *fleet.Proxy
 	judge judge
 	exit  exitTracker
 	// traffic is what real requests show about the proxy.
 	traffic traffic
 	doubt   doubt
-	// next is when the next probe is due, never while one is under way or once the state is dropped.
+	// next is when the next probe is due. It is never while a probe runs, and after the state has been dropped.
 	next time.Duration
-	// began is when the last probe began, never before the first.
+	// began is when the last probe began, or never.
 	began time.Duration
-	// lapseAt is when a seeded verdict ends unless confirmed, counted from seededAt.
+	// seededAt is when a verdict was restored from the status, and lapseAt is when it expires unless a probe
+	// confirms it.
 	seededAt, lapseAt time.Duration
-	// cause is what the latest result was counted in, nil before the first about the present URL. badSince is when the
-	// present run of failures began, never while there is none; dead: the judge URL has worked since.
-	cause    *cause
+	// cause is where the latest result was counted. It is nil until the current URL has a result.
+	cause *cause
+	// badSince is when the current run of failures began, or never.
 	badSince time.Duration
-	dead     bool
-	// fellAt is when the verdict last went from Healthy to Unhealthy, never before that.
+	// dead says that the control URL has worked since badSince.
+	dead bool
+	// fellAt is when the verdict last changed from Healthy to Unhealthy, or never.
 	fellAt time.Duration
-	// alone counts the latest failures in a row that nothing but the proxy itself could be the cause of.
+	// alone counts the consecutive failures that only the proxy itself can have caused.
 	alone int
 	// rotatedAt is when the credentials that the proxy is being rotated to were first seen.
 	rotatedAt time.Duration
-	// running is the probe whose result is awaited. Results of others are dropped.
+	// running is the current probe. The results of earlier probes are dropped.
 	running *job
 	// paused says that the last probe that was due has been skipped.
 	paused bool
@@ -52,8 +54,8 @@ type state struct {
 	idleOffset time.Duration
 }
 
-// takeIn brings the states of keys up to date with the store. atStart allows verdicts to be seeded from the status:
-// later, the status may speak of a subject that the engine has seen replaced.
+// takeIn updates the states of keys from the store. Verdicts are restored from the status only if atStart is set,
+// because later the status may describe a subject that has since been replaced.
 func (e *Engine) takeIn(keys []types.NamespacedName, atStart bool) {
 	var told []types.NamespacedName
 	e.mu.Lock()
@@ -71,7 +73,7 @@ func (e *Engine) takeIn(keys []types.NamespacedName, atStart bool) {
 	e.tell(told)
 }
 
-// takeInOne returns whether the status may show another verdict than the one that stands.
+// takeInOne updates the state of one Proxy, and reports whether its status may show an outdated verdict.
 func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 	p := e.opts.Store.Get(key)
 	st := e.states[key]
@@ -84,9 +86,10 @@ func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 		e.drop(key, st)
 		st = nil
 	}
-	// The store knowing another health than the engine means that it has seen another subject in between and come back.
+	// If the store's health differs from the engine's, the subject has changed and changed back, so the state is
+	// reset.
 	if st != nil && st.judge.verdict.Subject == p.Subject() && st.judge.verdict.Health == p.Verdict.Health {
-		// A pass that has read a changed Secret before the engine found no verdict about that subject.
+		// A reconcile that read a changed Secret before the engine did has found no verdict, so it must run again.
 		before := st.subject()
 		e.refresh(st, p)
 		return st.subject() != before
@@ -115,13 +118,13 @@ func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 	return shown(p)
 }
 
-// shown reports whether the status of p says anything of its health.
+// shown reports whether the status of p contains a verdict.
 func shown(p *fleet.Proxy) bool { return p.Reported.Health != fleet.HealthUnknown || p.Reported.Held }
 
 // seed takes over an earlier verdict, which expires unless a probe confirms it.
 func (e *Engine) seed(st *state, v fleet.Verdict) {
 	if now := e.opts.Clock.Now(); v.At.After(now) {
-		// Written under another clock; kept, it would hold reports back.
+		// Another clock wrote this time. A time in the future would delay reports.
 		v.At = now
 	}
 	if v.Held {
@@ -137,7 +140,7 @@ func (e *Engine) seed(st *state, v fleet.Verdict) {
 func (e *Engine) scheduleFirstProbe(st *state) {
 	span := interval(st.proxy)
 	if e.rulesFor(st.proxy).failureThreshold == 1 {
-		// Otherwise the last to be probed would lapse before they are.
+		// Otherwise the last verdicts would expire before their first probe.
 		span /= 2
 	}
 	if st.proxy.Rotating != nil && st.judge.verdict.Health != fleet.Healthy {
@@ -146,13 +149,14 @@ func (e *Engine) scheduleFirstProbe(st *state) {
 	e.schedule(st, st.seededAt+e.fraction(span))
 }
 
-// refresh goes over to the snapshot p of the same subject. Changes of the health check take effect at once.
+// refresh switches st to the snapshot p, which has the same subject. Changes of the health check take effect at
+// once.
 func (e *Engine) refresh(st *state, p *fleet.Proxy) {
 	old := st.proxy
 	if !sameNext(old, p) && p.Next != nil {
 		st.rotatedAt = e.now()
 		if st.running == nil {
-			e.schedule(st, e.now()+e.fraction(rotationProbe)) // one Secret may be that of the whole fleet
+			e.schedule(st, e.now()+e.fraction(rotationProbe)) // the whole fleet may share one Secret
 		}
 	}
 	if causeOf(old) != causeOf(p) {
@@ -162,8 +166,8 @@ func (e *Engine) refresh(st *state, p *fleet.Proxy) {
 	now := e.now()
 	switch {
 	case !sameProbeTarget(old.Probe, p.Probe), !reflect.DeepEqual(old.TLS, p.TLS), !reflect.DeepEqual(old.Rotating, p.Rotating):
-		// What was counted and what is under way is about another target. The verdict stands until there is a full
-		// run about the new one.
+		// The counts and the running probe belong to the old health check. The verdict stays until the new one
+		// reaches a threshold.
 		st.judge.oks, st.judge.fails, st.running = 0, 0, nil
 		st.traffic.endRun()
 		st.targetChanged = true
@@ -206,7 +210,7 @@ func (e *Engine) drop(key types.NamespacedName, st *state) {
 	e.opts.Metrics.Forget(key.Namespace, key.Name)
 }
 
-// retire makes every queue entry and every probe under way of st void.
+// retire invalidates the queue entries and the running probe of st.
 func (e *Engine) retire(st *state) {
 	e.uncount(st)
 	e.lists.leave(st)

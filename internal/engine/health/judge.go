@@ -18,26 +18,28 @@ const (
 const (
 	// minLatencyChange is the smallest change of latency worth a report.
 	minLatencyChange = 20 * time.Millisecond
-	// latencyRun is how many more probes have to differ from a latency, to the same side, than to agree with it: a machine that is
-	// busy for a moment makes thousands of probes slow once.
+	// latencyRun is by how many the probes that are slower (or faster) than the reported latency must outnumber
+	// those that agree with it. One probe is not enough, because a briefly busy machine slows thousands of probes
+	// at once.
 	latencyRun = 3
-	// latencyReports is by how much longer than other reports those wait that tell of nothing but another latency.
+	// latencyReports multiplies minReport for reports that change only the latency.
 	latencyReports = 10
 )
 
-// rules are what a judge goes by; they may change between any two results.
+// rules are the settings of a judge. They can change between any two results.
 type rules struct {
 	successThreshold int
 	failureThreshold int
-	// minReport is the least time between two reports that are not changes of health.
+	// minReport is the minimum time between two reports that do not change the health.
 	minReport time.Duration
-	// held: nothing becomes Unhealthy now; confirmed: what would have is marked as held.
+	// held keeps the proxy from becoming Unhealthy. confirmed says that a shared cause is confirmed, so that a
+	// verdict that would have become Unhealthy is marked as held.
 	held, confirmed bool
-	// outweighed says that real traffic speaks for the proxy although the probe has failed.
+	// outweighed says that the probe has failed, but real traffic shows that the proxy works.
 	outweighed bool
 }
 
-// judge is the verdict about one subject and what it takes to change it. It does no I/O and knows no clock.
+// judge holds the verdict for one subject, and the counts that can change it. It does no I/O and reads no clock.
 //
 //	            oks ≥ successThreshold
 //	Unknown ────────────────────────────► Healthy
@@ -46,30 +48,33 @@ type rules struct {
 //	 │   └────────────────────────────► Unhealthy
 //	 └── a seeded verdict that no result confirmed in time
 type judge struct {
-	// verdict is the last one reported; its Health is always the current one, as each change is reported at once.
+	// verdict is the last reported verdict. Its Health is always current, because each change is reported at once.
 	verdict fleet.Verdict
-	// oks and fails count the results since the last of the other kind; one of them is 0.
+	// oks and fails count the consecutive successes and failures, so one of them is 0.
 	oks, fails int
-	// moved counts the probes that were much slower than the verdict says, below 0 faster, up to twice latencyRun. One that
-	// agrees or errs to the other side takes one off, so that a stall at the wrong moment does not undo the count.
+	// moved rises with each probe that is much slower than the verdict's latency, and falls with each that is much
+	// faster, up to twice latencyRun either way. A probe that agrees moves it one step towards 0, so that a single
+	// outlier does not reset it.
 	moved int
 	// took is the latency of the last probe.
 	took time.Duration
-	// before is the verdict that the present one came after, where that is held or Unhealthy; most of a fleet have none.
+	// before is the previous verdict if the current one is held or Unhealthy. It is a pointer because most proxies
+	// have none.
 	before *fleet.Verdict
-	// seeded: the verdict was taken over and no result has agreed with it yet.
+	// seeded says that the verdict was restored, and that no result has confirmed it yet.
 	seeded bool
-	// stood: nothing spoke against the latency when it could have been reported anew; that takes twice the change and run now.
-	// Without this hysteresis those of a fleet that lie at the threshold cross it by chance, one after the other, for hours.
+	// stood says that the reported latency has proved stable. A new report then needs twice minLatencyChange and
+	// twice latencyRun. Without this hysteresis, proxies near the threshold would cross it by chance, and cause
+	// status writes for hours.
 	stood bool
 }
 
-// newJudge starts without an opinion.
+// newJudge returns a judge whose verdict is Unknown.
 func newJudge(subject fleet.Subject) judge {
 	return judge{verdict: fleet.Verdict{Subject: subject, Reason: v1alpha1.ReasonNotProbed, Message: messageNotProbed}}
 }
 
-// seededJudge takes v over, whose Health is not Unknown, with all counts at zero.
+// seededJudge returns a judge that starts from the verdict v, whose Health must not be Unknown.
 func seededJudge(v fleet.Verdict) judge {
 	j := judge{verdict: v, seeded: true}
 	if v.Held || v.Health == fleet.Unhealthy {
@@ -81,7 +86,8 @@ func seededJudge(v fleet.Verdict) judge {
 	return j
 }
 
-// observe takes in the result of a probe that ended at the given time and says whether the verdict is to be reported.
+// observe records the result of a probe that ended at the given time, and reports whether the verdict must be
+// published.
 func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 	health, tookBefore := j.verdict.Health, j.took
 	j.took = r.Latency
@@ -164,7 +170,7 @@ func (j *judge) side(latency time.Duration) int {
 	return cmp.Compare(change, 0)
 }
 
-// hasMoved reports whether enough probes speak against the latency of the verdict.
+// hasMoved reports whether enough probes differ from the verdict's latency.
 func (j *judge) hasMoved() bool {
 	run := latencyRun
 	if j.stood {
@@ -173,8 +179,8 @@ func (j *judge) hasMoved() bool {
 	return max(j.moved, -j.moved) >= run
 }
 
-// refreshes reports whether r, which changes nothing about the health, makes the last report too stale to stand: the
-// latency of a healthy proxy is another for good, or an unhealthy one now fails for another reason or with another symptom.
+// refreshes reports whether r calls for a new report although the health is unchanged. That is the case if a
+// healthy proxy's latency has changed lastingly, or if an unhealthy proxy fails with another reason or symptom.
 func (j *judge) refreshes(r Result, tookBefore time.Duration, at time.Time, by rules) bool {
 	since := at.Sub(j.verdict.At)
 	if since >= 0 && since < by.minReport {
@@ -192,7 +198,7 @@ func (j *judge) refreshes(r Result, tookBefore time.Duration, at time.Time, by r
 	return false
 }
 
-// lapse withdraws a seeded verdict that nothing confirmed. It says whether there was one.
+// lapse withdraws a seeded verdict that no result has confirmed, and reports whether there was such a verdict.
 func (j *judge) lapse(at time.Time) (report bool) {
 	if !j.seeded {
 		return false
@@ -203,13 +209,13 @@ func (j *judge) lapse(at time.Time) (report bool) {
 	return true
 }
 
-// failing reports whether the last that is known of the subject is a failure.
+// failing reports whether the latest known result is a failure.
 func (j *judge) failing() bool {
 	return j.fails > 0 || (j.oks == 0 && j.verdict.Health == fleet.Unhealthy)
 }
 
-// backoff is by how much the interval is stretched: not before the verdict is Unhealthy, so that neither a booting
-// proxy nor the withdrawal of a dying one waits longer than the spec says; then 1, 2, 4.
+// backoff returns the factor for the probe interval, which grows to 2 and then 4 while the proxy stays Unhealthy.
+// Before that it is 1, so that a booting or a dying proxy gets its verdict as soon as the spec says.
 func (j *judge) backoff(by rules) int {
 	if j.verdict.Health != fleet.Unhealthy || j.fails <= by.failureThreshold {
 		return 1

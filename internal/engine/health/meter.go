@@ -29,8 +29,9 @@ type noMeter struct{}
 func (noMeter) Charge(*fleet.Proxy, money.Traffic) {}
 func (noMeter) Spent(*fleet.Proxy) (string, bool)  { return "", false }
 
-// skip takes the place of a probe of st that may not be made, and reports whether the reconciler is to be told. The proxy keeps its
-// health. Its earlier results become stale, so they count neither towards a threshold nor towards a shared cause or a replacement.
+// skip replaces a probe of st that a spent Budget forbids, and reports whether the reconciler must be notified.
+// The proxy keeps its health. Its earlier results become stale, so they count neither towards a threshold nor
+// towards a shared cause or a replacement.
 func (e *Engine) skip(st *state, budget string, now time.Duration) (tell bool) {
 	e.uncount(st)
 	st.traffic.endRun()

@@ -22,22 +22,23 @@ const (
 	DefaultMinReportInterval = time.Minute
 )
 
-// Recorder takes in what metrics show of probing. Its methods are called with the engine's lock held: they must neither
-// block nor call the engine.
+// Recorder receives the metrics of probes. Its methods are called with the engine's lock held, so they must
+// neither block nor call the engine.
 type Recorder interface {
-	// ObserveProbe is told of every probe that counted.
+	// ObserveProbe is called for every probe whose result is used.
 	ObserveProbe(namespace, name string, took time.Duration, ok bool, reason string)
-	// Forget drops whatever is kept for a proxy. No ObserveProbe about it follows unless it is probed anew.
+	// Forget drops a proxy's metrics. No ObserveProbe follows unless the proxy is probed again.
 	Forget(namespace, name string)
 }
 
-// TargetRefusalRecorder is what a Recorder implements to count the probes whose target, reached through the proxy,
-// answered 401, 403 or 429. ObserveProbe is called for them as well.
+// TargetRefusalRecorder is an optional interface of a Recorder. It counts the probes to which the probe URL
+// responded with 401, 403 or 429. ObserveProbe is called for those probes too.
 type TargetRefusalRecorder interface {
 	ObserveTargetRefusal(namespace, name string)
 }
 
-// SharedCauseRecorder is what a Recorder implements to show how many probe URLs there are whose verdicts are held.
+// SharedCauseRecorder is an optional interface of a Recorder. It receives the number of probe URLs with held
+// verdicts.
 type SharedCauseRecorder interface {
 	SetSharedCauses(urls int)
 }
@@ -47,31 +48,31 @@ type Options struct {
 	Store  *fleet.Store
 	Prober Prober
 	Clock  clock.WithTicker
-	// Workers bounds the probes younger than a second to targets that were not failing; SlowWorkers those that are
-	// older or that were.
+	// Workers bounds the probes of working proxies during their first second. SlowWorkers bounds the probes that
+	// take longer, and those of failing proxies.
 	Workers     int
 	SlowWorkers int
-	// Tick is the longest time between two looks for due probes; a look is taken when something is due, but at most
-	// every twentieth of it.
+	// Tick is the longest time that the scheduling loop sleeps. It wakes earlier when a probe is due, but its
+	// timer is never shorter than a twentieth of Tick.
 	Tick time.Duration
 	// MinReportInterval is the least time between two reports about a proxy whose health does not change.
 	MinReportInterval time.Duration
 	Metrics           Recorder
 	Meter             Meter
 	Logger            logr.Logger
-	// OnTransition is called after the store has a new verdict, and when a verdict that the status still shows no
-	// longer stands. It must not block; no lock is held.
+	// OnTransition is called after the store has a new verdict, and when the verdict in the status no longer
+	// applies. It is called without a lock, and must not block.
 	OnTransition func(key types.NamespacedName)
 	// OnLatency is called in the same way, instead of OnTransition, if the new verdict only corrects the latency of a healthy proxy.
 	// The default is OnTransition.
 	OnLatency func(key types.NamespacedName)
-	// JudgeURL is fetched without any proxy to tell whether failures that most proxies share come from outside of them;
-	// empty for never. See CheckJudgeURL.
+	// JudgeURL is the control URL. It is fetched without a proxy, to tell whether most proxies fail for a shared
+	// reason. An empty value turns that off. See CheckJudgeURL.
 	JudgeURL string
-	// Fetch fetches the JudgeURL and returns nil when it worked; nil wants a 2xx answer within ten seconds. It blocks
-	// until then or until ctx ends.
+	// Fetch fetches JudgeURL, and blocks until it has a result or ctx ends. The default requires a 2xx response
+	// within ten seconds.
 	Fetch func(ctx context.Context, url string) error
-	// Rand spreads probes in time. The engine alone uses it from then on.
+	// Rand spreads probes over time. The caller must not use it after New.
 	Rand *rand.Rand
 }
 
@@ -120,7 +121,7 @@ func (o *Options) complete() error {
 		o.OnLatency = o.OnTransition
 	}
 	if o.Rand == nil {
-		o.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) //nolint:gosec // spreads load, guards nothing
+		o.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) //nolint:gosec // it only spreads load
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("health engine: %w", err)

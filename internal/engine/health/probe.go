@@ -23,22 +23,22 @@ import (
 
 // Prober makes one probe.
 type Prober interface {
-	// Probe blocks until the probe ended: at the latest when its timeout passes or ctx ends.
+	// Probe blocks until the probe has ended, its timeout has passed or ctx ends.
 	Probe(ctx context.Context, t Target) Result
 }
 
-// Target is what one probe goes through and to.
+// Target describes one probe: the proxy, and the URL to fetch through it.
 type Target struct {
-	// Key and Due are for those who observe probes; they do not influence them. Due is when the probe should have begun.
+	// Key and Due are for tracing and measuring, and do not affect the probe. Due is when it should have begun.
 	Key types.NamespacedName
 	Due time.Time
-	// Endpoint is the proxy, Credentials what it asks for, if anything.
+	// Endpoint is the proxy's address. Credentials is nil if the proxy needs none.
 	Endpoint    fleet.Endpoint
 	TLS         *v1alpha1.EndpointTLS
 	Credentials *provider.Credentials
 	// Rotating is nil unless the endpoint has many exits.
 	Rotating *rotating.Spec
-	// External: the endpoint was named by whoever wrote the Proxy, so the prober's DialPolicy applies to it.
+	// External says that a user has chosen the endpoint, so the DialPolicy applies to it.
 	External bool
 	// Listed says that the proxy is an entry of an imported list.
 	Listed bool
@@ -78,36 +78,37 @@ type Result struct {
 	Requests int64
 	// Exit is the address that the response named, if Probe.ObserveExit asked for it.
 	Exit string
-	// TargetRefused: the proxy forwarded and the target answered 401, 403 or 429. It is a failure, but one that says
-	// more about the target than about the proxy.
+	// TargetRefused says that the proxy forwarded the request, and the probe URL responded with 401, 403 or 429.
+	// That is a failure, although it says little about the proxy.
 	TargetRefused bool
 	// AtProxy says that the proxy could not be reached or rejected the credentials, which the probe URL cannot be the cause of.
 	AtProxy bool
 	// Symptom is set for each failure of a Managed proxy.
 	Symptom fleet.Symptom
-	// Inconclusive: the probe was interrupted or this process ran out of descriptors. It says nothing about the proxy.
+	// Inconclusive says that the probe was interrupted, or that this process ran out of file descriptors. Such a
+	// result says nothing about the proxy.
 	Inconclusive bool
 }
 
 // ProberOptions configure a TunnelProber. The zero value is usable.
 type ProberOptions struct {
-	// DialPolicy refuses addresses of External endpoints before they are dialled; nil refuses none. It is asked about
-	// the very address that is going to be dialled, after name resolution. Its errors appear in conditions.
+	// DialPolicy can reject the address of an External endpoint. It gets the resolved address just before the
+	// dial, and its errors appear in conditions. nil allows every address.
 	DialPolicy func(netip.Addr) error
-	// Resolver of endpoint host names; nil is the system's.
+	// Resolver resolves the host names of endpoints. nil selects the system's resolver.
 	Resolver *net.Resolver
-	// Clock measures latencies; nil is the real one. Timeouts always pass in real time.
+	// Clock measures latencies. nil selects the real clock, which timeouts always use.
 	Clock clock.PassiveClock
 }
 
-// TunnelProber probes over real connections: a new one each time, always through the given proxy, whatever the proxy
-// variables of the environment say.
+// TunnelProber opens a new connection to the proxy for each probe. It ignores the proxy variables of the
+// environment.
 type TunnelProber struct {
 	dialer  upstream.Dialer
 	clock   clock.PassiveClock
 	roots   upstream.Roots
 	lastURL atomic.Pointer[probeURL]
-	readers sync.Pool // of *bufio.Reader: one is half of what a plain probe allocates
+	readers sync.Pool // holds *bufio.Reader, which would be half of a plain probe's allocations
 }
 
 var _ Prober = (*TunnelProber)(nil)
@@ -139,7 +140,7 @@ func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 			r.addSymptom(failed)
 		}
 	}
-	r.Message = unique.Make(clean(r.Message)).Value() // verdicts keep it, and most have the same
+	r.Message = unique.Make(clean(r.Message)).Value() // interned, because most verdicts have the same message
 	r.Bytes = got.bytes
 	r.Requests = got.requests
 	r.Latency = p.clock.Since(begin)
@@ -171,7 +172,7 @@ func (p *TunnelProber) probe(ctx context.Context, t *Target) (got answer, began 
 func (p *TunnelProber) try(parent context.Context, t *Target, via proxyspec.Proxy, deadline time.Time) (got answer, failed *failure) {
 	parsed, err := p.parseCached(t.Probe.URL)
 	if err != nil {
-		// Not wrapped: the URL's query may hold a token.
+		// The error is not wrapped, because the URL's query may hold a token.
 		return answer{}, &failure{reason: v1alpha1.ReasonBadResponse, message: "spec.healthCheck.url is not a valid http or https URL"}
 	}
 	ctx, cancel := context.WithDeadline(parent, deadline)
@@ -189,7 +190,7 @@ func (p *TunnelProber) try(parent context.Context, t *Target, via proxyspec.Prox
 		sent, received := conn.TakeTraffic()
 		got.bytes = sent + received
 	}()
-	// The deadline of the socket ends everything that follows without a goroutine that waits for it.
+	// The socket's deadline bounds all later steps, so no goroutine has to wait for the timeout.
 	if err := conn.SetDeadline(deadline); err != nil {
 		return answer{}, dialFailure(parent, dialled, err)
 	}
@@ -209,7 +210,7 @@ func (p *TunnelProber) try(parent context.Context, t *Target, via proxyspec.Prox
 	return got, failed
 }
 
-// interruptWith makes conn fail once ctx ends. The returned function undoes that; nothing is left when it returned.
+// interruptWith makes conn fail once ctx ends. After undo has returned, ctx no longer affects conn.
 func interruptWith(ctx context.Context, conn net.Conn) (undo func()) {
 	done := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {

@@ -16,11 +16,11 @@ type probeURL struct {
 	https bool
 	// host is the bare name or address, in ASCII.
 	host string
-	// authority is host:port, the port always given.
+	// authority is host:port, and always includes the port.
 	authority string
 	// hostHeader repeats the URL's own authority.
 	hostHeader string
-	// path is what an origin is asked for, absolute what a proxy is.
+	// path is the request target for an origin server, and absolute is the request target for a proxy.
 	path     string
 	absolute string
 }
@@ -56,7 +56,7 @@ func parseProbeURL(raw string) (probeURL, error) {
 	}
 	if port == "" {
 		parsed.authority = net.JoinHostPort(host, defaultPort)
-		// Brackets, but no port: cut it off again.
+		// Keep the brackets of an IPv6 address, but remove the default port.
 		parsed.hostHeader = parsed.authority[:len(parsed.authority)-len(defaultPort)-1]
 	} else {
 		parsed.authority = net.JoinHostPort(host, port)

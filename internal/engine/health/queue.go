@@ -5,24 +5,25 @@ import (
 	"time"
 )
 
-// entry says that something is due for st. Times are counted from the engine's start, so that steps of the wall clock
-// move nothing.
+// entry says that something is due for st. Times count from the engine's start, so changes of the wall clock do
+// not affect them.
 type entry struct {
 	at time.Duration
 	st *state
 }
 
-// queue hands out entries in the order of their times. An entry whose state has since been given another time is left
-// where it is and skipped when it comes up: that keeps the heap free of back references, and a look costs what is due.
+// queue returns entries in the order of their times. When a state is rescheduled, its old entry stays in the heap
+// and is skipped later. The heap therefore needs no back references, and a poll costs only as much as the due
+// entries.
 type queue struct {
 	entries entries
-	// current tells whether an entry is still meant.
+	// current reports whether an entry is still valid.
 	current func(entry) bool
 }
 
 func (q *queue) push(e entry) { heap.Push(&q.entries, e) }
 
-// first returns the earliest entry that is meant, leaving it in the queue.
+// first returns the earliest valid entry, and leaves it in the queue.
 func (q *queue) first() (entry, bool) {
 	for len(q.entries) > 0 {
 		if e := q.entries[0]; q.current(e) {
@@ -35,7 +36,7 @@ func (q *queue) first() (entry, bool) {
 
 func (q *queue) pop() { heap.Pop(&q.entries) }
 
-// compact drops the skipped entries once they outnumber what is alive.
+// compact drops the outdated entries once they outnumber the live states.
 func (q *queue) compact(alive int) {
 	if len(q.entries) <= 2*alive+64 {
 		return

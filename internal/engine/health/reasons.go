@@ -26,8 +26,8 @@ import (
 // MaxMessageBytes bounds the message of a Result.
 const MaxMessageBytes = 512
 
-// failure is why a probe failed. Messages are put together from our own words and from what the spec says, never from
-// an error's text or what a proxy sent: those carry addresses of sockets, times, request IDs.
+// failure is why a probe failed. Its message uses only fixed texts and values from the spec. It never quotes an
+// error or a proxy's response, because their socket addresses, times and request IDs change with each probe.
 type failure struct {
 	reason        string
 	message       string
@@ -38,11 +38,11 @@ type failure struct {
 	everyExit bool
 	// proxyForbids says that the proxy itself has responded with 403.
 	proxyForbids bool
-	// dialErr is why no connection to the proxy came about, or nil.
+	// dialErr is the error of connecting to the proxy, or nil.
 	dialErr error
 }
 
-// stage is where in a probe something went wrong. The reason follows from the stage, save for timeouts.
+// stage is the step of a probe that failed. It determines the reason, except for timeouts.
 type stage string
 
 const (
@@ -257,7 +257,7 @@ func statusFailure(status, want int, inTunnel bool) *failure {
 	}
 	switch status {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests:
-		// Outside a tunnel the proxy itself may have said so.
+		// Outside a tunnel, the status may come from the proxy itself.
 		f.targetRefused = inTunnel
 	}
 	if !inTunnel {
@@ -283,7 +283,7 @@ func statusText(status int) string {
 	return fmt.Sprint(status)
 }
 
-// clean makes s valid UTF-8 without control characters and cuts it on the edge of a rune.
+// clean makes s valid UTF-8 without control characters, and truncates it at a rune boundary.
 func clean(s string) string {
 	s = strings.Map(func(r rune) rune {
 		if r < ' ' || r == 0x7f {

@@ -10,17 +10,17 @@ import (
 )
 
 const (
-	// rotationTime is for how long at least a proxy that takes the credentials from before a rotation is offered under those.
-	// An External one is no longer: whoever changed the Secret has changed the proxy, or has made a mistake. A Managed one is
-	// for as long as it takes them: it waits for the operator to hand the new ones over, or for its turn to be replaced.
+	// rotationTime is the minimum time for which a proxy stays available with its old credentials, if it still
+	// accepts them. For an External proxy it is also the maximum, because the user has either changed the proxy or
+	// made a mistake. A Managed proxy keeps them until the operator has updated or replaced it.
 	rotationTime = 2 * time.Minute
-	// rotationProbe is the longest pause between two probes meanwhile.
+	// rotationProbe is the longest time between two probes during rotationTime.
 	rotationProbe = 10 * time.Second
 )
 
-// probe makes the probe of j. While credentials are being rotated it tries the new ones and those from before side by side:
-// one after the other, each would have half of the time-out, which a slow proxy does not make. rotated is true when the new
-// ones work; otherwise the result is that of the old ones.
+// probe runs the probe of j. During a rotation it tries the new and the old credentials concurrently, because a
+// slow proxy needs the whole timeout for each. rotated is true if the new credentials work. Otherwise r is the
+// result with the old ones.
 func (e *Engine) probe(ctx context.Context, j *job) (r Result, rotated bool) {
 	t := TargetOf(j.proxy)
 	t.Due = e.base.Add(j.due)
@@ -28,11 +28,11 @@ func (e *Engine) probe(ctx context.Context, j *job) (r Result, rotated bool) {
 		return e.probeOnce(ctx, j, t), false
 	}
 	old := make(chan Result, 1)
-	go func(t Target) { old <- e.probeOnce(ctx, j, t) }(t) // captured, it would be on the heap for every probe
+	go func(t Target) { old <- e.probeOnce(ctx, j, t) }(t) // capturing t would allocate for every probe
 	next := t
 	next.Credentials = j.proxy.Next
 	r = e.probeOnce(ctx, j, next)
-	// Whatever is wrong with the new ones: a proxy need not say 407 to those that it does not know.
+	// Any failure falls back to the old credentials, because not every proxy rejects unknown ones with 407.
 	if other := <-old; !r.OK {
 		return other, false
 	}
@@ -45,9 +45,8 @@ func (e *Engine) probeOnce(ctx context.Context, j *job, t Target) Result {
 	return r
 }
 
-// rotate puts the new credentials of st into force once they have worked, or when the time for the old ones is over. It is
-// false when the probe was about credentials that are neither any more: the rotation was taken back meanwhile, or goes
-// elsewhere.
+// rotate activates the new credentials of st once they have worked, or when the old ones have run out of time. It
+// returns false if the result must be dropped, because the credentials have changed again since the probe began.
 func (e *Engine) rotate(st *state, j *job, r Result, rotated bool) bool {
 	next := st.proxy.Next
 	switch {
@@ -55,7 +54,7 @@ func (e *Engine) rotate(st *state, j *job, r Result, rotated bool) bool {
 		return false
 	case next == nil:
 	case rotated:
-		// The verdict moves along: this very probe confirms it.
+		// This probe has confirmed the verdict for the new credentials.
 		v := st.judge.verdict
 		v.Subject.CredentialRevision = next.Revision
 		if !e.opts.Store.Promote(st.proxy.Key, next.Revision, v) {
@@ -72,13 +71,13 @@ func (e *Engine) rotate(st *state, j *job, r Result, rotated bool) bool {
 	case r.Reason == v1alpha1.ReasonProxyAuthFailed, r.OK && st.proxy.Mode == v1alpha1.ModeExternal:
 		subject := st.proxy.Subject()
 		subject.CredentialRevision = next.Revision
-		// The watcher brings the change, and with it a new subject.
+		// The watch will deliver this change as a new subject.
 		e.opts.Store.Promote(st.proxy.Key, next.Revision, fleet.Verdict{Subject: subject})
 	}
 	return true
 }
 
-// subject is that of the Proxy as its spec now is.
+// subject returns the subject of the current spec, which has the new credentials during a rotation.
 func (st *state) subject() fleet.Subject {
 	s := st.judge.verdict.Subject
 	if next := st.proxy.Next; next != nil {

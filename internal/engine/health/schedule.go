@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// maxBackoff bounds how far failing targets stretch their interval.
+	// maxBackoff is the largest factor by which a failing proxy's interval grows.
 	maxBackoff = 4
-	// jitter is the share by which each interval is made longer or shorter, lest probes fall into step.
+	// jitter is the share by which each interval varies at random, so that probes do not synchronize.
 	jitter = 0.1
-	// looksPerTick bounds how often the loop looks: nearby probes begin together.
+	// looksPerTick bounds how often the scheduling loop runs. Probes that are due close together start together.
 	looksPerTick = 20
 )
 
@@ -97,7 +97,7 @@ func (e *Engine) probeEarly(st *state) {
 	}
 }
 
-// look begins the probes that are due, as far as the worker pools have room, and returns how long to wait for the next look.
+// look starts the due probes for which the worker pools have room, and returns how long the loop may sleep.
 func (e *Engine) look(ctx context.Context) (wait time.Duration) {
 	e.mu.Lock()
 	now := e.now()
@@ -159,7 +159,7 @@ func (e *Engine) endLapsed(now time.Duration) (told []types.NamespacedName) {
 			e.scheduleLapse(st)
 			continue
 		}
-		if st.next != never && st.next <= now { // due, but without a place so far
+		if st.next != never && st.next <= now { // the probe is due, but still waits for a worker
 			st.lapseAt = now + e.opts.Tick
 			e.lapses.push(entry{at: st.lapseAt, st: st})
 			continue

@@ -2,19 +2,19 @@ package health
 
 import "time"
 
-// WorkerPoolStats is how busy one of the worker pools is: fast for targets that were not failing, slow for those that were and for probes
-// that take long.
+// WorkerPoolStats describes the load of a worker pool. The fast pool probes working proxies, and the slow pool has
+// failing proxies and long probes.
 type WorkerPoolStats struct {
 	Name string
-	// InFlight are the probes under way, of at most Limit.
+	// InFlight is the number of running probes, and Limit is its maximum.
 	InFlight, Limit int
-	// Overdue are the probes that are due but have not begun, Delay is how late the first of them is; 0 when none is.
+	// Overdue counts the probes that are due but have not begun. Delay is how late the oldest of them is, or 0.
 	Overdue int
 	Delay   time.Duration
 }
 
-// WorkerPools returns how busy the worker pools are, fast first. It takes time in proportion to the fleet, with the engine's lock held:
-// 10,000 proxies are a fraction of a millisecond.
+// WorkerPools returns the load of the fast and the slow pool, in that order. It scans the fleet under the engine's
+// lock, which takes less than a millisecond for 10,000 proxies.
 func (e *Engine) WorkerPools() []WorkerPoolStats {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -37,7 +37,7 @@ func (e *Engine) WorkerPools() []WorkerPoolStats {
 	return out
 }
 
-// JudgeUp reports whether the control URL was answered when it was last fetched. known is false before the first fetch, and
+// JudgeUp reports whether the last fetch of the control URL succeeded. known is false before the first fetch, and
 // without a control URL.
 func (e *Engine) JudgeUp() (up, known bool) {
 	e.mu.Lock()

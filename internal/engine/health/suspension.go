@@ -11,7 +11,8 @@ import (
 // suspensions holds, for each Proxy with a suspended verdict, the time at which its probes stopped.
 type suspensions map[types.NamespacedName]time.Duration
 
-// probedUntil follows a change of the Proxy under key, and returns until when it was probed, or never. st and p may be nil.
+// probedUntil records a change of the Proxy under key, and returns when it was last being probed, or never. st and
+// p may be nil.
 func (s suspensions) probedUntil(key types.NamespacedName, st *state, p *fleet.Proxy, now time.Duration) time.Duration {
 	until, known := s[key]
 	switch {

@@ -10,9 +10,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
-// Traced returns next with a trace of its own, the one span health.probe, for each probe. It names the proxy and what the
-// probe came to, not where it went: the URL may hold a token. Nothing of it goes to the proxy or the target. A fleet makes
-// thousands of probes a minute, so it is for those who ask for it.
+// Traced wraps next so that each probe starts a trace with the span health.probe. The span has the proxy and the
+// result, but not the URL, which may hold a token. No trace context is sent. It is optional, because a fleet makes
+// thousands of probes a minute.
 func Traced(next Prober) Prober { return traced{next} }
 
 type traced struct{ next Prober }

@@ -29,7 +29,7 @@ type traffic struct {
 	failed bool
 	// firstFailure and lastFailure are when the first and the latest of the current run of failed probes ended, or never.
 	firstFailure, lastFailure time.Duration
-	// unexplained counts the failed probes since traffic last spoke for the proxy.
+	// unexplained counts the failed probes since traffic last showed that the proxy works.
 	unexplained int
 	// atProxy counts the consecutive probes that the proxy itself did not accept.
 	atProxy int
@@ -109,7 +109,7 @@ func (st *state) revivable() bool {
 	return st.judge.verdict.Health == fleet.Unhealthy && st.fellAt != never && st.traffic.atProxy == 0
 }
 
-// weighTraffic takes in a result of st, and reports whether it is a failure that real traffic outweighs.
+// weighTraffic records a result of st, and reports whether it is a failure that real traffic outweighs.
 func (e *Engine) weighTraffic(st *state, r Result) (outweighed bool) {
 	t, o := &st.traffic, &st.cause.outage
 	if r.OK {

@@ -10,25 +10,25 @@ import (
 const (
 	// youngAge is how long a probe may keep its slot in the fast pool.
 	youngAge = time.Second
-	// yieldAge is after how long it gives the slot up when others wait for it: many targets that die at once, each
-	// holding a slot for youngAge, would otherwise make live ones late.
+	// yieldAge replaces youngAge while other probes wait for a slot. Otherwise many proxies that die at once would
+	// each hold a slot for youngAge, and delay the probes of working proxies.
 	yieldAge = 50 * time.Millisecond
 )
 
 type poolID int
 
 const (
-	// fast is for targets that were not failing.
+	// fast is for proxies whose last probe succeeded, and for new proxies.
 	fast poolID = iota
-	// slow is for targets that failed last time, and for probes that take long.
+	// slow is for proxies whose last probe failed, and for probes that take long.
 	slow
 	poolCount
 )
 
-// job is one probe under way.
+// job is one running probe.
 type job struct {
 	st *state
-	// proxy is what is probed; the state may have moved on to a later snapshot when the result comes in.
+	// proxy is the snapshot that is probed. The state may have a later snapshot when the result arrives.
 	proxy *fleet.Proxy
 	due   time.Duration
 	began time.Duration
@@ -38,10 +38,10 @@ type job struct {
 	repeat bool
 }
 
-// workerPools counts the probes under way, so that dead targets never keep live ones waiting.
+// workerPools counts the running probes in two pools, so that dead proxies never delay the probes of working ones.
 //
-// The fast pool holds at most fastCap probes. One that gets old moves over to the slow pool, which holds slowCap. A
-// quarter of the slow pool is kept for those moves: probes that begin in it leave that much free.
+// The fast pool holds at most fastCap probes. A probe that takes long moves to the slow pool, which holds slowCap.
+// A quarter of the slow pool is reserved for those moves.
 type workerPools struct {
 	fastCap, slowCap int
 	inUse            [poolCount]int
@@ -53,7 +53,7 @@ func newWorkerPools(fastCap, slowCap int) *workerPools {
 	return &workerPools{fastCap: fastCap, slowCap: slowCap}
 }
 
-// enter gives j a slot in its worker pool, false when there is none.
+// enter gives j a slot in its worker pool, or returns false if the pool is full.
 func (w *workerPools) enter(j *job) bool {
 	switch j.pool {
 	case fast:
@@ -106,8 +106,8 @@ func (w *workerPools) move(now, age time.Duration) bool {
 	return true
 }
 
-// nextMove returns when the oldest job of the fast pool may leave it, given whether others wait; false when only the
-// end of a probe can change anything.
+// nextMove returns when the oldest job of the fast pool may move, which is earlier if other probes are waiting. It
+// returns false if no job can move until a probe ends.
 func (w *workerPools) nextMove(waiting bool) (time.Duration, bool) {
 	j := w.oldest()
 	if j == nil || w.inUse[slow] >= w.slowCap {
