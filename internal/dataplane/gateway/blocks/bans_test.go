@@ -213,3 +213,38 @@ func TestAVendorsIDIsDroppedIfItsControlCannotReachTheSiteEither(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyTheFirstPageOfAnUnluckyExitPutsOffTheBansOfOthers(t *testing.T) {
+	for _, c := range []struct {
+		name      string
+		response  site.Summary
+		hasWorked bool
+		want      blocks.Access
+	}{
+		{"an exit that never had a turn", status429, false, blocks.AwaitsTest},
+		{"one that had worked", status429, true, blocks.Excluded},
+		{"one whose ban is lifted", status403, true, blocks.Excluded},
+	} {
+		tell(t, c.name, func(s *story) {
+			s.warmUp(exitA, exitB)
+			if c.hasWorked {
+				s.warmUp(exitC)
+			}
+			s.reply(status429, through(exitA))
+			s.reply(c.response, through(exitC), s.during(time.Minute))
+			s.crawl(330, time.Second/3, exitA, exitB, exitC, exitB)
+			s.wantAccess(exitA, c.want)
+		})
+	}
+}
+
+func TestATrialIsNoEvidenceOfAFirewall(t *testing.T) {
+	s := newStory(t)
+	s.warmUp(exitA, exitB)
+	s.reply(noConnect, through(exitA, exitB))
+	s.crawl(60, time.Second, exitA, exitB)
+	wantEqual(s, "a trial", wantEffects[blocks.Ban](s, 1)[0].Trial, true)
+	s.crawl(20, time.Second, exitC)
+	wantEffects[blocks.Ban](s, 2)
+	wantEqual(s, "unsure", s.finding(gatewayapi.Firewalls).Unsure, true)
+}

@@ -22,7 +22,7 @@ func TestOneExitThatIsSetAsideAgainAndAgainBlocksNoGroup(t *testing.T) {
 	s := newStory(t, controlPath("/health"))
 	s.reply(status403)
 	s.crawl(5, 2*time.Minute, exitA)
-	s.wantAccess(exitB, blocks.Open)
+	wantEqual(s, "blocked", s.site.Group("pool").Blocked, false)
 }
 
 func TestOnlyTheTimedTrialOfTheLastGroupBuysAnExit(t *testing.T) {
@@ -97,4 +97,35 @@ func TestARefusalThatWasUnderWayWhenItsGroupWasBlockedNeedsNoControl(t *testing.
 			wantEqual(s, "controls", len(s.controls), c.controls)
 		}, controlPath("/health"))
 	}
+}
+
+func TestTheTestsOfABannedExitDoNotBringTheNextTrialForward(t *testing.T) {
+	s := newStory(t, controlPath("/health"))
+	blockPool(s)
+	s.mayBuy = true
+	s.wait(time.Minute)
+	s.get(exitA, "")
+	s.wait(time.Minute)
+	s.wantAccess(exitB, blocks.GroupBlocked)
+}
+
+func TestAnExitThatWasPausedBeforeItsGroupWasBlockedBuysNoTrial(t *testing.T) {
+	s := newStory(t)
+	s.warmUp(exitA)
+	s.reply(status403)
+	s.get(exitA, "")
+	s.observe(blocks.Prohibition{Group: "pool"})
+	s.wait(time.Minute)
+	wantEffects[blocks.Ban](s, 0)
+}
+
+func TestAChallengedExitIsBannedOnceItsGroupIsServedEvenForAnOlderRequest(t *testing.T) {
+	s := newStory(t, controlPath("/health"))
+	arrive := s.request("").send(exitB)
+	s.wait(time.Second)
+	s.reply(captcha)
+	s.get(exitA, "")
+	wantEffects[blocks.Ban](s, 0)
+	arrive()
+	wantEffects[blocks.Ban](s, 1)
 }

@@ -258,3 +258,40 @@ func TestAPageOfALoginBecomesAControlOnceItHasWorkedWithoutTheLogin(t *testing.T
 		wantEqual(s, "controls", len(s.controls), 7)
 	}, withLogin(1), inItsSection)
 }
+
+func TestThousandsOfExitsDisplaceNoControl(t *testing.T) {
+	for path, exits := range map[string][]blocks.Exit{"/page/%d": list(2500), "/list?page=%d": vendorIDs(2500)} {
+		tell(t, exits[0].Group, func(s *story) {
+			s.get(exits[0], "/api/1", inItsSection)
+			s.wait(6 * time.Minute)
+			for i, e := range exits {
+				s.get(e, fmt.Sprintf(path, i))
+			}
+			s.request("/api/2", inItsSection, noGuess).meet(status429, exits[0])
+			s.wantControls("/api/1?_")
+		})
+	}
+}
+
+func TestOnlyTheControlItselfShowsThroughAnotherExitThatTheParameterWorks(t *testing.T) {
+	for name, c := range map[string]struct {
+		options []option
+		want    []string
+	}{
+		"a public page": {nil, []string{"/c?_"}},
+		"a session's page, for which the other exit fetches the front page": {[]option{inSession}, []string{"/c?_", "/c"}},
+	} {
+		tell(t, name, func(s *story) {
+			s.get(exitB, "", asPost)
+			s.get(exitA, "/a", c.options...)
+			s.reply(timedOut, through(exitA))
+			s.reply(status403, through(exitC))
+			s.get(exitA, "")
+			s.wait(20 * time.Second)
+			s.get(exitB, "/c")
+			s.forget()
+			s.get(exitC, "")
+			s.wantControls(c.want...)
+		})
+	}
+}

@@ -64,6 +64,7 @@ func TestARefusedURLIsNotForbiddenIfTheSiteAlsoRefusesByChance(t *testing.T) {
 		})
 	}
 	tell(t, "a new exit's first control is challenged, and its second is not", func(s *story) {
+		s.knows(captcha, factBadURLs)
 		s.reply(captcha, times(2))
 		s.wantVerdict(s.get(exitA, ""), blocks.Occasional)
 	}, controlPath("/health"))
@@ -282,5 +283,31 @@ func TestSilenceCountsTowardsABanOnlyIfTheExitHasHadNoResponseMeanwhile(t *testi
 			s.crawl(10, time.Second, exitB)
 			wantEffects[blocks.Ban](s, c.bans)
 		})
+	}
+}
+
+func TestFilesShowThatAGroupWorksOnlyAtASiteThatHasRefusedOne(t *testing.T) {
+	for response, want := range map[site.Summary]bool{status403: true, status429: false} {
+		tell(t, response.Name, func(s *story) {
+			s.reply(okFile)
+			s.warmUp(exitA)
+			s.reply(response, through(exitA))
+			s.get(exitA, "", noGuess)
+			s.warmUp(exitB)
+			wantEqual(s, "the pool has worked", s.site.Group("pool").HasWorked, want)
+		})
+	}
+}
+
+func TestWithoutAControlOnlyA429CountsAgainstALogin(t *testing.T) {
+	for response, want := range map[site.Summary]bool{status429: true, status403: false} {
+		tell(t, response.Name, func(s *story) {
+			s.reply(proxyFails, toControls)
+			s.warmUp(exitA)
+			for _, e := range pool(4) {
+				s.meet(response, e)
+			}
+			wantEqual(s, "the login is stopped", s.site.Logins.Limited("team", 1), want)
+		}, withLogin(1))
 	}
 }

@@ -43,7 +43,35 @@ func TestALimitIsMeasuredOnlyByTheRejectionsWithItsOwnSign(t *testing.T) {
 		s.wait(time.Second)
 	}
 	s.wait(10 * time.Second)
-	s.warmUp(exitB, exitA)
+	s.warmUp(exitA)
 	limit := wantEffects[blocks.LearnRate](s, 1)[0].Limit
 	wantEqual(s, "rejections", limit.Rejected, 3)
+	wantEqual(s, "the time for which they lasted", limit.Pause.Duration(), 2*time.Second)
+}
+
+func TestTheTriesOfABadURLCountAmongTheRequestsThatALimitHasAccepted(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		first    site.Summary
+		control  site.Summary
+		accepted int
+	}{
+		{"eleven pages, two controls and two tries", status500, okPage, 15},
+		{"a first try with another error", status502, okPage, 14},
+		{"a first try that has failed with its control", status500, status500, 13},
+	} {
+		tell(t, c.name, func(s *story) {
+			s.crawl(10, time.Second/10, exitA)
+			s.reply(c.control, toControls, times(1))
+			page := s.request("", noGuess)
+			page.meet(c.first, exitA)
+			s.wait(time.Second)
+			s.warmUp(exitA)
+			page.meet(status500, exitA)
+			page.giveBack()
+			s.meet(retryAfter(status429, time.Second), exitA, lastTry)
+			s.wait(2 * time.Second)
+			wantEqual(s, "accepted", wantEffects[blocks.LearnRate](s, 1)[0].Limit.Accepted, c.accepted)
+		})
+	}
 }

@@ -148,6 +148,16 @@ func TestARequestGetsMoreTriesTheMoreWorkingURLsTheSiteRejects(t *testing.T) {
 		s.wantVerdict(page.try(exitC), blocks.Paused)
 		wantEqual(s, "excused", page.meet(status503, exitB).Excused, 2)
 	})
+	tell(t, "pages that have recovered from another error", func(s *story) {
+		s.warmUp(exitA)
+		for range 2 {
+			page := s.request("")
+			page.meet(status502, exitA)
+			page.try(exitA)
+		}
+		s.knows(status429, factBadURLs)
+		wantEqual(s, "excused", s.meet(status429, exitA).Excused, 0)
+	}, noGuess)
 	tell(t, "a limited login at a site with broken pages", func(s *story) {
 		limitLogin(s, status503)
 		s.crawl(20, 0, exitA)
@@ -264,6 +274,11 @@ func TestARequestThatIsGivenBackShowsABadURLOnlyIfItsExitWorks(t *testing.T) {
 			wantEqual(s, "learned after the next page", hasLearned(s, factBadURLs), c.atLast)
 		})
 	}
+	tell(t, "a first POST, which the front page has shown to be forbidden", func(s *story) {
+		s.reply(status403, toClients)
+		s.request("").failThrough(exitA)
+		wantEqual(s, "learned", hasLearned(s, factBadURLs), true)
+	}, asPost)
 	tell(t, "a POST whose exit has been served meanwhile", func(s *story) {
 		s.warmUp(exitA)
 		post := s.request("")

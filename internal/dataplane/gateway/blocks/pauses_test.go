@@ -105,6 +105,15 @@ func TestTheTestThatDecidesOnABanIsAControlAfterOneThroughAnotherExit(t *testing
 	}
 }
 
+func TestTheFirstTestsGoThroughThePausedExitAlone(t *testing.T) {
+	s := newStory(t)
+	s.warmUp(exitB, exitA)
+	s.reply(status403, through(exitA))
+	s.get(exitA, "")
+	s.wait(10 * time.Second)
+	wantEqual(s, "a control through another exit", slices.ContainsFunc(s.controls, through(exitB)), false)
+}
+
 func TestTestsAreSkippedWhileNoRequestWaits(t *testing.T) {
 	tell(t, "a paused exit is tested for the first seconds", func(s *story) {
 		s.warmUp(exitA)
@@ -280,6 +289,7 @@ func TestFourPausesInARowLookLikeAnOutageOnlyIfTheExitsStandForTheirGroup(t *tes
 	}{
 		{"entries that have worked", long[:4], long[:4], blocks.Paused},
 		{"a list that has never worked", nil, long[:4], blocks.Paused},
+		{"one entry that keeps failing its tests", long[:2], []blocks.Exit{long[0], long[0], long[0], long[1]}, blocks.Paused},
 		{"a vendor's IDs", ids, ids, blocks.Paused},
 		{"unusable entries of a list that works", long[9:], long[:4], blocks.Presumed},
 		{"a short list, whose pauses keep the tests rare", list(4), list(4), blocks.Presumed},
@@ -288,6 +298,7 @@ func TestFourPausesInARowLookLikeAnOutageOnlyIfTheExitsStandForTheirGroup(t *tes
 			s.warmUp(c.served...)
 			for _, e := range c.paused[:3] {
 				s.meet(status429, e)
+				s.wait(time.Second)
 			}
 			s.wantVerdict(s.meet(status429, c.paused[3]), c.fourth)
 		})

@@ -116,3 +116,23 @@ func TestRequestsPassASlowControlOnlyAtASiteWithForbiddenPages(t *testing.T) {
 		})
 	}
 }
+
+func TestAFindingOfARecoveryDatesFromTheLastOutage(t *testing.T) {
+	s := newStory(t)
+	s.warmUp(exitA)
+	for range 2 {
+		s.reply(status502, s.during(10*time.Second))
+		s.crawl(60, time.Second, exitA)
+	}
+	wantEqual(s, "within the last minute", s.finding(gatewayapi.Recovered).For.Duration() < time.Minute, true)
+}
+
+func TestA429ForNewExitsIsReportedAsALimitOnlyForAVendorsIDs(t *testing.T) {
+	for e, want := range map[blocks.Exit]gatewayapi.Conclusion{vendorIDs(1)[0]: gatewayapi.Limits, exitA: gatewayapi.Failing} {
+		tell(t, e.Group, func(s *story) {
+			s.reply(status429)
+			s.crawl(4, time.Second, e)
+			s.wantFindings(want)
+		})
+	}
+}

@@ -40,6 +40,9 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 	withBadURLs.meansBadURL = true
 	oftenTested := justRejected(tooMany)
 	oftenTested.streak.pauses = 5
+	lastingLimit, limitedTest := justRejected(tooMany), limited
+	lastingLimit.phase = paused
+	limitedTest.approach = presume
 	onTrial := in(banned, forbidden)
 	onTrial.streak.trial = true
 	shownBefore := in(confirming, forbidden)
@@ -97,6 +100,8 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 		{"a banned exit passes its test", in(banned, forbidden), event(cleared, none, 0.5), exitFacts{}, working, liftBan},
 		{"a request that needs proof gets a control during a pause", in(paused, tooMany), event(requestRejected, tooMany, 0.5), worked(insist), confirming, sendControl},
 		{"but ends no ban", in(banned, forbidden), event(requestRejected, forbidden, 0.5), worked(insist), banned, noEffect},
+		{"an exit whose control has shown nothing gets none for each further error", in(suspected, unavailable), event(requestRejected, unavailable, 16), worked(guess), suspected, noEffect},
+		{"a lasting limit gets a control also right after another test", lastingLimit, event(requestRejected, tooMany, 101), limitedTest, confirming, sendControl},
 		{"a declined trial goes on with its streak", onTrial, event(requestRejected, forbidden, 20), worked(presume), confirming, sendControl},
 		{"a trial's cooldown ends that streak", onTrial, event(requestRejected, forbidden, 600), worked(presume), paused, beginPause},
 		{"so does the short cooldown of a ban", in(banned, forbidden), event(requestRejected, forbidden, 20), worked(presume), paused, beginPause},

@@ -56,6 +56,15 @@ func TestWithoutAControlARunOfDifferentRequestsHoldsAnExitBack(t *testing.T) {
 	tell(t, "POSTs that have never worked may all be forbidden", func(s *story) {
 		s.wantVerdict(s.meet(status403, exitA), blocks.Forbidden)
 	}, asPost)
+	tell(t, "a single error of a POST often passes", func(s *story) {
+		s.warmUp(exitA)
+		s.wantVerdict(s.meet(status503, exitA, noGuess), blocks.Occasional)
+	}, asPost)
+	tell(t, "a front page that is challenged only once shows chance", func(s *story) {
+		s.crawl(4, 0, exitA)
+		s.reply(captcha, times(2))
+		s.wantVerdict(s.get(exitA, ""), blocks.Occasional)
+	}, asPost)
 	tell(t, "POSTs beside pages have a control", func(s *story) {
 		s.warmUp(exitA)
 		s.wantVerdict(s.meet(status403, exitA, asPost), blocks.Forbidden)
@@ -119,6 +128,34 @@ func TestRequestsThatWereRefusedThroughAWorkingExitAreNoEvidenceAgain(t *testing
 		s.request("/x").meet(status403, exitA)
 		s.warmUp(exitA)
 		s.wantVerdict(s.request("/x").meet(status403, exitA), blocks.Unknown)
+	}, asPost)
+	tell(t, "a refused page in between changes nothing", func(s *story) {
+		s.crawl(4, 0, exitA)
+		s.reply(proxyFails, toControls)
+		s.request("/x").meet(status403, exitA)
+		s.meet(status403, exitA, withLogin(1))
+		s.wait(time.Millisecond)
+		s.warmUp(exitA)
+		s.crawl(20, 0, exitA)
+		s.wantVerdict(s.request("/x").meet(status403, exitA), blocks.Forbidden)
+	}, asPost)
+	tell(t, "they do not cause a random link to be fetched again", func(s *story) {
+		s.warmUp(exitA)
+		refuseOnce(s, "/x", "/y")
+		s.request("/x").meet(status403, exitA)
+		s.request("/y").meet(status403, exitA)
+		wantControlFor(s, status403, exitA, "/?_")
+	}, asRandomLink)
+	tell(t, "only a new request confirms the ban of a paused exit", func(s *story) {
+		s.crawl(4, 0, exitA)
+		refuseOnce(s, "/x")
+		rejectionsToHold(s, status403, exitA)
+		s.crawl(20, time.Second, exitB)
+		s.request("/x").meet(status403, exitA)
+		wantEffects[blocks.Ban](s, 0)
+		s.crawl(20, time.Second, exitB)
+		s.meet(status403, exitA)
+		wantEffects[blocks.Ban](s, 1)
 	}, asPost)
 	tell(t, "they do not make another group unpromising", func(s *story) {
 		s.crawl(4, 0, exitA)
@@ -315,4 +352,13 @@ func TestAnUnprovenRefusalIsCheckedAgainOnceItsURLHasWorkedElsewhere(t *testing.
 		s.observe(blocks.ServedElsewhere{Case: refused, Control: page})
 		wantEffects[blocks.SendControls](s, 0)
 	})
+}
+
+func TestAFrontPageThatWasLimitedClearsItsExitOfNoRefusal(t *testing.T) {
+	s := newStory(t, asPost, noGuess)
+	s.crawl(4, 0, exitA)
+	s.reply(status429, times(2))
+	s.get(exitA, "")
+	s.wait(time.Second)
+	s.wantVerdict(s.meet(status403, exitA), blocks.Unknown)
 }
