@@ -145,3 +145,11 @@ func TestBans_UnbanClearsOnlyTheHostsBelowItsTarget(t *testing.T) {
 	wantOpen(t, s, below, 0, true)
 	wantOpen(t, s, other, 0, false)
 }
+
+func TestBans_AreLiftedOnlyAtTheSitesThatTurnLearningOff(t *testing.T) {
+	s, p := newStore(), &evidence.Proxy{}
+	ban(t, s, tryOf(p, "shop.test"))
+	ban(t, s, tryOf(p, "news.test"))
+	s.Bans.Unlearn(site.NewIndex([]*site.Spec{{Namespace: "ns", Name: "shop", Hosts: []string{"shop.test"}, NoLearning: true}}), start)
+	wantBans(t, reportAt(s, start).Lifted, "shop.test")
+}

@@ -166,3 +166,27 @@ func TestBacklog_IsStalledOnlyIfALaterTryIsSilentBehindAnOverdueOne(t *testing.T
 		})
 	}
 }
+
+func TestBacklog_KeepsTheStallOfAHostWhileOtherHostsRespond(t *testing.T) {
+	var b evidence.Backlog
+	b.Add(&progress{}, "shop.test", start)
+	b.Add(&progress{}, "shop.test", start)
+	b.Remove(&progress{responded: true}, "news.test")
+	if !b.IsStalled("shop.test", start.Add(time.Second)) {
+		t.Error("the response of another host has ended the stall")
+	}
+}
+
+func TestHealth_AvoidsAProxyForOneHostUntilItsBackoffIsOver(t *testing.T) {
+	s, try := newStore(), tryOf(&evidence.Proxy{}, "shop.test")
+	reputation, later := &try.Proxy.Reputation, start.Add(time.Second)
+	s.Health.Strike(try, start)
+	s.Health.Responded(try, start) // an older try
+	if !reputation.IsAvoided(try.Host, start) || reputation.KeepsFailing(try.Host, start) || reputation.IsAvoided(try.Host, later) {
+		t.Error("one failure does not avoid the proxy for exactly one second")
+	}
+	s.Health.Strike(try, later)
+	if !reputation.KeepsFailing(try.Host, later) {
+		t.Error("a second failure is taken for chance")
+	}
+}

@@ -60,6 +60,10 @@ func (v *vendor) escape() evidence.Effects {
 func TestPerformance_TriesANewIDOnlyForALimitThatMayBePerAddress(t *testing.T) {
 	ofSession := rejection(limited)
 	ofSession.KeepsExit = true
+	earlier := func(sign site.Sign) *blocks.Case { return &blocks.Case{Rejection: rejection(sign).Rejection} }
+	ofFixedProxy, ofBannedID := earlier(limited), earlier(limited)
+	ofFixedProxy.Exit.Disposable = false
+	ofBannedID.Verdict = blocks.ExitRefused
 	for name, c := range map[string]struct {
 		// limitedNewIDs have met the limit with their first request before.
 		limitedNewIDs, pages int
@@ -71,7 +75,10 @@ func TestPerformance_TriesANewIDOnlyForALimitThatMayBePerAddress(t *testing.T) {
 		"not for a refusal":                  {pages: quota, rejection: rejection(challenge)},
 		"not for an ID without pages":        {rejection: rejection(limited)},
 		"not for a session":                  {pages: quota, rejection: ofSession},
-		"not for a URL that always fails":    {pages: quota, rejection: rejection(limited, &blocks.Case{Rejection: rejection(limited).Rejection})},
+		"not for a URL that always fails":    {pages: quota, rejection: rejection(limited, earlier(limited))},
+		"after a 429 in a lower tier":        {pages: quota, rejection: rejection(limited, ofFixedProxy), escapes: true},
+		"after a 429 that was the ID's":      {pages: quota, rejection: rejection(limited, ofBannedID), escapes: true},
+		"after another kind of rejection":    {pages: quota, rejection: rejection(limited, earlier(challenge)), escapes: true},
 		"not if new IDs are limited as well": {limitedNewIDs: 2, pages: quota, rejection: rejection(limited)},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -106,6 +113,23 @@ func TestPerformance_RenewsIDsBeforeTheLimitOnceThreeNewIDsHaveEscapedIt(t *test
 	if !v.escape().RenewID {
 		t.Error("an ID that has met the limit is kept")
 	}
+	if _, effects := v.reject(v.newID(), rejection(limited)); effects.RenewID {
+		t.Error("an ID is renewed although the site has limited its first request")
+	}
+}
+
+func TestPerformance_StopsTryingNewIDsOnceTheyHaveNotEscapedTheLimit(t *testing.T) {
+	v := &vendor{store: newStore()}
+	failedEscape := rejection(limited, &blocks.Case{Rejection: rejection(limited).Rejection})
+	failedEscape.Escaped = true
+	for range 2 {
+		v.reject(v.newID(), failedEscape)
+	}
+	id := v.newID()
+	v.serve(id, quota, evidence.Renewal{})
+	if renewal, _ := v.reject(id, rejection(limited)); renewal.Escapes {
+		t.Error("a limit on the whole account still costs new IDs")
+	}
 }
 
 func TestStore_ForgetsWhatASiteHasShownAboutAnIDThatIsGone(t *testing.T) {
@@ -113,6 +137,9 @@ func TestStore_ForgetsWhatASiteHasShownAboutAnIDThatIsGone(t *testing.T) {
 	request := requestOf(try, "/known")
 	request.Exit = blocks.Exit{ID: "id", Name: "ns/a", Vendor: "a", Group: exitA.Group, Disposable: true}
 	id := &evidence.VendorID{}
+	for range 100 { // the pages of another site must not take the room
+		id.AddSite(blocks.Key{Namespace: "ns", Site: "news.test"})
+	}
 	id.AddSite(try.Scope.Key)
 	s.RecordServed(try, &blocks.Served{Request: request, Grade: site.Served}, start)
 	before := s.Sites.Of(try).HasServed("id")

@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	epoch  = "1"
-	maxAge = 10 * time.Minute
+	epoch    = "1"
+	maxAge   = 10 * time.Minute
+	maxStale = time.Hour
 )
 
 var proxies = []gatewayapi.Proxy{
@@ -33,6 +34,7 @@ type rig struct {
 	*inventory.Inventory
 	t         *testing.T
 	clock     *clocktesting.FakeClock
+	sites     site.Holder
 	reportDue timing.Signal
 	// cut has the IDs of leases, and forgotten the names of vendors' exits.
 	cut, forgotten []string
@@ -45,7 +47,8 @@ func newRig(t *testing.T) *rig {
 		reportDue: timing.NewSignal(), mayHaveExpired: make(chan *inventory.Lease, 8),
 	}
 	r.Inventory = inventory.New(inventory.Options{
-		Transport: transport.New(transport.Options{}), Budgets: accounting.NewBudgets(""), Sites: &site.Holder{}, ReportDue: r.reportDue, Clock: r.clock,
+		Transport: transport.New(transport.Options{}), Budgets: accounting.NewBudgets(""), Sites: &r.sites, ReportDue: r.reportDue, Clock: r.clock,
+		MaxStale:       maxStale,
 		Cut:            func(l *inventory.Lease) { r.cut = append(r.cut, l.ID) },
 		MayHaveExpired: func(l *inventory.Lease) { r.mayHaveExpired <- l },
 		Forgotten:      func(e *inventory.VendorExit) { r.forgotten = append(r.forgotten, e.Name) },

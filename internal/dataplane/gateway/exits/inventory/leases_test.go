@@ -186,3 +186,78 @@ func TestLeases_GiveBackAGrantThatAnUpdateHasOvertaken(t *testing.T) {
 		})
 	}
 }
+
+func TestLeases_AreConfirmedBeforeAUseOnlyIfTheyMayEndTooSoon(t *testing.T) {
+	const late = gatewayapi.CappedValidity / 2
+	for name, c := range map[string]struct {
+		proxy             string
+		busy              bool
+		after             time.Duration
+		confirms, expired bool
+	}{
+		"a new lease on a capped proxy":     {proxy: "capped"},
+		"an idle one that is running out":   {proxy: "capped", after: late, confirms: true},
+		"one that has run out":              {proxy: "capped", after: gatewayapi.CappedValidity, confirms: true, expired: true},
+		"the reports extend a busy one":     {proxy: "capped", after: late, busy: true},
+		"an uncapped proxy has no slot":     {proxy: "plain", after: sessionTTL},
+		"an ID that its vendor keeps":       {proxy: "vendor"},
+		"an ID that its vendor has dropped": {proxy: "vendor", after: late, confirms: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, resp := newRig(t), granted("l", c.proxy)
+			if c.proxy == "vendor" {
+				resp = r.grantedWithID(late)
+			}
+			l, then := r.accept(session("s"), resp), r.now().Add(c.after)
+			if c.busy {
+				r.Leases.Use(l)
+			}
+			if l.NeedsConfirmation(then) != c.confirms || l.HasExpired(then) != c.expired {
+				t.Errorf("the lease needs a confirmation: %t, and has expired: %t", l.NeedsConfirmation(then), l.HasExpired(then))
+			}
+		})
+	}
+}
+
+func TestLeases_AreExtendedOnlyIfTheyWouldEndBeforeTheirSession(t *testing.T) {
+	for name, c := range map[string]struct {
+		proxy       string
+		busy        bool
+		after       time.Duration
+		wantExtends bool
+	}{
+		"a busy session with most of its time left": {proxy: "plain", busy: true, after: sessionTTL / 6},
+		"a busy session with half of it left":       {proxy: "plain", busy: true, after: sessionTTL / 2, wantExtends: true},
+		"an idle session ends with its lease":       {proxy: "plain", after: sessionTTL / 2},
+		"and lets the slot of a capped proxy go":    {proxy: "capped", after: gatewayapi.CappedValidity / 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			l := r.accept(session("s"), granted("l", c.proxy))
+			if c.busy {
+				r.Leases.Use(l)
+			}
+			if due := r.Leases.Due(r.now().Add(c.after)); (len(due) > 0) != c.wantExtends {
+				t.Errorf("the report asks for %v, want an extension: %t", due, c.wantExtends)
+			}
+		})
+	}
+}
+
+func TestLeases_KeepALeaseThatTheOperatorConfirms(t *testing.T) {
+	r := newRig(t)
+	l := r.accept(session("s"), granted("l", "plain"))
+	if r.accept(session("s"), granted("l", "plain")) != l {
+		t.Error("the session has another lease")
+	}
+	r.want("released", r.Leases.TakeReleased())
+}
+
+func TestLeases_GiveBackTheGrantOfASessionOnlyIfItWasRetired(t *testing.T) {
+	r := newRig(t)
+	r.update(gatewayapi.Update{Retired: []gatewayapi.Retired{{ID: "retired"}}, Removed: []string{"capped"}})
+	r.Leases.TakeReleased()
+	r.accept(session("s"), granted("retired", "plain"))
+	r.accept(session("s"), granted("shared with another gateway", "capped"))
+	r.want("released", r.Leases.TakeReleased(), "retired")
+}

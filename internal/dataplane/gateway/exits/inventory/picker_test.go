@@ -86,3 +86,13 @@ func TestPicker_AgreesWithAScan(t *testing.T) {
 		})
 	})
 }
+
+func TestPicker_BoundsItsClassesWhileAClientKeepsChangingItsSelector(t *testing.T) {
+	k, login := newPicker(0), &gatewayapi.Principal{}
+	for i := range maxClasses + 1 {
+		k.class(login, &Client{Selector: fmt.Sprint(i)})
+	}
+	if len(k.classes) > maxClasses {
+		t.Errorf("the picker has %d classes", len(k.classes))
+	}
+}

@@ -123,8 +123,7 @@ func TestVendorExits_ForgetTheOldestIdleExitOfAPrincipalThatHasTooMany(t *testin
 
 func TestVendorExits_TellTheOperatorOnceOfTheExitOfASessionThatIsGivenUp(t *testing.T) {
 	r := newRig(t)
-	resp := granted("l", "vendor")
-	resp.Exit = &gatewayapi.VendorExit{Exit: r.View.Proxy("vendor").Rotation().NewExit(7), Left: gatewayapi.MillisOf(maxAge)}
+	resp := r.grantedWithID(maxAge)
 	exit := r.accept(session("s"), resp).Exit
 	r.Vendor.GiveUp(exit.Vendor)
 	r.Vendor.GiveUp(exit.Vendor)
@@ -137,5 +136,24 @@ func TestVendorExits_TellTheOperatorOnceOfTheExitOfASessionThatIsGivenUp(t *test
 	}
 	if !r.View.CooldownFor(session("s"), exit, "any.test", r.now()).Active() {
 		t.Error("the session can still use the exit")
+	}
+}
+
+func TestVendorExits_KeepTheExitsThatAReportIsNotAbout(t *testing.T) {
+	r := newRig(t)
+	own, ofSession := r.useExit(r.shopKey()), r.accept(session("s"), r.grantedWithID(maxAge)).Exit
+	r.update(gatewayapi.Update{Spent: []gatewayapi.SpentExit{{Principal: "team", Proxy: "another vendor", Target: "shop.test"}}})
+	if !own.IsUsable() || r.View.CooldownFor(session("s"), ofSession, "shop.test", r.now()).Active() {
+		t.Error("a report about another vendor has taken an exit out of use")
+	}
+}
+
+func TestVendorExits_KeepTheFirstReasonForGivingUpAnExit(t *testing.T) {
+	r := newRig(t)
+	e := r.useExit(r.shopKey())
+	r.Vendor.GiveUp(e)
+	r.Vendor.GiveUpAsBroken(e) // the ban has cut its other connections
+	if e.IsBroken() || !e.WasGivenUp() {
+		t.Error("a rejected exit counts as broken")
 	}
 }
