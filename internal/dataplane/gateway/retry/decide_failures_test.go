@@ -150,6 +150,8 @@ func TestFailures_ASiteThatHasNeverWorkedGetsTimeToRecover(t *testing.T) {
 }
 
 func TestFailures_OnlyAPageOutlastsTheBrokenEntriesOfAList(t *testing.T) {
+	impatient := page
+	impatient.Deadline = start.Add(5 * time.Second)
 	checkStories(t, map[string]story{
 		"a tunnel fails after three": {
 			tunnel, 4, times(3, listed), "... fail upstream_failed (proxy)",
@@ -159,6 +161,9 @@ func TestFailures_OnlyAPageOutlastsTheBrokenEntriesOfAList(t *testing.T) {
 		},
 		"and a page at a host that the entries forbid": {
 			page, 4, times(3, forbiddenHost.inList()), "... fail upstream_refused (unclear)",
+		},
+		"and a page that may wait no longer": {
+			impatient, 4, times(3, listed.after(10*time.Second)), "... fail upstream_failed (proxy)",
 		},
 		"a strict session leaves no entry": {
 			bound(page, StrictSession), 4, fourTimes(listed), thrice + "fail upstream_failed (proxy)",

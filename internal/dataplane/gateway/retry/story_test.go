@@ -1,6 +1,7 @@
 package retry
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -110,7 +111,7 @@ type turn struct {
 
 // playTurns passes events to Decide as the loop does.
 func playTurns(r Request, maxTries int, events []played) (turns []turn) {
-	r.Deadline = start.Add(time.Minute)
+	r.Deadline = cmp.Or(r.Deadline, start.Add(time.Minute))
 	r.DialTimeout = dialTimeout
 	s := NewState(r)
 	for _, e := range events {

@@ -3,7 +3,9 @@
 package exitstest
 
 import (
+	"context"
 	"crypto/sha256"
+	"errors"
 	"testing"
 	"time"
 
@@ -51,11 +53,15 @@ func NewFleet(proxies ...gatewayapi.Proxy) *Fleet {
 	f.Manager = exits.New(exits.Options{
 		Transport: transport.New(transport.Options{}), Pacing: pacing.New(pacing.Options{}), Usage: f.Usage, Budgets: accounting.NewBudgets(""),
 		Sites: f.Sites, CrawlDelay: func(string, string) time.Duration { return 0 }, MayRefetch: f.History.MayRefetch,
-		ReportDue: timing.NewSignal(), Clock: clock.RealClock{},
+		ReportDue: timing.NewSignal(), Clock: clock.RealClock{}, Lease: leaseWithoutOperator,
 	})
 	login := gatewayapi.Login{Digest: Client().Password, Principal: gatewayapi.Principal{Name: Principal}}
 	f.Manager.Apply(&gatewayapi.Update{Epoch: "1", Settings: &gatewayapi.Settings{Logins: []gatewayapi.Login{login}}, Proxies: proxies}, true)
 	return f
+}
+
+func leaseWithoutOperator(context.Context, *gatewayapi.LeaseRequest) (*gatewayapi.LeaseResponse, error) {
+	return nil, errors.New("there is no operator")
 }
 
 // SetSite makes spec the only Site, for Host in Namespace.
