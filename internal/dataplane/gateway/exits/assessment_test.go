@@ -43,9 +43,10 @@ func TestAssessment_LetsOnlyASessionWithNothingToLoseMove(t *testing.T) {
 	}
 	story(t, "but not to a higher tier for a host that has been given up", func(g *gateway) {
 		g.set("a")
-		g.set("dear", tier(1))
 		g.operatorLeases("a")
 		g.crawlsBroadly("a")
+		expect(g, "a dearer exit without a tier", g.page(inSession).gets("a").receives(forbidden).findings.SessionHasDearerExit, false)
+		g.set("dear", tier(1))
 		first := g.page(inSession).gets("a").receives(forbidden).ends(exits.Conclusion{})
 		expect(g, "a dearer exit at first", first.findings.SessionHasDearerExit, true)
 		first.search.GiveUpHost(first.try, breadth.AnyExit)
@@ -89,6 +90,20 @@ func TestAssessment_AllowsASearchThroughAGroupThatHasNeverWorked(t *testing.T) {
 			c.before(g)
 			_, assessment, _ := g.page().gets("a").isRejected(forbidden).verdict()
 			expect(g, "CanExplore", assessment.CanExplore, c.want)
+		})
+	}
+}
+
+func TestAssessment_AllowsNoSearchForAMissingFileIfLearningIsOff(t *testing.T) {
+	file := site.Summary{Grade: site.Served, Static: true}
+	for servedThrough, want := range map[string]bool{"a": false, "b": true} {
+		story(t, "after a file through "+servedThrough, func(g *gateway) {
+			g.set("a b")
+			g.load("b", 1)
+			g.setSite(site.Spec{NoLearning: true})
+			g.page(via(servedThrough)).gets(servedThrough).receives(file).ends(exits.Conclusion{})
+			_, assessment, _ := g.page().gets("a").isRejected(forbidden).verdict()
+			expect(g, "CanExplore", assessment.CanExplore, want)
 		})
 	}
 }
@@ -141,6 +156,15 @@ func TestSmallHost_GetsTheFullEffort(t *testing.T) {
 			expect(g, "the effort", g.page().gets("a").try.Effort, c.want)
 		})
 	}
+}
+
+func TestSmallHost_IsNotHeldBackByAPause(t *testing.T) {
+	story(t, "before it has served a page", func(g *gateway) {
+		g.set("a")
+		g.pauses("a", time.Minute)
+		g.crawlsBroadly("a")
+		g.page().gets("a")
+	})
 }
 
 func TestCrawl_IsNotMadeBroadByRequestsThatAreNoPartOfIt(t *testing.T) {
@@ -196,6 +220,7 @@ func TestFailedConnection_IsPutDownToChance(t *testing.T) {
 		"at a site that works":                {func(g *gateway) { g.serves("a") }, true},
 		"not at a host that is probably dead": {nothing, false},
 		"unless a further try can save money": {func(g *gateway) { g.set("dear", tier(1)) }, true},
+		"in the test of a flaky proxy":        {func(g *gateway) { g.makeFlaky("a"); g.pauses("a", time.Second); g.pass(wait) }, true},
 		"not in the test of a paused exit":    {func(g *gateway) { g.serves("a"); g.pauses("a", time.Second); g.pass(wait) }, false},
 	} {
 		story(t, name, func(g *gateway) {
@@ -250,4 +275,46 @@ func TestResponse_ThatMayBeTheProxysOwnConfirmsNoHost(t *testing.T) {
 		g.serves("a")
 		expect(g, "unconfirmed after a page", g.page().gets("a").reports(notFound).findings.Unconfirmed, false)
 	})
+	story(t, "a server error confirms no session", func(g *gateway) {
+		g.set("a")
+		g.operatorLeases("a")
+		g.page(inSession).gets("a").receives(site.Summary{Grade: site.Erred})
+		expect(g, "SessionIsNew", g.page(inSession).gets("a").receives(forbidden).findings.SessionIsNew, true)
+	})
+}
+
+func TestRoute_MirrorsTheClientsHandshakeIfTheClientOrTheSiteAsks(t *testing.T) {
+	story(t, "and not otherwise", func(g *gateway) {
+		g.set("a")
+		g.setSite(site.Spec{})
+		expect(g, "by default", g.page().gets("a").try.Route().Mirrors, false)
+		expect(g, "for the client", g.page(func(q *exits.Query) { q.Client.Mirror = true }).gets("a").try.Route().Mirrors, true)
+		g.setSite(site.Spec{Mirror: true})
+		expect(g, "for the Site", g.page().gets("a").try.Route().Mirrors, true)
+	})
+}
+
+// Only the rejections of different requests add up to evidence against an exit.
+func TestRejections_OfOneURLCountAsDifferentRequests(t *testing.T) {
+	for name, c := range map[string]struct {
+		kind                 option
+		eachTry, eachRequest bool
+	}{
+		"not for a GET":                      {plain, false, false},
+		"for each POST":                      {func(q *exits.Query) { q.Page.HasBody = true }, false, true},
+		"for each try if it has just worked": {func(q *exits.Query) { q.Page.JustWorked = true }, true, true},
+	} {
+		story(t, name, func(g *gateway) {
+			g.set("a")
+			g.serves("a")
+			idOf := func(r *request) uint64 {
+				r.gets("a").isRejected(forbidden).verdict()
+				return r.try.Case().ID
+			}
+			r := g.page(c.kind, path("/graphql"))
+			first := idOf(r)
+			expect(g, "the second try differs", idOf(r) != first, c.eachTry)
+			expect(g, "the second request differs", idOf(g.page(c.kind, path("/graphql"))) != first, c.eachRequest)
+		})
+	}
 }

@@ -5,10 +5,12 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
 
@@ -191,6 +193,7 @@ func TestVerdict_IsNotAwaitedWhileItsControlIsQueued(t *testing.T) {
 	}{
 		"if another exit is idle": {plain, nothing, time.Second},
 		"but if that is busy":     {plain, func(g *gateway, _ *request) { g.load("b", 1) }, turn + controlTime},
+		"or there is none":        {plain, func(g *gateway, _ *request) { g.remove("b") }, turn + controlTime},
 		"or in cooldown":          {plain, func(g *gateway, _ *request) { g.ban("b") }, turn + controlTime},
 		"or for a session":        {inSession, nothing, turn + controlTime},
 	} {
@@ -233,12 +236,21 @@ func TestVerdict(t *testing.T) {
 		explanation, _ := r.try.AwaitVerdict(g.Context(), &r.need, time.Now().Add(time.Second))
 		expect(g, "the verdict", explanation.Verdict, blocks.Undecided)
 	})
+	story(t, "is that of its control, although another exit is idle", func(g *gateway) {
+		g.set("a b")
+		g.serves("a b")
+		explanation, assessment, waited := g.page().gets("a").isRejected(forbidden).verdict()
+		expect(g, "the verdict", explanation.Verdict, blocks.Forbidden)
+		expect(g, "the unexplained rejections", assessment.Unexplained, 1)
+		expect(g, "the wait", waited, controlTime)
+	})
 	story(t, "needs no control if the exit has been banned meanwhile", func(g *gateway) {
 		g.set("a")
 		r := g.page().gets("a")
 		g.ban("a")
-		explanation, _, _ := r.isRejected(forbidden).verdict()
+		explanation, assessment, _ := r.isRejected(forbidden).verdict()
 		expect(g, "the verdict", explanation.Verdict, blocks.ExitRefused)
+		expect(g, "the unexplained rejections", assessment.Unexplained, 0)
 	})
 	story(t, "or if its ID has been given up", func(g *gateway) {
 		g.set("v", vendor)
@@ -286,14 +298,33 @@ func (g *gateway) keepWaiting() {
 	g.running.Go(func() { r.acquire() })
 }
 
+func TestBannedExit_HasItsTestCutWhenTheGatewayBeginsToStop(t *testing.T) {
+	story(t, "like any control", func(g *gateway) {
+		g.set("a b")
+		g.serves("a b")
+		g.bans("a")
+		g.keepWaiting()
+		before := len(g.sentControls())
+		for i := 0; i < 60 && len(g.sentControls()) == before; i++ {
+			g.pass(time.Second)
+		}
+		g.exits.CutChecks()
+		expect(g, "cut", g.sentControls()[before].Try.WasCut(), true)
+	})
+}
+
 func TestBannedExit_IsTested(t *testing.T) {
 	for name, c := range map[string]struct {
 		spec      site.Spec
 		meanwhile func(*gateway)
 		tested    bool
 	}{
-		"while requests wait":               {meanwhile: (*gateway).keepWaiting, tested: true},
-		"also under a Site":                 {spec: site.Spec{Streaming: true}, meanwhile: (*gateway).keepWaiting, tested: true},
+		"while requests wait": {meanwhile: (*gateway).keepWaiting, tested: true},
+		"also under a Site":   {spec: site.Spec{Streaming: true}, meanwhile: (*gateway).keepWaiting, tested: true},
+		"not once its cooldown has ended": {meanwhile: func(g *gateway) {
+			g.keepWaiting()
+			g.apply(gatewayapi.Update{Cooldowns: []gatewayapi.Cooldown{{Owner: "a", Target: shop}}})
+		}},
 		"not while nobody needs it":         {meanwhile: func(*gateway) {}},
 		"not if the Site sets the cooldown": {spec: site.Spec{CooldownSeconds: 600}, meanwhile: (*gateway).keepWaiting},
 		"not through a new instance":        {meanwhile: func(g *gateway) { g.keepWaiting(); g.set("a", replaced) }},
@@ -307,6 +338,62 @@ func TestBannedExit_IsTested(t *testing.T) {
 			c.meanwhile(g)
 			g.pass(time.Minute)
 			expect(g, "tested", g.controlsThrough("a") > before, c.tested)
+		})
+	}
+}
+
+func TestControl_ThatFailsThroughAFlakyProxyIsRepeated(t *testing.T) {
+	for name, c := range map[string]struct {
+		result exits.ControlResult
+		want   bool
+	}{
+		"if it cannot connect":       {exits.ControlResult{Summary: site.Summary{Sign: site.NoConnection}, Conclusive: true}, true},
+		"not if it gets a page":      {exits.ControlResult{Summary: page, Conclusive: true}, false},
+		"not if it has been cut off": {exits.ControlResult{Summary: site.Summary{Sign: site.NoConnection}}, false},
+	} {
+		story(t, name, func(g *gateway) {
+			g.set("a")
+			g.makeFlaky("a")
+			g.setControlResult("a", c.result)
+			g.suspects("a")
+			g.pass(controlTime)
+			expect(g, "repeated", len(g.sentControls()) > 1, c.want)
+		})
+	}
+}
+
+// makeFlaky lets a few connections through a proxy fail, each of which works when it is tried again.
+func (g *gateway) makeFlaky(name string) {
+	for range 3 {
+		g.serves(name)
+		r := g.page().gets(name).reports(exits.Outcome{Kind: exits.Failed, MayBeChance: true}).ends(exits.Conclusion{Blame: exits.BlameChance})
+		r.need.Doubts.Setbacks = []exits.Setback{r.findings.Setback}
+		r.gets(name).isServed()
+	}
+}
+
+// A crawl of URLs that must not be fetched again has no control, so a request must notice when others have shown its earlier exit to be the cause.
+func TestVerdict_WithoutAControlBlamesAnEarlierExitThatHasBeenBanned(t *testing.T) {
+	once := func(q *exits.Query) { q.Page.Use = ownership.NoRefetch }
+	for name, c := range map[string]struct {
+		kind   option
+		banned bool
+		want   exits.Basis
+	}{
+		"if it has":              {once, true, exits.EarlierExit},
+		"not if it has not":      {once, false, exits.OwnRejection},
+		"not if a control works": {plain, true, exits.OwnRejection},
+	} {
+		story(t, name, func(g *gateway) {
+			g.set("a b")
+			g.page(c.kind, via("a")).gets("a").isServed()
+			g.page(c.kind, via("b")).gets("b").isServed()
+			r := g.page(c.kind).gets("a").unproven()
+			if c.banned {
+				g.ban("a")
+			}
+			explanation, _, _ := r.gets("b").isRejected(forbidden).verdict()
+			expect(g, "the basis", explanation.Basis, c.want)
 		})
 	}
 }

@@ -65,6 +65,7 @@ func TestPricePerRequest(t *testing.T) {
 		g.operatorRefuses(gatewayapi.NothingMatches)
 		g.tunnel().isRefused(exits.PricedPerRequest)
 		expect(g, "such proxies are asked for", g.lastCall().PerRequest, false)
+		g.page(worthPaying).gets("api").fails(exits.BlameSite).isRefused(exits.NothingMatches)
 	})
 	story(t, "is mentioned to the operator only if a proxy has one", func(g *gateway) {
 		g.set("a", capped)

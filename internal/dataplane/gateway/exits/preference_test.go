@@ -188,6 +188,22 @@ func TestVendorID_IsReusedForTheNextPage(t *testing.T) {
 	}
 }
 
+func TestVendorID_ThatTheSiteHasNotServed(t *testing.T) {
+	story(t, "is reused by a first try, but not by a retry", func(g *gateway) {
+		g.set("v", vendor)
+		rejected, unserved := g.page().gets("v"), g.page().gets("v")
+		g.page().gets("v").receives(page)
+		unserved.ends(exits.Conclusion{})
+		expect(g, "a first try reuses it", g.page().gets("v").ends(exits.Conclusion{}).try.SharesExit(unserved.try), true)
+		expect(g, "a retry reuses it", rejected.isRejected(forbidden).gets("v").try.SharesExit(unserved.try), false)
+	})
+	story(t, "is not reused while it is paused", func(g *gateway) {
+		g.set("v", vendor)
+		paused := g.page(bestEffort).gets("v").isRejected(retryAfter(30 * time.Second))
+		expect(g, "reused", g.page().gets("v").try.SharesExit(paused.try), false)
+	})
+}
+
 func TestVendorID_OutlivesAChanceFailureIfARequestMayReturnToIt(t *testing.T) {
 	post := func(q *exits.Query) { q.Page.IsPost = true }
 	for name, c := range map[string]struct {

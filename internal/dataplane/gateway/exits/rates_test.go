@@ -72,39 +72,49 @@ func TestCrawlDelay(t *testing.T) {
 	})
 }
 
-// learnRate has the shop paced as if it had limited a proxy after five pages in twenty seconds, and uses up what may be sent at once.
-func (g *gateway) learnRate(name string) {
-	g.Helper()
+// paceAfterLimit has the site or the scope with that key paced, as if it had limited an exit after five pages in twenty seconds.
+func (g *gateway) paceAfterLimit(key string) {
 	now := time.Now()
 	limit := blocks.Limit{Limit: gatewayapi.Limit{Accepted: 5, Span: 20_000, Pause: 1000, Closed: 1000}, Began: now, At: now}
-	g.pacing.Learn(blocks.Key{Namespace: exitstest.Namespace, Site: shop}, limit)
+	g.pacing.Learn(blocks.Key{Namespace: exitstest.Namespace, Site: key}, limit)
+}
+
+// isPaced has such pages served until one has had to wait, and reports false if ten have not.
+func (g *gateway) isPaced(options ...option) bool {
+	g.Helper()
 	for range 10 {
-		r := g.page(via(name))
+		r := g.page(options...)
 		waited := r.acquire()
+		if r.try == nil {
+			g.Fatalf("got the refusal %+v", *r.refusal)
+		}
 		r.isServed()
 		if waited > 0 {
-			return
+			return true
 		}
 	}
-	g.Fatal("the learned rate delays no page")
+	return false
 }
 
 func TestLearnedRate(t *testing.T) {
 	story(t, "delays neither a tunnel nor a part of another site's page", func(g *gateway) {
 		g.set("a")
-		g.learnRate("a")
+		g.paceAfterLimit(shop)
+		expect(g, "pages are paced", g.isPaced(), true)
 		g.tunnel().gets("a")
 		g.page(bestEffort).gets("a")
 	})
 	story(t, "ends once the user turns learning off", func(g *gateway) {
 		g.set("a")
-		g.learnRate("a")
+		g.paceAfterLimit(shop)
+		expect(g, "pages are paced", g.isPaced(), true)
 		g.setSite(site.Spec{NoLearning: true})
 		g.page().gets("a")
 	})
 	story(t, "delays control requests", func(g *gateway) {
 		g.set("a")
-		g.learnRate("a")
+		g.paceAfterLimit(shop)
+		expect(g, "pages are paced", g.isPaced(), true)
 		r := g.page()
 		r.acquire()
 		r.isRejected(forbidden)
@@ -140,6 +150,35 @@ func TestRatePerExit(t *testing.T) {
 		g.page().gets("v").isServed()
 		g.page().getsAfter("v", 3*time.Second)
 	})
+	story(t, "queues the pinned requests of each proxy on their own", func(g *gateway) {
+		g.set("a b")
+		g.setSite(ratePerExit(3))
+		g.serves("a")
+		queued := g.page(pinned("a"))
+		g.running.Go(func() { queued.acquire() })
+		g.pass(time.Second)
+		g.page(pinned("b")).gets("b")
+	})
+	story(t, "gives no further request to a proxy that has stopped responding", func(g *gateway) {
+		g.set("a frozen")
+		g.measure("a", time.Second)
+		g.setSite(ratePerExit(3))
+		g.page(via("frozen")).gets("frozen")
+		g.page(via("frozen")).getsAfter("frozen", 3*time.Second)
+		g.pass(wait)
+		g.serves("a")
+		g.page().getsAfter("a", 3*time.Second)
+	})
+	story(t, "does not take slow tunnels for that", func(g *gateway) {
+		g.set("a b")
+		g.measure("a", time.Second)
+		g.setSite(ratePerExit(3))
+		g.tunnel(via("b")).gets("b")
+		g.tunnel(via("b")).getsAfter("b", 3*time.Second)
+		g.pass(wait)
+		g.serves("a")
+		g.page().gets("b")
+	})
 	story(t, "advises the next tier if the queue is too long", func(g *gateway) {
 		g.set("a", listed)
 		g.set("dear", tier(1))
@@ -168,6 +207,13 @@ func TestRatePerExit(t *testing.T) {
 		r := g.page()
 		r.acquire()
 		expect(g, "the proxy", shortName(r.try), "a")
+	})
+	story(t, "keeps a request from a proxy that was too slow for it", func(g *gateway) {
+		g.set("a b")
+		slow := g.page(via("b")).gets("b")
+		g.setSite(ratePerExit(3))
+		g.serves("a")
+		g.page().needs(func(n *exits.Need) { n.Doubts.Setbacks = []exits.Setback{{Try: slow.try}} }).getsAfter("a", 3*time.Second)
 	})
 	story(t, "lets the first retries take an untried exit, but not the later ones", func(g *gateway) {
 		g.set("a b c")

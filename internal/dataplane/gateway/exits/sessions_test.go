@@ -3,6 +3,7 @@ package exits_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,6 +33,14 @@ func TestSession_KeepsItsExit(t *testing.T) {
 		g.pauses("a", 5*time.Second)
 		g.page(inSession).getsAfter("a", 5*time.Second)
 	})
+	story(t, "through a pause before its first page, if it is strict", func(g *gateway) {
+		g.set("a b")
+		g.serves("b")
+		g.operatorLeases("a")
+		g.page(inStrictSession, at("other.test")).gets("a").isServed()
+		g.pauses("a", 5*time.Second)
+		g.page(inStrictSession).getsAfter("a", 5*time.Second)
+	})
 	sessionStory(t, "through a control request", func(g *gateway) {
 		g.suspects("a")
 		g.page(inSession).getsAfter("a", controlTime)
@@ -48,6 +57,8 @@ func TestSession_KeepsItsExit(t *testing.T) {
 		}
 		g.page(named(maxSessions)).isRefused(exits.TooManySessions)
 		g.page(inSession).gets("a")
+		g.scriptOperator(func(o *operator) { o.err = errors.New("bad gateway") })
+		g.page(via("none")).needs(noWait).isRefused(exits.NotReady)
 	})
 	for name, lose := range map[string]func(*gateway){
 		"is away":       func(g *gateway) { g.exits.Disconnected() },
@@ -113,6 +124,22 @@ func TestSession_MovesAndNamesTheCause(t *testing.T) {
 	sessionStory(t, "or is in cooldown for all hosts", func(g *gateway) {
 		g.coolDown("a", "")
 		g.page(inSession, bestEffort, at("ads.test")).gets("b")
+	})
+	sessionStory(t, "a tunnel test finds the proxy to which it moves", func(g *gateway) {
+		r := g.page(inSession).gets("a").fails(exits.BlameUnclear)
+		r.need.Leaving = r.try
+		r.need.TunnelTest = true
+		r.gets("b").opens().ends(exits.Conclusion{})
+		r.need.TunnelTest = false
+		r.need.Successor = r.try
+		r.gets("b")
+		expect(g, "the proxy that is asked for", g.lastCall().MoveTo, "ns/b")
+
+		g.set("c", capped)
+		g.operatorLeases("c")
+		r.fails(exits.BlameUnclear).need.TunnelTest = true
+		r.gets("c")
+		expect(g, "the proxy that the next test asks for", g.lastCall().MoveTo, "")
 	})
 	sessionStory(t, "a session that has ended begins again without a move", func(g *gateway) {
 		g.pass(time.Hour)
@@ -185,14 +212,15 @@ func TestSession_AndTheOperator(t *testing.T) {
 		g.pass(gatewayapi.CappedValidity)
 		g.page(inSession).needs(noWait).isRefused(exits.NotReady)
 	})
-	story(t, "it is given a paused exit, and waits for that", func(g *gateway) {
+	story(t, "it gives back an exit that the site refuses, and takes a paused one", func(g *gateway) {
 		g.set("a b")
-		g.pauses("a", 5*time.Second)
 		g.refuses("b")
+		g.pauses("a", 5*time.Second)
 		g.operatorLeases("b")
 		g.scriptOperator(func(o *operator) { o.takes = 100 * time.Millisecond })
 		g.after(50*time.Millisecond, func() { g.operatorLeases("a") })
-		g.page(inSession).gets("a")
+		g.page(inSession).getsAfter("a", 5*time.Second)
+		expect(g, "the proxies to avoid", strings.Join(g.lastCall().Avoid, " "), "ns/b")
 	})
 	sessionStory(t, "it leaves an exit that is paused before it has ever been served", func(g *gateway) {
 		other := func(q *exits.Query) { q.Client.Session = "new" }
@@ -217,6 +245,11 @@ func TestLogin_KeepsItsExit(t *testing.T) {
 	loginStory(t, "through a short pause", func(g *gateway, login option) {
 		g.pauses("a", 5*time.Second)
 		g.page(login).getsAfter("a", 5*time.Second)
+	})
+	loginStory(t, "if a pinned request of the gateway's own follows it", func(g *gateway, login option) {
+		g.page(login, pinned("a")).gets("a")
+		g.pauses("a", time.Minute)
+		g.page(login, pinned("a")).isRefused(exits.PinUnavailable)
 	})
 	loginStory(t, "through a control request", func(g *gateway, login option) {
 		g.suspects("a")
@@ -257,6 +290,13 @@ func TestLogin_MovesForGood(t *testing.T) {
 			g.page(login).gets("b")
 		})
 	}
+	story(t, "at once from a paused exit that the site has never served", func(g *gateway) {
+		g.set("a b")
+		login := following(g.page(via("a")).gets("a").ends(exits.Conclusion{}).login())
+		g.serves("b")
+		g.pauses("a", 5*time.Second)
+		g.page(login).gets("b")
+	})
 	for name, event := range map[string]func(*gateway){
 		"once its ID has expired":              func(g *gateway) { g.pass(time.Minute) },
 		"once the form of the IDs has changed": func(g *gateway) { g.set("v", vendor, func(p *gatewayapi.Proxy) { p.Rotating.IDs.Base = 36 }) },
@@ -295,6 +335,15 @@ func TestSecondTry(t *testing.T) {
 		g.set("b")
 		g.load("b", 3)
 		expect(g, "the proxy", r.second(), "b")
+	})
+	story(t, "is not the trial of a blocked group", func(g *gateway) {
+		g.set("a")
+		g.set("b", ownGroup)
+		g.refuses("b")
+		r := g.page().gets("a")
+		g.ban("a")
+		g.pass(2 * time.Minute)
+		expect(g, "the proxy", r.second(), "")
 	})
 	for name, c := range map[string]struct {
 		meanwhile func(*gateway, *request)
@@ -353,6 +402,11 @@ func TestRefusalAfterAMove_IsPutDownToOldCookies(t *testing.T) {
 		sessionStory(t, "of a session: "+name, func(g *gateway) { events(g, inSession) })
 		loginStory(t, "of a login: "+name, events)
 	}
+	loginStory(t, "not for a redirect", func(g *gateway, _ option) {
+		redirect := following(g.page(via("a")).gets("a").isServed().try.Ref().Affinity(time.Now().Add(wait)))
+		g.ban("a")
+		expect(g, "OldCookies", g.page(redirect, withCookies).gets("b").isRejected(forbidden).try.Case().OldCookies, false)
+	})
 	loginStory(t, "not for a login that has not moved", func(g *gateway, login option) {
 		expect(g, "OldCookies", g.page(login, withCookies).gets("a").isRejected(forbidden).try.Case().OldCookies, false)
 	})

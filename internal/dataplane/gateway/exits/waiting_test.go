@@ -56,6 +56,21 @@ func TestPause_ThatEndsInTime(t *testing.T) {
 		g.pauses("c", 2*time.Hour)
 		g.page().getsAfter("b", 5*time.Second)
 	})
+	story(t, "is waited for by a crawler that other sites serve", func(g *gateway) {
+		g.set("a")
+		g.page(at("other.test")).gets("a").isServed()
+		g.pauses("a", 5*time.Second)
+		g.after(time.Second, func() { expect(g, "the waiting requests", len(g.report().Waiting), 1) })
+		g.page().getsAfter("a", 5*time.Second)
+	})
+	story(t, "may be the control request of another exit", func(g *gateway) {
+		g.set("a b")
+		g.serves("a b")
+		g.suspects("a")
+		g.pauses("b", 2*time.Hour)
+		g.load("b", 2)
+		g.page().getsAfter("a", controlTime)
+	})
 	story(t, "does not hold a part of another site's page", func(g *gateway) {
 		g.set("a")
 		g.pauses("a", 5*time.Second)
@@ -83,6 +98,7 @@ func TestBestEffortRequest_WaitsForNothing(t *testing.T) {
 		g.coolDown("a", shop)
 		g.page(bestEffort).isRefused(exits.NothingFree)
 		g.page().isRefusedAfter(exits.NothingFree, wait)
+		expect(g, "the page has asked the operator", len(g.leaseCalls()) > 0, true)
 	})
 	story(t, "it tries an exit that the site refuses", func(g *gateway) {
 		g.set("a")
@@ -114,10 +130,19 @@ func TestBlockedSite(t *testing.T) {
 		g.pass(g.report().Blocked[0].NextTrial.Duration() - 5*time.Second)
 		g.page().getsAfter("a", 5*time.Second)
 	})
-	blocked("lets a request wait for another group", func(g *gateway) {
+	blocked("lets a request wait for another group, whatever a third would cost", func(g *gateway) {
 		g.set("b", ownGroup)
 		g.pauses("b", 5*time.Second)
+		g.set("paid", budgeted, tier(1))
+		g.spendBudget()
+		g.load("a", 1)
 		g.page().getsAfter("b", 5*time.Second)
+	})
+	blocked("lets a request wait for its trial while another group has a long pause", func(g *gateway) {
+		g.set("b", ownGroup)
+		g.pauses("b", 2*time.Hour)
+		g.pass(g.report().Blocked[0].NextTrial.Duration() - 5*time.Second)
+		g.page().getsAfter("a", 5*time.Second)
 	})
 	story(t, "is not spared requests if only a vendor prohibits it", func(g *gateway) {
 		g.set("v", vendor)
@@ -247,6 +272,11 @@ func TestWait_EndsWhenItsClientHasNoUseForIt(t *testing.T) {
 			expect(g, "the wait", time.Since(began).Round(time.Second), 2*time.Second)
 		})
 	}
+	story(t, "a pause between two tries ends by itself", func(g *gateway) {
+		began := time.Now()
+		g.page().search.Pause(g.Context(), began.Add(3*time.Second))
+		expect(g, "the wait", time.Since(began).Round(time.Second), 3*time.Second)
+	})
 	story(t, "a crawler that is ended can still upload its results", func(g *gateway) {
 		g.set("a", capped)
 		g.operatorLeases("a")
@@ -311,6 +341,14 @@ func TestLease_OnAPausedExitIsGivenBackForAnother(t *testing.T) {
 		g.after(50*time.Millisecond, func() { g.operatorLeases("b") })
 		g.page().gets("b")
 		expect(g, "the proxies to avoid", strings.Join(g.lastCall().Avoid, " "), "ns/a")
+	})
+}
+
+func TestLease_OnACappedVendorGetsAnID(t *testing.T) {
+	story(t, "without a session", func(g *gateway) {
+		g.set("v", vendor, capped)
+		g.operatorLeases("v")
+		expect(g, "has an ID", g.page().gets("v").try.ExitName() != "", true)
 	})
 }
 

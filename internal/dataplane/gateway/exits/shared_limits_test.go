@@ -1,0 +1,265 @@
+package exits_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/exitstest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/platforms"
+)
+
+func search(q *exits.Query) { q.Page.Path = "/search" + q.Page.Path }
+func news(q *exits.Query)   { q.Page.Path = "/news" + q.Page.Path }
+
+// limitedSearch begins with a shop that has paused the only exit because of its search, which may have a limit of its own.
+func limitedSearch(t *testing.T, name string, events func(*gateway)) {
+	story(t, name, func(g *gateway) {
+		g.set("a")
+		for range 3 {
+			g.page().gets("a").isServed()
+			g.page(search).gets("a").isServed()
+		}
+		g.page(search, bestEffort).gets("a").isRejected(retryAfter(2 * time.Hour))
+		events(g)
+	})
+}
+
+func TestLimitOnOneSection(t *testing.T) {
+	limitedSearch(t, "is tested by one page of another section at a time", func(g *gateway) {
+		g.page(search).isRefused(exits.RateLimited)
+		g.page().gets("a")
+		g.page(news).isRefused(exits.RateLimited)
+	})
+	limitedSearch(t, "is not tested at a learned rate, which that section has caused", func(g *gateway) {
+		g.paceAfterLimit(shop)
+		for range 2 {
+			g.page().gets("a").isServed()
+		}
+	})
+	limitedSearch(t, "is tested under a stated rate too", func(g *gateway) {
+		g.setSite(totalRate(3))
+		g.page().gets("a").isServed()
+		g.page().getsAfter("a", 3*time.Second)
+	})
+	limitedSearch(t, "ends for the other sections once their pages are served", func(g *gateway) {
+		for range 2 {
+			g.page().gets("a").isServed()
+		}
+		g.page().gets("a")
+		g.page().gets("a")
+		g.page(search).isRefused(exits.RateLimited)
+	})
+	limitedSearch(t, "has its own learned rate", func(g *gateway) {
+		for range 2 {
+			g.page().gets("a").isServed()
+		}
+		g.set("b")
+		g.paceAfterLimit(shop)
+		expect(g, "the site's rate delays the section", g.isPaced(search, via("b")), false)
+		g.paceAfterLimit(site.SectionKey(shop, "/search"))
+		expect(g, "its own rate delays it", g.isPaced(search, via("b")), true)
+	})
+}
+
+func withKey(key uint64) option { return func(q *exits.Query) { q.Page.Key = key } }
+
+func TestQuotaOfOneAPIKey_IsTestedByTheOtherKeys(t *testing.T) {
+	story(t, "one at a time", func(g *gateway) {
+		g.set("a")
+		g.page(withKey(1)).gets("a").isServed()
+		g.page(withKey(1), bestEffort).gets("a").isRejected(retryAfter(2 * time.Hour))
+		g.page(withKey(1)).isRefused(exits.RateLimited)
+		g.page(withKey(2)).gets("a")
+		g.page(withKey(3)).getsAfter("a", time.Second)
+	})
+}
+
+var shopify = platforms.FieldsOf(&message.Head{Fields: []message.Field{{Name: "X-ShopId", Value: "1"}}})
+
+func atShop(i int) option { return at(fmt.Sprintf("shop%d.test", i)) }
+
+// limitedPlatform begins with three shops of a platform, of which two have just told the only exit to wait for d.
+func limitedPlatform(t *testing.T, name string, d time.Duration, events func(*gateway)) {
+	story(t, name, func(g *gateway) {
+		g.set("a")
+		for i := range 3 {
+			served := exits.Outcome{Kind: exits.Inspected, FromSite: true, Summary: &page, Fields: shopify}
+			g.page(atShop(i)).gets("a").reports(served).ends(exits.Conclusion{})
+		}
+		g.controlsGet("a", retryAfter(d))
+		first, second := g.page(atShop(0)).gets("a"), g.page(atShop(1)).gets("a")
+		first.isRejected(retryAfter(d))
+		second.isRejected(retryAfter(d))
+		events(g)
+	})
+}
+
+func TestLimitOfAPlatform(t *testing.T) {
+	limitedPlatform(t, "pauses its other shops, which then test it one at a time", 5*time.Second, func(g *gateway) {
+		g.page().gets("a")
+		g.page(atShop(2)).getsAfter("a", 5*time.Second)
+		expect(g, "the next request waits", g.page(atShop(2)).acquire() > 0, true)
+	})
+	limitedPlatform(t, "does not pause a shop for which learning is off", time.Minute, func(g *gateway) {
+		g.setSite(site.Spec{NoLearning: true})
+		g.page(atShop(2)).gets("a")
+	})
+	limitedPlatform(t, "paces its shops together", time.Second, func(g *gateway) {
+		g.set("b")
+		g.paceAfterLimit(site.PlatformKey(site.Shopify, exitstest.Principal))
+		expect(g, "a shop is paced", g.isPaced(atShop(2), via("b")), true)
+		expect(g, "another site is paced", g.isPaced(via("b")), false)
+	})
+	limitedPlatform(t, "takes in a new host that is rejected alike", time.Minute, func(g *gateway) {
+		g.pass(2 * time.Minute)
+		expect(g, "a new host is a guest", g.page(atShop(3)).gets("a").receives(retryAfter(time.Minute)).findings.Guest, true)
+		expect(g, "a member is a guest", g.page(atShop(2)).gets("a").receives(retryAfter(time.Minute)).findings.Guest, false)
+	})
+	for _, hasOtherWork := range []bool{false, true} {
+		story(t, fmt.Sprint("is left to a new host to find, unless the crawl has other work: ", hasOtherWork), func(g *gateway) {
+			g.set("a")
+			if hasOtherWork {
+				g.serves("a")
+			}
+			rejected := exits.Outcome{Kind: exits.Inspected, FromSite: true, Summary: &tooMany, Fields: shopify}
+			expect(g, "Guest", g.page(atShop(0)).gets("a").reports(rejected).findings.Guest, hasOtherWork)
+		})
+	}
+}
+
+func loggedIn(q *exits.Query) { q.Page.Login, q.Page.HasCookies = 7, true }
+
+// limitedLogin begins with a login that the shop has told to wait for d, while it serves guests.
+func limitedLogin(t *testing.T, name string, d time.Duration, events func(*gateway)) {
+	story(t, name, func(g *gateway) {
+		g.set("a")
+		g.serves("a")
+		g.page(loggedIn).gets("a").isServed()
+		g.page(loggedIn).gets("a").isRejected(retryAfter(d))
+		g.pass(controlTime)
+		events(g)
+	})
+}
+
+func TestLimitOnALogin(t *testing.T) {
+	limitedLogin(t, "holds only its own requests until the stated end", 5*time.Second, func(g *gateway) {
+		g.page().gets("a")
+		g.page(loggedIn).getsAfter("a", 5*time.Second)
+	})
+	limitedLogin(t, "holds them for their whole wait if it ends soon after", time.Minute, func(g *gateway) {
+		g.page(loggedIn).isRefusedAfter(exits.RateLimited, wait)
+	})
+	limitedLogin(t, "refuses them at once under a daily quota", 2*time.Hour, func(g *gateway) {
+		g.page(loggedIn).isRefused(exits.RateLimited)
+	})
+	limitedLogin(t, "lets go of a client that leaves", time.Minute, func(g *gateway) {
+		r := g.page(loggedIn)
+		g.after(time.Second, func() { r.left.Store(true) })
+		r.isRefusedAfter(exits.NothingFree, time.Second)
+	})
+	limitedLogin(t, "paces them afterwards", time.Second, func(g *gateway) {
+		g.page(loggedIn).getsAfter("a", time.Second).isServed()
+		expect(g, "the login is paced", g.isPaced(loggedIn), true)
+		expect(g, "guests are paced", g.isPaced(), false)
+	})
+}
+
+// outage lets the shop fail through the only exit, after it has worked.
+func (g *gateway) outage(response site.Summary) {
+	g.set("a")
+	g.serves("a")
+	g.controlsGet("a", response)
+	for began := time.Now(); time.Since(began) < time.Minute; {
+		r := g.page()
+		r.acquire()
+		if r.try == nil {
+			g.pass(time.Second)
+			continue
+		}
+		r.isRejected(response).verdict()
+	}
+}
+
+func TestOutage(t *testing.T) {
+	story(t, "holds its clients only once, and says that the site is down", func(g *gateway) {
+		g.outage(overloaded)
+		g.page().isRefused(exits.SiteDown)
+	})
+	story(t, "is no reason to wait for a listed proxy in cooldown", func(g *gateway) {
+		g.outage(overloaded)
+		g.set("b", listed)
+		g.ban("b")
+		g.page().isRefused(exits.SiteDown)
+	})
+	story(t, "is a reason to wait for the member that a pool has bought as a trial", func(g *gateway) {
+		g.outage(overloaded)
+		g.set("b")
+		g.ban("b")
+		g.after(time.Second, func() { g.set("b", replaced) })
+		g.page().getsAfter("b", time.Second)
+	})
+	story(t, "with a stated end counts as a limit", func(g *gateway) {
+		maintenance := overloaded
+		maintenance.NamesEnd = true
+		maintenance.RetryAfter = 10 * time.Minute
+		g.outage(maintenance)
+		g.page().isRefusedAfter(exits.RateLimited, wait)
+	})
+}
+
+func TestRefusedTrial_BuysAnExitOnlyIfNoOtherGroupIsLeft(t *testing.T) {
+	for name, c := range map[string]struct {
+		proxy      trait
+		otherGroup bool
+		bans       int
+	}{
+		"the only pool":          {proxy: withIPv6, bans: 1},
+		"a pool beside a vendor": {proxy: withIPv6, otherGroup: true},
+		"a proxy of no pool":     {proxy: ownGroup},
+	} {
+		story(t, name, func(g *gateway) {
+			g.set("a", c.proxy)
+			if c.otherGroup {
+				g.set("v", vendor, tier(1))
+			}
+			g.refuses("a")
+			g.pass(2 * time.Minute)
+			before := len(g.report().Bans)
+			trial := g.page().gets("a")
+			if !c.otherGroup {
+				g.page().needs(noWait).isRefused(exits.NothingFree) // there is one trial at a time
+			}
+			trial.isRejected(challenge)
+			g.pass(3 * controlTime)
+			expect(g, "the bans", len(g.report().Bans)-before, c.bans)
+		})
+	}
+}
+
+// limitEachID has the shop limit the second page of three IDs in a row, and serve that page through a new ID.
+func (g *gateway) limitEachID() {
+	for range 3 {
+		r := g.page().gets("v").isServed()
+		r.needs(func(n *exits.Need) { n.Escapes = true }).gets("v").isServed()
+	}
+}
+
+func TestLearnedRate_DoesNotApplyToAVendorWhoseIDsEachHaveTheirOwnLimit(t *testing.T) {
+	story(t, "unless the request must keep its ID", func(g *gateway) {
+		g.set("v", vendor)
+		g.operatorLeases("v")
+		g.limitEachID()
+		g.paceAfterLimit(shop)
+		expect(g, "pages are paced", g.isPaced(), false)
+		expect(g, "a session is paced", g.isPaced(inSession), true)
+	})
+	story(t, "but before that is known", func(g *gateway) {
+		g.set("v", vendor)
+		g.paceAfterLimit(shop)
+		expect(g, "pages are paced", g.isPaced(), true)
+	})
+}
