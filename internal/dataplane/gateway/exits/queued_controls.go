@@ -8,11 +8,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
-// A request goes on without the verdict of a control that has waited for its turn for longInQueue, or that has brought none lateVerdict
-// after the rejection. The control of a silent proxy can take minutes.
+// A request goes on without a verdict once the control has been queued for longInQueue, or once lateVerdict has passed since the
+// rejection. The control of a silent proxy can take minutes.
 const longInQueue, lateVerdict = time.Second, 30 * time.Second
 
-// queuedControls has since when a control has been waiting for a turn at a paced site.
+// queuedControls has the time since which each control has been queued at a paced site.
 type queuedControls map[exitAtSite]time.Time
 
 type exitAtSite struct {
@@ -35,7 +35,7 @@ func (m *Manager) dequeueControl(t *Try) {
 }
 
 // isBetterOffElsewhere reports whether the request of the rejected try t should take another exit of its tier, because the control for t
-// is queued behind a rate or is late. After a few rejections it waits, because a forbidden URL would use up the turns of one exit after the other.
+// is queued behind a rate or is late. After a few rejections it waits, because a forbidden URL would use up the rate of one exit after the other.
 func isBetterOffElsewhere(t *Try, need *Need, now time.Time) bool {
 	since, isQueued := t.m.queuedControls[t.exitAtSite()]
 	isLate := now.Sub(t.suspicion.began) >= lateVerdict

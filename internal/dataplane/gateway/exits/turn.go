@@ -16,7 +16,7 @@ type turnState struct {
 	queued time.Time
 	// receipt is for the turn of the current try.
 	receipt pacing.Receipt
-	// hasLoginTurn says that the next try has had its turn under a limit on the request's credentials.
+	// hasLoginTurn says that the request has just been queued for the rate of its login, so that its next try is not queued for it again.
 	hasLoginTurn bool
 	// rates are the learned rates of the last turns.
 	rates blocks.LearnedRates
