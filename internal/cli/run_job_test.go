@@ -3,8 +3,10 @@
 package cli
 
 import (
+	"bufio"
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -18,6 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
 )
 
 // terminated is the exit code of a command that has died of SIGTERM.
@@ -71,7 +74,7 @@ func TestRunJob_ListsLostURLsAndFailsAboveTheLimit(t *testing.T) {
 			if code != c.want || d.Outcome != c.outcome || fmt.Sprint(*d.CommandExitCode) != c.commandCode || d.Counts.Requests != 5 {
 				t.Errorf("the exit code is %d, and the summary is %+v", code, d)
 			}
-			if got := fmt.Sprint(d.Lost); got != "{1 25 0 [{"+loginSite+"/broken?key=zzz GET server_error 501 }]}" {
+			if got := fmt.Sprint(d.Lost.List, d.Lost.Percent); got != "{1 0 [{"+loginSite+"/broken?key=zzz GET server_error 501 }]} 25" {
 				t.Errorf("the losses are %s", got)
 			}
 			if !strings.Contains(notes, "epx: 1 URL is lost (25.0%)") || strings.Contains(notes, "zzz") {
@@ -125,6 +128,23 @@ func TestRunJob_GivesUpWithASignalWhenEveryAddressIsBanned(t *testing.T) {
 	}
 }
 
+func TestRunJob_RefusesAClusterAndAnOlderGateway(t *testing.T) {
+	rejecting := func(statusLine string) string {
+		return "http://" + servers.TCP(t, func(c net.Conn) {
+			http.ReadRequest(bufio.NewReader(c))
+			fmt.Fprintf(c, "HTTP/1.1 %s\r\nContent-Length: 0\r\n\r\n", statusLine)
+		}).Addr().String()
+	}
+	for gateway, want := range map[string]string{
+		"http://gateway.egress.svc:3128":   "each gateway of a cluster sees only some",
+		rejecting("409 several_gateways"):  "each gateway of a cluster sees only some",
+		rejecting("400 invalid_parameter"): "the gateway is too old",
+	} {
+		serveReport(t, gatewayapi.Report{}, func(o *server.Options) { o.Gateway.URL = gateway })
+		runSteps(t, nil, []step{{"run --summary-file " + t.TempDir() + "/s.json false", exit.Invalid, "--summary-file does not work here, because " + want}})
+	}
+}
+
 func TestRunJob_RefusesBadFlagsBeforeAnythingStarts(t *testing.T) {
 	serveReport(t, gatewayapi.Report{}, func(o *server.Options) { o.Gateway.URL = "http://127.0.0.1:3128" })
 	dir := t.TempDir()
@@ -136,13 +156,12 @@ func TestRunJob_RefusesBadFlagsBeforeAnythingStarts(t *testing.T) {
 	}
 	const own = "run --proxies missing.txt "
 	runSteps(t, nil, []step{
-		{"run --summary-file " + dir + "/s.json false", exit.Invalid, `--summary-file needs --proxies.*one run's requests`},
-		{"run --inspect --max-lost 0 false", exit.Invalid, `--max-lost needs --proxies`},
-		{"run --inspect --give-up-after 5m false", exit.Invalid, `--give-up-after needs --proxies`},
-		{"run -o json no-such-crawler", 127, `-o has no effect`},
+		{"run --max-lost 0 false", exit.Invalid, `--max-lost needs --inspect`},
 		{own + "--max-lost 0 false", exit.Invalid, `--max-lost needs --inspect`},
 		{own + "--give-up-after 5m false", exit.Invalid, `--give-up-after needs --inspect`},
 		{own + "--give-up-after 0s false", exit.Invalid, `at least 1s`},
+		{own + "--min-pages 1 false", exit.Invalid, `--min-pages needs --inspect`},
+		{own + "--min-pages -1 false", exit.Invalid, `a number of pages`},
 		{own + "--max-lost -1 false", exit.Invalid, `a number of URLs`},
 		{own + "--max-lost 0.5 false", exit.Invalid, `a number of URLs`},
 		{own + "--max-lost 101% false", exit.Invalid, `a number of URLs`},

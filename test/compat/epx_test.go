@@ -165,8 +165,8 @@ func epxReports(t *testing.T) (out []string) {
 		out = append(out, fmt.Sprint("epx doctor --compare prints the value ", value))
 	}
 	for _, value := range []any{
-		summary.NotStarted, summary.GaveUp, summary.Interrupted, summary.Failed, summary.TooManyLost, summary.Succeeded,
-		losses.Banned, losses.RateLimited, losses.ServerError, losses.Failed,
+		summary.NotStarted, summary.GaveUp, summary.Interrupted, summary.Failed, summary.TooManyLost, summary.TooFewPages, summary.Succeeded,
+		losses.Banned, losses.RateLimited, losses.Denied, losses.ServerError, losses.Failed,
 	} {
 		out = append(out, fmt.Sprint("epx run prints the value ", value))
 	}

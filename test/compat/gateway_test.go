@@ -15,6 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	sites "github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 )
 
 func gatewayFlags(*testing.T) []string {
@@ -36,7 +37,7 @@ func gatewayNames(t *testing.T) (out []string) {
 	for _, m := range matches(t, reference, "(?m)^\\| (?:Any other key, or )?`([a-z]+\\.?)(?:KEY)?` \\|") {
 		add("user name key", m[1])
 	}
-	for _, m := range matches(t, reference, "`(inspect|mirror|cache|pin/)(?:NAMESPACE/NAME)?`") {
+	for _, m := range matches(t, reference, "`(inspect|mirror|cache|pin/|run/)(?:NAMESPACE/NAME|ID)?`") {
 		add("user name word", m[1])
 	}
 	for _, row := range matches(t, reference, `(?m)^\| ([0-9, ]+) \|([^|]+)\|`) {
@@ -62,6 +63,7 @@ func gatewayProtocol(t *testing.T) (out []string) {
 		"report": gatewayapi.Report{}, "report response": gatewayapi.ReportResponse{},
 		"sign request": gatewayapi.SignRequest{}, "sign response": gatewayapi.SignResponse{},
 		"pace request": gatewayapi.PaceRequest{}, "pace response": gatewayapi.PaceResponse{}, "recent response": gatewayapi.RecentResponse{},
+		"run message": runs.Message{},
 	} {
 		out = append(out, encoded(name+" ", reflect.TypeOf(message))...)
 	}

@@ -135,12 +135,24 @@ func TestSummary_KeepsItsFieldsAndTheirMeaning(t *testing.T) {
 				t.Errorf("the summary has lost the field %s", field)
 			}
 		}
+		correctPages(want)
 		checkTimesOfRun(t, got, began)
 		checkBytesOfRun(t, want, got)
 		if lost := missing("summary", exactFields(want), exactFields(got)); lost != "" {
 			t.Error(lost)
 		}
 	})
+}
+
+// correctPages corrects the sample of a release that has counted the two requests for a script as pages.
+func correctPages(summary object) {
+	counts := at[object](summary, "counts")
+	if _, countsApart := counts["other"]; countsApart {
+		return
+	}
+	pages, lost := at[float64](counts, "pages")-2, at[float64](summary, "lost", "count")
+	counts["pages"] = pages
+	at[object](summary, "lost")["percent"] = 100 * lost / (lost + pages)
 }
 
 func checkTimesOfRun(t *testing.T, summary object, began time.Time) {

@@ -47,6 +47,8 @@ type Flags struct {
 	Selection
 	// As and Session are empty without their flags.
 	As, Session string
+	// Run is the ID of the run that this process is. It is empty unless that run has a summary from a shared gateway.
+	Run string
 
 	wait                           *string // nil without --wait
 	target                         string

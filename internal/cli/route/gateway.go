@@ -1,15 +1,19 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
 	"net/url"
+	"os"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cluster"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/principals"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -22,6 +26,9 @@ type Gateway struct {
 	URL, Public *url.URL
 }
 
+// EnvRun has the ID of the run whose command has started this process, so that the requests through its epx forward or epx url count too.
+const EnvRun = "EGRESS_RUN"
+
 var errNoGateway = exit.Unreachablef("the operator serves no gateway; it needs GATEWAY_TOKEN and an API token, which the chart's gateway.enabled provides")
 
 // Find returns the gateway of an installation, with the flags in its user name.
@@ -29,6 +36,12 @@ func Find(ctx context.Context, in *factory.Installation, r *Flags) (*Gateway, er
 	parameters, err := r.Parameters(in.Namespace())
 	if err != nil {
 		return nil, err
+	}
+	if id := cmp.Or(r.Run, os.Getenv(EnvRun)); id != "" {
+		if !gatewayapi.ValidSession(id) {
+			return nil, exit.Usagef("%s is not the ID that epx run has set; unset it", EnvRun)
+		}
+		parameters = append(parameters, runs.MemberWord+id)
 	}
 	c, err := apiAs(ctx, in, r.As)
 	if err != nil {

@@ -103,6 +103,11 @@ func (c Conclusion) IsWarning() bool { return c == UnknownPage || c == RuleMatch
 // AdvisesSession reports whether c is about cookies that a session would keep on one exit.
 func (c Conclusion) AdvisesSession() bool { return c == NeedsSession || c == SplitLogin }
 
+// IsAboutPrincipal reports whether c is about the requests of one principal. Any other conclusion holds for all who crawl the site.
+func (c Conclusion) IsAboutPrincipal() bool {
+	return c.IsWarning() || c.AdvisesSession() || c == NeverServed || c == ClientsLeave || c == SharedLimit
+}
+
 // CookieDigest is a keyed hash of a cookie, by which gateways notice a SplitLogin.
 type CookieDigest uint64
 

@@ -39,6 +39,11 @@ type Sink interface {
 	Flush() error
 }
 
+// SinkWrapper is a Sink that only watches a body on its way to another.
+type SinkWrapper interface {
+	Unwrap() Sink
+}
+
 // Buffer is a body in memory, which can be streamed any number of times. It is also the Sink that fills it.
 type Buffer struct {
 	Content []byte

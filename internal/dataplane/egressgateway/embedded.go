@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/memorylimit"
 )
 
@@ -35,8 +35,8 @@ type Hooks struct {
 	OnEvent func(forwardproxy.Event)
 	// ClientStopping is as in gateway.Options.
 	ClientStopping func() bool
-	// Losses is as in gateway.Options.
-	Losses *losses.Ledger
+	// Run is as in gateway.Options.
+	Run *runs.Run
 }
 
 // Run serves until ctx ends, and returns after the gateway has sent its last report.
@@ -48,7 +48,7 @@ func (e Embedded) Run(ctx context.Context) error {
 	o.gateway.Memory = memory.LimitsOf(memorylimit.Read())
 	o.gateway.SiteRoots = e.SiteRoots
 	o.gateway.ClientStopping = e.Hooks.ClientStopping
-	o.gateway.Losses = e.Hooks.Losses
+	o.gateway.Run = e.Hooks.Run
 	o.server.OnEvent = e.Hooks.OnEvent
 	if err := o.complete(e.Token); err != nil {
 		return err

@@ -25,6 +25,8 @@ type Route interface {
 	// cannot be read, and is not called for one without a name.
 	ChecksServerName() bool
 	CheckServerName(name string) *message.Failure
+	// Observe is told of the events of an admitted client, as Config.OnEvent is. It must not block.
+	Observe(Event)
 	// LogValues returns further keys and values for the access log.
 	LogValues() []any
 	// Close ends the route, after the body of its response was closed.

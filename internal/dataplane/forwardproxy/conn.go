@@ -169,7 +169,7 @@ func (c *conn) authenticate(username, password string, ok bool) *message.Failure
 		}
 		return f
 	}
-	c.server.cfg.OnEvent(Authenticated)
+	c.server.cfg.observe(route, Authenticated)
 	c.route = route
 	c.server.identified(c)
 	return nil
@@ -203,9 +203,9 @@ func (c *conn) roundTrip(req *message.Request) (*message.Response, *message.Fail
 	req.Memo = &c.memo
 	c.awaitsInTLS.Store(c.Conn != c.socket && req.Length == 0)
 	c.Suspend()
-	c.server.cfg.OnEvent(BeganRequest)
+	c.server.cfg.observe(c.route, BeganRequest)
 	resp, f := c.route.RoundTrip(c.ctx, req)
-	c.server.cfg.OnEvent(endOf(resp, f))
+	c.server.cfg.observe(c.route, endOf(resp, f))
 	c.Touch()
 	c.mu.Lock()
 	defer c.mu.Unlock()

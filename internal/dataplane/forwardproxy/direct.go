@@ -100,6 +100,9 @@ func (*Direct) ChecksServerName() bool { return false }
 // CheckServerName implements Route.
 func (*Direct) CheckServerName(string) *message.Failure { return nil }
 
+// Observe implements Route.
+func (*Direct) Observe(Event) {}
+
 // LogValues implements Route.
 func (*Direct) LogValues() []any { return nil }
 

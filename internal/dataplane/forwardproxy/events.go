@@ -6,10 +6,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// Event is a step of a client. It says nothing about who the client is, so it suits a server that has a single user.
+// Event is a step of a client. It says nothing about who the client is, but its Route knows that.
 type Event uint8
 
-// The events.
+// The events. A gateway sends their numbers to epx run, so a new event comes last.
 const (
 	// SentNoCredentials is normal for a client that sends them only after a 407.
 	SentNoCredentials Event = iota
@@ -31,6 +31,12 @@ const (
 	// NumEvents is the number of events.
 	NumEvents
 )
+
+// observe reports an event of the client that has been given route.
+func (c *Config) observe(route Route, e Event) {
+	c.OnEvent(e)
+	route.Observe(e)
+}
 
 // endOf returns the event that ends a request. A missing page is a normal part of a crawl.
 func endOf(resp *message.Response, f *message.Failure) Event {

@@ -64,7 +64,7 @@ func (c *conn) open(d message.Destination) ([]message.Field, next, *message.Fail
 		return nil, closeNow, f
 	}
 	if !strings.HasSuffix(d.Address, ":80") {
-		c.server.cfg.OnEvent(OpenedOpaqueTunnel)
+		c.server.cfg.observe(c.route, OpenedOpaqueTunnel)
 	}
 	return resp.Fields, startTunnel, nil
 }
@@ -96,7 +96,7 @@ func (c *conn) startInspection() next {
 		return c.relayUninspected()
 	}
 	if err != nil {
-		c.server.cfg.OnEvent(LeftAfterCertificate)
+		c.server.cfg.observe(c.inspected.tunnel, LeftAfterCertificate)
 		c.answered(handshakeFailed.Status, handshakeFailed)
 		return closeNow
 	}
@@ -220,7 +220,6 @@ func (c *conn) relayUninspected() next {
 // serveInspected handles the requests inside the tunnel.
 func (c *conn) serveInspected() next {
 	if c.Protocol() == http2.Protocol {
-		c.server.cfg.OnEvent(AcceptedCertificate)
 		return c.serveStreams()
 	}
 	if c.inspected.to.Inside == message.TLSTunnel && !c.awaitFirstRequest() {
@@ -239,11 +238,11 @@ func (c *conn) serveInspected() next {
 // awaitFirstRequest is awaitRequest after a handshake, where it shows whether the client trusts the certificate.
 func (c *conn) awaitFirstRequest() bool {
 	if c.awaitRequest() {
-		c.server.cfg.OnEvent(AcceptedCertificate)
+		c.server.cfg.observe(c.inspected.tunnel, AcceptedCertificate)
 		return true
 	}
 	if c.Aborted() == nil {
-		c.server.cfg.OnEvent(LeftAfterCertificate)
+		c.server.cfg.observe(c.inspected.tunnel, LeftAfterCertificate)
 	}
 	return false
 }

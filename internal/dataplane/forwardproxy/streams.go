@@ -18,8 +18,16 @@ var clientLeft = &message.Failure{Status: http.StatusServiceUnavailable, Code: "
 
 // serveStreams is serveInspected for HTTP/2. The connection is idle only while it has no request, and each of those has its own watch.
 func (c *conn) serveStreams() next {
+	// As with HTTP/1.1, only a request shows that the client trusts the certificate.
+	var hasAsked atomic.Bool
+	handle := func(x *http2.Exchange) {
+		if !hasAsked.Swap(true) {
+			c.server.cfg.observe(c.inspected.tunnel, AcceptedCertificate)
+		}
+		c.serveStream(x)
+	}
 	server := http2.NewServer(c.Conn, http2.ServerOptions{
-		Mirror: c.inspected.to.Mirror, MaxHeaderBytes: c.server.cfg.MaxHeaderBytes, Handle: c.serveStream, Busy: c.setBusy,
+		Mirror: c.inspected.to.Mirror, MaxHeaderBytes: c.server.cfg.MaxHeaderBytes, Handle: handle, Busy: c.setBusy,
 		RoundTrip: c.inspected.handshake, Memory: c.inspected.UploadMemory(), Workers: &c.server.workers,
 	})
 	c.streams.Store(server)
@@ -28,6 +36,9 @@ func (c *conn) serveStreams() next {
 		server.Drain()
 	}
 	server.Serve()
+	if !hasAsked.Load() && c.Aborted() == nil && !c.server.closing.Load() {
+		c.server.cfg.observe(c.inspected.tunnel, LeftAfterCertificate)
+	}
 	return closeGently
 }
 
@@ -91,9 +102,9 @@ func (s *stream) forward(route Route, to message.Destination) {
 		Client: s, Memo: s.memo, Inform: x.Inform, Window: x,
 	}
 	s.Suspend()
-	s.cfg.OnEvent(BeganRequest)
+	s.cfg.observe(route, BeganRequest)
 	resp, f := route.RoundTrip(x.Context, &s.request)
-	s.cfg.OnEvent(endOf(resp, f))
+	s.cfg.observe(route, endOf(resp, f))
 	s.Touch()
 	if f != nil {
 		s.refuse(f)

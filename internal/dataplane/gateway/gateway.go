@@ -24,7 +24,8 @@
 //  8. retry.Decide says whether the client gets the response, or another try follows.
 //  9. After a blocked response, control sends the control requests that exits asks for, and the loop waits for the verdict.
 //  10. resume continues or repeats a body that breaks off, and pagewatch looks for block pages that no rule knows.
-//     Once the client has the body, the try ends, and accounting and requestlog record the request.
+//     Once the client has the body, the try ends, and accounting and requestlog record the request. If it belongs to an
+//     epx run, runs tells that how it has ended.
 //
 // A tunnel takes the same path as a request with the method CONNECT, without steps 7 and 9.
 //
@@ -76,7 +77,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/filter"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
@@ -88,6 +88,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/resume"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/retry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/robots"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
@@ -102,7 +103,7 @@ const (
 	maxRecentQueries = 64
 )
 
-// Options configure a Gateway. All but TLS, SiteRoots, Destinations, Memory, CacheSize, Place, Clock, Log, IdleTime, ClientStopping, Losses
+// Options configure a Gateway. All but TLS, SiteRoots, Destinations, Memory, CacheSize, Place, Clock, Log, IdleTime, ClientStopping, Run
 // and Network are required.
 type Options struct {
 	// API is the operator's URL, Token is GATEWAY_TOKEN, and TLS applies to an https URL.
@@ -133,8 +134,8 @@ type Options struct {
 	IdleTime time.Duration
 	// ClientStopping is as in exits.Options.
 	ClientStopping func() bool
-	// Losses is told of every request, unless it is nil.
-	Losses *losses.Ledger
+	// Run, unless it is nil, is the run to which every request belongs.
+	Run *runs.Run
 	// Network is zero outside a simulation.
 	Network Network
 }
@@ -176,6 +177,7 @@ type Gateway struct {
 	usage    *accounting.Usage
 	budgets  *accounting.Budgets
 	requests requestlog.Log
+	runs     *runs.Registry
 	reporter *reporter
 
 	// budgetsSet asks for Budgets to be enforced, and queries are the operator's, for recent requests.
@@ -226,9 +228,10 @@ func New(o Options) *Gateway {
 		Size: o.Memory.BoundCache(o.CacheSize), Authenticate: g.exits.Authenticate, Usage: g.usage, Shared: g.Shared, Clock: o.Clock,
 	}, g.pages)
 	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal, HostsOf: g.exits.HostsOf, Sites: &g.sites, NamespacesOf: g.exits.NamespacesOf}, g.cache)
+	g.runs = runs.NewRegistry(o.Clock)
 	g.reporter = &reporter{
 		operator: g.operator, exits: g.exits, pacing: g.pacing, pages: g.pages, affinity: affinities, history: g.history,
-		sender: g.sender, usage: g.usage, budgets: g.budgets, due: reportDue, clock: o.Clock,
+		sender: g.sender, usage: g.usage, budgets: g.budgets, runs: g.runs, due: reportDue, clock: o.Clock,
 	}
 	return g
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
@@ -56,7 +57,8 @@ func TestLeaving_AClientThatClosesAFileHasFailedOnlyIfItMayHaveTimedOut(t *testi
 			})
 			w.addExit("a")
 			ledger := losses.NewLedger()
-			g, stopped := w.startStoppedInspector(func(o *gateway.Options) { o.Losses = ledger })
+			run := runs.New(ledger)
+			g, stopped := w.startStoppedInspector(func(o *gateway.Options) { o.Run = run })
 			shop := g.openShop()
 			shop.ask("GET", "/file", "Host: shop.test\r\n")
 			want := losses.Progress{Pages: 1}
@@ -69,7 +71,7 @@ func TestLeaving_AClientThatClosesAFileHasFailedOnlyIfItMayHaveTimedOut(t *testi
 			}
 			stopped.Step(c.after)
 			shop.Conn.Close()
-			eventually.True(t, "the requests end", func() bool { return ledger.Progress().Receiving == 0 })
+			eventually.True(t, "the requests end", func() bool { return run.State().Receiving == 0 })
 			w.want("the progress", fmt.Sprint(ledger.Progress()), fmt.Sprint(want))
 		})
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pagewatch"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
@@ -34,6 +35,7 @@ type reporter struct {
 	sender   *send.Sender
 	usage    *accounting.Usage
 	budgets  *accounting.Budgets
+	runs     *runs.Registry
 	// due asks for a prompt report.
 	due   timing.Signal
 	clock clock.WithTicker
@@ -84,6 +86,7 @@ func (r *reporter) report(ctx context.Context, kind exits.ReportKind) {
 		r.pacing.SetReplicas(resp.Gateways)
 		r.sender.SetReplicas(resp.Gateways)
 		r.affinity.Delivered(resp)
+		r.runs.Reported(report, sent, resp.Gateways)
 	}
 	r.exits.ReviewBudgets()
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/filter"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/issuer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/mirrortls"
@@ -37,8 +36,6 @@ type route struct {
 	reserved bool
 	// req has no message before RoundTrip.
 	req pipeline.Request
-	// tracked is nil unless the gateway keeps a ledger of losses.
-	tracked *losses.Request
 }
 
 // Admit implements forwardproxy.Backend.
@@ -49,6 +46,16 @@ func (g *Gateway) Admit(username, password string, ok bool) (forwardproxy.Route,
 	client, rejected := g.admission.admit(username, password)
 	if rejected != nil {
 		return nil, rejected
+	}
+	if client.followedID != "" {
+		return follower{g: g, client: client}, nil
+	}
+	client.run = g.o.Run
+	if client.run == nil && client.runID != "" { // A run whose stream has broken goes on without one.
+		client.run = g.runs.Find(client.Principal, client.runID)
+	}
+	if client.run != nil {
+		client.run.Admit()
 	}
 	return &route{g: g, client: client}, nil
 }
@@ -69,10 +76,9 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 	if m.Find("Range") != nil {
 		r.g.ranged.add(&r.req)
 	}
+	client := m.Client
+	r.req.Tracked.Join(m, record.Arrived)
 	resp, failed := r.pass(ctx)
-	if failed == nil && r.tracked != nil {
-		r.tracked.Respond(record.Ending)
-	}
 	switch {
 	case failed == nil && m.IsTunnel(): // it can stay open for long
 		r.opened = true
@@ -81,18 +87,25 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 		r.g.watchDelivery(&r.req, resp)
 	case failed == nil:
 	case record.Ending.Error == gatewayapi.CodeClientLeft:
-	case failed.Status == http.StatusServiceUnavailable && m.Client.Left():
+	case failed.Status == http.StatusServiceUnavailable && client.Left():
 		record.Ending = gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeClientLeft}
 	default:
 		record.Ending = failure.Ending(failed)
 	}
+	switch tracked := r.req.Tracked; {
+	case tracked == nil:
+	case failed == nil:
+		tracked.Respond(record.Ending)
+	default:
+		tracked.Fail()
+	}
 	return resp, failed
 }
 
-// track enters the request in the ledger of losses, if there is one.
+// track tells the run of the request about it, if it has one.
 func (r *route) track() {
-	if r.g.o.Losses != nil && r.req.SiteHost != gatewayapi.CheckHost {
-		r.tracked = r.g.o.Losses.Begin(r.req.Request)
+	if r.client.run != nil && r.req.SiteHost != gatewayapi.CheckHost {
+		r.req.Tracked = r.client.run.Begin(r.req.Request, r.req.SiteHost)
 	}
 }
 
@@ -138,6 +151,13 @@ func (r *route) count() {
 	}
 }
 
+// Observe implements forwardproxy.Route.
+func (r *route) Observe(e forwardproxy.Event) {
+	if r.client.run != nil {
+		r.client.run.Observe(e)
+	}
+}
+
 // LogValues implements forwardproxy.Route.
 func (r *route) LogValues() []any {
 	values := []any{"principal", r.client.Principal}
@@ -167,8 +187,11 @@ func (r *route) Close() {
 		r.g.admission.dismiss(r.client)
 	}
 	req := &r.req
-	if r.tracked != nil {
-		r.tracked.End(req.Record.Ending)
+	if req.Tracked != nil {
+		req.Tracked.End(req.Record.Ending, gatewayapi.Results{Tries: int64(req.Responses), BlockedTries: req.Record.BlockedTries})
+	}
+	if r.client.run != nil && !r.inside {
+		r.client.run.Dismiss()
 	}
 	if req.Request == nil || req.LastTry == nil && req.SiteHost == gatewayapi.CheckHost { // an inspected tunnel has no record of its own
 		return

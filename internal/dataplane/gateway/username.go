@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 )
 
 const (
@@ -27,10 +28,15 @@ const (
 // pinPrefix begins the word of a user name that sets exits.Client.Pin. The word has no =, because that would be a selector.
 const pinPrefix = "pin/"
 
-// parameters are what a user name of the form PRINCIPAL[,inspect|,mirror][,cache][,pin/NAMESPACE/NAME][,key=value]… says. TTL is 0 if it is not given.
+// parameters are what a user name of the form PRINCIPAL[,inspect|,mirror][,cache][,pin/NAMESPACE/NAME][,run/ID][,key=value]… says.
+// TTL is 0 if it is not given.
 type parameters struct {
 	exits.Client
 	inspect bool
+	// runID and followedID are the IDs after runs.MemberWord and runs.FollowWord, or empty.
+	runID, followedID string
+	// run is nil unless the client belongs to one.
+	run *runs.Run
 }
 
 // parse reads username. It sets Principal even if a parameter is invalid, so that only a client with a valid password learns why.
@@ -59,6 +65,12 @@ func (p *parameters) parse(username string) *message.Failure {
 		key, value, ok := strings.Cut(pair, "=")
 		if proxy, pinned := strings.CutPrefix(pair, pinPrefix); pinned && !ok {
 			if invalid := p.setPin(proxy); invalid != nil {
+				return invalid
+			}
+			continue
+		}
+		if word, id := p.runWord(pair); id != nil && !ok {
+			if invalid := setRunID(id, word, pair); invalid != nil {
 				return invalid
 			}
 			continue
@@ -102,6 +114,28 @@ func (p *parameters) setPin(name string) *message.Failure {
 		return failure.InvalidParameter("pin", "must have the form pin/NAMESPACE/NAME")
 	}
 	p.Pin = name
+	return nil
+}
+
+// runWord returns the word about a run with which pair begins, and the field for its ID. That is nil if pair is no such word.
+func (p *parameters) runWord(pair string) (word string, id *string) {
+	switch {
+	case strings.HasPrefix(pair, runs.MemberWord):
+		return runs.MemberWord, &p.runID
+	case strings.HasPrefix(pair, runs.FollowWord):
+		return runs.FollowWord, &p.followedID
+	}
+	return "", nil
+}
+
+func setRunID(id *string, word, pair string) *message.Failure {
+	switch {
+	case *id != "":
+		return failure.InvalidParameter(word+"ID", "appears twice")
+	case !gatewayapi.ValidSession(pair[len(word):]):
+		return failure.InvalidParameter(word+"ID", "needs an ID of 1 to 64 letters, digits and characters of ._~-")
+	}
+	*id = pair[len(word):]
 	return nil
 }
 

@@ -19,11 +19,20 @@ func (u *upload) Stream(to message.Sink) error {
 			return err
 		}
 	}
-	if _, mayRefuse := to.(*sink); !mayRefuse {
+	if !mayRefuse(to) {
 		u.forget()
 		return u.body.Stream(to)
 	}
 	return u.body.Stream(keeper{to, u})
+}
+
+// mayRefuse reports whether to leads to an HTTP/2 site, which can refuse a stream so that it must be sent again.
+func mayRefuse(to message.Sink) bool {
+	if wrapper, wraps := to.(message.SinkWrapper); wraps {
+		to = wrapper.Unwrap()
+	}
+	_, isStream := to.(*sink)
+	return isStream
 }
 
 // Close implements message.Body. The response can still be sent.

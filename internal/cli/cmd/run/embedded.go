@@ -19,6 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
@@ -53,8 +54,9 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	if err := child.Find(o.command[0]); err != nil {
 		return err
 	}
-	w := newWatch(o)
-	instance, in, err := o.startEmbedded(ctx, w.hooks())
+	w := newWatch()
+	run := runs.New(w.losses)
+	instance, in, err := o.startEmbedded(ctx, egressgateway.Hooks{OnEvent: w.monitor.Observe, ClientStopping: w.stopping, Run: run})
 	if err != nil {
 		return err
 	}
@@ -67,8 +69,11 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 		return fmt.Errorf("storing the CA bundle: %w", err)
 	}
 	defer os.RemoveAll(l.trustDir) //nolint:errcheck // it holds no secret
-	stopWatching := w.start(ctx, o, in, instance)
+	countProxies := func() (all, working, unchecked int) { return instance.CountProxies(o.route.Attributes) }
+	stopWatching := w.start(ctx, o, in, source{api: instance.Client, scope: wholeGateway{run}, countProxies: countProxies})
+	stopOutages := instance.ReportOutages(ctx, o.route.Attributes)
 	err = l.start(ctx, in)
+	stopOutages()
 	stopWatching()
 	if err != nil && !exit.IsSilent(err) { // A silent error is only the command's exit code.
 		return err
@@ -77,11 +82,7 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	if failure := o.summarize(context.WithoutCancel(ctx), &notes, d, in, instance, w); failure != nil {
 		fmt.Fprintln(&notes, "epx: the summary is incomplete:", output.Printable(failure.Error(), ""))
 	}
-	o.judge(ctx, &notes, d, w, err)
-	d.AddMessages(notes.String())
-	if !o.printsDocument() {
-		fmt.Fprint(o.Notes, notes.String())
-	}
+	o.conclude(ctx, &notes, d, w, err)
 	return nil
 }
 

@@ -2,6 +2,8 @@ package run
 
 import (
 	"errors"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -14,10 +16,13 @@ import (
 // shortestGiveUp is how often the monitor looks at a crawl.
 const shortestGiveUp = time.Second
 
+var jobFlagNames = []string{"summary-file", "max-lost", "min-pages", "give-up-after"}
+
 // jobFlags are for an unattended run.
 type jobFlags struct {
 	summaryFile string
 	maxLost     summary.LossLimit
+	minPages    int64
 	// giveUpAfter is 0 without the flag.
 	giveUpAfter time.Duration
 }
@@ -25,7 +30,17 @@ type jobFlags struct {
 func (j *jobFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&j.summaryFile, "summary-file", "", "write the summary with the lost URLs to this `FILE`, as JSON with mode 0600")
 	flags.Var(&j.maxLost, "max-lost", "exit with 5 if the command succeeds but more than this `NUMBER` or percentage of the URLs are lost, such as 0 or 1%")
+	flags.Func("min-pages", "exit with 5 if the command succeeds but gets fewer than this `NUMBER` of pages through the gateway", j.setMinPages)
 	flags.Func("give-up-after", "stop the command and exit with 6 once requests have waited or failed for this `DURATION` without any page", j.setGiveUp)
+}
+
+func (j *jobFlags) setMinPages(text string) error {
+	pages, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || pages < 0 {
+		return errors.New("it must be a number of pages, such as 100")
+	}
+	j.minPages = pages
+	return nil
 }
 
 func (j *jobFlags) setGiveUp(text string) error {
@@ -37,20 +52,8 @@ func (j *jobFlags) setGiveUp(text string) error {
 	return nil
 }
 
-// rejectJobFlags is for a run whose gateway is not its own.
-func (o *Options) rejectJobFlags() error {
-	for _, name := range []string{"summary-file", "max-lost", "give-up-after"} {
-		if o.given(name) {
-			return exit.Usagef("--%s needs --proxies, --proxy or -f, because the gateway of epx serve, epx up or a cluster "+
-				"does not tell one run's requests from another's, and keeps no whole URLs", name)
-		}
-	}
-	return nil
-}
-
-// checkJobFlags is for a run with a gateway of its own.
 func (o *Options) checkJobFlags() error {
-	for _, name := range []string{"max-lost", "give-up-after"} {
+	for _, name := range []string{"max-lost", "min-pages", "give-up-after"} {
 		if o.given(name) && !o.route.Inspected() {
 			return exit.Usagef("--%s needs --inspect or --mirror, because the gateway cannot tell a page from a block inside a tunnel", name)
 		}
@@ -64,9 +67,9 @@ func (o *Options) checkJobFlags() error {
 	return nil
 }
 
-// tracksLosses reports whether the run needs a ledger of losses, which costs some time for each request.
-func (o *Options) tracksLosses() bool {
-	return o.printsDocument() || o.job.summaryFile != "" || o.job.maxLost.IsSet() || o.job.giveUpAfter > 0
+// isJob reports whether a flag asks for the losses of the run.
+func (o *Options) isJob() bool {
+	return o.printsDocument() || slices.ContainsFunc(jobFlagNames, o.given)
 }
 
 // printsDocument reports whether -o replaces the summary for people.

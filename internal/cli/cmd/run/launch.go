@@ -12,6 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 )
@@ -19,6 +20,7 @@ import (
 // launch is one command of epx run.
 type launch struct {
 	*Options
+	// gateway is nil until it has been found.
 	gateway *route.Gateway
 	// trustDir gets the files of the CA. If it is empty, the user's cache does.
 	trustDir string
@@ -26,6 +28,8 @@ type launch struct {
 	stays bool
 	// orders has signals for a command that this process outlives. It can be nil.
 	orders <-chan os.Signal
+	// onLogin, unless it is nil, puts the command behind a local port, and is told of the logins there.
+	onLogin func(forwardproxy.Event)
 }
 
 const unusedGateway = "epx: the command ended without using the gateway; if it made requests, they went out directly"
@@ -36,8 +40,10 @@ func (l launch) start(ctx context.Context, in *factory.Installation) (err error)
 	if err := os.Unsetenv(importer.EnvProxy); err != nil {
 		return err
 	}
-	if l.gateway, err = route.Find(ctx, in, &l.route); err != nil {
-		return err
+	if l.gateway == nil {
+		if l.gateway, err = route.Find(ctx, in, &l.route); err != nil {
+			return err
+		}
 	}
 	if l.route.Inspected() {
 		if err := l.setTrustVariables(); err != nil {
@@ -53,7 +59,7 @@ func (l launch) run(ctx context.Context) error {
 		fmt.Fprintln(l.Notes, "epx:", notice)
 	}
 	// Many clients cannot use TLS to a proxy, or would not trust its certificate.
-	if !l.forward && !l.gateway.InCluster() && l.gateway.URL.Scheme != "https" {
+	if !l.forward && l.onLogin == nil && !l.gateway.InCluster() && l.gateway.URL.Scheme != "https" {
 		if err := l.setVariables(); err != nil {
 			return err
 		}
@@ -83,7 +89,8 @@ func (l launch) run(ctx context.Context) error {
 	}
 	err = child.Supervise(l.Streams, l.command, l.orders)
 	failedToStart := exit.HasCode(err) && !exit.IsSilent(err)
-	if !port.Used() && !failedToStart {
+	summarySaysSo := l.onLogin != nil
+	if !port.Used() && !failedToStart && !summarySaysSo {
 		fmt.Fprintln(l.Notes, unusedGateway)
 	}
 	return err
@@ -100,7 +107,11 @@ func (l launch) openPort(ctx context.Context) (*through.Port, error) {
 	if l.forward {
 		added, local.User = local.User, nil
 	}
-	port, err := through.OpenPort(ctx, through.AwaitRestart(dial, l.gateway.Access.Credentials), added, noteUnreachable(l.Notes))
+	dial = through.AwaitRestart(dial, l.gateway.Access.Credentials)
+	if l.onLogin != nil {
+		dial = through.WatchLogins(dial, l.onLogin)
+	}
+	port, err := through.OpenPort(ctx, dial, added, noteUnreachable(l.Notes))
 	if err != nil {
 		return nil, err
 	}

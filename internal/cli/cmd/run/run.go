@@ -4,7 +4,6 @@ package run
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -39,7 +38,7 @@ var flagGroups = []cmdline.FlagGroup{
 	{Title: "Health checks", Flags: []string{"probe-url", "probe-interval", "observe-exit"}},
 	{Title: "Prices and limits", Flags: []string{"price-per-gb", "price-per-hour", "price-per-request", "tier", "max-concurrent-leases"}},
 	{Title: "Gateway and access", Flags: []string{"allow-destinations", "site-ca-file", "gateway-arg", "metrics-listen", "as", "inspect-allow-http"}},
-	{Title: "Unattended jobs", Flags: []string{"summary-file", "max-lost", "give-up-after"}},
+	{Title: "Unattended jobs", Flags: jobFlagNames},
 	{Title: "Output", Flags: []string{"quiet", "help"}},
 }
 
@@ -61,11 +60,13 @@ epx exits with 3. The command gets EGRESS_API and DISCOVERY_TOKEN, and no variab
 that begins with EGRESS_LIST_. After ten seconds without a page, epx says what
 the crawl waits for.
 
-Such a run can also report to a script. -o json prints the summary as the last
-line of standard error, and --summary-file writes it, both with each lost URL. A
-URL is lost if it has ended with a block, a 5xx or an error, and the command has
-not got it later. --max-lost and --give-up-after need --inspect or --mirror, and
-replace the command's exit code with 5 and 6.
+A run can also report to a script, unless it uses a cluster. -o json prints the
+summary as the last line of standard error, and --summary-file writes it, both
+with each lost URL. A URL is lost if it has ended with a block, 401, 451, a 5xx
+or an error, and the command has not got it later. Of a browser's requests, only
+documents and calls to their own site count. --max-lost and --min-pages replace
+the command's exit code with 5, and --give-up-after with 6. All three need
+--inspect or --mirror.
 
 With --as, it removes DISCOVERY_TOKEN, the gateway tokens, KUBECONFIG and EPX_DATA_DIR.
 That is no sandbox: the command can still read your files and connect directly.
@@ -89,7 +90,7 @@ set the proxy and, with inspection, the CA. epx then also says if the command
 ends without using the gateway.`,
 		Example: `  epx run --proxies list.txt --inspect -- scrapy crawl shop
   epx run --proxy env --rotating --inspect -- scrapy crawl shop
-  epx run --proxies list.txt --inspect --max-lost 1% --give-up-after 5m -- scrapy crawl shop
+  epx run --proxies list.txt --inspect --max-lost 1% --min-pages 100 --give-up-after 5m -- scrapy crawl shop
   epx run --attr country=de -- scrapy crawl shop
   epx run --inspect -- curl https://shop.example/
   epx run --forward --mirror --session cart -- node browser.mjs`,
@@ -127,11 +128,8 @@ func run(ctx context.Context, o *Options) error {
 	if o.metricsListen.IsValid() {
 		return exit.Usagef("--metrics-listen needs --proxies, --proxy or -f; otherwise give it to epx serve or epx up")
 	}
-	if err := o.rejectJobFlags(); err != nil {
-		return err
-	}
-	if o.printsDocument() && !o.quiet {
-		fmt.Fprintln(o.Notes, "epx: -o has no effect, because only a run with --proxies, --proxy or -f has a summary")
+	if o.isJob() {
+		return runShared(ctx, o)
 	}
 	return launch{Options: o}.start(ctx, o.Installation)
 }

@@ -67,7 +67,7 @@ func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Doc
 			trouble = append(trouble, line)
 		}
 	}
-	var total summary.Totals
+	total := summary.Totals{Pages: w.losses.Progress().Pages}
 	for _, u := range used.Usage {
 		total.Add(u)
 	}
@@ -79,13 +79,7 @@ func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Doc
 		}
 		return nil
 	}
-	fmt.Fprintln(notes, "epx:", total.String())
-	if line := total.CacheLine(); line != "" {
-		fmt.Fprintln(notes, "epx:", line)
-	}
-	if total.Connections > 0 && total.Results.Tries == 0 && !o.route.Inspected() && !mistaken {
-		fmt.Fprintln(notes, "epx: without --inspect, blocked pages are neither counted nor retried")
-	}
+	o.summarizeTotals(notes, &total, mistaken)
 	if total.Failures > 0 && !o.route.Inspected() && hasPricePerRequest(ctx, c) {
 		fmt.Fprintln(notes, "epx: without --inspect, https:// URLs cannot use a proxy with a price per request")
 	}
@@ -96,7 +90,7 @@ func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Doc
 	for _, line := range slices.Concat(failing, diagnosis.Proxies(found.ProxyFindings, in.Shorten), trouble) {
 		fmt.Fprintln(notes, "epx:", output.Printable(line, ""))
 	}
-	summarizeWarnings(notes, diagnosis.Warnings(found.Findings))
+	summarizeWarnings(notes, diagnosis.Warnings(found.Findings), diagnosis.Files)
 	report.WriteSharedLimits(notes, "epx: ", found.Findings, diagnosis.Files) // It can explain the lines of single hosts.
 	summarizeSites(notes, sites)
 	switch slowdown := sites.Slowdown(); {
@@ -107,6 +101,16 @@ func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Doc
 		fmt.Fprintln(notes, "epx:", diagnosis.OverruleInRun)
 	}
 	return summarizeBudgets(ctx, in, c, notes)
+}
+
+func (o *Options) summarizeTotals(notes io.Writer, total *summary.Totals, mistaken bool) {
+	fmt.Fprintln(notes, "epx:", total.String())
+	if line := total.CacheLine(); line != "" {
+		fmt.Fprintln(notes, "epx:", line)
+	}
+	if total.Connections > 0 && total.Results.Tries == 0 && !o.route.Inspected() && !mistaken {
+		fmt.Fprintln(notes, "epx: without --inspect, blocked pages are neither counted nor retried")
+	}
 }
 
 // hasPricePerRequest reports whether some proxy is known to have such a price.
@@ -136,10 +140,10 @@ func summarizeSites(w io.Writer, sites report.TroubledSites) {
 	}
 }
 
-func summarizeWarnings(w io.Writer, warnings []diagnosis.Warning) {
+func summarizeWarnings(w io.Writer, warnings []diagnosis.Warning, in diagnosis.Installation) {
 	for _, warning := range warnings[:min(len(warnings), mostSummarizedSites)] {
 		fmt.Fprintln(w, "epx: warning:", output.Printable(warning.Target+" "+warning.Behaviour(), ""))
-		report.WriteRemedy(w, "     ", warning.Remedy(diagnosis.Files))
+		report.WriteRemedy(w, "     ", warning.Remedy(in))
 	}
 	if more := len(warnings) - mostSummarizedSites; more > 0 {
 		fmt.Fprintln(w, "epx:", output.Counted(more, "more site has", "more sites have"), "such a warning")

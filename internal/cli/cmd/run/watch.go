@@ -13,38 +13,31 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/monitor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
-	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// stoppingTime is for how long a command counts as stopping after a signal. It ends, because an interpreter or a shell survives Ctrl-C.
-const stoppingTime = 2 * time.Minute
-
-// watch follows the command of an embedded gateway.
+// watch follows the command of a run that has a summary.
 type watch struct {
 	monitor monitor.Monitor
 	// signaled is when the command was last told to stop, or nil.
 	signaled atomic.Pointer[time.Time]
-	// losses is nil unless a flag needs it.
-	losses *losses.Ledger
+	losses   *losses.Ledger
 	// orders has the signals with which the command is given up.
 	orders chan os.Signal
 	gaveUp atomic.Bool
 }
 
-func newWatch(o *Options) *watch {
-	w := &watch{orders: make(chan os.Signal)}
-	if o.tracksLosses() {
-		w.losses = losses.NewLedger()
-	}
-	return w
-}
+func newWatch() *watch { return &watch{orders: make(chan os.Signal), losses: losses.NewLedger()} }
 
-func (w *watch) hooks() egressgateway.Hooks {
-	return egressgateway.Hooks{OnEvent: w.monitor.Observe, ClientStopping: w.stopping, Losses: w.losses}
+// source is where a watch learns about the gateway.
+type source struct {
+	api   *client.Client
+	scope scope
+	// countProxies is as in monitor.Options.
+	countProxies func() (all, working, unchecked int)
 }
 
 // stopping begins only once the command has the signal, because a crawler would otherwise spend its retries on the failing requests.
@@ -54,43 +47,45 @@ func (w *watch) stopping() bool {
 		return false
 	}
 	age := time.Since(*signaled)
-	return age > 2*child.RepeatWindow && age < stoppingTime
+	return age > 2*child.RepeatWindow && age < runs.StoppingTime
 }
 
 // start watches until stop is called, whatever becomes of ctx.
-func (w *watch) start(ctx context.Context, o *Options, in *factory.Installation, instance *embedded.Instance) (stop func()) {
+func (w *watch) start(ctx context.Context, o *Options, in *factory.Installation, from source) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	child.SurviveClosedPipes()
 	go w.noteSignals(ctx)
+	progress := func() losses.Progress {
+		p, state := w.losses.Progress(), from.scope.State()
+		p.Waiting = state.Waiting
+		p.Receiving = state.Receiving
+		return p
+	}
 	stopMonitor := w.monitor.Start(ctx, monitor.Options{
 		Inspected:    o.route.Inspected(),
 		Forwarded:    o.forward,
 		Quiet:        o.quiet || o.printsDocument(),
-		CountProxies: func() (all, working, unchecked int) { return instance.CountProxies(o.route.Attributes) },
+		CountProxies: from.countProxies,
 		WhyWaiting: func(ctx context.Context) string {
-			activity, _ := instance.Client.Activity(ctx, client.ActivityQuery{}) // Without it, the line only counts the requests.
-			return diagnosis.WhyWaiting(activity.Rows, in.Shorten)
+			return diagnosis.WhyWaiting(activityIn(ctx, from.scope, from.api), in.Shorten)
 		},
 		NeedsSession: func(ctx context.Context) string {
-			status, _ := instance.Client.SiteStatus(ctx) // The summary asks again.
-			return diagnosis.NeedsSession(status.Findings)
+			status, _ := from.api.SiteStatus(ctx) // The summary asks again.
+			return diagnosis.NeedsSession(findingsIn(from.scope, status.Findings))
 		},
 		Obstacles: func(ctx context.Context) monitor.Obstacles {
-			activity, _ := instance.Client.Activity(ctx, client.ActivityQuery{}) // The next poll asks again.
-			return monitor.ObstaclesOf(activity.Rows)
+			return monitor.ObstaclesOf(activityIn(ctx, from.scope, from.api))
 		},
-		GiveUp: monitor.GiveUp{After: o.job.giveUpAfter, Progress: w.losses.Progress, Stop: func() { go w.giveUp(ctx) }},
+		GiveUp: monitor.GiveUp{After: o.job.giveUpAfter, Progress: progress, Stop: func() { go w.giveUp(ctx) }},
 		Say:    func(line string) { fmt.Fprintln(o.Notes, "epx:", output.Printable(line, "")) },
 	})
-	stopOutages := instance.ReportOutages(ctx, o.route.Attributes)
 	return func() {
 		cancel()
-		stopOutages()
 		stopMonitor()
 	}
 }
 
-// giveUp ends the command with SIGTERM, and kills it if it has not ended after stoppingTime. It returns early when ctx ends.
+// giveUp ends the command with SIGTERM, and kills it if it has not ended after runs.StoppingTime. It returns early when ctx ends.
 func (w *watch) giveUp(ctx context.Context) {
 	send := func(s os.Signal) {
 		w.gaveUp.Store(true)
@@ -100,13 +95,13 @@ func (w *watch) giveUp(ctx context.Context) {
 		}
 	}
 	// Many crawlers lose their output on a second signal.
-	if signaled := w.signaled.Load(); signaled == nil || time.Since(*signaled) >= stoppingTime {
+	if signaled := w.signaled.Load(); signaled == nil || time.Since(*signaled) >= runs.StoppingTime {
 		w.signaled.Store(new(time.Now()))
 		send(syscall.SIGTERM)
 	}
 	select {
 	case <-ctx.Done():
-	case <-time.After(stoppingTime):
+	case <-time.After(runs.StoppingTime):
 		send(os.Kill)
 	}
 }

@@ -124,6 +124,7 @@ func isClosed(c <-chan struct{}) bool {
 func (s *Stage) replay(req *pipeline.Request, e *entry, now time.Time) *message.Response {
 	saved := gatewayapi.CacheUse{Hits: 1, SavedBytes: int64(len(e.content)), SavedCost: e.cost}
 	s.o.Usage.AddCacheUse(accounting.Key{Group: e.group, Principal: req.From.Principal, Target: req.SiteHost}, saved)
+	req.Tracked.AddCacheUse(saved)
 	req.Record.Ending = gatewayapi.Ending{Result: gatewayapi.OK, Status: http.StatusOK}
 	return &message.Response{Head: e.headAt(now), Body: &replayed{store: s.store, entry: e}}
 }
@@ -204,7 +205,9 @@ func (s *Stage) countIfAvoidable(req *pipeline.Request, resp *message.Response) 
 	k, try := keyOf(req, gatewayapi.Filter{}), req.LastTry
 	record(resp, func([]byte) {}, func(got received) {
 		if got.isWhole && got.size <= int64(s.store.maxBody) && s.estimate.repeats(k, &reuse, s.o.Clock.Now()) {
-			s.o.Usage.AddCacheUse(try.UsageKey(), gatewayapi.CacheUse{AvoidableBytes: got.size, AvoidableCost: costOf(try, got.size)})
+			avoidable := gatewayapi.CacheUse{AvoidableBytes: got.size, AvoidableCost: costOf(try, got.size)}
+			s.o.Usage.AddCacheUse(try.UsageKey(), avoidable)
+			req.Tracked.AddCacheUse(avoidable)
 		}
 	})
 }

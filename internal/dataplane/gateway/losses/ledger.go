@@ -1,33 +1,31 @@
-// Package losses remembers which URLs the only client of a gateway has asked for and not got. It keeps whole URLs, whose queries can be
-// secret, so only the gateway of epx run has a Ledger, and only that user's summary shows it.
+// Package losses defines a page and a loss (outcome.go), and remembers which URLs a run has asked for and not got. It keeps whole URLs,
+// whose queries can be secret, so only epx run has a Ledger, and only that user's summary shows it.
 package losses
 
 import (
-	"cmp"
 	"hash/maphash"
-	"maps"
+	"net/http"
 	"slices"
-	"strings"
 	"sync"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
 // The limits keep a Ledger below about 100 MiB.
 const (
-	// MaxListed and MaxListedBytes bound the losses whose URLs are kept.
+	// MaxListed and MaxListedBytes bound the losses whose URLs are kept, and maxUnlisted those that are kept as hashes.
 	MaxListed      = 100_000
 	MaxListedBytes = 16 << 20
-	// maxUnlisted bounds the further losses that are kept as hashes. Beyond it, each failed request counts, even if a retry succeeds.
-	maxUnlisted = 1_000_000
+	maxUnlisted    = 1_000_000
+	// The losses that are listed apart get one part in apartDivisor of each limit.
+	apartDivisor = 10
+	// maxUnknownPages bounds the unknown pages that are described. The copies of further ones still count.
+	maxUnknownPages = 100
 )
 
-// Progress counts the requests of the client. A request that a Site has refused ends as neither a page nor a failure.
+// Progress counts the requests that can be pages.
 type Progress struct {
-	// Waiting requests have no response yet. Receiving counts the open tunnels and the good responses that are on their way to the client.
+	// Waiting requests have no response yet. Receiving counts the open tunnels and the pages that are on their way to the client.
 	Waiting, Receiving int64
-	// Pages and Failures count the requests that have ended. A tunnel that was opened is no page.
+	// Pages and Failures count the requests that have ended. Pages falls when some of them turn out to be an unknown block page.
 	Pages, Failures int64
 }
 
@@ -35,151 +33,140 @@ type Progress struct {
 type Ledger struct {
 	seed maphash.Seed
 
-	mu          sync.Mutex
-	progress    Progress
-	listed      map[uint64]listing
-	listedBytes int
-	unlisted    map[uint64]struct{}
-	// untracked counts the failures for which there was no room.
-	untracked int64
+	mu              sync.Mutex
+	pages, failures int64
+	lost, apart     list
+	unknown         []Copies
 }
 
-type listing struct {
-	Loss
-	// order is the number of the URL's first failure.
-	order int64
+// Copies counts the responses that were one unknown page.
+type Copies struct {
+	UnknownPage
+	Responses int64 `json:"responses"`
 }
 
 // NewLedger returns an empty Ledger.
 func NewLedger() *Ledger {
-	return &Ledger{seed: maphash.MakeSeed(), listed: map[uint64]listing{}, unlisted: map[uint64]struct{}{}}
+	return &Ledger{
+		seed:  maphash.MakeSeed(),
+		lost:  newList(bounds{listed: MaxListed, listedBytes: MaxListedBytes, unlisted: maxUnlisted}),
+		apart: newList(bounds{listed: MaxListed / apartDivisor, listedBytes: MaxListedBytes / apartDivisor, unlisted: maxUnlisted / apartDivisor}),
+	}
 }
 
-// Request is a request that has begun. It is not safe for concurrent use.
-type Request struct {
-	ledger      *Ledger
-	key         uint64
-	method, url string
-	isTunnel    bool
-	receiving   bool
-}
-
-// Begin notes a request before its body is read. End must follow.
-func (l *Ledger) Begin(m *message.Request) *Request {
-	r := &Request{ledger: l, method: m.Method, url: urlOf(m), isTunnel: m.IsTunnel()}
-	r.key = maphash.Comparable(l.seed, identity{method: r.method, url: r.url, body: l.hashBody(m)})
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.progress.Waiting++
-	return r
-}
-
-// identity is what a retry has in common with its first request. The body tells the calls of an API with a single URL apart.
+// identity is what a retry has in common with its first request.
 type identity struct {
 	method, url string
-	body        uint64
+	body        Body
 }
 
-// hashBody returns 0 for a body that is still arriving.
-func (l *Ledger) hashBody(m *message.Request) uint64 {
-	if whole, ok := m.Body.(*message.Buffer); ok {
-		return maphash.Bytes(l.seed, whole.Content)
+func (l *Ledger) keyOf(method, url string, body Body) uint64 {
+	if body.Hash != 0 { // A retry may send the same body in chunks.
+		body.Length = 0
 	}
-	return 0
+	return maphash.Comparable(l.seed, identity{method: method, url: url, body: body})
 }
 
-// Respond notes the head of the site's response, or that the tunnel is open. It may be called once.
-func (r *Request) Respond(e gatewayapi.Ending) {
-	if causeOf(e) != "" {
-		return
-	}
-	r.receiving = true
-	r.ledger.mu.Lock()
-	defer r.ledger.mu.Unlock()
-	r.ledger.progress.Waiting--
-	r.ledger.progress.Receiving++
-}
-
-// End notes what the client has got.
-func (r *Request) End(e gatewayapi.Ending) {
-	l := r.ledger
+// Add notes what the client has got. It keeps the strings of o.
+func (l *Ledger) Add(o Outcome) {
+	key, verdict := l.keyOf(o.Method, o.URL, o.Body), o.Verdict()
+	loss := Loss{URL: o.URL, Method: o.Method, Cause: causeOf(o.Ending), Status: o.Status, Error: o.Error}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if r.receiving {
-		l.progress.Receiving--
-	} else {
-		l.progress.Waiting--
+	if verdict == LostApart {
+		if !l.lost.has(key) {
+			l.apart.add(key, loss)
+		}
+		return
 	}
-	switch cause := causeOf(e); {
-	case gatewayapi.IsRefusal(e.Error): // An earlier failure, such as robots_unavailable, has turned out not to matter.
-		l.remove(r.key)
-	case cause != "":
-		l.progress.Failures++
-		l.add(r.key, Loss{URL: r.url, Method: r.method, Cause: cause, Status: e.Status, Error: e.Error})
-	case r.isTunnel:
-		l.remove(r.key)
-	default:
-		l.progress.Pages++
-		l.remove(r.key)
+	l.clearForerunners(&o)
+	l.apart.remove(key)
+	if verdict == Lost {
+		l.failures++
+		l.lost.add(key, loss)
+		return
+	}
+	l.lost.remove(key)
+	if verdict == Page {
+		l.pages++
+	}
+	if verdict == Unrecognized {
+		l.addCopies(Copies{UnknownPage: *o.Unknown, Responses: 1})
 	}
 }
 
-func (l *Ledger) add(key uint64, loss Loss) {
-	earlier, isListed := l.listed[key]
-	_, isUnlisted := l.unlisted[key]
-	size := loss.size()
+// clearForerunners removes the losses of other requests whose place o has taken.
+func (l *Ledger) clearForerunners(o *Outcome) {
+	if o.Method == http.MethodGet { // A link checker asks again with GET, because many sites do not support HEAD.
+		l.lost.remove(l.keyOf(http.MethodHead, o.URL, Body{}))
+	}
+	if o.Body.Hash == 0 {
+		return
+	}
+	l.lost.remove(l.keyOf(o.Method, o.URL, Body{Length: o.Body.Length}))
+	// With Digest or NTLM, a client first sends its request without the body in order to get the challenge.
+	if challenged := l.keyOf(o.Method, o.URL, Body{}); l.lost.listed[challenged].Cause == Denied {
+		l.lost.remove(challenged)
+	}
+}
+
+// Revoke turns responses that count as pages into losses.
+func (l *Ledger) Revoke(c Copies) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.pages -= c.Responses
+	l.addCopies(c)
+}
+
+func (l *Ledger) addCopies(c Copies) {
+	l.failures += c.Responses
+	l.lost.untracked += c.Responses
+	i := slices.IndexFunc(l.unknown, func(known Copies) bool { return known.UnknownPage == c.UnknownPage })
 	switch {
-	case isListed:
-		loss.Method = earlier.Method
-		l.listed[key] = listing{Loss: loss, order: earlier.order}
-	case isUnlisted:
-	case len(l.listed) < MaxListed && l.listedBytes+size <= MaxListedBytes:
-		loss.Method = strings.Clone(loss.Method) // The original would keep the whole head of the request in memory.
-		l.listed[key] = listing{Loss: loss, order: l.progress.Failures}
-		l.listedBytes += size
-	case len(l.unlisted) < maxUnlisted:
-		l.unlisted[key] = struct{}{}
-	default:
-		l.untracked++
+	case i >= 0:
+		l.unknown[i].Responses += c.Responses
+	case len(l.unknown) < maxUnknownPages:
+		l.unknown = append(l.unknown, c)
 	}
 }
 
-func (l *Ledger) remove(key uint64) {
-	earlier := l.listed[key]
-	l.listedBytes -= earlier.size()
-	delete(l.listed, key)
-	delete(l.unlisted, key)
+// AddUnlisted counts losses whose URLs are not known.
+func (l *Ledger) AddUnlisted(count int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lost.untracked += count
 }
 
-// Progress returns the counts so far.
+// Progress returns the counts of the requests that have ended.
 func (l *Ledger) Progress() Progress {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.progress
+	return Progress{Pages: max(l.pages, 0), Failures: l.failures} // Revoke can precede the end of a response that it covers.
+}
+
+// UnknownPages returns the unknown pages whose copies count as lost.
+func (l *Ledger) UnknownPages() []Copies {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.unknown)
 }
 
 // Report describes the URLs that are lost.
 type Report struct {
-	Count int64 `json:"count"`
+	List
 	// Percent is the share of Count in the sum of Count and the pages that the client has got.
 	Percent float64 `json:"percent"`
-	// Unlisted is the part of Count that URLs lacks.
-	Unlisted int64 `json:"unlisted"`
-	// URLs are in the order of their first failures, and each has the cause of its last one.
-	URLs []Loss `json:"urls"`
+	// Other has the failed requests of a browser that do not count.
+	Other List `json:"other"`
 }
 
 // Report returns the losses so far.
 func (l *Ledger) Report() Report {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	r := Report{Unlisted: int64(len(l.unlisted)) + l.untracked, URLs: make([]Loss, 0, len(l.listed))}
-	r.Count = int64(len(l.listed)) + r.Unlisted
+	r := Report{List: l.lost.report(), Other: l.apart.report()}
 	if r.Count > 0 {
-		r.Percent = float64(100*r.Count) / float64(r.Count+l.progress.Pages)
-	}
-	for _, item := range slices.SortedFunc(maps.Values(l.listed), func(a, b listing) int { return cmp.Compare(a.order, b.order) }) {
-		r.URLs = append(r.URLs, item.Loss)
+		r.Percent = float64(100*r.Count) / float64(r.Count+max(l.pages, 0))
 	}
 	return r
 }

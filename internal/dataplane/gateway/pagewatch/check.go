@@ -9,6 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 )
@@ -136,6 +137,8 @@ func (s *Stage) finish(c *check, found *gatewayapi.Page) {
 		g.nextReading = g.urls + min(g.urls, longestGap)
 		return
 	}
-	h.unknown = &unknownPage{shape: g.shape, text: c.page.text, described: *found, responses: g.alike, since: g.since, last: h.seen}
+	described := &losses.UnknownPage{Host: h.host, Status: g.status, Page: *found}
+	g.shares.revoke(described)
+	h.unknown = &unknownPage{shape: g.shape, text: c.page.text, described: described, responses: g.alike, since: g.since, last: h.seen}
 	s.flagged[h.key] = true
 }

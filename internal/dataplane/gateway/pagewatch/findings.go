@@ -8,6 +8,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
@@ -16,7 +17,7 @@ import (
 type unknownPage struct {
 	shape
 	text        uint64
-	described   gatewayapi.Page
+	described   *losses.UnknownPage
 	responses   int
 	since, last time.Time
 }
@@ -117,7 +118,7 @@ func (s *Stage) findingLocked(k key, now time.Time) (f gatewayapi.Finding, found
 		f.Sign = strconv.Itoa(h.unknown.status)
 		f.For = gatewayapi.MillisOf(now.Sub(h.unknown.since))
 		f.Responses = h.unknown.responses
-		f.Page = h.unknown.described
+		f.Page = h.unknown.described.Page
 	case h.rule.matchesAll():
 		f.Conclusion = gatewayapi.RuleMatchesAll
 		f.Sign = h.rule.name

@@ -54,6 +54,8 @@ type group struct {
 	// alike counts the responses since a reading last found another text, and since is when they began.
 	alike int
 	since time.Time
+	// shares has the part of alike that runs count as pages.
+	shares shares
 	// sampled is when its sample was taken, and checks counts how often a check has fetched that.
 	sampled time.Time
 	checks  int

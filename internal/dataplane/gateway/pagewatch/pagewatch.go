@@ -121,6 +121,7 @@ func (s *Stage) count(req *pipeline.Request, resp *message.Response) (*host, *gr
 		return h, nil, needs{}
 	}
 	g := h.add(form, req.Path)
+	g.shares.add(req.Tracked.RunOfPage(req.Record.Ending), 1)
 	return h, g, h.needsOf(g)
 }
 
@@ -151,11 +152,19 @@ func (s *Stage) keep(h *host, g *group, taken *sample) {
 func (s *Stage) compare(h *host, g *group, unknown *unknownPage, req *pipeline.Request, p *page) *check {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	run := req.Tracked.RunOfPage(req.Record.Ending)
 	if unknown.count(p, h.seen) {
+		g.shares.add(run, -1)
+		req.Tracked.MarkUnknown(unknown.described)
 		return nil
 	}
+	repeated := g.read(p, req.Path, h.seen)
+	if g.varies {
+		g.shares = nil
+		g.shares.add(run, 1)
+	}
 	// A host has one warning at a time, so a further check would add nothing.
-	if repeated := g.read(p, req.Path, h.seen); !repeated || h.unknown != nil || !h.mayCheck(1) {
+	if !repeated || h.unknown != nil || !h.mayCheck(1) {
 		return nil
 	}
 	c := &check{host: h, group: g, page: p, client: req.From, filters: req.Filters, exit: exitOf(req)}

@@ -11,6 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 )
 
@@ -46,6 +47,8 @@ type Request struct {
 	MaxTries int
 	// Filters are those that have let the request pass.
 	Filters Filters
+	// Tracked is nil unless the request belongs to a run.
+	Tracked *runs.Request
 	// The stages add what happens to the request.
 	Progress
 }

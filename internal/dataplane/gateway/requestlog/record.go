@@ -19,6 +19,8 @@ type Record struct {
 	tries   []try
 	first   [1]try
 	omitted int
+	// BlockedTries counts the tries that were banned or rate limited, including the omitted ones.
+	BlockedTries int64
 	// Ending is what the client has got.
 	Ending gatewayapi.Ending
 	// Moved is set if the session has moved for the request.
@@ -55,6 +57,9 @@ func (r *Record) AddTry(proxy *gatewayapi.Proxy, exit string, kind gatewayapi.Tr
 }
 
 func (r *Record) add(t try) {
+	if t.Result == gatewayapi.Banned || t.Result == gatewayapi.RateLimited {
+		r.BlockedTries++
+	}
 	if len(r.tries) == gatewayapi.MaxRecentTries {
 		r.tries = slices.Delete(r.tries, 0, 1)
 		r.omitted++

@@ -97,6 +97,9 @@ func (s *Sender) Send(ctx context.Context, o Order) (*message.Response, *transpo
 	if !o.Request.IsTunnel() {
 		s.countOnceConnected(o.Attempt, o.Exit, o.Reason)
 	}
+	if observer, isObserved := o.Request.Client.(Observer); isObserved {
+		defer observe(&o, observer)()
+	}
 	req := withVendorsFields(o.Request, o.Exit.Proxy())
 	resp, fault := s.transport.RoundTrip(ctx, req, o.Attempt)
 	if req != o.Request { // the transport clears Inform once the client has had interim responses
@@ -110,6 +113,19 @@ func (s *Sender) Send(ctx context.Context, o Order) (*message.Response, *transpo
 		return nil, &transport.Fault{Cause: transport.Explained, Progress: transport.Sent, Vendor: explained}
 	}
 	return resp, nil
+}
+
+// observe shows observer what o costs. The caller calls sent once the round trip is over.
+func observe(o *Order, observer Observer) (sent func()) {
+	proxy, fee := o.Exit.Proxy(), exits.FeeOf(o.Exit)
+	wasPaid := fee.IsPaid()
+	observer.Sending()
+	o.Attempt.User = &observedUser{User: o.Attempt.User, observer: observer, perGB: proxy.PerGB}
+	return func() {
+		if fee.IsPaid() && !wasPaid {
+			observer.AddCost(proxy.PerRequest)
+		}
+	}
 }
 
 // admit reports whether o may be sent now, after its turn.

@@ -36,11 +36,12 @@ type hopeless struct {
 	stopped   bool
 }
 
-func (h *hopeless) poll(ctx context.Context, o *Options) {
+func (h *hopeless) poll(ctx context.Context, c *counts, o *Options) {
 	if o.GiveUp.After == 0 || h.stopped {
 		return
 	}
 	now := o.GiveUp.Progress()
+	now.Failures += c.turnedAway()
 	// Pages may be arriving in a download or a tunnel.
 	if now.Pages > h.last.Pages || now.Receiving > 0 {
 		*h = hopeless{last: now, failuresBefore: now.Failures}

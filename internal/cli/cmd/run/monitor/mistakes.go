@@ -50,6 +50,18 @@ func hasWrongPassword(c *counts) bool {
 	return c[forwardproxy.SentWrongCredentials] > 0 && c[forwardproxy.Authenticated] == 0
 }
 
+// turnedAway counts the failed logins if none has succeeded, and likewise the failed handshakes. Otherwise they are harmless: many
+// clients send their password only after a 407, and browsers open connections that they never use.
+func (c *counts) turnedAway() (connections int64) {
+	if c[forwardproxy.Authenticated] == 0 {
+		connections += c[forwardproxy.SentNoCredentials] + c[forwardproxy.SentWrongCredentials]
+	}
+	if rejectsCA(c) {
+		connections += c[forwardproxy.LeftAfterCertificate]
+	}
+	return connections
+}
+
 func exceedsLimit(c *counts) bool { return c[forwardproxy.MetConnectionLimit] > 0 }
 
 func usesHTTPS(c *counts) bool { return c[forwardproxy.OpenedOpaqueTunnel] > 0 }

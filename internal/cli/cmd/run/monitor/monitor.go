@@ -19,7 +19,8 @@ const pollInterval = time.Second
 type Options struct {
 	// Inspected, Forwarded and Quiet say which flags it has. Quiet leaves only the lines about mistakes, bans and giving up.
 	Inspected, Forwarded, Quiet bool
-	CountProxies                func() (all, working, unchecked int)
+	// CountProxies is nil unless the run has checked the proxies itself.
+	CountProxies func() (all, working, unchecked int)
 	// WhyWaiting returns "" if the gateway holds no request back.
 	WhyWaiting func(context.Context) string
 	// NeedsSession returns "" unless the gateway has found that a browser needs a session.
@@ -30,7 +31,7 @@ type Options struct {
 	Say func(string)
 }
 
-// Monitor follows the only client of a gateway. Its zero value is ready for Observe.
+// Monitor follows the clients of one run. Its zero value is ready for Observe.
 type Monitor struct {
 	events [forwardproxy.NumEvents]atomic.Int64
 
@@ -54,6 +55,9 @@ func (c *counts) pending() int64 {
 // Observe counts an event. It is safe for concurrent use, and does not block.
 func (m *Monitor) Observe(e forwardproxy.Event) { m.events[e].Add(1) }
 
+// Add is Observe for a number of events.
+func (m *Monitor) Add(e forwardproxy.Event, count int64) { m.events[e].Add(count) }
+
 func (m *Monitor) counts() *counts {
 	var c counts
 	for e := range c {
@@ -69,7 +73,7 @@ func (m *Monitor) Start(ctx context.Context, o Options) (stop func()) {
 	}
 	m.o = o
 	m.mistakes = mistakesOf(o)
-	if !o.Quiet {
+	if !o.Quiet && o.CountProxies != nil {
 		m.reportProxies()
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -96,6 +100,9 @@ func (m *Monitor) Finish() (mistaken bool) {
 	return m.mistakes.anyNamed()
 }
 
+// TurnedAway counts the connections that are losses, because the client has not got as far as a request.
+func (m *Monitor) TurnedAway() int64 { return m.counts().turnedAway() }
+
 func (m *Monitor) poll(ctx context.Context) {
 	c := m.counts()
 	m.mistakes.name(c, pollsToConfirm, m.o.Say)
@@ -110,7 +117,7 @@ func (m *Monitor) poll(ctx context.Context) {
 	if m.o.Inspected {
 		m.bans.poll(ctx, m.stall.waited, &m.o)
 	}
-	m.hopeless.poll(ctx, &m.o)
+	m.hopeless.poll(ctx, c, &m.o)
 }
 
 // reportProxies prints the first count and the final one.

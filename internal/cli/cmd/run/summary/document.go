@@ -24,6 +24,7 @@ const (
 	Interrupted Outcome = "interrupted"
 	Failed      Outcome = "failed"
 	TooManyLost Outcome = "too_many_lost"
+	TooFewPages Outcome = "too_few_pages"
 	Succeeded   Outcome = "succeeded"
 )
 
@@ -37,7 +38,9 @@ type Document struct {
 	StartedAt       time.Time `json:"startedAt"`
 	EndedAt         time.Time `json:"endedAt"`
 	Inspected       bool      `json:"inspected"`
-	Counts          Counts    `json:"counts"`
+	// Incomplete says that a shared gateway has not reported all requests of the run.
+	Incomplete bool   `json:"incomplete"`
+	Counts     Counts `json:"counts"`
 	// Cost is an exact decimal number.
 	Cost          string                `json:"cost"`
 	Cache         gatewayapi.CacheUse   `json:"cache,omitzero"`
@@ -52,6 +55,7 @@ type Document struct {
 type Counts struct {
 	Requests     int64 `json:"requests"`
 	Pages        int64 `json:"pages"`
+	Other        int64 `json:"other"`
 	Blocked      int64 `json:"blocked"`
 	Failed       int64 `json:"failed"`
 	Refused      int64 `json:"refused"`
@@ -65,7 +69,7 @@ type Counts struct {
 func NewDocument(began time.Time, inspected bool) *Document {
 	return &Document{
 		Version: Version, Outcome: NotStarted, StartedAt: began.UTC(), Inspected: inspected, Cost: "0",
-		Findings: []client.SiteFinding{}, ProxyFindings: []client.ProxyFinding{}, Messages: []string{}, Lost: losses.Report{URLs: []losses.Loss{}},
+		Findings: []client.SiteFinding{}, ProxyFindings: []client.ProxyFinding{}, Messages: []string{}, Lost: losses.NewLedger().Report(),
 	}
 }
 
@@ -74,7 +78,7 @@ func (d *Document) SetTotals(t *Totals) {
 	d.Cost = t.cost.String()
 	d.Cache = t.cache
 	d.Counts = Counts{
-		Requests: t.Connections, Pages: t.Results.OK, Blocked: t.Results.Blocked(), Failed: t.Failures, Refused: t.Refused,
+		Requests: t.Connections, Pages: t.Pages, Other: t.other(), Blocked: t.Results.Blocked(), Failed: t.Failures, Refused: t.Refused,
 		Tries: t.Results.Tries, BlockedTries: t.Results.BlockedTries, BytesUp: t.BytesUp, BytesDown: t.BytesDown,
 	}
 }

@@ -18,8 +18,19 @@ const leastAvoidableBytes, avoidableParts = 1_000_000, 5
 // Totals is the usage of a run, with its probes.
 type Totals struct {
 	client.Usage
+	// Pages is the count of the ledger of losses, which is stricter than Results.OK.
+	Pages int64
 	cost  money.Amount
 	cache gatewayapi.CacheUse
+}
+
+// TotalsOfRun takes what a shared gateway has counted for one run.
+func TotalsOfRun(u gatewayapi.Usage, pages int64) Totals {
+	r := u.Results
+	return Totals{Pages: pages, cost: u.Cost, cache: u.Cache, Usage: client.Usage{
+		Connections: u.Connections, Failures: u.Failures, Refused: u.Refused, BytesUp: u.BytesUp, BytesDown: u.BytesDown,
+		Results: client.UsageResults{OK: r.OK, Banned: r.Banned, RateLimited: r.RateLimited, Tries: r.Tries, BlockedTries: r.BlockedTries},
+	}}
 }
 
 // Add counts one row of a usage report.
@@ -36,13 +47,20 @@ func (t *Totals) Add(u client.UsageCost) {
 	t.cache.Add(cached)
 }
 
+// other counts the responses that the gateway has passed on as normal, and that are no pages.
+func (t *Totals) other() int64 { return max(t.Results.OK-t.Pages, 0) }
+
 func (t *Totals) String() string {
 	text := fmt.Sprintf("%s, %d failed", output.Counted(int(t.Connections), "connection", "connections"), t.Failures)
 	if t.Connections == 0 {
 		text = "no request has reached a proxy"
 	}
 	if r := t.Results; r != (client.UsageResults{}) {
-		text = fmt.Sprintf("%s, %d blocked, %d failed; %d of %d tries were blocked", output.Counted(int(r.OK), "page", "pages"), r.Blocked(), t.Failures, r.BlockedTries, r.Tries)
+		text = fmt.Sprintf("%s, %d blocked, %d failed", output.Counted(int(t.Pages), "page", "pages"), r.Blocked(), t.Failures)
+		if other := t.other(); other > 0 {
+			text += ", " + output.Counted(int(other), "other response", "other responses")
+		}
+		text += fmt.Sprintf("; %d of %d tries were blocked", r.BlockedTries, r.Tries)
 	}
 	if t.Refused > 0 {
 		text += fmt.Sprintf("; %d refused by a Site", t.Refused)

@@ -3,11 +3,13 @@ package summary
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -35,6 +37,35 @@ func ReadTrouble(ctx context.Context, c *client.Client) *Trouble {
 	}
 }
 
+// maxErrorCodes is more than a gateway has.
+const maxErrorCodes = 100
+
+// Failures counts the requests of one run by their error codes, because the recent requests of a shared gateway are those of all runs.
+type Failures struct{ byCode map[string]requestGroup }
+
+// Add counts o if it has an error code.
+func (f *Failures) Add(o *losses.Outcome) {
+	if o.Error == "" || len(f.byCode) == maxErrorCodes {
+		return
+	}
+	if f.byCode == nil {
+		f.byCode = map[string]requestGroup{}
+	}
+	example := client.RecentRequest{Host: o.Host, RequestEnding: client.RequestEnding{Error: o.Error}}
+	f.byCode[o.Error] = requestGroup{example: example, count: f.byCode[o.Error].count + 1}
+}
+
+// Trouble returns the requests with the commonest error code.
+func (f *Failures) Trouble() *Trouble {
+	t := &Trouble{}
+	for _, code := range slices.Sorted(maps.Keys(f.byCode)) {
+		if group := f.byCode[code]; group.count > t.failed.count {
+			t.failed = group
+		}
+	}
+	return t
+}
+
 // Lines describes the trouble with its remedies. proxies are the gateway's findings about its proxies.
 func (t *Trouble) Lines(proxies []client.ProxyFinding) (lines []string) {
 	if t.failed.count > 0 {
@@ -49,7 +80,7 @@ func (t *Trouble) Lines(proxies []client.ProxyFinding) (lines []string) {
 	if t.passed.count >= fewestSuspect {
 		r := &t.passed.example
 		lines = append(lines, fmt.Sprintf("%s had the status %d, such as one of %s; if that is a block, describe it with epx create site",
-			t.passed.counted("recent page", "recent pages"), r.Status, r.Host))
+			t.passed.counted("recent response", "recent responses"), r.Status, r.Host))
 	}
 	return lines
 }

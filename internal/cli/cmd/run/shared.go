@@ -1,0 +1,179 @@
+package run
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/child"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cluster"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/report"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// runIDLength keeps the user name short, because SOCKS5 allows only 255 bytes.
+const runIDLength = 16
+
+// The reasons for which a gateway cannot report on a run.
+var (
+	errCluster    = errors.New("each gateway of a cluster sees only some of a run's requests; use epx serve, epx up or --proxies")
+	errOldGateway = errors.New("the gateway is too old to tell one run's requests from another's; upgrade it, and restart epx serve or epx up")
+)
+
+// runShared runs a job through the gateway of epx serve or epx up, and says afterwards how its crawl has gone.
+func runShared(ctx context.Context, o *Options) error {
+	if _, err := o.route.Parameters(""); err != nil {
+		return err
+	}
+	if err := o.checkJobFlags(); err != nil {
+		return err
+	}
+	d := summary.NewDocument(time.Now(), o.route.Inspected())
+	err := o.crawlShared(ctx, d)
+	if !errors.Is(err, errCluster) && !errors.Is(err, errOldGateway) {
+		return o.publish(ctx, d, err)
+	}
+	if i := slices.IndexFunc(jobFlagNames, o.given); i >= 0 {
+		return o.publish(ctx, d, exit.Usagef("--%s does not work here, because %w", jobFlagNames[i], err))
+	}
+	if !o.quiet {
+		fmt.Fprintln(o.Notes, "epx: -o has no effect, because", err)
+	}
+	o.route.Run = ""
+	return launch{Options: o}.start(ctx, o.Installation)
+}
+
+// crawlShared is like crawl.
+func (o *Options) crawlShared(ctx context.Context, d *summary.Document) error {
+	if err := child.Find(o.command[0]); err != nil {
+		return err
+	}
+	o.route.Run = rand.Text()[:runIDLength]
+	g, err := route.Find(ctx, o.Installation, &o.route)
+	if err != nil {
+		return err
+	}
+	w := newWatch()
+	f, err := beginRun(ctx, g, o.route.Run, w)
+	if err != nil {
+		return err
+	}
+	if err := os.Setenv(route.EnvRun, o.route.Run); err != nil {
+		f.stream.Close()
+		return err
+	}
+	lasting := context.WithoutCancel(ctx)
+	stopWatching := w.start(ctx, o, o.Installation, source{api: g.API.Client, scope: f})
+	go f.relayStops(lasting)
+	go f.read(func(err error) {
+		fmt.Fprintln(o.Notes, "epx: the gateway no longer reports on this run, so further losses are unknown:", output.Printable(err.Error(), ""))
+	})
+	logins := portLogins{turnedAway: w.monitor.Observe}
+	err = launch{Options: o, gateway: g, stays: true, orders: w.orders, onLogin: logins.observe}.start(ctx, o.Installation)
+	stopWatching()
+	incomplete := f.finish(lasting)
+	if err != nil && !exit.IsSilent(err) { // A silent error is only the command's exit code.
+		return err
+	}
+	state := f.State()
+	if incomplete == nil && logins.accepted.Load() > state.Events[forwardproxy.Authenticated] {
+		incomplete = errors.New("the command has used a user name without the word " + runs.MemberWord + "… that EGRESS_GATEWAY has")
+	}
+	var notes strings.Builder
+	if incomplete != nil {
+		d.Incomplete = true
+		fmt.Fprintln(&notes, "epx: the summary lacks some requests:", output.Printable(incomplete.Error(), ""))
+	}
+	w.losses.AddUnlisted(state.Waiting) // The command has not waited for their responses.
+	o.summarizeShared(lasting, &notes, d, g, f)
+	o.conclude(ctx, &notes, d, w, err)
+	return nil
+}
+
+// beginRun returns errCluster or errOldGateway if the gateway cannot report on a run.
+func beginRun(ctx context.Context, g *route.Gateway, id string, w *watch) (*follower, error) {
+	if _, _, isService := cluster.ServiceOf(g.URL.Hostname()); isService || g.API.Forwarded != nil {
+		return nil, errCluster
+	}
+	dial, err := g.Dialer(ctx)
+	if err != nil {
+		return nil, err
+	}
+	credentials := g.Access.Credentials
+	f, err := follow(ctx, through.Run{Dial: dial, Credentials: credentials, ID: id}, w)
+	rejected, isRejected := errors.AsType[*through.RejectedError](err)
+	switch {
+	case isRejected && rejected.Code == runs.CodeSeveralGateways:
+		return nil, errCluster
+	case isRejected && rejected.Code == "invalid_parameter":
+		return nil, errOldGateway
+	case err != nil:
+		return nil, exit.Unreachablef("the gateway cannot report on this run: %w", err)
+	}
+	return f, nil
+}
+
+// portLogins takes the logins that the run's local port has seen. The gateway reports the accepted ones too, if they name the run.
+type portLogins struct {
+	turnedAway func(forwardproxy.Event)
+	accepted   atomic.Int64
+}
+
+func (p *portLogins) observe(e forwardproxy.Event) {
+	if e == forwardproxy.Authenticated {
+		p.accepted.Add(1)
+	} else {
+		p.turnedAway(e)
+	}
+}
+
+// summarizeShared is like summarize. It leaves out what the API has only for all runs together. The stream must have ended.
+func (o *Options) summarizeShared(ctx context.Context, notes io.Writer, d *summary.Document, g *route.Gateway, f *follower) {
+	mistaken := f.w.monitor.Finish()
+	total := summary.TotalsOfRun(f.State().Usage, f.w.losses.Progress().Pages)
+	d.SetTotals(&total)
+	if total.Connections+total.Refused+total.Pages == 0 {
+		if !mistaken && !d.Incomplete && !f.w.stopping() {
+			fmt.Fprintln(notes, unusedGateway)
+		}
+		return
+	}
+	o.summarizeTotals(notes, &total, mistaken)
+	status, err := g.API.SiteStatus(ctx)
+	if err != nil {
+		fmt.Fprintln(notes, "epx: the summary has no findings:", output.Printable(err.Error(), ""))
+	}
+	status.Findings = findingsIn(f, status.Findings)
+	d.SetFindings(&client.SiteStatus{}, &status)
+	for _, line := range append(f.failures.Trouble().Lines(status.ProxyFindings), diagnosis.NeverServed(status.Findings), diagnosis.NeedsSession(status.Findings)) {
+		if line != "" {
+			fmt.Fprintln(notes, "epx:", output.Printable(line, ""))
+		}
+	}
+	installation := diagnosis.InstallationOf(g.API.HasKube)
+	summarizeWarnings(notes, diagnosis.Warnings(status.Findings), installation)
+	report.WriteSharedLimits(notes, "epx: ", status.Findings, installation)
+	var sites report.TroubledSites
+	for _, row := range activityIn(ctx, f, g.API.Client) {
+		// The figures of the row include the requests of others.
+		if found := (client.ActivityRow{Key: row.Key, Findings: row.Findings}); diagnosis.InTrouble(&found) {
+			sites = append(sites, diagnosis.Describe(&found, o.Installation.Shorten))
+		}
+	}
+	summarizeSites(notes, sites)
+}

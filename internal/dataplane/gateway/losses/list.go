@@ -1,0 +1,86 @@
+package losses
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// bounds limit the memory of a list.
+type bounds struct {
+	// listed and listedBytes bound the losses whose URLs are kept.
+	listed, listedBytes int
+	// unlisted bounds the further losses that are kept as hashes. Beyond it, each failed request counts, even if a retry succeeds.
+	unlisted int
+}
+
+// list has losses by the hash of their request.
+type list struct {
+	most        bounds
+	listed      map[uint64]listing
+	listedBytes int
+	unlisted    map[uint64]struct{}
+	// untracked counts the losses that no later request can clear.
+	untracked int64
+	// additions counts the calls of add.
+	additions int64
+}
+
+type listing struct {
+	Loss
+	// order is the number of the URL's first failure.
+	order int64
+}
+
+func newList(most bounds) list {
+	return list{most: most, listed: map[uint64]listing{}, unlisted: map[uint64]struct{}{}}
+}
+
+func (l *list) has(key uint64) bool {
+	_, isListed := l.listed[key]
+	_, isUnlisted := l.unlisted[key]
+	return isListed || isUnlisted
+}
+
+func (l *list) add(key uint64, loss Loss) {
+	l.additions++
+	earlier, isListed := l.listed[key]
+	_, isUnlisted := l.unlisted[key]
+	switch {
+	case isListed:
+		l.listed[key] = listing{Loss: loss, order: earlier.order}
+	case isUnlisted:
+	case len(l.listed) < l.most.listed && l.listedBytes+loss.size() <= l.most.listedBytes:
+		l.listed[key] = listing{Loss: loss, order: l.additions}
+		l.listedBytes += loss.size()
+	case len(l.unlisted) < l.most.unlisted:
+		l.unlisted[key] = struct{}{}
+	default:
+		l.untracked++
+	}
+}
+
+func (l *list) remove(key uint64) {
+	earlier := l.listed[key]
+	l.listedBytes -= earlier.size()
+	delete(l.listed, key)
+	delete(l.unlisted, key)
+}
+
+// List describes some lost URLs.
+type List struct {
+	Count int64 `json:"count"`
+	// Unlisted is the part of Count that URLs lacks.
+	Unlisted int64 `json:"unlisted"`
+	// URLs are in the order of their first failures, and each has the cause of its last one.
+	URLs []Loss `json:"urls"`
+}
+
+func (l *list) report() List {
+	r := List{Unlisted: int64(len(l.unlisted)) + l.untracked, URLs: make([]Loss, 0, len(l.listed))}
+	r.Count = int64(len(l.listed)) + r.Unlisted
+	for _, item := range slices.SortedFunc(maps.Values(l.listed), func(a, b listing) int { return cmp.Compare(a.order, b.order) }) {
+		r.URLs = append(r.URLs, item.Loss)
+	}
+	return r
+}

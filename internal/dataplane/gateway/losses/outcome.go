@@ -1,0 +1,162 @@
+package losses
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+)
+
+// Outcome is a request that has ended. A gateway can send it to a run of another release, so fields are only ever added.
+type Outcome struct {
+	Method string `json:"method"`
+	// URL is as in Loss, and Host is the canonical name of its site.
+	URL  string `json:"url"`
+	Host string `json:"host"`
+	Role Role   `json:"role,omitzero"`
+	Body Body   `json:"body,omitzero"`
+	gatewayapi.Ending
+	// Overtaken says that the request has failed, but that the same request has succeeded since this one began.
+	Overtaken bool `json:"overtaken,omitzero"`
+	// Unknown is nil unless the response was a copy of a block page that no rule knows.
+	Unknown *UnknownPage `json:"unknown,omitzero"`
+}
+
+// Body tells apart the calls of an API that has a single URL. It is zero for a request without a body.
+type Body struct {
+	// Length is what the client has announced. Hash is 0 if the gateway has not seen all of the body.
+	Length int64  `json:"length,omitzero"`
+	Hash   uint64 `json:"hash,omitzero"`
+}
+
+// UnknownPage describes the response of a finding with the conclusion unknown_page.
+type UnknownPage struct {
+	Host   string `json:"host"`
+	Status int    `json:"status"`
+	gatewayapi.Page
+}
+
+// Role says what a request is to its client.
+type Role string
+
+// The roles.
+const (
+	// Document is what a browser navigates to, and every request of a client that is no browser.
+	Document Role = ""
+	// Call is a script's request to the site of its page. Pages cancel such requests as a matter of course.
+	Call Role = "call"
+	// Subresource is any other request of a browser, such as one for an image, a frame or a tracker.
+	Subresource Role = "subresource"
+)
+
+// RoleOf reads the role from the fields that browsers send.
+func RoleOf(m *message.Request) Role {
+	purpose := m.Find("Sec-Fetch-Dest")
+	if purpose == nil || purpose.Value == "document" {
+		return Document
+	}
+	// The value "none" is for what a browser asks of its own maker.
+	from := m.Find("Sec-Fetch-Site")
+	isSameSite := from == nil || from.Value == "same-origin" || from.Value == "same-site"
+	if purpose.Value == "empty" && isSameSite {
+		return Call
+	}
+	return Subresource
+}
+
+// Verdict is what an Outcome counts as. docs/guides/unattended.md has these rules as a table.
+type Verdict uint8
+
+// The verdicts.
+const (
+	// Page is the site's real response, which a 404 is too.
+	Page Verdict = iota
+	// Lost counts against --max-lost. LostApart is only listed.
+	Lost
+	LostApart
+	// Unrecognized is a copy of an UnknownPage. It is lost, but has no entry, because earlier copies have passed as pages.
+	Unrecognized
+	// Settled is neither a page nor a loss, and leaves nothing to fetch again.
+	Settled
+)
+
+// Verdict judges o.
+func (o *Outcome) Verdict() Verdict {
+	isCancelledCall := o.Role == Call && o.Error == gatewayapi.CodeClientLeft
+	counts := o.Role != Subresource && !isCancelledCall
+	hasFailed := o.HasFailed()
+	switch {
+	case gatewayapi.IsRefusal(o.Error): // An earlier failure, such as robots_unavailable, has turned out not to matter.
+		return Settled
+	case o.Overtaken:
+		return Settled
+	case hasFailed && counts:
+		return Lost
+	case hasFailed:
+		return LostApart
+	case !counts, o.Method == http.MethodConnect:
+		return Settled
+	case o.Unknown != nil:
+		return Unrecognized
+	}
+	return Page
+}
+
+// HasFailed reports whether the client lacks the site's real response.
+func (o *Outcome) HasFailed() bool { return causeOf(o.Ending) != "" }
+
+// causeOf returns "" if the client has got the site's real response.
+func causeOf(e gatewayapi.Ending) Cause {
+	// No rule has classified a relayed response, so only its status can show a rejection.
+	isRelayed := e.Result == gatewayapi.Relayed
+	relaysBan := isRelayed && e.Status == http.StatusForbidden
+	relaysLimit := isRelayed && e.Status == http.StatusTooManyRequests
+	deniesAccess := e.Status == http.StatusUnauthorized || e.Status == http.StatusUnavailableForLegalReasons
+	switch {
+	case e.Error != "":
+		return Failed
+	case e.Result == gatewayapi.Banned, relaysBan:
+		return Banned
+	case e.Result == gatewayapi.RateLimited, relaysLimit:
+		return RateLimited
+	case e.Status >= http.StatusInternalServerError:
+		return ServerError
+	case deniesAccess && !site.IsOwnRule(e.Rule):
+		return Denied
+	case e.Result == gatewayapi.OK, isRelayed:
+		return ""
+	case e.Status == http.StatusNotFound:
+		// It counts as failed if a proxy may have sent it for an unknown host. Either way, fetching the URL again would not help.
+		return ""
+	}
+	return Failed
+}
+
+// URLOf returns a URL that shares no memory with m, and is the same for HTTP/1.1 and HTTP/2.
+func URLOf(m *message.Request) string {
+	if m.IsTunnel() {
+		return escape(m.Address)
+	}
+	scheme, defaultPort := "http://", ":80"
+	if m.Inside == message.TLSTunnel {
+		scheme, defaultPort = "https://", ":443"
+	}
+	return escape(scheme + strings.TrimSuffix(m.Address, defaultPort) + m.Path)
+}
+
+// escape percent-encodes the bytes that JSON would replace, or that a terminal would interpret.
+func escape(url string) string {
+	var escaped strings.Builder
+	escaped.Grow(len(url))
+	for _, b := range []byte(url) {
+		if b <= ' ' || b > '~' {
+			fmt.Fprintf(&escaped, "%%%02X", b)
+		} else {
+			escaped.WriteByte(b)
+		}
+	}
+	return escaped.String()
+}

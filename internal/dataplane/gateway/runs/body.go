@@ -1,0 +1,78 @@
+package runs
+
+import (
+	"hash/maphash"
+	"sync/atomic"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+)
+
+// A body that no try has sent is read for its hash if it has at most maxUnsent bytes and arrives within unsentWait.
+const maxUnsent, unsentWait = 64 << 10, time.Second
+
+// hashOf never returns 0, which stands for an unknown hash.
+func hashOf(seed maphash.Seed, content []byte) uint64 { return maphash.Bytes(seed, content) | 1 }
+
+// hashedBody hashes the body of a request while that is relayed. It implements message.Rewinder.
+type hashedBody struct {
+	message.Body
+	seed maphash.Seed
+	// awaitsContinue says that the client sends the body only after an interim response.
+	awaitsContinue bool
+	// used says that the body has been streamed or closed.
+	used atomic.Bool
+	// sum is 0 until the whole body has been seen.
+	sum atomic.Uint64
+}
+
+// Stream implements message.Body.
+func (b *hashedBody) Stream(to message.Sink) error {
+	b.used.Store(true)
+	sink := &hashingSink{Sink: to, sum: &b.sum}
+	sink.hash.SetSeed(b.seed)
+	return b.Body.Stream(sink)
+}
+
+// Close implements message.Body.
+func (b *hashedBody) Close() {
+	b.used.Store(true)
+	b.Body.Close()
+}
+
+// Rewind implements message.Rewinder.
+func (b *hashedBody) Rewind() bool {
+	inner, rewinds := b.Body.(message.Rewinder)
+	return rewinds && inner.Rewind()
+}
+
+func (b *hashedBody) hashUnsent() {
+	if b.used.Load() || b.awaitsContinue {
+		return
+	}
+	if prefix := b.Peek(maxUnsent, unsentWait); prefix.Complete {
+		b.sum.Store(hashOf(b.seed, prefix.Content))
+	}
+}
+
+// hashingSink stores the hash of a complete body in sum. It implements message.SinkWrapper.
+type hashingSink struct {
+	message.Sink
+	hash maphash.Hash
+	sum  *atomic.Uint64
+}
+
+// Append implements message.Sink.
+func (s *hashingSink) Append(content []byte) {
+	_, _ = s.hash.Write(content) // It never fails.
+	s.Sink.Append(content)
+}
+
+// End implements message.Sink.
+func (s *hashingSink) End(trailer []message.Field) {
+	s.sum.Store(s.hash.Sum64() | 1)
+	s.Sink.End(trailer)
+}
+
+// Unwrap implements message.SinkWrapper.
+func (s *hashingSink) Unwrap() message.Sink { return s.Sink }

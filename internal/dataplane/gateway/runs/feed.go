@@ -1,0 +1,171 @@
+package runs
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"sync"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+)
+
+const (
+	// maxBacklog bounds the bytes of the messages that a run has not read yet. From promptBacklog on, they do not wait for the next State.
+	maxBacklog, promptBacklog = 4 << 20, 64 << 10
+	// messageSize is the memory of a message without the strings that a client has chosen.
+	messageSize = 320
+	// endWait bounds each of the two waits before the last message.
+	endWait = 3 * time.Second
+)
+
+const tooSlow = "epx has not read the gateway's reports in time"
+
+// feed is the Listener of a run in a shared gateway. No request waits for it: a feed that is full breaks instead.
+type feed struct {
+	clock clock.Clock
+	wake  timing.Signal
+
+	mu    sync.Mutex
+	queue []Message
+	// queued is the size of the queue, and writing that of the messages which are being written.
+	queued, writing int
+	// broken says why the feed has ended early, or is empty.
+	broken string
+	// stopped and ended are when epx run has said so, or zero.
+	stopped, ended time.Time
+	// reported is when the gateway has composed the last report that the operator has.
+	reported time.Time
+}
+
+// Add implements Listener.
+func (f *feed) Add(o losses.Outcome) {
+	f.push(Message{Outcome: &o}, messageSize+len(o.URL)+len(o.Method)+len(o.Host))
+}
+
+// Revoke implements Listener.
+func (f *feed) Revoke(c losses.Copies) { f.push(Message{Revoked: &c}, messageSize) }
+
+func (f *feed) push(m Message, size int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case f.broken != "":
+	case f.writing+f.queued+size > maxBacklog:
+		f.breakLocked(tooSlow)
+	default:
+		f.queue = append(f.queue, m)
+		f.queued += size
+		if f.queued >= promptBacklog {
+			f.wake.Send()
+		}
+	}
+}
+
+func (f *feed) breakLocked(why string) {
+	f.broken = why
+	f.queue = nil
+	f.queued = 0
+}
+
+// update calls change with the mutex held.
+func (f *feed) update(change func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	change()
+}
+
+// take returns the queue. The messages of the previous call must have been written.
+func (f *feed) take() (_ []Message, broken string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	queue := f.queue
+	f.writing = f.queued
+	f.queue = nil
+	f.queued = 0
+	return queue, f.broken
+}
+
+// dismisses reports whether a request that has arrived then must stop waiting.
+func (f *feed) dismisses(arrived time.Time) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return !f.stopped.IsZero() && f.clock.Since(f.stopped) < StoppingTime && f.clock.Since(arrived) >= stoppingWait
+}
+
+// stream is the body of the response to StreamPath.
+type stream struct {
+	ctx context.Context //nolint:containedctx // It is that of the request, which lasts until the body is closed.
+	run *Run
+	// drained is when the last client of an ended run has gone, or zero.
+	drained time.Time
+	closed  func()
+}
+
+// Peek implements message.Body.
+func (*stream) Peek(int, time.Duration) message.Prefix { return message.Prefix{} }
+
+// Close implements message.Body.
+func (s *stream) Close() { s.closed() }
+
+// Stream implements message.Body.
+func (s *stream) Stream(sink message.Sink) error {
+	f := s.run.shared
+	for s.ctx.Err() == nil {
+		// In this order, the queue has every request that the state counts as ended.
+		isComplete := s.isComplete()
+		state := s.run.State()
+		messages, broken := f.take()
+		messages = append(messages, Message{State: &state, Complete: isComplete && broken == "", Broken: broken})
+		if err := write(sink, messages); err != nil {
+			return err
+		}
+		if isComplete || broken != "" {
+			sink.End(nil)
+			return sink.Flush()
+		}
+		timing.Wait(s.ctx, f.clock, f.wake, f.clock.Now().Add(timing.Recheck))
+	}
+	return s.ctx.Err()
+}
+
+// isComplete reports whether the command has ended, its clients have gone, and the operator has the findings of their last requests.
+func (s *stream) isComplete() bool {
+	f := s.run.shared
+	var ended, reported time.Time
+	f.update(func() { ended, reported = f.ended, f.reported })
+	switch {
+	case ended.IsZero():
+		return false
+	case !s.drained.IsZero():
+		return reported.After(s.drained) || f.clock.Since(s.drained) >= endWait
+	case !s.run.hasClients() || f.clock.Since(ended) >= endWait:
+		s.drained = f.clock.Now()
+	}
+	return false
+}
+
+func write(sink message.Sink, messages []Message) error {
+	var lines bytes.Buffer
+	encoder := json.NewEncoder(&lines)
+	encoder.SetEscapeHTML(false)
+	for i := range messages {
+		if err := encoder.Encode(&messages[i]); err != nil {
+			return err
+		}
+		if isLast := i == len(messages)-1; !isLast && lines.Len() < promptBacklog {
+			continue
+		}
+		sink.Begin(int64(lines.Len()))
+		sink.Append(lines.Bytes())
+		lines.Reset()
+		if err := sink.Flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,69 @@
+package runs
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
+)
+
+// stoppingWait is how long a request may wait while its command stops.
+const stoppingWait = time.Second
+
+// member is the client of a request in a shared gateway. Only such a gateway must count the traffic of a run and end its waits, because
+// otherwise the usage and exits.Options.ClientStopping do that. It implements message.Client and send.Observer.
+type member struct {
+	message.Client
+	run     *Run
+	arrived time.Time
+	// isSent says that a try is under way or has got a response, so that the request does not wait for the gateway.
+	isSent atomic.Bool
+}
+
+var _ send.Observer = (*member)(nil)
+
+// Join may replace the client of m, before the stages get it. r can be nil.
+func (r *Request) Join(m *message.Request, arrived time.Time) {
+	if r == nil || r.run.shared == nil {
+		return
+	}
+	m.Client = &member{Client: m.Client, run: r.run, arrived: arrived}
+}
+
+// Left implements message.Client. A crawler ends only once all its requests have a response, so one that stops is not kept waiting.
+func (m *member) Left() bool {
+	isDismissed := !m.isSent.Load() && m.run.shared.dismisses(m.arrived)
+	return isDismissed || m.Client.Left()
+}
+
+// Suspend implements message.Client.
+func (m *member) Suspend() {
+	m.isSent.Store(false)
+	m.Client.Suspend()
+}
+
+// Touch implements message.Client.
+func (m *member) Touch() {
+	m.isSent.Store(true)
+	m.Client.Touch()
+}
+
+// Sending implements send.Observer.
+func (m *member) Sending() { m.isSent.Store(true) }
+
+// AddTraffic implements send.Observer.
+func (m *member) AddTraffic(up, down int64, perGB money.Amount) {
+	m.run.update(func() {
+		u := &m.run.state.Usage
+		u.BytesUp += up
+		u.BytesDown += down
+		u.Cost = u.Cost.Plus(m.run.till.Bytes(up+down, perGB))
+	})
+}
+
+// AddCost implements send.Observer.
+func (m *member) AddCost(cost money.Amount) {
+	m.run.update(func() { m.run.state.Usage.Cost = m.run.state.Usage.Cost.Plus(cost) })
+}

@@ -1,0 +1,48 @@
+package runs
+
+import (
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+)
+
+// maxOvertakers bounds the bodies that an open request remembers.
+const maxOvertakers = 64
+
+// overlaps has the open requests of a run by their method and URL. A client that has timed out can get the page with its retry before the
+// gateway notices that it has left the first request. That late failure is no loss.
+type overlaps map[resource][]*overlap
+
+type resource struct{ method, url string }
+
+// overlap is one open request.
+type overlap struct {
+	// overtakers has the bodies of the latest requests for the same resource that have succeeded meanwhile.
+	overtakers []losses.Body
+}
+
+func (all overlaps) begin(o *losses.Outcome, own *overlap) {
+	key := resource{o.Method, o.URL}
+	all[key] = append(all[key], own)
+}
+
+// end sets o.Overtaken.
+func (all overlaps) end(o *losses.Outcome, own *overlap) {
+	key := resource{o.Method, o.URL}
+	others := slices.DeleteFunc(all[key], func(open *overlap) bool { return open == own })
+	if len(others) == 0 {
+		delete(all, key)
+	} else {
+		all[key] = others
+	}
+	if o.HasFailed() {
+		o.Overtaken = slices.Contains(own.overtakers, o.Body)
+		return
+	}
+	for _, other := range others {
+		if len(other.overtakers) == maxOvertakers {
+			other.overtakers = slices.Delete(other.overtakers, 0, 1)
+		}
+		other.overtakers = append(other.overtakers, o.Body)
+	}
+}

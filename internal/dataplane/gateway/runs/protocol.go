@@ -1,0 +1,69 @@
+package runs
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+)
+
+// This file has the private protocol between epx run and a gateway that it shares with others. The two can be of different releases, so
+// fields are only ever added.
+//
+// epx run chooses an ID, and sends plain proxy requests for the paths below with FollowWord and the ID in its user name. The command's
+// user name has MemberWord and the ID. An ID belongs to its principal, so the same ID of another principal is another run. A gateway that
+// is too old rejects both words with invalid_parameter.
+
+// The beginnings of the words of a user name.
+const (
+	FollowWord = "follow/"
+	MemberWord = "run/"
+)
+
+// The paths, at any host.
+const (
+	// StreamPath begins the run. Its response has one Message per line, and the run ends with it.
+	StreamPath = "/stream"
+	// StopPath says that the command has been told to stop, so that its requests leave the queues for StoppingTime.
+	StopPath = "/stop"
+	// EndPath says that the command has ended, and asks for the last Message.
+	EndPath = "/end"
+)
+
+// StoppingTime is for how long a command counts as stopping after a signal. It ends, because an interpreter or a shell survives Ctrl-C.
+const StoppingTime = 2 * time.Minute
+
+// CodeSeveralGateways is the error code with which one of several gateways refuses a run.
+const CodeSeveralGateways = "several_gateways"
+
+// Message is one line of the stream. A State follows at least every quarter of a second.
+type Message struct {
+	Outcome *losses.Outcome `json:"outcome,omitzero"`
+	Revoked *losses.Copies  `json:"revoked,omitzero"`
+	State   *State          `json:"state,omitzero"`
+	// Complete marks the last message of a stream that has left nothing out. Broken says why another stream ends.
+	Complete bool   `json:"complete,omitzero"`
+	Broken   string `json:"broken,omitzero"`
+}
+
+// State is what a run is doing, and what it has used.
+type State struct {
+	// Waiting and Receiving are as in losses.Progress.
+	Waiting   int64 `json:"waiting,omitzero"`
+	Receiving int64 `json:"receiving,omitzero"`
+	// WaitingFor has some hosts of the waiting requests.
+	WaitingFor []string `json:"waitingFor,omitempty"`
+	// Events counts the steps of the clients that have named the run.
+	Events [forwardproxy.NumEvents]int64 `json:"events"`
+	// Usage has the requests, their results, bytes and cost, and the use of the cache.
+	Usage gatewayapi.Usage `json:"usage"`
+	// Findings names the findings that are about the run's principal, and not about a site.
+	Findings []FindingKey `json:"findings,omitempty"`
+}
+
+// FindingKey names a finding.
+type FindingKey struct {
+	Host       string                `json:"host"`
+	Conclusion gatewayapi.Conclusion `json:"conclusion"`
+}

@@ -1,0 +1,133 @@
+package runs
+
+import (
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+)
+
+// phase is how a request counts in the State of its run.
+type phase uint8
+
+const (
+	// uncounted is for a subresource, which says nothing about the progress of a crawl.
+	uncounted phase = iota
+	waiting
+	receiving
+)
+
+// Request is a request of a run that has begun. It is not safe for concurrent use.
+type Request struct {
+	run     *Run
+	outcome losses.Outcome
+	phase   phase
+	overlap overlap
+	// body is nil unless the body was still arriving when the request began.
+	body *hashedBody
+	// isCached says that the cache has responded.
+	isCached bool
+}
+
+// Begin notes a request for the site host before its body is read, and may wrap that body. End must follow.
+func (r *Run) Begin(m *message.Request, host string) *Request {
+	// The original strings would keep the whole head of the request in memory.
+	req := &Request{run: r, outcome: losses.Outcome{Method: strings.Clone(m.Method), URL: losses.URLOf(m), Host: strings.Clone(host), Role: losses.RoleOf(m)}}
+	switch body := m.Body.(type) {
+	case nil:
+	case *message.Buffer:
+		req.outcome.Body = losses.Body{Length: m.Length, Hash: hashOf(r.seed, body.Content)}
+	default:
+		req.outcome.Body.Length = m.Length
+		req.body = &hashedBody{Body: body, seed: r.seed, awaitsContinue: m.Find("Expect") != nil}
+		m.Body = req.body
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.open.begin(&req.outcome, &req.overlap)
+	if req.outcome.Role != losses.Subresource {
+		req.enterLocked(waiting)
+	}
+	return req
+}
+
+func (r *Request) enterLocked(next phase) {
+	r.run.countLocked(r.phase, r.outcome.Host, -1)
+	r.run.countLocked(next, r.outcome.Host, 1)
+	r.phase = next
+}
+
+func (r *Run) countLocked(p phase, host string, change int64) {
+	switch p {
+	case uncounted:
+	case waiting:
+		r.state.Waiting += change
+		r.waitingFor[host] += change
+		if r.waitingFor[host] == 0 {
+			delete(r.waitingFor, host)
+		}
+	case receiving:
+		r.state.Receiving += change
+	}
+}
+
+func (r *Request) verdictOn(e gatewayapi.Ending) losses.Verdict {
+	r.outcome.Ending = e
+	return r.outcome.Verdict()
+}
+
+// RunOfPage returns the run of r if a response with that ending counts as a page, and otherwise nil. r can be nil.
+func (r *Request) RunOfPage(e gatewayapi.Ending) *Run {
+	if r == nil || r.verdictOn(e) != losses.Page {
+		return nil
+	}
+	return r.run
+}
+
+// MarkUnknown says that the response is a copy of an unknown block page. r can be nil.
+func (r *Request) MarkUnknown(page *losses.UnknownPage) {
+	if r != nil {
+		r.outcome.Unknown = page
+	}
+}
+
+// Respond notes the head of the site's response, or that the tunnel is open.
+func (r *Request) Respond(e gatewayapi.Ending) {
+	verdict := r.verdictOn(e)
+	if r.phase == waiting && (verdict == losses.Page || verdict == losses.Settled) {
+		r.run.update(func() { r.enterLocked(receiving) })
+	}
+}
+
+// Fail notes that the gateway will respond by itself. It can block for a second, to read a body that no try has sent.
+func (r *Request) Fail() {
+	if r.body != nil {
+		r.body.hashUnsent()
+	}
+}
+
+// AddCacheUse counts what the cache has saved, or would have saved. r can be nil.
+func (r *Request) AddCacheUse(use gatewayapi.CacheUse) {
+	if r == nil {
+		return
+	}
+	r.isCached = use.Hits > 0
+	r.run.update(func() { r.run.state.Usage.Cache.Add(use) })
+}
+
+// End notes what the client has got. tries counts only the inspected tries and the blocked ones among them.
+func (r *Request) End(e gatewayapi.Ending, tries gatewayapi.Results) {
+	r.outcome.Ending = e
+	if r.body != nil {
+		r.outcome.Body.Hash = r.body.sum.Load()
+	}
+	run := r.run
+	run.mu.Lock()
+	defer run.mu.Unlock()
+	addRequest(&run.state.Usage, e, r.isCached)
+	run.state.Usage.Results.Add(tries)
+	run.open.end(&r.outcome, &r.overlap)
+	run.listener.Add(r.outcome)
+	r.enterLocked(uncounted)
+}

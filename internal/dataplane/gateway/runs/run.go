@@ -1,0 +1,109 @@
+// Package runs follows the requests of one epx run through a gateway, and tells a Listener how each has ended. With a gateway of the
+// run's own, that is its ledger. A shared gateway has a Registry, and streams the same to epx run (protocol.go). A request that belongs to
+// no run costs nothing here.
+package runs
+
+import (
+	"hash/maphash"
+	"slices"
+	"sync"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
+)
+
+// maxNamed bounds State.WaitingFor and State.Findings.
+const maxNamed = 100
+
+// Listener is told what a run has got. It is safe for concurrent use, and does not block. A losses.Ledger is a Listener.
+type Listener interface {
+	Add(losses.Outcome)
+	Revoke(losses.Copies)
+}
+
+// Run is safe for concurrent use, and none of its methods blocks.
+type Run struct {
+	listener Listener
+	// seed is for the hashes of bodies.
+	seed maphash.Seed
+	// shared is nil unless the gateway has other clients too.
+	shared *feed
+
+	mu    sync.Mutex
+	state State
+	// waitingFor counts the waiting requests by host.
+	waitingFor map[string]int64
+	open       overlaps
+	// clients counts the tunnels and plain requests that have been admitted and have not ended.
+	clients int
+	till    money.Till
+}
+
+// New returns a run without requests.
+func New(l Listener) *Run {
+	return &Run{listener: l, seed: maphash.MakeSeed(), waitingFor: map[string]int64{}, open: overlaps{}}
+}
+
+// State returns the present state.
+func (r *Run) State() State {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := r.state
+	s.Findings = slices.Clone(s.Findings)
+	for host := range r.waitingFor {
+		if len(s.WaitingFor) == maxNamed {
+			break
+		}
+		s.WaitingFor = append(s.WaitingFor, host)
+	}
+	return s
+}
+
+// update calls change with the mutex held.
+func (r *Run) update(change func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	change()
+}
+
+// Admit notes a tunnel or a plain request. Dismiss must follow.
+func (r *Run) Admit() { r.update(func() { r.clients++ }) }
+
+// Dismiss follows Admit.
+func (r *Run) Dismiss() { r.update(func() { r.clients-- }) }
+
+func (r *Run) hasClients() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.clients > 0
+}
+
+// Observe counts a step of a client.
+func (r *Run) Observe(e forwardproxy.Event) { r.update(func() { r.state.Events[e]++ }) }
+
+// Revoke says that some responses for which Request.RunOfPage has returned r were an unknown block page.
+func (r *Run) Revoke(c losses.Copies) { r.listener.Revoke(c) }
+
+// addRequest counts as accounting.Usage does, so that the summary of a run reads the same with either kind of gateway.
+func addRequest(u *gatewayapi.Usage, e gatewayapi.Ending, isCached bool) {
+	switch {
+	case gatewayapi.IsRefusal(e.Error):
+		u.Refused++
+		return
+	case !isCached:
+		u.Connections++
+	}
+	switch e.Result {
+	case gatewayapi.Relayed:
+	case gatewayapi.Failed:
+		u.Failures++
+	case gatewayapi.OK:
+		u.Results.OK++
+	case gatewayapi.Banned:
+		u.Results.Banned++
+	case gatewayapi.RateLimited:
+		u.Results.RateLimited++
+	}
+}
