@@ -7,6 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 )
 
 // setup is what a case can change.
@@ -85,6 +86,8 @@ type setup struct {
 	perGB money.Amount
 	// perRequest is the price of each request through the vendor.
 	perRequest money.Amount
+	// run, unless it is nil, follows every request.
+	run *runs.Run
 	// trace is nil unless the crawl is traced.
 	trace *trace
 }
