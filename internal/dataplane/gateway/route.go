@@ -188,7 +188,7 @@ func (r *route) Close() {
 	}
 	req := &r.req
 	if req.Tracked != nil {
-		req.Tracked.End(req.Record.Ending, gatewayapi.Results{Tries: int64(req.Responses), BlockedTries: req.Record.BlockedTries})
+		r.endTracking()
 	}
 	if r.client.run != nil && !r.inside {
 		r.client.run.Dismiss()
@@ -201,6 +201,14 @@ func (r *route) Close() {
 		r.count()
 	}
 	r.finishTurn()
+}
+
+func (r *route) endTracking() {
+	tracked, record := r.req.Tracked, &r.req.Record
+	if record.LeftWhileQueued() {
+		tracked.LeftQueue(r.g.o.Clock.Since(record.Arrived))
+	}
+	tracked.End(record.Ending, gatewayapi.Results{Tries: int64(r.req.Responses), BlockedTries: record.BlockedTries})
 }
 
 // finishTurn tells the queue whether the request's turn has come in time for its client. A tunnel does not show when a page ends.

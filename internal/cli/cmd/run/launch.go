@@ -6,8 +6,10 @@ import (
 	"io"
 	"net/url"
 	"os"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/child"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/monitor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
@@ -86,6 +88,13 @@ func (l launch) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+	}
+	if !l.stays { // Otherwise the run has a monitor.
+		defer time.AfterFunc(monitor.SilenceNotice, func() {
+			if !port.Used() {
+				fmt.Fprintln(l.Notes, "epx:", monitor.SilenceHint)
+			}
+		}).Stop()
 	}
 	err = child.Supervise(l.Streams, l.command, l.orders)
 	failedToStart := exit.HasCode(err) && !exit.IsSilent(err)

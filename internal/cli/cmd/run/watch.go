@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -62,10 +63,16 @@ func (w *watch) start(ctx context.Context, o *Options, in *factory.Installation,
 		return p
 	}
 	stopMonitor := w.monitor.Start(ctx, monitor.Options{
-		Inspected:    o.route.Inspected(),
-		Forwarded:    o.forward,
-		Quiet:        o.quiet || o.printsDocument(),
-		CountProxies: from.countProxies,
+		Inspected:      o.route.Inspected(),
+		Forwarded:      o.forward,
+		Quiet:          o.quiet || o.printsDocument(),
+		CountProxies:   from.countProxies,
+		State:          from.scope.State,
+		WasSignaled:    func() bool { return w.signaled.Load() != nil },
+		WorkingProxies: func(ctx context.Context) int { return countWorking(ctx, from.api, o.route.Attributes) },
+		IsPaced: func(ctx context.Context) bool {
+			return slices.ContainsFunc(activityIn(ctx, from.scope, from.api), func(row client.ActivityRow) bool { return len(row.Pacing)+len(row.Waiting) > 0 })
+		},
 		WhyWaiting: func(ctx context.Context) string {
 			return diagnosis.WhyWaiting(activityIn(ctx, from.scope, from.api), in.Shorten)
 		},
@@ -83,6 +90,16 @@ func (w *watch) start(ctx context.Context, o *Options, in *factory.Installation,
 		cancel()
 		stopMonitor()
 	}
+}
+
+// countWorking counts the healthy proxies that match selector, as far as the API lists them.
+func countWorking(ctx context.Context, c *client.Client, selector map[string]string) (working int) {
+	for _, err := range c.Proxies(ctx, client.ListOptions{Selector: selector, Healthy: new(true)}) {
+		if err == nil {
+			working++
+		}
+	}
+	return working
 }
 
 // giveUp ends the command with SIGTERM, and kills it if it has not ended after runs.StoppingTime. It returns early when ctx ends.

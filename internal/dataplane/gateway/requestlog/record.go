@@ -87,6 +87,12 @@ func (r *Record) FailBody(code string) {
 	}
 }
 
+// LeftWhileQueued reports whether the client has left while no try was under way, and no page was on its way to it.
+func (r *Record) LeftWhileQueued() bool {
+	leftDuringTry := len(r.tries) > 0 && r.tries[len(r.tries)-1].Error == gatewayapi.CodeClientLeft
+	return r.Ending.Error == gatewayapi.CodeClientLeft && !leftDuringTry
+}
+
 // SetVerdict notes what the response to the last try has turned out to mean.
 func (r *Record) SetVerdict(v blocks.Verdict) { r.tries[len(r.tries)-1].verdict = v }
 

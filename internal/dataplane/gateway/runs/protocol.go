@@ -54,6 +54,9 @@ type State struct {
 	Receiving int64 `json:"receiving,omitzero"`
 	// WaitingFor has some hosts of the waiting requests.
 	WaitingFor []string `json:"waitingFor,omitempty"`
+	// LeftQueue counts the requests whose clients have timed out while they were queued, and LeftAfter is the age of the last of them.
+	LeftQueue int64             `json:"leftQueue,omitzero"`
+	LeftAfter gatewayapi.Millis `json:"leftAfter,omitzero"`
 	// Events counts the steps of the clients that have named the run.
 	Events [forwardproxy.NumEvents]int64 `json:"events"`
 	// Usage has the requests, their results, bytes and cost, and the use of the cache.

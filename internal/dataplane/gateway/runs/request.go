@@ -2,6 +2,7 @@ package runs
 
 import (
 	"strings"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
@@ -105,6 +106,18 @@ func (r *Request) Fail() {
 	if r.body != nil {
 		r.body.hashUnsent()
 	}
+}
+
+// LeftQueue notes that the client has left a queued request of that age. A browser cancels requests for other reasons than a timeout, and
+// a client that closes its sending half seems to leave at once.
+func (r *Request) LeftQueue(age time.Duration) {
+	if r.outcome.Role != losses.Document || age < time.Second {
+		return
+	}
+	r.run.update(func() {
+		r.run.state.LeftQueue++
+		r.run.state.LeftAfter = gatewayapi.MillisOf(age)
+	})
 }
 
 // AddCacheUse counts what the cache has saved, or would have saved. r can be nil.

@@ -41,7 +41,7 @@ func follow(t *testing.T, giveUpAfter time.Duration, w world) string {
 		}
 		var m Monitor
 		stop := m.Start(t.Context(), Options{
-			Inspected: true, Quiet: true, Say: say, WhyWaiting: func(context.Context) string { return "" },
+			Inspected: true, Quiet: true, State: noRequests, Say: say, WhyWaiting: func(context.Context) string { return "" },
 			GiveUp: GiveUp{After: giveUpAfter, Progress: progress, Stop: func() { say("stop") }},
 			Obstacles: func(context.Context) Obstacles {
 				_, row := now()

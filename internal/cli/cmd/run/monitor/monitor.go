@@ -11,6 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 )
 
 const pollInterval = time.Second
@@ -20,7 +21,13 @@ type Options struct {
 	// Inspected, Forwarded and Quiet say which flags it has. Quiet leaves only the lines about mistakes, bans and giving up.
 	Inspected, Forwarded, Quiet bool
 	// CountProxies is nil unless the run has checked the proxies itself.
-	CountProxies func() (all, working, unchecked int)
+	CountProxies   func() (all, working, unchecked int)
+	WorkingProxies func(context.Context) int
+	State          func() runs.State
+	// IsPaced reports whether the gateway limits the rate of the run's sites, or holds their requests back.
+	IsPaced func(context.Context) bool
+	// WasSignaled reports whether the command has ever been told to stop.
+	WasSignaled func() bool
 	// WhyWaiting returns "" if the gateway holds no request back.
 	WhyWaiting func(context.Context) string
 	// NeedsSession returns "" unless the gateway has found that a browser needs a session.
@@ -37,6 +44,8 @@ type Monitor struct {
 
 	o        Options
 	mistakes mistakes
+	requests requestAdvice
+	unused   unusedProxies
 	stall    stall
 	sessions sessionAdvice
 	bans     banAdvice
@@ -97,6 +106,7 @@ func (m *Monitor) Start(ctx context.Context, o Options) (stop func()) {
 // Finish names the mistakes of the last moments, and reports whether the run has had any. The monitor and the gateway must have stopped.
 func (m *Monitor) Finish() (mistaken bool) {
 	m.mistakes.name(m.counts(), 0, m.o.Say)
+	m.requests.poll(&m.o)
 	return m.mistakes.anyNamed()
 }
 
@@ -106,6 +116,8 @@ func (m *Monitor) TurnedAway() int64 { return m.counts().turnedAway() }
 func (m *Monitor) poll(ctx context.Context) {
 	c := m.counts()
 	m.mistakes.name(c, pollsToConfirm, m.o.Say)
+	m.requests.poll(&m.o)
+	m.unused.poll(ctx, c, &m.o)
 	if m.checking {
 		m.reportProxies()
 	}

@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 )
+
+func noRequests() runs.State { return runs.State{} }
 
 // step is an event, and the simulated seconds that follow it.
 type step struct {
@@ -24,6 +27,7 @@ func linesOf(t *testing.T, o Options, steps []step) string {
 		began := time.Now()
 		o.Say = func(line string) { lines = append(lines, line) }
 		o.WhyWaiting = func(context.Context) string { return "" }
+		o.State = noRequests
 		o.Obstacles = func(context.Context) Obstacles { return Obstacles{} }
 		o.NeedsSession = func(context.Context) string { return "" }
 		o.CountProxies = func() (all, working, unchecked int) {
@@ -55,6 +59,7 @@ func TestMonitor_AdvisesASessionOnceAndAsksOnlyAfterTraffic(t *testing.T) {
 			asked := 0
 			stop := m.Start(t.Context(), Options{
 				Quiet:        quiet,
+				State:        noRequests,
 				CountProxies: func() (all, working, unchecked int) { return 1, 1, 0 },
 				NeedsSession: func(context.Context) string {
 					asked++

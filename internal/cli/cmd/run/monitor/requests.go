@@ -1,0 +1,22 @@
+package monitor
+
+import (
+	"fmt"
+	"time"
+)
+
+// fewestTimeouts shows a client's timeout. Fewer requests may have been cancelled.
+const fewestTimeouts = 3
+
+// requestAdvice names each mistake that the requests of a run show, once.
+type requestAdvice struct{ namedTimeout, namedHost bool }
+
+func (a *requestAdvice) poll(o *Options) {
+	state := o.State()
+	// A crawler that is told to stop leaves the queue too.
+	if !a.namedTimeout && state.LeftQueue >= fewestTimeouts && !o.WasSignaled() {
+		a.namedTimeout = true
+		o.Say(fmt.Sprintf("the client gives up requests after about %s, while they are still queued in the gateway; "+
+			"raise its timeout to 180 seconds (in Colly with SetRequestTimeout), or to ten seconds above a shorter --wait", state.LeftAfter.Duration().Round(time.Second)))
+	}
+}
