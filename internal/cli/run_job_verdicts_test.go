@@ -122,6 +122,7 @@ func jobCases() map[string]jobCase {
 			script: "curl -s --parallel --parallel-immediate --max-time 2 'https://paced.test/[1-5]'; true", flags: "--max-lost 0",
 			code: lost, counts: "1 4 0", says: "raise its timeout to 180 seconds",
 		},
+		"a name without a dot":      {script: "curl -s http://splash:8050/", counts: "0 0 0", says: "for splash, a name without a dot.*NO_PROXY"},
 		"a GET after a failed HEAD": {script: "curl -sI https://links.test/a; curl -s https://links.test/a", flags: "--max-lost 0", counts: "1 0 0"},
 	}
 }
@@ -255,5 +256,16 @@ func TestRunJob_CountsOnlyTheDocumentsAndCallsOfChromium(t *testing.T) {
 		},
 	}) {
 		t.Run(name, test)
+	}
+}
+
+func TestRun_SaysThatItDoesNotUseAnInheritedProxy(t *testing.T) {
+	tier.Full(t, "epx waits for 20 seconds for a proxy")
+	t.Parallel()
+	cmd := newJobRig(t, nil).epx(t.Context(), "run", "--proxy", "127.0.0.1:1", "--probe-url", "http://probe.test/", "--", "true")
+	cmd.Env = append(cmd.Env, "https_proxy=http://joe:zzz@127.0.0.1:1")
+	out, _ := cmd.CombinedOutput()
+	if cmd.ProcessState.ExitCode() != exit.Unreachable || !strings.Contains(string(out), "epx does not use that variable") || strings.Contains(string(out), "zzz") {
+		t.Errorf("epx has ended with %v:\n%s", cmd.ProcessState, out)
 	}
 }

@@ -18,7 +18,7 @@ var (
 	errConnectTarget  = errors.New("CONNECT needs host:port with a port from 1 to 65535")
 	errConnectContent = errors.New("CONNECT takes no content")
 	errNotAbsolute    = errors.New("this is a forward proxy: send an absolute http:// URL or use CONNECT")
-	errScheme         = errors.New("only http URLs are forwarded: use CONNECT for https")
+	errScheme         = errors.New("only http and ws URLs are forwarded: use CONNECT for https and wss")
 	errUserinfo       = errors.New("the URL must not contain credentials")
 	errFragment       = errors.New("the URL must not contain a fragment")
 	errHostPort       = errors.New("the URL needs a valid host and a port from 1 to 65535")
@@ -38,11 +38,12 @@ func parseTarget(method, uri string) (t target, err error) {
 		end = len(rest)
 	}
 	t.authority, t.path = strings.TrimSuffix(rest[:end], ":"), rest[end:]
+	isWebSocket := absolute && strings.EqualFold(scheme, "ws")
 	var ok bool
 	switch t.Destination, ok = destination(rest[:end], "80"); {
 	case uri[0] == '/', !strings.Contains(uri, ":"):
 		return t, errNotAbsolute
-	case absolute && !strings.EqualFold(scheme, "http"):
+	case absolute && !isWebSocket && !strings.EqualFold(scheme, "http"):
 		return t, errScheme
 	case strings.Contains(t.authority, "@"):
 		return t, errUserinfo
@@ -54,6 +55,9 @@ func parseTarget(method, uri string) (t target, err error) {
 		t.path = "*"
 	case t.path == "" || t.path[0] == '?':
 		t.path = "/" + t.path
+	}
+	if isWebSocket { // Most proxies pass an upgrade on only inside a tunnel.
+		t.Inside = message.PlainTunnel
 	}
 	return t, nil
 }

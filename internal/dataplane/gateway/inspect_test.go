@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net"
@@ -128,13 +129,24 @@ func TestInspect_RelaysAWebSocketThroughTheExit(t *testing.T) {
 		io.Copy(c, in)
 	})
 	w.addExit("a")
-	socket := w.startInspector().openShop()
-	resp := socket.ask("GET", "/", "Host: shop.test\r\nConnection: keep-alive, Upgrade\r\nUpgrade: websocket\r\n")
-	w.want("the response", fmt.Sprint(resp.StatusCode, resp.Header["Upgrade"], resp.Header["Connection"]), "101 [websocket] [Upgrade]")
-	io.WriteString(socket.Conn, "ping\n")
-	for _, want := range []string{"a\n", "ping\n"} {
-		line, _ := socket.in.ReadString('\n')
-		w.want("a frame", line, want)
+	g := w.startInspector()
+	check := func(socket *tunnel, target, fields string) {
+		resp := socket.ask("GET", target, "Host: shop.test\r\nConnection: keep-alive, Upgrade\r\nUpgrade: websocket\r\n"+fields)
+		w.want("the response", fmt.Sprint(resp.StatusCode, resp.Header["Upgrade"], resp.Header["Connection"]), "101 [websocket] [Upgrade]")
+		io.WriteString(socket.Conn, "ping\n")
+		for _, want := range []string{"a\n", "ping\n"} {
+			line, _ := socket.in.ReadString('\n')
+			w.want("a frame", line, want)
+		}
+	}
+	check(g.openShop(), "/", "")
+	// aiohttp asks for a ws:// URL without a tunnel.
+	for _, parameters := range []string{"", ",inspect"} {
+		c, err := net.Dial("tcp", g.address)
+		w.must(err)
+		defer c.Close()
+		login := base64.StdEncoding.EncodeToString([]byte(g.credentials(parameters)))
+		check(&tunnel{Conn: c, in: bufio.NewReader(c)}, "ws://shop.test/", "Proxy-Authorization: Basic "+login+"\r\n")
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -25,14 +26,19 @@ var ErrNoProxies = errors.New("no proxy matches")
 // NoneWorksError says that no proxy has passed a probe in time.
 type NoneWorksError struct {
 	Failures
+	// InheritsProxy says that this process has https_proxy, so its host may reach the internet only through that proxy.
+	InheritsProxy bool
 }
 
 func (e *NoneWorksError) Error() string {
 	text := fmt.Sprintf("no proxy has passed its health check within %s", giveUpAfter)
-	if e.Failing == 0 {
-		return text
+	if e.Failing > 0 {
+		text += fmt.Sprintf("; %d of %d failed like this: %s", e.Alike, e.Proxies, e.Message)
 	}
-	return fmt.Sprintf("%s; %d of %d failed like this: %s", text, e.Alike, e.Proxies, e.Message)
+	if e.InheritsProxy {
+		text += "\nhttps_proxy is set, but epx does not use that variable to reach its proxies, so this host needs a direct route to them"
+	}
+	return text
 }
 
 // AwaitProxies blocks until enough of the proxies that match selector work for a crawl to begin. Errors: ErrNoProxies, *NoneWorksError
@@ -51,7 +57,7 @@ func (in *Instance) AwaitProxies(ctx context.Context, selector map[string]string
 		case enough(proxies, waited):
 			return nil
 		case waited >= giveUpAfter:
-			return &NoneWorksError{in.probes.failuresOf(proxies)}
+			return &NoneWorksError{Failures: in.probes.failuresOf(proxies), InheritsProxy: os.Getenv("https_proxy")+os.Getenv("HTTPS_PROXY") != ""}
 		case time.Since(probedAt) >= probeAgainAfter:
 			probedAt = time.Now()
 			for _, p := range proxies {

@@ -46,7 +46,10 @@ func (e Environment) Variables() (variables map[string]string, notices []string)
 
 	variables = map[string]string{"EGRESS_GATEWAY": e.Proxy, "NODE_USE_ENV_PROXY": "1"}
 	// Clients disagree on which case wins, so both get the same value.
-	for name, value := range map[string]string{"http_proxy": e.Proxy, "https_proxy": e.Proxy, "all_proxy": e.Proxy, "no_proxy": noProxy} {
+	for name, value := range map[string]string{
+		"http_proxy": e.Proxy, "https_proxy": e.Proxy, "all_proxy": e.Proxy, "no_proxy": noProxy,
+		"ws_proxy": e.Proxy, "wss_proxy": e.Proxy, // aiohttp reads only these for a WebSocket.
+	} {
 		variables[name] = value
 		variables[strings.ToUpper(name)] = value
 	}

@@ -30,3 +30,13 @@ func TestEnvironment_ExemptsTheAPIsAndReportsOtherBypasses(t *testing.T) {
 		}
 	}
 }
+
+func TestEnvironment_LeadsWebSocketsThroughTheGateway(t *testing.T) {
+	const proxy = "http://127.0.0.1:3128"
+	variables, _ := through.Environment{Proxy: proxy}.Variables()
+	for _, name := range []string{"ws_proxy", "wss_proxy", "WS_PROXY", "WSS_PROXY"} {
+		if variables[name] != proxy {
+			t.Errorf("%s is %q", name, variables[name])
+		}
+	}
+}

@@ -49,9 +49,10 @@ func New(f *factory.Factory) *cobra.Command {
 		Use:   "run [flags] -- COMMAND [ARGUMENT...]",
 		Short: "Run a command with the proxy variables set",
 		Long: `Run a command with the gateway's URL in EGRESS_GATEWAY, and in http_proxy,
-https_proxy and all_proxy in lower and upper case. It also sets
-NODE_USE_ENV_PROXY=1, and adds the API's host to NO_PROXY so that no token passes
-through an exit. A * in NO_PROXY is ignored. The exit code is the command's.
+https_proxy, ws_proxy, wss_proxy and all_proxy in lower and upper case. It also
+sets NODE_USE_ENV_PROXY=1, and adds the API's host to NO_PROXY so that no token
+passes through an exit. A * in NO_PROXY is ignored. The exit code is the
+command's.
 
 With --proxies, --proxy or -f, epx runs the gateway itself until the command ends,
 and then prints a summary. It keeps nothing. The command starts when half of the

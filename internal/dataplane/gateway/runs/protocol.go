@@ -57,6 +57,8 @@ type State struct {
 	// LeftQueue counts the requests whose clients have timed out while they were queued, and LeftAfter is the age of the last of them.
 	LeftQueue int64             `json:"leftQueue,omitzero"`
 	LeftAfter gatewayapi.Millis `json:"leftAfter,omitzero"`
+	// BareHost is the first host without a dot that a client has asked for, or empty. Such a name is usually one of the local network.
+	BareHost string `json:"bareHost,omitzero"`
 	// Events counts the steps of the clients that have named the run.
 	Events [forwardproxy.NumEvents]int64 `json:"events"`
 	// Usage has the requests, their results, bytes and cost, and the use of the cache.

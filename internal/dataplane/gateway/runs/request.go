@@ -46,6 +46,9 @@ func (r *Run) Begin(m *message.Request, host string) *Request {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.state.BareHost == "" && !strings.ContainsAny(host, ".:") {
+		r.state.BareHost = req.outcome.Host
+	}
 	r.open.begin(&req.outcome, &req.overlap)
 	if req.outcome.Role != losses.Subresource {
 		req.enterLocked(waiting)

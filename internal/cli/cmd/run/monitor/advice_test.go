@@ -77,6 +77,7 @@ func TestMonitor_AdvisesOnTheCrawlersSettingsOnceAndEarly(t *testing.T) {
 		"a login and then a long rest": {crawler{requestsAt: between(0, 2, 2), proxies: 20}, ""},
 		"a short timeout":              {crawler{requestsAt: fast, state: impatient}, `1s .* after about 10s.* 180 seconds .*SetRequestTimeout.*`},
 		"a crawler that is stopped":    {crawler{requestsAt: fast, state: impatient, signaled: true}, ""},
+		"a name without a dot":         {crawler{requestsAt: fast, state: runs.State{BareHost: "splash"}}, `1s .* splash, .*NO_PROXY`},
 		"two cancelled requests":       {crawler{requestsAt: fast, state: runs.State{LeftQueue: 2}}, ""},
 	} {
 		if got := adviceFor(t, c.crawler); !regexp.MustCompile("^" + c.want + "$").MatchString(got) {
