@@ -78,7 +78,12 @@ func TestBrowserGuide(t *testing.T) {
 	for _, heading := range []string{"Playwright", "Puppeteer", "Selenium", "Crawlee"} {
 		steps := w.take(t, heading)
 		w.run(t, steps[0]) // This saves the script, which later tests need too.
-		t.Run(heading, func(t *testing.T) { w.run(t, steps[1:]...) })
+		t.Run(heading, func(t *testing.T) {
+			w.run(t, steps[1:]...)
+			job := asJob(t, steps)
+			job.command = strings.Replace(job.command, "/shop/{1..64}", "/about", 1) // The shop has banned those exits.
+			w.run(t, job)
+		})
 	}
 	for name, end := range map[string]string{"IsKilled": `process.kill(process.pid, "SIGKILL")`, "Throws": `throw new Error("a bug")`} {
 		t.Run("NothingOutlivesAScriptThat"+name, func(t *testing.T) {

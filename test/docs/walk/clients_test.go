@@ -46,13 +46,26 @@ func TestClientGuide_EveryClientGetsEveryPage(t *testing.T) {
 			}
 			check := step{command: fmt.Sprintf(usageOfTheCrawl, example.leastBlocks), want: []string{`["127.0.81.200"]`}}
 			t.Cleanup(func() { destroyLeftovers(t, root, clients.dir) })
-			follow(t, root, env, clientGuide, slices.Concat([]step{{command: clients.use}}, withDemo(t, root, clientGuide, append(steps, check))))
+			follow(t, root, env, clientGuide, slices.Concat([]step{{command: clients.use}}, withDemo(t, root, clientGuide, append(steps, check, asJob(t, steps)))))
 			fmt.Printf("proved: %q of %s, followed word for word\n", example.heading, clientGuide)
 		})
 	}
 	if len(sections) != len(sessionExamples) {
 		t.Errorf("%s has %d examples that are not run", clientGuide, len(sections)-len(sessionExamples))
 	}
+}
+
+// asJob repeats the last epx run among the steps as a job that must lose nothing. It does not compare the output.
+func asJob(t *testing.T, steps []step) step {
+	t.Helper()
+	for _, st := range slices.Backward(steps) {
+		if strings.Contains(st.command, "epx run ") {
+			job := strings.Replace(st.command, "epx run ", "epx run --max-lost 0 --min-pages 1 ", 1)
+			return step{line: st.line, limit: st.limit, command: job}
+		}
+	}
+	t.Fatal("the example has no epx run")
+	return step{}
 }
 
 // useCurlCffi returns a step that makes python3 one with curl_cffi, which Debian lacks.
