@@ -51,8 +51,6 @@ const jobObjects = `
 {apiVersion: crawl.example.com/v1alpha1, kind: Site, metadata: {name: ours}, spec: {hosts: [%[2]s]}}
 ---
 {apiVersion: crawl.example.com/v1alpha1, kind: Site, metadata: {name: one-try}, spec: {hosts: [one-try.test], maxTries: 1, learning: Disabled}}
----
-{apiVersion: crawl.example.com/v1alpha1, kind: Site, metadata: {name: paced}, spec: {hosts: [paced.test], rateLimit: {total: 1/h}}}
 `
 
 // jobRig has HTTPS sites behind a proxy, and runs epx in processes of its own.
@@ -92,7 +90,7 @@ func newJobRig(t *testing.T, sites map[string]http.HandlerFunc) *jobRig {
 		t.Fatal(err)
 	}
 	spec := fmt.Sprintf(`mode: External, endpoint: {host: 127.0.0.1, port: %d}, healthCheck: {url: "http://probe.test/"}`, servers.Port(proxy))
-	ours := slices.DeleteFunc(hosts, func(host string) bool { return strings.HasSuffix(host, "one-try.test") || host == "paced.test" })
+	ours := slices.DeleteFunc(hosts, func(host string) bool { return strings.HasSuffix(host, "one-try.test") })
 	objects := writeFile(t, r.dir, "objects.yaml", fmt.Sprintf(jobObjects, spec, strings.Join(ours, ", ")))
 	r.inputs = []string{"-f", objects, "--site-ca-file", writeFile(t, r.dir, "sites.crt", string(signed.PEM))}
 	return r

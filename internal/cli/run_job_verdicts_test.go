@@ -70,7 +70,7 @@ func captchaSite() http.HandlerFunc {
 
 func jobSites() map[string]http.HandlerFunc {
 	return map[string]http.HandlerFunc{
-		"shop.test": respondWithStatus, "one-try.test": respondWithStatus, "paced.test": respondWithStatus, "captcha.test": captchaSite(),
+		"shop.test": respondWithStatus, "one-try.test": respondWithStatus, "captcha.test": captchaSite(),
 		"api.test": func(w http.ResponseWriter, r *http.Request) {
 			if page, _ := strconv.Atoi(r.PostFormValue("page")); page%4 == 1 {
 				w.WriteHeader(http.StatusInternalServerError)
@@ -117,10 +117,6 @@ func jobCases() map[string]jobCase {
 		"block pages with a script": {
 			script: `while :; do curl -s 'https://one-try.test/?status=403' --next -s -H 'Sec-Fetch-Dest: script' https://one-try.test/app.js; done`,
 			flags:  "--give-up-after 1s", plan: "paid", code: exit.GaveUp, counts: `0 1 [01]`,
-		},
-		"a timeout in the queue": {
-			script: "curl -s --parallel --parallel-immediate --max-time 2 'https://paced.test/[1-5]'; true", flags: "--max-lost 0",
-			code: lost, counts: "1 4 0", says: "raise its timeout to 180 seconds",
 		},
 		"a name without a dot":      {script: "curl -s http://splash:8050/", counts: "0 0 0", says: "for splash, a name without a dot.*NO_PROXY"},
 		"a GET after a failed HEAD": {script: "curl -sI https://links.test/a; curl -s https://links.test/a", flags: "--max-lost 0", counts: "1 0 0"},

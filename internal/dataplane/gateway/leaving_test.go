@@ -13,6 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // aiohttp gives up a request in this way.
@@ -75,4 +76,21 @@ func TestLeaving_AClientThatClosesAFileHasFailedOnlyIfItMayHaveTimedOut(t *testi
 			w.want("the progress", fmt.Sprint(ledger.Progress()), fmt.Sprint(want))
 		})
 	}
+}
+
+func TestLeaving_ARunLearnsThatItsClientTimesOutInTheQueue(t *testing.T) {
+	tier.Standard(t)
+	w := newWeb(t, echoExit)
+	w.addExit("a")
+	w.setSite(site.Spec{RateLimit: site.RateLimit{Total: site.Rate{Count: 1, Seconds: 160}}})
+	run := runs.New(losses.NewLedger())
+	g := w.startInspector(func(o *gateway.Options) { o.Run = run })
+	g.crawler("").get("/")
+	client := g.openShop()
+	io.WriteString(client.Conn, "GET /late HTTP/1.1\r\nHost: shop.test\r\n\r\n")
+	eventually.True(t, "the request waits", func() bool { return g.Stats().Queued == 1 })
+	queued := time.Now()
+	eventually.True(t, "the request is too old to have been cancelled", func() bool { return time.Since(queued) > time.Second })
+	client.Conn.Close()
+	eventually.True(t, "the run counts it", func() bool { return run.State().LeftQueue == 1 && run.State().LeftAfter >= 1000 })
 }
