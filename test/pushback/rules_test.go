@@ -181,14 +181,15 @@ func TestAURLThatIsAlwaysLimitedIsGivenBack(t *testing.T) {
 	cases{"429": with(status(429)), "429 with an end": with(status(429).with("Retry-After", "1"))}.run(t, listOfTwenty)
 }
 
-// The control request after each such URL meets the limit, which must not excuse the URL.
+// The control request after each such URL meets the limit, which must not excuse the URL. A crawl has 160 to 300 rejections, depending on
+// how many of these URLs meet an attempt at a higher rate. It has over 600 if they are excused.
 func TestForbiddenURLsUnderATightLimitAreGivenBack(t *testing.T) {
 	cases{"403": func(s *setup) bounds {
 		s.listed = true
 		s.members = 50
 		s.clients = 4
 		s.model = either(perKey(address, 1, 5*time.Second, status(429), true), pages(oneInTen, status(403)))
-		return bounds{lost: s.pages / 10, rejected: 250, took: 5 * time.Minute}
+		return bounds{lost: s.pages / 10, rejected: 450, took: 5 * time.Minute}
 	}}.run(t, unchanged)
 }
 
