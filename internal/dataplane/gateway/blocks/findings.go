@@ -37,8 +37,7 @@ var outweighedBy = map[gatewayapi.Conclusion][]gatewayapi.Conclusion{
 // repeats reports whether the note about c only repeats another one.
 func (all notes) repeats(c gatewayapi.Conclusion) bool {
 	return slices.ContainsFunc(outweighedBy[c], func(stronger gatewayapi.Conclusion) bool {
-		other, noted := all[stronger]
-		return noted && looksAlike(other.sign, all[c].sign)
+		return looksAlike(all[stronger].sign, all[c].sign)
 	})
 }
 
@@ -119,7 +118,7 @@ func findingsOf(s *Site, now time.Time) (all []gatewayapi.Finding) {
 	}
 	limit, down := s.notes[gatewayapi.Limits], s.Overview().DownSince
 	// A limit can close the site to every exit for a while.
-	mayBeLimit := !limit.first.IsZero() && looksAlike(limit.sign, s.history.trouble.paused) && now.Sub(down) < slowBanAfter
+	mayBeLimit := looksAlike(limit.sign, s.history.trouble.paused) && now.Sub(down) < slowBanAfter
 	switch {
 	case p.first != nil && limit.sign == p.first.sign, mayBeLimit:
 	case !down.IsZero() && now.Sub(down) >= pauses[1] && now.Sub(s.seen) < noteMemory: // nothing has shown that it is back

@@ -158,7 +158,7 @@ func (g *group) hasWorked() bool { return !g.served.IsZero() }
 
 // wasRefusedThroughout reports whether the group of e has never worked, and each of its members has been rejected.
 func (g *group) wasRefusedThroughout(e Exit) bool {
-	return !g.hasWorked() && !e.Disposable && e.GroupSize > smallGroup && g.firstTries.inARow >= e.GroupSize
+	return !g.hasWorked() && e.GroupSize > smallGroup && g.firstTries.inARow >= e.GroupSize
 }
 
 // waitedForTrial returns for how long no gateway should have bought a trial, if this one buys another now. One that came before the group's

@@ -130,7 +130,7 @@ func (h *history) servedBetween(since, sent time.Time) bool {
 
 // inOutage reports whether something that began at that time belongs to the last outage.
 func (h *history) inOutage(at time.Time) bool {
-	return h.outages > 0 && at.After(h.outage.began.Add(-time.Second)) && at.Before(h.outage.ended)
+	return at.After(h.outage.began.Add(-time.Second)) && at.Before(h.outage.ended)
 }
 
 // urlSet has the hashes of a few different requests.

@@ -17,7 +17,7 @@ func isWorthSharing(s *Site, x *exit, now time.Time) bool {
 	case cannotConnect(k.sign):
 		// Such a test does no harm, and each gateway needs its own to tell a firewall from an outage.
 		return false
-	case k.unexplained && !k.namesEnd() && (!k.confirmed || k.sign.Outcome == site.Limited):
+	case k.unexplained && !k.namesEnd() && k.sign.Outcome == site.Limited:
 		// This gateway may hold only URLs that never work, and only the requests of the others can show that.
 		return false
 	}

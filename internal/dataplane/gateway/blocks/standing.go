@@ -145,7 +145,7 @@ func (s *Site) resume(x *exit, g *group, e Exit, now time.Time) time.Time {
 		until = endTest
 	}
 	lastingAfter := s.lastingAfter(&x.streak, now)
-	decisive := x.phase == paused && lastingAfter > 0 && !x.streak.lasting && !x.streak.namesEnd() && now.Sub(x.streak.since) >= lastingAfter
+	decisive := lastingAfter > 0 && !x.streak.lasting && !x.streak.namesEnd() && now.Sub(x.streak.since) >= lastingAfter
 	if g.phase == open && !decisive {
 		at = policy.Later(at, g.until)
 	}
