@@ -198,7 +198,7 @@ func (l *login) resumedTooEarly() bool { return l.ended != nil && l.accepted.cou
 // A URL that was rejected must have worked, unless the pause was as long as a limit's. It lasts far longer if every client holds a bad URL.
 func (all *Logins) pauseShownBy(r *Request, now time.Time) *loginPause {
 	l := all.find(r)
-	if r.Login == 0 || l == nil || l.ended == nil {
+	if l == nil || l.ended == nil {
 		return nil
 	}
 	closed := l.ended.Pause.Duration()
@@ -242,12 +242,8 @@ func (l *login) stop(r *Case, now time.Time) {
 
 // release follows a control request that was rejected like r, so that the limit is not on the login.
 func (all *Logins) release(r *Case) {
-	l := all.find(&r.Request)
-	if l == nil || l.phase == distrusted || l.sign != r.Sign {
-		return
-	}
-	// Once other controls have worked, only a stated end outweighs them.
-	if !l.explained || r.Sign.NamesEnd {
+	// Without a stated end, a login is stopped only after several controls have worked, and one that is rejected does not outweigh those.
+	if l := all.find(&r.Request); l != nil && l.sign == r.Sign && r.Sign.NamesEnd {
 		*l = login{accepted: l.accepted}
 	}
 }
@@ -270,8 +266,8 @@ func (all *Logins) rejected(r *Case, m moment) (isStopped bool) {
 	if r.Sign.Outcome == site.Limited {
 		l.toldToWait++
 	}
-	known, needed := l.phase == paced && l.sign == r.Sign, urlsToPause
-	if known { // the rejections come without a control request then, and so before the responses to the requests that are under way
+	needed := urlsToPause
+	if l.sign == r.Sign { // the rejections of a known limit get no control, so they come before the responses to the requests that are under way
 		rate := float64(l.accepted.count) / max(now.Sub(l.accepted.since), time.Second).Seconds()
 		needed = urlsToPause/2 + int(rate*m.site.history.slowest.Seconds()/3)
 	}
