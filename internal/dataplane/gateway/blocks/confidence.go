@@ -92,8 +92,7 @@ func limitConfidence(g grounds) confidence {
 		controlsPass := g.controlsPassed >= controlsForLogin && g.controlsRejected == 0
 		return certainIf(controlsPass && g.urlsWorked >= several && g.givenBack == 0 && !g.meansLimit)
 	}
-	announced := g.sign.Outcome == site.Limited && g.sign.NamesEnd
-	if g.sign.Temporary || announced { // the user or the site has said so
+	if g.sign.Temporary || announcesLimit(g.sign) { // the user or the site has said so
 		return certain
 	}
 	// Bans, outages and chance have the same signs. Only a limit ends by itself again and again, and is avoided by a lower rate.

@@ -108,6 +108,5 @@ func (s *Site) banOnlyHarms(x *exit, sign site.Sign) bool {
 
 // MayBeLimit reports whether servers show a limit on requests or connections by that sign.
 func MayBeLimit(sign site.Sign) bool {
-	canLimit := sign.Outcome == site.Limited || MayBeBan(sign)
-	return canLimit && !sign.Final && !cannotConnect(sign)
+	return canBeLimit(sign) && !sign.Final && !cannotConnect(sign)
 }

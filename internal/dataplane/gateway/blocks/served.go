@@ -69,8 +69,7 @@ func (o *observation) urlWorks(r *Case, e *Served) {
 		s.history.falseRejections.mark(1)
 		delete(s.badURLs.inVain, r.principalSign())
 	}
-	announced := r.Sign.NamesEnd && r.Sign.Outcome == site.Limited
-	mayBeLogin := r.blamed || r.Verdict == Guessed || announced
+	mayBeLogin := r.blamed || r.Verdict == Guessed || announcesLimit(r.Sign)
 	onLogin := r.Login != 0 && mayBeLogin && !o.knows(meansLimit, r.Sign)
 	if r.incident == nil || onLogin || e.MayBeTied {
 		return

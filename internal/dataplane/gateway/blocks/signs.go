@@ -44,6 +44,9 @@ func traitsOf(sign site.Sign) traits {
 	return traits{oftenChance: true} // an overloaded site fails at random
 }
 
+// announcesLimit reports whether the site has called the rejection a limit, and has stated its end.
+func announcesLimit(sign site.Sign) bool { return sign.Outcome == site.Limited && sign.NamesEnd }
+
 // cannotConnect reports whether a try with that sign has probably not got as far as the server.
 func cannotConnect(sign site.Sign) bool { return sign == site.NoConnection || sign == site.Timeout }
 
