@@ -93,7 +93,7 @@ func (h *history) served(exit string, sent, now time.Time) (outage site.Sign) {
 	h.rejections <<= 1
 	h.falseRejections <<= 1
 	t := h.trouble
-	if t.since.IsZero() || sent.Before(t.since) {
+	if sent.Before(t.since) {
 		return site.Sign{}
 	}
 	h.trouble = trouble{}

@@ -101,7 +101,7 @@ func (o *observation) accept(x *exit, e exitEvent, origin Origin, static bool) {
 		s.rates.activeSince = e.sent
 	}
 	// The site was not down if the requests have only waited for other exits, while neither x nor the exit that worked last has failed.
-	if t := &s.history.trouble; t.paused != (site.Sign{}) && !e.sent.Before(t.since) && x.phase == working && !wasOpen && s.lastExitWorks() {
+	if t := &s.history.trouble; !e.sent.Before(t.since) && x.phase == working && !wasOpen && s.lastExitWorks() {
 		*t = trouble{}
 	}
 	outage := s.history.served(x.ID, e.sent, o.now)
