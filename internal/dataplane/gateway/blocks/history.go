@@ -158,9 +158,7 @@ func (d *doubtedRequests) add(i *incident) {
 	}
 }
 
-func (d *doubtedRequests) has(r *Case) bool {
-	return r.LacksControl() && slices.Contains(*d, r.hash())
-}
+func (d *doubtedRequests) has(r *Case) bool { return slices.Contains(*d, r.hash()) }
 
 // others counts the requests among urls that are not doubted.
 func (d *doubtedRequests) others(urls urlSet) int {
