@@ -60,7 +60,7 @@ func (o *observation) urlWorks(r *Case, e *Served) {
 		o.learn(retryHelps, r.Sign)
 		s.refused.doubt = doubt{}
 	}
-	if r.movedOn && x.phase == suspected && x.ID != e.Exit.ID {
+	if r.movedOn && x.phase == suspected {
 		o.beginRest(x)
 	}
 	if r.blamed || x.phase == working {
@@ -111,7 +111,7 @@ func (o *observation) accept(x *exit, e exitEvent, origin Origin, static bool) {
 	if outage != (site.Sign{}) && !wasNew { // a new exit would also be served if the others were banned
 		o.note(gatewayapi.Recovered, outage)
 	}
-	if outage != (site.Sign{}) && wasRejected && hadWorked && looksAlike(x.streak.sign, outage) {
+	if outage != (site.Sign{}) && hadWorked && looksAlike(x.streak.sign, outage) {
 		o.tally(outage).comebacks++
 	}
 	if outage != (site.Sign{}) && wasRejected {
