@@ -89,7 +89,7 @@ func (r limitFinder) limitIn(i *incident) (_ Limit, found bool) {
 		l.Limit = r.limitOfSite(i)
 	case r.limitsExit(i) && !i.unserved:
 		l.Limit = r.limitOfExit(i)
-		if inOutageOfAll && s.rates.run.afterLimit {
+		if inOutageOfAll {
 			// That outage has been measured for all exits. One exit's share says little, because the first to reopen gets most requests.
 			i.used = true
 			return Limit{}, false
@@ -107,7 +107,7 @@ func (r limitFinder) limitIn(i *incident) (_ Limit, found bool) {
 	r.learn(meansLimit, sign)
 	r.note(gatewayapi.Limits, sign)
 	// A request through a slow proxy can have been sent well before the outage that it has met.
-	mayBeOutage := s.history.outages == 1 && i.began.Before(s.history.outage.ended) && i.reopened.After(s.history.outage.began)
+	mayBeOutage := s.history.outages == 1 && i.began.Before(s.history.outage.ended)
 	// A single proxy may rotate, and a ban then seems to end with its next address.
 	mayBeNewAddress := traitsOf(sign).mostlyBans && x.GroupSize <= 1
 	if !l.Isolated && !mayBeOutage && !mayBeNewAddress {
@@ -203,7 +203,7 @@ func (s *Site) exitsSince(then time.Time) (inUse []*exit) {
 func mostAreLimited(exits []*exit, sign site.Sign) bool {
 	limited := 0
 	for _, x := range exits {
-		isStillLimited := x.phase == paused && x.streak.sign == sign && x.streak.pauses >= rejectionsToLimit
+		isStillLimited := x.streak.sign == sign && x.streak.pauses >= rejectionsToLimit
 		if x.meter.limited() || isStillLimited {
 			limited++
 		}
