@@ -139,7 +139,7 @@ func (r limitFinder) limitOfExit(i *incident) gatewayapi.Limit {
 	x.meter.limitedAt = r.now
 	if g := s.groups[x.Group]; isNew && x.Disposable && g != nil {
 		g.limitedIDs++
-	} else if isNew && !x.Disposable && !r.knows(limitsMostExits, i.sign) {
+	} else if isNew && !r.knows(limitsMostExits, i.sign) {
 		if mostAreLimited(s.exitsSince(r.now.Add(-time.Minute)), i.sign) {
 			r.learn(limitsMostExits, i.sign)
 		}

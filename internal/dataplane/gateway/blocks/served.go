@@ -188,7 +188,7 @@ func (o *observation) retestLasting(fresh *exit, origin Origin) {
 		x.apply(exitEvent{kind: testDue, now: o.now})
 		x.tested = time.Time{}
 		q := newCheck(whyRejected, x.Exit, origin, o.site.controls.findFor(x.streak.sign, origin, x.Exit, o.now))
-		if x.check != nil && x.check.trusted {
+		if x.check != nil {
 			*q = *x.check
 		}
 		o.scheduleTests(x, q, true)
