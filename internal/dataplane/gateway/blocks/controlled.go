@@ -73,7 +73,7 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 		return
 	}
 	a := q.weigh(c, q.sign(x), o.judge.controlsNeeded(x, q, c))
-	if a == noAnswer && o.judge.showsMissingFile(q, c, q.sign(x)) {
+	if o.judge.showsMissingFile(q, c, q.sign(x)) {
 		a = fileWorks
 	}
 	if a == exitRejected || a == askAgain || a == askAsFetched {
@@ -211,8 +211,8 @@ func (o *observation) withoutControl(x *exit, q *Check) {
 	case q.erred && x.served:
 		// If the site refused the exit, it would probably have refused the control too. The error may be a limit that the request got past.
 		o.unexplained(x, q, Judgement{Verdict: Occasional})
-	case !doubted || urls > 0:
-		// The exit may still be the cause.
+	case urls > 0:
+		// A request was refused that is not doubted, so the exit may still be the cause.
 		o.unexplained(x, q, Judgement{Verdict: Unknown, Unproven: !doubted})
 	default:
 		// Only a request that was refused before is refused again.

@@ -55,9 +55,9 @@ type exitState struct {
 	incident *incident
 }
 
-// hasMovedFrom reports whether x is in another phase, pause or streak than before.
+// hasMovedFrom reports whether x is in another phase, pause or streak than before. The streak counts the pauses.
 func (x exitState) hasMovedFrom(before exitState) bool {
-	return x.phase != before.phase || x.until != before.until || x.streak != before.streak
+	return x.phase != before.phase || x.streak != before.streak
 }
 
 // afresh returns an exit in phase p that has no streak, no check and no incident, and has been served like x.

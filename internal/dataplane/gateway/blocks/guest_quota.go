@@ -14,7 +14,7 @@ const shortestGuestPause = 10 * time.Second
 
 // hasMetGuestQuota reports whether c says nothing about the login whose request has caused q.
 func (o *observation) hasMetGuestQuota(x *exit, q *Check, c *ControlResult) bool {
-	if c.Sent.IsZero() || c.Outcome != site.Limited || len(q.waiting) == 0 {
+	if c.Outcome != site.Limited || len(q.waiting) == 0 {
 		return false
 	}
 	limitsClients := o.now.Sub(o.site.history.toldToWait) <= meansLimit.lifetime()

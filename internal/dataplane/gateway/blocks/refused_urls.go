@@ -59,7 +59,7 @@ func (d doubt) qualify(f *gatewayapi.Finding) {
 	if d.onLogin {
 		doubted = gatewayapi.Limits
 	}
-	if d.prefix == "" || f.Conclusion != doubted || f.Sign != d.sign.Name || f.Principal != d.principal {
+	if f.Conclusion != doubted || f.Sign != d.sign.Name || f.Principal != d.principal {
 		return
 	}
 	f.Unsure = true

@@ -85,10 +85,11 @@ func (o *observation) reopen(x *exit, before exitState, e exitEvent) {
 		g.tried = false
 		o.learn(addressIsNotKey, before.streak.sign)
 	}
-	if before.streak.confirmed && before.streak.pauses > 1 && before.phase != banned && x.meter.life.count > 0 {
+	hasPagesSinceBan := x.meter.life.count > 0 // a ban resets the meter
+	if before.streak.confirmed && before.streak.pauses > 1 && hasPagesSinceBan {
 		o.learn(endsByItself, before.streak.sign)
 	}
-	if before.streak.singledOut > 0 && before.phase != banned && x.meter.life.count == 0 { // its tests were unlucky, and so may be those of the others
+	if before.streak.singledOut > 0 && before.phase != banned && !hasPagesSinceBan { // its tests were unlucky, and so may be those of the others
 		o.site.history.reopened = sent
 	}
 	if before.streak.end.After(sent) { // the end was false, so the next exit may test its own
