@@ -39,11 +39,8 @@ func (m moment) factsAbout(x *exit, g *group, e exitEvent) exitFacts {
 
 // move passes e to the state machine of x, and records what follows for the exit's group and site. Control requests are left to the caller.
 func (o *observation) move(x *exit, e exitEvent, how approach) exitEffect {
-	before, f := x.exitState, exitFacts{}
-	if e.kind != requestServed && e.kind != cleared && e.kind != exonerated {
-		f = o.factsAbout(x, o.group(x.Group), e)
-		f.approach = how
-	}
+	before, f := x.exitState, o.factsAbout(x, o.group(x.Group), e)
+	f.approach = how
 	next, effect := x.next(e, f)
 	x.exitState = next
 	if !next.hasMovedFrom(before) {
