@@ -187,7 +187,7 @@ func (o *observation) endTrial(x *exit) {
 	if x.phase == confirming {
 		return
 	}
-	if x.role >= timedTrial && o.group(x.Group).onTrial {
+	if x.role >= timedTrial {
 		o.moveGroup(x.Exit, trialEnded)
 	}
 	x.role = noRole

@@ -148,7 +148,7 @@ func (o *observation) setAside(x *exit) {
 	if _, again := g.setAside[x.ID]; !again && !g.expectsRejectionOf(x) {
 		o.moveGroup(x.Exit, memberSetAside)
 	}
-	if x.Joined.After(g.boughtAt) && !traitsOf(x.streak.sign).rareTrials {
+	if x.Joined.After(g.boughtAt) {
 		o.moveGroup(x.Exit, newcomerRefused)
 	}
 	if x.Disposable {
