@@ -205,7 +205,7 @@ func (o *observation) withoutControl(x *exit, q *Check) {
 			o.doubtRefusals(r, gatewayapi.Forbids)
 		}
 		o.confirm(x, q, exitEvent{sign: sign, retryAfter: r.RetryAfter, sent: r.Sent})
-	case q.lacksControl && s.LimitsWith(sign, o.now), q.lacksControl && refusedByChance:
+	case q.lacksControl && s.LimitsWith(sign, o.now), refusedByChance:
 		// Such refusals have passed before.
 		o.unexplained(x, q, Judgement{Verdict: Occasional})
 	case q.erred && x.served:
@@ -250,7 +250,7 @@ func (o *observation) confirm(x *exit, q *Check, e exitEvent) {
 	}
 	o.move(x, e, ask)
 	o.finish(x, q, Judgement{Verdict: x.verdict()})
-	o.scheduleTests(x, q, last && q.rejected > 0 && !o.knows(meansLimit, e.sign))
+	o.scheduleTests(x, q, last && !o.knows(meansLimit, e.sign))
 }
 
 // unexplained ends q without an answer.
@@ -263,7 +263,7 @@ func (o *observation) unexplained(x *exit, q *Check, j Judgement) {
 			e.retryAfter = r.RetryAfter
 		}
 	}
-	if o.move(x, e, ask) == beginPause && j.Verdict != Forbidden {
+	if o.move(x, e, ask) == beginPause {
 		j = Judgement{Verdict: Paused}
 	}
 	o.finish(x, q, j)
