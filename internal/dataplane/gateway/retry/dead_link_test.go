@@ -54,6 +54,9 @@ func TestDeadLink_ARequestOutlastsTheProbesOfAListThatItsVendorRenews(t *testing
 		"a proxy that reports the dead host ends the wait": {
 			page, 1, []played{closedSocket, deadHost}, "retry in 400ms (unclear), fail destination_unavailable (unclear)",
 		},
+		"so does the lack of a working proxy": {
+			page, 1, []played{closedSocket, noExit}, "retry in 400ms (unclear), fail destination_unavailable",
+		},
 		"a host that was given up is not worth it": {
 			page, 1, []played{single(closedSocket)}, "fail destination_unavailable (unclear)",
 		},

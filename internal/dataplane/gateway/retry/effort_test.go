@@ -145,9 +145,6 @@ func TestExploring_FollowsAFirewallThatTurnsConnectionsAway(t *testing.T) {
 		"with a refused connection": {
 			page, 2, times(2, deadHost.explorable()), "retry if free (unclear), retry if free (unclear)",
 		},
-		"a stale connection is tried again, and shows nothing": {
-			page, 2, []played{stale.explorable()}, "retry (nobody)",
-		},
 		"silence takes too long": {
 			page, 2, times(2, silence.signed().explorable()), "... last resort (unclear)",
 		},

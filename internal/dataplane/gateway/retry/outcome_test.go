@@ -58,6 +58,8 @@ func TestErrorPage_OfAFlakyProxyIsRepeatedLikeAFailedConnection(t *testing.T) {
 	insideTunnel.options = nil
 	ruledOut := once(status(503), "a rate_limited 503, a ok 200 -> 200")
 	ruledOut.site.Rules = []site.Rule{{Match: site.Match{Status: []int{503}}, Result: site.RateLimited}}
+	allowed := once(status(503), "a ok 503 -> 503")
+	allowed.site.Rules = []site.Rule{{Match: site.Match{Status: []int{503}}, Result: site.OK}}
 	checkTrips(t, map[string]trip{
 		"a 502":                          once(status(502), "a destination_unavailable, a ok 200 -> 200"),
 		"a 503":                          once(status(503), "a destination_unavailable, a ok 200 -> 200"),
@@ -65,6 +67,7 @@ func TestErrorPage_OfAFlakyProxyIsRepeatedLikeAFailedConnection(t *testing.T) {
 		"so is a 502 inside a tunnel":    insideTunnel,
 		"or over an old connection":      once(status(502).overOldConnection(), "a failed 502, a ok 200 -> 200"),
 		"or a 503 that a rule describes": ruledOut,
+		"or that a rule lets pass":       allowed,
 		"a POST may have been sent":      once(status(502), "a failed 502 -> 502", withBody(http.MethodPost)),
 	})
 }
@@ -108,6 +111,7 @@ func TestUsage_CountsAFailureOnlyIfTheSiteMayHaveCausedIt(t *testing.T) {
 		"a server error":                     {replies: []reply{status(500), served}, want: "500"},
 		"not a dead proxy":                   {replies: []reply{deadProxy, served}},
 		"nor an idle connection that closed": {replies: []reply{reset.overOldConnection(), served}},
+		"nor a body that keeps breaking off": {replies: []reply{brokenOff}},
 		"nor a failure by chance":            {hasWorked: true, replies: []reply{refusedTunnel, served}},
 		"nor that of a plain request":        {options: []option{uninspected}, replies: []reply{reset, served}},
 		"nor that of a pinned one":           {options: []option{pinned}, replies: []reply{reset}},
@@ -120,6 +124,12 @@ func TestUsage_CountsAFailureOnlyIfTheSiteMayHaveCausedIt(t *testing.T) {
 			t.Errorf("%s: the usage has the rejections %q, want %q", name, got, c.want)
 		}
 	}
+}
+
+func TestChance_ABrokenBodyIsFetchedAgainThroughTheOnlyProxy(t *testing.T) {
+	checkTrips(t, map[string]trip{
+		"at a site that works": {proxies: onlyProxy, hasWorked: true, replies: []reply{brokenOff, served}, want: "a http_response_incomplete, a ok 200 -> 200"},
+	})
 }
 
 func TestDelivery_ASiteCannotSpeakForTheGateway(t *testing.T) {

@@ -3,6 +3,8 @@ package retry
 import (
 	"slices"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
 func TestSessionTier_ANewSessionPaysMoreOnlyIfItsNetworkMayBeBlocked(t *testing.T) {
@@ -26,6 +28,9 @@ func TestSessionTier_ANewSessionPaysMoreOnlyIfItsNetworkMayBeBlocked(t *testing.
 		},
 		"a client that has left gets no try to bring it back": {
 			session, 2, slices.Concat(movedUp, []played{blocked.inTier1(), unknown.inTier1().left()}), "... verdict, replay",
+		},
+		"nor is a request sent again whose response has begun": {
+			session, 2, slices.Concat(movedUp, []played{fault(transport.Garbled, transport.Answered).inTier1()}), "... fail http_protocol_error (site)",
 		},
 		"a broad crawl asks for a verdict before it moves up": {
 			session, 4, []played{brief(newSession(blocked))}, "verdict",

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -33,7 +34,7 @@ import (
 
 const (
 	dialTimeout = 15 * time.Second
-	// The replies of a trip are for pagePath. Every other path is served, so that control requests succeed.
+	// The replies of a trip are for the paths that begin with pagePath. Every other path is served, so that control requests succeed.
 	pagePath = "/page"
 )
 
@@ -67,6 +68,19 @@ func failing(f transport.Fault) reply {
 		fault.Reused = a.Reused
 		return nil, &fault
 	}
+}
+
+// brokenOff is a page whose connection ends within the body.
+func brokenOff(ctx context.Context, a *transport.Attempt) (*message.Response, *transport.Fault) {
+	resp, _ := served(ctx, a)
+	resp.Body = brokenBody{resp.Body}
+	return resp, nil
+}
+
+type brokenBody struct{ message.Body }
+
+func (brokenBody) Peek(int, time.Duration) message.Prefix {
+	return message.Prefix{Err: io.ErrUnexpectedEOF}
 }
 
 // overOldConnection is r over a connection that has carried an earlier request.
@@ -114,7 +128,7 @@ func (n *network) RoundTrip(ctx context.Context, req *message.Request, a *transp
 func (n *network) next(path string) reply {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if path != pagePath {
+	if !strings.HasPrefix(path, pagePath) {
 		return served
 	}
 	next := n.replies[0]

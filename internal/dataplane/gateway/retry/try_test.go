@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
 var ofAnotherSite = withFields("Sec-Fetch-Site: cross-site", "Sec-Fetch-Dest: empty")
@@ -20,7 +21,10 @@ func TestRepeat_ARequestWithABodyIsSentAgainOnlyIfItIsAQuery(t *testing.T) {
 		"not any other POST":         {options: []option{post}, replies: replies, want: once},
 		"nor a PUT":                  {site: listed, options: []option{withBody(http.MethodPut)}, replies: replies, want: once},
 		"nor another site's beacon":  {site: listed, options: []option{post, ofAnotherSite}, replies: replies, want: once},
-		"nor a plain POST":           {site: listed, options: []option{post, uninspected}, replies: replies, want: "a upstream_failed -> upstream_failed"},
+		"nor a pinned QUERY": {
+			options: []option{withBody("QUERY"), pinned}, replies: []reply{reset.overOldConnection(), served}, want: "a upstream_failed -> upstream_failed",
+		},
+		"nor a plain POST": {site: listed, options: []option{post, uninspected}, replies: replies, want: "a upstream_failed -> upstream_failed"},
 	})
 }
 
@@ -52,9 +56,10 @@ func TestSecondTry_ASilentRequestIsCutOnlyIfItCanBeSentAgain(t *testing.T) {
 }
 
 func TestWait_IsShortForWhatAPageWorksWithout(t *testing.T) {
-	for purpose, waits := range map[string]bool{"image": false, "font": false, "video": false, "script": true, "document": true} {
+	asPicture := func(r *pipeline.Request) { r.Path += ".png" } // only the purpose counts, because a script may need the file
+	for purpose, waits := range map[string]bool{"image": false, "font": false, "video": false, "script": true, "empty": true} {
 		got := trip{
-			proxies: onlyProxy, hasWorked: true, options: []option{withFields("Sec-Fetch-Dest: " + purpose)},
+			proxies: onlyProxy, hasWorked: true, options: []option{asPicture, withFields("Sec-Fetch-Dest: " + purpose)},
 			replies: []reply{status(http.StatusTooManyRequests, "Retry-After: 30"), served},
 		}.run(t)
 		if (got.end == "200") != waits {

@@ -244,6 +244,16 @@ func TestLeases_AreExtendedOnlyIfTheyWouldEndBeforeTheirSession(t *testing.T) {
 	}
 }
 
+func TestLeases_DoNotExtendAShortSessionWithEveryReport(t *testing.T) {
+	r, c, resp := newRig(t), session("s"), granted("l", "capped")
+	c.TTL = 6 * time.Second
+	resp.Valid = gatewayapi.MillisOf(c.TTL)
+	r.Leases.Use(r.accept(c, resp))
+	if due := r.Leases.Due(r.now().Add(time.Second)); len(due) > 0 {
+		t.Errorf("the report asks for %v", due)
+	}
+}
+
 func TestLeases_KeepALeaseThatTheOperatorConfirms(t *testing.T) {
 	r := newRig(t)
 	l := r.accept(session("s"), granted("l", "plain"))

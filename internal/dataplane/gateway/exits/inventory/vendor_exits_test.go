@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
 
@@ -145,6 +146,10 @@ func TestVendorExits_KeepTheExitsThatAReportIsNotAbout(t *testing.T) {
 	r.update(gatewayapi.Update{Spent: []gatewayapi.SpentExit{{Principal: "team", Proxy: "another vendor", Target: "shop.test"}}})
 	if !own.IsUsable() || r.View.CooldownFor(session("s"), ofSession, "shop.test", r.now()).Active() {
 		t.Error("a report about another vendor has taken an exit out of use")
+	}
+	r.update(gatewayapi.Update{Spent: []gatewayapi.SpentExit{{Principal: "team", Proxy: "vendor", Target: policy.EveryTarget}}})
+	if own.IsUsable() || !ofSession.Vendor.IsUsable() {
+		t.Error("a report about all hosts does not leave exactly the exits of sessions to the operator")
 	}
 }
 
