@@ -29,7 +29,7 @@ func (s *State) repeatsConnection(t *failedTry) bool {
 		limit = maxBriefRepeats
 	}
 	// An HTTP proxy gets a plain request before it connects, so a refusal follows that request.
-	isSafePlain := !s.inspected() && t.repeatable && !t.Fault.Reused
+	isSafePlain := !s.inspected() && t.repeatable
 	switch {
 	case !s.hasRepeatsLeft(limit), t.ClientLeft, t.Aborted != nil, t.Cut:
 		return false

@@ -7,12 +7,16 @@ import (
 )
 
 func TestSameExit_IsKeptThroughAFailedConnection(t *testing.T) {
+	busy := fault(transport.Rejected, transport.Sent).with(func(e *played) { e.Fault.Busy = true })
 	checkStories(t, map[string]story{
 		"by a login": {
 			bound(page, Login), 4, []played{dead}, "retry (chance)",
 		},
 		"by a plain GET, which an HTTP proxy gets before it connects": {
 			bound(get, Session), 4, []played{reset}, "retry (chance)",
+		},
+		"also if the proxy says over an old connection that it is busy": {
+			bound(get, Session), 4, []played{busy.reused()}, "retry (chance)",
 		},
 		"but not by a plain POST": {
 			bound(post, Session), 4, []played{reset}, "fail upstream_failed (suspected)",
