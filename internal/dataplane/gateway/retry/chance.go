@@ -14,7 +14,7 @@ const maxOrdinary = 8
 // mayBeChance reports whether e is a failure that working proxies have now and then. A timeout is none, because second tries have had their
 // chance by then.
 func mayBeChance(e *Event) bool {
-	if e.Cut || e.Aborted != nil || e.ClientLeft {
+	if e.wasInterrupted() {
 		return false
 	}
 	gaveUp := e.Fault.Cause == transport.TunnelRefused && e.Sign == site.Timeout

@@ -28,7 +28,7 @@ func closedTunnel(f *transport.Fault) bool {
 
 // mayBeDeadLink reports whether a proxy can report a host that is down by e.
 func mayBeDeadLink(e *Event) bool {
-	if e.Kind != Failed || e.Cut || e.Aborted != nil || e.ClientLeft {
+	if e.wasInterrupted() {
 		return false
 	}
 	return closedTunnel(&e.Fault) || e.Fault.Sign() == site.NoConnection
@@ -40,7 +40,7 @@ func hasWorked(a *exits.Assessment) bool { return a.SiteHasWorked || a.GroupHasW
 // readAsDeadLink turns a closed tunnel into a refused one, unless the proxy is the likelier cause. Only an inspected request can wait for
 // a probe, so any other needs a proxy that serves other hosts.
 func readAsDeadLink(e *Event, inspected bool) {
-	if !mayBeDeadLink(e) || !closedTunnel(&e.Fault) || hasWorked(&e.Assessment) {
+	if e.wasInterrupted() || !closedTunnel(&e.Fault) || hasWorked(&e.Assessment) {
 		return
 	}
 	if !inspected && !e.ServesOthers {

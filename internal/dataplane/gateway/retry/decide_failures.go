@@ -53,7 +53,7 @@ func (s *State) afterFailure(e *Event) Action {
 	if e.Setback.Ordinary {
 		return s.afterOrdinary(e)
 	}
-	if e.Kind == Failed && e.Sign.Outcome == site.Unreachable && e.SiteHasWorked && !s.phase.isLast() && !s.BestEffort && !e.PerRequest {
+	if e.Sign.Outcome == site.Unreachable && e.SiteHasWorked && !s.phase.isLast() && !s.BestEffort && !e.PerRequest {
 		return s.afterUnreachable(e)
 	}
 	switch t := s.assess(e); {
@@ -135,8 +135,7 @@ func (s *State) describe(e *Event) failedTry {
 	t, f := s.assess(e), &e.Fault
 	closedWhileIdle := f.Reused && f.Cause != transport.TimedOut
 	turnedAway := e.Sign == site.NoConnection || e.Sign == site.Reset
-	unexplained := e.Kind == Failed && turnedAway && t.blame == exits.BlameUnclear
-	t.unreachable = unexplained && !s.inSession() && !s.BestEffort
+	t.unreachable = turnedAway && !s.inSession() && !s.BestEffort
 	mayWait := s.inspected() && !s.BestEffort && !t.late && e.Now.Before(s.Deadline)
 	t.brokenEntry = e.Listed && t.blame == exits.BlameProxy && s.Binding < StrictSession && mayWait
 	t.spent = s.inspected() && t.mayCountAtSite() && !e.Cut && !closedWhileIdle && !s.blocked.spend(e.MaxTries)

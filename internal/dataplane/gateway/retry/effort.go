@@ -175,7 +175,7 @@ func (s *State) exploresAfter(t *failedTry) bool {
 	if !s.inSession() {
 		turnedAway = turnedAway || t.Sign == site.NoConnection
 	}
-	return t.Kind == Failed && turnedAway && t.blame == exits.BlameUnclear && !t.isFinal() && !t.ClientLeft && s.mayExplore(&t.Event)
+	return t.Kind == Failed && turnedAway && !t.isFinal() && !t.ClientLeft && s.mayExplore(&t.Event)
 }
 
 // exploreAfter is explore after such a connection.

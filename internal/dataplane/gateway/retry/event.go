@@ -40,7 +40,7 @@ type Event struct {
 	Fault   transport.Fault
 	Cut     bool
 	Aborted *message.Failure
-	// Sign is set for Rejected, and for a failure of an inspected request that the site may have caused.
+	// Sign is set for Rejected, and for Failed if the request is inspected and the site may have caused the failure.
 	Sign site.Sign
 	// NeedsProbe says that only a probe can tell whether the proxy has failed, or a host that has never worked.
 	NeedsProbe bool
@@ -52,6 +52,9 @@ type Event struct {
 	// Took is set for Judged. It is how long the try and its verdict have taken.
 	Took time.Duration
 }
+
+// wasInterrupted reports whether the gateway or the client has ended the try, so that its failure says nothing about the proxy or the site.
+func (e *Event) wasInterrupted() bool { return e.Cut || e.Aborted != nil || e.ClientLeft }
 
 // restOf returns what is left of a pause between two tries. Through a slow proxy, the site has had much of the pause already.
 func (e *Event) restOf(pause time.Duration) time.Duration { return max(pause-e.Took, 0) }

@@ -31,7 +31,7 @@ func (s *State) repeatsConnection(t *failedTry) bool {
 	// An HTTP proxy gets a plain request before it connects, so a refusal follows that request.
 	isSafePlain := !s.inspected() && t.repeatable
 	switch {
-	case !s.hasRepeatsLeft(limit), t.ClientLeft, t.Aborted != nil, t.Cut:
+	case !s.hasRepeatsLeft(limit), t.wasInterrupted():
 		return false
 	case t.sent && !isSafePlain:
 		return false
