@@ -165,7 +165,7 @@ func (s *State) afterForbidden(e *Event) Action {
 	tierHasFailed := e.Unpromising || b.inTier >= triesPerTier
 	staysInTier := !e.HasDearer || mayBeLimit
 	switch {
-	case s.inSession() && (e.Verdict == blocks.Unknown || b.forbidden < maxForbidden):
+	case s.inSession() && b.forbidden < maxForbidden:
 		// Another request may soon find a page that shows whether the exit is refused, and a control may just have got past a limit.
 		b.wait = exits.WaitForAny
 		return later
@@ -176,10 +176,12 @@ func (s *State) afterForbidden(e *Event) Action {
 		b.inTier = 0
 		b.leftWorkingGroup = e.SiteHasWorked && !e.Unpromising
 		return Action{Step: Retry, next: higherTier}
-	case e.Verdict == blocks.Unknown && b.forbidden < maxForbidden && staysInTier:
+	case b.forbidden >= maxForbidden:
+	// The URL is forbidden through every exit that was worth trying.
+	case e.Verdict == blocks.Unknown && staysInTier:
 		// It may be a limit that the controls have met too.
 		return later
-	case b.forbidden < maxForbidden:
+	default:
 		return Action{Step: Retry}
 	}
 	return s.abandon(e)

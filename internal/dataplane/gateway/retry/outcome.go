@@ -47,10 +47,13 @@ func (r *run) responded(ctx context.Context) Event {
 // anotherTryMayHelp reports whether a proxy's own error page is kept from the client.
 func (r *run) anotherTryMayHelp(page *message.Head) bool {
 	s := &r.state
-	if s.Mode == Plain && s.Repeat == Always && s.hasRepeatsLeft(maxBriefRepeats) {
-		return page.Status != http.StatusGatewayTimeout
+	if s.Repeat != Always || page.Status == http.StatusGatewayTimeout {
+		return false
 	}
-	return s.mayAskPeer(page.Status) && r.peerMayHelp(page)
+	if s.Mode == Plain && s.hasRepeatsLeft(maxBriefRepeats) {
+		return true
+	}
+	return s.mayAskPeer() && r.peerMayHelp(page)
 }
 
 // peerMayHelp reports whether the proxy's error page may have a cause that is the exit's own: its address family or its resolver.

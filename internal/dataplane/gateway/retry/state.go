@@ -1,7 +1,6 @@
 package retry
 
 import (
-	"net/http"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
@@ -179,11 +178,9 @@ func (s *State) checksSilence(maxTries int) bool {
 	return s.inspected() && s.mayRepeat(maxTries) && !s.slow
 }
 
-// mayAskPeer reports whether a plain request may try a second exit after a proxy's error page with that status. The client gets the
-// next error page as it is.
-func (s *State) mayAskPeer(status int) bool {
-	return s.Binding == Unbound && s.Repeat == Always && s.failures.exits == 0 && status != http.StatusGatewayTimeout
-}
+// mayAskPeer reports whether a plain request may try a second exit after a proxy's error page. The client gets the next error page as
+// it is.
+func (s *State) mayAskPeer() bool { return s.Binding == Unbound && s.failures.exits == 0 }
 
 // mayResend reports whether the request may be sent again if it gets no whole response.
 func (s *State) mayResend(maxTries int) bool {
