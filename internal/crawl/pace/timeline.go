@@ -178,7 +178,8 @@ func (t *timeline) learn(limits []gatewayapi.Limit, now time.Time) {
 		if l.Revoked {
 			t.estimate = nil
 		}
-		if l.Accepted <= 0 || l.Span < 0 || l.Pause <= 0 || l.Closed < 0 || t.estimate == nil && !showsRate(l) {
+		isTooLittleForAGuess := t.estimate == nil && !showsRate(l)
+		if !isMeasurement(l) || isTooLittleForAGuess {
 			continue
 		}
 		if t.estimate == nil {
@@ -195,6 +196,11 @@ func (t *timeline) learn(limits []gatewayapi.Limit, now time.Time) {
 			t.estimate = nil
 		}
 	}
+}
+
+// isMeasurement reports whether a rate can be computed from the figures that a gateway has sent. A revocation has none.
+func isMeasurement(l gatewayapi.Limit) bool {
+	return l.Accepted > 0 && l.Span >= 0 && l.Pause > 0 && l.Closed >= 0
 }
 
 // earliest returns the first time at which b could have a turn, and the exit for it. Of several, that is the one with the oldest turn.
