@@ -184,7 +184,7 @@ func (o *observation) withoutControl(x *exit, q *Check) {
 		return
 	}
 	r := q.waiting[0]
-	urls := s.doubted.others(x.incident.urls)
+	urls := min(s.doubted.others(x.incident.urls), x.incident.inARow)
 	if o.group(x.Group).wasRefusedThroughout(x.Exit) { // a long list would otherwise need that many URLs for each of its exits
 		urls = max(urls, s.doubted.others(s.history.trouble.urls))
 	}

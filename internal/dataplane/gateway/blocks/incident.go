@@ -18,6 +18,8 @@ type incident struct {
 	end time.Time
 	// rejections includes controls. proven counts the first of them whose URL is known to work, and marked those that the meters know of.
 	rejections, proven, marked int
+	// inARow counts the rejections since the last page that the exit has fetched between them.
+	inARow int
 	// urls has the refused requests, and lacksControl says that Request.LacksControl holds for some.
 	urls         urlSet
 	lacksControl bool
@@ -40,11 +42,21 @@ type incident struct {
 
 func (i *incident) add(sign site.Sign, retryAfter time.Duration, now time.Time) {
 	i.rejections++
+	i.inARow++
 	if i.proven == 0 || sign == i.sign {
 		i.last = now
 	}
 	if retryAfter > 0 {
 		i.end = now.Add(retryAfter)
+	}
+}
+
+// addPage notes a normal response to a request that was under way when the exit was rejected. Rejections arrive sooner
+// than pages, so that scattered ones look like a run until then.
+func (i *incident) addPage(sent time.Time) {
+	i.unserved = false
+	if sent.After(i.began) {
+		i.inARow = 0
 	}
 }
 

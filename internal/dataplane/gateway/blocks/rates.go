@@ -126,7 +126,7 @@ func (r limitFinder) limitsExit(i *incident) bool {
 		frequent = several
 	}
 	announced := i.sign.Outcome == site.Limited && i.sign.NamesEnd
-	return announced || i.proven >= inARow || i.exit.meter.recent.count() >= frequent
+	return announced || min(i.proven, i.inARow) >= inARow || i.exit.meter.recent.count() >= frequent
 }
 
 // limitOfExit measures what the exit of i has accepted, and begins its next run.

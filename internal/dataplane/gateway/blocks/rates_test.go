@@ -44,6 +44,8 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		{"but not if its URL never works", tooManyTill, 0, unchanged, "none"},
 		{"one rejection lowers a known rate", tooMany, 1, func(s scene, i *incident) { s.learn(meansLimit, i.sign) }, "isolated"},
 		{"three in a row", forbidden, 3, unchanged, "exit"},
+		{"but not with a page between them", forbidden, 3, func(_ scene, i *incident) { i.addPage(at(0.5)) }, "none"},
+		{"a page that was sent with the first does not end the run", forbidden, 3, func(_ scene, i *incident) { i.addPage(epoch) }, "exit"},
 		{"errors come in clusters", badGateway, 4, unchanged, "none"},
 		{"but not in such long ones", badGateway, 5, unchanged, "exit"},
 		{"frequent ones at one exit", unavailable, 1, func(s scene, _ *incident) { s.exit.meter.recent.mark(5) }, "exit"},
@@ -99,7 +101,7 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		{"a further URL works after the limit was learned", tooMany, 4, func(_ scene, i *incident) { i.used = true }, "none"},
 	} {
 		s := newScene(c.sign)
-		i := &incident{exit: s.exit, sign: c.sign, began: epoch, last: at(1), reopened: at(2), proven: c.proven, accepted: run{count: 30, since: at(-10)}}
+		i := &incident{exit: s.exit, sign: c.sign, began: epoch, last: at(1), reopened: at(2), proven: c.proven, inARow: c.proven, accepted: run{count: 30, since: at(-10)}}
 		c.change(s, i)
 		got, isComplete := "none", i.showsSomething()
 		switch limit, found := (limitFinder{s.moment}).limitIn(i); {
@@ -140,7 +142,7 @@ func TestTheRateOfTheFirstExitToReopenCoversAllOnlyIfMostAreStillLimited(t *test
 			state.served = true
 			s.site.exits[id] = &exit{exitState: state, seen: s.now}
 		}
-		i := &incident{exit: s.exit, sign: tooMany, began: epoch, last: at(1), reopened: at(2), proven: rejectionsToLimit}
+		i := &incident{exit: s.exit, sign: tooMany, began: epoch, last: at(1), reopened: at(2), proven: rejectionsToLimit, inARow: rejectionsToLimit}
 		limit, found := limitFinder{s.moment}.limitIn(i)
 		if coversAll := limit.Exit == ""; !found || coversAll != c.wantCoversAll {
 			t.Errorf("%s: found a limit: %t, for the exit %q; want it for all: %t", name, found, limit.Exit, c.wantCoversAll)

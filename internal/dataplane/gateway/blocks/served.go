@@ -90,8 +90,8 @@ func (o *observation) accept(x *exit, e exitEvent, origin Origin, static bool) {
 	hadWorked := x.served
 	wasNew := !x.served && !x.streak.confirmed
 	wasRejected := x.phase > working && !e.sent.Before(x.streak.last)
-	if i := x.incident; i != nil && e.sent.Before(i.last) { // the request was under way when the exit was rejected
-		i.unserved = false
+	if i := x.incident; i != nil && e.sent.Before(i.last) {
+		i.addPage(e.sent)
 	}
 	if x.phase == untried {
 		g.firstTries.addServed()

@@ -1,0 +1,38 @@
+package blocks_test
+
+import (
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+)
+
+func TestRefusalsDuringAUselessControlBlameTheExitOnlyIfNoPageCameBetweenThem(t *testing.T) {
+	for name, c := range map[string]struct {
+		servesPage bool
+		want       blocks.Access
+	}{
+		"ten in a row":        {false, blocks.AwaitsTest},
+		"a page between them": {true, blocks.Open},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, a := newStory(t), list(2)[0]
+			s.warmUp(a)
+			s.reply(status403, under("/refused"))
+			s.reply(status503, toControls)
+			s.holdsControls = true
+			s.get(a, "/refused")
+			var pageArrives func() *blocks.Case
+			if c.servesPage {
+				pageArrives = s.request("").send(a)
+			}
+			for _, letter := range "abcdefghi" {
+				s.get(a, "/refused/"+string(letter))
+			}
+			if c.servesPage {
+				pageArrives()
+			}
+			s.sendControls()
+			s.wantAccess(a, c.want)
+		})
+	}
+}
