@@ -10,6 +10,11 @@ import (
 const (
 	// A sample has at least so many rejections and lasts at least this long, so that the rate has had time to change.
 	sampleRejections, sampleTime = 8, 2 * time.Second
+	// rejectionsBesideUnpaced are enough for a comparison with the time before the pacing, because each of them takes long at a low rate.
+	rejectionsBesideUnpaced = 4
+	// leastUnpacedShare is the share of rejections from which on that time counts. Fewer have not caused the pacing, and
+	// may have come during a burst that a true limit allows.
+	leastUnpacedShare = 0.1
 	// A sample is in vain if both its rate and its pages a second are below clearlyLess of the best sample's, although its rejections per
 	// page are at least similar to those. Under a limit, a lower rate has far fewer.
 	clearlyLess, similar = 0.75, 0.4
@@ -58,8 +63,11 @@ type Comparison struct {
 	// counts are those of the last incident, which began at began.
 	counts Counts
 	began  time.Time
-	// wasPaced says that a rate applied by then. Otherwise many requests were under way, whose pages belong to no rate.
+	// ends is when the comparison begins again. Each incident at a learned rate puts that off.
+	ends time.Time
+	// wasPaced says that an incident has come at a learned rate. unpaced sums up the times between the incidents before that one.
 	wasPaced bool
+	unpaced  sample
 	// current is the sample that is being taken, and best the one with the most pages a second.
 	current, best sample
 	// chance is the measured share of rejections that no rate avoids. It applies until chanceEnds.
@@ -92,7 +100,13 @@ func (s sample) pageRate() float64 { return s.pages / s.seconds }
 func (s sample) leastPageRate() float64 { return (s.pages - math.Sqrt(s.pages)) / s.seconds }
 func (s sample) mostPageRate() float64  { return (s.pages + math.Sqrt(s.pages)) / s.seconds }
 
-func (s sample) rate() float64 { return s.paced / s.gaps }
+// rate returns the mean learned rate, which is infinite without pacing.
+func (s sample) rate() float64 {
+	if s.paced == 0 {
+		return math.Inf(1)
+	}
+	return s.paced / s.gaps
+}
 
 func (s sample) share() float64 { return s.rejections / (s.pages + s.rejections) }
 
@@ -116,35 +130,58 @@ func (s sample) isInVainBeside(best sample) bool {
 
 // Judge says what has caused i.
 func (c *Comparison) Judge(i Incident, now time.Time) Verdict {
-	if i.Began.Sub(c.began) > chanceMemory {
-		*c = Comparison{counts: i.Counts, began: i.Began, wasPaced: i.Rate > 0}
+	if i.Began.After(c.ends) {
+		*c = Comparison{counts: i.Counts, began: i.Began, ends: i.Began.Add(chanceMemory), wasPaced: i.Rate > 0}
 		return MayBeLimit
 	}
-	c.confirmed = c.Confirms(i.Counts, now)
+	if i.Rate > 0 {
+		c.ends = policy.Later(c.ends, i.Began.Add(chanceMemory))
+		c.confirmed = c.Confirms(i.Counts, now)
+	}
 	latest := c.advance(i)
-	if c.ExpectsChance(now) && !c.exceedsChance(latest) {
+	if c.expectsChance(now) && !c.exceedsChance(latest) {
 		c.current = sample{}
 		return WithinChance
 	}
-	if !c.wasPaced {
-		c.wasPaced = i.Rate > 0
+	switch {
+	case c.wasPaced:
+		c.current = c.current.plus(latest)
+	case i.Rate > 0: // the time in which the pacing began belongs to neither sample
+		c.wasPaced = true
+	default:
+		c.unpaced = c.unpaced.plus(latest)
+	}
+	both, isInVain := c.compare(i.Closed)
+	if !isInVain {
 		return MayBeLimit
 	}
-	c.current = c.current.plus(latest)
-	// A sample must cover whole windows of a limit. One that consists of a closure says nothing about the rate.
-	if c.current.paced == 0 || c.current.rejections < sampleRejections || c.current.seconds < max(sampleTime, 2*i.Closed).Seconds() {
-		return MayBeLimit
-	}
+	ends := now.Add(chanceMemory)
+	*c = Comparison{counts: c.counts, began: c.began, ends: ends, chance: both.highestShare(), chanceEnds: ends}
+	return ShownToBeChance
+}
+
+// compare reports whether the current sample is in vain beside a faster one, and returns the sum of the two. It begins
+// the next sample if the current one is complete. closed is how long the last incident has lasted.
+func (c *Comparison) compare(closed time.Duration) (both sample, isInVain bool) {
 	s := c.current
+	// A sample must cover whole windows of a limit. One that consists of a closure says nothing about the rate.
+	shortest := max(sampleTime, 2*closed).Seconds()
+	if s.paced == 0 || s.seconds < shortest {
+		return sample{}, false
+	}
+	// Pacing can cost most of the pages at once, and all paced samples are then too slow to show the loss.
+	unpacedCounts := c.unpaced.seconds >= shortest && c.unpaced.share() >= leastUnpacedShare
+	if unpacedCounts && s.rejections >= rejectionsBesideUnpaced && s.isInVainBeside(c.unpaced) {
+		return s.plus(c.unpaced), true
+	}
+	if s.rejections < sampleRejections {
+		return sample{}, false
+	}
 	c.current = sample{}
 	if c.best.pages == 0 || s.leastPageRate() > c.best.leastPageRate() {
 		c.best = s
 	}
-	if !s.isInVainBeside(c.best) {
-		return MayBeLimit
-	}
-	*c = Comparison{counts: c.counts, began: c.began, chance: s.plus(c.best).highestShare(), chanceEnds: now.Add(chanceMemory)}
-	return ShownToBeChance
+	return s.plus(c.best), s.isInVainBeside(c.best)
 }
 
 // advance returns the time from the beginning of the last incident until that of i. A limit is used up at both ends of that time, so
@@ -172,11 +209,11 @@ func (c *Comparison) exceedsChance(latest sample) bool {
 	return c.excess > certainty
 }
 
-// ExpectsChance reports whether the site is known to reject some requests at any rate.
-func (c *Comparison) ExpectsChance(now time.Time) bool { return now.Before(c.chanceEnds) }
+// expectsChance reports whether the site is known to reject some requests at any rate.
+func (c *Comparison) expectsChance(now time.Time) bool { return now.Before(c.chanceEnds) }
 
 // Confirms reports whether the rejections have once ceased after a limit, as they would not under chance.
 func (c *Comparison) Confirms(counts Counts, now time.Time) bool {
 	hasCeased := !c.began.IsZero() && counts.Pages-c.counts.Pages >= pagesThatConfirm
-	return c.confirmed || hasCeased && !c.ExpectsChance(now)
+	return c.confirmed || hasCeased && !c.expectsChance(now)
 }

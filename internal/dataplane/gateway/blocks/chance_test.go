@@ -2,6 +2,7 @@ package blocks_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
@@ -35,4 +36,24 @@ func TestRefusalsDuringAUselessControlBlameTheExitOnlyIfNoPageCameBetweenThem(t 
 			s.wantAccess(a, c.want)
 		})
 	}
+}
+
+func TestChanceWithOneSignDoesNotDropARateThatAnotherHasTaught(t *testing.T) {
+	s, a := newStory(t), list(2)[0]
+	s.warmUp(a)
+	crawlWithErrors := func(interval time.Duration, options ...option) {
+		for range 20 {
+			for range 7 {
+				s.get(a, "", options...)
+				s.wait(interval)
+			}
+			s.reply(status502, times(1))
+			f := s.request("", options...)
+			f.try(a)
+			f.try(a)
+		}
+	}
+	crawlWithErrors(50 * time.Millisecond)
+	crawlWithErrors(time.Second, func(f *fetch) { f.Rates.Site = 1 })
+	wantEffects[blocks.LearnRate](s, 0)
 }

@@ -225,30 +225,21 @@ func (o *observation) learnFrom(i *incident) {
 		return
 	}
 	o.learn(meansChance, i.sign)
-	isCompared := o.knows(meansLimit, i.sign) || o.expectsChance(i.sign)
-	if isCompared && o.isChance(i) {
+	if o.isChance(i) {
 		i.marked = i.proven
 		return
 	}
 	limit, found := limitFinder{o.moment}.limitIn(i)
-	if found && !isCompared {
-		o.isChance(i) // the comparison begins
-	}
 	if found && isWorthARate(&limit, i.sign) {
 		o.emit(LearnRate{Limit: limit})
 	}
-}
-
-func (m moment) expectsChance(sign site.Sign) bool {
-	t := m.site.tallies.get(sign, m.now)
-	return t.comparison.ExpectsChance(m.now)
 }
 
 // isChance passes i to the comparison for its sign.
 func (o *observation) isChance(i *incident) bool {
 	t := o.tally(i.sign)
 	verdict := t.comparison.Judge(pace.Incident{Counts: t.counts(i.servedBefore), Rate: i.rate, Began: i.began, Closed: i.reopened.Sub(i.began)}, o.now)
-	if verdict == pace.ShownToBeChance {
+	if verdict == pace.ShownToBeChance && o.knows(meansLimit, i.sign) { // otherwise another sign has taught the rate
 		o.learn(endsByItself, i.sign)
 		o.revokeLimit(i.sign, "lower rates have only brought fewer pages")
 	}
