@@ -14,7 +14,7 @@ func TestScheduler_InheritsARateOnlyFromAnotherSchedulerAndNeverAnAbsurdOne(t *t
 		lines := []gatewayapi.Line{{Waiting: 1, Inspected: true, Exits: []string{"a"}}}
 		return s.Grant(Caller{}, &gatewayapi.SiteDemand{Site: "shop.test", Lines: lines, Remembered: remembered}, now)
 	}
-	for reported, want := range map[float64]float64{2: 2, 1e-300: minInheritedRate, 1e300: maxRate, -1: 0} {
+	for reported, want := range map[float64]float64{2: 2, 1e-300: 1.0 / 60, 1e300: 10_000, -1: 0} {
 		old := &gatewayapi.LearnedRate{Scheduler: "old", PerExit: reported, Window: math.MaxInt64}
 		s := &Scheduler{}
 		turns := ask(s, old)

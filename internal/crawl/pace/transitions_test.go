@@ -50,7 +50,7 @@ func TestAnEstimateMovesBetweenItsPhases(t *testing.T) {
 }
 
 func TestARateReachesOnlyAsFarAsItsEvidence(t *testing.T) {
-	many := make([]string, maxLimitedExits+1)
+	many := make([]string, 257)
 	for i := range many {
 		many[i] = fmt.Sprint(i)
 	}
@@ -64,6 +64,7 @@ func TestARateReachesOnlyAsFarAsItsEvidence(t *testing.T) {
 		{"another exit", []string{"a"}, "b", "", false},
 		{"a new ID of a limited vendor", []string{"vendor"}, "id-7", "vendor", true},
 		{"a limit that names no exit, as from an older gateway", []string{"a", ""}, "b", "", true},
+		{"as many exits as can be named", many[:256], "b", "", false},
 		{"too many exits to name", many, "b", "", true},
 	} {
 		var r reach
@@ -125,6 +126,7 @@ func TestStrayRejectionsLowerNothing(t *testing.T) {
 func TestAPageOrTwoOfASlowCrawlShowNoRateUnlessTheLimitIsMetAgain(t *testing.T) {
 	for limit, want := range map[gatewayapi.Limit]bool{
 		{Accepted: 2, Span: 60_000}: false, {Accepted: 3, Span: 60_000}: true, {Accepted: 1, Span: 60_000, Cycle: 60_000}: true, {Accepted: 1, Span: 1000}: true,
+		{Accepted: 2, Span: 19_000, Pause: 999}: true, {Accepted: 2, Span: 19_000, Pause: 1000}: false,
 	} {
 		if showsRate(limit) != want {
 			t.Errorf("%+v shows a rate: %t", limit, !want)
