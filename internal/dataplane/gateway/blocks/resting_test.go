@@ -55,12 +55,11 @@ func TestARefusedEntryOfALongListNeedsNoControlUnlessSomethingElseMayBeTheCause(
 			wantEqual(s, "moves on without a control", len(s.controls) == 0, c.movesOn)
 		})
 	}
-	tell(t, "the trial of a blocked list is judged at once", func(s *story) {
+	tell(t, "the one try of a further entry of a blocked list is judged at once", func(s *story) {
 		s.reply(status403, through(entries...))
 		s.warmUp(entries[:3]...)
-		s.wait(time.Minute)
 		s.warmUp(exitA)
-		s.wantVerdict(s.get(used, ""), blocks.ExitRefused)
+		s.wantVerdict(s.get(unused, ""), blocks.ExitRefused)
 	}, controlPath("/health"))
 	tell(t, "a stated end is checked", func(s *story) {
 		s.warmUp(used, entries[1])
