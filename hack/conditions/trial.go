@@ -83,7 +83,10 @@ func (tr *trials) try(ctx context.Context, t test) error {
 		}
 	}
 	limit := 3*time.Second + 4*unchanged.Took
-	needed := neededAmong(open, func(off []int) bool { return t.differsWithout(ctx, off, unchanged, limit) })
+	var needed []int
+	for _, group := range groupsOf(open) {
+		needed = append(needed, neededAmong(group, func(off []int) bool { return t.differsWithout(ctx, off, unchanged, limit) })...)
+	}
 	// A second run with more time keeps a busy machine or an unlucky schedule from counting as a test.
 	needed = slices.DeleteFunc(needed, func(number int) bool { return !t.differsWithout(ctx, []int{number}, unchanged, 2*limit) })
 	if err := ctx.Err(); err != nil {
@@ -93,10 +96,21 @@ func (tr *trials) try(ctx context.Context, t test) error {
 	return nil
 }
 
+// groupsOf divides conditions into the sets that are switched off together. One condition can hide the effect of another, so the sets are
+// small, and neighbours in the source get into different ones. A needed condition can still be missed, unless -only selects it alone.
+func groupsOf(conditions []int) [][]int {
+	const largestGroup = 4
+	groups := make([][]int, (len(conditions)+largestGroup-1)/largestGroup)
+	for i, number := range slices.Sorted(slices.Values(conditions)) {
+		groups[i%len(groups)] = append(groups[i%len(groups)], number)
+	}
+	return groups
+}
+
 // neededAmong returns the conditions that make a test differ when they alone are off. Most tests need none of them, so it first
 // switches off all at once, and halves the set only if the test then differs.
 func neededAmong(conditions []int, differsWithout func([]int) bool) []int {
-	if len(conditions) == 0 || !differsWithout(conditions) {
+	if !differsWithout(conditions) {
 		return nil
 	}
 	if len(conditions) == 1 {
