@@ -32,12 +32,17 @@ func (c *candidates) scopeTest(e inventory.Exit, standing blocks.Standing) scope
 }
 
 func (c *candidates) mayTestPath(e inventory.Exit) bool {
-	r := c.request
-	if r.crawled == nil || len(c.need.Rejections) > 0 || len(c.beside) > 0 || r.Page.Decoration {
+	if !c.suitsPathTest() {
 		return false
 	}
 	at, may := c.nextTest(e, scopes.ByPath)
 	return may && !at.After(c.now)
+}
+
+// suitsPathTest reports whether the response to the next try would show that a limit is only on another path.
+func (c *candidates) suitsPathTest() bool {
+	r := c.request
+	return r.crawled != nil && len(c.need.Rejections) == 0 && len(c.beside) == 0 && !r.Page.Decoration
 }
 
 func (c *candidates) nextTest(e inventory.Exit, by scopes.Dimension) (at time.Time, may bool) {

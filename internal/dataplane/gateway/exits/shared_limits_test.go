@@ -34,6 +34,18 @@ func TestLimitOnOneSection(t *testing.T) {
 		g.page().gets("a")
 		g.page(news).isRefused(exits.RateLimited)
 	})
+	for name, other := range map[string]func(*gateway) *request{
+		"an image": func(g *gateway) *request { return g.page(image) },
+		"a retry": func(g *gateway) *request {
+			rejections := g.page(at("other.test")).gets("a").isRejected(overloaded).need.Rejections
+			return g.page().needs(func(n *exits.Need) { n.Rejections = rejections })
+		},
+	} {
+		limitedSearch(t, "is tested by a page right after "+name+" has been refused", func(g *gateway) {
+			other(g).isRefused(exits.RateLimited)
+			g.page().gets("a")
+		})
+	}
 	limitedSearch(t, "is not tested at a learned rate, which that section has caused", func(g *gateway) {
 		g.paceAfterLimit(shop)
 		for range 2 {

@@ -50,6 +50,7 @@ type surveyKey struct {
 	login               gatewayapi.Digest
 	selector, host      string
 	session, bestEffort bool
+	suitsPathTest       bool
 	tiers               policy.Tiers
 	classes             scopes.Classes
 	perRequest          PerRequestUse
@@ -62,7 +63,7 @@ func (c *candidates) surveyKey(tiers policy.Tiers) (_ surveyKey, isCommon bool) 
 	hasOwnStanding := c.need.LastResort || c.inStrictSession() || r.isControl() || len(c.beside) > 0
 	return surveyKey{
 		login: c.client.Password, selector: c.client.Selector, host: r.Host, session: c.inSession(), bestEffort: r.Page.BestEffort, tiers: tiers,
-		classes: scopes.Classes{Path: c.surveyClass(), Owner: r.classes.Owner}, perRequest: r.PerRequest,
+		classes: scopes.Classes{Path: c.surveyClass(), Owner: r.classes.Owner}, perRequest: r.PerRequest, suitsPathTest: c.suitsPathTest(),
 	}, !excludesProxies && !hasOwnStanding
 }
 
