@@ -31,13 +31,13 @@ func (c *candidates) hasDearer(tier policy.Tier) bool { return !c.inSession() &&
 
 // hasExitAbove is hasDearer without regard to a session. An exit that the site refuses does not count, not even for a tunnel.
 func (c *candidates) hasExitAbove(tier policy.Tier) bool {
-	if c.client.Pin != "" || c.request.Page.staysInTier() {
+	if c.request.Page.staysInTier() {
 		return false
 	}
 	// Going through the kinds first saves going through a large tier that the request cannot afford.
 	var affordable policy.Tiers
 	for k := range c.m.view.Kinds(c.client) {
-		if k.Available && c.mayUseTier(k.Namespace, k.Tier) && k.Coverage.Closed(c.client.Principal, c.now) == nil {
+		if c.mayUseTier(k.Namespace, k.Tier) && k.Coverage.Closed(c.client.Principal, c.now) == nil {
 			affordable |= policy.Only(k.Tier)
 		}
 	}

@@ -151,7 +151,7 @@ func (c *chooser) granted(call *leaseCall, resp *gatewayapi.LeaseResponse) choic
 	case !c.mayUseLease(l), followed != nil && followed != l.Exit.Proxy: // in the second case, the proxy that the request follows is full
 		leases.DropIfUnused(l)
 	default:
-		surveyed := c.inspected() && c.hindered
+		surveyed := c.hindered
 		if used := c.useLease(l); used.action != ask {
 			return used
 		}

@@ -151,7 +151,7 @@ func (c *Check) stepLocked(now time.Time) blocks.Step {
 		return blocks.Step{}
 	}
 	step := c.origin.known().NextStep(c.check, now)
-	if c.origin.exit.Proxy.Removed && step.Kind == blocks.Test {
+	if c.origin.exit.Proxy.Removed {
 		step.At = now
 	}
 	step.Elsewhere = step.Elsewhere && c.isWanted(step)

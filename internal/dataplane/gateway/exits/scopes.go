@@ -25,7 +25,7 @@ func (c *candidates) scopeTest(e inventory.Exit, standing blocks.Standing) scope
 		return scopeTest{by: scopes.ByOwner}
 	case standing.Access == blocks.AwaitsTest && c.mayTestPath(e):
 		return scopeTest{by: scopes.ByPath}
-	case mayTestOwner && at.Before(standing.Until), mayTestOwner && standing.Access == blocks.Excluded:
+	case mayTestOwner && (at.Before(standing.Until) || standing.Access == blocks.Excluded):
 		return scopeTest{due: at}
 	}
 	return scopeTest{}

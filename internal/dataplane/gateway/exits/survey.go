@@ -127,7 +127,7 @@ func (c *candidates) takeSurvey(tiers policy.Tiers) *survey {
 func (c *candidates) addToSurvey(s *survey, p *inventory.Proxy, found obstacle) {
 	group := c.known(p.Spec.Namespace).Group(p.Spec.Group)
 	s.groupLeft = s.groupLeft || !group.Blocked
-	if group.Blocked && !group.Prohibited && s.refusingSite == "" {
+	if group.Blocked && !group.Prohibited {
 		s.refusingSite = c.siteKey(p.Spec.Namespace).Site
 	}
 	standing := c.standing(anyExitOf(p))

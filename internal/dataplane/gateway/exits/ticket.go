@@ -53,7 +53,7 @@ func (s *Search) newTicket(t *Try, keep bool) *ticket {
 	k.Line.Tier = t.spec.Tier
 	k.Line.Without = c.obstaclesAsText(t.subject.Scope)
 	switch {
-	case c.inspected() && c.need.LastResort:
+	case c.need.LastResort:
 		k.Line.Priority = pacing.LastResort
 	case len(c.beside) > 0:
 		k.Line.Priority = pacing.SecondTry

@@ -43,7 +43,7 @@ func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 	if changes.Withdrawn || urgent {
 		m.o.ReportDue.Send() // a drain, or the client that caused the change, waits for the acknowledgement
 	}
-	if snapshot || u.Settings != nil || u.Sites != nil || u.Budgets != nil || len(u.Proxies) > 0 || urgent {
+	if u.Settings != nil || u.Sites != nil || u.Budgets != nil || len(u.Proxies) > 0 || urgent {
 		m.waiting.wake()
 	}
 }
