@@ -60,15 +60,16 @@ func TestCrawlDelay(t *testing.T) {
 		g.serves("a")
 		expect(g, "the Crawl-delay", g.page().isRefused(exits.RateLimited).CrawlDelay, 0)
 	})
-	story(t, "does not move a request off the exit for which it was queued", func(g *gateway) {
+	story(t, "does not move a request to an exit whose stated rate it has not waited for", func(g *gateway) {
 		g.set("a b")
-		g.load("b", 5)
-		g.crawlDelay = time.Second
+		g.crawlDelay = 3 * time.Second
 		spec := ratePerExit(60)
 		spec.Robots = "crawler"
 		g.setSite(spec)
 		g.serves("a")
-		g.page().getsAfter("b", time.Second)
+		g.after(time.Second, func() { g.remove("b") })
+		g.page().acquire()
+		expect(g, "the open tries", len(g.report().Open), 0)
 	})
 }
 
