@@ -9,6 +9,8 @@ import (
 	"testing"
 )
 
+const threatModel = "docs/operations/threat-model.md"
+
 var (
 	namedTest   = regexp.MustCompile("`(Test[A-Za-z0-9_]+)`")
 	namedFlag   = regexp.MustCompile("`(--[a-z0-9-]+)")
@@ -36,11 +38,11 @@ func allTests(t *testing.T) map[string][]string {
 	return out
 }
 
-// TestWhatIsPromisedIsThere holds the two pages on which people decide whether to trust a release to the repository.
+// TestWhatIsPromisedIsThere holds the pages on which people decide whether to trust a release to the repository.
 func TestWhatIsPromisedIsThere(t *testing.T) {
 	tests, flags, rules, makefile := allTests(t), read(t, "docs/reference/flags.md"), read(t, "docs/reference/guarantees.md"), read(t, "Makefile")
 	epx := read(t, "docs/reference/epx.md")
-	for _, page := range []string{"SECURITY.md", "docs/development/releases.md"} {
+	for _, page := range []string{"SECURITY.md", threatModel, "docs/development/releases.md"} {
 		text := read(t, page)
 		each := func(what *regexp.Regexp, is func(string) bool) {
 			t.Helper()
@@ -60,14 +62,14 @@ func TestWhatIsPromisedIsThere(t *testing.T) {
 		each(namedRule, func(rule string) bool { return strings.Contains(rules, "**"+rule+".**") })
 		each(namedTarget, func(name string) bool { return strings.Contains(makefile, "\n"+name+":") })
 		each(namedPath, exists("."))
-		if page == "SECURITY.md" {
+		if page == threatModel {
 			each(namedFlag, func(flag string) bool { return strings.Contains(flags+epx, "| `"+flag+"` ") })
 		}
 		each(linked, func(link string) bool { return strings.Contains(link, "://") || exists(filepath.Dir(page))(link) })
 	}
 }
 
-// threatTests names the tests that cover the mitigations of each threat in SECURITY.md, by heading.
+// threatTests names the tests that cover the mitigations of each threat in the threat model, by heading.
 func threatTests() map[string][]string {
 	return map[string][]string{
 		"Open relay": {
@@ -139,11 +141,11 @@ func threatTests() map[string][]string {
 
 // TestEveryThreatIsAnsweredWhole checks that each threat has an attacker, mitigations, tests that exist, and the remaining risk.
 func TestEveryThreatIsAnsweredWhole(t *testing.T) {
-	_, threats, _ := strings.Cut(read(t, "SECURITY.md"), "\n## Threats\n")
+	_, threats, _ := strings.Cut(read(t, threatModel), "\n## Threats\n")
 	parts := strings.Split(threats, "\n### ")[1:]
 	tests, covering := allTests(t), threatTests()
 	if len(parts) != len(covering) {
-		t.Fatalf("SECURITY.md has %d threats, threatTests has %d", len(parts), len(covering))
+		t.Fatalf("the threat model has %d threats, threatTests has %d", len(parts), len(covering))
 	}
 	for _, p := range parts {
 		title, _, _ := strings.Cut(p, "\n")
