@@ -46,7 +46,7 @@ func (r *Run) Begin(m *message.Request, host string) *Request {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.state.BareHost == "" && !strings.ContainsAny(host, ".:") {
+	if r.state.BareHost == "" && isBare(host) {
 		r.state.BareHost = req.outcome.Host
 	}
 	r.open.begin(&req.outcome, &req.overlap)
@@ -55,6 +55,9 @@ func (r *Run) Begin(m *message.Request, host string) *Request {
 	}
 	return req
 }
+
+// isBare leaves localhost out, because NO_PROXY has that already.
+func isBare(host string) bool { return host != "localhost" && !strings.ContainsAny(host, ".:") }
 
 func (r *Request) enterLocked(next phase) {
 	r.run.countLocked(r.phase, r.outcome.Host, -1)

@@ -87,6 +87,16 @@ func TestRun_OnlyWhatCanBeAPageWaitsOrReceives(t *testing.T) {
 	}
 }
 
+func TestRun_NamesTheFirstHostOfALocalNetwork(t *testing.T) {
+	run := New(losses.NewLedger())
+	for _, host := range []string{"shop.test", "localhost", "2001:db8::1", "splash", "redis"} {
+		run.Begin(get("/"), host)
+	}
+	if got := run.State().BareHost; got != "splash" {
+		t.Errorf("the host is %q", got)
+	}
+}
+
 // reader is the client of a stream. It reads nothing until resume is closed.
 type reader struct {
 	message.Buffer
