@@ -133,6 +133,7 @@ func withEitherGateway(r *jobRig, cases map[string]jobCase) map[string]func(*tes
 	return tests
 }
 
+//nolint:tparallel // together runs the subtests at the same time, and the last one kills the gateway.
 func TestRunJob_SucceedsOnlyIfItsCrawlHas(t *testing.T) {
 	tier.Standard(t)
 	t.Parallel()
