@@ -15,6 +15,8 @@ const (
 	// leastUnpacedShare is the share of rejections from which on that time counts. Fewer have not caused the pacing, and
 	// may have come during a burst that a true limit allows.
 	leastUnpacedShare = 0.1
+	// mostUnpacedShare is the share up to which that time counts. Beyond it, its few pages can be the last ones of such a burst.
+	mostUnpacedShare = 0.5
 	// A sample is in vain if both its rate and its pages a second are below clearlyLess of the best sample's, although its rejections per
 	// page are at least similar to those. Under a limit, a lower rate has far fewer.
 	clearlyLess, similar = 0.75, 0.4
@@ -170,7 +172,8 @@ func (c *Comparison) compare(closed time.Duration) (both sample, isInVain bool) 
 		return sample{}, false
 	}
 	// Pacing can cost most of the pages at once, and all paced samples are then too slow to show the loss.
-	unpacedCounts := c.unpaced.seconds >= shortest && c.unpaced.share() >= leastUnpacedShare
+	unpacedShare := c.unpaced.share()
+	unpacedCounts := c.unpaced.seconds >= shortest && unpacedShare >= leastUnpacedShare && unpacedShare <= mostUnpacedShare
 	if unpacedCounts && s.rejections >= rejectionsBesideUnpaced && s.isInVainBeside(c.unpaced) {
 		return s.plus(c.unpaced), true
 	}

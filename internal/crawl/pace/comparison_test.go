@@ -98,6 +98,8 @@ func TestASampleIsComparedOnlyOnceItIsLargeEnough(t *testing.T) {
 		"three rejections beside no pacing":  {Comparison{current: slow(3, 2), unpaced: unpaced(10, 2)}, 0, false},
 		"too short a time before the pacing": {Comparison{current: slow(4, 2), unpaced: unpaced(10, 1.99)}, 0, false},
 		"a burst with stray rejections":      {Comparison{current: slow(4, 2), unpaced: unpaced(9.9, 2)}, 0, false},
+		"every second request rejected":      {Comparison{current: slow(7, 2), unpaced: unpaced(50, 2)}, 0, true},
+		"the last pages of a burst":          {Comparison{current: slow(7, 2), unpaced: unpaced(51, 2)}, 0, false},
 	} {
 		if _, got := c.comparison.compare(c.closed); got != c.want {
 			t.Errorf("%s: in vain: %t", name, got)

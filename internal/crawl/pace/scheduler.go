@@ -24,8 +24,8 @@
 //  5. Forget. A rate ends six minutes after the last limit, or 55 minutes if a limit has cost an exit.
 //  6. Compare (comparison.go). The gateway sums up pages and rejections in samples of at least eight rejections. If a lower rate has
 //     brought clearly fewer pages and about as many rejections for each, the rejections are chance and the rate is dropped. Four
-//     rejections are enough beside the time before the pacing, if a tenth of those requests were rejected. For five minutes, only
-//     rejections well beyond the measured share then count as a limit.
+//     rejections are enough beside the time before the pacing, if between a tenth and half of those requests were rejected. For five
+//     minutes, only rejections well beyond the measured share then count as a limit.
 package pace
 
 import (
