@@ -165,10 +165,24 @@ func TestRunJob_SucceedsOnlyIfItsCrawlHas(t *testing.T) {
 			t.Error(j)
 		}
 	}
+	for minPages, want := range map[string]summary.Outcome{"1": summary.Succeeded, "2": summary.TooFewPages} {
+		tests["one of two pages is reported, with --min-pages "+minPages] = func(t *testing.T) {
+			const script = `curl -s https://shop.test/; curl -s -x "$(echo "$https_proxy" | sed -E 's/,run(%2F|\/)[A-Z0-9]+//')" https://shop.test/`
+			j := r.run(t, script, "--attr", "plan=free", "--min-pages", minPages)
+			isUnchecked := strings.Contains(j.notes, "--min-pages cannot be checked")
+			if j.Outcome != want || !j.Incomplete || isUnchecked != (want == summary.TooFewPages) {
+				t.Error(j)
+			}
+		}
+	}
 	together(t, tests)
 
 	t.Run("a broken stream does not pass", func(t *testing.T) {
-		j := r.run(t, fmt.Sprint("curl -s https://shop.test/; kill -s KILL ", serve.Pid), "--attr", "plan=free", "--max-lost", "100%")
+		// The first request gets a 407, and the report of the login that follows is usually lost with the gateway.
+		j := r.run(t, fmt.Sprint("curl -s --proxy-anyauth https://shop.test/; kill -s KILL ", serve.Pid), "--attr", "plan=free", "--max-lost", "100%")
+		if j.Lost.Count > 0 || strings.Contains(j.notes, "no request has reached a proxy") {
+			t.Errorf("the run has drawn a conclusion from the missing counts: %v", j)
+		}
 		if j.Outcome != summary.TooManyLost || !j.Incomplete || !strings.Contains(j.notes, "the gateway no longer reports on this run") {
 			t.Error(j)
 		}

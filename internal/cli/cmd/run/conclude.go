@@ -67,6 +67,8 @@ func (j *jobFlags) shortfall(d *summary.Document) (_ summary.Outcome, reason str
 		return summary.TooManyLost, fmt.Sprintf("--max-lost is %s", &j.maxLost)
 	case j.maxLost.IsSet() && d.Incomplete:
 		return summary.TooManyLost, "--max-lost cannot be checked without all of its requests"
+	case d.Counts.Pages < j.minPages && d.Incomplete:
+		return summary.TooFewPages, "--min-pages cannot be checked without all of its requests"
 	case d.Counts.Pages < j.minPages:
 		return summary.TooFewPages, fmt.Sprintf("it has got %s through the gateway, and --min-pages is %d", output.Counted(int(d.Counts.Pages), "page", "pages"), j.minPages)
 	}

@@ -76,11 +76,8 @@ func (f *follower) noteBreak(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.broken = err
-	// Without news, the crawl would seem to stand still.
-	f.state.Waiting = 0
-	f.state.Receiving = 0
-	events := &f.state.Events
-	f.w.monitor.Add(forwardproxy.GotError, events[forwardproxy.BeganRequest]-events[forwardproxy.GotPage]-events[forwardproxy.GotError])
+	f.w.monitor.MarkIncomplete()
+	f.state.Waiting = 0 // These requests may still get their pages, so they are no losses.
 }
 
 func (f *follower) apply(m *runs.Message) {

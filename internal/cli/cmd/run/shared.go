@@ -153,7 +153,9 @@ func (o *Options) summarizeShared(ctx context.Context, notes io.Writer, d *summa
 		}
 		return
 	}
-	o.summarizeTotals(notes, &total, mistaken)
+	if total.Connections > 0 || !d.Incomplete { // The stream may have broken between the first page and the first totals.
+		o.summarizeTotals(notes, &total, mistaken)
+	}
 	status, err := g.API.SiteStatus(ctx)
 	if err != nil {
 		fmt.Fprintln(notes, "epx: the summary has no findings:", output.Printable(err.Error(), ""))

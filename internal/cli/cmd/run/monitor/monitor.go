@@ -41,6 +41,8 @@ type Options struct {
 // Monitor follows the clients of one run. Its zero value is ready for Observe.
 type Monitor struct {
 	events [forwardproxy.NumEvents]atomic.Int64
+	// incomplete says that the gateway no longer reports events.
+	incomplete atomic.Bool
 
 	o        Options
 	mistakes mistakes
@@ -66,6 +68,10 @@ func (m *Monitor) Observe(e forwardproxy.Event) { m.events[e].Add(1) }
 
 // Add is Observe for a number of events.
 func (m *Monitor) Add(e forwardproxy.Event, count int64) { m.events[e].Add(count) }
+
+// MarkIncomplete says that further events will be missing. The monitor then gives no more advice and never gives up, because a crawl
+// would seem to stand still, or never to have logged in. It is safe for concurrent use.
+func (m *Monitor) MarkIncomplete() { m.incomplete.Store(true) }
 
 func (m *Monitor) counts() *counts {
 	var c counts
@@ -105,15 +111,25 @@ func (m *Monitor) Start(ctx context.Context, o Options) (stop func()) {
 
 // Finish names the mistakes of the last moments, and reports whether the run has had any. The monitor and the gateway must have stopped.
 func (m *Monitor) Finish() (mistaken bool) {
-	m.mistakes.name(m.counts(), 0, m.o.Say)
+	if !m.incomplete.Load() {
+		m.mistakes.name(m.counts(), 0, m.o.Say)
+	}
 	m.requests.poll(&m.o)
 	return m.mistakes.anyNamed()
 }
 
 // TurnedAway counts the connections that are losses, because the client has not got as far as a request.
-func (m *Monitor) TurnedAway() int64 { return m.counts().turnedAway() }
+func (m *Monitor) TurnedAway() int64 {
+	if m.incomplete.Load() { // A later login or handshake may have succeeded.
+		return 0
+	}
+	return m.counts().turnedAway()
+}
 
 func (m *Monitor) poll(ctx context.Context) {
+	if m.incomplete.Load() {
+		return
+	}
 	c := m.counts()
 	m.mistakes.name(c, pollsToConfirm, m.o.Say)
 	m.requests.poll(&m.o)

@@ -89,6 +89,32 @@ func TestMonitor_AdvisesASessionOnceAndAsksOnlyAfterTraffic(t *testing.T) {
 	}
 }
 
+func TestMonitor_ConcludesNothingFromMissingEvents(t *testing.T) {
+	for name, seen := range map[string]counts{
+		"no event":          {},
+		"a 407":             {forwardproxy.SentNoCredentials: 1},
+		"a pending request": {forwardproxy.BeganRequest: 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var m Monitor
+			stop := m.Start(t.Context(), Options{
+				Quiet: true,
+				State: noRequests,
+				Say:   func(line string) { t.Errorf("%s: the monitor has said %q", name, line) },
+			})
+			for e := range forwardproxy.NumEvents {
+				m.Add(e, seen[e])
+			}
+			m.MarkIncomplete()
+			<-time.After(time.Hour)
+			stop()
+			if m.Finish() || m.TurnedAway() > 0 {
+				t.Errorf("%s: the monitor has found a mistake or a loss", name)
+			}
+		})
+	}
+}
+
 func TestMonitor(t *testing.T) {
 	const (
 		request, page, failure = forwardproxy.BeganRequest, forwardproxy.GotPage, forwardproxy.GotError
