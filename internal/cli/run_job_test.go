@@ -111,6 +111,13 @@ func TestRunJob_WritesTheSummaryAfterASignal(t *testing.T) {
 	}
 }
 
+func TestRunJob_SaysThatACleanShutdownWasAnInterruption(t *testing.T) {
+	code, notes, d := runJob(t, withBadLinks, "--quiet", "--", "sh", "-c", "trap 'kill $!; exit 0' TERM; sleep 60 & kill -s TERM $PPID; wait")
+	if code != 0 || d.Outcome != summary.Interrupted || !strings.Contains(notes, "interrupted by a signal, so the crawl may be incomplete") {
+		t.Errorf("the exit code is %d, the summary is %+v, and the notes are\n%s", code, d, notes)
+	}
+}
+
 func TestRunJob_GivesUpWithASignalWhenEveryAddressIsBanned(t *testing.T) {
 	var pages atomic.Int64
 	banning := func(r *http.Request) int {

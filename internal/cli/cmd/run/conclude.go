@@ -50,6 +50,9 @@ func (o *Options) judge(ctx context.Context, notes io.Writer, d *summary.Documen
 	default:
 		d.Outcome = cmp.Or(shortfall, summary.Succeeded)
 	}
+	if d.Outcome == summary.Interrupted && o.isJob() { // A crawler that shuts down cleanly exits with 0.
+		fmt.Fprintln(notes, "epx: the run was interrupted by a signal, so the crawl may be incomplete")
+	}
 	switch {
 	case d.Outcome == summary.GaveUp:
 		d.ExitCode = exit.GaveUp
