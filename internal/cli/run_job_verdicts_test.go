@@ -118,6 +118,7 @@ func jobCases() map[string]jobCase {
 			script: `while :; do curl -s 'https://one-try.test/?status=403' --next -s -H 'Sec-Fetch-Dest: script' https://one-try.test/app.js; done`,
 			flags:  "--give-up-after 1s", plan: "paid", code: exit.GaveUp, counts: `0 1 [01]`,
 		},
+		"a GET after a HEAD":        {script: "curl -sI https://shop.test/a; curl -s https://shop.test/a; curl -sI https://shop.test/b", flags: "--min-pages 2", counts: "2 0 0"},
 		"a name without a dot":      {script: "curl -s http://splash:8050/", counts: "0 0 0", says: "for splash, a name without a dot.*NO_PROXY"},
 		"a GET after a failed HEAD": {script: "curl -sI https://links.test/a; curl -s https://links.test/a", flags: "--max-lost 0", counts: "1 0 0"},
 	}

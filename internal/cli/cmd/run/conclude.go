@@ -33,7 +33,7 @@ func (o *Options) judge(ctx context.Context, notes io.Writer, d *summary.Documen
 	turnedAway := w.monitor.TurnedAway()
 	w.losses.AddUnlisted(turnedAway)
 	d.Lost = w.losses.Report()
-	d.Counts.Pages = w.losses.Progress().Pages
+	d.Counts.Pages = w.losses.Pages()
 	if o.isJob() {
 		for _, line := range o.describeLosses(&d.Lost, turnedAway, w.losses.UnknownPages()) {
 			fmt.Fprintln(notes, "epx:", output.Printable(line, ""))

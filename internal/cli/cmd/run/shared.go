@@ -145,7 +145,7 @@ func (p *portLogins) observe(e forwardproxy.Event) {
 // summarizeShared is like summarize. It leaves out what the API has only for all runs together. The stream must have ended.
 func (o *Options) summarizeShared(ctx context.Context, notes io.Writer, d *summary.Document, g *route.Gateway, f *follower) {
 	mistaken := f.w.monitor.Finish()
-	total := summary.TotalsOfRun(f.State().Usage, f.w.losses.Progress().Pages)
+	total := summary.TotalsOfRun(f.State().Usage, f.w.losses.Pages())
 	d.SetTotals(&total)
 	if total.Connections+total.Refused+total.Pages == 0 {
 		if !mistaken && !d.Incomplete && !f.w.stopping() {

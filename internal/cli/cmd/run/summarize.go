@@ -67,7 +67,7 @@ func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Doc
 			trouble = append(trouble, line)
 		}
 	}
-	total := summary.Totals{Pages: w.losses.Progress().Pages}
+	total := summary.Totals{Pages: w.losses.Pages()}
 	for _, u := range used.Usage {
 		total.Add(u)
 	}

@@ -19,6 +19,8 @@ const (
 	apartDivisor = 10
 	// maxUnknownPages bounds the unknown pages that are described. The copies of further ones still count.
 	maxUnknownPages = 100
+	// maxHeads bounds the URLs whose page was the response to a HEAD. A further URL counts twice if a GET follows.
+	maxHeads = 100_000
 )
 
 // Progress counts the requests that can be pages.
@@ -37,6 +39,26 @@ type Ledger struct {
 	pages, failures int64
 	lost, apart     list
 	unknown         []Copies
+	heads           heads
+}
+
+// heads remembers the pages that were responses to HEAD, so that a later GET for the URL can count in their place.
+type heads struct {
+	// pages counts them by the key of their request.
+	pages map[uint64]int64
+	// replaced counts the pages that a GET has followed.
+	replaced int64
+}
+
+func (h *heads) add(key uint64) {
+	if h.pages[key] > 0 || len(h.pages) < maxHeads {
+		h.pages[key]++
+	}
+}
+
+func (h *heads) replace(key uint64) {
+	h.replaced += h.pages[key]
+	delete(h.pages, key)
 }
 
 // Copies counts the responses that were one unknown page.
@@ -49,6 +71,7 @@ type Copies struct {
 func NewLedger() *Ledger {
 	return &Ledger{
 		seed:  maphash.MakeSeed(),
+		heads: heads{pages: map[uint64]int64{}},
 		lost:  newList(bounds{listed: MaxListed, listedBytes: MaxListedBytes, unlisted: maxUnlisted}),
 		apart: newList(bounds{listed: MaxListed / apartDivisor, listedBytes: MaxListedBytes / apartDivisor, unlisted: maxUnlisted / apartDivisor}),
 	}
@@ -79,7 +102,7 @@ func (l *Ledger) Add(o Outcome) {
 		}
 		return
 	}
-	l.clearForerunners(&o)
+	l.clearForerunners(&o, verdict)
 	l.apart.remove(key)
 	if verdict == Lost {
 		l.failures++
@@ -90,15 +113,22 @@ func (l *Ledger) Add(o Outcome) {
 	if verdict == Page {
 		l.pages++
 	}
+	if verdict == Page && o.Method == http.MethodHead {
+		l.heads.add(key)
+	}
 	if verdict == Unrecognized {
 		l.addCopies(Copies{UnknownPage: *o.Unknown, Responses: 1})
 	}
 }
 
-// clearForerunners removes the losses of other requests whose place o has taken.
-func (l *Ledger) clearForerunners(o *Outcome) {
+// clearForerunners removes the losses and the pages of other requests whose place o has taken.
+func (l *Ledger) clearForerunners(o *Outcome, verdict Verdict) {
 	if o.Method == http.MethodGet { // A link checker asks again with GET, because many sites do not support HEAD.
-		l.lost.remove(l.keyOf(http.MethodHead, o.URL, Body{}))
+		head := l.keyOf(http.MethodHead, o.URL, Body{})
+		l.lost.remove(head)
+		if verdict != Settled {
+			l.heads.replace(head)
+		}
 	}
 	if o.Body.Hash == 0 {
 		return
@@ -144,6 +174,16 @@ func (l *Ledger) Progress() Progress {
 	return Progress{Pages: max(l.pages, 0), Failures: l.failures} // Revoke can precede the end of a response that it covers.
 }
 
+// Pages returns the pages that the client has got. It leaves out a HEAD that a GET has followed. Progress does not, because a crawl
+// that fetches URLs which it has checked earlier would seem to stand still.
+func (l *Ledger) Pages() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.pagesLocked()
+}
+
+func (l *Ledger) pagesLocked() int64 { return max(l.pages-l.heads.replaced, 0) }
+
 // UnknownPages returns the unknown pages whose copies count as lost.
 func (l *Ledger) UnknownPages() []Copies {
 	l.mu.Lock()
@@ -166,7 +206,7 @@ func (l *Ledger) Report() Report {
 	defer l.mu.Unlock()
 	r := Report{List: l.lost.report(), Other: l.apart.report()}
 	if r.Count > 0 {
-		r.Percent = float64(100*r.Count) / float64(r.Count+max(l.pages, 0))
+		r.Percent = float64(100*r.Count) / float64(r.Count+l.pagesLocked())
 	}
 	return r
 }

@@ -95,6 +95,40 @@ func TestLedger_CountsPagesAndLosses(t *testing.T) {
 	}
 }
 
+func TestLedger_AGETCountsInPlaceOfItsHEAD(t *testing.T) {
+	head := func(url string) Outcome { return Outcome{Method: "HEAD", URL: url, Ending: page} }
+	script := Outcome{Method: "GET", URL: "/a", Role: Subresource, Ending: page}
+	for name, c := range map[string]struct {
+		outcomes        []Outcome
+		pages, progress int64
+		percent         float64
+	}{
+		"only HEADs":        {outcomes: []Outcome{head("/a"), head("/b")}, pages: 2, progress: 2},
+		"a GET that works":  {outcomes: []Outcome{head("/a"), head("/b"), get("/a", page)}, pages: 2, progress: 3},
+		"a GET that fails":  {outcomes: []Outcome{head("/a"), get("/a", banned)}, progress: 1, percent: 100},
+		"a retried GET":     {outcomes: []Outcome{head("/a"), get("/a", banned), get("/a", page)}, pages: 1, progress: 2},
+		"a GET of a script": {outcomes: []Outcome{head("/a"), script}, pages: 1, progress: 1},
+	} {
+		l := NewLedger()
+		for _, o := range c.outcomes {
+			l.Add(o)
+		}
+		if r := l.Report(); l.Pages() != c.pages || l.Progress().Pages != c.progress || r.Percent != c.percent {
+			t.Errorf("%s: there are %d pages, the progress is %+v, and the losses are %+v", name, l.Pages(), l.Progress(), r)
+		}
+	}
+}
+
+func TestLedger_RemembersABoundedNumberOfHEADs(t *testing.T) {
+	l := NewLedger()
+	for i := range maxHeads + 1 {
+		l.Add(Outcome{Method: "HEAD", URL: strconv.Itoa(i), Ending: page})
+	}
+	if len(l.heads.pages) != maxHeads || l.Pages() != maxHeads+1 {
+		t.Errorf("the ledger remembers %d of %d pages", len(l.heads.pages), l.Pages())
+	}
+}
+
 func TestRoleOf(t *testing.T) {
 	for fields, want := range map[string]Role{
 		"": Document, "document cross-site": Document, "empty": Call, "empty same-origin": Call, "empty same-site": Call,
