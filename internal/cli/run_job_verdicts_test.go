@@ -99,7 +99,7 @@ func jobCases() map[string]jobCase {
 		},
 		"no proxy password": {
 			script: `curl -s -x "${https_proxy##*@}" 'https://shop.test/[1-3]'; true`, flags: "--max-lost 0",
-			code: lost, counts: "0 3 0", says: "sends no proxy password",
+			code: lost, counts: "0 3 0", says: `(?s)sends no proxy password.*the run has 3 losses \(100.0%\).*3 connections that failed at the gateway's login`,
 		},
 		"a wrong password over SOCKS5": {
 			script: `curl -s -x "socks5h://default:wrong@${https_proxy##*@}" https://shop.test/; true`, flags: "--max-lost 0",

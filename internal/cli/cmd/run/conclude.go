@@ -81,7 +81,11 @@ func (j *jobFlags) shortfall(d *summary.Document) (_ summary.Outcome, reason str
 // describeLosses names no URL, because the notes often end up in a log that others can read.
 func (o *Options) describeLosses(lost *losses.Report, turnedAway int64, unknown []losses.Copies) (lines []string) {
 	if lost.Count > 0 {
-		line := fmt.Sprintf("%s lost (%.1f%%)", output.Counted(int(lost.Count), "URL is", "URLs are"), lost.Percent)
+		line := output.Counted(int(lost.Count), "URL is", "URLs are") + " lost"
+		if lost.Unlisted > 0 { // Such a loss may be a connection, or one of several responses for a URL.
+			line = "the run has " + output.Counted(int(lost.Count), "loss", "losses")
+		}
+		line += fmt.Sprintf(" (%.1f%%)", lost.Percent)
 		switch {
 		case len(lost.URLs) == 0:
 		case o.job.summaryFile == "" && !o.printsDocument():
@@ -93,7 +97,7 @@ func (o *Options) describeLosses(lost *losses.Report, turnedAway int64, unknown 
 	}
 	if turnedAway > 0 {
 		lines = append(lines, "the losses include "+output.Counted(int(turnedAway), "connection", "connections")+
-			" whose login or handshake with the gateway has failed, because none has succeeded")
+			" that failed at the gateway's login or TLS handshake")
 	}
 	for _, copies := range unknown[:min(len(unknown), mostSummarizedSites)] {
 		lines = append(lines, fmt.Sprintf("the losses include %s of %s that are probably one block page; if it is a real page, add the rule %s to a Site for that host",
