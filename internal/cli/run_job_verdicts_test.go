@@ -110,7 +110,7 @@ func jobCases() map[string]jobCase {
 		"a direct connection":    {script: "true", flags: "--max-lost 0 --min-pages 1", code: lost, counts: "0 0 0", says: "has got 0 pages through the gateway, and --min-pages is 1"},
 		"an unknown captcha": {
 			script: `curl -s -A "crawler $$" 'https://captcha.test/[1-300]'`, flags: "--max-lost 1%",
-			code: lost, counts: "40 260 0", says: `(?s)warning: captcha.test probably sends a block.*260 responses of captcha.test .* \{match: \{bodyContains: '.+'\}, result: ok\}`,
+			code: lost, counts: "40 260 0", says: `(?s)warning: captcha.test probably sends a block that no rule recognizes.*260 responses of captcha.test .* \{match: \{bodyContains: '.+'\}, result: ok\}`,
 		},
 		"401 and 451":      {script: "curl -s 'https://shop.test/[1-30]?status={401,451,200}'", flags: "--max-lost 1%", code: lost, counts: "30 60 0"},
 		"POSTs to one URL": {script: lateBodies, flags: "--max-lost 9", code: lost, counts: "30 10 0"},

@@ -65,7 +65,7 @@ func never(truth, string) bool { return false }
 
 // claims are matched in this order. They know only the words that a user reads, and nothing of the rules that choose those words.
 var claims = []claim{
-	claimOf(`Shopify|may share one limit|challenges the crawler|speaks only|counts as a page|likely cause`, never),
+	claimOf(`Shopify|may share one limit|challenges the crawler|speaks only|probably sends a block|likely cause`, never),
 	claimOf(`has refused several URLs`, func(t truth, sign string) bool { return isAmong(sign, t.badURLs, t.limit, t.ban, t.hopeless) }),
 	claimOf(`limits the rate of a login`, func(t truth, sign string) bool { return t.key == byLogin && isAmong(sign, t.limit) }),
 	claimOf(`limits the rate for /`, func(t truth, sign string) bool { return t.section != "" && isAmong(sign, t.limit) }),

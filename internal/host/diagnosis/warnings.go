@@ -40,7 +40,7 @@ func (w Warning) Behaviour() string {
 	case w.Title != "":
 		what = fmt.Sprintf("page with the title %q", site.CleanTitle(w.Title))
 	}
-	return "probably sends a block that counts as a page: " + responses + " were the same " + what + note(w.Sign)
+	return "probably sends a block that no rule recognizes: " + responses + " were the same " + what + note(w.Sign)
 }
 
 // Installation says how the user changes a Site.
