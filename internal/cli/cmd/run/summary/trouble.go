@@ -28,42 +28,60 @@ type Trouble struct{ failed, passed requestGroup }
 func ReadTrouble(ctx context.Context, c *client.Client) *Trouble {
 	return &Trouble{
 		failed: commonest(ctx, c, "failed", sampledFailures, func(r client.RecentRequest) string { return r.Error }),
-		passed: commonest(ctx, c, "ok", sampledPages, func(r client.RecentRequest) string {
-			if r.Status < http.StatusBadRequest || r.Status == http.StatusNotFound {
-				return ""
-			}
-			return fmt.Sprint(r.Status)
-		}),
+		passed: commonest(ctx, c, "ok", sampledPages, func(r client.RecentRequest) string { return suspectStatus(r.Status) }),
 	}
 }
 
-// maxErrorCodes is more than a gateway has.
-const maxErrorCodes = 100
+// suspectStatus returns the status of a normal response as text if it may be a block, and otherwise "".
+func suspectStatus(status int) string {
+	if status < http.StatusBadRequest || status == http.StatusNotFound {
+		return ""
+	}
+	return fmt.Sprint(status)
+}
 
-// Failures counts the requests of one run by their error codes, because the recent requests of a shared gateway are those of all runs.
-type Failures struct{ byCode map[string]requestGroup }
+// Failures counts the requests of one run by their error codes and suspect statuses, because the recent requests of a shared gateway
+// are those of all runs. Its zero value is ready for Add.
+type Failures struct{ byCode, byStatus requestGroups }
 
-// Add counts o if it has an error code.
+// Add counts o if it has an error code or a suspect status.
 func (f *Failures) Add(o *losses.Outcome) {
-	if o.Error == "" || len(f.byCode) == maxErrorCodes {
+	example := client.RecentRequest{Host: o.Host, RequestEnding: client.RequestEnding{Status: o.Status, Error: o.Error}}
+	f.byCode.add(o.Error, &example)
+	if o.Result == gatewayapi.OK {
+		f.byStatus.add(suspectStatus(o.Status), &example)
+	}
+}
+
+// Trouble returns the requests with the commonest error code, and those with the commonest suspect status.
+func (f *Failures) Trouble() *Trouble {
+	return &Trouble{failed: f.byCode.largest(), passed: f.byStatus.largest()}
+}
+
+// maxGroups is more than the error codes of a gateway, and than the error statuses that are in use.
+const maxGroups = 100
+
+// requestGroups counts requests by a key. Requests with the key "" belong to no group.
+type requestGroups struct{ byKey map[string]requestGroup }
+
+func (g *requestGroups) add(key string, r *client.RecentRequest) {
+	group, isKnown := g.byKey[key]
+	if key == "" || (!isKnown && len(g.byKey) == maxGroups) {
 		return
 	}
-	if f.byCode == nil {
-		f.byCode = map[string]requestGroup{}
+	if g.byKey == nil {
+		g.byKey = map[string]requestGroup{}
 	}
-	example := client.RecentRequest{Host: o.Host, RequestEnding: client.RequestEnding{Error: o.Error}}
-	f.byCode[o.Error] = requestGroup{example: example, count: f.byCode[o.Error].count + 1}
+	g.byKey[key] = requestGroup{example: *r, count: group.count + 1}
 }
 
-// Trouble returns the requests with the commonest error code.
-func (f *Failures) Trouble() *Trouble {
-	t := &Trouble{}
-	for _, code := range slices.Sorted(maps.Keys(f.byCode)) {
-		if group := f.byCode[code]; group.count > t.failed.count {
-			t.failed = group
+func (g *requestGroups) largest() (largest requestGroup) {
+	for _, key := range slices.Sorted(maps.Keys(g.byKey)) {
+		if group := g.byKey[key]; group.count > largest.count {
+			largest = group
 		}
 	}
-	return t
+	return largest
 }
 
 // Lines describes the trouble with its remedies. proxies are the gateway's findings about its proxies.
