@@ -251,6 +251,27 @@ func TestPeers_LeaveAnExitAloneOnlyIfItsURLsCannotBeTheCause(t *testing.T) {
 	}
 }
 
+// A shop tells two gateways to wait at the same exit. If each kept asking the other to leave it alone, neither would test it.
+func TestPeers_AreNotToldOfAPauseWhileOneOfThemTestsTheExit(t *testing.T) {
+	s, a := newStory(t), pool(1)[0]
+	want := func(when string, pauses int) {
+		t.Helper()
+		if got := s.report().Pauses; len(got) != pauses {
+			t.Errorf("%s, the shared pauses are %+v, want %d", when, got, pauses)
+		}
+	}
+	s.warmUp(a)
+	toldToWait := retryAfter(status429, 5*time.Second)
+	s.reply(toldToWait)
+	for range 2 {
+		s.awaitAccess(a)
+		s.get(a, "")
+	}
+	want("after two rejections", 1)
+	s.observe(s.othersPause(a, toldToWait.Sign))
+	want("while another gateway tests the exit", 0)
+}
+
 func TestPeers_APauseElsewhereBindsOnlyItsPrincipal(t *testing.T) {
 	s, a := newStory(t), pool(1)[0]
 	s.warmUp(a)

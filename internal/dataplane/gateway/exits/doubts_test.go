@@ -1,6 +1,7 @@
 package exits_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
@@ -93,6 +94,35 @@ func TestRefusalWithoutAControl_IsCheckedAgainWithThePageThatWorkedElsewhere(t *
 			for _, control := range g.sentControls()[before:] {
 				checked = checked || control.AsSent
 			}
+			expect(g, "checked", checked, c.checked)
+		})
+	}
+}
+
+// A shop may sign its download links for the exit that has fetched their page. It refuses a link through a, and the retry asks for the
+// page's exit.
+func TestRefusalWithoutAControl_IsNotCheckedAgainWithALinkThatMayBeSignedForItsExit(t *testing.T) {
+	for name, c := range map[string]struct {
+		meanwhile func(*gateway)
+		next      string
+		checked   bool
+	}{
+		"the link works through the page's exit":                {func(*gateway) {}, "last", false},
+		"that exit is gone, and the link works through another": {func(g *gateway) { g.remove("last") }, "b", true},
+	} {
+		story(t, name, func(g *gateway) {
+			g.set("a b last")
+			last := g.tunnel(via("last")).gets("last").try.Ref()
+			g.load("b", 1)
+			g.controlsGet("a", forbidden)
+			r := g.page(func(q *exits.Query) { q.LastExit = last }).gets("a").isRejected(forbidden).passes()
+			r.verdict()
+			r.need.Exclusions.Unproven = []*exits.Try{r.try}
+			r.need.Returns = true
+			before := len(g.sentControls())
+			c.meanwhile(g)
+			r.gets(c.next).receives(page)
+			checked := slices.ContainsFunc(g.sentControls()[before:], func(control exits.ControlRequest) bool { return control.AsSent })
 			expect(g, "checked", checked, c.checked)
 		})
 	}

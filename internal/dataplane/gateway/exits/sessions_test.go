@@ -41,6 +41,16 @@ func TestSession_KeepsItsExit(t *testing.T) {
 		g.pauses("a", 5*time.Second)
 		g.page(inStrictSession).getsAfter("a", 5*time.Second)
 	})
+	story(t, "after a pause that has ended before its first page, and tests that exit", func(g *gateway) {
+		g.set("a b")
+		g.serves("b")
+		g.operatorLeases("a")
+		g.page(inSession, at("other.test")).gets("a").isServed()
+		g.operatorLeases("b")
+		g.pauses("a", time.Second)
+		g.pass(wait)
+		g.page(inSession).gets("a")
+	})
 	sessionStory(t, "through a control request", func(g *gateway) {
 		g.suspects("a")
 		g.page(inSession).getsAfter("a", controlTime)

@@ -180,6 +180,28 @@ func TestLimitOnALogin(t *testing.T) {
 	})
 }
 
+// A shop with a stated rate limits the searches of an account. Two of the account's other pages wait for their turns, and each could
+// test whether the limit is only on the search.
+func TestLimitOnALogin_IsTestedByOnlyOneOfThePagesThatWaitForATurn(t *testing.T) {
+	story(t, "the other one stays under the limit", func(g *gateway) {
+		g.set("a")
+		for range 3 {
+			g.page(loggedIn).gets("a").isServed()
+			g.page(loggedIn, search).gets("a").isServed()
+		}
+		g.serves("a")
+		g.page(loggedIn, search).gets("a").isRejected(retryAfter(2 * time.Hour))
+		g.pass(controlTime)
+		g.setSite(totalRate(3))
+		g.serves("a")
+		first, second := g.page(loggedIn), g.page(loggedIn)
+		g.after(0, func() { first.acquire() })
+		g.pass(time.Second)
+		second.isRefusedAfter(exits.RateLimited, 5*time.Second)
+		expect(g, "the first page is sent", first.try != nil, true)
+	})
+}
+
 // outage lets the shop fail through the only exit, after it has worked.
 func (g *gateway) outage(response site.Summary) {
 	g.set("a")

@@ -93,6 +93,14 @@ func TestBestEffortRequest_WaitsForNothing(t *testing.T) {
 		g.suspects("a")
 		g.page(bestEffort).gets("a")
 	})
+	story(t, "it leaves the test of a paused exit to a page, which a slow tracker would otherwise hold back", func(g *gateway) {
+		g.set("a")
+		g.serves("a")
+		g.pauses("a", time.Second)
+		g.pass(wait)
+		g.page(bestEffort).gets("a")
+		g.page().gets("a")
+	})
 	story(t, "it is refused if its exits are in cooldown", func(g *gateway) {
 		g.set("a")
 		g.coolDown("a", shop)

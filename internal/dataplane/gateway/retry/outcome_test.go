@@ -126,6 +126,22 @@ func TestUsage_CountsAFailureOnlyIfTheSiteMayHaveCausedIt(t *testing.T) {
 	}
 }
 
+func TestLog_CountsOnlyAServerErrorAsTheLimitThatItIsKnownToBe(t *testing.T) {
+	limitsWith := func(outcome site.Outcome, name string) []gatewayapi.SiteFact {
+		return []gatewayapi.SiteFact{{Sign: site.Sign{Outcome: outcome, Name: name}, Meaning: "limit"}}
+	}
+	checkTrips(t, map[string]trip{
+		"a shop that limits with 503": {
+			hasWorked: true, facts: limitsWith(site.Failed, "503"), replies: []reply{status(503), served},
+			want: "a rate_limited 503, b ok 200 -> 200",
+		},
+		"a shop whose firewall limits with 403": {
+			hasWorked: true, facts: limitsWith(site.Refused, "403"), replies: []reply{status(403), served},
+			want: "a banned 403, b ok 200 -> 200",
+		},
+	})
+}
+
 func TestChance_ABrokenBodyIsFetchedAgainThroughTheOnlyProxy(t *testing.T) {
 	checkTrips(t, map[string]trip{
 		"at a site that works": {proxies: onlyProxy, hasWorked: true, replies: []reply{brokenOff, served}, want: "a http_response_incomplete, a ok 200 -> 200"},

@@ -144,6 +144,13 @@ type option func(*pipeline.Request)
 func outsideTunnel(r *pipeline.Request) { r.Inside = message.NoTunnel }
 func pinned(r *pipeline.Request)        { r.From.Pin = exitstest.Namespace + "/a" }
 
+// goneClient has closed its connection, which does not end the context of its request.
+type goneClient struct{ message.NoClient }
+
+func (goneClient) Left() bool { return true }
+
+func abandoned(r *pipeline.Request) { r.Client = goneClient{} }
+
 func uninspected(r *pipeline.Request) {
 	outsideTunnel(r)
 	r.Inspected = false
@@ -168,8 +175,10 @@ type trip struct {
 	site    site.Spec
 	// hasWorked says that the site has served another page before.
 	hasWorked bool
-	options   []option
-	replies   []reply
+	// facts are what another gateway has learned about the site.
+	facts   []gatewayapi.SiteFact
+	options []option
+	replies []reply
 	// want has the tries as the log of requests shows them, and then what the client gets.
 	want string
 }
@@ -247,6 +256,12 @@ func (tr trip) run(t *testing.T) (o outcome) {
 		stage := newStage(t, fleet, tr.replies)
 		if tr.hasWorked {
 			fetch(t, stage, newRequest(fleet, "/known"))
+		}
+		if tr.facts != nil {
+			key := fleet.Sites.Index().Find(exitstest.Namespace, exitstest.Host).Key
+			told := gatewayapi.RejectingSite{Namespace: exitstest.Namespace, Site: key, Principal: exitstest.Principal, Facts: tr.facts}
+			response := &gatewayapi.ReportResponse{Gateways: 2, Rejecting: []gatewayapi.RejectingSite{told}}
+			fleet.Manager.Delivered(&gatewayapi.Report{}, response, time.Now())
 		}
 		o = fetch(t, stage, newRequest(fleet, pagePath, tr.options...))
 		var report gatewayapi.Report

@@ -67,3 +67,11 @@ func TestWait_IsShortForWhatAPageWorksWithout(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeat_EndsWhenTheCrawlerHasClosedItsConnection(t *testing.T) {
+	replies := []reply{status(503), served}
+	checkTrips(t, map[string]trip{
+		"a crawler that waits":        {replies: replies, want: "a failed 503, b ok 200 -> 200"},
+		"a crawler that has given up": {options: []option{abandoned}, replies: replies, want: "a failed 503 -> 503"},
+	})
+}
