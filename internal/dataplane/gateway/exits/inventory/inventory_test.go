@@ -35,6 +35,7 @@ type rig struct {
 	t         *testing.T
 	clock     *clocktesting.FakeClock
 	sites     site.Holder
+	transport *transport.Transport
 	reportDue timing.Signal
 	// cut has the IDs of leases, and forgotten the names of vendors' exits.
 	cut, forgotten []string
@@ -46,8 +47,9 @@ func newRig(t *testing.T) *rig {
 		t: t, clock: clocktesting.NewFakeClock(time.Date(2026, time.March, 1, 12, 0, 0, 0, time.UTC)),
 		reportDue: timing.NewSignal(), mayHaveExpired: make(chan *inventory.Lease, 8),
 	}
+	r.transport = transport.New(transport.Options{ConnectTimeout: time.Minute, Clock: r.clock})
 	r.Inventory = inventory.New(inventory.Options{
-		Transport: transport.New(transport.Options{}), Budgets: accounting.NewBudgets(""), Sites: &r.sites, ReportDue: r.reportDue, Clock: r.clock,
+		Transport: r.transport, Budgets: accounting.NewBudgets(""), Sites: &r.sites, ReportDue: r.reportDue, Clock: r.clock,
 		MaxStale:       maxStale,
 		Cut:            func(l *inventory.Lease) { r.cut = append(r.cut, l.ID) },
 		MayHaveExpired: func(l *inventory.Lease) { r.mayHaveExpired <- l },

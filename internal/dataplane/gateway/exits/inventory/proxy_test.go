@@ -1,11 +1,17 @@
 package inventory_test
 
 import (
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
 	"testing"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
 func TestProxy_HasSpareConnectionsOnlyIfTheyCostNothing(t *testing.T) {
@@ -74,5 +80,64 @@ func TestApply_SaysWhetherAnyProxyOfAnUpdateIsWithdrawnOrInUse(t *testing.T) {
 		if got := r.put(c.proxies...); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
+	}
+}
+
+// keepingUser is a try that leaves its connection to the next request.
+type keepingUser struct{}
+
+func (keepingUser) Attach(transport.Stream) bool  { return true }
+func (keepingUser) WasCut() bool                  { return false }
+func (keepingUser) Received()                     {}
+func (keepingUser) Account() func(up, down int64) { return func(_, _ int64) {} }
+
+func (keepingUser) Detach(keep func()) bool {
+	keep()
+	return true
+}
+
+// discard is a message.Sink that keeps nothing.
+type discard struct{}
+
+func (discard) Begin(int64)         {}
+func (discard) Append([]byte)       {}
+func (discard) End([]message.Field) {}
+func (discard) Flush() error        { return nil }
+
+// A pool replaces a banned proxy under the same name. The old instance would wait for the gateway's idle connections when it stops.
+func TestApply_ClosesTheIdleConnectionsToAProxyThatIsReplaced(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
+	defer server.Close()
+	address := netip.MustParseAddrPort(server.Listener.Addr().String())
+	upstream := proxyspec.Proxy{Scheme: "http", Host: address.Addr().String(), Port: address.Port()}
+	r := newRig(t)
+	defer r.transport.Close()
+	reusesConnection := func() bool {
+		t.Helper()
+		req := &message.Request{
+			Head:      message.Head{Method: http.MethodGet, Target: "http://shop.test/"},
+			Authority: "shop.test", Path: "/", Client: message.NoClient{},
+			Destination: message.Destination{Host: "shop.test", Address: "shop.test:80"},
+		}
+		attempt := &transport.Attempt{Route: transport.Route{ProxyID: "old", Proxy: &upstream, User: keepingUser{}}, ConnectTimeout: time.Minute, Reuse: true}
+		resp, fault := r.transport.RoundTrip(t.Context(), req, attempt)
+		if fault != nil {
+			t.Fatalf("the request has failed: %+v", fault)
+		}
+		defer resp.Body.Close()
+		if err := resp.Body.Stream(discard{}); err != nil || resp.Status != http.StatusNoContent {
+			t.Fatalf("got the status %d and the error %v", resp.Status, err)
+		}
+		return attempt.Reused
+	}
+	r.put(gatewayapi.Proxy{Name: "member", ID: "old", Serving: true, Available: true})
+	reusesConnection()
+	r.put(gatewayapi.Proxy{Name: "member", ID: "old", Serving: true})
+	if !reusesConnection() {
+		t.Error("a proxy that is only cordoned has lost its idle connection")
+	}
+	r.put(gatewayapi.Proxy{Name: "member", ID: "new", Serving: true, Available: true})
+	if reusesConnection() {
+		t.Error("the replaced proxy still has its idle connection")
 	}
 }
