@@ -147,10 +147,10 @@ type operand struct {
 // operandsIn leaves out guards, and the operands that are themselves made with && or ||.
 func operandsIn(declaration ast.Decl) (operands []operand) {
 	for node := range ast.Preorder(declaration) {
-		if !isLogical(node) {
+		parent, isBinary := node.(*ast.BinaryExpr)
+		if !isBinary || !isLogical(parent) {
 			continue
 		}
-		parent := node.(*ast.BinaryExpr)
 		for _, e := range []ast.Expr{parent.X, parent.Y} {
 			if inner := ast.Unparen(e); !isLogical(inner) && !isGuard(inner) {
 				operands = append(operands, operand{e, parent.Op})
@@ -161,8 +161,8 @@ func operandsIn(declaration ast.Decl) (operands []operand) {
 	return operands
 }
 
-func isLogical(node ast.Node) bool {
-	binary, ok := node.(*ast.BinaryExpr)
+func isLogical(e ast.Expr) bool {
+	binary, ok := e.(*ast.BinaryExpr)
 	return ok && (binary.Op == token.LAND || binary.Op == token.LOR)
 }
 
