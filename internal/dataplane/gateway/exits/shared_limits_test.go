@@ -198,6 +198,7 @@ func TestLimitOnALogin_IsTestedByOnlyOneOfThePagesThatWaitForATurn(t *testing.T)
 		g.after(0, func() { first.acquire() })
 		g.pass(time.Second)
 		second.isRefusedAfter(exits.RateLimited, 5*time.Second)
+		g.pass(0) // The other page has its result only once its goroutine has ended.
 		expect(g, "the first page is sent", first.try != nil, true)
 	})
 }
