@@ -7,7 +7,7 @@ import (
 
 // Observer is a message.Client that is told what is sent for its request. Its methods do not block.
 type Observer interface {
-	// Sending says that a try has had its turn.
+	// Sending says that a try is no longer queued, and is about to be sent.
 	Sending()
 	// AddTraffic counts bytes on the socket to a proxy, and AddCost counts the price of a request.
 	AddTraffic(up, down int64, perGB money.Amount)
