@@ -81,7 +81,7 @@ func TestAnAnnotationReleasesExactlyTheSet(t *testing.T) {
 	x.there(more...)
 }
 
-func TestAnAnnotationCountsInADryRunToo(t *testing.T) {
+func TestADryRunHonoursTheApprovalAnnotationButDeletesNothing(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{}, func(o *gc.Options) { o.DryRun = true })
 	x.health()
 	ids := x.crowd(3)
@@ -92,7 +92,7 @@ func TestAnAnnotationCountsInADryRunToo(t *testing.T) {
 	x.there(ids...)
 }
 
-func TestAnUselessApprovalIsSaidOnce(t *testing.T) {
+func TestAnInvalidOrOutdatedApprovalIsLoggedOnce(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	x.health()
 	x.crowd(3)
@@ -161,7 +161,7 @@ func TestAnApprovalThatCannotBeReadApprovesNothing(t *testing.T) {
 	}
 }
 
-func TestTheEventIsAboutTheObjectThatIsThere(t *testing.T) {
+func TestTheBreakerEventRefersToTheProviderHealthAndNamesTheApproval(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	h := x.health()
 	x.crowd(3)

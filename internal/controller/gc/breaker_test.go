@@ -65,7 +65,7 @@ func TestAFleetOfFiveThatLostAllItsProxiesIsHeldUntilApproved(t *testing.T) {
 	x.there()
 }
 
-func TestTwoOfTwoAreNotHeld(t *testing.T) {
+func TestTwoOrphansAreDeletedEvenIfTheyAreTheWholeFleet(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	ps, _ := x.fleet(2)
 	x.lose(ps...)
@@ -73,7 +73,7 @@ func TestTwoOfTwoAreNotHeld(t *testing.T) {
 	x.there()
 }
 
-func TestMoreThanATenthIsHeld(t *testing.T) {
+func TestTheBreakerHoldsOrphansThatExceedATenthOfTheInstances(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{Zones: append(zones(108), "zone-b")})
 	x.strays(108)
 	ids := x.crowd(12) // 12 of 120 is exactly a tenth
@@ -245,7 +245,7 @@ func TestOneProvidersBreakerHoldsNoOther(t *testing.T) {
 	}
 }
 
-func TestADryRunHoldsToo(t *testing.T) {
+func TestADryRunHonoursTheApprovalOptionButDeletesNothing(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{}, func(o *gc.Options) { o.DryRun = true })
 	ids := x.crowd(3)
 	sum := x.twice().Digest

@@ -147,7 +147,7 @@ func TestAnOrphanIsSeenInTwoConsecutiveSweeps(t *testing.T) {
 }
 
 // A new machine with the same name and ownership labels must itself be seen in two sweeps before it is deleted.
-func TestAnotherIdentityUnderTheSameIDCountsAnew(t *testing.T) {
+func TestANewInstanceWithTheSameIDMustBeSeenTwiceAgain(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	m := x.dead("lost")
 	id := x.place("zone-a", m)
@@ -162,7 +162,7 @@ func TestAnotherIdentityUnderTheSameIDCountsAnew(t *testing.T) {
 	x.there(id)
 }
 
-func TestAProviderThatWasAwayCountsAnew(t *testing.T) {
+func TestOrphansOfAProviderThatIsAddedBackMustBeSeenTwiceAgain(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	id := x.orphan("lost")
 	x.grow()

@@ -40,10 +40,10 @@ func TestTheProxyIsReadAgainBeforeTheDelete(t *testing.T) {
 		deleted bool
 	}{
 		"absent":                {answer(notFound("lost")), true},
-		"taken over":            {uid(func(string) string { return "another" }), true},
-		"there after all":       {uid(func(old string) string { return old }), false},
+		"name has another UID":  {uid(func(string) string { return "another" }), true},
+		"the Proxy exists":      {uid(func(old string) string { return old }), false},
 		"without a UID":         {uid(func(string) string { return "" }), false},
-		"absence of another":    {answer(notFound("found")), false},
+		"other name not found":  {answer(notFound("found")), false},
 		"resource not served":   {answer(apierrors.NewGenericServerResponse(http.StatusNotFound, "get", proxies, "lost", "404 page not found", 0, true)), false},
 		"forbidden":             {answer(apierrors.NewForbidden(proxies, "lost", errors.New("no"))), false},
 		"unavailable":           {answer(apierrors.NewServiceUnavailable("later")), false},
@@ -83,7 +83,7 @@ func TestTheProxyIsReadAgainBeforeTheDelete(t *testing.T) {
 }
 
 // The list of Proxies is stale and omits an existing Proxy. The final check before the deletion must save the instance.
-func TestAProxyThatOnlyTheLastLookFindsKeepsItsInstance(t *testing.T) {
+func TestAProxyMissingFromAStaleListKeepsItsInstance(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	id := x.create(x.proxy("alive"), "")
 	x.live.list = func(context.Context, client.ObjectList, ...client.ListOption) error { return nil }
@@ -101,7 +101,7 @@ func TestAnotherProxyOfTheNameDoesNotSaveTheOldInstance(t *testing.T) {
 	x.there(id)
 }
 
-func TestAProxyCreatedAnewBetweenListAndDelete(t *testing.T) {
+func TestAProxyRecreatedDuringASweepKeepsItsNewInstance(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	x.orphan("again")
 	x.grow()
@@ -195,7 +195,7 @@ type targeted struct{ provider.Provider }
 
 func (targeted) Target(ref provider.Ref) string { return ref.ID[:len("zones/zone-a")] }
 
-func TestABrokenTargetIsTriedOnceASweep(t *testing.T) {
+func TestAFailingBackendGetsOneDeleteCallPerSweep(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	x.entry(cloud, targeted{x.provider(mine())})
 	for _, name := range []string{"a1", "a2", "a3"} {

@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// TestJudge starts from an instance that meets every condition for an orphan, and breaks one condition at a time.
-func TestJudge(t *testing.T) {
+// The test starts from an instance that meets every condition for an orphan, and breaks one condition at a time.
+func TestJudge_AnInstanceIsAnOrphanOnlyIfEveryConditionHolds(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	const uid = "5f0e7c1a-0000-4000-8000-000000000001"
@@ -22,8 +22,8 @@ func TestJudge(t *testing.T) {
 		"orphan":              {want: Orphaned, reason: "nothing speaks for it"},
 		"stopped":             {inst: func(i *provider.Instance) { i.State = provider.StateStopped }, want: Orphaned, reason: "a stopped instance exists and costs"},
 		"unknown state":       {inst: func(i *provider.Instance) { i.State = provider.StateUnknown }, want: Unclear, reason: "held until its state is known"},
-		"half of it":          {inst: func(i *provider.Instance) { i.State, i.Left = provider.StateFailed, true }, want: Orphaned, reason: "a disk is an instance too"},
-		"no marks":            {inst: func(i *provider.Instance) { i.Marks = provider.Marks{} }, want: Foreign, reason: "somebody's own machine"},
+		"only a disk is left": {inst: func(i *provider.Instance) { i.State, i.Left = provider.StateFailed, true }, want: Orphaned, reason: "a disk is an instance too"},
+		"no ownership labels": {inst: func(i *provider.Instance) { i.Marks = provider.Marks{} }, want: Foreign, reason: "somebody's own machine"},
 		"no UID":              {inst: func(i *provider.Instance) { i.Marks.UID = "" }, want: Foreign, reason: "nobody to be dead"},
 		"no attempt":          {inst: func(i *provider.Instance) { i.Marks.Attempt = 0 }, want: Foreign, reason: "attempts count from 1"},
 		"negative attempt":    {inst: func(i *provider.Instance) { i.Marks.Attempt = -1 }, want: Foreign, reason: "attempts count from 1"},
@@ -44,7 +44,7 @@ func TestJudge(t *testing.T) {
 		"cloned":              {inst: func(i *provider.Instance) { i.ID += "-1" }, want: Foreign, reason: "somebody copied it, marks and all"},
 		"name of another UID": {inst: func(i *provider.Instance) { i.Marks.UID = strings.Replace(uid, "5", "6", 1) }, want: Foreign, reason: "name and mark disagree"},
 		"no ID":               {inst: func(i *provider.Instance) { i.ID = "" }, want: Foreign, reason: "it has no name"},
-		"cloned from a live":  {inst: func(i *provider.Instance) { i.ID += "-1" }, e: func(e *evidence) { e.live = set[string]{uid: {}} }, want: Foreign, reason: "a clone is no stray"},
+		"clone of a live VM":  {inst: func(i *provider.Instance) { i.ID += "-1" }, e: func(e *evidence) { e.live = set[string]{uid: {}} }, want: Foreign, reason: "a clone is no stray"},
 		"other namespace":     {e: func(e *evidence) { e.namespace = "theirs" }, want: Elsewhere, reason: "not this operator's"},
 		"own namespace":       {e: func(e *evidence) { e.namespace = "crawlers" }, want: Orphaned, reason: "this operator's"},
 		"unread zone":         {e: func(e *evidence) { e.unread = []string{"z1"} }, want: Unread, reason: "the scope as one segment"},

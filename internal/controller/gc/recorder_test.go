@@ -28,7 +28,7 @@ func TestOrphansAreCountedBeforeTheyAreDue(t *testing.T) {
 }
 
 // The Recorder must learn that a provider was removed, so that it can delete the provider's metric series.
-func TestAProviderThatIsGoneIsTold(t *testing.T) {
+func TestARemovedProviderIsReportedToTheRecorderOnce(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	x.sweep()
 	x.metrics.take()

@@ -91,7 +91,7 @@ func TestAHumansInstanceUnderOurNameSurvives(t *testing.T) {
 
 // Users can put any ownership labels on an instance, but only labels that this operator could have written make it an orphan. Every
 // instance in this test has the correct name for its UID.
-func TestMarksThatNobodyWroteAreNotCollected(t *testing.T) {
+func TestInstancesWithMalformedOwnershipLabelsAreNotCollected(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	var ids []string
 	for name, odd := range map[string]func(*provider.Marks){
@@ -160,7 +160,7 @@ func TestACopiedStatusChangesNothing(t *testing.T) {
 	x.there(kept)
 }
 
-func TestSkippedCleanupIsMadeUpFor(t *testing.T) {
+func TestAnInstanceIsCollectedAfterTheFinalizerIsRemovedByHand(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	p := x.proxy("left", func(p *v1alpha1.Proxy) { p.Finalizers = []string{v1alpha1.FinalizerInstance} })
 	x.create(p, "")
@@ -210,7 +210,7 @@ func TestAnOrphanInAnUnknownStateIsHeld(t *testing.T) {
 }
 
 // Two providers that share a backend list the same instances. Neither may delete an instance whose Proxy exists.
-func TestTwoEntriesOnOneBackend(t *testing.T) {
+func TestTwoProvidersOnOneBackendDeleteOnlyTheOrphan(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	x.entries = append(x.entries, registry.Handle{Name: "twin", Provider: x.provider(mine())})
 	alive := x.create(x.proxy("alive"), "")
@@ -224,7 +224,7 @@ func TestTwoEntriesOnOneBackend(t *testing.T) {
 	x.there(alive)
 }
 
-func TestProvidersThatFailInEveryWay(t *testing.T) {
+func TestAListErrorOfAnyClassStopsDeletionsOnlyAtThatProvider(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	good := providertest.NewFake("good", mine(), provider.Window{Clock: x.clock})
 	good.Backend().Place(idIn("zone-a", uidOf("o")), x.dead("o").ToMap(), 3128)

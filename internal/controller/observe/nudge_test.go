@@ -20,7 +20,7 @@ func (x *rig) exchange(entries ...registry.Handle) {
 
 // After a Nudge, new and reconfigured providers are watched and listed without waiting for the interval. Removed providers are no
 // longer watched, and unchanged providers are left alone.
-func TestANudgeTakesOverAtOnce(t *testing.T) {
+func TestANudgeAppliesProviderChangesWithoutWaitingForTheInterval(t *testing.T) {
 	watching(t, true, func(_ *testing.T, x *rig, w *watched) {
 		x.entry("second", providertest.BackendOptions{})
 		second := x.All()[1]

@@ -56,7 +56,7 @@ func TestOneListForEachProviderAndInterval(t *testing.T) {
 	}
 }
 
-func TestEntriesComeAndGo(t *testing.T) {
+func TestAddedProvidersAreListedAndRemovedProvidersAreNot(t *testing.T) {
 	observing(t, callTimeout, func(t *testing.T, x *rig) {
 		x.start()
 		x.entry("late", providertest.BackendOptions{})
@@ -98,7 +98,7 @@ func TestAFailedListWakesNobodyAndKeepsTheLastAnswer(t *testing.T) {
 }
 
 // The age of a cached list is counted from when the call began, because a slow call may return data that is that old.
-func TestAnAnswerIsAsOldAsItsQuestion(t *testing.T) {
+func TestTheAgeOfAListCountsFromTheStartOfTheCall(t *testing.T) {
 	observing(t, 10*interval, func(t *testing.T, x *rig) {
 		p := x.create("a", "")
 		release := make(chan struct{})
@@ -211,7 +211,7 @@ func TestStartReturnsAfterItsLists(t *testing.T) {
 	})
 }
 
-func TestSeenAndStrays(t *testing.T) {
+func TestSeenReturnsTheRecordedInstanceAndStraysReturnsTheOthers(t *testing.T) {
 	observing(t, callTimeout, func(t *testing.T, x *rig) {
 		a := x.create("a", "zone-a")
 		stray := x.make("cloud", "a", "zone-b", 2)

@@ -66,7 +66,7 @@ func TestListsAreCounted(t *testing.T) {
 }
 
 // A list call that returns after its provider was removed must not be recorded, because that would recreate the deleted metric series.
-func TestAnEntryThatWasTakenOutIsNotCounted(t *testing.T) {
+func TestALateListOfARemovedProviderIsNotRecorded(t *testing.T) {
 	for name, fault := range map[string]error{"list": nil, "failure": errors.New("no")} {
 		t.Run(name, func(t *testing.T) {
 			observing(t, callTimeout, func(t *testing.T, x *rig) {

@@ -14,8 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// TestWakesExactlyWhomItConcerns creates three Proxies, changes only b or its instance, and checks which Proxies are reconciled.
-func TestWakesExactlyWhomItConcerns(t *testing.T) {
+// The test creates three Proxies, changes only b or its instance, and checks which Proxies are reconciled.
+func TestAListWakesOnlyTheProxyWhoseInstanceDiffersFromItsStatus(t *testing.T) {
 	notProvisioned := func(p *fleet.Proxy) { p.Provisioned = false }
 	both := func(f ...func(*fleet.Proxy)) func(*fleet.Proxy) {
 		return func(p *fleet.Proxy) {
@@ -40,7 +40,7 @@ func TestWakesExactlyWhomItConcerns(t *testing.T) {
 			stop(x, p)
 			x.backends["cloud"].Start(p.ProviderID)
 		}},
-		{name: "half gone", reason: "its disk still exists", happens: func(x *rig, p *fleet.Proxy) { x.backends["cloud"].LoseMain(p.ProviderID) }},
+		{name: "only its disk is left", reason: "its disk still exists", happens: func(x *rig, p *fleet.Proxy) { x.backends["cloud"].LoseMain(p.ProviderID) }},
 		{name: "missing", reason: "to be confirmed by Get", happens: vanish},
 		{name: "stray", reason: "an instance under another ID", happens: func(x *rig, _ *fleet.Proxy) { x.make("cloud", "b", "zone-b", 2) }},
 		{name: "stray instead", reason: "the recorded one is missing", happens: func(x *rig, p *fleet.Proxy) {
@@ -51,18 +51,18 @@ func TestWakesExactlyWhomItConcerns(t *testing.T) {
 			vanish(x, p)
 			x.make("cloud", "b", "", 2)
 		}},
-		{name: "a stranger in its place", reason: "ours is missing", happens: func(x *rig, p *fleet.Proxy) {
+		{name: "a foreign instance with its ID", reason: "ours is missing", happens: func(x *rig, p *fleet.Proxy) {
 			vanish(x, p)
 			x.backends["cloud"].Place(p.ProviderID, nil, 3128)
 		}},
-		{name: "strangers beside it", reason: "not ours", quiet: true, happens: func(x *rig, p *fleet.Proxy) {
+		{name: "additional foreign instances", reason: "not ours", quiet: true, happens: func(x *rig, p *fleet.Proxy) {
 			marks := provider.Marks{UID: p.UID, Namespace: "ns", Name: "b", Installation: "other", Cluster: "here", Attempt: 1}
 			x.backends["cloud"].Place("zones/zone-b/instances/foreign", marks.ToMap(), 3128)
 			x.backends["cloud"].Place("zones/zone-b/instances/bare", nil, 3128)
 		}},
-		{name: "another exit address on record", reason: "the status is to be mended",
+		{name: "another exit address in the status", reason: "the status is to be mended",
 			snapshot: func(p *fleet.Proxy) { p.ExitAddress = "192.0.2.1" }, happens: func(*rig, *fleet.Proxy) {}},
-		{name: "another port on record", reason: "the status is to be mended",
+		{name: "another port in the status", reason: "the status is to be mended",
 			snapshot: func(p *fleet.Proxy) { p.Endpoint.Port++ }, happens: func(*rig, *fleet.Proxy) {}},
 		{name: "missing while not provisioned", reason: "the reconciler asks at its own pace", snapshot: notProvisioned, happens: vanish, quiet: true},
 		{name: "stopped while not provisioned", reason: "the reconciler asks at its own pace", snapshot: notProvisioned, happens: stop, quiet: true},
@@ -150,9 +150,9 @@ func (x *rig) listing(change func(provider.Instance) []provider.Instance) {
 	x.entries = []registry.Handle{{Name: "cloud", Provider: fake}}
 }
 
-// TestEachPartOfASightCounts changes one field of the listed instance at a time. For example, a cloud may stop an instance but keep its
+// The test changes one field of the listed instance at a time. For example, a cloud may stop an instance but keep its
 // address.
-func TestEachPartOfASightCounts(t *testing.T) {
+func TestAListedChangeOfStateAttemptOrAddressWakesTheProxy(t *testing.T) {
 	type instance = provider.Instance
 	one := func(change func(*instance)) func(instance) []instance {
 		return func(i instance) []instance {
@@ -173,7 +173,7 @@ func TestEachPartOfASightCounts(t *testing.T) {
 		{"another port", one(func(i *instance) { i.Port++ }), true},
 		{"another exit address", one(func(i *instance) { i.ExitAddress = "192.0.2.1" }), true},
 		{"twice: two instances, or one that is not gone yet", func(i instance) []instance { return []instance{i, i} }, true},
-		{"not at all", func(instance) []instance { return nil }, true},
+		{"not listed", func(instance) []instance { return nil }, true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			observing(t, callTimeout, func(_ *testing.T, x *rig) {

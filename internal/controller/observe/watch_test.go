@@ -14,7 +14,7 @@ import (
 )
 
 // A watch event alone makes a Proxy's address unavailable, before any list call has returned or any reconcile has run.
-func TestAnAddressIsWithdrawnWhenItIsTold(t *testing.T) {
+func TestAWatchEventAloneWithdrawsTheAddressOfALostInstance(t *testing.T) {
 	type instance = provider.Instance
 	draining := func(p *fleet.Proxy) { p.Provisioned, p.Draining = false, true }
 	addressless := func(p *fleet.Proxy) { p.Provisioned, p.Endpoint.Host, p.Endpoint.Port = false, "", 0 }
@@ -44,11 +44,11 @@ func TestAnAddressIsWithdrawnWhenItIsTold(t *testing.T) {
 		{name: "removed while draining", reason: "it keeps its address and is probed until it is drained",
 			snapshot: draining, told: func(*instance) {}, gone: true, withdrawn: true, woken: true},
 		{name: "stopped while draining", snapshot: draining, told: in(provider.StateStopped), withdrawn: true},
-		{name: "on its way up", reason: "the reconciler polls", snapshot: addressless, told: in(provider.StateProvisioning)},
+		{name: "provisioning", reason: "the reconciler polls", snapshot: addressless, told: in(provider.StateProvisioning)},
 		{name: "up", reason: "what was waited for", snapshot: addressless, told: func(*instance) {}, woken: true},
-		{name: "removed with no attempt on record", reason: "there is nothing to compare with",
+		{name: "removed with no attempt in the status", reason: "there is nothing to compare with",
 			snapshot: func(p *fleet.Proxy) { p.Attempt, p.ProviderID = 0, "" }, told: func(*instance) {}, gone: true},
-		{name: "removed on its way up", snapshot: addressless, told: in(provider.StateProvisioning), gone: true, woken: true},
+		{name: "removed while provisioning", snapshot: addressless, told: in(provider.StateProvisioning), gone: true, woken: true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			watching(t, false, func(_ *testing.T, x *rig, w *watched) {
@@ -87,7 +87,7 @@ func TestAnAddressIsWithdrawnWhenItIsTold(t *testing.T) {
 }
 
 // A watch event that matches the Proxy's status makes the address available again. An event with StateUnknown changes nothing.
-func TestWhatIsToldAsRecordedIsBack(t *testing.T) {
+func TestAWatchEventThatMatchesTheStatusRestoresTheAddress(t *testing.T) {
 	watching(t, false, func(_ *testing.T, x *rig, w *watched) {
 		p := x.create("a", "")
 		inst := x.instance(p)
@@ -122,7 +122,7 @@ func TestWhatIsToldAsRecordedIsBack(t *testing.T) {
 }
 
 // A watch event about another instance must not make the Proxy unavailable, even if that instance has the Proxy's address.
-func TestWhatIsToldOfOthersWithdrawsNothing(t *testing.T) {
+func TestAWatchEventAboutAnotherInstanceWithdrawsNoAddress(t *testing.T) {
 	type instance = provider.Instance
 	for _, tc := range []struct {
 		name, reason string
@@ -136,7 +136,7 @@ func TestWhatIsToldOfOthersWithdrawsNothing(t *testing.T) {
 		{name: "another UID", told: func(i *instance) { i.Marks.UID = "another" }},
 		{name: "another name", told: func(i *instance) { i.Marks.Name = "nobody" }},
 		{name: "another namespace", told: func(i *instance) { i.Marks.Namespace = "elsewhere" }},
-		{name: "no marks", told: func(i *instance) { i.Marks = provider.Marks{} }},
+		{name: "no ownership labels", told: func(i *instance) { i.Marks = provider.Marks{} }},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			watching(t, false, func(_ *testing.T, x *rig, w *watched) {
@@ -165,7 +165,7 @@ func TestWhatIsToldOfOthersWithdrawsNothing(t *testing.T) {
 
 // Events from another provider are ignored. Two cloud projects may each have an instance with the same ownership labels, but the
 // Proxy's status records only one of them.
-func TestAnotherProviderIsNotBelieved(t *testing.T) {
+func TestAWatchEventFromAnotherProviderIsIgnored(t *testing.T) {
 	watching(t, false, func(_ *testing.T, x *rig, w *watched) {
 		p := x.create("a", "")
 		inst := x.instance(p)

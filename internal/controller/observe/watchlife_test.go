@@ -23,7 +23,7 @@ func (x *rig) wantWatches(when string, w *watched, begun, ended int32) {
 	}
 }
 
-func TestOneWatchForAsLongAsTheEntryStays(t *testing.T) {
+func TestAProviderHasOneWatchWhileItIsConfigured(t *testing.T) {
 	watching(t, true, func(_ *testing.T, x *rig, w *watched) {
 		x.entry("second", providertest.BackendOptions{}) // this provider does not support watches
 		x.start()
@@ -47,7 +47,7 @@ func TestOneWatchForAsLongAsTheEntryStays(t *testing.T) {
 }
 
 // A provider that is added after the start is watched from the next interval on.
-func TestALateEntryIsWatched(t *testing.T) {
+func TestAProviderAddedAfterTheStartIsWatched(t *testing.T) {
 	observing(t, callTimeout, func(_ *testing.T, x *rig) {
 		x.start()
 		x.entry("late", providertest.BackendOptions{})
@@ -62,7 +62,7 @@ func TestALateEntryIsWatched(t *testing.T) {
 }
 
 // A reconfigured provider gets a new watch, because its old client will soon be closed and may point at a different backend.
-func TestARebuiltEntryIsWatchedAnew(t *testing.T) {
+func TestAReconfiguredProviderGetsANewWatch(t *testing.T) {
 	watching(t, true, func(_ *testing.T, x *rig, w *watched) {
 		p := x.create("a", "")
 		inst := x.instance(p)

@@ -16,10 +16,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// TestTheOldWatchDoesNotHaveTheLastWord reconfigures a provider while its old watch is in the middle of reporting a deleted instance.
+// The test reconfigures a provider while its old watch is in the middle of reporting a deleted instance.
 // That stale event must not overwrite the new watch's event. The test does not use synctest, whose time stops while a goroutine waits
 // for a mutex.
-func TestTheOldWatchDoesNotHaveTheLastWord(t *testing.T) {
+func TestAnEventOfAReplacedWatchDoesNotOverwriteANewerEvent(t *testing.T) {
 	x := &rig{t: t, store: fleet.NewStore(), backends: map[string]*providertest.Backend{}, woken: map[types.NamespacedName]int{}}
 	x.entry("cloud", providertest.BackendOptions{})
 	old := x.watched("cloud")

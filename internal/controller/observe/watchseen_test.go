@@ -29,7 +29,7 @@ func (x *rig) wantSeen(when string, p *fleet.Proxy, want provider.State) {
 
 // A watch event overrides an older list, so that the reconcile that it triggers does not read stale data. A deleted instance is no
 // longer returned, so the reconciler has to fetch it with Get.
-func TestTheLatestWordCounts(t *testing.T) {
+func TestAWatchEventOverridesAnOlderList(t *testing.T) {
 	watching(t, true, func(_ *testing.T, x *rig, w *watched) {
 		p := x.create("a", "")
 		inst := x.instance(p)
@@ -53,7 +53,7 @@ func TestTheLatestWordCounts(t *testing.T) {
 }
 
 // A list call that began after a watch event overrides the event. A call that began before the event does not, however late it returns.
-func TestAListAskedForLaterCountsMore(t *testing.T) {
+func TestAListOverridesOnlyWatchEventsFromBeforeItsStart(t *testing.T) {
 	watching(t, true, func(_ *testing.T, x *rig, w *watched) {
 		p := x.create("a", "")
 		inst := x.instance(p)
@@ -93,7 +93,7 @@ func TestNothingIsSeenWithoutAList(t *testing.T) {
 	})
 }
 
-func TestAStrayThatIsToldGoneIsNone(t *testing.T) {
+func TestADeletionEventRemovesAStray(t *testing.T) {
 	watching(t, true, func(t *testing.T, x *rig, w *watched) {
 		a := x.create("a", "zone-a")
 		stray := x.make("cloud", "a", "zone-b", 2)
@@ -115,7 +115,7 @@ func TestAStrayThatIsToldGoneIsNone(t *testing.T) {
 }
 
 // Cached watch events are dropped at the next successful list call, or once they are older than any list that is still valid.
-func TestWhatIsToldIsForgotten(t *testing.T) {
+func TestCachedWatchEventsAreDroppedAtTheNextListOrWhenTheyExpire(t *testing.T) {
 	const n = 50
 	told := func(x *rig, when string, want int) {
 		x.t.Helper()
@@ -163,7 +163,7 @@ func TestWhatIsToldIsForgotten(t *testing.T) {
 }
 
 // A watch event must be cached if it differs from the listed instance in any field that a reconcile reads.
-func TestEachPartOfASightIsToldAnew(t *testing.T) {
+func TestAWatchEventIsCachedIfItDiffersFromTheListedInstance(t *testing.T) {
 	type instance = provider.Instance
 	for what, change := range map[string]func(*instance){
 		"state":        func(i *instance) { i.State = provider.StateUnknown },
