@@ -157,6 +157,19 @@ func TestProxyFlag_BadInputNamesTheFlagAndNoSecret(t *testing.T) {
 	}
 }
 
+func TestRunHelp_IsShortAndNamesTheGlobalFlags(t *testing.T) {
+	help, _, _ := epx("run --help")
+	if words := len(strings.Fields(help)); words > 800 {
+		t.Errorf("the help has %d words; move details to docs/reference/epx.md", words)
+	}
+	_, global, _ := strings.Cut(help, "\nGlobal Flags:\n")
+	newRoot(&factory.Factory{}).PersistentFlags().VisitAll(func(f *pflag.Flag) {
+		if !strings.Contains(global, "--"+f.Name) {
+			t.Errorf("the global flags lack --%s:\n%s", f.Name, global)
+		}
+	})
+}
+
 func TestRunHelp_HasEachFlagInOneGroup(t *testing.T) {
 	wantOutputs(t, map[string][]string{"run --help": {`\nProxies for this run:\n +--proxies (.+\n)+ +--scheme `, `\nHealth checks:\n +--probe-url `}})
 	help, _, _ := epx("run --help")

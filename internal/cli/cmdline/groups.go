@@ -19,6 +19,7 @@ type FlagGroup struct {
 }
 
 // GroupFlags makes the help of cmd, which has no subcommands, list its flags by purpose. One of the groups must take the rest.
+// Such a help is long, so it only names the global flags.
 func GroupFlags(cmd *cobra.Command, groups []FlagGroup) {
 	cmd.SetUsageFunc(func(cmd *cobra.Command) error {
 		w := cmd.OutOrStderr()
@@ -26,7 +27,7 @@ func GroupFlags(cmd *cobra.Command, groups []FlagGroup) {
 		for _, g := range groups {
 			fmt.Fprintf(w, "\n%s:\n%s", g.Title, usages(g.pick(cmd.LocalFlags(), groups)))
 		}
-		_, err := fmt.Fprintf(w, "\nGlobal Flags:\n%s", usages(cmd.InheritedFlags()))
+		_, err := fmt.Fprintf(w, "\nGlobal Flags:\n  %s\n  %s --help describes these.\n", names(cmd.InheritedFlags()), cmd.Root().CommandPath())
 		return err
 	})
 }
@@ -46,6 +47,19 @@ func (g FlagGroup) pick(all *pflag.FlagSet, groups []FlagGroup) *pflag.FlagSet {
 		}
 	})
 	return own
+}
+
+// names lists the flags on one line, in the form "--api, -o/--output".
+func names(flags *pflag.FlagSet) string {
+	var all []string
+	flags.VisitAll(func(f *pflag.Flag) {
+		name := "--" + f.Name
+		if f.Shorthand != "" {
+			name = "-" + f.Shorthand + "/" + name
+		}
+		all = append(all, name)
+	})
+	return strings.Join(all, ", ")
 }
 
 // usages leaves out the optional value of a switch, and keeps the columns aligned.

@@ -48,11 +48,11 @@ func (in *Flags) Register(cmd *cobra.Command, staysUp bool) {
 	in.set = f
 	in.List.Register(f, staysUp)
 	RegisterCompletions(cmd)
-	f.StringArrayVar(&in.gatewayArgs, "gateway-arg", nil, "pass `ARGUMENT` to the gateway, to set a limit, a timeout or --access-log; can be repeated")
-	f.StringArrayVarP(&in.Files, "filename", "f", nil, "`FILE` or directory with External Proxies and their Secrets, Sites and Budgets; can be repeated")
-	f.BoolVar(&in.noLearning, "no-learning", false, "learn no rate, and pause or ban no exit on suspicion, for any site; retries, stated rates and Retry-After still apply")
+	f.StringArrayVar(&in.gatewayArgs, "gateway-arg", nil, "`ARGUMENT` for the gateway: a limit, a timeout or --access-log; can be repeated")
+	f.StringArrayVarP(&in.Files, "filename", "f", nil, "`FILE` or directory with External Proxies, Secrets, Sites and Budgets; can be repeated")
+	f.BoolVar(&in.noLearning, "no-learning", false, "learn no rate, and pause or ban no exit on suspicion")
 	f.StringVar(&in.destinations, "allow-destinations", "", "comma-separated `CIDRS` of local or private addresses that clients may ask for")
-	f.StringVar(&in.siteCAFile, "site-ca-file", "", "PEM `FILE` with certificate authorities that verify inspected sites and the probe URL, besides the system's")
+	f.StringVar(&in.siteCAFile, "site-ca-file", "", "PEM `FILE` with additional CAs for inspected sites and the probe URL")
 }
 
 // RegisterSites adds only the flags about sites, for a command that has no gateway and calls ReadWithoutList.

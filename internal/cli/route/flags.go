@@ -71,7 +71,7 @@ func (r *Flags) Register(f *factory.Factory, cmd *cobra.Command) {
 	flags.DurationVar(&r.ttl, "ttl", 0, "end the session after this long without use (default 10m)")
 	flags.BoolVar(&r.strict, "strict", false, "fail instead of moving the session to another exit")
 	flags.StringVar(&r.target, "target", "", "the `HOST` that the session is for (default: the first that it connects to)")
-	flags.Func("wait", "let a request wait this `DURATION` for an exit, up to 30s, or 5m with inspection (default 10s, or 170s with inspection)", func(text string) error {
+	flags.Func("wait", "`DURATION` to wait for an exit, up to 30s, or 5m with inspection (default 10s, or 170s with inspection)", func(text string) error {
 		r.wait = &text
 		return nil
 	})

@@ -40,8 +40,8 @@ type Flags struct {
 // Register adds the flags to set. --refresh is only for a command that stays up.
 func (f *Flags) Register(set *pflag.FlagSet, staysUp bool) {
 	f.staysUp = staysUp
-	set.StringArrayVar(&f.locations, ProxiesFlag, nil, "`LIST` of proxies, in a format of epx import: a file, a URL, or env for the URL in "+EnvURL)
-	set.StringArrayVar(&f.proxies, ProxyFlag, nil, "`URL` of one proxy in place of a list, such as http://user:pass@host:port, or env for the URL in "+EnvProxy)
+	set.StringArrayVar(&f.locations, ProxiesFlag, nil, "`LIST` of proxies: a file, a URL, or env for $"+EnvURL)
+	set.StringArrayVar(&f.proxies, ProxyFlag, nil, "`URL` of one proxy, such as http://user:pass@host:port, or env for $"+EnvProxy)
 	f.reading = pflag.NewFlagSet("list", pflag.ContinueOnError)
 	f.o.registerReading(f.reading)
 	if staysUp {

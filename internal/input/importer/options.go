@@ -70,7 +70,7 @@ func (o *options) register(f *pflag.FlagSet) {
 func (o *options) registerParsing(f *pflag.FlagSet) {
 	o.given = f.Changed
 	f.StringVar((*string)(&o.list.Format), "format", string(proxylist.Auto), "`FORMAT` of the list: "+strings.Join(proxylist.Formats(), ", "))
-	f.StringSliceVar(&o.list.Columns, "columns", nil, "`NAMES` of the fields of each line, in place of a header, such as host,port,user,pass,country; - skips a field")
+	f.StringSliceVar(&o.list.Columns, "columns", nil, "column `NAMES` in place of a header, such as host,port,user,pass,country; - skips one")
 	f.StringVar(&o.list.Scheme, "scheme", "", "`SCHEME` of entries that name none or several: http (default), https or socks5")
 	f.StringVar(&o.credentialsFile, "credentials-file", "", "`FILE` with user:pass for entries without credentials; overrides "+EnvCredentials)
 }
@@ -78,11 +78,11 @@ func (o *options) registerParsing(f *pflag.FlagSet) {
 // registerReading adds the flags of the commands that make Proxies of a list.
 func (o *options) registerReading(f *pflag.FlagSet) {
 	o.registerParsing(f)
-	f.BoolVar(&o.list.SkipInvalid, "skip-invalid", false, "leave out the invalid entries of the list with a warning; an ambiguous list or an error page is still rejected")
+	f.BoolVar(&o.list.SkipInvalid, "skip-invalid", false, "leave out the list's invalid entries with a warning")
 	f.Int32Var(&o.settings.MaxLeases, "max-concurrent-leases", 0, "maximum `NUMBER` of concurrent leases on each Proxy (default: no limit)")
-	f.BoolVar(&o.settings.Rotating, "rotating", false, "state that each new connection through a proxy gets a new address; it then serves no sessions, and is probed every 5m by default")
+	f.BoolVar(&o.settings.Rotating, "rotating", false, "state that each connection gets a new address; implies no sessions, and probes every 5m by default")
 	o.settings.Pricing.Register(f)
-	f.StringVar(&o.settings.ProbeURL, "probe-url", "", "`URL` that health checks fetch through each entry of a list (default "+v1alpha1.DefaultProbeURL+")")
+	f.StringVar(&o.settings.ProbeURL, "probe-url", "", "`URL` that health checks fetch through each entry (default "+v1alpha1.DefaultProbeURL+")")
 	f.DurationVar(&o.settings.ProbeInterval, "probe-interval", 0, "time between health checks, from 1s to 24h (default 30s)")
 	f.BoolVar(&o.settings.ObserveExit, "observe-exit", false, "learn each exit address from --probe-url, which must return the caller's address")
 }

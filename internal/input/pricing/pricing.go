@@ -22,10 +22,10 @@ type Flags struct {
 
 // Register adds --tier, --price-per-gb, --price-per-hour and --price-per-request.
 func (f *Flags) Register(set *pflag.FlagSet) {
-	set.Var(&textFlag{parse: SetTier(&f.Tier)}, "tier", "`TIER` from 0 to 9; requests use the lowest that works (default: 2 with a price per request, 1 with a price per GB, otherwise 0)")
-	set.Var(&textFlag{parse: setAmount(&f.PerGB)}, "price-per-gb", "`PRICE` of 1,000,000,000 bytes of traffic, such as 4.5")
+	set.Var(&textFlag{parse: SetTier(&f.Tier)}, "tier", "`TIER` from 0 to 9; requests use the lowest that works (default: 2 with --price-per-request, 1 with --price-per-gb, otherwise 0)")
+	set.Var(&textFlag{parse: setAmount(&f.PerGB)}, "price-per-gb", "`PRICE` of 1,000,000,000 bytes, such as 4.5")
 	set.Var(&textFlag{parse: setAmount(&f.PerHour)}, "price-per-hour", "`PRICE` of one proxy for an hour, such as 0.006")
-	set.Var(&textFlag{parse: setAmount(&f.PerRequest)}, "price-per-request", "`PRICE` of one request, such as 0.0015; such a proxy takes only inspected and plain HTTP requests")
+	set.Var(&textFlag{parse: setAmount(&f.PerRequest)}, "price-per-request", "`PRICE` of one request, such as 0.0015; HTTPS then needs inspection")
 }
 
 // textFlag is like a flag of pflag's Func, but keeps its text, which epx serve --save stores.

@@ -29,9 +29,9 @@ type jobFlags struct {
 
 func (j *jobFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&j.summaryFile, "summary-file", "", "write the summary with the lost URLs to this `FILE`, as JSON with mode 0600")
-	flags.Var(&j.maxLost, "max-lost", "exit with 5 if the command succeeds but more than this `NUMBER` or percentage of the URLs are lost, such as 0 or 1%")
-	flags.Func("min-pages", "exit with 5 if the command succeeds but gets fewer than this `NUMBER` of pages through the gateway", j.setMinPages)
-	flags.Func("give-up-after", "stop the command and exit with 6 once requests have waited or failed for this `DURATION` without any page", j.setGiveUp)
+	flags.Var(&j.maxLost, "max-lost", "exit with 5 if more than this `NUMBER` of URLs is lost, such as 0 or 1%")
+	flags.Func("min-pages", "exit with 5 if the command gets fewer than this `NUMBER` of pages", j.setMinPages)
+	flags.Func("give-up-after", "stop and exit with 6 once requests have got no page for this `DURATION`", j.setGiveUp)
 }
 
 func (j *jobFlags) setMinPages(text string) error {

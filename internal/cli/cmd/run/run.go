@@ -48,52 +48,18 @@ func New(f *factory.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run [flags] -- COMMAND [ARGUMENT...]",
 		Short: "Run a command with the proxy variables set",
-		Long: `Run a command with the gateway's URL in EGRESS_GATEWAY, and in http_proxy,
-https_proxy, ws_proxy, wss_proxy and all_proxy in lower and upper case. It also
-sets NODE_USE_ENV_PROXY=1, and adds the API's host to NO_PROXY so that no token
-passes through an exit. A * in NO_PROXY is ignored. The exit code is the
-command's.
+		Long: `Run a command with the proxy variables set, so that its requests go through the
+gateway. Add --inspect to have blocked requests retried.
 
-With --proxies, --proxy or -f, epx runs the gateway itself until the command ends,
-and then prints a summary. It keeps nothing. The command starts when half of the
-cheapest proxies work. After three seconds, one is enough, and with none after 20,
-epx exits with 3. The command gets EGRESS_API and DISCOVERY_TOKEN, and no variable
-that begins with EGRESS_LIST_. After ten seconds without a page, epx says what
-the crawl waits for.
+With --proxies, --proxy or -f, epx runs its own gateway until the command ends,
+and then prints a summary, as JSON with -o json. Otherwise it uses the gateway
+of epx serve, epx up or a cluster.
 
-A run can also report to a script, unless it uses a cluster. -o json prints the
-summary as the last line of standard error, and --summary-file writes it, both
-with each lost URL. A URL is lost if it has ended with a block, 401, 451, a 5xx
-or an error, and the command has not got it later. Of a browser's requests, only
-documents and calls to their own site count. --max-lost and --min-pages replace
-the command's exit code with 5, and --give-up-after with 6. All three need
---inspect or --mirror.
-
-With --as, it removes DISCOVERY_TOKEN, the gateway tokens, KUBECONFIG and EPX_DATA_DIR.
-That is no sandbox: the command can still read your files and connect directly.
-
-With --inspect or --mirror, it also makes curl, wget, git, Python, Node and Go
-trust the gateway. It sets SSL_CERT_FILE, CURL_CA_BUNDLE, REQUESTS_CA_BUNDLE,
-GIT_SSL_CAINFO, NODE_EXTRA_CA_CERTS and SYSTEM_WGETRC to use a bundle in your
-cache directory. The bundle has the system's roots (Mozilla's on Windows) and
-the gateway's CA. If one of these variables already names a certificate file,
-the bundle includes that file. Clients that leave verification to macOS or
-Windows, such as Go programs and the curl and git of Windows, ignore these
-variables.
-
-EGRESS_CA_FILE names the same bundle for other clients, and PHP_INI_SCAN_DIR
-makes PHP use it.
-
-With --forward, the variables name a loopback port that adds the credentials,
-and that every user of this host can use until the command ends. Pass
-EGRESS_CHROMIUM_ARGS to Chromium; Java reads JAVA_TOOL_OPTIONS by itself. Both
-set the proxy and, with inspection, the CA. epx then also says if the command
-ends without using the gateway.`,
+For the variables, the CA bundle, exit codes and signals, see docs/reference/epx.md.`,
 		Example: `  epx run --proxies list.txt --inspect -- scrapy crawl shop
   epx run --proxy env --rotating --inspect -- scrapy crawl shop
-  epx run --proxies list.txt --inspect --max-lost 1% --min-pages 100 --give-up-after 5m -- scrapy crawl shop
-  epx run --attr country=de -- scrapy crawl shop
-  epx run --inspect -- curl https://shop.example/
+  epx run --inspect --max-lost 1% --give-up-after 5m -- scrapy crawl shop
+  epx run --attr country=de -- curl https://shop.example/
   epx run --forward --mirror --session cart -- node browser.mjs`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -111,8 +77,8 @@ ends without using the gateway.`,
 	o.route.Register(f, cmd)
 	o.source.Register(cmd)
 	o.inputs.Register(cmd, false)
-	cmd.Flags().BoolVar(&o.forward, "forward", false, "run the command behind a local port that needs no password, for browsers and Java")
-	cmd.Flags().BoolVarP(&o.quiet, "quiet", "q", false, "do not say how many proxies work or what the crawl waits for; warnings and the summary stay")
+	cmd.Flags().BoolVar(&o.forward, "forward", false, "use a local port that needs no password, for browsers and Java")
+	cmd.Flags().BoolVarP(&o.quiet, "quiet", "q", false, "print no progress, only warnings and the summary")
 	cmd.Flags().Var(&o.metricsListen, "metrics-listen", "address for /metrics, without authentication")
 	o.job.register(cmd.Flags())
 	cmdline.GroupFlags(cmd, flagGroups)
