@@ -106,7 +106,7 @@ func TestServe_WarnsBeforeItDetachesIfNoProxyWorks(t *testing.T) {
 	u, vendor := newUser(t), newListVendor(t, "127.0.75.3")
 	list := u.write("list.txt", strings.ReplaceAll(vendor.list(), "first-password", "wrong"))
 	r := u.run("", append([]string{"serve", "--detach", "--proxies", list, "--probe-url", startSite(t)}, u.listen...)...)
-	r.reads(t, 0, "Warning: no proxy has passed its health check", "rejected the credentials (407)")
+	r.reads(t, 0, "Warning: no proxy has become healthy", "rejected the credentials (407)")
 	u.write("list.txt", vendor.list())
 	u.ready(1)
 }

@@ -293,8 +293,8 @@ func TestAReceiverIsTestedOnceAndIsToldWhenAllProxiesDieAfterOne(t *testing.T) {
 	in.awaitText(true, " kB in the last day\n", "status")
 
 	restart(strings.Replace(in.vendor.list(), "first-password", "wrong", 1), "/right")
-	const one = "Needs attention: 1 proxy is Unhealthy"
+	const one = "Needs attention: 1 proxy is unhealthy"
 	chat.await(t, greeting, one)
 	in.vendor.renew()
-	chat.await(t, greeting, one, "Needs attention: 2 proxies are Unhealthy", "Needs attention: no proxy is available; one has failed like this: ")
+	chat.await(t, greeting, one, "Needs attention: 2 proxies are unhealthy", "Needs attention: no proxy is available; one has failed like this: ")
 }

@@ -92,20 +92,20 @@ func kindsOfProblem() []problem {
 		{name: "a silent gateway", want: `the gateway has stopped reporting.*`, cause: func(h *fakeHost) { h.clock.Step(time.Minute) }},
 		{name: "an operator that is cut off", want: `the operator has been cut off.*`, cause: func(h *fakeHost) { h.cutOffSince = time.Now() }},
 
-		{name: "no proxy has started", want: `no proxy has passed its first health check yet`, link: proxies, cause: func(h *fakeHost) {
+		{name: "no proxy has started", want: `no proxy has become healthy yet`, link: proxies, cause: func(h *fakeHost) {
 			h.change("pqrst", fleet.Verdict{}, nil)
 		}},
 		{
-			name: "a dead entry of a list", link: "/proxies/default/p", want: `1 proxy is Unhealthy or Failed; p.example:80 has failed like this: refused`,
+			name: "a dead entry of a list", link: "/proxies/default/p", want: `1 proxy is unhealthy; p.example:80 has failed like this: refused`,
 			cause: func(h *fakeHost) {
 				h.change("pq", fleet.Verdict{Health: fleet.Healthy}, func(p *fleet.Proxy) { p.Source = "list" })
 				h.change("p", refused, nil)
 			},
 		},
-		{name: "a dead list", want: `no proxy of the list a is available.*\n2 proxies are Unhealthy.*`, link: proxies, cause: func(h *fakeHost) {
+		{name: "a dead list", want: `no proxy of the list a is available.*\n2 proxies are unhealthy.*`, link: proxies, cause: func(h *fakeHost) {
 			h.change("pq", refused, func(p *fleet.Proxy) { p.Source = "a" })
 		}},
-		{name: "all proxies are dead", want: `no proxy is available.*\n5 proxies are Unhealthy.*`, link: proxies, cause: func(h *fakeHost) {
+		{name: "all proxies are dead", want: `no proxy is available.*\n5 proxies are unhealthy.*`, link: proxies, cause: func(h *fakeHost) {
 			h.change("pqrst", refused, nil)
 		}},
 		{name: "an exhausted account", want: `proxy p: no traffic is left`, link: "/proxies/default/p", cause: func(h *fakeHost) {

@@ -245,8 +245,8 @@ func TestStatus_NamesTheOutageOfAListAndOfAllProxies(t *testing.T) {
 	set("a2", fleet.Healthy)
 	set("b1", fleet.Healthy)
 	for _, step := range []struct{ dies, want string }{
-		{"a1", `1 proxy is Unhealthy`},
-		{"a2", `no proxy of the list a is available; one has failed like this: refused\n  2 proxies are Unhealthy`},
+		{"a1", `1 proxy is unhealthy`},
+		{"a2", `no proxy of the list a is available; one has failed like this: refused\n  2 proxies are unhealthy`},
 		{"b1", `no proxy is available; .*\n  no proxy of the list a `},
 	} {
 		set(step.dies, fleet.Unhealthy)

@@ -103,13 +103,13 @@ func (h *fleetHealth) notStarted() []attention.Item {
 	if h.all.available > 0 || h.all.starting == 0 {
 		return nil
 	}
-	text := "no proxy has passed its first health check yet" + exampleOf(h.all.startFailure)
+	text := "no proxy has become healthy yet" + exampleOf(h.all.startFailure)
 	return []attention.Item{aboutObject(attention.Proxy, "", "the wait for the first healthy proxy", text)}
 }
 
 func (h *fleetHealth) someUnhealthy() attention.Item {
 	example := &h.all.example
-	text := output.Counted(h.all.unhealthy, "proxy is", "proxies are") + " Unhealthy or Failed; "
+	text := output.Counted(h.all.unhealthy, "proxy is", "proxies are") + " unhealthy; "
 	if example.Failure == "" {
 		text += "epx doctor names the cause"
 	} else {

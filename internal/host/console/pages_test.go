@@ -333,7 +333,7 @@ func TestFailingEntry_ShowsItsAddressAndCause(t *testing.T) {
 	})
 	x.fleet.SetVerdict(dead.Key, fleet.Verdict{Subject: dead.Subject(), Health: fleet.Unhealthy, Message: "connection refused"})
 	x.open(func(o *Options) { o.Kube = nil })
-	for _, path := range []string{"/proxies?state=failing&q=test:3128", "/proxies/crawl/dead"} {
-		x.shows(path, "Failing", "dead.proxies.test:3128", "connection refused")
+	for _, path := range []string{"/proxies?state=unhealthy&q=test:3128", "/proxies/crawl/dead"} {
+		x.shows(path, "Unhealthy", "dead.proxies.test:3128", "connection refused")
 	}
 }

@@ -23,7 +23,6 @@ var (
 	stateCordoned  = badge{"Cordoned", "idle"}
 	stateDraining  = badge{"Draining", "idle"}
 	stateUnhealthy = badge{"Unhealthy", "bad"}
-	stateFailing   = badge{"Failing", "bad"}
 	stateFailed    = badge{"Failed", "bad"}
 )
 
@@ -39,7 +38,7 @@ func stateOf(p *client.Proxy) badge {
 	case p.Phase == string(v1alpha1.PhaseFailed):
 		return stateFailed
 	case p.Mode == string(v1alpha1.ModeExternal) && p.Failure != "":
-		return stateFailing
+		return stateUnhealthy
 	case why == fleet.WithheldUnavailable, why == fleet.WithheldUnprobed:
 		return stateStarting
 	}
@@ -149,7 +148,7 @@ func proxiesPage(v *view) any {
 	}
 	counts[stateAvailable] += counts[stateCooldown]
 	var filters []stateFilter
-	for _, state := range []badge{stateAvailable, stateCooldown, stateFailing, stateUnhealthy, stateFailed, stateStarting, stateCordoned, stateDraining} {
+	for _, state := range []badge{stateAvailable, stateCooldown, stateUnhealthy, stateFailed, stateStarting, stateCordoned, stateDraining} {
 		if counts[state] > 0 || strings.EqualFold(state.Label, wanted) {
 			filters = append(filters, stateFilter{state, counts[state]})
 		}

@@ -31,7 +31,7 @@ type NoneWorksError struct {
 }
 
 func (e *NoneWorksError) Error() string {
-	text := fmt.Sprintf("no proxy has passed its health check within %s", giveUpAfter)
+	text := fmt.Sprintf("no proxy has become healthy within %s", giveUpAfter)
 	if e.Failing > 0 {
 		text += fmt.Sprintf("; %d of %d failed like this: %s", e.Alike, e.Proxies, e.Message)
 	}

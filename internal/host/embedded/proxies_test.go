@@ -43,7 +43,7 @@ func TestAwaitProxies_StartsWithHalfOfTheLowestTierOrLaterWithAny(t *testing.T) 
 		"one slow proxy":           {ports: [2][]int32{{1, 1, 8000}}, after: 8 * time.Second},
 		"none works": {
 			ports: [2][]int32{{1, 2, 2}}, after: 20 * time.Second,
-			err: "no proxy has passed its health check within 20s; 2 of 3 failed like this: proxy.test:2: wrong password",
+			err: "no proxy has become healthy within 20s; 2 of 3 failed like this: proxy.test:2: wrong password",
 		},
 		"no proxy": {err: ErrNoProxies.Error()},
 	} {

@@ -64,7 +64,7 @@ func Serve(ctx context.Context, dir Dir, o Options, read ReadInputs) error {
 // awaitProxies blocks until a crawl can begin, or warns that no proxy works.
 func (s *supervisor) awaitProxies(ctx context.Context, instance *embedded.Instance) {
 	if err := instance.AwaitProxies(ctx, nil); err != nil && ctx.Err() == nil {
-		s.notify(fmt.Sprintf("Warning: %v.\nThe gateway runs anyway, but delivers no page until a proxy works. epx doctor names the cause.", err))
+		s.notify(fmt.Sprintf("Warning: %v.\nThe gateway runs anyway, but delivers no page until a proxy is healthy. epx doctor names the cause.", err))
 	}
 }
 

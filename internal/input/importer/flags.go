@@ -45,7 +45,7 @@ func (f *Flags) Register(set *pflag.FlagSet, staysUp bool) {
 	f.reading = pflag.NewFlagSet("list", pflag.ContinueOnError)
 	f.o.registerReading(f.reading)
 	if staysUp {
-		f.reading.DurationVar(&f.o.refresh, "refresh", 0, "download the list again at this interval, and sooner if none of its proxies works (default: never)")
+		f.reading.DurationVar(&f.o.refresh, "refresh", 0, "download the list again at this interval, and sooner if none of its proxies is healthy (default: never)")
 	}
 	set.AddFlagSet(f.reading)
 }

@@ -62,7 +62,7 @@ func (o *options) register(f *pflag.FlagSet) {
 	f.BoolVar(&o.dryRun, "dry-run", false, "show the changes without making them; with -o json or yaml, print the parsed entries without a cluster")
 	f.BoolVar(&o.showSecrets, "show-secrets", false, "include passwords in the output of --dry-run -o json or yaml")
 	f.StringArrayVar(&o.attrs, "attr", nil, "attribute `KEY=VALUE` for every Proxy; overrides the list; can be repeated")
-	f.DurationVar(&o.refresh, "refresh", 0, "make epx up repeat this import at this interval, and sooner if none of its proxies works")
+	f.DurationVar(&o.refresh, "refresh", 0, "make epx up repeat this import at this interval, and sooner if none of its proxies is healthy")
 	o.registerReading(f)
 }
 

@@ -94,11 +94,11 @@ func (d *doctor) diagnose(ctx context.Context, p client.Proxy) string {
 	case object == nil && p.Exhausted != "":
 		return name + ": " + p.Exhausted
 	case object == nil && p.Failure != "" && p.Phase == string(v1alpha1.PhaseUnhealthy):
-		return fmt.Sprintf("%s is Unhealthy: %s", name, p.Failure)
+		return fmt.Sprintf("%s is unhealthy: %s", name, p.Failure)
 	case object == nil && p.Failure != "":
 		return fmt.Sprintf("%s has failed its last probe: %s", name, p.Failure)
 	case object == nil && !d.client.HasKube:
-		return name + " has not passed a health check yet"
+		return name + " has not become healthy yet"
 	case object == nil:
 		return fmt.Sprintf("%s is %s, and kubectl describe proxy %s says why", name, cmp.Or(p.Phase, "Pending"), p.Name)
 	}

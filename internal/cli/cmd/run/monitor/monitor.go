@@ -150,8 +150,12 @@ func (m *Monitor) poll(ctx context.Context) {
 
 // reportProxies prints the first count and the final one.
 func (m *Monitor) reportProxies() {
-	all, working, unchecked := m.o.CountProxies()
-	line := fmt.Sprintf("%d of %s passed the health check", working, output.Counted(all, "proxy", "proxies"))
+	all, healthy, unchecked := m.o.CountProxies()
+	verb := "are"
+	if healthy == 1 {
+		verb = "is"
+	}
+	line := fmt.Sprintf("%d of %s %s healthy", healthy, output.Counted(all, "proxy", "proxies"), verb)
 	switch {
 	case unchecked == 0:
 		m.o.Say(line)

@@ -68,7 +68,7 @@ func TestMonitor_AdvisesASessionOnceAndAsksOnlyAfterTraffic(t *testing.T) {
 					}
 					return "use a session"
 				},
-				Say: func(line string) { said += strings.TrimPrefix(line, "1 of 1 proxy passed the health check") },
+				Say: func(line string) { said += strings.TrimPrefix(line, "1 of 1 proxy is healthy") },
 			})
 			<-time.After(pollInterval / 2)
 			m.Observe(forwardproxy.GotPage)
@@ -118,7 +118,7 @@ func TestMonitor_ConcludesNothingFromMissingEvents(t *testing.T) {
 func TestMonitor(t *testing.T) {
 	const (
 		request, page, failure = forwardproxy.BeganRequest, forwardproxy.GotPage, forwardproxy.GotError
-		start                  = `2 of 4 proxies .* so far; 2 are still being checked\n3 of 4 proxies passed the health check\n`
+		start                  = `2 of 4 proxies .* so far; 2 are still being checked\n3 of 4 proxies are healthy\n`
 	)
 	inspected, quiet := Options{Inspected: true}, Options{Inspected: true, Quiet: true}
 	var slowHour []step
