@@ -357,10 +357,11 @@ bench-crawl: $(if $(BLOCK_ROWS),controlplane) ## Crawl mock sites through mock p
 	$(if $(CRAWLER_ROWS),tools=$$(hack/python-env); $(GO) run ./hack/bench/flaky -family crawlers -row '$(CRAWLER_ROWS)' -seed $(or $(SEED),0) -epx '$(EPX)' -python "$${tools:+$$tools/bin/}python3")
 	$(if $(SESSION_ROWS),$(GO) run ./hack/bench/sessions -row '$(SESSION_ROWS)' -seed $(or $(SEED),0) -epx '$(EPX)')
 
-# This crawls nginx, HAProxy and other servers beside a retry loop, and needs hack/install servers.
+# This crawls nginx, HAProxy and other servers beside a retry loop, Scrapy and Crawlee, and needs hack/install servers.
 .PHONY: bench-real
 bench-real: controlplane ## Crawl real servers (needs root); ROW=a,b selects rows.
-	tools=$$(hack/python-env curl_cffi); $(GO) run ./hack/bench/real -python "$${tools:+$$tools/bin/}python3" -row '$(ROW)' $(REALFLAGS)
+	tools=$$(hack/python-env curl_cffi); scrapy=$$(hack/python-env); $(GO) run ./hack/bench/real -python "$${tools:+$$tools/bin/}python3" \
+	  -scrapy-python "$${scrapy:+$$scrapy/bin/}python3" -row '$(ROW)' $(REALFLAGS)
 
 # docs/development/testing.md explains WORLDS, SEED, FAMILY, SCHEDULE, TRACE=1 and BASE=COMMIT.
 .PHONY: bench-worlds
@@ -392,7 +393,9 @@ lint: ## Lint the Go code, the workflows and the Python package.
 	hack/tool actionlint
 	tools=$$(hack/python-env); [ -n "$$tools" ] || exit 0; cd clients/python; \
 	  "$$tools/bin/ruff" check --no-cache; "$$tools/bin/ruff" format --no-cache --diff; "$$tools/bin/mypy" --cache-dir "$$tools/mypy-cache"; \
-	  "$$tools/bin/python" bundle.py --check
+	  "$$tools/bin/python" bundle.py --check; spider=../../hack/bench/real/framework_scrapy.py; \
+	  "$$tools/bin/ruff" check --no-cache --config pyproject.toml $$spider; "$$tools/bin/ruff" format --no-cache --config pyproject.toml --diff $$spider; \
+	  "$$tools/bin/mypy" --cache-dir "$$tools/mypy-cache" $$spider
 
 .PHONY: generate
 generate: ## Generate deep copies, CRDs, RBAC and the reference pages.

@@ -40,21 +40,32 @@ func (s *site) createExits(ctx context.Context, system *epxup.System) (selector 
 	return "--pool=" + s.Object, err
 }
 
-// importList starts a proxy for each listed exit, and imports them as External proxies.
+// importList imports the listed exits as External proxies.
 func (s *site) importList(ctx context.Context, system *epxup.System, flags []string) error {
+	list, err := s.startListed(ctx, system.Sandbox.File("egress-proxy"))
+	if err != nil {
+		return err
+	}
+	return system.Import(ctx, s.Object, list, flags...)
+}
+
+// startListed starts a proxy for each listed exit that is not dead, and returns the addresses of all.
+func (s *site) startListed(ctx context.Context, program string) (list []string, err error) {
 	sandbox := harness.Sandbox{Dir: s.Dir}
-	var list []string
 	for i := range s.Listed {
 		exit := s.Exit(i + 1)
 		address := net.JoinHostPort(exit, "3128")
-		proxy, err := sandbox.Launch(ctx, system.Sandbox.File("egress-proxy"), nil, "--listen", address, "--exit-address", exit, "--allow-destinations", "127.0.0.0/8")
+		list = append(list, address)
+		if i < s.Dead {
+			continue
+		}
+		proxy, err := sandbox.Launch(ctx, program, nil, "--listen", address, "--exit-address", exit, "--allow-destinations", "127.0.0.0/8")
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if err := awaitListener(ctx, proxy, address); err != nil {
-			return err
+			return nil, err
 		}
-		list = append(list, address)
 	}
-	return system.Import(ctx, s.Object, list, flags...)
+	return list, nil
 }

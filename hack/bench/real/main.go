@@ -40,6 +40,10 @@
 //   - The summary must count only the site's pages as pages, and must not blame the site that works.
 //   - A restart of the proxy may lose no page, and stop the crawl for at most three seconds more than it lasts. In proxy_privoxy_parent,
 //     the proxy's parent restarts instead.
+//
+// The rows with frameworks: true run next, and ROW=frameworks selects all of them. Scrapy and Crawlee each crawl such a row alone, and at
+// the same time behind epx run --inspect. Their scripts have the settings. Summed over the selected rows, each framework must get no fewer
+// pages behind the gateway, in at most 1.25 times the time. The goal for each row is 0.8 times the framework's own pages a second.
 package main
 
 import (
@@ -78,7 +82,7 @@ func main() {
 	flag.StringVar(&o.rows, "row", "", "run only the rows with these `names`, separated by commas")
 	flag.StringVar(&o.file, "file", "", "read the rows from this `file` instead of rows.yaml")
 	flag.StringVar(&o.logs, "logs", "", "keep the logs of the servers, the crawler and epx up in a new directory below this `directory`")
-	flag.StringVar(&o.epx, "epx", "", "measure the epx at this absolute `path` in the rows with real proxies")
+	flag.StringVar(&o.epx, "epx", "", "measure the epx at this absolute `path` in the rows with real proxies, Scrapy or Crawlee")
 	flag.BoolVar(&o.tunnels, "tunnels", true, "also crawl through plain tunnels")
 	flag.DurationVar(&o.watch, "watch", 0, "print epx top for each row and epx status at this `interval`, and at the end")
 	flag.Parse()

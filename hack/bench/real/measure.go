@@ -16,7 +16,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/epxup"
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
-	"github.com/egress-proxies/egress-proxies-operator/hack/isolation"
 )
 
 const (
@@ -40,24 +39,28 @@ func measureAll(ctx context.Context, o options, p plan) error {
 	if len(rows.proxies) > 0 {
 		err = measureProxies(ctx, o, p, rows.proxies)
 	}
+	sites := &siteList{plan: p}
+	if len(rows.frameworks) > 0 && ctx.Err() == nil {
+		err = errors.Join(err, measureFrameworks(ctx, o, sites, rows.frameworks))
+	}
 	if len(rows.servers) > 0 && ctx.Err() == nil {
-		err = errors.Join(err, measureServers(ctx, o, p, rows.servers))
+		err = errors.Join(err, measureServers(ctx, o, sites, rows.servers))
 	}
 	return err
 }
 
-func measureServers(ctx context.Context, o options, p plan, rows []row) error {
+func measureServers(ctx context.Context, o options, sites *siteList, rows []row) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, longestRun, errors.New("the benchmark has taken too long"))
 	defer cancel()
-	crawls, err := newCrawls(o, p, rows)
+	crawls, err := newCrawls(o, sites, rows)
 	if err != nil {
 		return err
 	}
-	system := epxup.New(&harness.Sandbox{Dir: p.Dir})
+	system := epxup.New(&harness.Sandbox{Dir: sites.Dir})
 	// epx up saves memory with frequent garbage collections. With so many pools, those of its API server would take the crawls' CPU time.
 	system.Env = []string{"GOGC=200"}
 	defer func() {
-		if err := os.CopyFS(filepath.Join(p.Logs, "epx"), os.DirFS(system.Dir.Logs())); err != nil {
+		if err := os.CopyFS(filepath.Join(sites.Logs, "epx"), os.DirFS(system.Dir.Logs())); err != nil {
 			harness.Note("cannot keep the logs of epx up: %v", err)
 		}
 	}()
@@ -75,44 +78,23 @@ func measureServers(ctx context.Context, o options, p plan, rows []row) error {
 }
 
 // newCrawls also makes the sites' host names resolve.
-func newCrawls(o options, p plan, rows []row) (crawls []*crawl, err error) {
-	hosts := []byte("127.0.0.1 localhost\n")
-	sites := 0
-	addSite := func(r row, suffix string) (*site, error) {
-		sites++
-		s, err := newSite(r, strings.ReplaceAll(r.Name, "_", "-")+suffix, sites, p)
-		if err != nil {
-			return nil, err
-		}
-		for i := range s.Hosts {
-			hosts = fmt.Appendln(hosts, s.Address, s.host(i))
-		}
-		return s, nil
-	}
+func newCrawls(o options, sites *siteList, rows []row) (crawls []*crawl, err error) {
 	for _, r := range rows {
 		for _, v := range r.variants(o) {
 			c := &crawl{variant: v}
-			if c.site, err = addSite(r, string(v)); err != nil {
+			if c.site, err = sites.add(r, string(v)); err != nil {
 				return nil, err
 			}
 			if v == measured && r.hasBaseline() {
 				c.baseline = &baseline{}
-				if c.baseline.site, err = addSite(r, "-loop"); err != nil {
+				if c.baseline.site, err = sites.add(r, "-loop"); err != nil {
 					return nil, err
 				}
 			}
 			crawls = append(crawls, c)
 		}
 	}
-	return crawls, replaceFile("/etc/hosts", filepath.Join(p.Dir, "hosts"), hosts)
-}
-
-// replaceFile writes text to file, and shows that file in place of target inside the namespaces.
-func replaceFile(target, file string, text []byte) error {
-	if err := os.WriteFile(file, text, 0o644); err != nil {
-		return err
-	}
-	return isolation.Bind(file, target)
+	return crawls, sites.makeResolvable()
 }
 
 func (r row) variants(o options) []variant {

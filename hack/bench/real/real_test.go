@@ -38,6 +38,8 @@ func TestBadRowsAreRejected(t *testing.T) {
 		"{name: a, bounds: {seconds: .inf}}": "bounds.seconds",
 		"{name: a, varnish: x}":              "need one of",
 		"{name: a, listed: 127}":             "listed must",
+		"{name: a, frameworks: true}":        "frameworks needs",
+		"{name: a, listed: 2, dead: 1}":      "dead needs",
 		"{name: a, keepUp: true}":            "keepUp needs",
 	} {
 		if _, err := parseRows([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
@@ -120,6 +122,39 @@ func TestEachBoundOfAProxyCanBeMissed(t *testing.T) {
 		change(&got)
 		if missed := strings.Join(outOfBounds(got.figures()), "; "); missed != want {
 			t.Errorf("got %q, want %q", missed, want)
+		}
+	}
+}
+
+func TestTheBoundsOfAFrameworkApplyToTheSumOfItsRows(t *testing.T) {
+	for want, second := range map[string]frameworkResult{
+		"":                {pages: 110, seconds: 10},
+		"pages 199 < 200": {pages: 109, seconds: 10},
+		"seconds 26 > 25": {pages: 110, seconds: 11},
+	} {
+		alone := frameworkResult{pages: 100, seconds: 10}
+		sum := sumOf("total", []comparison{{alone: alone, behind: frameworkResult{pages: 90, seconds: 15}}, {alone: alone, behind: second}})
+		if missed := strings.Join(sum.missed(), "; "); missed != want {
+			t.Errorf("got %q, want %q", missed, want)
+		}
+	}
+}
+
+func TestAFrameworksRowFailsIfItComparesNothing(t *testing.T) {
+	healthy := row{Nginx: &nginxLines{}}
+	limited := row{Nginx: &nginxLines{Location: "limit_req zone=one;"}}
+	for name, c := range map[string]struct {
+		row     row
+		alone   frameworkResult
+		isValid bool
+	}{
+		"a healthy site needs no rejection":    {healthy, frameworkResult{pages: 1}, true},
+		"a limit has rejected a request":       {limited, frameworkResult{pages: 1, rejected: 1}, true},
+		"a limit has rejected nothing":         {limited, frameworkResult{pages: 1}, false},
+		"the framework got no page on its own": {healthy, frameworkResult{}, false},
+	} {
+		if err := (comparison{alone: c.alone}).checkRow(c.row); (err == nil) != c.isValid {
+			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }

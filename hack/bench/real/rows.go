@@ -22,15 +22,14 @@ import (
 //go:embed rows.yaml
 var builtInRows []byte
 
-// mostRows is how many rows the addresses of one run are enough for.
+// mostRows bounds a file of rows.
 const mostRows = 80
 
 // row is one way in which a server pushes back, and what a crawl of it must achieve. It has at most one of Nginx, HAProxy and Apache.
 // Without any, its hosts refuse connections. Their lines go into configs.tmpl, and can use the exported fields of site.
 type row struct {
-	Name string
-	// Nginx has lines for these blocks. Upstream replaces the application's server line.
-	Nginx *struct{ HTTP, Upstream, Server, Location string }
+	Name  string
+	Nginx *nginxLines
 	// HAProxy has lines for the frontend, and Apache for the main server.
 	HAProxy, Apache string
 	// Varnish has lines for vcl_recv, and Express the options of express-rate-limit. Either runs between the web server and the application.
@@ -70,6 +69,10 @@ type row struct {
 	Cookie string
 	// Listed is the number of imported proxies that the crawl uses instead of a pool.
 	Listed int
+	// Frameworks lets Scrapy and Crawlee crawl the row through its Listed proxies, of which the first Dead refuse connections.
+	// Their bounds apply to the sum of such rows, and replace Bounds.
+	Frameworks bool
+	Dead       int
 	// Rotate lets the pool replace banned exits.
 	Rotate bool
 	// Bans says that the server rejects only exits that are used up, so the pool may replace no other exit.
@@ -84,6 +87,9 @@ type row struct {
 	// Bounds are upper limits, and .inf turns one off. Lost counts the pages that can never be had, and Slowest is the seconds of one request.
 	Bounds struct{ Lost, Rejected, Bought, Seconds, Slowest float64 }
 }
+
+// nginxLines has lines for these blocks. Upstream replaces the application's server line.
+type nginxLines struct{ HTTP, Upstream, Server, Location string }
 
 func defaultRow() row {
 	r := row{Pages: 200, Hosts: 1, Path: "/page/{{.}}", PageTime: 40 * time.Millisecond, Rotate: true}
@@ -106,7 +112,7 @@ func loadRows(file, names string) (rows []row, err error) {
 	if rows, err = parseRows(text); err != nil || names == "" {
 		return rows, err
 	}
-	var known []string
+	known := []string{allFrameworks}
 	for _, r := range rows {
 		known = append(known, r.Name)
 	}
@@ -116,7 +122,10 @@ func loadRows(file, names string) (rows []row, err error) {
 			return nil, fmt.Errorf("there is no row %q; the rows are %s", name, strings.Join(append(known, proxyRowNames()...), ", "))
 		}
 	}
-	return slices.DeleteFunc(rows, func(r row) bool { return !slices.Contains(wanted, r.Name) }), nil
+	isWanted := func(r row) bool {
+		return slices.Contains(wanted, r.Name) || r.Frameworks && slices.Contains(wanted, allFrameworks)
+	}
+	return slices.DeleteFunc(rows, func(r row) bool { return !isWanted(r) }), nil
 }
 
 func parseRows(text []byte) (rows []row, err error) {
@@ -156,6 +165,10 @@ func (r row) validate(earlier []row) error {
 		return errors.New("only one of varnish and express can be set")
 	case r.Listed < 0 || r.Listed > mostListed:
 		return fmt.Errorf("listed must be 0 to %d", mostListed)
+	case r.Frameworks && (r.Listed == 0 || !r.hasBaseline() || r.Hosts > 1 || r.Outage.For > 0 || r.Cookie != "" || r.Every > 0):
+		return errors.New("frameworks needs a server and listed, and no client, search, window, hosts, outage, cookie or every")
+	case r.Dead != 0 && (!r.Frameworks || r.Dead < 0 || r.Dead >= r.Listed):
+		return errors.New("dead needs frameworks, and must be 0 or more and less than listed")
 	case r.Search.Pages > 0 && (r.Search.Seconds <= 0 || r.Client != ""):
 		return errors.New("search needs seconds, and no client")
 	case r.isTimed() && (r.Window.Possible <= 0 || r.Client != ""):
@@ -182,6 +195,11 @@ func (r row) validate(earlier []row) error {
 }
 
 func (r row) isTimed() bool { return r.Window.For > 0 }
+
+// pushesBack reports whether the row gives its server any rule.
+func (r row) pushesBack() bool {
+	return r.Nginx == nil || *r.Nginx != (nginxLines{}) || len(r.backends()) > 0
+}
 
 func (r row) allPages() int { return r.Pages + r.Search.Pages }
 

@@ -378,3 +378,68 @@ haproxy: |
   http-request track-sc0 src
   http-request deny if { sc_http_req_cnt(0) gt 30 }
 bounds: {bought: 10}
+---
+# Scrapy and Crawlee crawl the remaining rows. Their 16 connections can fetch 16 pages a second, for which Crawlee needs half a core.
+name: healthy
+frameworks: true
+listed: 10
+pages: 300
+pageTime: 1s
+nginx: {}
+---
+name: dead_proxies
+frameworks: true
+listed: 10
+pages: 300
+pageTime: 1s
+dead: 3
+nginx: {}
+---
+name: rate_limit
+frameworks: true
+listed: 10
+pages: 300
+pageTime: 1s
+nginx:
+  http: limit_req_zone $binary_remote_addr zone=one:1m rate=40r/m;
+  location: limit_req zone=one burst=3 nodelay; limit_req_status 429;
+---
+# The pages fit into two windows.
+name: stated_quota
+frameworks: true
+listed: 10
+pages: 300
+pageTime: 1s
+nginx:
+  location: proxy_set_header X-Forwarded-For $remote_addr;
+express: "windowMs: 30000, limit: 18"
+---
+# The exit with the number n is banned for good after 8n requests, so about half of them last.
+name: bans
+frameworks: true
+listed: 10
+pages: 300
+pageTime: 1s
+haproxy: |
+  stick-table type ip size 100k expire 1h store http_req_cnt
+  http-request track-sc0 src
+  http-request set-var(txn.allowed) src,field(4,.),mul(8)
+  http-request deny if { sc_http_req_cnt(0),sub(txn.allowed) gt 0 }
+---
+name: half_banned
+frameworks: true
+listed: 10
+pages: 300
+pageTime: 1s
+nginx:
+  http: geo $blocked { ranges; {{.Exit 1}}-{{.Exit 5}} 1; }
+  location: if ($blocked) { return 403; }
+---
+name: random_503
+frameworks: true
+listed: 10
+pages: 300
+pageTime: 1s
+nginx:
+  http: split_clients $request_id $unlucky { 10% 1; * 0; }
+  location: if ($unlucky) { return 503; }

@@ -9,13 +9,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/needs"
 )
 
-// allProxies is the name that selects every row with a real proxy.
-const allProxies = "proxies"
+const (
+	// allProxies is the name that selects every row with a real proxy.
+	allProxies = "proxies"
+	// allFrameworks is the name that selects every row for Scrapy and Crawlee.
+	allFrameworks = "frameworks"
+)
 
 // selection has the rows of one run.
 type selection struct {
-	servers []row
-	proxies []proxyRow
+	servers, frameworks []row
+	proxies             []proxyRow
 }
 
 func selectRows(o options) (s selection, err error) {
@@ -23,8 +27,7 @@ func selectRows(o options) (s selection, err error) {
 		if o.file == "" {
 			s.proxies = proxyRows()
 		}
-		s.servers, err = loadRows(o.file, "")
-		return s, err
+		return s.withRows(o.file, "")
 	}
 	names := strings.Split(o.rows, ",")
 	for _, r := range proxyRows() {
@@ -33,8 +36,21 @@ func selectRows(o options) (s selection, err error) {
 		}
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(proxyRowNames(), name) })
-	if len(names) > 0 {
-		s.servers, err = loadRows(o.file, strings.Join(names, ","))
+	if len(names) == 0 {
+		return s, nil
+	}
+	return s.withRows(o.file, strings.Join(names, ","))
+}
+
+// withRows adds the rows that loadRows returns.
+func (s selection) withRows(file, names string) (selection, error) {
+	rows, err := loadRows(file, names)
+	for _, r := range rows {
+		if r.Frameworks {
+			s.frameworks = append(s.frameworks, r)
+		} else {
+			s.servers = append(s.servers, r)
+		}
 	}
 	return s, err
 }
@@ -49,7 +65,7 @@ func proxyRowNames() []string {
 
 // needed returns the programs and files without which the rows cannot run.
 func (s selection) needed() []needs.Need {
-	all := needed(s.servers)
+	all := needed(slices.Concat(s.servers, s.frameworks))
 	for _, r := range s.proxies {
 		for _, n := range r.needed() {
 			if !slices.Contains(all, n) {
@@ -63,7 +79,7 @@ func (s selection) needed() []needs.Need {
 // programs returns the pattern of the packages that must be built, or nothing.
 func (s selection) programs(o options) string {
 	switch {
-	case len(s.servers) > 0:
+	case len(s.servers)+len(s.frameworks) > 0:
 		return "./cmd/..."
 	case o.epx == "":
 		return "./cmd/epx"

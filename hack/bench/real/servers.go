@@ -84,6 +84,10 @@ func needed(rows []row) []needs.Need {
 		if r.Express != "" {
 			add(npm())
 		}
+		if r.Frameworks {
+			add(npm())
+			add(needs.Need{Program: "ps", Package: "procps"}) // Crawlee measures its memory with it.
+		}
 		for _, module := range modules {
 			if strings.Contains(r.Apache, module.Program) {
 				add(module)

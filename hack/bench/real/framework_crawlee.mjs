@@ -1,0 +1,29 @@
+// Crawls the job on standard input with Crawlee, and prints each page. Behind epx run, the job has no proxies.
+import { json } from 'node:stream/consumers';
+import { Configuration, HttpCrawler, ProxyConfiguration } from '@crawlee/http';
+
+const job = await json(process.stdin);
+
+const alone = () => ({
+  proxyConfiguration: new ProxyConfiguration({ proxyUrls: job.proxies }),
+  maxRequestRetries: 10,
+});
+
+// These are the settings of docs/guides/clients.md.
+const behindGateway = () => ({
+  proxyConfiguration: new ProxyConfiguration({ proxyUrls: [process.env.EGRESS_GATEWAY] }),
+  navigationTimeoutSecs: 180,
+  preNavigationHooks: [(_, options) => { options.http2 = false; }],
+});
+
+const crawler = new HttpCrawler({
+  ...(job.proxies.length > 0 ? alone() : behindGateway()),
+  minConcurrency: job.concurrency,
+  maxConcurrency: job.concurrency,
+  autoscaledPoolOptions: { desiredConcurrency: job.concurrency },
+  requestHandler: ({ request, response, body }) => {
+    const page = { path: new URL(request.url).pathname, status: response.statusCode, body: body.toString() };
+    console.error('response', JSON.stringify(page));
+  },
+}, new Configuration({ persistStorage: false, containerized: false }));
+await crawler.run(job.urls);

@@ -1,0 +1,102 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+)
+
+const (
+	// mostFrameworkTime bounds a framework's time behind the gateway over all rows, as a multiple of its time alone.
+	mostFrameworkTime = 1.25
+	// frameworkSpeedGoal is the share of its pages a second that a framework should keep behind the gateway in each row. It fails nothing.
+	frameworkSpeedGoal = 0.8
+)
+
+// frameworkResult is what a framework and its server have seen of one crawl, or the sum of several.
+type frameworkResult struct {
+	pages, rejected int
+	seconds         float64
+}
+
+func (r frameworkResult) plus(other frameworkResult) frameworkResult {
+	return frameworkResult{r.pages + other.pages, r.rejected + other.rejected, r.seconds + other.seconds}
+}
+
+// comparison has a framework's results alone and behind the gateway.
+type comparison struct {
+	name          string
+	alone, behind frameworkResult
+}
+
+// speed is the pages a second behind the gateway, divided by those alone.
+func (c comparison) speed() float64 {
+	return (float64(c.behind.pages) / c.behind.seconds) / (float64(c.alone.pages) / c.alone.seconds)
+}
+
+// checkRow returns an error if the framework's crawl alone cannot serve as a comparison.
+func (c comparison) checkRow(r row) error {
+	switch {
+	case c.alone.pages == 0:
+		return fmt.Errorf("%s: the framework got no page alone, so it sets no bound", c.name)
+	case r.pushesBack() && c.alone.rejected == 0:
+		return fmt.Errorf("%s: the server rejected nothing, so the row tests nothing", c.name)
+	}
+	return nil
+}
+
+func (c comparison) figures() []figure {
+	none := math.Inf(1)
+	return []figure{
+		{"alone_pages", float64(c.alone.pages), 0, none},
+		{"alone_rejected", float64(c.alone.rejected), 0, none},
+		{"alone_seconds", c.alone.seconds, 0, none},
+		{"pages", float64(c.behind.pages), 0, none},
+		{"rejected", float64(c.behind.rejected), 0, none},
+		{"seconds", c.behind.seconds, 0, none},
+		{"speed", c.speed(), 0, none},
+	}
+}
+
+// missed describes each bound that the sum of a framework's rows has missed.
+func (c comparison) missed() []string {
+	return outOfBounds([]figure{
+		{"pages", float64(c.behind.pages), float64(c.alone.pages), math.Inf(1)},
+		{"seconds", c.behind.seconds, 0, mostFrameworkTime * c.alone.seconds},
+	})
+}
+
+func sumOf(name string, rows []comparison) comparison {
+	sum := comparison{name: name}
+	for _, r := range rows {
+		sum.alone = sum.alone.plus(r.alone)
+		sum.behind = sum.behind.plus(r.behind)
+	}
+	return sum
+}
+
+// reportFramework prints the figures and a table of them. It returns an error if their sum has missed a bound.
+func reportFramework(name string, rows []comparison) error {
+	sum := sumOf(name+"_total", rows)
+	table := tabwriter.NewWriter(os.Stderr, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(table, "# ROW\tPAGES\tREJECTED\tSECONDS\tALONE PAGES\tALONE REJECTED\tALONE SECONDS\tSPEED (GOAL %g)\n", frameworkSpeedGoal)
+	for _, c := range slices.Concat(rows, []comparison{sum}) {
+		for _, f := range c.figures() {
+			harness.Print(c.name+"_"+f.name, f.value)
+		}
+		fmt.Fprintf(table, "# %s\t%d\t%d\t%.1f\t%d\t%d\t%.1f\t%.2f\n",
+			c.name, c.behind.pages, c.behind.rejected, c.behind.seconds, c.alone.pages, c.alone.rejected, c.alone.seconds, c.speed())
+	}
+	missed := sum.missed()
+	if err := table.Flush(); err != nil || len(missed) == 0 {
+		return err
+	}
+	return fmt.Errorf("%s misses a bound: %s", sum.name, strings.Join(missed, "; "))
+}
