@@ -17,17 +17,18 @@ const clientGuide = "docs/guides/clients.md"
 func TestClientGuide_EveryClientGetsEveryPage(t *testing.T) {
 	root, env := reader(t)
 	const modules = "/usr/lib/python3/dist-packages/"
-	require(t, "curl", "jq", "scrapy", "node", "npm", python, modules+"requests/__init__.py", modules+"httpx/__init__.py", modules+"aiohttp/__init__.py")
+	require(t, "curl", "jq", "scrapy", "node", "npm", "ps", python, modules+"requests/__init__.py", modules+"httpx/__init__.py", modules+"aiohttp/__init__.py")
 	clients := installClients(t)
 	sections := sectionsOf(t, filepath.Join(root, clientGuide))
 	// An exit serves 30 pages of the shop. All get blocked, except perhaps the three of the list and one ID for each concurrent request.
+	// Crawlee sends ten of those at once, and the other clients eight.
 	const shop = 1000/30 - 11
 	for _, example := range []struct {
 		heading     string
 		leastBlocks int
 	}{
 		{"curl", shop}, {"requests", shop}, {"httpx", shop}, {"aiohttp", shop}, {"curl_cffi", shop},
-		{"Scrapy", shop}, {"Node", shop}, {"Go", shop}, {"Java", 0},
+		{"Scrapy", shop}, {"Node", shop}, {"Crawlee", shop - 2}, {"Go", shop}, {"Java", 0},
 	} {
 		steps := sections[example.heading]
 		delete(sections, example.heading)
