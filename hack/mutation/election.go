@@ -6,7 +6,7 @@ func electionMutants() []mutant {
 	const programs, afterItsTerm = "./test/operator", "TestPartition_ALeaderChangesNothingAfterItsTerm"
 	return []mutant{
 		{rule: "R65", what: "a standby waits longer although its requests work", file: dir + "candidate.go",
-			from: "		c.grace = noGrace\n", to: "		c.termEnd = c.termEnd.Add(r.term)\n", pkg: pkg, test: "TestAStandbyFollowsNeitherLateNorEarly"},
+			from: "		c.grace = noGrace\n", to: "		c.termEnd = c.termEnd.Add(r.term)\n", pkg: pkg, test: "TestAStandbyTakesOverInTimeButOnlyAfterTheLeaderStopsActing"},
 		{rule: "R65", what: "a standby takes the Lease during a term", file: dir + "candidate.go",
 			from: "	if now.Before(c.termEnd) {", to: "	if now.Before(c.termEnd.Add(-t.timeout)) {", pkg: pkg, test: "TestTwoReplicasNeverActAtOnce"},
 		{rule: "R65", what: "the holder gets no term after an outage for all", file: dir + "candidate.go",

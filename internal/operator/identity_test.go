@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-func TestThePodIsSoughtInItsOwnNamespace(t *testing.T) {
+func TestPodNamespaceComesFromTheFlagThenTheServiceAccountThenTheElection(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := func(name, content string) string {
@@ -29,10 +29,10 @@ func TestThePodIsSoughtInItsOwnNamespace(t *testing.T) {
 		file string
 		want string
 	}{
-		"what the flag says":                          {Options{podNS: "named", leaderNS: "elections"}, own, "named"},
-		"that of the service account":                 {Options{leaderNS: "elections"}, own, "egress"},
-		"no service account: that of the election":    {Options{leaderNS: "elections"}, none, "elections"},
-		"an empty file says nothing":                  {Options{leaderNS: "elections"}, empty, "elections"},
+		"the flag comes first":                        {Options{podNS: "named", leaderNS: "elections"}, own, "named"},
+		"then the service account":                    {Options{leaderNS: "elections"}, own, "egress"},
+		"then the election namespace":                 {Options{leaderNS: "elections"}, none, "elections"},
+		"an empty file is ignored":                    {Options{leaderNS: "elections"}, empty, "elections"},
 		"the flag, although there is no other source": {Options{podNS: "named"}, none, "named"},
 	} {
 		if got := podNamespace(&c.o, c.file); got != c.want {

@@ -88,14 +88,14 @@ func TestOptionsAreBounded(t *testing.T) {
 		"a port for gateways without a certificate":           {args: []string{"--gateway-api-bind-address=:8091"}, want: "--gateway-api-cert-dir: want both"},
 		"certificates of metrics over HTTP":                   {args: []string{"--metrics-secure=false", "--metrics-cert-dir=x"}, want: "--metrics-cert-dir"},
 		"a TTL above the maximum":                             {args: []string{"--default-lease-ttl=2h"}, want: "--default-lease-ttl=2h0m0s"},
-		"a life below the TTL":                                {args: []string{"--max-lease-lifetime=1m"}, want: "--max-lease-lifetime=1m0s"},
-		"a namespace that is none":                            {args: []string{"--namespace=Prod"}, want: "--namespace"},
-		"an installation ID that is none":                     {args: []string{"--installation-id=a_b"}, want: "--installation-id"},
-		"a network that is none":                              {args: []string{"--external-allow-cidrs=10.0.0.0/8,x"}, want: `"x" is not a CIDR`},
+		"a lifetime below the TTL":                            {args: []string{"--max-lease-lifetime=1m"}, want: "--max-lease-lifetime=1m0s"},
+		"an invalid namespace":                                {args: []string{"--namespace=Prod"}, want: "--namespace"},
+		"an invalid installation ID":                          {args: []string{"--installation-id=a_b"}, want: "--installation-id"},
+		"an invalid CIDR":                                     {args: []string{"--external-allow-cidrs=10.0.0.0/8,x"}, want: `"x" is not a CIDR`},
 		"a Pod":                                               {args: []string{"--pod-name=operator-7d4b9c6f5-x2x9z", "--pod-namespace=egress"}},
 		"a Pod, by the environment":                           {env: map[string]string{"EPX_POD_NAME": "operator-0", "EPX_POD_NAMESPACE": "egress"}},
-		"a Pod's name that is none":                           {args: []string{"--pod-name=A_b"}, want: `--pod-name="A_b": want`},
-		"a Pod's namespace that is none":                      {args: []string{"--pod-namespace=a.b"}, want: `--pod-namespace="a.b": want a valid namespace name`},
+		"an invalid Pod name":                                 {args: []string{"--pod-name=A_b"}, want: `--pod-name="A_b": want`},
+		"an invalid Pod namespace":                            {args: []string{"--pod-namespace=a.b"}, want: `--pod-namespace="a.b": want a valid namespace name`},
 		"an unknown preference":                               {args: []string{"--lease-prefer=random"}, want: "--lease-prefer"},
 		"two faults at once":                                  {args: []string{"--health-workers=0", "--quota-retry=0s"}, want: "--quota-retry=0s"},
 	} {
@@ -124,7 +124,7 @@ func TestTheFlagWinsOverTheEnvironment(t *testing.T) {
 	}
 }
 
-func TestWrongUsageEndsWithTwoAndNamesTheFault(t *testing.T) {
+func TestAnInvalidFlagExitsWithStatusTwoAndIsNamed(t *testing.T) {
 	var stderr bytes.Buffer
 	code := Run(t.Context(), []string{"--health-workers=-1"}, func(string) (string, bool) { return "", false }, io.Discard, &stderr)
 	if code != 2 || !strings.Contains(stderr.String(), "--health-workers=-1") {

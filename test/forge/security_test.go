@@ -110,7 +110,7 @@ func threatTests() map[string][]string {
 		"Other tenants": {
 			"TestFeedFollowsSecrets", "TestCredentialsFromSecret", "TestPrincipalsSeeTheirOwnAlone",
 			"TestLeasesBelongToTheirPrincipal", "TestAForeignInstanceUnderTheIDIsLeftAlone", "TestSomebodyElsesRule",
-			"TestConnectionsAreBounded", "TestACrowdKeepsNobodyOut", "TestNobodyKeepsOthersFromWaiting",
+			"TestConnectionsAreBounded", "TestACrowdKeepsNobodyOut", "TestOnePrincipalCannotKeepOthersOutOfTheQueue",
 			"TestMemoryIsBounded",
 		},
 		"Leaked tokens and credentials": {

@@ -25,7 +25,7 @@ import (
 )
 
 // An operator that is restricted to a namespace may have no cluster-wide permissions.
-func TestWithoutRightsItSaysSoOnceAndGoesOn(t *testing.T) {
+func TestAMissingListPermissionIsLoggedOnceAndChecksContinue(t *testing.T) {
 	t.Parallel()
 	cfg := rest.CopyConfig(controlplane.Config(t))
 	cfg.Impersonate.UserName = "nobody-in-particular"
@@ -55,7 +55,7 @@ func TestWithoutRightsItSaysSoOnceAndGoesOn(t *testing.T) {
 }
 
 // The operator may have permission to read ProviderHealth objects but not to write them.
-func TestWithoutTheRightToWriteItSaysSoOnce(t *testing.T) {
+func TestAMissingWritePermissionIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	cfg := rest.CopyConfig(controlplane.Config(t))
 	cfg.Impersonate.UserName = "nobody-in-particular"
@@ -141,7 +141,7 @@ func kubeconfig(t *testing.T) string {
 	return path
 }
 
-func TestKubectl(t *testing.T) {
+func TestKubectlShowsTheColumnsAndWaitsForReady(t *testing.T) {
 	t.Parallel()
 	bin, err := exec.LookPath("kubectl")
 	if err != nil {

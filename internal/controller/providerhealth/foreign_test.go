@@ -61,7 +61,7 @@ func TestObjectsOfOthersAreLeftAlone(t *testing.T) {
 	}
 }
 
-func TestTwoInstallationsWithOneName(t *testing.T) {
+func TestASecondInstallationDoesNotTouchAProviderHealthOfTheSameName(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
 	x.entry("cloud", "1", newBackend(up("a")))
@@ -83,7 +83,7 @@ func TestTwoInstallationsWithOneName(t *testing.T) {
 }
 
 // Another installation takes over the ProviderHealth after the monitor has listed it and before the monitor deletes it.
-func TestWhatHasChangedHandsIsNotDeleted(t *testing.T) {
+func TestAProviderHealthTakenOverByAnotherInstallationIsNotDeleted(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
 	x.entry("cloud", "1", newBackend(up("a")))
@@ -157,7 +157,7 @@ func TestAConflictIsTriedAgainInTheSameRound(t *testing.T) {
 }
 
 // Another client creates or deletes the ProviderHealth after the monitor has listed it and before the monitor writes it.
-func TestObjectsThatComeAndGoMeanwhile(t *testing.T) {
+func TestAConcurrentCreationIsLeftAloneAndAConcurrentDeletionIsRepaired(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
 	var done atomic.Int32

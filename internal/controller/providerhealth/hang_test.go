@@ -19,7 +19,7 @@ import (
 
 // One provider has 50 backends, of which 20 hang. Its Checker respects the deadline and reports them, as the kvm provider's Checker
 // does.
-func TestFiftyTargetsOfWhichTwentyHang(t *testing.T) {
+func TestHangingBackendsTimeOutWhileTheOthersAreReady(t *testing.T) {
 	t.Parallel()
 	// From this timeout on, a Checker has two seconds to return after its deadline, as it has by default.
 	const timeout = 10 * time.Second
@@ -54,7 +54,7 @@ func TestFiftyTargetsOfWhichTwentyHang(t *testing.T) {
 }
 
 // Of 50 providers, 20 have a Checker that ignores its context and blocks until the test releases it.
-func TestFiftyEntriesOfWhichTwentyHang(t *testing.T) { // not parallel, because it counts goroutines
+func TestHangingProvidersTimeOutWithoutLeakingGoroutines(t *testing.T) { // not parallel, because it counts goroutines
 	x := newRig(t)
 	release := make(chan struct{})
 	free := func() { close(release) }
@@ -112,7 +112,7 @@ func TestFiftyEntriesOfWhichTwentyHang(t *testing.T) { // not parallel, because 
 }
 
 // A provider whose first check hangs has no known backends yet on which to report the timeout.
-func TestAnEntryThatHangsFromTheBeginning(t *testing.T) {
+func TestAHangingFirstCheckTimesOutAndBlocksNoNewConfiguration(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
 	b := &backend{}
@@ -224,7 +224,7 @@ func TestAnAnswerAboutARemovedEntryIsDropped(t *testing.T) {
 	}
 }
 
-func TestAPanicStaysInItsEntry(t *testing.T) {
+func TestAPanicInACheckAffectsOnlyItsProvider(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
 	b := newBackend(up("a"))
@@ -272,7 +272,7 @@ func TestNothingIsLeftRunning(t *testing.T) { // not parallel, because it checks
 
 // A backend's circuit breaker orders results by when their check began. So the timeouts of a hanging check must go to the callback that
 // OnCheck returned when that check began.
-func TestWhoeverWasToldOfTheBeginningIsToldOfTheEnd(t *testing.T) {
+func TestResultsGoToTheCallbackFromTheStartOfTheirCheck(t *testing.T) {
 	t.Parallel()
 	var log atomicString
 	x := newRig(t, func(_ *rig, o *providerhealth.Options) {

@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-func TestAnEntryHasAnObject(t *testing.T) {
+func TestAProviderGetsAProviderHealthWithItsCheckResults(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
 	ready := up("b")
@@ -68,7 +68,7 @@ func TestCheckersAreFoundBelowDecorators(t *testing.T) {
 	x.shows("decorated", "True TargetsReady 1/1")
 }
 
-func TestWhatCannotBeCheckedHasNotFailed(t *testing.T) {
+func TestAProviderWithoutACheckerIsUnknownRatherThanFailed(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
 	x.entry("mute", "1", struct{ provider.Provider }{})

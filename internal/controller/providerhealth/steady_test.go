@@ -99,7 +99,7 @@ func TestAChangeIsWrittenInItsRound(t *testing.T) {
 	}
 }
 
-func TestANewLeaderGoesOnWhereTheLastOneWas(t *testing.T) {
+func TestANewLeaderKeepsTransitionTimesAndRepeatsNoEvent(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
 	x.entry("kvm", "1", jitter())
@@ -152,7 +152,7 @@ func TestOnlyTheLeaderChecks(t *testing.T) {
 }
 
 // Changes that happen while the API server is unreachable are written and reported once it is back.
-func TestAnAPIServerThatIsAwayForAWhile(t *testing.T) {
+func TestChangesDuringAnAPIServerOutageAreWrittenAfterIt(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
 	b := newBackend(up("a"))
@@ -191,14 +191,14 @@ func TestOptions(t *testing.T) {
 		t.Error("nothing is required")
 	}
 	for reason, change := range map[string]func(*providerhealth.Options){
-		"a negative interval":    func(o *providerhealth.Options) { o.Interval = -1 },
-		"a short report":         func(o *providerhealth.Options) { o.ReportInterval = time.Millisecond },
-		"a short timeout":        func(o *providerhealth.Options) { o.Timeout = time.Millisecond },
-		"no clock":               func(o *providerhealth.Options) { o.Clock = nil },
-		"no owner":               func(o *providerhealth.Options) { o.Owner = provider.Owner{} },
-		"nothing to read with":   func(o *providerhealth.Options) { o.Live = nil },
-		"nothing to write with":  func(o *providerhealth.Options) { o.Client = nil },
-		"nothing to ask for all": func(o *providerhealth.Options) { o.Providers = nil },
+		"a negative interval": func(o *providerhealth.Options) { o.Interval = -1 },
+		"a short report":      func(o *providerhealth.Options) { o.ReportInterval = time.Millisecond },
+		"a short timeout":     func(o *providerhealth.Options) { o.Timeout = time.Millisecond },
+		"no clock":            func(o *providerhealth.Options) { o.Clock = nil },
+		"no owner":            func(o *providerhealth.Options) { o.Owner = provider.Owner{} },
+		"no live reader":      func(o *providerhealth.Options) { o.Live = nil },
+		"no client":           func(o *providerhealth.Options) { o.Client = nil },
+		"no providers":        func(o *providerhealth.Options) { o.Providers = nil },
 	} {
 		x := newRig(t)
 		o := providerhealth.Options{Providers: x.set, Live: x.client, Client: x.writer, Clock: x.clock, Owner: provider.Owner{Installation: "a", Cluster: "b"}}

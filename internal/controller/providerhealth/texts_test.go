@@ -119,7 +119,7 @@ func TestOfTwoTargetsWithOneNameTheWorseCounts(t *testing.T) {
 	x.shows("kvm", "False Timeout 0/1")
 }
 
-func TestNoTargetsAreNoAnswer(t *testing.T) {
+func TestAProviderWithoutBackendsIsUnknown(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
 	x.entry("kvm", "1", newBackend())
@@ -150,7 +150,7 @@ func TestNamesOfTargetsStayAsTheyAre(t *testing.T) {
 	}
 }
 
-func TestWorstIsWhatHasBeenOutOfOrderForLongest(t *testing.T) {
+func TestWorstTargetIsTheBackendThatHasFailedLongest(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
 	b := newBackend(up("a"), down("z", provider.CheckTimeout, ""))

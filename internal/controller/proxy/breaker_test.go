@@ -219,7 +219,7 @@ func TestTheCreationBackoffEndsWhenTheBreakerCloses(t *testing.T) {
 }
 
 // A creation that is denied after the backend accepted it does not open the circuit breaker, so the backoff in the status must apply.
-func TestALateDenialHoldsByItself(t *testing.T) {
+func TestACreationDeniedAfterItWasAcceptedBacksOff(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{BootDelay: 5 * time.Second})
 	x.guarded()
@@ -280,7 +280,7 @@ func TestARemovalThatIsDeniedAgainWaitsByItself(t *testing.T) {
 }
 
 // When a removed provider is configured again, the Proxies that were waiting for it continue on their next reconcile.
-func TestAProviderThatIsAddedAgainReleases(t *testing.T) {
+func TestWaitingProxiesContinueWhenTheirProviderIsAddedBack(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	x.guarded()
@@ -311,7 +311,7 @@ func TestAProviderThatIsAddedAgainReleases(t *testing.T) {
 }
 
 // A backend error that quotes one Proxy's password must not expose it in the conditions of other Proxies that wait for the same backend.
-func TestOthersWaitWithoutSeeingSecrets(t *testing.T) {
+func TestProxiesWaitingForABackendDoNotShowAnotherProxysPassword(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	x.guarded()

@@ -21,12 +21,12 @@ func TestDeletionReleasesOnlyWhenNothingIsLeft(t *testing.T) {
 	t.Parallel()
 	everyKind(t, func(t *testing.T, kind providertest.Kind) {
 		for name, when := range map[string]func(x *rig, key types.NamespacedName){
-			"before the first pass":     func(*rig, types.NamespacedName) {},
-			"during creation":           func(x *rig, key types.NamespacedName) { x.pass(key) },
-			"while it boots":            func(x *rig, key types.NamespacedName) { x.pass(key); x.step(12 * time.Second); x.pass(key) },
-			"when it runs":              func(x *rig, key types.NamespacedName) { x.untilRunning(key) },
-			"when it stopped by itself": func(x *rig, key types.NamespacedName) { x.backend.Stop(x.untilRunning(key).Status.ProviderID, "") },
-			"after a restart":           func(x *rig, key types.NamespacedName) { x.untilRunning(key); x.restart() },
+			"before the first reconcile": func(*rig, types.NamespacedName) {},
+			"during creation":            func(x *rig, key types.NamespacedName) { x.pass(key) },
+			"while it boots":             func(x *rig, key types.NamespacedName) { x.pass(key); x.step(12 * time.Second); x.pass(key) },
+			"when it runs":               func(x *rig, key types.NamespacedName) { x.untilRunning(key) },
+			"when it stopped by itself":  func(x *rig, key types.NamespacedName) { x.backend.Stop(x.untilRunning(key).Status.ProviderID, "") },
+			"after a restart":            func(x *rig, key types.NamespacedName) { x.untilRunning(key); x.restart() },
 		} {
 			t.Run(name, func(t *testing.T) {
 				x := newRig(t, kind, providertest.BackendOptions{CreateDelay: 10 * time.Second, BootDelay: 5 * time.Second, DeleteDelay: 7 * time.Second})
@@ -170,13 +170,13 @@ func TestSkipCleanupReleasesWithoutTouchingTheBackend(t *testing.T) {
 	}
 }
 
-func TestAnotherAttemptUnderTheRecordedID(t *testing.T) {
+func TestAnOlderAttemptWithTheRecordedIDIsDeletedAndANewerIsAdopted(t *testing.T) {
 	for name, c := range map[string]struct {
 		found   int64
 		removed bool
 	}{
-		"older is removed":                      {1, true},
-		"newer is taken over after a live look": {9, false},
+		"older is removed":                   {1, true},
+		"newer is adopted after a live read": {9, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := newRig(t, providertest.KindName, providertest.BackendOptions{})

@@ -132,7 +132,7 @@ func TestFailuresAreCountedByTheirReason(t *testing.T) {
 }
 
 // A request that the API server rejects counts as an error in the metrics, except for a write conflict, which counts as dropped.
-func TestPassesAreCountedByTheirEnd(t *testing.T) {
+func TestReconcilesAreCountedByTheirOutcome(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	c := x.recordMetrics()

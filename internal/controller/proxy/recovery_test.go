@@ -34,7 +34,7 @@ func (r *stateOverride) Get(ctx context.Context, ref provider.Ref) (*provider.In
 }
 
 // If a backend reboots or evicts all instances at once, the operator must not delete them all at once.
-func TestWhatServedIsGivenUpWithinTheBudget(t *testing.T) {
+func TestInstancesThatFailTogetherAreReplacedWithinTheBudget(t *testing.T) {
 	t.Parallel()
 	for _, state := range []provider.State{provider.StateProvisioning, provider.StateFailed} {
 		t.Run(string(state), func(t *testing.T) {
@@ -79,7 +79,7 @@ func TestWhatServedIsGivenUpWithinTheBudget(t *testing.T) {
 	}
 }
 
-func TestAnEditToWhatCannotBeMadeStopsADrain(t *testing.T) {
+func TestAnEditToASpecThatCannotBePlannedStopsADrain(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")

@@ -19,7 +19,7 @@ import (
 
 // Backends quote rejected input in their errors, and that input can be cloud-init data or a password. Neither may reach a condition, an
 // Event or the log, whichever call fails.
-func TestWhatABackendQuotesIsHidden(t *testing.T) {
+func TestSecretsQuotedInBackendErrorsAreRedacted(t *testing.T) {
 	t.Parallel()
 	const password, key = "sentinel-password-7c1f", "sentinel-of-cloud-init-91"
 	data := "#cloud-config\nwrite_files:\n- content: '" + key + " ${PROXY_PASSWORD}'\n"
@@ -31,7 +31,7 @@ func TestWhatABackendQuotesIsHidden(t *testing.T) {
 			}
 			return f
 		},
-		"a look that fails": func(op string) (f providertest.Fault) {
+		"a failed Get": func(op string) (f providertest.Fault) {
 			if op == providertest.OpGet {
 				f.Err = provider.Wrap(provider.ErrTransient, "get", "", "", errors.New(quote))
 			}

@@ -92,7 +92,7 @@ func TestTierAndPriceChangeWithoutANewInstance(t *testing.T) {
 }
 
 // A former leader does not know the leases that the new leader has granted, so it must not consider an instance drained and delete it.
-func TestAFormerLeaderTakesNothingForDrained(t *testing.T) {
+func TestAFormerLeaderDoesNotTreatAnInstanceAsDrained(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	keys := fleetOf(x, 2)
@@ -121,11 +121,11 @@ func TestLeasesHoldAReplacementOnlyUntilTheDrainTimeout(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeReplacedKeepsServing(t *testing.T) {
+func TestAnInstanceKeepsServingIfItsReplacementCannotBePlanned(t *testing.T) {
 	t.Parallel()
 	for name, edit := range map[string]func(*v1alpha1.Proxy){
 		"the plan is refused": func(p *v1alpha1.Proxy) { p.Spec.Placement = &v1alpha1.Placement{Zone: "zone-typo"} },
-		"cloud-init needs credentials that there are not": func(p *v1alpha1.Proxy) {
+		"cloud-init needs credentials that are missing": func(p *v1alpha1.Proxy) {
 			p.Spec.CloudInit = &v1alpha1.CloudInit{Inline: "password: ${PROXY_PASSWORD}"}
 		},
 		"a Secret is missing": func(p *v1alpha1.Proxy) {
@@ -357,7 +357,7 @@ func TestInstancesThatDieYoungComeBackWithBackoff(t *testing.T) {
 	}
 }
 
-func TestWhatDoesNotComeUpInTimeIsGivenUp(t *testing.T) {
+func TestAnInstanceThatDoesNotStartInTimeIsReplaced(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	x.backend.SetBootDelay(time.Hour)
 	key := x.managed("a")

@@ -121,7 +121,7 @@ func TestCredentialsThatCannotBeHandedOverAreTriedAgain(t *testing.T) {
 	}
 }
 
-func TestChangedCredentialsReachAnInstanceThatWaitsForItsTurn(t *testing.T) {
+func TestChangedCredentialsReachAnInstanceWhoseReplacementIsQueued(t *testing.T) {
 	t.Parallel()
 	x, key := withCredentials(t, true)
 	id := x.waitsBehindAnother(key, setPort(8080))
@@ -180,7 +180,7 @@ func TestCredentialsDoNotWaitForAPlanThatFails(t *testing.T) {
 	}
 }
 
-func TestAnInstanceWithoutCredentialsJustWaitsForItsTurn(t *testing.T) {
+func TestAQueuedInstanceCreatedWithoutCredentialsGetsOnlyOneUpdateCall(t *testing.T) {
 	t.Parallel()
 	x, _ := withCredentials(t, true)
 	key := x.managed("open")

@@ -156,7 +156,7 @@ func (x *rig) expectStable(key types.NamespacedName, holds func(*v1alpha1.Proxy)
 }
 
 //nolint:paralleltest // one manager at a time keeps the log readable
-func TestATriggerWakesAProxyAndALifeUnderTheManagerEndsClean(t *testing.T) {
+func TestTheManagerReconcilesOnATriggerAndLeavesNoInstanceAfterDeletion(t *testing.T) {
 	x := realTime(t)
 	triggers := manage(t, x)
 	key := x.managed("a")

@@ -67,7 +67,7 @@ func TestAStaleCacheNeverCreatesNorDeletes(t *testing.T) {
 }
 
 // The test edits the Proxy while a reconcile is calling the backend. That reconcile then has a stale copy, and must not delete anything.
-func TestAWriteInBetweenDropsThePass(t *testing.T) {
+func TestAReconcileDeletesNothingIfTheProxyIsEditedDuringIt(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
 	p := x.untilRunning(key)

@@ -31,7 +31,7 @@ func everyKind(t *testing.T, f func(t *testing.T, kind providertest.Kind)) {
 	}
 }
 
-func TestFirstCreationPutsIntentOnRecordBeforeTheCall(t *testing.T) {
+func TestFirstCreationWritesTheAttemptToTheStatusBeforeTheCall(t *testing.T) {
 	t.Parallel()
 	everyKind(t, func(t *testing.T, kind providertest.Kind) {
 		x := newRig(t, kind, providertest.BackendOptions{BootDelay: 3 * time.Second})

@@ -84,19 +84,20 @@ type row struct {
 // of which is guarded by the tests named with it:
 //
 //   - The attempt is written to the status before Create is called, so a crash never loses track of an instance
-//     (TestFirstCreationPutsIntentOnRecordBeforeTheCall).
+//     (TestFirstCreationWritesTheAttemptToTheStatusBeforeTheCall).
 //   - A new attempt starts only when the previous attempt is confirmed to have left nothing. An instance that is not visible yet may
 //     still appear, so its Create is repeated under the same attempt (TestALostAnswerIsResumedOnceUnderTheSameAttempt,
 //     TestACreationThatArrivesLateMakesNoSecondInstance).
 //   - A stale copy of the Proxy never causes a Create or a Delete (TestAStaleCacheNeverCreatesNorDeletes,
-//     TestAWriteInBetweenDropsThePass). Deleting the instance of a deleted Proxy needs no such check, because a deletionTimestamp is
-//     never removed.
+//     TestAReconcileDeletesNothingIfTheProxyIsEditedDuringIt). Deleting the instance of a deleted Proxy needs no such check,
+//     because a deletionTimestamp is never removed.
 //   - The finalizer is removed only when the instance is confirmed to be gone and a fresh list shows no other instance of the Proxy. An
 //     error confirms nothing (TestDeletionReleasesOnlyWhenNothingIsLeft, TestADeletionIsNotReleasedByAnError,
 //     TestReleaseWaitsForAnotherInstanceOfTheSameUID). Only the skip-cleanup annotation overrides this.
 //   - A foreign instance is never changed or deleted (TestAForeignInstanceUnderTheIDIsLeftAlone).
 //   - If the current instance is in an unknown state, it is deleted only with its Proxy (TestAnUnknownStateIsHeldAndNeverDestroyed).
-//   - An instance of an older attempt is deleted, and an instance of a newer attempt is adopted (TestAnotherAttemptUnderTheRecordedID).
+//   - An instance of an older attempt is deleted, and an instance of a newer attempt is adopted
+//     (TestAnOlderAttemptWithTheRecordedIDIsDeletedAndANewerIsAdopted).
 //   - Once faults stop, an active Proxy converges to exactly one instance, and a deleted Proxy to none (TestACrashAtEachCallConverges).
 //
 // In test/crash, TestMatrix, TestInterleavings and TestAnything check the table as a whole with crashes, two concurrent operators and

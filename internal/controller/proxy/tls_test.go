@@ -66,7 +66,7 @@ func TestTLS_AnInstanceIsPinnedToTheCertificateThatItWasGiven(t *testing.T) {
 	expect("without spec.tls", 3, "", "")
 }
 
-func TestTLS_NothingIsCreatedThatCouldNotSpeakIt(t *testing.T) {
+func TestTLS_NoInstanceIsCreatedWithAnUnusableSecretOrTemplate(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	for name, c := range map[string]struct {

@@ -55,7 +55,7 @@ func TestLongReplaceValuesAreToldApart(t *testing.T) {
 }
 
 // A transient error must not replace the condition's more specific reason, because each change of the reason would emit an Event.
-func TestAPassingErrorLeavesTheReason(t *testing.T) {
+func TestATransientErrorKeepsTheConditionsReason(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	keys := fleetOf(x, 2)

@@ -27,12 +27,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/jitter"
 )
 
-// TestWritesToAProxy counts the writes to one Proxy at the API server. It allows at most four writes until the Proxy is Ready, no writes
+// The test counts the writes to one Proxy at the API server. It allows at most four writes until the Proxy is Ready, no writes
 // in the following minute, and at most two Events. This must hold although the provider's message changes on every poll and the probe
 // latency jitters.
 //
 //nolint:paralleltest // the API server's metrics would include the writes of parallel tests
-func TestWritesToAProxy(t *testing.T) {
+func TestAProxyTakesAtMostFourWritesUntilReadyAndNoneAfterwards(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{CreateDelay: 2 * time.Second, BootDelay: 4 * time.Second})
 	h := x.providers[x.providerName]
 	looks := &atomic.Int64{}

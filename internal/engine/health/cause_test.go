@@ -173,7 +173,7 @@ func TestFailuresThatOthersDoNotShareCount(t *testing.T) {
 		"the judge url works":        {func(*outage) {}, 10, "10 Unhealthy"},
 		"half fail":                  {func(o *outage) { o.judgeDown.Store(true) }, 5, "5 Healthy offered, 5 Unhealthy"},
 		"over half fail":             {func(o *outage) { o.judgeDown.Store(true) }, 6, "4 Healthy offered, 6 Healthy held offered"},
-		"it never worked, so nobody": {nil, 10, "10 Unhealthy"},
+		"the judge url never worked": {nil, 10, "10 Unhealthy"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			options := func(o *Options) {
@@ -247,7 +247,7 @@ func TestFailuresThatOthersDoNotShareCount(t *testing.T) {
 
 // With a threshold of one the first to fail are Unhealthy before most others have failed, and before the judge URL could
 // be asked.
-func TestVerdictsThatFellJustBeforeAreTakenBack(t *testing.T) {
+func TestUnhealthyVerdictsFromTheStartOfASharedOutageAreReverted(t *testing.T) {
 	touchy := func(p *fleet.Proxy) { p.Probe.FailureThreshold = 1 }
 	inOutage(t, 20, touchy, nil, func(o *outage) {
 		o.set(0, 1, true)
@@ -296,7 +296,7 @@ func TestHeldVerdictsOutliveARestart(t *testing.T) {
 }
 
 // While the judge URL has not answered yet nothing becomes Unhealthy; once it has worked, it does at once.
-func TestWhoIsGoneIsNotCounted(t *testing.T) {
+func TestRemovedProxiesDoNotCountTowardsASharedCause(t *testing.T) {
 	inOutage(t, 10, nil, func(o *Options) { o.JudgeURL = "" }, func(o *outage) {
 		o.set(0, 6, true)
 		o.pass(time.Minute)
@@ -323,7 +323,7 @@ func TestWhoIsGoneIsNotCounted(t *testing.T) {
 
 // A fleet most of which has been dead for long neither hides another death nor keeps a recovery back, however often the
 // judge URL fails for a moment; nor does its loss bring the dead back.
-func TestTheLongDeadShareNoCause(t *testing.T) {
+func TestLongUnhealthyProxiesDoNotCountTowardsASharedCause(t *testing.T) {
 	slow := func(p *fleet.Proxy) { p.Probe.SuccessThreshold = 3 }
 	n := 0
 	var blinks atomic.Bool
@@ -358,7 +358,7 @@ func TestTheLongDeadShareNoCause(t *testing.T) {
 }
 
 // What died before the suspicion began stays dead, also when the judge URL had been lost for longer.
-func TestOnlyTheRunThatLedToTheSuspicionIsTakenBack(t *testing.T) {
+func TestProxiesThatFailedLongBeforeASharedOutageStayUnhealthy(t *testing.T) {
 	inOutage(t, 20, nil, nil, func(o *outage) {
 		o.judgeDown.Store(true)
 		o.set(0, 9, true)
@@ -371,7 +371,7 @@ func TestOnlyTheRunThatLedToTheSuspicionIsTakenBack(t *testing.T) {
 	})
 }
 
-func TestOtherIntervalsAreOtherCauses(t *testing.T) {
+func TestSharedCausesAreCountedPerProbeInterval(t *testing.T) {
 	n := 0
 	rare := func(p *fleet.Proxy) {
 		if n++; n > 10 {

@@ -45,7 +45,7 @@ func TestNewProxyIsProbedAtOnce(t *testing.T) {
 	})
 }
 
-func TestThresholds(t *testing.T) {
+func TestHealthChangesOnlyAtTheSuccessAndFailureThresholds(t *testing.T) {
 	underTest(t, nil, func(r *rig) {
 		r.start()
 		r.apply(proxy("a", func(p *fleet.Proxy) { p.Probe.SuccessThreshold = 2 }))
@@ -116,7 +116,7 @@ func TestSubjectChangeDropsLateResult(t *testing.T) {
 }
 
 // The store drops the verdict when the subject changes, also when it changes back before the engine looks.
-func TestSubjectThereAndBack(t *testing.T) {
+func TestASubjectThatChangesAndChangesBackNeedsANewProbe(t *testing.T) {
 	underTest(t, nil, func(r *rig) {
 		r.start()
 		r.apply(proxy("a"))

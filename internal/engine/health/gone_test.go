@@ -29,8 +29,8 @@ func guarded(p *fleet.Proxy) {
 	p.Credentials = &provider.Credentials{Username: "u", Password: "p", Revision: "r1"}
 }
 
-// TestNothingIsSentToWhatIsGone: another may have its address by now, and would be handed the credentials.
-func TestNothingIsSentToWhatIsGone(t *testing.T) {
+// Another machine may have the address by now, and a probe would send it the credentials.
+func TestAProxyWhoseInstanceIsGoneIsNotProbed(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		// late is the answer of the probe that is under way when the instance goes.
@@ -80,8 +80,8 @@ func TestNothingIsSentToWhatIsGone(t *testing.T) {
 	}
 }
 
-// TestWhatWasGoneForAMomentIsProbedAnew: the engine sees both changes as one, and a probe from before proves nothing.
-func TestWhatWasGoneForAMomentIsProbedAnew(t *testing.T) {
+// The engine sees both changes as one, and a probe that began before them does not count.
+func TestAnInstanceThatWasBrieflyGoneNeedsANewProbe(t *testing.T) {
 	underTest(t, nil, func(r *rig) {
 		r.store.Apply(proxy("a", guarded))
 		r.start()

@@ -131,7 +131,7 @@ func TestJudgeFollowsModel(t *testing.T) {
 	})
 }
 
-func TestALatencyAtTheThresholdComesToRest(t *testing.T) {
+func TestALatencyNearTheThresholdIsNotReportedRepeatedly(t *testing.T) {
 	by := rules{successThreshold: 1, failureThreshold: 3, minReport: time.Minute}
 	j, now := newJudge(fleet.Subject{}), time.Unix(1_800_000_000, 0)
 	for _, run := range []struct{ millis, probes, reports int }{

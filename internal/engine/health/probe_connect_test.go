@@ -64,7 +64,7 @@ func endless(w io.Writer, text, more string) {
 }
 
 // A connection that is reset before anything is said counts as none, or as one that broke: that is up to the kernel.
-func TestResetAtOnce(t *testing.T) {
+func TestAnImmediateResetIsADialFailureOrABadResponse(t *testing.T) {
 	e := serve(t, reset)
 	for range 20 {
 		r := NewProber(ProberOptions{}).Probe(t.Context(), Target{Endpoint: e, Probe: v1alpha1.Probe{URL: "https://example.com/", Timeout: enough}})
@@ -75,7 +75,7 @@ func TestResetAtOnce(t *testing.T) {
 }
 
 // A proxy that keeps its old tunnels but gives no new ones is dead to whoever comes next.
-func TestOldTunnelsProveNothing(t *testing.T) {
+func TestAProxyThatRejectsNewTunnelsFailsItsProbe(t *testing.T) {
 	t.Parallel()
 	address, ca := tlsOrigin(t, status(204))
 	forward := tunnels(established, address)

@@ -118,7 +118,7 @@ func TestTheDeadlineEndsEveryStage(t *testing.T) {
 }
 
 // The end of the operator, or of its lead, ends probes at once, whatever stage they are in, and they count for nothing.
-func TestInterruptedAtEveryStage(t *testing.T) {
+func TestACancelledProbeIsInconclusiveAtEveryStage(t *testing.T) {
 	t.Parallel()
 	for _, s := range stalls(t) {
 		t.Run(s.name, func(t *testing.T) {

@@ -34,7 +34,7 @@ func TestProbeCannotConnect(t *testing.T) {
 		{"no such name", named("missing.test"), names, "cannot connect to " + named("missing.test").Address() + ": no such host"},
 		{"name without address", named("empty.test"), names, ": no such host"},
 		{"resolver fails", named("dead.test"), broken, ": the host name cannot be resolved"},
-		{"an address of nobody's", fleet.Endpoint{Scheme: "http", Host: "255.255.255.255", Port: 1}, nil, "cannot connect to 255.255.255.255:1: "},
+		{"the broadcast address", fleet.Endpoint{Scheme: "http", Host: "255.255.255.255", Port: 1}, nil, "cannot connect to 255.255.255.255:1: "},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {

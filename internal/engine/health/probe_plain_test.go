@@ -26,7 +26,7 @@ func plainRows() []row {
 		{name: "502 may be the proxy's own", proxy: answers("502"), want: unexpected, says: "502 Bad Gateway"},
 		{name: "redirect", proxy: answers("302"), want: unexpected, says: "302"},
 		{name: "portal page", proxy: says(found + "\r\nPlease log in"), want: unexpected, says: "200 OK, expected 204"},
-		{name: "CONNECT's answer is none", proxy: says(established), want: unexpected, says: "200 OK, expected 204"},
+		{name: "a CONNECT response instead of 204", proxy: says(established), want: unexpected, says: "200 OK, expected 204"},
 		{name: "silence", proxy: swallow, want: late, says: "waiting for the response"},
 		{name: "half an answer", proxy: says("HTTP/1.1 204"), want: bad},
 		{name: "closes", proxy: after(func(net.Conn) {}), want: bad, says: "connection closed while waiting for the response"},

@@ -10,7 +10,7 @@ import (
 
 // A fleet whose first probes were slowed by the rush of a start, on a machine that stalls one probe in a hundred: latencies are
 // corrected once, within four probes of when that falls due.
-func TestAFleetComesToRestAfterARush(t *testing.T) {
+func TestLatencyReportsStopSoonAfterSlowFirstProbes(t *testing.T) {
 	by := rules{successThreshold: 1, failureThreshold: 3, minReport: time.Minute}
 	random, start := rand.New(rand.NewPCG(1, 2)), time.Unix(1_800_000_000, 0)
 	about := func(d time.Duration) time.Duration { return time.Duration(random.ExpFloat64() * float64(d)) }

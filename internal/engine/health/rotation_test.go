@@ -68,7 +68,7 @@ func (o *rotationRig) over(d time.Duration) string {
 	return fmt.Sprintf("%q", seen)
 }
 
-func TestARotationTakesNothingOffOffer(t *testing.T) {
+func TestAProxyStaysAvailableDuringACredentialRotation(t *testing.T) {
 	underRotation(t, func(o *rotationRig) {
 		o.secret("new")
 		if got := o.over(time.Minute); got != `["old"]` {
@@ -96,7 +96,7 @@ func TestARotationTakesNothingOffOffer(t *testing.T) {
 }
 
 // The reconciler may have read the Secret before the engine, and then has found no verdict about what it knew.
-func TestAVerdictThatGoesOverToOtherCredentialsIsTold(t *testing.T) {
+func TestAVerdictThatMovesToOtherCredentialsIsReportedOnce(t *testing.T) {
 	underRotation(t, func(o *rotationRig) {
 		for _, c := range []struct {
 			revision string
@@ -168,7 +168,7 @@ func TestOldCredentialsLastUntilTheHandover(t *testing.T) {
 	})
 }
 
-func TestARotationTakenBack(t *testing.T) {
+func TestARevertedRotationKeepsTheOldCredentials(t *testing.T) {
 	underRotation(t, func(o *rotationRig) {
 		o.secret("new")
 		o.over(30 * time.Second)
@@ -182,7 +182,7 @@ func TestARotationTakenBack(t *testing.T) {
 	})
 }
 
-func TestAnotherRotationMeanwhile(t *testing.T) {
+func TestASecondRotationRestartsTheGracePeriodOfTheOldCredentials(t *testing.T) {
 	underRotation(t, func(o *rotationRig) {
 		o.secret("new")
 		o.over(time.Minute)
@@ -198,7 +198,7 @@ func TestAnotherRotationMeanwhile(t *testing.T) {
 }
 
 // What does not work, or is another instance by now, has nothing that could go on.
-func TestOnlyWhatWorksIsRotatedGently(t *testing.T) {
+func TestANewOrUnhealthyInstanceDoesNotKeepTheOldCredentials(t *testing.T) {
 	underRotation(t, func(o *rotationRig) {
 		o.secret("new", attempt(2))
 		if got := o.offered(); got != "" {
@@ -255,7 +255,7 @@ func TestAnOutageEndsNoRotation(t *testing.T) {
 }
 
 // A success with credentials that were taken back meanwhile is about nothing.
-func TestASuccessThatComesTooLateForItsCredentials(t *testing.T) {
+func TestALateSuccessWithRevertedCredentialsIsIgnored(t *testing.T) {
 	underRotation(t, func(o *rotationRig) {
 		o.mu.Lock()
 		o.auto = nil

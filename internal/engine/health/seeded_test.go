@@ -8,7 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-func TestSeededVerdict(t *testing.T) {
+func TestTheVerdictInTheStatusAppliesBeforeTheFirstProbe(t *testing.T) {
 	underTest(t, nil, func(r *rig) {
 		r.store.Apply(proxy("a", reported(fleet.Healthy)))
 		if _, ok := r.engine.Verdict(keyOf("a")); ok {

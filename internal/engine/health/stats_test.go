@@ -46,7 +46,7 @@ func TestWorkerPools(t *testing.T) {
 	})
 }
 
-func TestJudgeUp(t *testing.T) {
+func TestJudgeUpReportsTheLastFetchOfTheControlURL(t *testing.T) {
 	var err error
 	works := func(o *Options) {
 		o.JudgeURL = "http://judge.example/"

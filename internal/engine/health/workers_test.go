@@ -16,7 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-func TestOldProbesMakeRoom(t *testing.T) {
+func TestLongRunningProbesMoveToTheSlowWorkerPool(t *testing.T) {
 	w := newWorkerPools(2, 4)
 	enter := func(pool poolID, at time.Duration) (*job, bool) {
 		j := &job{pool: pool, began: at}

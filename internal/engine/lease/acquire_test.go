@@ -115,7 +115,7 @@ func TestSelectorAndNamespaceRestrict(t *testing.T) {
 	}
 }
 
-func TestOnlyOfferedProxiesAreLeased(t *testing.T) {
+func TestOnlyAvailableProxiesAreLeased(t *testing.T) {
 	cases := map[string]struct {
 		reason string
 		setup  func(*fixture)
@@ -194,7 +194,7 @@ func TestBoundsOfAcquire(t *testing.T) {
 	}
 }
 
-func TestTheRightToGrantIsAskedForAgainAfterThePick(t *testing.T) {
+func TestMayGrantIsCheckedAgainAfterThePick(t *testing.T) {
 	asked := 0
 	f := newFixture(t, func(o *Options) { o.MayGrant = func() bool { asked++; return asked == 1 } })
 	f.put("a")
@@ -226,7 +226,7 @@ func TestTheFleetIsAskedAgainAtTheGrant(t *testing.T) {
 }
 
 // The fleet takes up one key after the operation has looked at it, and leaves it again before the next one looks.
-func TestAKeySeenOnlyByAGrantIsFollowedToo(t *testing.T) {
+func TestALeaseEndsWithAnInstanceThatOnlyItsGrantSaw(t *testing.T) {
 	var during func()
 	f := newFixture(t, func(o *Options) {
 		o.MayGrant = func() bool {
@@ -249,7 +249,7 @@ func TestAKeySeenOnlyByAGrantIsFollowedToo(t *testing.T) {
 	}
 }
 
-func TestIDsAndEpochs(t *testing.T) {
+func TestLeaseIDsAreLongAndIDsAndEpochsAreUnique(t *testing.T) {
 	f := newFixture(t)
 	f.put("a")
 	seen := map[string]bool{f.ledger.Epoch(): true, newFixture(t).ledger.Epoch(): true}

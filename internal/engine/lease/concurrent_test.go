@@ -33,7 +33,7 @@ func together(n int, f func(i int)) {
 	done.Wait()
 }
 
-func TestManyTakersOfOneProxyAroundItsExpiry(t *testing.T) {
+func TestOnlyOneOfManyRequestsGetsTheSlotOfAnExpiredLease(t *testing.T) {
 	const takers = 200
 	f := newFixture(t)
 	key := f.put("a", withCap(1))
@@ -67,7 +67,7 @@ func TestManyTakersOfOneProxyAroundItsExpiry(t *testing.T) {
 }
 
 // The clock passes the expiry while the takers are at it: still nobody gets in twice.
-func TestTakersRaceWithTheClock(t *testing.T) {
+func TestAnExpiryDuringConcurrentRequestsGrantsAtMostOneLease(t *testing.T) {
 	for range 20 {
 		f := newFixture(t)
 		f.put("a", withCap(1))

@@ -78,7 +78,7 @@ func TestWithdrawHoldsUntilTheKeyIsGone(t *testing.T) {
 	f.acquire(t, ask(""))
 }
 
-func TestReadmit(t *testing.T) {
+func TestAReadmittedProxyCanBeLeasedAgain(t *testing.T) {
 	f := newFixture(t)
 	key := f.put("a")
 	f.ledger.Readmit(key)

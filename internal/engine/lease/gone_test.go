@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// TestNobodyIsSentToWhatIsGone: the backend says so before the status does. Leases and cooldowns are left alone, because it may
-// turn out to be the same instance. Only a holder that asks meanwhile loses its lease.
-func TestNobodyIsSentToWhatIsGone(t *testing.T) {
+// The backend reports the loss before the status does. Leases and cooldowns are left alone, because the same instance
+// may return. Only a holder that asks meanwhile loses its lease.
+func TestAProxyWhoseInstanceIsGoneGetsNoNewLease(t *testing.T) {
 	f := newFixture(t)
 	key := f.put("a")
 	l := f.acquire(t, ask("shop.example"))
@@ -43,8 +43,7 @@ func TestNobodyIsSentToWhatIsGone(t *testing.T) {
 	}
 }
 
-// TestWhoWaitsIsServedOnceItIsBackAndWorks, not before.
-func TestWhoWaitsIsServedOnceItIsBackAndWorks(t *testing.T) {
+func TestAWaiterIsServedOnlyAfterAReturnedInstancePassesAProbe(t *testing.T) {
 	waiting(t, func(t *testing.T, w *waitRoom) {
 		w.put("a")
 		inst := w.fleet.Get(name("a")).Instance()

@@ -179,7 +179,7 @@ func TestNobodyWaitsForAProxyThatIsFree(t *testing.T) {
 }
 
 // Whoever has the most waiting gives way to those who have fewer, and to nobody else.
-func TestNobodyKeepsOthersFromWaiting(t *testing.T) {
+func TestOnePrincipalCannotKeepOthersOutOfTheQueue(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.MaxWaiting = 5 })
 	f.put("a", withCap(1))
 	f.acquire(t, ask(""))

@@ -58,7 +58,7 @@ func scan(f *fixture, q Query, bars policy.Bars) (best *fleet.Proxy, refused NoM
 
 // A pick from the rankings is what a look at every proxy yields, whatever happened before: the order, the counts of a
 // refusal and the time it names.
-func TestRankingsPickWhatALookAtEveryProxyWould(t *testing.T) {
+func TestRankingsAgreeWithAScanOfAllProxies(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := newFixture(t)
 		limits := picker.DefaultLimits()

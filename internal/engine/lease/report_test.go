@@ -115,8 +115,7 @@ func TestRotationOfCredentialsForgetsNothing(t *testing.T) {
 	}
 }
 
-// TestWhoRestsIsTold: of which proxy, for what, and by whose word.
-func TestWhoRestsIsTold(t *testing.T) {
+func TestOnCooldownReportsTheProxyPrincipalAndTarget(t *testing.T) {
 	var told []Cooldown
 	f := newFixture(t, func(o *Options) { o.OnCooldown = func(c Cooldown) { told = append(told, c) } })
 	f.put("a")

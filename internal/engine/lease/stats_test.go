@@ -71,8 +71,8 @@ func TestStats(t *testing.T) {
 	want("nothing rests", Stats{Proxies: Standings{Free: 3}, Ended: Ended{Released: 1, Gone: 1, Expired: 1}})
 }
 
-// TestStatsOfThoseKeptBack: the fleet would have them leased, the ledger does not.
-func TestStatsOfThoseKeptBack(t *testing.T) {
+// The fleet considers these proxies available, but the ledger does not lease them.
+func TestStatsCountWithheldAndWithdrawnProxiesAsUnavailable(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.StartupHold = time.Minute })
 	f.put("free")
 	f.put("capped", withCap(3))
@@ -88,7 +88,7 @@ func TestStatsOfThoseKeptBack(t *testing.T) {
 	}
 }
 
-func TestStatsOfThoseWhoWait(t *testing.T) {
+func TestStatsCountWaitingRequests(t *testing.T) {
 	waiting(t, func(t *testing.T, w *waitRoom) {
 		w.put("a", withCap(1))
 		w.acquire(t, ask(""))

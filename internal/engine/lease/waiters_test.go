@@ -87,7 +87,7 @@ func TestWaitersAreServedInTheOrderTheyCame(t *testing.T) {
 	})
 }
 
-func TestAProxyGoesToWhoeverHasWaitedLongestOfThoseItWouldDoFor(t *testing.T) {
+func TestAFreedProxyGoesToTheOldestWaiterThatItMatches(t *testing.T) {
 	waiting(t, func(t *testing.T, w *waitRoom) {
 		german := func(p *fleet.Proxy) { p.Attributes = map[string]string{"country": "de"} }
 		french := func(p *fleet.Proxy) { p.Attributes = map[string]string{"country": "fr"} }
@@ -129,7 +129,7 @@ func TestWaitersAreServedAtTheVeryInstant(t *testing.T) {
 			w.report(w.t, l, "")
 			w.release(l)
 		}, 2 * time.Second},
-		"a verdict turns": {func(w *waitRoom) {
+		"the proxy becomes healthy": {func(w *waitRoom) {
 			w.unhealthy("a")
 			time.AfterFunc(300*time.Millisecond, func() { w.latency("a", time.Millisecond) })
 		}, 300 * time.Millisecond},
@@ -138,13 +138,13 @@ func TestWaitersAreServedAtTheVeryInstant(t *testing.T) {
 			w.ledger.Withdraw(key)
 			time.AfterFunc(300*time.Millisecond, func() { w.ledger.Readmit(key) })
 		}, 300 * time.Millisecond},
-		"its rests are ended": {func(w *waitRoom) {
+		"its cooldowns are cleared": {func(w *waitRoom) {
 			l := w.acquire(w.t, ask("shop.example"))
 			w.report(w.t, l, "")
 			w.release(l)
 			time.AfterFunc(300*time.Millisecond, func() { _ = w.ledger.ClearCooldowns(context.Background(), l.Key, "shop.example") })
 		}, 300 * time.Millisecond},
-		"another proxy comes": {func(w *waitRoom) {
+		"another proxy is added": {func(w *waitRoom) {
 			w.acquire(w.t, ask(""))
 			time.AfterFunc(300*time.Millisecond, func() { w.put("b") })
 		}, 300 * time.Millisecond},
@@ -163,7 +163,7 @@ func TestWaitersAreServedAtTheVeryInstant(t *testing.T) {
 	}
 }
 
-func TestAWaitEnds(t *testing.T) {
+func TestAWaitEndsOnTimeoutCancellationOrShutdown(t *testing.T) {
 	waiting(t, func(t *testing.T, w *waitRoom) {
 		w.put("a", withCap(1))
 		held := w.acquire(t, ask(""))
@@ -203,7 +203,7 @@ func TestAWaitEnds(t *testing.T) {
 }
 
 // A lease that is granted to somebody who has just given up is free again at once.
-func TestAGrantToWhoHasGivenUpIsTakenBack(t *testing.T) {
+func TestALeaseGrantedToACancelledWaiterGoesToTheNextWaiter(t *testing.T) {
 	f := newFixture(t)
 	f.put("a", withCap(1))
 	held := f.acquire(t, ask(""))
@@ -219,7 +219,7 @@ func TestAGrantToWhoHasGivenUpIsTakenBack(t *testing.T) {
 	}
 }
 
-func TestNoMoreWaitThanMayWait(t *testing.T) {
+func TestARequestBeyondMaxWaitingIsRejected(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.MaxWaiting = 1 })
 	f.put("a", withCap(1))
 	f.acquire(t, ask(""))
@@ -233,7 +233,7 @@ func TestNoMoreWaitThanMayWait(t *testing.T) {
 
 // The same request twice, both waiting, as after a time-out on the client's side: one lease.
 // Two proxies become free at one instant: the younger one does not get the one that the older one waits for.
-func TestEachGetsWhatIsLeftForIt(t *testing.T) {
+func TestANewerWaiterDoesNotTakeTheProxyThatAnOlderWaiterNeeds(t *testing.T) {
 	for _, first := range []string{"fast", "slow"} {
 		f := newFixture(t)
 		for _, n := range []string{"fast", "slow"} {
@@ -263,7 +263,7 @@ func TestEachGetsWhatIsLeftForIt(t *testing.T) {
 }
 
 // The right to grant that comes back in the middle of an operation does not let a newcomer overtake.
-func TestARightThatComesBackOvertakesNobody(t *testing.T) {
+func TestANewRequestDoesNotOvertakeAWaiterWhenGrantingResumes(t *testing.T) {
 	var answers []bool
 	f := newFixture(t, func(o *Options) {
 		o.MayGrant = func() bool {
@@ -289,7 +289,7 @@ func TestARightThatComesBackOvertakesNobody(t *testing.T) {
 }
 
 // What became free while the right to grant was in doubt goes to those who wait once it is not.
-func TestWaitersAreServedAfterADoubtfulTime(t *testing.T) {
+func TestWaitersAreServedWhenGrantingResumes(t *testing.T) {
 	may := true
 	f := newFixture(t, func(o *Options) { o.MayGrant = func() bool { return may } })
 	f.put("a", withCap(1))

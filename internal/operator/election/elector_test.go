@@ -17,7 +17,7 @@ import (
 // outages are the ways in which an API server can fail.
 var outages = map[string]fault{"refuses": refuses, "is silent": isSilent, "is slow": isSlow, "denies writes": deniesWrites, "responds with 404": notFound}
 
-func TestAStandbyFollowsNeitherLateNorEarly(t *testing.T) {
+func TestAStandbyTakesOverInTimeButOnlyAfterTheLeaderStopsActing(t *testing.T) {
 	t.Parallel()
 	for _, takeover := range []time.Duration{5 * time.Second, 6 * time.Second, 7400 * time.Millisecond, 15 * time.Second, 30 * time.Second, 5 * time.Minute} {
 		for at := 3 * time.Second; at < 4*time.Second; at += 67 * time.Millisecond {

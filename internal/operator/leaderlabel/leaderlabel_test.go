@@ -141,7 +141,7 @@ func TestALeaderIsLabelledAsSoonAsItSurelyLeads(t *testing.T) {
 }
 
 // What the documentation asks for is enough: to list and patch Pods in the one namespace.
-func TestListAndPatchAreEnough(t *testing.T) {
+func TestTheLabelerNeedsOnlyPermissionToListAndPatchPods(t *testing.T) {
 	s := newSetting(t)
 	must(t, s.c.Create(t.Context(), &rbacv1.Role{
 		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "labeller"},

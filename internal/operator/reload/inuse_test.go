@@ -56,7 +56,7 @@ func TestInUseReadsEveryPage(t *testing.T) {
 	}
 }
 
-func TestInUseIsWholeOrNothing(t *testing.T) {
+func TestInUseFailsRatherThanReturnAPartialList(t *testing.T) {
 	t.Parallel()
 	for reason, list := range map[string]func(page *unstructured.UnstructuredList, o *client.ListOptions) error{
 		"the second page fails": func(page *unstructured.UnstructuredList, o *client.ListOptions) error {
@@ -72,7 +72,7 @@ func TestInUseIsWholeOrNothing(t *testing.T) {
 			page.SetRemainingItemCount(ptr.To[int64](3))
 			return nil
 		},
-		"an ID that is none": func(page *unstructured.UnstructuredList, _ *client.ListOptions) error {
+		"an ID that is not a string": func(page *unstructured.UnstructuredList, _ *client.ListOptions) error {
 			page.Items = append(page.Items, item(map[string]any{"providerID": int64(3)}))
 			return nil
 		},

@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-func TestAChangedFileIsTakenOver(t *testing.T) {
+func TestAChangedProvidersFileIsReloaded(t *testing.T) {
 	t.Parallel()
 	x := following(t, registry.Result{Added: []string{"b"}, Changed: []string{"a"}, Removed: []string{"c"}})
 	x.problem("a", "")
@@ -28,7 +28,7 @@ func TestAChangedFileIsTakenOver(t *testing.T) {
 	x.problem("a", "")
 }
 
-func TestWhatCannotBeUsedChangesNothingAndIsSaid(t *testing.T) {
+func TestAnInvalidOrUnreadableFileIsReportedAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	x := following(t)
 	for i, tc := range []struct {
@@ -36,7 +36,7 @@ func TestWhatCannotBeUsedChangesNothingAndIsSaid(t *testing.T) {
 		change func() error
 		want   string
 	}{
-		{"no YAML", func() error { x.write("providers: ["); return nil }, "InvalidConfiguration: the providers file is invalid: line 1: "},
+		{"invalid YAML", func() error { x.write("providers: ["); return nil }, "InvalidConfiguration: the providers file is invalid: line 1: "},
 		{"nothing", func() error { x.write(""); return nil }, "InvalidConfiguration: the providers file is invalid: the configuration is empty"},
 		{"two faults", func() error {
 			x.write("providers:\n- {name: a, type: x}\n- {name: b, type: local, y: 1}\n")
@@ -44,7 +44,7 @@ func TestWhatCannotBeUsedChangesNothingAndIsSaid(t *testing.T) {
 		},
 			`InvalidConfiguration: the providers file is invalid: line 2: provider "a": type: "x" is not known; known types: gcp, local; line 3: provider "b": y: unknown key`},
 		{"gone", func() error { return os.Remove(x.path) }, "Unreadable: the providers file cannot be read: open " + x.path},
-		{"a folder", func() error { return os.Mkdir(x.path, 0o700) }, "Unreadable: the providers file cannot be read: " + x.path + " is not a regular file"},
+		{"a directory", func() error { return os.Mkdir(x.path, 0o700) }, "Unreadable: the providers file cannot be read: " + x.path + " is not a regular file"},
 		{"too large", func() error {
 			err := os.Remove(x.path)
 			x.write("providers: []\n" + strings.Repeat("#", registry.MaxFileSize))
@@ -75,7 +75,7 @@ func TestWhatCannotBeUsedChangesNothingAndIsSaid(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeBuiltIsInvalid(t *testing.T) {
+func TestAProviderThatCannotBeBuiltMakesTheFileInvalid(t *testing.T) {
 	t.Parallel()
 	x := following(t, registry.Result{Err: errors.New(`line 2: provider "a": gcp.project: no`)})
 	x.write("providers:\n- {name: a, type: gcp}\n")
@@ -87,7 +87,7 @@ func TestWhatCannotBeBuiltIsInvalid(t *testing.T) {
 }
 
 // What an entry is built from may come after the file, and a failure in between ends no retry of what was refused.
-func TestWhatCannotBeBuiltIsTriedAgain(t *testing.T) {
+func TestAProviderThatCannotBeBuiltIsRetried(t *testing.T) {
 	t.Parallel()
 	refused := registry.Result{Refused: []registry.Refusal{{Name: "a", Why: registry.Busy, Text: "calls hang"}}}
 	broken := registry.Result{Err: errors.New(`line 2: provider "a": kubernetes.kubeconfig: no such file`)}
@@ -104,7 +104,7 @@ func TestWhatCannotBeBuiltIsTriedAgain(t *testing.T) {
 	}
 }
 
-func TestRefusedEntriesAreTriedAgain(t *testing.T) {
+func TestRejectedProviderChangesAreRetried(t *testing.T) {
 	t.Parallel()
 	refused := registry.Result{Refused: []registry.Refusal{{Name: "a", Why: registry.Disowns, Text: "x is in use"}}}
 	first := refused
@@ -133,8 +133,8 @@ func TestRefusedEntriesAreTriedAgain(t *testing.T) {
 	}
 }
 
-// TestANewFileEndsTheTriesOfTheOneBefore: what was refused is no longer wanted.
-func TestANewFileEndsTheTriesOfTheOneBefore(t *testing.T) {
+// A rejected change is no longer wanted once the file has changed again.
+func TestANewFileEndsTheRetriesOfThePreviousFile(t *testing.T) {
 	t.Parallel()
 	var refused []registry.Result
 	for range 1000 {

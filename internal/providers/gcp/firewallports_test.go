@@ -8,7 +8,7 @@ import (
 )
 
 // A new VM's port stays open while lists do not show the VM yet.
-func TestAListThatLagsTakesNoPortAway(t *testing.T) {
+func TestAStaleListDoesNotCloseTheFirewallPortOfANewVM(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{ListLag: 50 * time.Second})
 	w.create(p)
 	w.minutes(p, 3)

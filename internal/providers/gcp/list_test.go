@@ -125,7 +125,7 @@ func TestAWarningOfTheWholeList(t *testing.T) {
 }
 
 // Lists lag behind. Get finds a VM that is not listed yet, and deleting a VM that is gone but still listed succeeds.
-func TestAListThatLags(t *testing.T) {
+func TestGetAndDeleteWorkWhileTheListIsStale(t *testing.T) {
 	w := newT(t, gcpemulator.Options{ListLag: 30 * time.Second})
 	p := w.provider()
 	ref, _ := w.create(p)
