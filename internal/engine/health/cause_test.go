@@ -295,7 +295,6 @@ func TestHeldVerdictsOutliveARestart(t *testing.T) {
 	})
 }
 
-// While the judge URL has not answered yet nothing becomes Unhealthy; once it has worked, it does at once.
 func TestRemovedProxiesDoNotCountTowardsASharedCause(t *testing.T) {
 	inOutage(t, 10, nil, func(o *Options) { o.JudgeURL = "" }, func(o *outage) {
 		o.set(0, 6, true)

@@ -231,7 +231,6 @@ func TestARequestBeyondMaxWaitingIsRejected(t *testing.T) {
 	}
 }
 
-// The same request twice, both waiting, as after a time-out on the client's side: one lease.
 // Two proxies become free at one instant: the younger one does not get the one that the older one waits for.
 func TestANewerWaiterDoesNotTakeTheProxyThatAnOlderWaiterNeeds(t *testing.T) {
 	for _, first := range []string{"fast", "slow"} {
