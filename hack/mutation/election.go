@@ -13,6 +13,8 @@ func electionMutants() []mutant {
 			from: "	c.graceLeft = c.seen.term", to: "	c.graceLeft = 0", pkg: pkg, test: "TestTheLeaderOutlastsAnOutageForAllReplicas"},
 		{rule: "R65", what: "each failure gives the holder another term", file: dir + "candidate.go",
 			from: "	if c.grace == noGrace {", to: "	if true {", pkg: pkg, test: "TestFlappingDoesNotKeepADeadLeader"},
+		{rule: "R65", what: "a standby leads with the objects from before its outage", file: dir + "elector.go",
+			from: "		e.refresher.readFailed()\n", to: "", pkg: pkg, test: "TestAStandbyTakesOverOnlyWithCachesThatItHasReadAfterItsOutage"},
 		{rule: "R66", what: "work outlasts the term", file: dir + "mandate.go",
 			from: "context.AfterFunc(term, cancel)", to: "context.AfterFunc(term, func() {})", pkg: pkg, test: "TestALeaderActsOnlyOnceItsCachesAreCurrent"},
 		{rule: "R66", what: "a leader acts on the objects from before an outage", file: dir + "elector.go",

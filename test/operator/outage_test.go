@@ -212,6 +212,27 @@ func TestOutage_AnAPIServerThatComesAndGoesCostsNothing(t *testing.T) {
 	x.outlast(apiRefuses, 0)
 }
 
+func TestOutage_AStandbyWhoseWatchesHaveDiedServesNoStaleList(t *testing.T) {
+	tier.Full(t, "it waits for an outage and a takeover")
+	t.Parallel()
+	x := newOutage(t, 59, 2)
+	eventually.True(t, "the standby has read its objects", func() bool { return page(x.standby.probes, "/readyz") == "ok" })
+	x.link.set(apiIsSilent)
+	eventually.True(t, "the standby notices the outage", func() bool { return x.standby.says("the election Lease cannot be read") })
+	x.link.set(apiWorks)
+	x.add("late", x.localProxy())
+	x.leader.kill(t)
+	var list string
+	eventually.Within(2*time.Minute).True(t, "the standby serves", func() bool {
+		response, text := x.standby.request(http.MethodGet, "/v1/proxies", http.Header{"Authorization": {"Bearer " + testToken}}, "")
+		list = text
+		return response.StatusCode == http.StatusOK
+	})
+	if !strings.Contains(list, `"late"`) {
+		t.Errorf("the first list of the new leader lacks the Proxy late: %s", list)
+	}
+}
+
 func TestOutage_AnOperatorWaitsForItsAPIServerAndSaysWhy(t *testing.T) {
 	t.Parallel()
 	w, link := newWorld(t), newAPILink(t)

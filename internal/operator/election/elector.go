@@ -45,6 +45,7 @@ type Elector struct {
 	// Only Run uses the following fields.
 	lease     leaseObject
 	candidate candidate
+	refresher refresher
 	// cachesMayLag says that a request has failed or a term has ended since the process started.
 	cachesMayLag bool
 	catchingUp   sync.WaitGroup
@@ -56,8 +57,9 @@ func New(o Options) *Elector {
 	e := &Elector{
 		mandate: mandate{granted: make(chan struct{})},
 		o:       o, timing: t, elected: make(chan struct{}),
-		lease:  leaseObject{leases: o.Leases, name: o.Name, self: o.Identity, timing: t},
-		report: reporter{log: o.Log},
+		lease:     leaseObject{leases: o.Leases, name: o.Name, self: o.Identity, timing: t},
+		report:    reporter{log: o.Log},
+		refresher: refresher{caches: o.Caches, spacing: t.term},
 	}
 	e.claim.Store(&claim{})
 	if o.AfterOutage {
@@ -101,6 +103,7 @@ func (e *Elector) CutOffSince() time.Time {
 // the Lease, so everything that serves or acts must have stopped before ctx ends.
 func (e *Elector) Run(ctx context.Context) error {
 	defer e.catchingUp.Wait()
+	defer e.refresher.stop()
 	defer e.revoke()
 	for {
 		if e.State() == Standby {
@@ -124,9 +127,13 @@ func (e *Elector) Run(ctx context.Context) error {
 func (e *Elector) campaign(ctx context.Context) {
 	found, err := e.read(ctx)
 	if err != nil {
+		e.refresher.readFailed()
 		return
 	}
-	switch e.candidate.read(found, e.o.Identity, time.Now(), e.timing) {
+	now := time.Now()
+	e.refresher.readWorked(ctx, now)
+	next := e.candidate.read(found, e.o.Identity, now, e.timing)
+	switch e.refresher.delay(next, now) {
 	case wait:
 		if e.candidate.grace != graceOwed {
 			e.change(claim.succeeded)
