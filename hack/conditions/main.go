@@ -3,10 +3,8 @@
 //
 // It builds the tests once, with a switch around each condition. Each test first runs unchanged, to learn which conditions decide
 // something in it, and then without those. A condition is noticed if a test fails, crashes or hangs twice while only that one is off.
-// The others are printed, each with a generated world whose outcome it changes, if it finds one.
-//
-// An interrupted run goes on where it has stopped, and a later run tries only new and changed tests. Delete dist/conditions.json after
-// a change to the rules or the removal of a test.
+// The others are printed, each with a generated world whose outcome it changes, if it finds one. -h explains the output, and how a run
+// is resumed.
 //
 //	go run ./hack/conditions -sample 60 -seed 1
 //	go run ./hack/conditions -only blocks/login.go -tests '^blocks\.'
@@ -28,6 +26,16 @@ import (
 )
 
 const gatewayDir = "internal/dataplane/gateway"
+
+const usage = `Usage: go run ./hack/conditions [flags]
+
+It prints each condition that no test needs. A condition that "is not noticed" has decided something in a test, which
+passes without it too. One that "never decides anything" has not even been reached with a case that it decides.
+
+An interrupted run goes on where it has stopped, and a later run tries only new and changed tests. Delete
+dist/conditions.json after a change to the rules or the removal of a test.
+
+`
 
 var ruleDirs = []string{
 	gatewayDir + "/blocks", gatewayDir + "/retry", gatewayDir + "/exits", gatewayDir + "/exits/evidence", gatewayDir + "/exits/inventory",
@@ -52,7 +60,15 @@ func main() {
 	flag.IntVar(&o.sample, "sample", 0, "try a random sample of this size")
 	flag.Uint64Var(&o.seed, "seed", 0, "the seed of the sample")
 	flag.DurationVar(&o.longest, "longest", time.Hour, "leave out the tests that take longer")
+	flag.Usage = func() {
+		fmt.Fprint(os.Stderr, usage)
+		flag.PrintDefaults()
+	}
 	flag.Parse()
+	if flag.NArg() > 0 {
+		fmt.Fprintf(os.Stderr, "conditions: unexpected argument %q; select conditions with -only\n", flag.Arg(0))
+		os.Exit(2)
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, o, os.Stdout)
 	stop()
@@ -63,6 +79,9 @@ func main() {
 }
 
 func run(ctx context.Context, o options, out io.Writer) (err error) {
+	if o.sample < 0 {
+		return errors.New("-sample must not be negative")
+	}
 	code, err := instrument(o.ruleDirs)
 	if err != nil {
 		return err
@@ -87,7 +106,11 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 		}
 		tests = append(tests, built...)
 	}
-	if err := errors.Join(tr.run(ctx, tests, o.longest), tr.progress.save()); err != nil {
+	if len(tests) == 0 {
+		return errors.New("-tests matches no test")
+	}
+	err = tr.progress.saveDuring(func() error { return tr.run(ctx, tests, o.longest) })
+	if err != nil {
 		return err
 	}
 	_, err = io.WriteString(out, report(tr))
@@ -123,5 +146,5 @@ func report(tr *trials) string {
 			text = fmt.Appendf(text, "%s: %s never decides anything\n", c.position, c.text)
 		}
 	}
-	return fmt.Sprintf("%sThe tests notice %d of %d conditions. The packages have %d.\n", text, noticed, len(tr.chosen), len(tr.conditions))
+	return fmt.Sprintf("%sThe tests notice %d of %d conditions. The packages have %d in all.\n", text, noticed, len(tr.chosen), len(tr.conditions))
 }

@@ -1,10 +1,15 @@
 package main
 
 import (
+	"context"
+	"errors"
+	"io"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -54,11 +59,11 @@ func TestOnlyTheConditionsThatNoTestNeedsArePrinted(t *testing.T) {
 		{"Overload", `rules/rules.go:4:45: status == 429 never decides anything
 rules/rules.go:4:63: isIdempotent never decides anything
 rules/rules.go:4:79: !isForced never decides anything
-The tests notice 1 of 4 conditions. The packages have 4.
+The tests notice 1 of 4 conditions. The packages have 4 in all.
 `},
 		{"Post", `rules/rules.go:4:45: status == 429 is not noticed
 rules/rules.go:4:79: !isForced never decides anything
-The tests notice 2 of 4 conditions. The packages have 4.
+The tests notice 2 of 4 conditions. The packages have 4 in all.
 `},
 	} {
 		o.tests = regexp.MustCompile(step.tests)
@@ -69,5 +74,50 @@ The tests notice 2 of 4 conditions. The packages have 4.
 		if got.String() != step.want {
 			t.Errorf("after the test %s, got\n%swant\n%s", step.tests, &got, step.want)
 		}
+	}
+	// Without any test, every condition would look useless.
+	for want, change := range map[string]func(*options){
+		"-tests matches no test":         func(o *options) { o.tests = regexp.MustCompile("Typo") },
+		"-longest leaves out every test": func(o *options) { o.longest = 0 },
+		"-sample must not be negative":   func(o *options) { o.sample = -1 },
+	} {
+		bad := o
+		change(&bad)
+		if err := run(t.Context(), bad, io.Discard); err == nil || err.Error() != want {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestProgressIsSavedWhileTheTestsRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "progress.json")
+		running, err := loadProgress(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = running.saveDuring(func() error {
+			running.addBaseline(test{key: "first"}, baseline{})
+			<-time.After(time.Minute)
+			saved, err := loadProgress(file)
+			if err == nil && len(saved.Baselines) != 1 {
+				t.Errorf("a kill would leave %v", saved.Baselines)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
+func TestAnInterruptionBlamesNoTest(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	err := sideBySide(ctx, []test{{}}, func(context.Context, test) error {
+		interrupt()
+		return errors.New("signal: killed")
+	})
+	if !errors.Is(err, errInterrupted) {
+		t.Errorf("got %v", err)
 	}
 }

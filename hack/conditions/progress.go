@@ -47,6 +47,21 @@ func loadProgress(file string) (*progress, error) {
 	return p, json.Unmarshal(encoded, p)
 }
 
+// saveDuring saves the progress at intervals while work runs, and once more at its end, so that even a killed run loses little.
+func (p *progress) saveDuring(work func() error) error {
+	const interval = 5 * time.Second
+	ended := make(chan error, 1)
+	go func() { ended <- work() }()
+	for {
+		select {
+		case err := <-ended:
+			return errors.Join(err, p.save())
+		case <-time.After(interval):
+			_ = p.save() // The last save reports a lasting error.
+		}
+	}
+}
+
 func (p *progress) save() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

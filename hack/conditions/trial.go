@@ -3,12 +3,15 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"runtime"
 	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 )
+
+var errInterrupted = errors.New("the run was interrupted; the same command goes on where it has stopped")
 
 // trials run tests without the chosen conditions.
 type trials struct {
@@ -37,21 +40,28 @@ func (tr *trials) run(ctx context.Context, tests []test, longest time.Duration) 
 			ordinary = append(ordinary, t)
 		}
 	}
+	if len(ordinary)+len(worlds) == 0 {
+		return errors.New("-longest leaves out every test")
+	}
 	return sideBySide(ctx, append(ordinary, worlds...), tr.try)
 }
 
 func sideBySide(ctx context.Context, tests []test, do func(context.Context, test) error) error {
-	group, ctx := errgroup.WithContext(ctx)
+	group, running := errgroup.WithContext(ctx)
 	group.SetLimit(runtime.GOMAXPROCS(0))
 	for _, t := range tests {
 		group.Go(func() error {
-			if err := ctx.Err(); err != nil {
+			if err := running.Err(); err != nil {
 				return err
 			}
-			return do(ctx, t)
+			return do(running, t)
 		})
 	}
-	return group.Wait()
+	err := group.Wait()
+	if ctx.Err() != nil {
+		return errInterrupted // A test that was killed has not failed.
+	}
+	return err
 }
 
 func (tr *trials) addBaseline(ctx context.Context, t test) error {
