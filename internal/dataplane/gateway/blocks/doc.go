@@ -4,7 +4,8 @@
 // A Site (site.go) takes events and returns effects (events.go). For a Rejection, it also returns a Case (case.go) with the verdict.
 // A Table (table.go) holds a bounded number of Sites.
 // An observation (observation.go) applies one event: it feeds the pure state machines, and stores their next states. It asks a judge
-// (judge.go) about the client's request, and a limitFinder (rates.go) about limits.
+// (judge.go) about the client's request, and a limitFinder (rates.go) about limits. rejected.go, served.go and controlled.go handle the
+// three main events, and transitions.go carries out what an exit's state machine has decided.
 //
 // A status is only a hint: the same 403 or 429 can be a ban, a rate limit, chance or a URL that never works. A short pause costs little, so
 // an exit is paused on suspicion. Giving a URL back, learning a rate and buying an exit need evidence. Every sign gets the same three
@@ -55,7 +56,7 @@
 // Package ownership says which pages may be used. It prefers a page with the same first path segment. If the proxy has a price, has a Budget or rotates, it tries HEAD first for a page that
 // may exceed 16 KiB, unless the sign needs a GET.
 //
-//   - If the control works, the request gets maxTries tries, or two if the URL is forbidden, and more while the site rejects many working URLs.
+//   - If the control works, the request gets its Site's maxTries tries (package retry), or two if the URL is forbidden, and more while the site rejects many working URLs.
 //     Cached responses and static files do not count, because banned addresses often get those.
 //   - Once three URLs were given back with a sign against which no retry has helped, further URLs get two tries. A URL that was just given
 //     back with a server error or 429 gets one (bad_urls.go). Neither rule applies to a response that states an end.
@@ -72,7 +73,7 @@
 // A stated end bans nothing until it has twice proved false, and one request for the site tests it every five minutes.
 //
 // Is it the address? A lasting rejection bans the exit if others are served meanwhile. A refusal or a firewall is lasting after 15 seconds,
-// and 429 or 503 after 90, but never before the first pause. After a recent limit, a rejection must last at least a minute.
+// and 429 or 503 after 90, but never before the first pause (signs.go). After a recent limit, a rejection must last at least a minute.
 // An exit that may only have been unlucky under a limit on all exits must also fail three tests while others are served.
 // That count starts again when another such exit gets its first page. A first ban or a trial for a firewall must outlast two pauses.
 //
