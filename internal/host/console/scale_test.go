@@ -88,8 +88,9 @@ func TestPages_StayQuickAndSmallWith10000Sites(t *testing.T) {
 		Principal: "default", Method: "GET", Host: "www.site-0.example", Path: strings.Repeat("/", gatewayapi.MaxRecentPath), Ending: tries[0].Ending, Tries: tries,
 	}}, recentRequests)...)
 	x.open(nil)
+	// The overview names sites that block the pool. It prefers those whose traffic is still kept apart, which the smallest site's is not.
 	for _, c := range [][3]string{
-		{"overview", "/", "www.site-0.example"}, {"list", "/sites", s.sites}, {"search", "/sites?q=9&page=50", "Blocked groups"},
+		{"overview", "/", "0.example 0 of 100"}, {"list", "/sites", s.sites}, {"search", "/sites?q=9&page=50", "Blocked groups"},
 		{"site", "/sites/www.site-0.example", "own-1 403"}, {"costs", "/costs", s.costs}, {"costs_search", "/costs?period=month&q=9&page=50", s.costsWith9s},
 	} {
 		x.shows(c[1], c[2])
