@@ -59,7 +59,7 @@ func measureFrameworks(ctx context.Context, o options, sites *siteList, rows []r
 	running.Wait()
 	for i, f := range all {
 		if len(results[i]) > 0 {
-			problems = append(problems, reportFramework(f.name, results[i]))
+			problems[i] = errors.Join(problems[i], reportFramework(f.name, results[i]))
 		}
 	}
 	return errors.Join(problems...)
