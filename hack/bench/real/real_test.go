@@ -38,9 +38,11 @@ func TestBadRowsAreRejected(t *testing.T) {
 		"{name: a, bounds: {seconds: .inf}}": "bounds.seconds",
 		"{name: a, varnish: x}":              "need one of",
 		"{name: a, listed: 127}":             "listed must",
-		"{name: a, frameworks: true}":        "frameworks needs",
-		"{name: a, listed: 2, dead: 1}":      "dead needs",
-		"{name: a, keepUp: true}":            "keepUp needs",
+		"{name: a, frameworks: true, listed: 2, nginx: {}, cookie: x}": "cannot be combined",
+		"{name: a, frameworks: true, listed: 2, nginx: {}, every: 1s}": "cannot be combined",
+		"{name: a, frameworks: true}":                                  "frameworks needs",
+		"{name: a, listed: 2, dead: 1}":                                "dead needs",
+		"{name: a, keepUp: true}":                                      "keepUp needs",
 	} {
 		if _, err := parseRows([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)

@@ -165,8 +165,10 @@ func (r row) validate(earlier []row) error {
 		return errors.New("only one of varnish and express can be set")
 	case r.Listed < 0 || r.Listed > mostListed:
 		return fmt.Errorf("listed must be 0 to %d", mostListed)
-	case r.Frameworks && (r.Listed == 0 || !r.hasBaseline() || r.Hosts > 1 || r.Outage.For > 0 || r.Cookie != "" || r.Every > 0):
-		return errors.New("frameworks needs a server and listed, and no client, search, window, hosts, outage, cookie or every")
+	case r.Frameworks && (r.Listed == 0 || len(r.servers()) == 0):
+		return errors.New("frameworks needs a server and listed")
+	case r.Frameworks && r.setsOwnCrawler():
+		return errors.New("frameworks cannot be combined with client, search, window, hosts, outage, cookie or every")
 	case r.Dead != 0 && (!r.Frameworks || r.Dead < 0 || r.Dead >= r.Listed):
 		return errors.New("dead needs frameworks, and must be 0 or more and less than listed")
 	case r.Search.Pages > 0 && (r.Search.Seconds <= 0 || r.Client != ""):
@@ -195,6 +197,13 @@ func (r row) validate(earlier []row) error {
 }
 
 func (r row) isTimed() bool { return r.Window.For > 0 }
+
+// setsOwnCrawler reports whether the row has a field that only the benchmark's own crawl reads. A framework's crawl would ignore it unnoticed.
+func (r row) setsOwnCrawler() bool {
+	shapesRequests := r.Client != "" || r.Cookie != "" || r.Hosts > 1 || r.Search.Pages > 0
+	followsClock := r.isTimed() || r.Outage.For > 0 || r.Every > 0
+	return shapesRequests || followsClock
+}
 
 // pushesBack reports whether the row gives its server any rule.
 func (r row) pushesBack() bool {
