@@ -60,9 +60,9 @@ func TestAListWakesOnlyTheProxyWhoseInstanceDiffersFromItsStatus(t *testing.T) {
 			x.backends["cloud"].Place("zones/zone-b/instances/foreign", marks.ToMap(), 3128)
 			x.backends["cloud"].Place("zones/zone-b/instances/bare", nil, 3128)
 		}},
-		{name: "another exit address in the status", reason: "the status is to be mended",
+		{name: "another exit address in the status", reason: "the status must be corrected",
 			snapshot: func(p *fleet.Proxy) { p.ExitAddress = "192.0.2.1" }, happens: func(*rig, *fleet.Proxy) {}},
-		{name: "another port in the status", reason: "the status is to be mended",
+		{name: "another port in the status", reason: "the status must be corrected",
 			snapshot: func(p *fleet.Proxy) { p.Endpoint.Port++ }, happens: func(*rig, *fleet.Proxy) {}},
 		{name: "missing while not provisioned", reason: "the reconciler asks at its own pace", snapshot: notProvisioned, happens: vanish, quiet: true},
 		{name: "stopped while not provisioned", reason: "the reconciler asks at its own pace", snapshot: notProvisioned, happens: stop, quiet: true},
