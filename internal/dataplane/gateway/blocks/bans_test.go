@@ -248,3 +248,30 @@ func TestATrialIsNoEvidenceOfAFirewall(t *testing.T) {
 	wantEffects[blocks.Ban](s, 2)
 	wantEqual(s, "unsure", s.finding(gatewayapi.Firewalls).Unsure, true)
 }
+
+func TestAKnownBanEndsOnceAllNewMembersOfItsPoolAreRefused(t *testing.T) {
+	successors, ids := pool(6)[3:], vendorIDs(40)
+	for i := range successors {
+		successors[i].GroupSize = exitA.GroupSize
+	}
+	for _, c := range []struct {
+		crawl   string
+		refused []blocks.Exit
+		want    blocks.Verdict
+	}{
+		{"a limit on all exits follows a ban", successors, blocks.Paused},
+		{"some of a cloud's addresses are unusable", successors[:2], blocks.ExitRefused},
+		{"the site has always refused another pool", members("other", 3, true), blocks.ExitRefused},
+		{"a vendor in a higher tier has only refused IDs left", ids[1:], blocks.ExitRefused},
+	} {
+		tell(t, c.crawl, func(s *story) {
+			s.banThrough(status403, exitA, exitB)
+			s.warmUp(ids[0])
+			s.reply(status403)
+			for _, e := range c.refused {
+				s.get(e, "", controlPath("/control"))
+			}
+			s.wantVerdict(s.get(exitB, ""), c.want)
+		})
+	}
+}

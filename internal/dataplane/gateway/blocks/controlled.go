@@ -248,6 +248,7 @@ func (o *observation) confirm(x *exit, q *Check, e exitEvent) {
 			}
 		}
 	}
+	o.group(x.Group).comparison.addFailedTest(x.ID, o.now)
 	o.move(x, e, ask)
 	o.finish(x, q, Judgement{Verdict: x.verdict()})
 	o.scheduleTests(x, q, last && !o.knows(meansLimit, e.sign))

@@ -80,8 +80,11 @@
 //   - If all exits are rejected together, a pool replaces one as a trial. For 429, 503 and a firewall, it does so at most once in ten minutes,
 //     whatever the site. After a refusal, the next trial for that site follows a minute after the new exit was refused too, and then at
 //     doubling intervals up to an hour.
+//   - The old exits are then banned if the new one still gets pages after their tests, or has got nearly as many as they had.
+//     Otherwise they need a second test. If the new exit is rejected too, nothing is bought for a minute (comparison.go).
 //   - For an hour after the ban of an exit that had worked, the same refusal or firewall bans without waiting, unless that sign has ended by
-//     itself in the last ten minutes. A trial does not count as such a ban. The timeouts of a flaky proxy must always last.
+//     itself in the last ten minutes, or has since blocked a pool that had worked. A trial does not count as such a ban.
+//     The timeouts of a flaky proxy must always last.
 //   - A challenge and a Site's rule with the result banned also ban without waiting. A rule with the result rate_limited never bans.
 //   - A refused exit that no ban would replace rests instead of being tested. In a long list, it needs no control for that (rest.go).
 //   - An ID of a rotating vendor is dropped as soon as it is shown to be refused, unless the refusal states an end.

@@ -95,6 +95,8 @@ const (
 	exonerated
 	// groupServed means that another exit of the group has been served.
 	groupServed
+	// newExitHelped means that a comparison has shown a new member to work where the last test of this exit has failed.
+	newExitHelped
 	// urlWorksElsewhere means that another exit has fetched the rejected URL, which can be the control now.
 	urlWorksElsewhere
 	// record.go has the transitions of the kinds from here to forgotten.
@@ -147,6 +149,8 @@ type exitFacts struct {
 	lastingAfter time.Duration
 	// othersServed says that another exit was served right before this one was rejected.
 	othersServed bool
+	// awaitsComparison says that it is still open whether a new member of the group does better than the old ones.
+	awaitsComparison bool
 	// reopened is as in history.
 	reopened time.Time
 	// These are the site's facts about the sign.
@@ -192,6 +196,8 @@ func (x exitState) next(e exitEvent, f exitFacts) (exitState, exitEffect) {
 		return x.afterUnexplained(e, f)
 	case groupServed:
 		return x.afterGroupServed(e, f)
+	case newExitHelped:
+		return x.afterNewExitHelped(e, f)
 	case urlWorksElsewhere:
 		if x.phase == suspected {
 			x.phase = confirming
@@ -323,6 +329,15 @@ func (x exitState) afterGroupServed(e exitEvent, f exitFacts) (exitState, exitEf
 		return x.ban(effect), effect
 	}
 	return x.pause(e, f), beginPause
+}
+
+// afterNewExitHelped judges the last test again. An exit that is being checked is left to its control.
+func (x exitState) afterNewExitHelped(e exitEvent, f exitFacts) (exitState, exitEffect) {
+	f.othersServed = true
+	if x.phase == paused && purchase(x.streak, f, e.now) == banExit {
+		return x.ban(banExit), banExit
+	}
+	return x, noEffect
 }
 
 // pause begins the next pause, which lasts at least until the end that the site has stated.

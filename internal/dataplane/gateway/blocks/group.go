@@ -150,6 +150,8 @@ type group struct {
 	setAside map[string]struct{}
 	// tried says that an exit was banned as a trial, and that it is not known yet whether that has helped.
 	tried bool
+	// comparison holds back the purchases that would rest on the first pages of a new member.
+	comparison comparison
 	// limitedIDs counts the IDs of a rotating vendor that have met a limit.
 	limitedIDs int
 }

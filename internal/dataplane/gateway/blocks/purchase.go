@@ -49,7 +49,7 @@ func purchase(k streak, f exitFacts, now time.Time) exitEffect {
 	groupGoesOn := f.groupServed && !f.groupStopped
 	rejectedTogether := t.mostlyBans || !groupGoesOn
 	rejectedAlone := addressHelps || groupGoesOn
-	mayBeChance := mayOnlyHang(k) || rejectedAlone && mayBeUnlucky(k, f)
+	mayBeChance := f.awaitsComparison || mayOnlyHang(k) || rejectedAlone && mayBeUnlucky(k, f)
 
 	switch {
 	case mayBeChance && !certain && !knownBan:

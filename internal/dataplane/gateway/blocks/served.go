@@ -137,6 +137,10 @@ func (o *observation) accept(x *exit, e exitEvent, origin Origin, static bool) {
 	if e.sent.After(g.served) {
 		g.served = e.sent
 	}
+	if outage != (site.Sign{}) && !hadWorked && x.Replaceable {
+		g.comparison = o.newComparison(x, outage)
+	}
+	o.compare(x, g, e.sent, origin)
 	switch together := wasOpen || outage != (site.Sign{}); {
 	case together && wasRejected && !wasNew:
 		o.cameBack(x.Group)
@@ -178,7 +182,7 @@ func (o *observation) cameBack(group string) {
 }
 
 // retestLasting follows the success of a new exit after all were rejected together. If the old ones are still rejected right now, the
-// address is the key. The new one waits for their tests, because they would show nothing once it has used up a quota.
+// address may be the key (comparison.go). The new one waits for their tests, because they would show nothing once it has used up a quota.
 func (o *observation) retestLasting(fresh *exit, origin Origin) {
 	for _, x := range o.site.paused {
 		if x.Group != fresh.Group || x.phase != paused || !x.streak.lasting || x.streak.namesEnd() || x.shared.After(o.now) {
@@ -187,7 +191,7 @@ func (o *observation) retestLasting(fresh *exit, origin Origin) {
 		fresh.tested = o.now.Add(testTime)
 		x.apply(exitEvent{kind: testDue, now: o.now})
 		x.tested = time.Time{}
-		q := newCheck(whyRejected, x.Exit, origin, o.site.controls.findFor(x.streak.sign, origin, x.Exit, o.now))
+		q := o.newTest(x, origin)
 		if x.check != nil {
 			*q = *x.check
 		}
@@ -201,8 +205,13 @@ func (o *observation) retestSetAside(g *group, origin Origin) {
 	for id := range g.setAside {
 		if x := o.site.exits[id]; x != nil && x.phase == setAside {
 			o.move(x, exitEvent{kind: groupServed, sent: o.now, now: o.now}, ask)
-			o.scheduleTests(x, newCheck(whyRejected, x.Exit, origin, o.site.controls.findFor(x.streak.sign, origin, x.Exit, o.now)), false)
+			o.scheduleTests(x, o.newTest(x, origin), false)
 		}
 	}
 	clear(g.setAside)
+}
+
+// newTest returns a check that asks whether x is still rejected.
+func (m moment) newTest(x *exit, origin Origin) *Check {
+	return newCheck(whyRejected, x.Exit, origin, m.site.controls.findFor(x.streak.sign, origin, x.Exit, m.now))
 }

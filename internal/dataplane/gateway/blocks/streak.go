@@ -79,6 +79,8 @@ func (k *streak) nextPause(f exitFacts, now time.Time) time.Duration {
 	switch {
 	case k.pauses < len(pauses):
 		return pauses[k.pauses]
+	case f.awaitsComparison: // a ban may be waiting for the next test
+		return quietPause
 	case f.othersServed, k.sign.Outcome == site.Limited:
 		return min(max(quietPause, lasted/3), longestPause)
 	case k.sign.Outcome == site.Refused: // the site may have banned every exit, and its first page ends the pauses of all

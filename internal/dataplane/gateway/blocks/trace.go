@@ -20,7 +20,7 @@ var (
 		requestServed: "a request was served", requestRejected: "a request was rejected", cleared: "a control was served",
 		confirmed: "it was shown to be the cause", unexplained: "no control could tell", groupServed: "another exit was served",
 		exonerated: "its rejections had another cause", urlWorksElsewhere: "another exit got the URL",
-		testedElsewhere: "another gateway tests it",
+		testedElsewhere: "another gateway tests it", newExitHelped: "a new exit does better",
 	}
 	verdictNames = [...]string{
 		Undecided: "undecided", ExitRefused: "the exit is refused", Paused: "the exit or the login is paused", Presumed: "presumably the exit",

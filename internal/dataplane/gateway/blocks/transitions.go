@@ -34,6 +34,8 @@ func (m moment) factsAbout(x *exit, g *group, e exitEvent) exitFacts {
 		meansBadURL:  m.knows(meansBadURL, k.sign),
 		flaky:        x.Flaky,
 		reopened:     s.history.reopened,
+
+		awaitsComparison: g.comparison.isUnderWay(m.now),
 	}
 }
 
@@ -115,6 +117,7 @@ func (o *observation) keepPaused(x *exit, f exitFacts) {
 	s.paused[x.ID] = x
 	s.table.troubled[s] = struct{}{}
 	s.notePause(k.sign, o.now)
+	o.group(x.Group).comparison.addPause(x, o.now)
 	if k.confirmed && o.mayRest(x, k.sign) {
 		o.beginRest(x)
 	}
@@ -147,6 +150,10 @@ func (o *observation) setAside(x *exit) {
 	}
 	if _, again := g.setAside[x.ID]; !again && !g.expectsRejectionOf(x) {
 		o.moveGroup(x.Exit, memberSetAside)
+	}
+	// New addresses no longer help. Under a limit on all exits, each ban without waiting would otherwise justify the next.
+	if x.Replaceable && g.phase == blocked && g.hasWorked() {
+		o.site.facts.forget(addressIsKey, x.streak.sign)
 	}
 	if x.Joined.After(g.boughtAt) {
 		o.moveGroup(x.Exit, newcomerRefused)

@@ -1,0 +1,111 @@
+package blocks
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+)
+
+const (
+	// pagesAfterTests is how many pages show that the site is still open after it has rejected the old exits.
+	pagesAfterTests = 3
+	// shareOfAllowance counts as all of it, because flaky proxies lose pages and each gateway sees only some.
+	shareOfAllowance = 0.75
+)
+
+// comparison asks whether a new member of a pool does better than the old ones, which were all rejected together.
+// Its first page does not show that. A limit on all exits reopens with a few pages, and the tests of the old exits
+// fail if the new one has just taken those. The zero value means that no comparison is under way.
+type comparison struct {
+	newExit string
+	// sign is how the site has rejected the old exits.
+	sign site.Sign
+	// allowance is how many pages an old exit had got on average.
+	allowance float64
+	// began is when the first page of the new exit arrived.
+	began time.Time
+	// pausedAt is when the new exit was first paused with the same sign, or zero.
+	pausedAt time.Time
+	// pages counts the pages of the new exit.
+	pages int
+	// laterPages counts the pages that were requested after the tests of the old exits.
+	laterPages int
+	// rejected has the IDs of the exits whose test has failed meanwhile.
+	rejected []string
+}
+
+// newComparison follows the first page of fresh, which has ended an outage with that sign.
+func (m moment) newComparison(fresh *exit, sign site.Sign) comparison {
+	var exits, pages float64
+	for _, x := range m.site.paused {
+		if x.Group == fresh.Group && x.served {
+			exits++
+			pages += float64(x.meter.life.count)
+		}
+	}
+	return comparison{newExit: fresh.ID, sign: sign, allowance: pages / max(exits, 1), began: m.now}
+}
+
+func (c *comparison) isUnderWay(now time.Time) bool {
+	if c.pausedAt.IsZero() {
+		// Sessions may send nothing more through the new exit. The next test of each old exit then decides.
+		return now.Sub(c.began) < quietPause
+	}
+	// The next trial would follow as soon if the new exit had got no page at all.
+	return now.Sub(c.began) < firstInterval
+}
+
+// addPage counts a normal response through the new exit.
+func (c *comparison) addPage(sent time.Time) {
+	if !c.pausedAt.IsZero() && sent.After(c.pausedAt) { // waiting has brought this page, and not the address
+		return
+	}
+	c.pages++
+	if sent.Sub(c.began) >= testTime {
+		c.laterPages++
+	}
+}
+
+// addPause takes a member of the group that has just been paused.
+func (c *comparison) addPause(x *exit, now time.Time) {
+	if x.ID == c.newExit && looksAlike(x.streak.sign, c.sign) {
+		c.pausedAt = cmp.Or(c.pausedAt, now)
+	}
+}
+
+// addFailedTest takes a member of the group that was shown to be the cause of a rejection.
+func (c *comparison) addFailedTest(id string, now time.Time) {
+	if !c.isUnderWay(now) {
+		return
+	}
+	if !slices.Contains(c.rejected, id) {
+		c.rejected = append(c.rejected, id)
+	}
+}
+
+// showsThatAddressHelps also holds for a new exit that has used up a small allowance before the tests were over.
+func (c *comparison) showsThatAddressHelps() bool {
+	return c.laterPages >= pagesAfterTests || float64(c.pages) >= shareOfAllowance*c.allowance
+}
+
+// compare takes a page through x, which is a member of g. If that settles a comparison, the old exits are judged.
+func (o *observation) compare(x *exit, g *group, sent time.Time, origin Origin) {
+	c := &g.comparison
+	if x.ID != c.newExit || !c.isUnderWay(o.now) {
+		return
+	}
+	c.addPage(sent)
+	if !c.showsThatAddressHelps() {
+		return
+	}
+	rejected := c.rejected
+	*c = comparison{}
+	for _, id := range rejected {
+		old := o.site.paused[id]
+		if old != nil && o.move(old, exitEvent{kind: newExitHelped, sent: o.now, now: o.now}, ask) != noEffect {
+			o.scheduleTests(old, o.newTest(old, origin), false)
+		}
+	}
+}
