@@ -234,7 +234,27 @@ func (u *user) signal(program string, sig syscall.Signal) {
 	}
 }
 
+// awaitExit waits until processes have released their locks and ports. They lose their command lines before that.
+func (u *user) awaitExit(processes map[string][]int) {
+	u.t.Helper()
+	for program, pids := range processes {
+		for _, pid := range pids {
+			eventually.True(u.t, program+" exiting", func() bool { return hasExited(pid) })
+		}
+	}
+}
+
+// hasExited does not count a zombie that still has other threads, because those keep its files open.
+func hasExited(pid int) bool {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		return true
+	}
+	return bytes.Contains(status, []byte("State:\tZ")) && bytes.Contains(status, []byte("Threads:\t1\n"))
+}
+
 func (u *user) killAll() {
+	running := u.processes()
 	eventually.True(u.t, "all processes ending", func() bool {
 		u.signal("epx", syscall.SIGKILL)
 		left := u.processes()
@@ -243,6 +263,7 @@ func (u *user) killAll() {
 		}
 		return len(left) == 0
 	})
+	u.awaitExit(running)
 }
 
 func (u *user) kubeConfig() *rest.Config {

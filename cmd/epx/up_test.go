@@ -90,8 +90,11 @@ func TestUp_KeepsItsStateThroughSIGKILL(t *testing.T) {
 	u.decode(&before, "get", "cooldowns")
 	instances, ca := u.processes()["egress-proxy"], u.epx("ca")
 
+	supervised := u.processes()
+	delete(supervised, "egress-proxy")
 	u.signal("epx", syscall.SIGKILL)
 	eventually.True(t, "the children dying with the supervisor", func() bool { return len(u.processes()) == 1 })
+	u.awaitExit(supervised)
 	u.expect(3, "start it with epx up", "get", "pools")
 	start := time.Now()
 	u.up()
