@@ -154,3 +154,12 @@ func TestWithExit_ReplacesTheGeneratedPoolOfAnotherHost(t *testing.T) {
 		}
 	}
 }
+
+func TestWithExit_KeepsALoopbackExitThatTheUserHasEntered(t *testing.T) {
+	host := netip.MustParseAddr("203.0.113.8")
+	generated, _ := poolOf([]netip.Addr{host}, host)
+	edited := strings.ReplaceAll(generated, host.String(), "127.0.0.31")
+	if got := string(withExit([]byte(edited), []netip.Addr{host}, host)); got != edited {
+		t.Errorf("the file has become\n%s", got)
+	}
+}

@@ -112,7 +112,7 @@ func hostAddresses(ctx context.Context) (all []netip.Addr, preferred netip.Addr)
 }
 
 func isPublic(a netip.Addr) bool {
-	return !a.IsPrivate() && !netip.MustParsePrefix("100.64.0.0/10").Contains(a)
+	return a.IsGlobalUnicast() && !a.IsPrivate() && !netip.MustParsePrefix("100.64.0.0/10").Contains(a)
 }
 
 // poolOf returns the local provider's pool for a host's addresses, and a note for the user. Each public IPv4 address is an exit.
