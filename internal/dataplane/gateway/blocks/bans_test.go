@@ -275,3 +275,16 @@ func TestAKnownBanEndsOnceAllNewMembersOfItsPoolAreRefused(t *testing.T) {
 		})
 	}
 }
+
+// A process starts within a moment, and can use up its allowance before the other exits have had the test that makes their bans lasting.
+func TestAQuickNewExitBringsTheDecisiveTestsOfTheOldOnesForward(t *testing.T) {
+	s := newStory(t)
+	s.warmUp(exitA, exitB)
+	s.reply(status429, through(exitA, exitB))
+	s.crawl(20, time.Second/20, exitA)
+	for len(effectsOf[blocks.Ban](s)) == 0 && s.now.Sub(storyStart) < time.Hour {
+		s.crawl(2, time.Second/20, exitA, exitB)
+	}
+	s.warmUp(exitC)
+	wantEffects[blocks.Ban](s, 2)
+}

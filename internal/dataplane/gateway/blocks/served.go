@@ -185,7 +185,8 @@ func (o *observation) cameBack(group string) {
 // address may be the key (comparison.go). The new one waits for their tests, because they would show nothing once it has used up a quota.
 func (o *observation) retestLasting(fresh *exit, origin Origin) {
 	for _, x := range o.site.paused {
-		if x.Group != fresh.Group || x.phase != paused || !x.streak.lasting || x.streak.namesEnd() || x.shared.After(o.now) {
+		mayBeBan := x.streak.lasting || o.site.isDecisive(&x.streak, o.now)
+		if x.Group != fresh.Group || x.phase != paused || !mayBeBan || x.streak.namesEnd() || x.shared.After(o.now) {
 			continue
 		}
 		fresh.tested = o.now.Add(testTime)

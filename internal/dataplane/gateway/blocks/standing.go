@@ -144,12 +144,16 @@ func (s *Site) resume(x *exit, g *group, e Exit, now time.Time) time.Time {
 	if endTest := policy.Later(x.streak.last.Add(longestPause), s.history.nextEndTest); endTest.Before(until) {
 		until = endTest
 	}
-	lastingAfter := s.lastingAfter(&x.streak, now)
-	decisive := lastingAfter > 0 && !x.streak.lasting && !x.streak.namesEnd() && now.Sub(x.streak.since) >= lastingAfter
-	if g.phase == open && !decisive {
+	if g.phase == open && !s.isDecisive(&x.streak, now) {
 		at = policy.Later(at, g.until)
 	}
 	return policy.Later(at, until)
+}
+
+// isDecisive reports whether k is old enough for its next test to make it lasting.
+func (s *Site) isDecisive(k *streak, now time.Time) bool {
+	lastingAfter := s.lastingAfter(k, now)
+	return lastingAfter > 0 && !k.lasting && !k.namesEnd() && now.Sub(k.since) >= lastingAfter
 }
 
 // lastingAfter returns for how long k must last to be a ban, or 0 if it never is one.
