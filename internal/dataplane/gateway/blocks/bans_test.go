@@ -288,3 +288,15 @@ func TestAQuickNewExitBringsTheDecisiveTestsOfTheOldOnesForward(t *testing.T) {
 	s.warmUp(exitC)
 	wantEffects[blocks.Ban](s, 2)
 }
+
+// Under a small limit on all exits together, most exits find the site closed again after each end that it has stated.
+func TestASiteThatStatesTrueEndsGetsNoControlsForABan(t *testing.T) {
+	s, limit := newStory(t), retryAfter(status403, 5*time.Second)
+	s.warmUp(exitA)
+	s.knows(limit, factLimit, factTrueEnds)
+	s.reply(limit)
+	s.crawl(30, time.Second, exitA)
+	s.forget()
+	s.crawl(90, time.Second, exitA)
+	s.wantControls()
+}

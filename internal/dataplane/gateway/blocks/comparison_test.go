@@ -197,3 +197,14 @@ func TestComparison_AMemberThatHasNeverWorkedLowersNoAllowance(t *testing.T) {
 	}
 	wantEffects[blocks.Ban](s, 0)
 }
+
+// In a large pool under a small limit on all exits, each opening can go to a member that has not worked before.
+func TestComparison_AKnownLimitGetsNoEarlierTests(t *testing.T) {
+	s, exits := newStory(t), pool(4)
+	s.crawl(60, 0, exits[:3]...)
+	s.knows(status429, factEnds)
+	s.reply(status429, through(exits[:3]...))
+	s.crawl(300, time.Second, exits[:3]...)
+	s.warmUp(exits[3])
+	wantEqual(s, "paused for over a minute", s.standing(exits[2]).Until.Sub(s.now) > time.Minute, true)
+}

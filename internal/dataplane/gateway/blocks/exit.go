@@ -253,8 +253,9 @@ func (x exitState) afterRejected(e exitEvent, f exitFacts) (exitState, exitEffec
 	}
 	wasTest := x.phase == paused
 	x.streak.add(e, f)
-	// A ban needs a control, whatever the request asks for.
-	mayBeBan := wasTest && x.streak.lasting && !x.streak.namesEnd()
+	// A ban needs a control, whatever the request asks for. No ban follows where the site states true ends, and controls
+	// would only take the few pages that such a limit allows.
+	mayBeBan := wasTest && x.streak.lasting && !x.streak.namesEnd() && !f.statesTrueEnds
 	switch {
 	case mayBeBan && f.approach != neverAsk, f.approach == ask, f.approach == insist:
 		x.phase = confirming

@@ -334,10 +334,11 @@ func (f *fetch) failThrough(exits ...blocks.Exit) (last *blocks.Case) {
 
 // The facts that gateways tell each other.
 const (
-	factLimit   = "limit"
-	factEnds    = "ends_by_itself"
-	factChance  = "chance"
-	factBadURLs = "bad_url"
+	factLimit    = "limit"
+	factEnds     = "ends_by_itself"
+	factTrueEnds = "true_ends"
+	factChance   = "chance"
+	factBadURLs  = "bad_url"
 )
 
 // knows lets the Site know what the sign of a response has meant at another gateway, which is shorter than the story of finding out.

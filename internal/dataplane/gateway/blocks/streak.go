@@ -79,7 +79,8 @@ func (k *streak) nextPause(f exitFacts, now time.Time) time.Duration {
 	switch {
 	case k.pauses < len(pauses):
 		return pauses[k.pauses]
-	case f.awaitsComparison: // a ban may be waiting for the next test
+	case f.awaitsComparison && !f.endsByItself:
+		// A ban may be waiting for the next test. Under a known limit, more tests would only take its few pages.
 		return quietPause
 	case f.othersServed, k.sign.Outcome == site.Limited:
 		return min(max(quietPause, lasted/3), longestPause)

@@ -227,7 +227,8 @@ func (o *observation) scheduleTests(x *exit, q *Check, last bool) {
 	s, k := o.site, &x.streak
 	usable := q.trusted || q.Control.Source > FrontPage
 	lastingAfter := s.lastingAfter(k, o.now)
-	decisive := lastingAfter > 0 && x.until.Sub(k.since) >= lastingAfter && !k.namesEnd()
+	willEnd := k.namesEnd() || o.knows(statesTrueEnds, k.sign)
+	decisive := lastingAfter > 0 && x.until.Sub(k.since) >= lastingAfter && !willEnd
 	// A cache can serve a page to a banned address, and a request that times out would wait too long for its next try.
 	mayBeCached := k.sign.Outcome == site.Refused && !o.knows(meansLimit, k.sign)
 	requestWillNotDo := decisive || mayBeCached || k.sign == site.Timeout || last
