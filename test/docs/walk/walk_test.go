@@ -70,7 +70,9 @@ func TestWalk(t *testing.T) {
 func withDebianPython(t *testing.T, env []string) []string {
 	t.Helper()
 	dir := t.TempDir()
-	if err := os.Symlink(python, filepath.Join(dir, "python3")); err != nil {
+	// With a link, the virtual environment that a guide leaves in dist would point into this directory, and fail the next run.
+	script := "#!/bin/sh\nexec " + python + ` "$@"` + "\n"
+	if err := os.WriteFile(filepath.Join(dir, "python3"), []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	for i, v := range env {
