@@ -33,6 +33,7 @@ nginx:
 ---
 # Each of the four exits gets six searches at once, and nine more in 90 seconds. The products take 90 seconds too.
 name: nginx_location_429
+median: true
 path: /product/{{.}}
 pages: 1440
 pageTime: 500ms
