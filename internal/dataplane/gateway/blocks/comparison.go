@@ -11,7 +11,8 @@ import (
 const (
 	// pagesAfterTests is how many pages show that the site is still open after it has rejected the old exits.
 	pagesAfterTests = 3
-	// shareOfAllowance counts as all of it, because flaky proxies lose pages and each gateway sees only some.
+	// shareOfAllowance is the part of the allowance that the new exit must get. It is below 1, because flaky
+	// proxies lose pages, and each gateway sees only its own pages.
 	shareOfAllowance = 0.75
 )
 
