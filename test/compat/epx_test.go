@@ -126,6 +126,8 @@ func epxOutput(t *testing.T) (out []string) {
 		"create site blog.example --dry-run --expect Price --expect-path /item/ --streaming", "check",
 		"create site platform --dry-run --hosts-with-header Server:platform", "create site fixed.example --dry-run --no-learning",
 		"create vendor acme --dry-run --preset zyte --endpoint vendor.test:7777 --price-per-request 0.0015 --header Zyte-Geolocation:DE",
+		"create vendor acme --dry-run --preset zyte --endpoint vendor.test:7777 --price-per-request 0.0015 --free-errors --response-timeout 3m",
+		"version",
 	} {
 		text, code := epx(strings.Fields(command + " -o json")...)
 		out = append(out, fmt.Sprintf("epx %s: exits with %d", command, code))
@@ -145,7 +147,21 @@ func epxOutput(t *testing.T) (out []string) {
 	for _, preset := range all {
 		out = append(out, "epx create vendor --preset "+preset.Name)
 	}
-	return append(out, epxReports(t)...)
+	return slices.Concat(out, epxReports(t), runVariables(t))
+}
+
+// runVariables lists the variables in the reference's table about the environment of a run. That
+// table is not generated, so a variable counts only if the source has it too.
+func runVariables(t *testing.T) (out []string) {
+	code := strings.ToUpper(source(t, "internal/cli") + source(t, "internal/host/through"))
+	for _, section := range matches(t, "docs/reference/epx.md", `(?s)\n## The environment of a run\n(.*?)\n#`) {
+		for _, m := range regexp.MustCompile("`(\\w+_\\w*[A-Za-z])`").FindAllStringSubmatch(section[1], -1) {
+			if strings.Contains(code, `"`+strings.ToUpper(m[1])) {
+				out = append(out, "epx run sets or removes the variable "+m[1])
+			}
+		}
+	}
+	return out
 }
 
 // epxReports lists the JSON fields that only traffic through a gateway or a cloud would fill, from the types that the commands print.

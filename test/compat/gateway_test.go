@@ -15,6 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	sites "github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 )
 
@@ -83,6 +85,8 @@ func gatewayProtocol(t *testing.T) (out []string) {
 		gatewayapi.MovedBroken, gatewayapi.MovedGone, gatewayapi.MovedDraining, gatewayapi.MovedExpired,
 		gatewayapi.MovedRejected, gatewayapi.MovedCooldown, gatewayapi.MovedBudget, gatewayapi.MovedOther, gatewayapi.SharedLimit,
 		gatewayapi.NoControl, gatewayapi.ExitRejected, gatewayapi.ExitTried, sites.Shopify,
+		gatewayapi.RejectsCA, gatewayapi.VendorLimit, gatewayapi.VendorError, gatewayapi.NoResponse,
+		proxyspec.AccountLimited, proxyspec.SiteLimited,
 	} {
 		out = append(out, fmt.Sprint("constant ", value))
 	}
@@ -95,6 +99,7 @@ func gatewayProtocol(t *testing.T) (out []string) {
 	for _, key := range []string{
 		sites.CrawlDelayKey("HOST"), sites.SectionKey("HOST", "/SECTION"),
 		sites.OwnerKey("SITE", "OWNER"), sites.PlatformKey("PLATFORM", "PRINCIPAL"),
+		sites.LoginKey("SITE", "PRINCIPAL", 0xabc),
 	} {
 		out = append(out, "key in place of a Site's "+key)
 	}
@@ -106,6 +111,33 @@ func gatewayProtocol(t *testing.T) (out []string) {
 	}
 	for _, field := range sites.NewerFields() {
 		out = append(out, "announced field of a Site "+field)
+	}
+	return append(out, runProtocol()...)
+}
+
+// runProtocol lists the constants that epx run and a shared gateway of another release must agree on.
+func runProtocol() (out []string) {
+	for _, value := range []any{
+		runs.FollowWord, runs.MemberWord, runs.StreamPath, runs.StopPath, runs.EndPath,
+		runs.CodeSeveralGateways, losses.Call, losses.Subresource,
+	} {
+		out = append(out, fmt.Sprint("constant of a run ", value))
+	}
+
+	// A message has the counts of the events in an array, so each event must keep its position.
+	for name, position := range map[string]forwardproxy.Event{
+		"SentNoCredentials":    forwardproxy.SentNoCredentials,
+		"SentWrongCredentials": forwardproxy.SentWrongCredentials,
+		"Authenticated":        forwardproxy.Authenticated,
+		"OpenedOpaqueTunnel":   forwardproxy.OpenedOpaqueTunnel,
+		"LeftAfterCertificate": forwardproxy.LeftAfterCertificate,
+		"AcceptedCertificate":  forwardproxy.AcceptedCertificate,
+		"BeganRequest":         forwardproxy.BeganRequest,
+		"GotPage":              forwardproxy.GotPage,
+		"GotError":             forwardproxy.GotError,
+		"MetConnectionLimit":   forwardproxy.MetConnectionLimit,
+	} {
+		out = append(out, fmt.Sprintf("event of a run %s=%d", name, position))
 	}
 	return out
 }
