@@ -4,6 +4,7 @@ package main
 func electionMutants() []mutant {
 	const dir, pkg = "internal/operator/election/", "./internal/operator/election"
 	const programs, afterItsTerm = "./test/operator", "TestPartition_ALeaderChangesNothingAfterItsTerm"
+	const withValkey = "TestOutage_WithValkeyCappedProxiesAreWithheld"
 	return []mutant{
 		{rule: "R65", what: "a standby waits longer although its requests work", file: dir + "candidate.go",
 			from: "		c.grace = noGrace\n", to: "		c.termEnd = c.termEnd.Add(r.term)\n", pkg: pkg, test: "TestAStandbyTakesOverInTimeButOnlyAfterTheLeaderStopsActing"},
@@ -28,6 +29,12 @@ func electionMutants() []mutant {
 		{rule: "R67", what: "a leader that is cut off takes the store from its successor", file: "internal/engine/lease/writer.go",
 			from: " || !w.o.InTerm() {", to: " {", pkg: leases, test: "TestCutOff_ALeaderDoesNotLoadTheStore"},
 		{rule: "R67", what: "the ledger is not told of the term", file: "internal/engine/engine.go",
-			from: "	o.Lease.InTerm = o.InTerm\n", to: "", pkg: programs, test: "TestOutage_TheOnlyOperatorKeepsItsLedger"},
+			from: "	o.Lease.InTerm = o.InTerm\n", to: "", pkg: programs, test: withValkey},
+		{rule: "R67", what: "the ledger is not told that Valkey is shared", file: "internal/operator/leasestore.go",
+			from: ", shared: true}", to: "}", pkg: programs, test: withValkey},
+		{rule: "R67", what: "a leader without a store withholds capped proxies", file: "internal/engine/lease/ledger.go",
+			from: "	if !l.o.SharedStore && l.o.StartupHold == 0 {", to: "	if false {", pkg: programs, test: "TestOutage_TheOnlyOperatorKeepsItsLedger"},
+		{rule: "R67", what: "a startup hold does not withhold capped proxies", file: "internal/engine/lease/ledger.go",
+			from: " && l.o.StartupHold == 0 {", to: " {", pkg: leases, test: "TestCutOff_WithoutASharedStoreOnlyAStartupHoldWithholdsCappedProxies"},
 	}
 }

@@ -110,7 +110,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 		Fleet: env.Store, Clock: env.Clock, Log: env.Log, UsageStore: stores.usage,
 		Leading: env.Leadership.Serves, InTerm: env.Leadership.InTerm, CutOffSince: env.Leadership.CutOffSince,
 		Lease: lease.Options{
-			Store: stores.leases, StoreSecret: env.Owner.Cluster, MaxLive: o.maxLeases, MaxCooldowns: o.maxCooldowns,
+			Store: stores.leases, SharedStore: stores.shared, StoreSecret: env.Owner.Cluster, MaxLive: o.maxLeases, MaxCooldowns: o.maxCooldowns,
 			CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife, MaxCooldown: o.maxCooldown, StartupHold: o.startupHold,
 			GatewayGrace: o.gatewayGrace(), OnDemand: c.Pools.Wake,
 			// Each waiting request holds a connection, and the other requests need some too.

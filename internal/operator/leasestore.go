@@ -26,6 +26,8 @@ type stores struct {
 	leases store.Store
 	// usage also has the accounts of Budgets. It is separate, so that it does not delay the first lease of a new leader.
 	usage store.Store
+	// shared says that several replicas can reach the stores. A file is locked by one process.
+	shared bool
 }
 
 // build checks the settings, and returns the function that makes the stores of an installation.
@@ -56,7 +58,7 @@ func (o *leaseStoreOptions) build() (func(installation string) stores, error) {
 		return nil, fmt.Errorf("--lease-store-ca-file: %w", err)
 	}
 	return func(installation string) stores {
-		return stores{leases: valkey.New(c, installation), usage: valkey.New(c, installation+":usage")}
+		return stores{leases: valkey.New(c, installation), usage: valkey.New(c, installation+":usage"), shared: true}
 	}, nil
 }
 

@@ -16,7 +16,8 @@ type Status struct {
 	// the zero time if the operator is too old.
 	LeadingSince time.Time `json:"leadingSince,omitzero"`
 	// CutOffSince is since when the leader is cut off from the Kubernetes API server, on the server's clock, or the zero time if it is
-	// not. Meanwhile it changes no instance, and proxies with a limit on concurrent leases are neither leased nor renewed.
+	// not. Meanwhile it changes no instance. With Valkey or --lease-startup-hold, proxies with a
+	// limit on concurrent leases are then neither leased nor renewed.
 	CutOffSince time.Time `json:"cutOffSince,omitzero"`
 }
 

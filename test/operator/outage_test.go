@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -136,8 +137,21 @@ func (x *outage) wantCutOff() {
 		x.Errorf("/readyz says %q", ready)
 	}
 	response, text := x.leader.request(http.MethodPost, "/v1/leases", http.Header{"Authorization": {"Bearer " + testToken}}, capped)
-	if response.StatusCode != http.StatusServiceUnavailable || !response.Close || !strings.Contains(text, "cut off") {
+	want, wantText := http.StatusCreated, "leaseID"
+	if x.standby != nil { // The replicas share Valkey.
+		want, wantText = http.StatusServiceUnavailable, "cut off"
+	}
+	if response.StatusCode != want || !response.Close || !strings.Contains(text, wantText) {
 		x.Errorf("a request for a capped proxy got %d, close=%t and %s", response.StatusCode, response.Close, text)
+	}
+	x.releaseLeaseIn(text)
+}
+
+// releaseLeaseIn ends the lease in a response, if there is one.
+func (x *outage) releaseLeaseIn(response string) {
+	var lease reply
+	if json.Unmarshal([]byte(response), &lease) == nil && lease.LeaseID != "" {
+		x.crawler.send(http.MethodDelete, "/v1/leases/"+lease.LeaseID, "", "")
 	}
 }
 
@@ -181,6 +195,14 @@ func (x *outage) outlast(fault apiFault, length time.Duration) (gap, recovery ti
 func TestOutage_TheOnlyOperatorKeepsItsLedger(t *testing.T) {
 	t.Parallel()
 	newOutage(t, 60, 1, shortElection).outlast(apiIsSilent, 0)
+}
+
+func TestOutage_WithValkeyCappedProxiesAreWithheld(t *testing.T) {
+	tier.Full(t, "it waits for the end of a term")
+	t.Parallel()
+	x := newOutage(t, 40, 2, shortElection)
+	x.link.set(apiRefuses)
+	x.wantCutOff()
 }
 
 func TestOutage_OfAMinuteLosesNothing(t *testing.T) {

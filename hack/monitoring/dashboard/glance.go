@@ -8,7 +8,7 @@ func glance() Row {
 	}
 	return Row{Title: "At a glance", Panels: []Panel{
 		stat("Leaders", "short", 2, `sum(proxy_operator_leader{@})`,
-			"Should be 1. At 0, nothing is reconciled, and only a leader that is cut off still leases uncapped proxies. A value above 1 should last only one scrape during a failover.").read("runbooks/README.md#egressnoleader"),
+			"Should be 1. At 0, nothing is reconciled, and only a leader that is cut off still grants leases. A value above 1 should last only one scrape during a failover.").read("runbooks/README.md#egressnoleader"),
 		stat("Proxies Ready", "short", 0, `max(proxy_operator_proxies{@,phase="Ready"}) or vector(0)`,
 			"Provisioned and healthy proxies, including cordoned ones."),
 		stat("Proxies free", "short", 0, `max(proxy_operator_lease_proxies{@,state="free"} and on (job, instance) proxy_operator_leader{@} == 1)`,

@@ -20,7 +20,7 @@ func process() Row {
 	return Row{Title: "Process", Panels: []Panel{
 		one("Leader", "short", `max by (instance) (proxy_operator_leader{@})`, "{{instance}}", "1 for the replica that is the leader.").stacked().read("runbooks/README.md#egressnoleader"),
 		one("Time cut off from the API server", "s", `time() - max by (instance) (proxy_operator_cut_off_since_timestamp_seconds{@} > 0) or vector(0)`, "{{instance}}",
-			"A leader that is cut off serves uncapped proxies from its last state, changes no instance, and exits after an hour.").read("runbooks/README.md#egressnoleader"),
+			"A leader that is cut off serves from its last state, changes no instance, and exits after an hour.").read("runbooks/README.md#egressnoleader"),
 		one("Connected gateways", "short", `max(proxy_operator_gateways_connected{@} and on (job, instance) proxy_operator_leader{@} == 1)`, "gateways",
 			"Gateways that have reported to the leader in the last ten seconds. There is no data if none is expected.").read("runbooks/README.md#egressnogateway"),
 		one("Memory, by replica", "bytes", `sum by (instance) (process_resident_memory_bytes{@})`, "{{instance}}", "Resident memory and Go heap in use. The default limit is 128 MiB.").

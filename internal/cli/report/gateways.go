@@ -37,8 +37,8 @@ func CheckCutOff(status client.Status) error {
 	if status.CutOffSince.IsZero() {
 		return nil
 	}
-	return fmt.Errorf("the operator has been cut off from the Kubernetes API server since %s; it serves uncapped proxies from its last state, "+
-		"but leases no capped proxy and changes no instance", status.CutOffSince.Local().Format(time.TimeOnly))
+	return fmt.Errorf("the operator has been cut off from the Kubernetes API server since %s; it serves from its last state and changes no instance, "+
+		"and with Valkey or --lease-startup-hold it leases no capped proxy", status.CutOffSince.Local().Format(time.TimeOnly))
 }
 
 // checkGateways returns one error for an outage, also if both this host and the operator have noticed it.

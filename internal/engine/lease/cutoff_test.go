@@ -2,6 +2,7 @@ package lease
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -14,7 +15,10 @@ import (
 func TestCutOff_OnlyCappedProxiesAreWithheldAndTheStoreIsStillWritten(t *testing.T) {
 	t.Parallel()
 	var cutOff atomic.Bool
-	f, _ := twoKinds(t, inFile(t.TempDir()), func(o *Options) { o.InTerm = func() bool { return !cutOff.Load() } })
+	f, _ := twoKinds(t, inFile(t.TempDir()), func(o *Options) {
+		o.InTerm = func() bool { return !cutOff.Load() }
+		o.SharedStore = true
+	})
 	viaGateway := askKind("capped")
 	viaGateway.Gateway = "g"
 	held := f.acquire(t, viaGateway)
@@ -63,12 +67,22 @@ func TestCutOff_ALeaderDoesNotLoadTheStore(t *testing.T) {
 	}
 }
 
-func TestCutOff_ARefusalWithoutAStoreSaysWhyToo(t *testing.T) {
+func TestCutOff_WithoutASharedStoreOnlyAStartupHoldWithholdsCappedProxies(t *testing.T) {
 	t.Parallel()
-	f := newStoredFixture(t, nil)
-	var err error
-	f.ledger, err = New(Options{Fleet: f.fleet, Clock: f.clock, InTerm: func() bool { return false }})
-	wantErr(t, "New", err, nil)
-	f.put("capped", kind("capped"), withCap(2))
-	wantErr(t, "a capped lease", f.try(askKind("capped")), ErrCutOff)
+	for hold, want := range map[time.Duration]error{0: nil, time.Minute: ErrCutOff} {
+		inTerm := true
+		f := newStoredFixture(t, nil)
+		var err error
+		f.ledger, err = New(Options{Fleet: f.fleet, Clock: f.clock, StartupHold: hold, InTerm: func() bool { return inTerm }})
+		wantErr(t, "New", err, nil)
+		f.put("capped", kind("capped"), withCap(2))
+		f.ledger.Stats() // The hold begins with the first operation.
+		f.clock.Step(hold)
+		held := f.acquire(t, askKind("capped"))
+
+		inTerm = false
+		wantErr(t, fmt.Sprint("a lease with a hold of ", hold), f.try(askKind("capped")), want)
+		_, err = f.ledger.Renew(t.Context(), held.ID, "crawler", time.Hour)
+		wantErr(t, fmt.Sprint("a renewal with a hold of ", hold), err, want)
+	}
 }

@@ -32,7 +32,8 @@ type journal struct {
 	state storeState
 	// loaded says that the ledger knows what the store had.
 	loaded bool
-	// termOver says that another ledger may be granting, as of the start of the current operation.
+	// termOver says that another ledger may be granting and relies on this one to stop, as of the
+	// start of the current operation.
 	termOver bool
 	dirty    changed
 	// version counts the changes, and durable is the last that the store has.

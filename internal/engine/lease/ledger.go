@@ -89,8 +89,14 @@ func (l *Ledger) begin() time.Time {
 	return now
 }
 
-// followTerm withholds the capped proxies when the leader's term ends, and offers them again when the next one begins.
+// followTerm withholds the capped proxies when the leader's term ends, and offers them again when
+// the next one begins. That keeps a cap only if a successor loads the leases or waits for them to
+// expire. Otherwise a takeover forgets every lease, so withholding would only stop the crawl.
 func (l *Ledger) followTerm(now time.Time) {
+	if !l.o.SharedStore && l.o.StartupHold == 0 {
+		return
+	}
+
 	if over := !l.o.InTerm(); over != l.journal.termOver {
 		l.journal.termOver = over
 		l.roster.refreshAll(now)

@@ -60,9 +60,12 @@ type Options struct {
 	// MayGrant says whether this process may commit anything for clients now; nil for always. It is called with the
 	// ledger's lock held and must neither block nor call the ledger.
 	MayGrant func() bool
-	// InTerm says whether it is certain that no other ledger grants; nil for always. While it is false, capped proxies are withheld and
-	// the store is not loaded. It is called like MayGrant.
+	// InTerm says whether it is certain that no other ledger grants; nil for always. While it is
+	// false, the store is not loaded, and capped proxies are withheld if SharedStore or StartupHold is
+	// set. It is called like MayGrant.
 	InTerm func() bool
+	// SharedStore says that another replica can load Store while this one is still running.
+	SharedStore bool
 	// Store keeps leases, sessions and cooldowns across restarts. It can be nil. Start loads it once MayGrant is true, which must not be
 	// before Fleet is complete, and closes it. With a store, MayGrant is also called without the lock.
 	Store store.Store
