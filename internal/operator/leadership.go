@@ -3,12 +3,14 @@ package operator
 import (
 	"context"
 	"errors"
+	"net/http"
 	"os"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/uuid"
 	coordinationv1 "k8s.io/client-go/kubernetes/typed/coordination/v1"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/transport"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/election"
@@ -53,13 +55,18 @@ func newElector(mgr manager.Manager, o *Options, caches election.Caches, afterOu
 	if err != nil {
 		return nil, err
 	}
-	// This is a copy, because the timeout would end every watch of the process.
-	cfg := rest.AddUserAgent(rest.CopyConfig(mgr.GetConfig()), "leader-election")
-	cfg.Timeout = election.RequestTimeout(o.leaseDuration) // It also makes the API server give up a request.
-	client, err := coordinationv1.NewForConfig(cfg)
+
+	// The election shares its connection with the watches, so it notices when that has died. It has
+	// its own client, because the timeout would end every watch.
+	agent := rest.DefaultKubernetesUserAgent() + "/leader-election"
+	client, err := coordinationv1.NewForConfigAndClient(mgr.GetConfig(), &http.Client{
+		Transport: transport.NewUserAgentRoundTripper(agent, mgr.GetHTTPClient().Transport),
+		Timeout:   election.RequestTimeout(o.leaseDuration), // It also makes the API server give up a request.
+	})
 	if err != nil {
 		return nil, err
 	}
+
 	return election.New(election.Options{
 		Leases: client.Leases(ownNamespace(o)), Name: o.leaderID, Identity: host + "_" + string(uuid.NewUUID()),
 		Takeover: o.leaseDuration, AfterOutage: afterOutage, Caches: caches,

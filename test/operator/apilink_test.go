@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -51,6 +52,58 @@ type apiLink struct {
 	// untilSilence ends when the API server falls silent.
 	untilSilence context.Context
 	silence      context.CancelFunc
+
+	connectionsMu sync.Mutex
+	// connections are all that the link has accepted.
+	connections []*droppable
+}
+
+// droppable is a connection whose packets can vanish in both directions.
+type droppable struct {
+	net.Conn
+	dropped atomic.Bool
+}
+
+func (c *droppable) Read(p []byte) (int, error) {
+	for {
+		if n, err := c.Conn.Read(p); err != nil || !c.dropped.Load() {
+			return n, err
+		}
+	}
+}
+
+func (c *droppable) Write(p []byte) (int, error) {
+	if c.dropped.Load() {
+		return len(p), nil
+	}
+	return c.Conn.Write(p)
+}
+
+type linkListener struct {
+	net.Listener
+	link *apiLink
+}
+
+func (l linkListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+
+	l.link.connectionsMu.Lock()
+	defer l.link.connectionsMu.Unlock()
+	c := &droppable{Conn: conn}
+	l.link.connections = append(l.link.connections, c)
+	return c, nil
+}
+
+// dropConnections makes the open connections die silently. New ones work.
+func (l *apiLink) dropConnections() {
+	l.connectionsMu.Lock()
+	defer l.connectionsMu.Unlock()
+	for _, c := range l.connections {
+		c.dropped.Store(true)
+	}
 }
 
 func newAPILink(t *testing.T) *apiLink {
@@ -85,7 +138,7 @@ func (l *apiLink) set(fault apiFault) {
 	case fault != apiRefuses && l.server == nil:
 		listener, err := net.Listen("tcp", l.address)
 		fatal(l.t, err)
-		l.server = &httptest.Server{Listener: listener, Config: &http.Server{Handler: l}, EnableHTTP2: true}
+		l.server = &httptest.Server{Listener: linkListener{listener, l}, Config: &http.Server{Handler: l}, EnableHTTP2: true}
 		l.server.StartTLS()
 	}
 }

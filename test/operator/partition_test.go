@@ -66,6 +66,35 @@ func TestPartition_TheStandbyFollowsALeaderThatIsCutOffAndNoCapIsExceeded(t *tes
 	fatal(t, second.stop(t))
 }
 
+func TestPartition_ALeaderWhoseConnectionDiesKeepsItsTermAndItsWatches(t *testing.T) {
+	tier.Full(t, "it waits for longer than a takeover would take")
+	t.Parallel()
+	r, link := newReplicas(t, 41), newAPILink(t)
+	r.add("capped", r.external(noContent))
+	store := "--lease-store=" + newStore(t, "valkey")
+	leader := r.replicaBehind(link, store)
+	r.allReady()
+	r.replica(store)
+	crawler, before := leader.crawler(t, testToken), r.electionLease()
+
+	link.dropConnections()
+	r.add("late", r.external(noContent))
+	eventually.True(t, "a renewal after the time of a takeover", func() bool {
+		lease := crawler.lease("", `{}`)
+		if lease.status != http.StatusCreated {
+			t.Fatalf("a request for a capped proxy got %+v", lease)
+		}
+		crawler.send(http.MethodDelete, "/v1/leases/"+lease.LeaseID, "", "")
+		return r.electionLease().Spec.RenewTime.Sub(before.Spec.RenewTime.Time) > electionLease
+	})
+
+	if holder := *r.electionLease().Spec.HolderIdentity; holder != *before.Spec.HolderIdentity || leader.says("cut off") {
+		t.Errorf("the holder is %s, and was %s", holder, *before.Spec.HolderIdentity)
+	}
+	// A ping would have revealed the dead connection only after 45 seconds.
+	eventually.Within(20*time.Second).True(t, "the leader manages the new Proxy", func() bool { return r.ready("late") })
+}
+
 // Without a store, the first leader does not learn of its successor, and both serve.
 func TestPartition_GatewaysLeaveALeaderThatIsCutOffForItsSuccessor(t *testing.T) {
 	tier.Full(t, "it waits for a takeover and for the end of a watch")

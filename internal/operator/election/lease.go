@@ -39,8 +39,9 @@ type leaseObject struct {
 }
 
 func (l *leaseObject) read(ctx context.Context) (record, error) {
-	ctx, cancel := context.WithTimeout(ctx, l.timing.timeout)
-	defer cancel()
+	ctx, done := closeOnTimeout(ctx, l.timing.timeout)
+	defer done()
+
 	lease, err := l.leases.Get(ctx, l.name, metav1.GetOptions{})
 	switch {
 	case err == nil:
@@ -87,8 +88,9 @@ func (l *leaseObject) annotate(ctx context.Context) error {
 }
 
 func (l *leaseObject) write(ctx context.Context, change func(*coordinationv1.Lease)) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, l.timing.timeout)
-	defer cancel()
+	ctx, done := closeOnTimeout(ctx, l.timing.timeout)
+	defer done()
+
 	lease := l.known.DeepCopy()
 	if lease == nil {
 		lease = &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: l.name}}
