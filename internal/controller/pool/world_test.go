@@ -342,7 +342,10 @@ func (a *api) setFinalizer(_ context.Context, pool *v1alpha1.ProxyPool, present 
 	})
 }
 
-func (a *api) create(_ context.Context, p *v1alpha1.Proxy) error {
+func (a *api) create(ctx context.Context, p *v1alpha1.Proxy) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	w := (*world)(a)
 	most, _ := w.bounds()
 	return a.write("create", func() error {
