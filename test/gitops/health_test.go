@@ -119,3 +119,25 @@ func TestApply_NamesTheRemedyAfterAScale(t *testing.T) {
 	w.must(w.c.Patch(t.Context(), pool, patch(`{"spec":{"replicas":null,"autoscaling":{"maxReplicas":3}}}`)))
 	w.must(w.apply(autoscaled))
 }
+
+func TestApply_LeavesTheSizeToAScalerOnceThatHasChangedIt(t *testing.T) {
+	w := newWorld(t)
+	withoutSize := w.object("ProxyPool", "pool", `template: {spec: {`+managed+`}}`)
+	if w.apply(withoutSize) == nil {
+		t.Fatal("a new pool without a size was accepted")
+	}
+
+	pool := w.object("ProxyPool", "pool", onePool)
+	w.must(w.apply(pool))
+	if w.apply(withoutSize) == nil {
+		t.Fatal("the size was removed before a scaler had changed it")
+	}
+
+	w.must(w.c.SubResource("scale").Patch(t.Context(), pool.DeepCopy(), client.RawPatch(types.MergePatchType, []byte(`{"spec":{"replicas":2}}`))))
+	w.must(w.apply(withoutSize))
+	var stored v1alpha1.ProxyPool
+	w.must(w.c.Get(t.Context(), client.ObjectKeyFromObject(pool), &stored))
+	if size := stored.Spec.Replicas; size == nil || *size != 2 {
+		t.Errorf("the pool has the spec %+v", stored.Spec)
+	}
+}
