@@ -91,6 +91,9 @@ func kindsOfProblem() []problem {
 		{name: "a stopped gateway", want: `the gateway is not reachable.*`, cause: func(h *fakeHost) { h.running.Gateway = "http://" + ports.Address(h) }},
 		{name: "a silent gateway", want: `the gateway has stopped reporting.*`, cause: func(h *fakeHost) { h.clock.Step(time.Minute) }},
 		{name: "an operator that is cut off", want: `the operator has been cut off.*`, cause: func(h *fakeHost) { h.cutOffSince = time.Now() }},
+		{name: "Secrets that cannot be read", want: `the operator has not been able to read Secret objects.*`, cause: func(h *fakeHost) {
+			h.unreadable = []server.UnreadableKind{{Kind: "Secret", Since: time.Now(), Effect: "nothing is delivered"}}
+		}},
 
 		{name: "no proxy has started", want: `no proxy has become healthy yet`, link: proxies, cause: func(h *fakeHost) {
 			h.change("pqrst", fleet.Verdict{}, nil)
@@ -194,6 +197,7 @@ type fakeHost struct {
 
 	store       lease.StoreStats
 	cutOffSince time.Time
+	unreadable  []server.UnreadableKind
 }
 
 // startHost points epx at a host that has the problem.
@@ -205,6 +209,7 @@ func startHost(t *testing.T, p problem) *fakeHost {
 		o.Usage = usage.New(o.Clock)
 		o.Ledger = ledgerWithStore{o.Ledger, &h.store}
 		o.CutOffSince = func() time.Time { return h.cutOffSince }
+		o.Unreadable = func() []server.UnreadableKind { return h.unreadable }
 		o.Tokens = onlyAlice{}
 	})
 	h.dir = os.Getenv("EPX_DATA_DIR")

@@ -45,6 +45,26 @@ func TestStatusCheck_PassesWithoutGatewaysAndNamesAShortHour(t *testing.T) {
 	}
 }
 
+func TestStatusCheck_FailsWhileTheOperatorCannotReadAKindAndSaysWhy(t *testing.T) {
+	secrets := server.UnreadableKind{Kind: "Secret", Since: time.Now(), Effect: "nothing is delivered", Error: "no key\x1b[2J"}
+	serveReport(t, gatewayapi.Report{}, func(o *server.Options) {
+		o.Unreadable = func() []server.UnreadableKind { return []server.UnreadableKind{secrets} }
+	})
+
+	got, notes, code := epx("status --check")
+	for _, want := range []string{"read Secret objects", secrets.Since.Format(time.TimeOnly), "nothing is delivered", "no key [2J"} {
+		if code != 1 || !strings.Contains(got, want) {
+			t.Errorf("the check exits with %d, and lacks %q:\n%s%s", code, want, got, notes)
+		}
+	}
+	if got, notes, _ := epx("doctor"); !strings.Contains(got, "no key") {
+		t.Errorf("epx doctor says\n%s%s", got, notes)
+	}
+	if got, _, _ := epx("status -o json"); !strings.Contains(got, `"unreadable"`) {
+		t.Errorf("the JSON is %s", got)
+	}
+}
+
 func TestStatusCheck_FailsWhileTheOperatorIsCutOffAndSaysSinceWhen(t *testing.T) {
 	since := time.Now().Add(-time.Minute)
 	serveReport(t, gatewayapi.Report{}, func(o *server.Options) { o.CutOffSince = func() time.Time { return since } })

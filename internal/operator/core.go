@@ -59,6 +59,8 @@ type Environment struct {
 	Log     logr.Logger
 	// Leadership is nil without an election.
 	Leadership Leadership
+	// FleetIsStale and SecretsAreStale are those of proxy.Reconciler.
+	FleetIsStale, SecretsAreStale func() bool
 	// WatchesBudgets says that the caller sets Core.Budgets. Otherwise there are none.
 	WatchesBudgets bool
 	// Prober and Fetch replace the probes through proxies and the request to --judge-url.
@@ -134,7 +136,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 	c.Collector, err = gc.New(gc.Options{
 		Providers: env.Providers, Live: env.Live, Clock: env.Clock, Owner: env.Owner,
 		Interval: o.gcInterval, MinAge: o.gcMinAge, CallTimeout: o.callTimeout, DryRun: o.gcDryRun,
-		Namespace: o.namespace, AllowNamespaced: o.gcAllowNamespaced, Approve: o.gcApprove,
+		Namespace: o.namespace, AllowNamespaced: o.gcAllowNamespaced, Approve: o.gcApprove, Paused: env.FleetIsStale,
 		Metrics: env.Metrics, Events: env.Events,
 	})
 	if err != nil {
@@ -147,6 +149,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 		AllowTenantTrust: o.inspection.allowTenantTrust,
 		Installation:     env.Owner.Installation,
 		Leading:          env.Leadership.MayAct, WithinTerm: env.Leadership.WithinTerm,
+		FleetIsStale: env.FleetIsStale, SecretsAreStale: env.SecretsAreStale,
 		Intervals: proxy.Intervals{
 			ProvisioningPoll: o.provisioningPoll, DeletionPoll: o.deletionPoll, DriftPoll: o.driftPoll, QuotaRetry: o.quotaRetry,
 			Provisioning: o.provisioningTimeout, Drain: o.drainTimeout,

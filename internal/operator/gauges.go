@@ -30,8 +30,9 @@ func (a *app) gauges(engine *health.Engine, api *server.API, discovery *listener
 		}),
 		metrics.RegisterBudgets(r, &a.core.Budgets, a.clock, serves),
 		metrics.RegisterSpans(r, a.spans),
-		metrics.RegisterProcess(r, metrics.Build{Version: version.Text(), Revision: version.Commit()}, leads),
+		metrics.RegisterProcess(r, metrics.Build{Version: version.Text(), Revision: version.Commit()}, a.managesInstances),
 		metrics.RegisterCutOff(r, a.leadership.CutOffSince),
+		metrics.RegisterUnreadable(r, a.caches.unreadableSince),
 	}
 	if a.o.leaderElect {
 		errs = append(errs, metrics.RegisterElection(r, a.o.leaderID, leads))

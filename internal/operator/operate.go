@@ -32,8 +32,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/listener"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/tokenfile"
+	"github.com/egress-proxies/egress-proxies-operator/internal/operator/freshness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/leaderlabel"
-	"github.com/egress-proxies/egress-proxies-operator/internal/operator/relist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/preflight"
@@ -61,11 +61,12 @@ func operate(ctx context.Context, o *Options, spans *export.Counts) error {
 		return fmt.Errorf("finding the cluster: %w; set KUBECONFIG or run the operator in a Pod, or use `epx up` to run without a cluster", err)
 	}
 	cfg.Wrap(tracing.Transport) // spans below those of passes and the like; watches and elections have none
+	cfg.Wrap(freshness.Transport)
 	a := &app{
 		o: o, leadership: soleReplica{}, clock: clock.RealClock{}, store: fleet.NewStore(),
 		certificates: map[string]metrics.Certificate{}, spans: spans,
 	}
-	if a.mgr, err = newManager(cfg, o, &a.informers); err != nil {
+	if a.mgr, err = newManager(cfg, o, &a.caches); err != nil {
 		return err
 	}
 	if a.files, err = a.loadFiles(); err != nil {
@@ -78,6 +79,7 @@ func operate(ctx context.Context, o *Options, spans *export.Counts) error {
 		}
 		return err
 	}
+	started := a.mgr.Elected() // Without an election of its own, the manager closes this after its start.
 	if err := a.join(first); err != nil {
 		return err
 	}
@@ -85,7 +87,7 @@ func operate(ctx context.Context, o *Options, spans *export.Counts) error {
 		return err
 	}
 	ctrl.LoggerFrom(ctx).Info("starting", "version", version.Text(), "installation", a.owner.Installation, "cluster", a.owner.Cluster, "providers", a.providers.Names())
-	return errors.Join(a.mgr.Start(ctx), a.providers.Close())
+	return errors.Join(a.run(ctx, started), a.providers.Close())
 }
 
 // join sets the identity of the installation, and prepares the election.
@@ -94,7 +96,7 @@ func (a *app) join(first firstContact) (err error) {
 		return err
 	}
 	if a.o.leaderElect {
-		elector, err := newElector(a.mgr, a.o, &a.informers, first.afterOutage)
+		elector, err := newElector(a.mgr, a.o, &a.caches, first.afterOutage)
 		if err != nil {
 			return fmt.Errorf("preparing the election: %w", err)
 		}
@@ -104,7 +106,7 @@ func (a *app) join(first firstContact) (err error) {
 	return recordInstallation(a.o, a.owner)
 }
 
-func newManager(cfg *rest.Config, o *Options, informers *relist.Group) (ctrl.Manager, error) {
+func newManager(cfg *rest.Config, o *Options, informers *caches) (ctrl.Manager, error) {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
 		return nil, err
@@ -132,15 +134,14 @@ type app struct {
 	o          *Options
 	mgr        ctrl.Manager
 	leadership Leadership
-	// informers are those of all caches.
-	informers relist.Group
-	files     files
-	owner     provider.Owner
-	clock     clock.RealClock
-	store     *fleet.Store
-	core      *Core
-	providers *registry.Registry
-	events    *eventlimit.Recorder // of all parts: they share its limits
+	caches     caches
+	files      files
+	owner      provider.Owner
+	clock      clock.RealClock
+	store      *fleet.Store
+	core       *Core
+	providers  *registry.Registry
+	events     *eventlimit.Recorder // of all parts: they share its limits
 	// certificates are those that are followed, by what they are for.
 	certificates map[string]metrics.Certificate
 	spans        *export.Counts
@@ -190,11 +191,11 @@ func (a *app) assemble(ctx context.Context, file providersFile) error {
 
 // addCore builds the core on the cluster and registers it. The channel is closed once the fleet has been read.
 func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan struct{}, err error) {
-	cloudInit, err := a.secrets(v1alpha1.LabelCloudInit)
+	cloudInit, err := a.secrets(ctx, v1alpha1.LabelCloudInit)
 	if err != nil {
 		return nil, err
 	}
-	auth, err := a.secrets(v1alpha1.LabelProxyAuth)
+	auth, err := a.secrets(ctx, v1alpha1.LabelProxyAuth)
 	if err != nil {
 		return nil, err
 	}
@@ -202,6 +203,7 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 		Client: a.mgr.GetClient(), Live: a.mgr.GetAPIReader(), CloudInit: cloudInit, Auth: auth,
 		Store: a.store, Providers: a.providers, Owner: a.owner, Clock: a.clock, Events: a.events,
 		Metrics: m, Log: a.mgr.GetLogger(), Leadership: a.leadership, WatchesBudgets: true,
+		FleetIsStale: a.caches.fleetIsStale, SecretsAreStale: a.caches.secretsAreStale,
 	})
 	if err != nil {
 		return nil, err
@@ -218,11 +220,11 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 	a.core.SiteSupport.Changed = supportChanged.Notify
 	err = add(a.mgr, &sites.Controller{
 		Manager: a.mgr, Namespace: a.o.namespace, Holder: &a.core.Sites, Pace: &a.core.Pace, Paced: a.paced, Clock: a.clock,
-		Leading: a.leadership.MayAct, NewInformer: a.informers.NewInformer,
+		Leading: a.leadership.MayAct, Informers: &a.caches,
 		Support: &a.core.SiteSupport, SupportChanged: supportChanged, AllowTenantTrust: a.o.inspection.allowTenantTrust,
 	}, &budgets.Controller{
 		Manager: a.mgr, Namespace: a.o.namespace, Book: &a.core.Budgets, Keeper: a.core.Keeper, Fleet: a.store, Synced: synced,
-		Events: a.events, Clock: a.clock, Leading: a.leadership.MayAct, NewInformer: a.informers.NewInformer,
+		Events: a.events, Clock: a.clock, Leading: a.leadership.MayAct, Informers: &a.caches,
 	})
 	if err != nil {
 		return nil, err
@@ -230,11 +232,16 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 	pools := &pool.Reconciler{
 		Settings: pool.Settings{ProvisioningTimeout: a.o.provisioningTimeout, CooldownWindow: a.o.cooldownWindow, Installation: a.owner.Installation},
 		Ledger:   a.core.Ledger, Events: a.events, Metrics: m, Clock: a.clock,
-		Leading: func() bool { return a.leadership.MayAct() && a.core.Ledger.Ready() }, WithinTerm: a.leadership.WithinTerm,
+		Leading: func() bool { return a.managesInstances() && a.core.Ledger.Ready() }, WithinTerm: a.leadership.WithinTerm,
 	}
 	return synced, pools.SetupWithManager(ctx, a.mgr, pool.Watch{
-		Namespace: a.o.namespace, Waker: &a.core.Pools, Synced: synced, NewInformer: a.informers.NewInformer,
+		Namespace: a.o.namespace, Waker: &a.core.Pools, Synced: synced, Informers: &a.caches,
 	})
+}
+
+// managesInstances reports whether this replica may change instances now. It does not block.
+func (a *app) managesInstances() bool {
+	return isClosed(a.mgr.Elected()) && a.leadership.MayAct() && !a.caches.fleetIsStale()
 }
 
 // serveAPI registers the HTTP API, its token file and the gauges that read from them.
@@ -248,6 +255,7 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 		Inspection: a.files.inspection,
 		Gateway:    server.GatewayOptions{Token: o.gatewayToken, PreviousToken: o.previousToken, URL: o.gatewayURL, ExternalAllow: external},
 		OnPace:     a.paced.Notify,
+		Unreadable: a.caches.unreadable,
 		Providers:  &preflight.Runner{Lookup: a.providers.Lookup},
 		Token:      o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth,
 		Metrics: m, Log: a.mgr.GetLogger().WithName("discovery"),
@@ -291,11 +299,13 @@ func (p principals) tokens() server.Tokens {
 	return p.file
 }
 
-// secrets returns a cache of the Secrets that carry the label, and of nothing else.
-func (a *app) secrets(label string) (cache.Cache, error) {
+// secrets returns a cache of the Secrets that carry the label, and of nothing else. The manager reads
+// it before the election, because a leader that has never read it would withdraw every proxy that has
+// credentials, and could reconcile none.
+func (a *app) secrets(ctx context.Context, label string) (cache.Cache, error) {
 	opts := cache.Options{
 		HTTPClient: a.mgr.GetHTTPClient(), Scheme: a.mgr.GetScheme(), Mapper: a.mgr.GetRESTMapper(),
-		DefaultTransform: fleet.Compact(), NewInformer: a.informers.NewInformer,
+		DefaultTransform: fleet.Compact(), NewInformer: a.caches.NewInformer,
 		ByObject: map[client.Object]cache.ByObject{
 			&corev1.Secret{}: {Label: labels.SelectorFromSet(labels.Set{label: v1alpha1.LabelValueTrue})},
 		},
@@ -303,5 +313,11 @@ func (a *app) secrets(label string) (cache.Cache, error) {
 	if a.o.namespace != "" {
 		opts.DefaultNamespaces = map[string]cache.Config{a.o.namespace: {}}
 	}
-	return cache.New(a.mgr.GetConfig(), opts)
+	secrets, err := cache.New(a.mgr.GetConfig(), opts)
+	if err != nil {
+		return nil, err
+	}
+
+	_, err = secrets.GetInformer(ctx, &corev1.Secret{}, cache.BlockUntilSynced(false))
+	return secrets, err
 }

@@ -34,15 +34,18 @@ func (a *app) serveProbes(ctx context.Context, synced <-chan struct{}) error {
 		return nil
 	}
 	return servePort(ctx, a.mgr, probesFlag, a.o.probesAddress, nil, probes(func() error {
+		unread := ""
 		switch {
 		case !isClosed(synced):
-			return errors.New("the Proxies and their credentials have not been read yet")
+			unread = "the Proxies and their Secrets"
 		case a.core.Sites.Index() == nil:
-			return errors.New("the Sites have not been read yet")
+			unread = "the Sites"
 		case a.core.Budgets.Budgets() == nil:
-			return errors.New("the Budgets have not been read yet")
+			unread = "the Budgets"
+		default:
+			return nil
 		}
-		return nil
+		return errors.New(unread + " have not been read yet; if this lasts, the log says why")
 	}))
 }
 

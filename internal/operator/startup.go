@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -94,4 +95,28 @@ func contact(ctx context.Context, mgr manager.Manager, timeout time.Duration) (*
 func isMisconfigured(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	return untrusted || apierrors.IsUnauthorized(err) || apierrors.IsForbidden(err) || meta.IsNoMatchError(err)
+}
+
+// run runs the manager until ctx ends or this replica is deposed. started is closed once the manager
+// has read its caches, before which it runs only the servers for probes and metrics.
+func (a *app) run(ctx context.Context, started <-chan struct{}) error {
+	var reporting sync.WaitGroup
+	defer reporting.Wait()
+	running, stopReporting := context.WithCancel(ctx)
+	defer stopReporting()
+	reporting.Go(func() { a.caches.Report(running, a.mgr.GetLogger().WithName("caches"), a.caches.effect) })
+
+	ended := make(chan error, 1)
+	go func() { ended <- a.mgr.Start(ctx) }()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+	}
+
+	// A manager that waits for a cache never returns, and has nothing to stop yet.
+	if !isClosed(started) {
+		return nil
+	}
+	return <-ended
 }

@@ -21,6 +21,32 @@ type Status struct {
 	CutOffSince time.Time `json:"cutOffSince,omitzero"`
 }
 
+// UnreadableKind is a kind of object that the operator cannot read from the Kubernetes API server.
+type UnreadableKind struct {
+	// Kind is Proxy, ProxyPool, Secret, Site or Budget.
+	Kind string `json:"kind"`
+	// Since is when the objects were last known to be current, on the server's clock.
+	Since time.Time `json:"since"`
+	// Effect says what does not happen meanwhile.
+	Effect string `json:"effect"`
+	// Error is the last error. It is empty unless the token has the observer permission.
+	Error string `json:"error,omitempty"`
+}
+
+// UnreadableKinds returns the kinds of object that the leader may not read, or has not been able to
+// read for ten seconds. The list is empty if the operator is too old. It blocks, and retries transient
+// failures for 10 s. The error is *APIError, ErrBadAnswer or the context's error.
+func (c *Client) UnreadableKinds(ctx context.Context) ([]UnreadableKind, error) {
+	// This is no field of Status, because programs may compare values of that type.
+	var status struct {
+		Unreadable []UnreadableKind `json:"unreadable"`
+	}
+	if err := c.get(ctx, "/v1/status", &status); err != nil && !errors.Is(err, ErrNotFound) {
+		return nil, err
+	}
+	return status.Unreadable, nil
+}
+
 // GatewayStatus says whether the gateways are alive.
 type GatewayStatus struct {
 	// Connected counts the gateways that have reported in the last ten seconds, and have not stopped.

@@ -3,18 +3,25 @@ package operator
 import (
 	"bytes"
 	"context"
+	"encoding/json"
+	"errors"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"path"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
@@ -34,9 +41,14 @@ const (
 	apiDeniesWrites apiFault = "denies writes"
 	// apiDeniesTheLease leaves an operator everything that it needs to do damage, except its term.
 	apiDeniesTheLease apiFault = "denies the Lease"
+	// apiDeniesEverything is an API server that has started, but has not read its roles yet.
+	apiDeniesEverything apiFault = "denies everything"
 )
 
 const slowness = 6 * time.Second
+
+// undecryptable is why the API server cannot list a resource after breakLists.
+const undecryptable = "unable to transform key"
 
 // apiLink is the way of some operators to the real API server, with TLS and HTTP/2. It can fail.
 type apiLink struct {
@@ -52,6 +64,10 @@ type apiLink struct {
 	// untilSilence ends when the API server falls silent.
 	untilSilence context.Context
 	silence      context.CancelFunc
+	// unlistable are the resources whose lists and watches fail.
+	unlistable []string
+	// denied counts the denied requests by resource.
+	denied map[string]int
 
 	connectionsMu sync.Mutex
 	// connections are all that the link has accepted.
@@ -112,7 +128,7 @@ func newAPILink(t *testing.T) *apiLink {
 	fatal(t, err)
 	transport, err := rest.TransportFor(apiConfig)
 	fatal(t, err)
-	l := &apiLink{t: t, address: ports.Address(t), next: &httputil.ReverseProxy{
+	l := &apiLink{t: t, address: ports.Address(t), denied: map[string]int{}, next: &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(behind) }, Transport: transport, FlushInterval: -1,
 		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
 	}}
@@ -143,16 +159,57 @@ func (l *apiLink) set(fault apiFault) {
 	}
 }
 
+// breakLists makes new lists and watches of these resources fail, and repairs all others.
+func (l *apiLink) breakLists(resources ...string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.unlistable = resources
+}
+
+// muteWatches makes the open watches silent for good, while every other request works.
+func (l *apiLink) muteWatches() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.silence()
+	l.untilSilence, l.silence = context.WithCancel(context.Background())
+}
+
+func (l *apiLink) denials(resource string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.denied[resource]
+}
+
+func (l *apiLink) deny(w http.ResponseWriter, resource string) {
+	l.mu.Lock()
+	l.denied[resource]++
+	l.mu.Unlock()
+	writeFailure(w, apierrors.NewForbidden(schema.GroupResource{Resource: resource}, "", errors.New("denied by the test")))
+}
+
+func writeFailure(w http.ResponseWriter, err *apierrors.StatusError) {
+	status := err.Status()
+	status.Kind, status.APIVersion = "Status", "v1"
+	if seconds, ok := apierrors.SuggestsClientDelay(err); ok {
+		w.Header().Set("Retry-After", strconv.Itoa(seconds))
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(int(status.Code))
+	json.NewEncoder(w).Encode(status)
+}
+
 func (l *apiLink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	l.mu.Lock()
-	fault, untilSilence := l.fault, l.untilSilence
+	fault, untilSilence, unlistable := l.fault, l.untilSilence, l.unlistable
 	l.mu.Unlock()
-	isWrite := r.Method != http.MethodGet
+	isWrite, resource := r.Method != http.MethodGet, path.Base(r.URL.Path)
 	switch {
-	case fault == apiDeniesWrites && isWrite, fault == apiDeniesTheLease && strings.Contains(r.URL.Path, "/leases"):
-		w.Header().Set("Content-Type", "application/json")
-		w.WriteHeader(http.StatusForbidden)
-		w.Write([]byte(`{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Forbidden","code":403,"message":"denied by the test"}`))
+	case fault == apiDeniesEverything, fault == apiDeniesWrites && isWrite, fault == apiDeniesTheLease && strings.Contains(r.URL.Path, "/leases"):
+		l.deny(w, resource)
+		return
+	case !isWrite && slices.Contains(unlistable, resource):
+		// This is how an API server responds while one object keeps its watch cache from starting.
+		writeFailure(w, apierrors.NewTooManyRequests("storage is (re)initializing: "+undecryptable, 5))
 		return
 	case fault == apiIsSlow && isWrite:
 		body, _ := io.ReadAll(r.Body)

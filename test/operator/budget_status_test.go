@@ -131,8 +131,15 @@ func TestBudget_AnOperatorThatCannotWatchBudgetsServesAndRecovers(t *testing.T) 
 			b := w.createBudget("all", `{period: Day, maxBytes: 1G}`)
 			operator := w.startWith(env)
 			operator.eventually(t, "/v1/proxies", http.StatusOK)
+			// Without the CRD, there are no Budgets that it could miss.
+			if shown := operator.cannotRead("Budget"); shown != (name == "no permission") {
+				t.Errorf("the metric says that Budgets cannot be read: %t", shown)
+			}
 			repaired.Store(true)
 			w.awaitBudgetReasons(b, "Available", "NoProxies", "NoLeaseStore")
+			if operator.cannotRead("Budget") {
+				t.Error("the metric still says that Budgets cannot be read")
+			}
 			if log := operator.log.String(); strings.Count(log, "Budgets are ignored") != 1 || strings.Contains(log, `"level":"error"`) {
 				t.Error("the operator did not log exactly one warning and no error")
 			}

@@ -231,7 +231,8 @@ func TestOutage_AnAPIServerThatComesAndGoesCostsNothing(t *testing.T) {
 		x.link.set(apiWorks)
 		x.crawlFor(2 * time.Second)
 	}
-	x.outlast(apiRefuses, 0)
+	_, recovery := x.outlast(apiRefuses, 0)
+	timing.AtMost(t, "recovery_after_flapping", recovery, 30*time.Second)
 }
 
 func TestOutage_AStandbyWhoseWatchesHaveDiedServesNoStaleList(t *testing.T) {

@@ -172,7 +172,7 @@ func TestPool_AnOperatorThatCannotWatchPoolsSaysSoOnceAndRecovers(t *testing.T) 
 			t.Parallel()
 			w, tries := newWorld(t), atomic.Int32{}
 			c, env := w.c, through(t, func(r *http.Request) func() {
-				if strings.HasSuffix(r.URL.Path, "/proxypools") && tries.Add(1) <= 2 {
+				if strings.HasSuffix(r.URL.Path, "/proxypools") && tries.Add(1) <= 4 { // A refusal is confirmed with a second request.
 					spoil(r)
 				}
 				return nil

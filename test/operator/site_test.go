@@ -115,7 +115,7 @@ func TestSite_AnOperatorThatCannotWatchSitesSaysSoOnceAndRecovers(t *testing.T) 
 			t.Parallel()
 			w, tries := newWorld(t), atomic.Int32{}
 			env := through(t, func(r *http.Request) func() {
-				if strings.HasSuffix(r.URL.Path, "/sites") && tries.Add(1) <= 2 {
+				if strings.HasSuffix(r.URL.Path, "/sites") && tries.Add(1) <= 4 { // A refusal is confirmed with a second request.
 					spoil(r)
 				}
 				return nil

@@ -66,7 +66,7 @@ spec:
         summary: Proxies refer to a provider that is not configured.
         description: '{{ $value }} Managed Proxies name a provider that is missing or does not allow their namespace. Their instances cannot be created, replaced or deleted until you restore it.'
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressproxiesunmanaged
-    # The second half: a provider whose first list has never succeeded has no time of the last one.
+    # The second part is for a provider whose first list has never succeeded, and the third for Kubernetes objects.
     - alert: EgressObservationStale
       expr: |
         time() - (max by (job, provider) (proxy_operator_observation_timestamp_seconds) > 0) > 600
@@ -76,12 +76,16 @@ spec:
         max by (job, provider) (proxy_operator_observation_timestamp_seconds) > 0
         and
         max by (job, provider) (proxy_operator_observation_failures_total)
+        or
+        min by (job, kind) (proxy_operator_objects_unreadable_since_timestamp_seconds > 0)
       for: 5m
       labels:
         severity: warning
       annotations:
-        summary: The instance list of a provider is out of date.
-        description: The operator has not listed the instances of provider {{ $labels.provider }} recently, so lost instances go unnoticed. Check its ProviderHealth.
+        summary: A list of instances or of Kubernetes objects is out of date.
+        description: >-
+          {{ if $labels.kind }}The operator cannot read {{ $labels.kind }} objects, so changes to them have no effect. Its log says why.
+          {{- else }}The operator has not listed the instances of provider {{ $labels.provider }} recently, so lost instances go unnoticed. Check its ProviderHealth.{{ end }}
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressobservationstale
     - alert: EgressProviderChecksStale
       expr: time() - max by (job, provider) (proxy_operator_provider_check_timestamp_seconds) > 900

@@ -21,6 +21,8 @@ func process() Row {
 		one("Leader", "short", `max by (instance) (proxy_operator_leader{@})`, "{{instance}}", "1 for the replica that is the leader.").stacked().read("runbooks/README.md#egressnoleader"),
 		one("Time cut off from the API server", "s", `time() - max by (instance) (proxy_operator_cut_off_since_timestamp_seconds{@} > 0) or vector(0)`, "{{instance}}",
 			"A leader that is cut off serves from its last state, changes no instance, and exits after an hour.").read("runbooks/README.md#egressnoleader"),
+		one("Time without reading objects, by kind", "s", `time() - min by (kind) (proxy_operator_objects_unreadable_since_timestamp_seconds{@} > 0) or vector(0)`, "{{kind}}",
+			"How long a replica has not been able to read a kind of object from the API server.").read("runbooks/README.md#egressobservationstale"),
 		one("Connected gateways", "short", `max(proxy_operator_gateways_connected{@} and on (job, instance) proxy_operator_leader{@} == 1)`, "gateways",
 			"Gateways that have reported to the leader in the last ten seconds. There is no data if none is expected.").read("runbooks/README.md#egressnogateway"),
 		one("Memory, by replica", "bytes", `sum by (instance) (process_resident_memory_bytes{@})`, "{{instance}}", "Resident memory and Go heap in use. The default limit is 128 MiB.").

@@ -21,6 +21,8 @@ func (s *Status) readOperator(ctx context.Context, in *factory.Installation, c *
 	s.CutOffSince = status.CutOffSince
 	if err := CheckCutOff(status); err != nil {
 		s.add(about("the operator", err.Error()))
+	} else if err := s.readUnreadable(ctx, c); err != nil { // A leader that is cut off reads no kind.
+		return err
 	}
 	s.Gateways = status.Gateways
 	if time.Since(status.LeadingSince) < time.Hour {

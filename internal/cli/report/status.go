@@ -35,6 +35,8 @@ type Status struct {
 	} `json:"lastHour"`
 	// CutOffSince is set while the operator is cut off from the Kubernetes API server.
 	CutOffSince time.Time `json:"cutOffSince,omitzero"`
+	// Unreadable are the kinds of object that the operator cannot read, unless it is cut off.
+	Unreadable []client.UnreadableKind `json:"unreadable,omitempty"`
 	// Gateways is nil if the installation has none, or if the operator is too old.
 	Gateways *client.GatewayStatus `json:"gateways,omitempty"`
 	// Probes is left for the caller to set with ReadProbeTraffic.

@@ -41,9 +41,8 @@ type Controller struct {
 	Events events.EventRecorder
 	Clock  clock.Clock
 	// Leading reports whether this process may write now. It must not block.
-	Leading func() bool
-	// NewInformer can be nil.
-	NewInformer optional.NewInformer
+	Leading   func() bool
+	Informers optional.Informers
 }
 
 // NeedLeaderElection is false, so that a standby knows the Budgets when it takes over.
@@ -54,7 +53,7 @@ func (c *Controller) Start(ctx context.Context) error {
 	kind := optional.Kind{
 		Object: &v1alpha1.Budget{}, List: &v1alpha1.BudgetList{}, Namespace: c.Namespace, Log: c.Manager.GetLogger().WithName(loggerName), Clock: c.Clock,
 		Warning:     "WARNING: Budgets are ignored until their CRD is installed and the operator may list and watch them",
-		Unavailable: c.unavailable, NewInformer: c.NewInformer,
+		Unavailable: c.unavailable, Informers: c.Informers,
 	}
 	kind.Watch(ctx, c.Manager, c.run)
 	return nil

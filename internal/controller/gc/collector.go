@@ -54,7 +54,9 @@ func (c *Collector) Start(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-timer.C():
-			c.Sweep(ctx)
+			if c.o.Paused == nil || !c.o.Paused() {
+				c.Sweep(ctx)
+			}
 			timer.Reset(c.o.Interval)
 		}
 	}

@@ -84,6 +84,9 @@ type Options struct {
 	// AnnotationApprove does the same without a restart.
 	Approve string
 
+	// Paused reports whether the operator must change no instance now. It can be nil.
+	Paused func() bool
+
 	// Metrics and Events may be nil.
 	Metrics Recorder
 	Events  Events

@@ -96,6 +96,22 @@ func TestTheFirstSweepComesAFullIntervalAfterTheStart(t *testing.T) {
 	})
 }
 
+func TestAPausedCollectorSkipsItsSweeps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, resumes := fake(cloud), time.Now().Add(2*gc.DefaultInterval)
+		c := bubble(t, gc.Options{Paused: func() bool { return time.Now().Before(resumes) }}, map[string]*providertest.Fake{cloud: f})
+		go c.Start(t.Context())
+
+		for _, want := range []int{0, 1} {
+			<-time.After(gc.DefaultInterval)
+			synctest.Wait()
+			if n := len(f.Calls("list")); n != want {
+				t.Errorf("%d lists, want %d", n, want)
+			}
+		}
+	})
+}
+
 func TestOnlyTheLeaderCollects(t *testing.T) {
 	c := bubble(t, gc.Options{}, nil)
 	if !c.NeedLeaderElection() {

@@ -4,6 +4,7 @@ package optional
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -15,6 +16,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
 const (
@@ -22,6 +25,8 @@ const (
 	retry = 10 * time.Second
 	// retryAfterFault follows any other error. It is short, because the operator serves no leases until it knows the Budgets and Sites.
 	retryAfterFault = time.Second
+	// checkTimeout bounds the requests that find out whether the kind is available.
+	checkTimeout = 10 * time.Second
 )
 
 // Kind is a kind and where to watch it.
@@ -33,8 +38,7 @@ type Kind struct {
 	Namespace string
 	// Transform replaces the default, which strips the managed fields. If it changes the type, only the informer can be used.
 	Transform toolscache.TransformFunc
-	// NewInformer replaces the cache's default. It can be nil.
-	NewInformer NewInformer
+	Informers Informers
 	// Warning is logged once each time that the kind becomes unavailable.
 	Warning string
 	// Unavailable, if set, is called after each try that finds the CRD or the permissions missing.
@@ -43,8 +47,12 @@ type Kind struct {
 	Clock       clock.PassiveClock
 }
 
-// NewInformer creates the informer of a cache.
-type NewInformer = func(toolscache.ListerWatcher, runtime.Object, time.Duration, toolscache.Indexers) toolscache.SharedIndexInformer
+// Informers creates the informers of caches, and reports the kinds that cannot be read.
+type Informers interface {
+	NewInformer(lw toolscache.ListerWatcher, object runtime.Object, resync time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer
+	// SetDenied notes why the operator may not read the kind of object. A nil error ends that.
+	SetDenied(object runtime.Object, err error)
+}
 
 // Use works with a cache that has synced. It blocks until ctx ends, which also happens when the kind becomes unavailable.
 type Use func(ctx context.Context, objects client.Reader, informer cache.Informer) error
@@ -62,7 +70,7 @@ func (k Kind) Watch(ctx context.Context, mgr manager.Manager, use Use) {
 			told = false
 		}
 		wait := retryAfterFault
-		if unavailable(err) {
+		if errors.As(err, new(unavailableError)) {
 			wait = retry
 			if !told {
 				told = true
@@ -80,25 +88,60 @@ func (k Kind) Watch(ctx context.Context, mgr manager.Manager, use Use) {
 	}
 }
 
-func unavailable(err error) bool {
+// unavailableError says that the kind's CRD or the permissions for it are confirmed to be missing.
+type unavailableError struct{ error }
+
+// Unwrap returns the API server's error.
+func (e unavailableError) Unwrap() error { return e.error }
+
+func looksUnavailable(err error) bool {
 	return meta.IsNoMatchError(err) || apierrors.IsNotFound(err) || apierrors.IsForbidden(err)
+}
+
+// check returns an unavailableError if the CRD or the permissions are missing, and nil otherwise.
+// Other faults are left to the informer, which retries and reports them.
+//
+// An API server that is starting denies everything until it has read the roles. So a refusal counts
+// only if it is repeated after a list of Proxies has worked.
+func (k Kind) check(ctx context.Context, api client.Reader) error {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	list := func(objects client.ObjectList) error {
+		return api.List(ctx, objects, client.InNamespace(k.Namespace), client.Limit(1))
+	}
+
+	err := list(k.List)
+	if !looksUnavailable(err) || list(&v1alpha1.ProxyList{}) != nil {
+		return nil
+	}
+
+	err = list(k.List)
+	switch {
+	case apierrors.IsForbidden(err):
+		k.Informers.SetDenied(k.Object, err)
+	case looksUnavailable(err):
+		k.Informers.SetDenied(k.Object, nil) // Without the CRD, there are no objects to miss.
+	default:
+		return nil
+	}
+	return unavailableError{err}
 }
 
 // watchOnce runs a cache until ctx ends or the kind becomes unavailable.
 func (k Kind) watchOnce(ctx context.Context, mgr manager.Manager, use Use) error {
-	if err := mgr.GetAPIReader().List(ctx, k.List, client.InNamespace(k.Namespace), client.Limit(1)); err != nil {
+	if err := k.check(ctx, mgr.GetAPIReader()); err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	opts := cache.Options{
 		HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(), DefaultTransform: cache.TransformStripManagedFields(),
-		NewInformer: k.NewInformer,
+		NewInformer: k.Informers.NewInformer,
 		DefaultWatchErrorHandler: func(ctx context.Context, reflector *toolscache.Reflector, err error) {
-			if unavailable(err) {
-				stop(err)
-			} else {
+			if !looksUnavailable(err) {
 				toolscache.DefaultWatchErrorHandler(ctx, reflector, err)
+			} else if confirmed := k.check(ctx, mgr.GetAPIReader()); confirmed != nil {
+				stop(confirmed)
 			}
 		},
 	}
@@ -115,6 +158,7 @@ func (k Kind) watchOnce(ctx context.Context, mgr manager.Manager, use Use) error
 	go func() { stop(objects.Start(ctx)) }()
 	informer, err := objects.GetInformer(ctx, k.Object)
 	if err == nil && objects.WaitForCacheSync(ctx) {
+		k.Informers.SetDenied(k.Object, nil)
 		err = use(ctx, objects, informer)
 	}
 	stop(err)

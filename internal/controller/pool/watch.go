@@ -60,9 +60,8 @@ type Watch struct {
 	Namespace string
 	Waker     *Waker
 	// Synced is closed once the ledger knows every Proxy.
-	Synced <-chan struct{}
-	// NewInformer can be nil.
-	NewInformer optional.NewInformer
+	Synced    <-chan struct{}
+	Informers optional.Informers
 }
 
 // SetupWithManager registers the controller. ProxyPools have a cache of their own, so that the operator also starts in a cluster that
@@ -137,8 +136,8 @@ func (r *Reconciler) keepWatching(ctx context.Context, mgr ctrl.Manager, w Watch
 	}
 	kind := optional.Kind{
 		Object: &v1alpha1.ProxyPool{}, List: &v1alpha1.ProxyPoolList{}, Namespace: w.Namespace, Log: mgr.GetLogger().WithName("pool"), Clock: r.Clock,
-		Warning:     "WARNING: ProxyPools are ignored until their CRD is installed and the operator may list and watch them",
-		NewInformer: w.NewInformer,
+		Warning:   "WARNING: ProxyPools are ignored until their CRD is installed and the operator may list and watch them",
+		Informers: w.Informers,
 	}
 	kind.Watch(ctx, mgr, func(ctx context.Context, pools client.Reader, informer cache.Informer) error {
 		r.use(&kubernetes{client: mgr.GetClient(), live: mgr.GetAPIReader(), pools: pools})

@@ -75,7 +75,7 @@ type Intervals struct {
 	Drain time.Duration
 }
 
-// Reconciler reconciles Proxies. All fields except Metrics, Leading, WithinTerm and Random are required.
+// Reconciler reconciles Proxies. Metrics and the functions are optional, and all other fields are required.
 type Reconciler struct {
 	// AllowTenantTrust is true if the operator honors the CA certificates that users set in a Proxy's spec.endpoint.siteCA.
 	AllowTenantTrust bool
@@ -108,6 +108,11 @@ type Reconciler struct {
 	Leading func() bool
 	// WithinTerm returns a child of ctx that ends as soon as Leading is false.
 	WithinTerm func(ctx context.Context) (context.Context, context.CancelFunc)
+	// FleetIsStale reports whether the cached Proxies or pools may be out of date. No reconcile starts
+	// meanwhile. It must not block.
+	FleetIsStale func() bool
+	// SecretsAreStale reports whether CloudInit or Auth may be out of date. It must not block.
+	SecretsAreStale func() bool
 	// Random returns numbers in [0,1) that add jitter to requeue delays. It defaults to rand.Float64.
 	Random func() float64
 
@@ -141,6 +146,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		// A leader keeps running after its term. It does not know the leases that a new leader has granted, so it would
 		// consider an instance drained too early. The check comes after the read, so that it also catches a process that was paused
 		// before the read.
+		return requeueAfter(time.Second), nil
+	}
+	if r.FleetIsStale != nil && r.FleetIsStale() {
 		return requeueAfter(time.Second), nil
 	}
 	if r.WithinTerm != nil {

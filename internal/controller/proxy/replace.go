@@ -31,6 +31,10 @@ func (ps *pass) replace(ctx context.Context) outcome {
 		ps.cancelReplacement()
 		return ps.keepServing(ps.blocked.reason+": "+ps.blocked.message, ps.steady)
 	}
+	if ps.observed == observedDrifted && ps.usesStaleSecrets() {
+		ps.cancelReplacement()
+		return ps.keepServing(staleSecretsMessage, ps.nextSlotPoll)
+	}
 	if ps.observed == observedDrifted && ps.p.Status.DrainingSince == nil && ps.p.PoolRef() != nil {
 		// Leave the replacement to the Proxy's pool. The pool waits for a new Proxy to be Ready before it deletes this Proxy, which an
 		// in-place replacement cannot do.

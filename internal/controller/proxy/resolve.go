@@ -146,6 +146,10 @@ func (ps *pass) cloudInitTemplate(ctx context.Context) (string, error) {
 func (ps *pass) secret(ctx context.Context, get getter, name, label, reason string) (*corev1.Secret, error) {
 	s := &corev1.Secret{}
 	err := get(ctx, types.NamespacedName{Namespace: ps.key.Namespace, Name: name}, s)
+	if apierrors.IsNotFound(err) && ps.r.secretsAreStale() {
+		ps.requeueNoLaterThan(slotPoll) // If the Secret is really missing, no event corrects this message.
+		return nil, block(reason, "Secret %q is unknown, and the operator cannot read Secrets at the moment; epx status says why", name)
+	}
 	if apierrors.IsNotFound(err) {
 		return nil, block(reason, "Secret %q does not exist or lacks the label %s: %q", name, label, v1alpha1.LabelValueTrue)
 	}

@@ -33,6 +33,10 @@ func (ps *pass) rotate(ctx context.Context, then action, failed func(failure) ct
 	if !ok || !can || ps.creds == nil || ps.blocked != nil || ps.r.memory.deliveredCredentials(ps.key, ref.Attempt) == ps.creds.Revision {
 		return then(ctx)
 	}
+	if ps.usesStaleSecrets() {
+		ps.requeueNoLaterThan(slotPoll) // No event says that the Secrets are current again.
+		return then(ctx)
+	}
 	return confirmThen(func(ctx context.Context) outcome {
 		cctx, cancel := context.WithTimeout(ctx, ps.r.CallTimeout)
 		defer cancel()

@@ -64,9 +64,8 @@ type Controller struct {
 	AllowTenantTrust bool
 	Clock            clock.Clock
 	// Leading reports whether this process may write now. It must not block.
-	Leading func() bool
-	// NewInformer can be nil.
-	NewInformer optional.NewInformer
+	Leading   func() bool
+	Informers optional.Informers
 
 	catalog catalog
 }
@@ -81,7 +80,7 @@ func (c *Controller) Start(ctx context.Context) error {
 		Object: &v1alpha1.Site{}, List: &v1alpha1.SiteList{}, Namespace: c.Namespace, Log: c.Manager.GetLogger().WithName(loggerName), Clock: c.Clock,
 		Transform:   c.catalog.compact,
 		Warning:     "WARNING: Sites are ignored until their CRD is installed and the operator may list and watch them",
-		Unavailable: c.unavailable, NewInformer: c.NewInformer,
+		Unavailable: c.unavailable, Informers: c.Informers,
 	}
 	kind.Watch(ctx, c.Manager, c.run)
 	return nil

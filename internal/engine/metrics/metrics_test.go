@@ -276,6 +276,7 @@ func (f *fixture) gauges(t *testing.T, engine fakeProbeEngine) {
 		metrics.RegisterConnections(f.noting, func() int { return 12 }),
 		metrics.RegisterProcess(f.noting, metrics.Build{Version: "v1.2.3", Revision: "abc"}, func() bool { return true }),
 		metrics.RegisterCutOff(f.noting, func() time.Time { return time.Unix(1_800_000_000, 0) }),
+		metrics.RegisterUnreadable(f.noting, func() map[string]time.Time { return map[string]time.Time{"Secret": time.Unix(1_800_000_000, 0)} }),
 		metrics.RegisterGateways(f.noting, func() (int, bool) { return 2, true }),
 		metrics.RegisterSpans(f.noting, spans{}),
 		metrics.RegisterPacing(f.noting, func() map[types.NamespacedName]usage.Pacing {

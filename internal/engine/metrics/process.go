@@ -13,7 +13,7 @@ type Build struct{ Version, Revision string }
 // RegisterProcess registers with r what the process is. leading is asked at every scrape.
 func RegisterProcess(r prometheus.Registerer, b Build, leading func() bool) error {
 	s := &set{r: r}
-	s.value("leader", "1 if this replica is the leader and may grant leases and change instances, otherwise 0. It is 0 while the leader is cut off.", func() float64 {
+	s.value("leader", "1 if this replica is the leader and may grant leases and change instances, otherwise 0. It is 0 while the leader is cut off, or its Proxies or pools are stale.", func() float64 {
 		if leading() {
 			return 1
 		}
@@ -34,6 +34,34 @@ func RegisterCutOff(r prometheus.Registerer, since func() time.Time) error {
 		return 0
 	})
 	return s.err()
+}
+
+// RegisterUnreadable registers with r since when each kind of object cannot be read. since is asked at
+// every scrape, and has the zero time for a kind that can be read.
+func RegisterUnreadable(r prometheus.Registerer, since func() map[string]time.Time) error {
+	s := &set{r: r}
+	s.add(unreadable{since: since, desc: described("objects_unreadable_since_timestamp_seconds",
+		"Since when this replica cannot read a kind of object from the API server, or 0 if it can. A fault shows after ten seconds.", "kind")})
+	return s.err()
+}
+
+type unreadable struct {
+	desc  *prometheus.Desc
+	since func() map[string]time.Time
+}
+
+// Describe implements prometheus.Collector.
+func (u unreadable) Describe(ch chan<- *prometheus.Desc) { ch <- u.desc }
+
+// Collect implements prometheus.Collector.
+func (u unreadable) Collect(ch chan<- prometheus.Metric) {
+	for kind, at := range u.since() {
+		value := 0.0
+		if !at.IsZero() {
+			value = float64(at.Unix())
+		}
+		ch <- prometheus.MustNewConstMetric(u.desc, prometheus.GaugeValue, value, kind)
+	}
 }
 
 // RegisterElection takes the place of controller-runtime's gauge in r, which only client-go's elector

@@ -103,6 +103,8 @@ type Options struct {
 	LeadingSince func() time.Time
 	// CutOffSince returns since when the leader is cut off from the API server, or the zero time. It can be nil, and must not block.
 	CutOffSince func() time.Time
+	// Unreadable returns the kinds of object that cannot be read. It can be nil, and must not block.
+	Unreadable func() []UnreadableKind
 	// Metrics may be nil.
 	Metrics Recorder
 	Log     logr.Logger

@@ -11,6 +11,7 @@ import (
 type statusView struct {
 	LeadingSince  time.Time          `json:"leadingSince"`
 	CutOffSince   time.Time          `json:"cutOffSince,omitzero"`
+	Unreadable    []UnreadableKind   `json:"unreadable,omitempty"`
 	Gateways      *gatewaysView      `json:"gateways,omitzero"`
 	LeaseStore    *leaseStoreView    `json:"leaseStore,omitzero"`
 	BlockedGroups []blockedGroupView `json:"blockedGroups,omitempty"`
@@ -18,6 +19,15 @@ type statusView struct {
 	Waiting       []waitingView      `json:"waiting,omitempty"`
 	ProxyFindings []proxyFindingView `json:"proxyFindings,omitempty"`
 	SessionMoves  usage.SessionMoves `json:"sessionMoves,omitempty"`
+}
+
+// UnreadableKind is a kind of object that the operator cannot read from the Kubernetes API server.
+type UnreadableKind struct {
+	Kind  string    `json:"kind"`
+	Since time.Time `json:"since"`
+	// Effect says what does not happen meanwhile.
+	Effect string `json:"effect"`
+	Error  string `json:"error,omitempty"`
 }
 
 type blockedGroupView struct {
@@ -37,6 +47,7 @@ type leaseStoreView struct {
 func (s *trafficRoutes) getStatus(x *exchange, _ *http.Request) {
 	view := statusView{LeadingSince: s.o.LeadingSince().UTC().Truncate(time.Second), Gateways: s.presence.view()}
 	view.CutOffSince = s.o.CutOffSince().UTC().Truncate(time.Second)
+	view.Unreadable = s.unreadableFor(&x.principal)
 	if store := s.o.Ledger.Stats().Store; store != nil {
 		view.LeaseStore = &leaseStoreView{Available: store.Up, LostAt: store.LostAt.UTC(), EvictionPolicy: store.EvictionPolicy}
 	}
@@ -47,4 +58,21 @@ func (s *trafficRoutes) getStatus(x *exchange, _ *http.Request) {
 	view.ProxyFindings = firstOf(s.findings.aboutProxies(s.o.Fleet, &x.principal, states.now), maxLimit)
 	view.SessionMoves = s.o.Activity.SessionMoves(x.principal.observed())
 	x.json(http.StatusOK, view)
+}
+
+// unreadableFor gives the errors only to an observer, because they can name objects of any namespace.
+func (s *trafficRoutes) unreadableFor(pr *Principal) []UnreadableKind {
+	if s.o.Unreadable == nil {
+		return nil
+	}
+
+	var kinds []UnreadableKind
+	for _, kind := range s.o.Unreadable() {
+		kind.Since = kind.Since.UTC().Truncate(time.Second)
+		if !pr.Observer {
+			kind.Error = ""
+		}
+		kinds = append(kinds, kind)
+	}
+	return kinds
 }

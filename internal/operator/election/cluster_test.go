@@ -40,6 +40,9 @@ func (c *cluster) restore(backup *coordinationv1.Lease) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.lease = backup
+	if backup != nil {
+		c.version, _ = strconv.Atoi(backup.ResourceVersion)
+	}
 }
 
 func (c *cluster) holder() string {
@@ -143,30 +146,22 @@ func (c *connection) send(ctx context.Context, method string, serve func() (*coo
 	return serve()
 }
 
-// replica is a running Elector with caches that take relistTime to list their objects.
+// replica is a running Elector with its caches.
 type replica struct {
 	*Elector
 	*connection
-	relists    atomic.Int32
-	relistTime atomic.Int64
-	cancel     context.CancelFunc
-	ended      chan error
+	relists atomic.Int32
+	stale   atomic.Bool
+	cancel  context.CancelFunc
+	ended   chan error
 
 	mu     sync.Mutex
 	logged []string
 }
 
-func (*replica) SetReachable(bool) {}
+func (r *replica) ProxiesAreStale() bool { return r.stale.Load() }
 
-func (r *replica) Relist(ctx context.Context) error {
-	r.relists.Add(1)
-	select {
-	case <-time.After(time.Duration(r.relistTime.Load())):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
+func (r *replica) Relist() { r.relists.Add(1) }
 
 func (r *replica) log(_, line string) {
 	r.mu.Lock()

@@ -15,6 +15,6 @@
 //
 // claim (claim.go) and candidate (candidate.go) hold the rules for a leader and a standby, without
 // I/O. Elector (elector.go) makes the requests, and mandate (mandate.go) stops the work that must
-// not outlast a term. refresher (refresh.go) keeps a standby from leading with stale caches.
+// not outlast a term. takeoverDelay (delay.go) keeps a standby from leading with stale Proxies.
 // The Lease has client-go's format, so replicas of earlier releases can take part.
 package election

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,10 +12,10 @@ import (
 
 // Caches are the replica's copies of the API server's objects.
 type Caches interface {
-	// SetReachable says whether the Lease could be read. It must not block.
-	SetReachable(reachable bool)
-	// Relist blocks until the caches have read all objects again, or until ctx ends.
-	Relist(ctx context.Context) error
+	// ProxiesAreStale reports whether the Proxies may be out of date. It must not block.
+	ProxiesAreStale() bool
+	// Relist makes the caches stale until they have read all objects again. It must not block.
+	Relist()
 }
 
 // Options configure an Elector. All fields except AfterOutage are required.
@@ -45,21 +44,17 @@ type Elector struct {
 	// Only Run uses the following fields.
 	lease     leaseObject
 	candidate candidate
-	refresher refresher
-	// cachesMayLag says that a request has failed or a term has ended since the process started.
-	cachesMayLag bool
-	catchingUp   sync.WaitGroup
+	delay     takeoverDelay
 }
 
 // New returns an Elector that is a standby until Run has taken the Lease. It makes no request.
 func New(o Options) *Elector {
 	t := timingWithin(o.Takeover)
 	e := &Elector{
-		mandate: mandate{granted: make(chan struct{})},
+		mandate: mandate{begun: make(chan struct{})},
 		o:       o, timing: t, elected: make(chan struct{}),
-		lease:     leaseObject{leases: o.Leases, name: o.Name, self: o.Identity, timing: t},
-		report:    reporter{log: o.Log},
-		refresher: refresher{caches: o.Caches, spacing: t.term},
+		lease:  leaseObject{leases: o.Leases, name: o.Name, self: o.Identity, timing: t},
+		report: reporter{log: o.Log},
 	}
 	e.claim.Store(&claim{})
 	if o.AfterOutage {
@@ -102,8 +97,6 @@ func (e *Elector) CutOffSince() time.Time {
 // Run blocks until this replica is deposed, which is an error, or until ctx ends. It then releases
 // the Lease, so everything that serves or acts must have stopped before ctx ends.
 func (e *Elector) Run(ctx context.Context) error {
-	defer e.catchingUp.Wait()
-	defer e.refresher.stop()
 	defer e.revoke()
 	for {
 		if e.State() == Standby {
@@ -127,13 +120,11 @@ func (e *Elector) Run(ctx context.Context) error {
 func (e *Elector) campaign(ctx context.Context) {
 	found, err := e.read(ctx)
 	if err != nil {
-		e.refresher.readFailed()
 		return
 	}
 	now := time.Now()
-	e.refresher.readWorked(ctx, now)
 	next := e.candidate.read(found, e.o.Identity, now, e.timing)
-	switch e.refresher.delay(next, now) {
+	switch e.delay.apply(next, e.o.Caches.ProxiesAreStale(), now) {
 	case wait:
 		if e.candidate.grace != graceOwed {
 			e.change(claim.succeeded)
@@ -165,10 +156,6 @@ func (e *Elector) renew(ctx context.Context) {
 	case !found.exists && !e.InTerm():
 		e.depose(errors.New("the Lease is gone, so another replica may have led"))
 	default:
-		if found.renewed < e.lease.lastRenewal {
-			// The API server was restored from a backup. New terms make the caches read everything again.
-			e.revoke()
-		}
 		err = e.hold(ctx)
 	}
 	if since := e.CutOffSince(); !since.IsZero() && time.Since(since) >= maxCutOff {
@@ -185,25 +172,8 @@ func (e *Elector) hold(ctx context.Context) error {
 	e.change(func(c claim) claim { return c.renewed(start, e.timing) })
 	if begun := e.extend(ctx, start.Add(e.timing.term)); begun != nil {
 		context.AfterFunc(begun.ctx, func() { e.report.observe(e.claim.Load) }) // a request can hang past their end
-		e.catchUp(begun)
 	}
 	return nil
-}
-
-// catchUp grants the mandate for new terms as soon as the caches are current. After an outage,
-// informers take up to a minute to reconnect, and after a restore they may never notice it.
-func (e *Elector) catchUp(begun *terms) {
-	if !e.cachesMayLag {
-		e.cachesMayLag = true // any later terms follow a gap
-		e.grant(begun)
-		return
-	}
-	e.catchingUp.Go(func() {
-		if e.o.Caches.Relist(begun.ctx) == nil {
-			e.o.Log.Info("the objects have been read again; managing instances")
-			e.grant(begun)
-		}
-	})
 }
 
 // resign ends the term before a standby can know of it, and releases the Lease if it is still held.
@@ -230,12 +200,18 @@ func (e *Elector) depose(reason error) {
 	e.revoke()
 }
 
+// read reads the Lease, and has all objects read again if the API server has lost changes.
 func (e *Elector) read(ctx context.Context) (found record, err error) {
+	before := e.lease.known
 	err = e.request(ctx, func(ctx context.Context) error {
 		found, err = e.lease.read(ctx)
 		return err
 	})
-	e.o.Caches.SetReachable(err == nil)
+
+	if err == nil && wasSetBack(before, e.lease.known) {
+		e.o.Log.Info("the election Lease is missing or older than before, as after a restore; reading all objects again")
+		e.o.Caches.Relist()
+	}
 	return found, err
 }
 
@@ -246,7 +222,6 @@ func (e *Elector) request(ctx context.Context, send func(context.Context) error)
 	if err != nil && !isOutdated(err) && ctx.Err() == nil {
 		e.change(func(c claim) claim { return c.failed(err) })
 		e.candidate.failed(time.Now())
-		e.cachesMayLag = true
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 )
@@ -58,7 +59,7 @@ func TestTheLeaderOutlastsAnOutageForAllReplicas(t *testing.T) {
 				pass(6 * time.Second)
 				first.set(works)
 				pass(time.Minute)
-				if !first.MayAct() || second.State() != Standby || first.relists.Load() != 1 {
+				if !first.MayAct() || second.State() != Standby || first.relists.Load()+second.relists.Load() != 0 {
 					t.Errorf("after the API server %s for %s, the replicas are %s and %s, with %d relists", name, length, first.State(), second.State(), first.relists.Load())
 				}
 			})
@@ -66,7 +67,7 @@ func TestTheLeaderOutlastsAnOutageForAllReplicas(t *testing.T) {
 	}
 }
 
-func TestALeaderActsOnlyOnceItsCachesAreCurrent(t *testing.T) {
+func TestALeadersWorkEndsWithItsTermAndResumesWithTheNext(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		first := newCluster(t).leader()
@@ -86,39 +87,55 @@ func TestALeaderActsOnlyOnceItsCachesAreCurrent(t *testing.T) {
 		}
 		pass(time.Minute)
 		want("after many renewals", Leading, 1, 1)
-		first.relistTime.Store(int64(30 * time.Second))
 		first.set(refuses)
 		pass(11 * time.Second)
 		want("just before the end of the term", Leading, 1, 1)
 		pass(time.Second)
 		want("at the end of the term", CutOff, 1, 0)
 		first.set(works)
-		pass(29 * time.Second)
-		want("while it lists", Leading, 1, 0)
-		pass(2 * time.Second)
-		want("after the list", Leading, 2, 1)
+		pass(time.Second)
+		want("in the next term", Leading, 2, 1)
 	})
 }
 
-func TestARestoreWithinATermMakesTheLeaderListAgain(t *testing.T) {
+func TestOnlyARestoreMakesTheReplicasListAgain(t *testing.T) {
 	t.Parallel()
-	for meanwhile, wantRelists := range map[string]int32{"nothing": 0, "a restore": 1, "a restore without the Lease": 1} {
+	for name, c := range map[string]struct {
+		meanwhile func(c *cluster, backup *coordinationv1.Lease)
+		// standbyIsLate says that the leader renews the Lease before the standby reads it.
+		standbyIsLate bool
+		wantRelists   int32
+	}{
+		"nothing":                     {func(*cluster, *coordinationv1.Lease) {}, false, 0},
+		"a restore":                   {(*cluster).restore, false, 1},
+		"a restore and a renewal":     {(*cluster).restore, true, 1},
+		"a restore without the Lease": {func(c *cluster, _ *coordinationv1.Lease) { c.deleteLease() }, false, 1},
+		"a restore with higher versions": {func(c *cluster, backup *coordinationv1.Lease) {
+			backup.ResourceVersion = "1000000"
+			c.restore(backup)
+		}, false, 1},
+	} {
 		synctest.Test(t, func(t *testing.T) {
-			c := newCluster(t)
-			first := c.leader()
-			backup, _ := c.load()
+			cluster := newCluster(t)
+			first, second := cluster.pair()
+			backup, _ := cluster.load()
 			pass(time.Minute)
 			first.set(refuses)
+			second.set(refuses)
 			pass(5 * time.Second)
-			switch meanwhile {
-			case "a restore":
-				c.restore(backup)
-			case "a restore without the Lease":
-				c.restore(nil)
+			c.meanwhile(cluster, backup)
+
+			early, late := second, first
+			if c.standbyIsLate {
+				early, late = first, second
 			}
-			first.set(works)
-			if pass(time.Minute); !first.MayAct() || first.relists.Load() != wantRelists {
-				t.Errorf("after %s, it is %s, and has listed %d times", meanwhile, first.State(), first.relists.Load())
+			early.set(works)
+			pass(2 * time.Second)
+			late.set(works)
+
+			pass(time.Minute)
+			if !first.MayAct() || first.relists.Load() != c.wantRelists || second.relists.Load() != c.wantRelists {
+				t.Errorf("after %s, the leader is %s, and the replicas have listed %d and %d times", name, first.State(), first.relists.Load(), second.relists.Load())
 			}
 		})
 	}
@@ -333,7 +350,7 @@ func TestAnOutageIsLoggedOnceForEachChange(t *testing.T) {
 		}
 		want := []string{
 			"elected", "cannot be read or written", "can be used again",
-			"cannot be read or written", `"since"="2000-01-01T00:01:15Z"`, "leading again", "have been read again",
+			"cannot be read or written", `"since"="2000-01-01T00:01:15Z"`, "leading again",
 		}
 		got := first.lines()
 		for i := range max(len(got), len(want)) {

@@ -7,6 +7,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/resourceversion"
 	"k8s.io/utils/ptr"
 )
 
@@ -34,8 +35,6 @@ type leaseObject struct {
 	timing     timing
 	// known is that version, or nil if the Lease is missing.
 	known *coordinationv1.Lease
-	// lastRenewal is record.renewed of the last renewal that the API server has confirmed.
-	lastRenewal int64
 }
 
 func (l *leaseObject) read(ctx context.Context) (record, error) {
@@ -56,7 +55,7 @@ func (l *leaseObject) read(ctx context.Context) (record, error) {
 
 // hold takes or renews the Lease, and creates it if it is missing.
 func (l *leaseObject) hold(ctx context.Context) error {
-	err := l.write(ctx, func(lease *coordinationv1.Lease) {
+	return l.write(ctx, func(lease *coordinationv1.Lease) {
 		now, spec := metav1.NowMicro(), &lease.Spec
 		if ptr.Deref(spec.HolderIdentity, "") != l.self {
 			spec.LeaseTransitions = new(ptr.Deref(spec.LeaseTransitions, -1) + 1)
@@ -66,10 +65,6 @@ func (l *leaseObject) hold(ctx context.Context) error {
 		spec.RenewTime = &now
 		spec.LeaseDurationSeconds = new(int32(l.timing.term / time.Second)) //nolint:gosec // it is at most five minutes
 	})
-	if err == nil {
-		l.lastRenewal = recordOf(l.known).renewed
-	}
-	return err
 }
 
 // release lets a standby take the Lease at once.
@@ -108,3 +103,19 @@ func (l *leaseObject) write(ctx context.Context, change func(*coordinationv1.Lea
 
 // isOutdated reports whether a write was rejected only because the Lease has changed since it was read.
 func isOutdated(err error) bool { return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) }
+
+// wasSetBack reports whether after cannot have followed before, which means that the API server was
+// restored from a backup. Nil stands for a missing Lease.
+func wasSetBack(before, after *coordinationv1.Lease) bool {
+	if before == nil || after == nil {
+		return before != nil
+	}
+
+	// A replica may have written to the restored Lease already, so either sign can be missing.
+	order, err := resourceversion.CompareResourceVersion(after.ResourceVersion, before.ResourceVersion)
+	if err == nil && order < 0 {
+		return true
+	}
+	earlier, later := recordOf(before), recordOf(after)
+	return later.holder == earlier.holder && later.renewed < earlier.renewed
+}

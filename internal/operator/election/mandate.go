@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// mandate is a leader's right to change instances and objects. It begins once the leader's caches
-// are current, and lasts for as long as each term is renewed before it ends.
+// mandate is a leader's right to change instances and objects. It lasts for as long as each term is
+// renewed before it ends.
 type mandate struct {
 	mu sync.Mutex
 	// terms is the current run of unbroken terms, or nil before the first.
 	terms *terms
-	// granted is closed and replaced whenever a mandate begins.
-	granted chan struct{}
+	// begun is closed and replaced whenever a mandate begins.
+	begun chan struct{}
 }
 
 // terms is a run of terms without a gap.
@@ -23,8 +23,6 @@ type terms struct {
 	cancel context.CancelFunc
 	timer  *time.Timer
 	end    time.Time
-	// mayAct says that the caches have become current during these terms.
-	mayAct bool
 }
 
 // running does not rely on the timer, which fires late in a process that wakes from a freeze.
@@ -47,16 +45,9 @@ func (m *mandate) extend(ctx context.Context, end time.Time) (begun *terms) {
 	begun.ctx, begun.cancel = context.WithCancel(ctx)
 	begun.timer = time.AfterFunc(time.Until(end), begun.cancel)
 	m.terms = begun
+	close(m.begun)
+	m.begun = make(chan struct{})
 	return begun
-}
-
-// grant lets the leader act for the rest of t.
-func (m *mandate) grant(t *terms) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	t.mayAct = true
-	close(m.granted)
-	m.granted = make(chan struct{})
 }
 
 // revoke ends the current terms at once.
@@ -69,15 +60,15 @@ func (m *mandate) revoke() {
 	}
 }
 
-// current returns a context that ends with the mandate, or nil if there is no mandate. granted is
+// current returns a context that ends with the mandate, or nil if there is no mandate. next is
 // closed when the next one begins.
-func (m *mandate) current() (ctx context.Context, granted <-chan struct{}) {
+func (m *mandate) current() (ctx context.Context, next <-chan struct{}) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.terms.running() && m.terms.mayAct {
-		return m.terms.ctx, m.granted
+	if m.terms.running() {
+		return m.terms.ctx, m.begun
 	}
-	return nil, m.granted
+	return nil, m.begun
 }
 
 // MayAct reports whether this replica may change instances and objects now. It does not block.
@@ -105,7 +96,7 @@ func (m *mandate) WithinTerm(ctx context.Context) (context.Context, context.Canc
 // until that context ends. EachTerm returns when ctx ends, or with the first error of run.
 func (m *mandate) EachTerm(ctx context.Context, run func(context.Context) error) error {
 	for {
-		term, granted := m.current()
+		term, next := m.current()
 		if term != nil {
 			within, cancel := m.WithinTerm(ctx)
 			err := run(within)
@@ -117,7 +108,7 @@ func (m *mandate) EachTerm(ctx context.Context, run func(context.Context) error)
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-granted:
+		case <-next:
 		}
 	}
 }

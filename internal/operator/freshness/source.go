@@ -1,7 +1,8 @@
-package relist
+package freshness
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -9,154 +10,230 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	utilnet "k8s.io/apimachinery/pkg/util/net"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/watch"
 	toolscache "k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
 )
 
-// watchRetry is the least pause before a watch is repeated. The client has obeyed Retry-After by then.
-const watchRetry = time.Second
-
-// source passes the requests of one informer to the API server. The informer makes one at a time.
+// source passes the requests of one informer to the API server, and notes what becomes of them. The
+// informer makes one request at a time.
 type source struct {
-	api            toolscache.ListerWatcherWithContext
-	informer       toolscache.SharedIndexInformer
-	awaitReachable func(context.Context)
-	// lastFailed is used only by the informer's requests.
-	lastFailed bool
+	kind     string
+	api      toolscache.ListerWatcherWithContext
+	informer toolscache.SharedIndexInformer
 
-	mu sync.Mutex
+	mu  sync.Mutex
+	lag lag
 	// interrupt ends the informer's current request or watch.
-	interrupt func()
-	// wanted is the last list that invalidate has asked for, or nil.
-	wanted *listing
+	interrupt context.CancelCauseFunc
+	// mustList says that the API server was restored, and that no list has arrived since.
+	mustList bool
+	// unstored is the last list until the informer has stored it, and then nil.
+	unstored *listing
 }
 
-// listing follows one list from the wish for it to its arrival.
+// listing is a list that has arrived.
 type listing struct {
-	// storeBefore is the version of the informer's store when the list was requested.
-	storeBefore string
-	// version is that of the complete list, or empty until it has arrived.
 	version string
+	// storeBefore is the version of the informer's store at the list's arrival.
+	storeBefore string
 }
+
+var errRestored = errors.New("the API server was restored from a backup, so all objects are being read again")
 
 // errRelist is the error that makes an informer list again, without logging a failure.
 func errRelist() error { return apierrors.NewResourceExpired("the objects must be listed again") }
 
-func (s *source) invalidate() {
+// currentLag returns the state of the cache.
+func (s *source) currentLag(now time.Time) lag {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.wanted = &listing{}
-	s.interrupt()
+	s.advance(now)
+	return s.lag
 }
 
-func (s *source) isStopped() bool { return s.informer.IsStopped() }
-
-// isCurrent reports whether the wanted list has arrived and the informer has stored it. Versions
-// cannot be ordered here, because a restore sets them back.
-func (s *source) isCurrent() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	stored := s.informer.GetStore().LastStoreSyncResourceVersion()
-	return s.wanted.version != "" && (stored == s.wanted.version || stored != s.wanted.storeBefore)
-}
-
-// begin starts a request. pending is the list that is still wanted, or nil.
-func (s *source) begin(ctx context.Context) (_ context.Context, pending *listing) {
-	if s.lastFailed {
-		s.awaitReachable(ctx)
+// advance needs the lock. It does not order versions, because a restore sets them back.
+func (s *source) advance(now time.Time) {
+	if list := s.unstored; list != nil {
+		stored := s.informer.GetStore().LastStoreSyncResourceVersion()
+		if stored != list.version && stored == list.storeBefore {
+			return
+		}
+		s.unstored = nil
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.interrupt() // The previous request has ended, and this releases its context.
-	ctx, s.interrupt = context.WithCancel(ctx)
-	if s.wanted == nil || s.wanted.version != "" {
-		return ctx, nil
-	}
-	s.wanted.storeBefore = s.informer.GetStore().LastStoreSyncResourceVersion()
-	return ctx, s.wanted
+	s.lag.advance(now)
 }
 
-// end returns the error that the informer gets for a request with the context ctx. An interruption
-// or a shutdown is no failure.
-func (s *source) end(ctx context.Context, err error) error {
-	s.lastFailed = err != nil
-	if err != nil && ctx.Err() != nil {
-		return errRelist()
-	}
-	return err
-}
-
-func (s *source) arrived(pending *listing, version string) {
+// relist makes the cache stale until it holds a consistent list that began after the call.
+func (s *source) relist() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	pending.version = version
+	s.mustList = true
+	s.interrupt(errRestored)
+	s.interruptLag(errRestored)
+}
+
+// broken notes an error of the watch with the context ctx, unless the informer has left that watch.
+func (s *source) broken(ctx context.Context, cause error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	isList := s.lag.watchedFrom.IsZero()
+	if ctx.Err() != nil || isList && fallsBackToPlainList(cause) {
+		return
+	}
+	s.interruptLag(cause)
+}
+
+// fallsBackToPlainList reports whether the informer sends a plain list after this error of a
+// streaming one. Many servers lack streaming lists, so only the result of the plain list counts.
+func fallsBackToPlainList(err error) bool { return !isUnavailable(err) }
+
+// interrupted notes that the watch has ended or a request has failed. cause can be nil.
+func (s *source) interrupted(cause error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.interruptLag(cause)
+}
+
+// interruptLag needs the lock.
+func (s *source) interruptLag(cause error) {
+	now := time.Now()
+	s.advance(now)
+	s.lag.interrupted(now, cause)
+}
+
+// begin starts a request. mustList says that only a new, consistent list may be requested.
+func (s *source) begin(informerCtx context.Context) (ctx context.Context, cancel context.CancelCauseFunc, mustList bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.interrupt(nil) // The previous request has ended, and this releases its context.
+	ctx, s.interrupt = context.WithCancelCause(informerCtx)
+	return ctx, s.interrupt, s.mustList
+}
+
+// listed notes that the request with the context ctx has delivered all objects at that version.
+func (s *source) listed(ctx context.Context, version string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if ctx.Err() == nil {
+		s.mustList = false
+		s.unstored = &listing{version: version, storeBefore: s.informer.GetStore().LastStoreSyncResourceVersion()}
+	}
+}
+
+// watching notes that the request with the context ctx delivers changes from now on.
+func (s *source) watching(ctx context.Context) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if ctx.Err() == nil {
+		s.lag.watching(time.Now())
+	}
 }
 
 func (s *source) list(informerCtx context.Context, opts metav1.ListOptions) (runtime.Object, error) {
-	ctx, pending := s.begin(informerCtx)
-	if pending != nil {
-		if opts.Continue != "" { // the earlier pages are from before the call of invalidate
+	return repeat(informerCtx, func() (runtime.Object, error) { return s.listOnce(informerCtx, opts) })
+}
+
+func (s *source) listOnce(informerCtx context.Context, opts metav1.ListOptions) (runtime.Object, error) {
+	ctx, cancel, mustList := s.begin(informerCtx)
+	if mustList {
+		if opts.Continue != "" { // The earlier pages are from before the restore.
 			return nil, errRelist()
 		}
-		opts = metav1.ListOptions{} // asks for a consistent read in one page
+		opts = metav1.ListOptions{} // This asks for a consistent read in one page.
 	}
-	list, err := s.api.ListWithContext(ctx, opts)
-	if err := s.end(ctx, err); err != nil || pending == nil {
-		return list, err
+
+	list, err := send(ctx, cancel, listTimeout, func(ctx context.Context) (runtime.Object, error) { return s.api.ListWithContext(ctx, opts) })
+	if err != nil {
+		return nil, s.failed(ctx, err)
 	}
+
 	listed, err := meta.ListAccessor(list)
 	if err != nil {
 		return nil, err
 	}
-	s.arrived(pending, listed.GetResourceVersion())
+	s.listed(ctx, listed.GetResourceVersion())
 	return list, nil
 }
 
 // watch also serves a streaming list, which is a watch that begins with all objects.
-//
-// The informer would repeat a watch that is refused or throttled by itself, but after a backoff that
-// nothing interrupts, and that grows to a minute while the API server comes and goes.
 func (s *source) watch(informerCtx context.Context, opts metav1.ListOptions) (watch.Interface, error) {
-	for {
-		events, err := s.watchOnce(informerCtx, opts)
-		if !utilnet.IsConnectionRefused(err) && !apierrors.IsTooManyRequests(err) {
-			return events, err
-		}
-		select {
-		case <-time.After(wait.Jitter(watchRetry, 1)):
-		case <-informerCtx.Done():
-			return nil, errRelist()
-		}
-	}
+	return repeat(informerCtx, func() (watch.Interface, error) { return s.watchOnce(informerCtx, opts) })
 }
 
 func (s *source) watchOnce(informerCtx context.Context, opts metav1.ListOptions) (watch.Interface, error) {
-	ctx, pending := s.begin(informerCtx)
-	if pending != nil {
-		if !ptr.Deref(opts.SendInitialEvents, false) {
+	isList := ptr.Deref(opts.SendInitialEvents, false)
+	ctx, cancel, mustList := s.begin(informerCtx)
+	if mustList {
+		if !isList {
 			return nil, errRelist()
 		}
-		opts.ResourceVersion = "" // asks for a consistent read
+		opts.ResourceVersion = "" // This asks for a consistent read.
 	}
-	events, err := s.api.WatchWithContext(ctx, opts)
-	if err := s.end(ctx, err); err != nil {
-		return nil, err
+
+	events, err := send(ctx, cancel, watchTimeout, func(ctx context.Context) (watch.Interface, error) { return s.api.WatchWithContext(ctx, opts) })
+	if err != nil {
+		if isList && ctx.Err() == nil && fallsBackToPlainList(err) {
+			return nil, err
+		}
+		return nil, s.failed(ctx, err)
 	}
+	if !isList {
+		s.watching(ctx)
+	}
+
+	// The API server ends a watch in time, but that does not arrive through a dead connection.
+	overdue := time.AfterFunc(time.Duration(ptr.Deref(opts.TimeoutSeconds, 0))*time.Second+watchTimeout, func() { cancel(nil) })
 	context.AfterFunc(ctx, events.Stop)
-	return watch.Filter(events, func(e watch.Event) (_ watch.Event, keep bool) {
-		if ctx.Err() != nil {
-			return e, false // The informer would log the interruption as an error.
-		}
-		if object, ok := e.Object.(metav1.Object); ok && pending != nil && endsList(e, object) {
-			s.arrived(pending, object.GetResourceVersion())
-		}
-		return e, true
-	}), nil
+	return &endingWatch{
+		Interface: watch.Filter(events, func(e watch.Event) (watch.Event, bool) { return e, s.observe(ctx, e) }),
+		ended: sync.OnceFunc(func() {
+			overdue.Stop()
+			cancel(nil)
+			s.interrupted(nil)
+		}),
+	}, nil
 }
 
-func endsList(e watch.Event, object metav1.Object) bool {
-	return e.Type == watch.Bookmark && object.GetAnnotations()[metav1.InitialEventsAnnotationKey] == "true"
+// observe notes an event of the watch with the context ctx, and reports whether the informer gets it.
+func (s *source) observe(ctx context.Context, e watch.Event) (keep bool) {
+	if ctx.Err() != nil {
+		return false // The informer would log the interruption as an error.
+	}
+
+	if e.Type == watch.Error {
+		err := apierrors.FromObject(e.Object)
+		s.broken(ctx, err)
+		// After an error, the informer backs off and lists again. A broken stream only needs to resume.
+		return !isBrokenStream(err)
+	}
+
+	object, ok := e.Object.(metav1.Object)
+	if ok && e.Type == watch.Bookmark && object.GetAnnotations()[metav1.InitialEventsAnnotationKey] == "true" {
+		s.listed(ctx, object.GetResourceVersion())
+		s.watching(ctx)
+	}
+	return true
+}
+
+// failed notes the error of the request with the context ctx, and returns the error that the
+// informer gets. A relist or a shutdown is no failure.
+func (s *source) failed(ctx context.Context, err error) error {
+	if ctx.Err() != nil && !errors.Is(err, errNoResponse) {
+		return errRelist()
+	}
+	s.interrupted(err)
+	return err
+}
+
+// endingWatch calls ended when the informer stops it, which it does as soon as the watch ends.
+type endingWatch struct {
+	watch.Interface
+	ended func()
+}
+
+// Stop implements watch.Interface.
+func (w *endingWatch) Stop() {
+	w.ended()
+	w.Interface.Stop()
 }

@@ -17,7 +17,7 @@ spec:
         severity: critical
       annotations:
         summary: The operator has no leader.
-        description: No replica of {{ $labels.job }} is managing instances or leasing capped proxies. Check the API server, the Pods and the election Lease.
+        description: No replica of {{ $labels.job }} is managing instances. Check the API server, the Pods and the election Lease.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressnoleader
     # A hand-over can look like two for as long as two scrapes are apart.
     - alert: EgressTwoLeaders

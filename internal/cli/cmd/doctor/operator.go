@@ -64,6 +64,9 @@ func (d *doctor) checkProviders(ctx context.Context) (string, error) {
 	if err := report.CheckCutOff(status); err != nil {
 		return "", warningError{err}
 	}
+	if kinds, _ := d.client.UnreadableKinds(ctx); len(kinds) > 0 {
+		return "", warningError{errors.New(report.DescribeUnreadable(kinds[0]))}
+	}
 	if problems := report.InputProblems(d.Installation); len(problems) > 0 {
 		return "", warningError{errors.New(strings.Join(problems, "; "))}
 	}

@@ -35,7 +35,7 @@ requests in the last five to ten minutes, and at least ten, ended blocked.
 The list also has unhealthy or unowned proxies, exhausted vendor accounts, and
 budgets that are 80% spent, miss traffic or name no principal with a token. It
 says when no uncordoned proxy has become healthy yet, all gateways are silent
-for 20 seconds, the operator is cut off from Kubernetes, or the disk is full.
+for 20 seconds, the operator cannot read from Kubernetes, or the disk is full.
 It names a failing lease store, file reload, list refresh or --notify-url.
 
 The rest needs no attention: paced sites, other conclusions about sites, hosts of

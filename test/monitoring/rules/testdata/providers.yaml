@@ -104,6 +104,9 @@ tests:
   - {series: 'proxy_operator_observation_failures_total{job="near-removed", instance="a", provider="gcp"}', values: '0+1x17 stale'}
   - {series: 'proxy_operator_observation_timestamp_seconds{job="near-removed", instance="a", provider="gcp"}', values: '60+60x17 stale'}
   - {series: 'proxy_operator_observation_timestamp_seconds{job="near-nobody-leads", instance="a", provider="gcp"}', values: '0x60'}
+  - {series: 'proxy_operator_objects_unreadable_since_timestamp_seconds{job="bad-secrets", instance="a", kind="Secret"}', values: '0x14 900x15 0x30'}
+  - {series: 'proxy_operator_objects_unreadable_since_timestamp_seconds{job="bad-secrets", instance="b", kind="Secret"}', values: '0x60'}
+  - {series: 'proxy_operator_objects_unreadable_since_timestamp_seconds{job="near-short-outage", instance="a", kind="Proxy"}', values: '0x22 1380x3 0x35'}
   alert_rule_test:
   - {alertname: EgressObservationStale, eval_time: 13m}
   - alertname: EgressObservationStale
@@ -111,6 +114,7 @@ tests:
     exp_alerts:
     - exp_labels: {severity: warning, job: bad, provider: gcp}
     - exp_labels: {severity: warning, job: bad-never, provider: gcp}
+    - exp_labels: {severity: warning, job: bad-secrets, kind: Secret}
   - {alertname: EgressObservationStale, eval_time: 45m}
 - name: EgressProviderChecksStale
   interval: 1m

@@ -1,0 +1,22 @@
+package server
+
+import (
+	"net/http"
+	"testing"
+)
+
+func TestStatus_OnlyAnObserverLearnsWhyAKindCannotBeRead(t *testing.T) {
+	secrets := UnreadableKind{Kind: "Secret", Since: epoch, Effect: "nothing is delivered", Error: "cannot decrypt other/name"}
+	f := newFixture(t, func(o *Options) {
+		o.Tokens = tokens{"team": {Name: "team"}, "observer": {Name: "observer", Observer: true}}
+		o.Unreadable = func() []UnreadableKind { return []UnreadableKind{secrets} }
+	})
+
+	for token, wantError := range map[string]string{"team": "", "observer": secrets.Error} {
+		var got statusView
+		f.as(t, token, http.MethodGet, "/v1/status").into(t, &got)
+		if len(got.Unreadable) != 1 || got.Unreadable[0].Effect != secrets.Effect || got.Unreadable[0].Error != wantError {
+			t.Errorf("%s sees %+v", token, got.Unreadable)
+		}
+	}
+}

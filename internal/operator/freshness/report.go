@@ -1,0 +1,46 @@
+package freshness
+
+import (
+	"context"
+	"time"
+
+	"github.com/go-logr/logr"
+)
+
+const (
+	// reportPoll is how often Report looks for changes.
+	reportPoll = time.Second
+	// reminder is how often the log repeats a problem, with its latest cause.
+	reminder = time.Minute
+)
+
+// Report logs each kind that stays stale, and its recovery, until ctx ends. effect says what the
+// operator does not do while a kind is stale. A denied kind is logged by whoever watches it.
+func (t *Tracker) Report(ctx context.Context, log logr.Logger, effect func(kind string) string) {
+	poll := time.NewTicker(reportPoll)
+	defer poll.Stop()
+
+	logged := map[string]time.Time{}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-poll.C:
+		}
+
+		stale := t.lastinglyStale()
+		for kind := range logged {
+			if _, found := stale[kind]; !found {
+				delete(logged, kind)
+				log.Info("objects of a kind are no longer stale", "kind", kind)
+			}
+		}
+		for kind, p := range stale {
+			if time.Since(logged[kind]) >= reminder {
+				logged[kind] = time.Now()
+				log.Error(p.Cause, "objects of a kind cannot be read from the API server",
+					"kind", kind, "since", p.Since.UTC().Format(time.RFC3339), "effect", effect(kind))
+			}
+		}
+	}
+}

@@ -1,0 +1,96 @@
+package freshness
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/wait"
+)
+
+const (
+	// watchTimeout bounds the wait for a watch to begin. The API server queues one for at most 15 s.
+	watchTimeout = 20 * time.Second
+	// listTimeout is twice the time after which the API server gives up a list by default.
+	listTimeout = 2 * time.Minute
+	// minRetry and maxRetry bound the pause before a request is repeated, without its jitter.
+	minRetry = time.Second
+	maxRetry = 30 * time.Second
+)
+
+var errNoResponse = errors.New("the API server has not responded")
+
+// send makes one request, and cancels it if it gets no response within timeout. A watch outlasts the
+// call, so its context can have no deadline.
+func send[T any](ctx context.Context, cancel context.CancelCauseFunc, timeout time.Duration, request func(context.Context) (T, error)) (T, error) {
+	timer := time.AfterFunc(timeout, func() { cancel(errNoResponse) })
+	result, err := request(context.WithValue(ctx, repeatedByCaller{}, true))
+	if !timer.Stop() && err != nil {
+		err = fmt.Errorf("%w within %s", errNoResponse, timeout)
+	}
+	return result, err
+}
+
+// repeat makes a request until the API server is there to take it, or until ctx ends. The informer
+// would repeat it too, but with a backoff that grows to a minute while the API server comes and goes.
+func repeat[T any](ctx context.Context, request func() (T, error)) (T, error) {
+	for {
+		result, err := request()
+		if !isUnavailable(err) {
+			return result, err
+		}
+
+		seconds, _ := apierrors.SuggestsClientDelay(err)
+		pause := min(max(time.Duration(seconds)*time.Second, minRetry), maxRetry)
+		select {
+		case <-time.After(wait.Jitter(pause, 0.5)):
+		case <-ctx.Done():
+			return result, errRelist()
+		}
+	}
+}
+
+// isUnavailable reports whether the API server has done no work for a request, so that repeating it
+// soon adds little load.
+func isUnavailable(err error) bool {
+	if _, unreachable := errors.AsType[*url.Error](err); unreachable || errors.Is(err, errNoResponse) {
+		return true
+	}
+
+	var status apierrors.APIStatus
+	if !errors.As(err, &status) {
+		return false
+	}
+	code := status.Status().Code
+	return code == http.StatusTooManyRequests || code == http.StatusBadGateway || code == http.StatusServiceUnavailable
+}
+
+// isBrokenStream reports whether the client has made up the error of a watch, because it could not
+// read the next event.
+func isBrokenStream(err error) bool { return apierrors.HasStatusCause(err, "ClientWatchDecoding") }
+
+// repeatedByCaller is the key that marks the context of an informer's request.
+type repeatedByCaller struct{}
+
+// Transport wraps the transport to the API server, so that a Tracker learns at once why a list is
+// refused. The client would obey Retry-After ten times first, which can take five minutes. The
+// Tracker obeys the same delay, which the response's body repeats. Other requests are unchanged.
+func Transport(next http.RoundTripper) http.RoundTripper { return withoutRetries{next} }
+
+type withoutRetries struct{ next http.RoundTripper }
+
+// RoundTrip implements http.RoundTripper.
+func (t withoutRetries) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := t.next.RoundTrip(r)
+	if err == nil && r.Context().Value(repeatedByCaller{}) != nil {
+		resp.Header.Del("Retry-After")
+	}
+	return resp, err
+}
+
+// WrappedRoundTripper lets client-go reach the connections.
+func (t withoutRetries) WrappedRoundTripper() http.RoundTripper { return t.next }
