@@ -15,6 +15,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/gc"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/observe"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/overlap"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/pool"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
@@ -61,6 +62,8 @@ type Environment struct {
 	Leadership Leadership
 	// FleetIsStale and SecretsAreStale are those of proxy.Reconciler.
 	FleetIsStale, SecretsAreStale func() bool
+	// Overlap says when to leave a Proxy to another installation.
+	Overlap *overlap.Guard
 	// WatchesBudgets says that the caller sets Core.Budgets. Otherwise there are none.
 	WatchesBudgets bool
 	// Prober and Fetch replace the probes through proxies and the request to --judge-url.
@@ -149,7 +152,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 		AllowTenantTrust: o.inspection.allowTenantTrust,
 		Installation:     env.Owner.Installation,
 		Leading:          env.Leadership.MayAct, WithinTerm: env.Leadership.WithinTerm,
-		FleetIsStale: env.FleetIsStale, SecretsAreStale: env.SecretsAreStale,
+		FleetIsStale: env.FleetIsStale, SecretsAreStale: env.SecretsAreStale, Overlap: env.Overlap,
 		Intervals: proxy.Intervals{
 			ProvisioningPoll: o.provisioningPoll, DeletionPoll: o.deletionPoll, DriftPoll: o.driftPoll, QuotaRetry: o.quotaRetry,
 			Provisioning: o.provisioningTimeout, Drain: o.drainTimeout,

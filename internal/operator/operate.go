@@ -24,6 +24,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/budgets"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/expiry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/overlap"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/pool"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/sites"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
@@ -199,11 +200,12 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 	if err != nil {
 		return nil, err
 	}
+	guard := overlap.NewGuard(a.clock, a.mgr.GetLogger().WithName("overlap"), a.o.namespace != "")
 	a.core, err = NewCore(a.o, Environment{
 		Client: a.mgr.GetClient(), Live: a.mgr.GetAPIReader(), CloudInit: cloudInit, Auth: auth,
 		Store: a.store, Providers: a.providers, Owner: a.owner, Clock: a.clock, Events: a.events,
 		Metrics: m, Log: a.mgr.GetLogger(), Leadership: a.leadership, WatchesBudgets: true,
-		FleetIsStale: a.caches.fleetIsStale, SecretsAreStale: a.caches.secretsAreStale,
+		FleetIsStale: a.caches.fleetIsStale, SecretsAreStale: a.caches.secretsAreStale, Overlap: guard,
 	})
 	if err != nil {
 		return nil, err
@@ -220,18 +222,18 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 	a.core.SiteSupport.Changed = supportChanged.Notify
 	err = add(a.mgr, &sites.Controller{
 		Manager: a.mgr, Namespace: a.o.namespace, Holder: &a.core.Sites, Pace: &a.core.Pace, Paced: a.paced, Clock: a.clock,
-		Leading: a.leadership.MayAct, Informers: &a.caches,
+		Leading: a.leadership.MayAct, Informers: &a.caches, Overlap: guard,
 		Support: &a.core.SiteSupport, SupportChanged: supportChanged, AllowTenantTrust: a.o.inspection.allowTenantTrust,
 	}, &budgets.Controller{
 		Manager: a.mgr, Namespace: a.o.namespace, Book: &a.core.Budgets, Keeper: a.core.Keeper, Fleet: a.store, Synced: synced,
-		Events: a.events, Clock: a.clock, Leading: a.leadership.MayAct, Informers: &a.caches,
+		Events: a.events, Clock: a.clock, Leading: a.leadership.MayAct, Informers: &a.caches, Overlap: guard,
 	})
 	if err != nil {
 		return nil, err
 	}
 	pools := &pool.Reconciler{
 		Settings: pool.Settings{ProvisioningTimeout: a.o.provisioningTimeout, CooldownWindow: a.o.cooldownWindow, Installation: a.owner.Installation},
-		Ledger:   a.core.Ledger, Events: a.events, Metrics: m, Clock: a.clock,
+		Ledger:   a.core.Ledger, Events: a.events, Metrics: m, Clock: a.clock, HasProvider: a.managed, Overlap: guard,
 		Leading: func() bool { return a.managesInstances() && a.core.Ledger.Ready() }, WithinTerm: a.leadership.WithinTerm,
 	}
 	return synced, pools.SetupWithManager(ctx, a.mgr, pool.Watch{

@@ -15,6 +15,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/optional"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/overlap"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/budgetstatus"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
@@ -43,6 +44,8 @@ type Controller struct {
 	// Leading reports whether this process may write now. It must not block.
 	Leading   func() bool
 	Informers optional.Informers
+	// Overlap says when to leave a status to another installation.
+	Overlap *overlap.Guard
 }
 
 // NeedLeaderElection is false, so that a standby knows the Budgets when it takes over.

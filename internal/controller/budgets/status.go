@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/overlap"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/budgetstatus"
 )
 
@@ -128,12 +129,16 @@ func (c *Controller) writeStatuses(ctx context.Context, all []v1alpha1.Budget, c
 		if account, loaded := c.Book.Status(f.Spec, f.Now); loaded {
 			f.Account = &account
 		}
-		if p := budgetstatus.Decide(b, f); p != nil && c.Leading() {
+		if p := budgetstatus.Decide(b, f); p != nil && c.Leading() && c.Overlap.WaitIfContested(overlapObject(b)) == 0 {
 			wrote = true
 			writes.Go(func() error { return c.apply(ctx, b, p) })
 		}
 	}
 	return wrote, writes.Wait()
+}
+
+func overlapObject(b *v1alpha1.Budget) overlap.Object {
+	return overlap.ObjectOf(v1alpha1.KindBudget, b, &b.Status)
 }
 
 // apply does nothing if the Budget has changed since b, so a stale cache cannot repeat an Event.
@@ -149,6 +154,7 @@ func (c *Controller) apply(ctx context.Context, b *v1alpha1.Budget, p *budgetsta
 	}
 	saved := &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: b.Namespace, Name: b.Name}}
 	err = c.Manager.GetClient().Status().Patch(ctx, saved, client.RawPatch(types.JSONPatchType, patch))
+	c.Overlap.Wrote(overlapObject(saved), err)
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
 		return nil // the event of the other write causes another pass
 	}

@@ -59,7 +59,7 @@ func (r *run) abandon(ctx context.Context, unsent []creation, cause error) error
 	}
 	status := r.pool.Status.DeepCopy()
 	refund(&status.Rotation, paid)
-	if _, err := r.cluster.setStatus(ctx, r.pool, *status); err != nil && !apierrors.IsConflict(err) {
+	if _, err := r.setStatus(ctx, *status); err != nil && !apierrors.IsConflict(err) {
 		return errors.Join(cause, err)
 	}
 	return cause
@@ -77,7 +77,7 @@ func (r *run) skipTakenName(ctx context.Context, p *v1alpha1.Proxy, failed error
 	}
 	status := r.pool.Status.DeepCopy()
 	status.LastOrdinal = max(status.LastOrdinal, ordinalOf(namePrefix(r.pool), p))
-	pool, err := r.cluster.setStatus(ctx, r.pool, *status)
+	pool, err := r.setStatus(ctx, *status)
 	if err == nil {
 		r.pool = pool
 	}

@@ -41,6 +41,8 @@ type input struct {
 	RejectedGeneration int64
 	// Unowned are the Proxies that come from a pool of this name, and that no pool controls.
 	Unowned []*v1alpha1.Proxy
+	// HasProvider reports whether this installation can use a provider for the pool.
+	HasProvider func(name string) bool
 	// Admitted has the results of the dry runs that earlier plans asked for.
 	Admitted admittedSpecs
 	// Hold asks for a plan without writes to members, because one has just failed.
@@ -131,6 +133,7 @@ func (d *decision) readMembers() {
 	for i, p := range d.Members {
 		d.status.LastOrdinal = max(d.status.LastOrdinal, ordinalOf(prefix, p))
 		m := newMember(p, d.Uses[i])
+		m.hasProvider = d.HasProvider(p.Spec.Provider)
 		if !p.DeletionTimestamp.IsZero() {
 			if m.everReady() {
 				d.instances[p.Spec.Provider]++

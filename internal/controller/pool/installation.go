@@ -74,6 +74,7 @@ func (d *decision) otherInstallation() explanation {
 	}
 	return explanation{v1alpha1.PoolReasonOtherInstallation, fmt.Sprintf(
 		"the pool neither replaces nor deletes these members, because their instances belong to installation %q and not to %q: %s; "+
+			"if both watch this namespace, restrict one with --namespace; "+
 			"if the operator was reinstalled, start it with --installation-id=%s; "+
 			"if this cluster is a clone, delete the members, which leaves their instances running",
 		owner, d.Installation, listNames(names), owner)}

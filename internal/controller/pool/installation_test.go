@@ -131,3 +131,15 @@ func TestInstallation_AfterAnUpgradeARolloutWaitsUntilTheInstancesAreLookedUp(t 
 	w.settle()
 	want(t, "members with the new image", w.count(hasImage("new")), 2)
 }
+
+// The cloud reports the provider "missing" as not configured, as an installation without it would.
+func TestInstallation_AnotherInstallationsReportIsNoFailureOfAPlacement(t *testing.T) {
+	for _, hasProvider := range []bool{false, true} {
+		w := newWorld(t, `{replicas: 2, template: {spec: {provider: missing}}}`)
+		w.r.HasProvider = func(string, string) bool { return hasProvider }
+		w.run(time.Minute)
+		if failure := w.pool.Status.Placements[0].Failure; (failure == nil) != hasProvider {
+			t.Errorf("hasProvider=%t: the placement has the failure %+v", hasProvider, failure)
+		}
+	}
+}

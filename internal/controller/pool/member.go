@@ -52,6 +52,8 @@ type member struct {
 	placement *placement
 	cause     cause
 	ownership ownership
+	// hasProvider says that this installation can use the member's provider.
+	hasProvider bool
 	// staleCheck says that its health check is not the template's.
 	staleCheck bool
 	// needsDryRun says that admission may be the reason for staleCheck.
@@ -110,6 +112,10 @@ func (m *member) current() bool {
 
 // refused reports whether the provider has refused to create the instance of a new member.
 func (m *member) refused() bool {
+	if m.provisioned.Reason == v1alpha1.ReasonProviderNotConfigured && m.hasProvider {
+		return false // Another installation has written that, or the provider has just been added.
+	}
+
 	switch m.provisioned.Reason {
 	case v1alpha1.ReasonQuotaExceeded, v1alpha1.ReasonPermanentError, v1alpha1.ReasonProviderUnavailable, v1alpha1.ReasonProviderNotConfigured,
 		v1alpha1.ReasonOpenProxyRefused, v1alpha1.ReasonScopeMismatch, v1alpha1.ReasonConflict:

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/overlap"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 )
@@ -43,7 +44,7 @@ type Recorder interface {
 	PoolGone(key types.NamespacedName)
 }
 
-// Reconciler reconciles ProxyPools. All exported fields except WithinTerm are required.
+// Reconciler reconciles ProxyPools. All exported fields except WithinTerm, HasProvider and Overlap are required.
 type Reconciler struct {
 	Settings
 	Ledger  Ledger
@@ -54,6 +55,10 @@ type Reconciler struct {
 	Leading func() bool
 	// WithinTerm returns a child of ctx that ends when this process may no longer act.
 	WithinTerm func(ctx context.Context) (context.Context, context.CancelFunc)
+	// HasProvider reports whether this installation can use a provider in a namespace. It must not block.
+	HasProvider func(namespace, provider string) bool
+	// Overlap says when to leave a pool to another installation. It needs HasProvider.
+	Overlap *overlap.Guard
 
 	mu sync.Mutex
 	// cluster is nil while ProxyPools cannot be watched.
@@ -136,6 +141,10 @@ func (r *run) reconcile(ctx context.Context) (again time.Duration, err error) {
 	}
 	if err := r.read(ctx, false); err != nil {
 		return 0, err
+	}
+	if wait := r.waitForOtherInstallation(); wait > 0 {
+		r.forget(r.key)
+		return min(wait, resync), nil
 	}
 	if r.settled() {
 		if p := r.decide(); p.actions() == 0 {
@@ -223,7 +232,7 @@ func (r *run) next() time.Duration {
 }
 
 func (r *run) decide() plan {
-	in := input{Settings: r.Settings, Pool: r.pool, Members: r.members, Unowned: r.unowned, Now: r.Clock.Now()}
+	in := input{Settings: r.Settings, Pool: r.pool, Members: r.members, Unowned: r.unowned, HasProvider: r.hasProvider, Now: r.Clock.Now()}
 	names := make([]string, len(r.members))
 	for i, p := range r.members {
 		names[i] = p.Name
@@ -273,7 +282,7 @@ func (r *run) remember(use func(*memory)) {
 // apply writes the status and then the members.
 func (r *run) apply(ctx context.Context, p plan) error {
 	if before := r.pool.Status; p.actions() > 0 || !equality.Semantic.DeepEqual(before, p.status) {
-		pool, err := r.cluster.setStatus(ctx, r.pool, p.status)
+		pool, err := r.setStatus(ctx, p.status)
 		if err != nil {
 			return err
 		}

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/overlap"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
@@ -75,7 +76,7 @@ type Intervals struct {
 	Drain time.Duration
 }
 
-// Reconciler reconciles Proxies. Metrics and the functions are optional, and all other fields are required.
+// Reconciler reconciles Proxies. Metrics, Overlap and the functions are optional, and all other fields are required.
 type Reconciler struct {
 	// AllowTenantTrust is true if the operator honors the CA certificates that users set in a Proxy's spec.endpoint.siteCA.
 	AllowTenantTrust bool
@@ -113,6 +114,8 @@ type Reconciler struct {
 	FleetIsStale func() bool
 	// SecretsAreStale reports whether CloudInit or Auth may be out of date. It must not block.
 	SecretsAreStale func() bool
+	// Overlap says when to leave a Proxy to another installation.
+	Overlap *overlap.Guard
 	// Random returns numbers in [0,1) that add jitter to requeue delays. It defaults to rand.Float64.
 	Random func() float64
 
@@ -210,6 +213,9 @@ func (ps *pass) run(ctx context.Context) (ctrl.Result, error) {
 		return inSpan(ctx, spanDelete, ps.deletion)
 	case ps.p.Managed():
 		return inSpan(ctx, spanManaged, ps.managed)
+	}
+	if wait := ps.r.Overlap.WaitIfContested(overlapObject(ps.base)); wait > 0 {
+		return requeueAfter(wait), nil
 	}
 	return ps.commit(ctx, ps.external(ctx))
 }

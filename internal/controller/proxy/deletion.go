@@ -40,6 +40,9 @@ func (ps *pass) deletion(ctx context.Context) (ctrl.Result, error) {
 
 // tearDown chooses the next step in draining and deleting the instance of a Proxy that is being deleted.
 func (ps *pass) tearDown(ctx context.Context) outcome {
+	if wait := ps.waitForOwner(); wait > 0 {
+		return finish(requeueAfter(wait))
+	}
 	ps.p.Status.ReplacingSince = nil // a deleted Proxy no longer counts against the limit on concurrent replacements
 	if !ps.configured {
 		if ps.p.Status.Instance == nil {
@@ -54,6 +57,9 @@ func (ps *pass) tearDown(ctx context.Context) outcome {
 	if ps.observe(ctx); busy(ps.err) {
 		ps.stageQueuedDeletion()
 		return ps.requeueBusy()
+	}
+	if wait := ps.waitForOwner(); wait > 0 {
+		return finish(requeueAfter(wait))
 	}
 	if since := ps.p.DeletionTimestamp.Time; mayServe(ps.observed, ps.p.Status.IP) {
 		if left := ps.drainLeft(since); left > 0 {

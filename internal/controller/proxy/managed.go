@@ -43,6 +43,9 @@ func (ps *pass) managed(ctx context.Context) (ctrl.Result, error) {
 // observeAndAct observes the instance and chooses the next step. It skips the observation if the provider is not configured, or if the
 // Proxy is still just waiting for a replacement slot or for leases to end.
 func (ps *pass) observeAndAct(ctx context.Context) outcome {
+	if wait := ps.waitForOwner(); wait > 0 {
+		return finish(requeueAfter(wait))
+	}
 	if !ps.configured {
 		return ps.unmanaged()
 	}
@@ -54,6 +57,9 @@ func (ps *pass) observeAndAct(ctx context.Context) outcome {
 		return o
 	}
 	ps.observe(ctx)
+	if wait := ps.waitForOwner(); wait > 0 {
+		return finish(requeueAfter(wait))
+	}
 	return ps.act(ctx)
 }
 

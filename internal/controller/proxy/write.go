@@ -116,6 +116,7 @@ func (ps *pass) patchStatus(ctx context.Context) error {
 	_, err = inSpan(ctx, spanStatus, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, ps.r.Client.Status().Patch(ctx, ps.p, patch)
 	})
+	ps.r.Overlap.Wrote(overlapObject(ps.p), err)
 	if err != nil {
 		return fmt.Errorf("writing the status: %w", err)
 	}

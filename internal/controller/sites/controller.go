@@ -25,6 +25,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/optional"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/overlap"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/sitestatus"
@@ -66,6 +67,8 @@ type Controller struct {
 	// Leading reports whether this process may write now. It must not block.
 	Leading   func() bool
 	Informers optional.Informers
+	// Overlap says when to leave a status to another installation.
+	Overlap *overlap.Guard
 
 	catalog catalog
 }
@@ -187,6 +190,11 @@ func (c *Controller) writeStatuses(ctx context.Context, paced pacings) (reconcil
 		if equality.Semantic.DeepEqual(status, r.status) {
 			continue
 		}
+		seen := overlap.Object{Kind: v1alpha1.KindSite, NamespacedName: r.key(), Version: r.resourceVersion, Generation: r.generation, Status: &r.status}
+		if c.Overlap.WaitIfContested(seen) > 0 {
+			reconciling = true
+			continue
+		}
 		writes.Go(func() error {
 			if !c.Leading() {
 				return errNotLeading
@@ -213,6 +221,7 @@ func (c *Controller) writeStatus(ctx context.Context, r *record, status v1alpha1
 	}
 	s := &v1alpha1.Site{ObjectMeta: metav1.ObjectMeta{Namespace: r.spec.Namespace, Name: r.spec.Name}}
 	err = c.Manager.GetClient().Status().Patch(ctx, s, client.RawPatch(types.JSONPatchType, patch))
+	c.Overlap.Wrote(overlap.ObjectOf(v1alpha1.KindSite, s, &s.Status), err)
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
 		return nil // the event of the other write causes another pass
 	}
