@@ -40,15 +40,18 @@ type usageStore struct {
 	t              *testing.T
 	clock          *clocktesting.FakeClock
 	daily, monthly *budget.Spec
-	stop           func()
+	// perRequest covers requests that the vendor may not bill.
+	perRequest *budget.Spec
+	stop       func()
 }
 
 // openUsageStore takes the value of --lease-store, so that the operator also has to find the store where the release has put it.
 func openUsageStore(t *testing.T, url string, now time.Time) *usageStore {
 	s := &usageStore{
 		t: t, clock: clocktesting.NewFakeClock(now),
-		daily:   &budget.Spec{ID: "uid-daily", Period: budget.Day, Measure: budget.Cost, Limit: int64(20 * money.Unit)},
-		monthly: &budget.Spec{ID: "uid-monthly", Period: budget.Month, Measure: budget.Bytes, Limit: 50_000},
+		daily:      &budget.Spec{ID: "uid-daily", Period: budget.Day, Measure: budget.Cost, Limit: int64(20 * money.Unit)},
+		monthly:    &budget.Spec{ID: "uid-monthly", Period: budget.Month, Measure: budget.Bytes, Limit: 50_000},
+		perRequest: &budget.Spec{ID: "uid-per-request", Period: budget.Day, Measure: budget.Cost, Limit: int64(20 * money.Unit)},
 	}
 	options, err := operator.ParseFlags("--lease-store=" + url)
 	must(t, err)
@@ -58,7 +61,7 @@ func openUsageStore(t *testing.T, url string, now time.Time) *usageStore {
 		Owner: provider.Owner{Installation: "sample", Cluster: "sample"},
 	})
 	must(t, err)
-	s.Budgets.SetBudgets([]*budget.Spec{s.daily, s.monthly})
+	s.Budgets.SetBudgets([]*budget.Spec{s.daily, s.monthly, s.perRequest})
 	s.stop = background(t, s.Keeper.Start)
 	eventually.True(t, "the usage store being loaded", func() bool {
 		_, known := s.Budgets.Status(s.daily, now)
@@ -94,6 +97,13 @@ func (s *usageStore) settle(gateway, place string, total budget.Spend) budget.Al
 	return s.Budgets.Settle(gateway, reported, false, s.clock.Now())[s.monthly.ID]
 }
 
+// settlePending reports a fixed total for the Budget perRequest, and the price of the requests
+// whose responses are still pending.
+func (s *usageStore) settlePending(price money.Amount) {
+	reported := []budget.Spending{{Budget: s.perRequest.ID, Total: spend(1), Pending: price}}
+	s.Budgets.Settle("gateway", reported, false, s.clock.Now())
+}
+
 // rent makes the fleet one proxy with an hourly price.
 func (s *usageStore) rent() {
 	p := &fleet.Proxy{Key: named("rented"), Mode: v1alpha1.ModeExternal, Endpoint: fleet.Endpoint{Host: "rented.test"}}
@@ -110,6 +120,7 @@ func fillUsageStore(t *testing.T, url string) {
 	s.clock.Step(usageSpan)
 	s.Archive.Add("news-crawler", "news.example", "crawl/source/acme", figures(3))
 	s.settle("gateway", "place", spend(3))
+	s.settlePending(2 * money.Unit)
 }
 
 // keepForACentury writes the entries of a file again, because the file store expires them by the real clock.
@@ -153,6 +164,7 @@ func checkUsageStore(t *testing.T, r release, url string) {
 	s := openUsageStore(t, url, sampleTime().Add(usageSpan+10*time.Second))
 	s.checkSpending("after the load")
 	s.checkGateway()
+	s.checkPendingPrice(r)
 	s.checkUsage(r)
 	s.checkEarlierDay(r)
 }
@@ -185,6 +197,24 @@ func (s *usageStore) checkGateway() {
 	}
 	s.settle("gateway", "", spend(3))
 	s.checkSpending("after the gateway has repeated its report")
+}
+
+// checkPendingPrice checks that a pending price counts as spent, and that the gateway's next report
+// can still take it back.
+func (s *usageStore) checkPendingPrice(r release) {
+	withoutPendingPrices := []string{"d928ec2", "3900f45b", "dc8f7f57", "f1c54f7e"}
+	if slices.Contains(withoutPendingPrices, filepath.Base(string(r))) {
+		return
+	}
+
+	if got, _ := s.Budgets.Status(s.perRequest, s.clock.Now()); got.Spent.Cost != 3*money.Unit {
+		s.t.Errorf("with the pending price, the Budget has spent %+v, want a cost of 3", got.Spent)
+	}
+
+	s.settlePending(0)
+	if got, _ := s.Budgets.Status(s.perRequest, s.clock.Now()); got.Spent != spend(1) {
+		s.t.Errorf("without the pending price, the Budget has spent %+v, want %+v", got.Spent, spend(1))
+	}
 }
 
 func (s *usageStore) checkUsage(r release) {

@@ -160,7 +160,8 @@ func TestDataDirectory_WriteSample(t *testing.T) {
 		echo demo:demo-password | epx create vendor rotating --preset oxylabs --endpoint "$ROTATING_VENDOR" --credentials-file - \
 			--probe-url "$ORIGIN/" --price-per-gb 4 --budget 20/day
 		echo demo:demo-password | epx create vendor unblocker --preset oxylabs --endpoint "$ROTATING_VENDOR" --credentials-file - \
-			--probe-url "$ORIGIN/" --price-per-request 0.0015 --header 'Vendor-Geolocation: DE'
+			--probe-url "$ORIGIN/" --price-per-request 0.0015 --header 'Vendor-Geolocation: DE' \
+			--account-limited 429 --site-limited 503 --free-errors --response-timeout 3m
 		kubectl annotate proxy unblocker crawl.example.com/tolerate-outage=true
 		epx create token agent --allow-host shop.example --deny-host ads.shop.example --attr name=pooled --observer
 		epx create token team --namespace default
