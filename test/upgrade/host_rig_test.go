@@ -57,14 +57,16 @@ type host struct {
 	cloud *gcpemulator.Server
 }
 
-// eachRelease runs test for the commits that count as released.
+// releases has the commits that count as released, from the oldest.
+var releases = []string{"c9625f6", "95653cd", "d928ec2", "3900f45b", "dc8f7f57", "a33de8e8", "f1c54f7e", "b67b3b75"}
+
+// eachRelease runs test for each release.
 func eachRelease(t *testing.T, test func(t *testing.T, release string)) {
 	eachReleaseSince(t, "c9625f6", test)
 }
 
 // eachReleaseSince leaves out the releases before first.
 func eachReleaseSince(t *testing.T, first string, test func(t *testing.T, release string)) {
-	releases := []string{"c9625f6", "95653cd", "d928ec2", "3900f45b", "dc8f7f57", "a33de8e8", "f1c54f7e", "b67b3b75"}
 	for _, release := range releases[slices.Index(releases, first):] {
 		t.Run(release, func(t *testing.T) { test(t, release) })
 	}

@@ -16,20 +16,28 @@ import (
 )
 
 // A gateway reports limits, and the operator learns their rates. A downgrade puts the new gateway beside the release's operator.
-func TestUpgrade_RatesAreLearnedWithEitherProgramOfTheLastRelease(t *testing.T) {
+func TestUpgrade_RatesAreLearnedWithEitherProgramOfARelease(t *testing.T) {
 	tier.Full(t, "builds the release")
+	eachReleaseSince(t, "f1c54f7e", upgradeWhileLearning)
+}
+
+func upgradeWhileLearning(t *testing.T, release string) {
 	ca := writeKeyPair(t)
-	h, upgrade := startReleaseWithGateway(t, "f1c54f7e", "--inspect-ca-cert-file="+ca+"/tls.crt", "--inspect-ca-key-file="+ca+"/tls.key")
+	h, upgrade := startReleaseWithGateway(t, release, "--inspect-ca-cert-file="+ca+"/tls.crt", "--inspect-ca-key-file="+ca+"/tls.key")
 	probed, local := startSite(t, "127.0.0.1"), fmt.Sprintf("provider: host, port: %d", h.port)
 	createProxies(h.sh, probed, map[string]string{"a": local, "b": local})
 	released := startGateway(h, probed, "released.log")
 	released.awaitPage(",inspect", probed)
-	h.sh.run(`go build -o "$1/new-gateway" ./cmd/egress-gateway && mv "$1/new-gateway" "$1/bin/egress-gateway"`, h.dir)
-	current := startGateway(h, probed, "current.log")
-	current.awaitPage(",inspect", probed)
 
-	current.crawlsALimitedSite("id=1")
-	current.crawlsALimitedSite("")
+	// A downgrade goes back only one release.
+	if release == releases[len(releases)-1] {
+		h.sh.run(`go build -o "$1/new-gateway" ./cmd/egress-gateway && mv "$1/new-gateway" "$1/bin/egress-gateway"`, h.dir)
+		current := startGateway(h, probed, "current.log")
+		current.awaitPage(",inspect", probed)
+		current.crawlsALimitedSite("id=1")
+		current.crawlsALimitedSite("")
+	}
+
 	upgrade()
 	released.awaitPage(",inspect", probed)
 	released.crawlsALimitedSite("id=2")
