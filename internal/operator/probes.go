@@ -34,7 +34,7 @@ func (a *app) serveProbes(ctx context.Context, synced <-chan struct{}) error {
 		return nil
 	}
 	return servePort(ctx, a.mgr, probesFlag, a.o.probesAddress, nil, probes(func() error {
-		unread := ""
+		var unread string
 		switch {
 		case !isClosed(synced):
 			unread = "the Proxies and their Secrets"

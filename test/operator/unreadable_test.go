@@ -180,6 +180,7 @@ func TestOutage_AnAPIServerThatBrieflyDeniesEverythingMakesNoKindIgnored(t *test
 }
 
 func TestOutage_ARestoredAPIServerIsReadAgain(t *testing.T) {
+	tier.Full(t, "it waits for a new list")
 	t.Parallel()
 	x := newLinkedCrawl(t, 47)
 	x.add("kept", x.localProxy())
