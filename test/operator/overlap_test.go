@@ -80,9 +80,10 @@ func TestOverlap_ADefaultInstallationLeavesTheObjectsOfANamespacedOneAlone(t *te
 	budget := x.createBudget("paid", `{selector: {kind: paid}, period: Month, maxBytes: 1G}`)
 	t.Cleanup(func() { x.removeSitesAndBudgets() })
 
+	poolVersion := pool.ResourceVersion
 	n := x.startNeighbour(noProviders, "--inspect-allow-tenant-trust", "--lease-store=file://"+t.TempDir()+"/leases")
 	x.awaitQuiet(n)
-	x.awaitPool(pool, "is still Ready", func(members []v1alpha1.Proxy) bool { return pool.Status.LastOrdinal == 2 })
+	x.awaitPool(pool, "has not changed", func([]v1alpha1.Proxy) bool { return pool.ResourceVersion == poolVersion })
 	x.allReady()
 	x.awaitBudgetReasons(budget, "Available", "InUse", "NoLeaseStore")
 	if warnings := strings.Count(n.log.String(), overlapWarning); warnings != 1 || n.writes.Load() > 30 || x.operator.says(overlapWarning) {

@@ -41,6 +41,9 @@ type Signs struct {
 	Managed bool
 	// SpecObserved says that the status is about the current spec.
 	SpecObserved bool
+	// HasMembers says that the object is a pool with instances. It waits longer than its members, whose
+	// reports reveal an owner without making anything look not Ready.
+	HasMembers bool
 }
 
 // Guard says how long a controller must leave an object to another installation. Its methods are safe
@@ -105,7 +108,7 @@ func (g *Guard) WaitForOwner(o Object, signs Signs) time.Duration {
 		g.warn(o, now)
 	}
 
-	wait := h.waitForOwner(ownerIsKnown, signs.SpecObserved, now)
+	wait := h.waitForOwner(ownerIsKnown, signs, now)
 	if ownerIsKnown && wait > 0 {
 		g.owners[key] = now
 	} else {

@@ -101,12 +101,14 @@ func (h *history) contested(limit int, now time.Time) bool {
 }
 
 // waitForOwner returns how long to leave the object to an owner.
-func (h *history) waitForOwner(ownerIsKnown, specObserved bool, now time.Time) time.Duration {
+func (h *history) waitForOwner(ownerIsKnown bool, signs Signs, now time.Time) time.Duration {
 	quiet := now.Sub(h.changedAt)
 	switch {
+	case !ownerIsKnown && signs.HasMembers:
+		return max(0, 2*quietTime-quiet)
 	case !ownerIsKnown:
 		return max(0, quietTime-quiet)
-	case specObserved:
+	case signs.SpecObserved:
 		return firstHold // The caller asks again then, because the owner may have been forgotten.
 	}
 	return max(0, knownOwnerTime-quiet)

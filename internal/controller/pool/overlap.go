@@ -40,7 +40,8 @@ func (r *run) waitForOtherInstallation() time.Duration {
 		return 0
 	}
 	return r.Overlap.WaitForOwner(overlapObject(r.pool), overlap.Signs{
-		Provider: providers[0], Managed: hasInstance, SpecObserved: r.pool.Status.ObservedGeneration == r.pool.Generation,
+		Provider: providers[0], Managed: hasInstance, HasMembers: hasInstance,
+		SpecObserved: r.pool.Status.ObservedGeneration == r.pool.Generation,
 	})
 }
 

@@ -51,6 +51,8 @@ type proxyMemory struct {
 	// removalFailureWritten is the time of the last message-only status write that reported a newly failing deletion. It rate-limits such
 	// writes.
 	removalFailureWritten time.Time
+	// foreignInstance says that the instance had another installation's ID when it was last seen.
+	foreignInstance bool
 }
 
 // attemptKey identifies one creation request by the attempt number and request time in the status.

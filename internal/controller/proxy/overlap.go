@@ -18,7 +18,7 @@ func (ps *pass) waitForOwner() time.Duration {
 	status := &ps.base.Status
 	// A provider that no longer allows the namespace still deletes the instance that it has created.
 	lacksProvider := !ps.configured || !ps.handle.Allowed(ps.key.Namespace) && status.Instance == nil
-	if !lacksProvider && provider.OtherInstallation(ps.err) == "" {
+	if !lacksProvider && !ps.instanceWasForeign() {
 		return 0
 	}
 
@@ -28,4 +28,23 @@ func (ps *pass) waitForOwner() time.Duration {
 		Managed:      status.Instance != nil || provisioned != nil && provisioned.Reason != v1alpha1.ReasonProviderNotConfigured,
 		SpecObserved: status.ObservedGeneration == ps.base.Generation,
 	})
+}
+
+// instanceWasForeign reports whether the instance had another installation's ID when it was last seen.
+// Its owner must still get the time to replace it or to remove the finalizer once it is gone.
+func (ps *pass) instanceWasForeign() (foreign bool) {
+	if ps.observed == "" {
+		return false
+	}
+
+	ps.r.memory.with(ps.key, func(e *proxyMemory) {
+		switch {
+		case provider.OtherInstallation(ps.err) != "":
+			e.foreignInstance = true
+		case ps.err == nil && ps.inst != nil && ps.inst.Identity != "":
+			e.foreignInstance = false
+		}
+		foreign = e.foreignInstance
+	})
+	return foreign
 }
