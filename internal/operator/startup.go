@@ -104,7 +104,13 @@ func (a *app) run(ctx context.Context, started <-chan struct{}) error {
 	defer reporting.Wait()
 	running, stopReporting := context.WithCancel(ctx)
 	defer stopReporting()
-	reporting.Go(func() { a.caches.Report(running, a.mgr.GetLogger().WithName("caches"), a.caches.effect) })
+	effect := func(kind string) string {
+		if !isClosed(started) {
+			return "this replica neither serves nor leads until it has read them"
+		}
+		return a.caches.effect(kind)
+	}
+	reporting.Go(func() { a.caches.Report(running, a.mgr.GetLogger().WithName("caches"), effect) })
 
 	ended := make(chan error, 1)
 	go func() { ended <- a.mgr.Start(ctx) }()

@@ -167,6 +167,11 @@ func TestPool_AnOperatorThatCannotWatchPoolsSaysSoOnceAndRecovers(t *testing.T) 
 	for name, spoil := range map[string]func(*http.Request){
 		"no CRD":        func(r *http.Request) { r.URL.Path += "-absent" },
 		"no permission": func(r *http.Request) { r.Header.Set("Impersonate-User", "nobody") },
+		"no permission to watch": func(r *http.Request) {
+			if r.URL.Query().Has("watch") {
+				r.Header.Set("Impersonate-User", "nobody")
+			}
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -167,8 +167,8 @@ func TestOutage_AnAPIServerThatBrieflyDeniesEverythingMakesNoKindIgnored(t *test
 
 	x.link.set(apiRefuses)
 	x.link.set(apiDeniesEverything)
-	eventually.True(t, "each kind has been denied several times", func() bool {
-		return min(x.link.denials("proxypools"), x.link.denials("sites"), x.link.denials("budgets")) >= 4
+	eventually.True(t, "the refusals have outlasted the watches' own retries", func() bool {
+		return min(x.link.denials("proxypools"), x.link.denials("sites"), x.link.denials("budgets")) >= 12
 	})
 	x.link.set(apiWorks)
 

@@ -10,6 +10,7 @@ import (
 	"github.com/go-logr/logr"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	toolscache "k8s.io/client-go/tools/cache"
 	"k8s.io/utils/clock"
@@ -103,19 +104,22 @@ func looksUnavailable(err error) bool {
 //
 // An API server that is starting denies everything until it has read the roles. So a refusal counts
 // only if it is repeated after a list of Proxies has worked.
-func (k Kind) check(ctx context.Context, api client.Reader) error {
+func (k Kind) check(ctx context.Context, mgr manager.Manager) error {
+	api, err := client.NewWithWatch(mgr.GetConfig(), client.Options{HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper()})
+	if err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	list := func(objects client.ObjectList) error {
-		return api.List(ctx, objects, client.InNamespace(k.Namespace), client.Limit(1))
-	}
 
-	err := list(k.List)
-	if !looksUnavailable(err) || list(&v1alpha1.ProxyList{}) != nil {
+	if !looksUnavailable(k.listAndWatch(ctx, api)) {
+		return nil
+	}
+	if proxiesWork := api.List(ctx, &v1alpha1.ProxyList{}, client.InNamespace(k.Namespace), client.Limit(1)) == nil; !proxiesWork {
 		return nil
 	}
 
-	err = list(k.List)
+	err = k.listAndWatch(ctx, api)
 	switch {
 	case apierrors.IsForbidden(err):
 		k.Informers.SetDenied(k.Object, err)
@@ -127,9 +131,23 @@ func (k Kind) check(ctx context.Context, api client.Reader) error {
 	return unavailableError{err}
 }
 
+// listAndWatch makes both requests that an informer needs, without reading many objects.
+func (k Kind) listAndWatch(ctx context.Context, api client.WithWatch) error {
+	if err := api.List(ctx, k.List, client.InNamespace(k.Namespace), client.Limit(1)); err != nil {
+		return err
+	}
+
+	from := &metav1.ListOptions{ResourceVersion: k.List.GetResourceVersion()}
+	events, err := api.Watch(ctx, k.List, &client.ListOptions{Namespace: k.Namespace, Raw: from})
+	if err == nil {
+		events.Stop()
+	}
+	return err
+}
+
 // watchOnce runs a cache until ctx ends or the kind becomes unavailable.
 func (k Kind) watchOnce(ctx context.Context, mgr manager.Manager, use Use) error {
-	if err := k.check(ctx, mgr.GetAPIReader()); err != nil {
+	if err := k.check(ctx, mgr); err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancelCause(ctx)
@@ -140,7 +158,7 @@ func (k Kind) watchOnce(ctx context.Context, mgr manager.Manager, use Use) error
 		DefaultWatchErrorHandler: func(ctx context.Context, reflector *toolscache.Reflector, err error) {
 			if !looksUnavailable(err) {
 				toolscache.DefaultWatchErrorHandler(ctx, reflector, err)
-			} else if confirmed := k.check(ctx, mgr.GetAPIReader()); confirmed != nil {
+			} else if confirmed := k.check(ctx, mgr); confirmed != nil {
 				stop(confirmed)
 			}
 		},

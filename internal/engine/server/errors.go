@@ -42,6 +42,16 @@ func notLeader() *apiError {
 	return &apiError{http.StatusServiceUnavailable, "not_leader", "this replica is not the leader or is still starting; reconnect and retry"}
 }
 
+// notServing is notLeader with the kinds that cannot be read. A leader that has never read the Sites
+// or Budgets serves no status, so this is the only place for that reason.
+func notServing(unreadable []UnreadableKind) *apiError {
+	err := notLeader()
+	for _, kind := range unreadable {
+		err.message += "; it cannot read " + kind.Kind + " objects from Kubernetes, and its log says why"
+	}
+	return err
+}
+
 func proxyGone() *apiError {
 	return &apiError{http.StatusGone, "proxy_gone", "the leased proxy was replaced or deleted, or your token no longer has access to it; request a new lease"}
 }

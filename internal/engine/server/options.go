@@ -159,6 +159,9 @@ func (o *Options) complete() error {
 	if o.Leading == nil {
 		o.Leading = func() bool { return true }
 	}
+	if o.Unreadable == nil {
+		o.Unreadable = func() []UnreadableKind { return nil }
+	}
 	if o.CutOffSince == nil {
 		o.CutOffSince = func() time.Time { return time.Time{} }
 	}

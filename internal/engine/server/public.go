@@ -82,7 +82,7 @@ func (s *publicAPI) routes() handler {
 				x.Header().Set("Allow", allow)
 				x.fail(&apiError{http.StatusMethodNotAllowed, "method_not_allowed", "this path supports only these methods: " + allow})
 			case standby && !s.o.Leading():
-				x.fail(notLeader())
+				x.fail(notServing(s.o.Unreadable()))
 				if pattern == "/v1/leases" && r.Method == http.MethodPost {
 					countLeaseRequest(s.o, x, OutcomeNotLeader)
 				}

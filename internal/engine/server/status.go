@@ -62,10 +62,6 @@ func (s *trafficRoutes) getStatus(x *exchange, _ *http.Request) {
 
 // unreadableFor gives the errors only to an observer, because they can name objects of any namespace.
 func (s *trafficRoutes) unreadableFor(pr *Principal) []UnreadableKind {
-	if s.o.Unreadable == nil {
-		return nil
-	}
-
 	var kinds []UnreadableKind
 	for _, kind := range s.o.Unreadable() {
 		kind.Since = kind.Since.UTC().Truncate(time.Second)

@@ -2,6 +2,7 @@ package server
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 )
 
@@ -18,5 +19,17 @@ func TestStatus_OnlyAnObserverLearnsWhyAKindCannotBeRead(t *testing.T) {
 		if len(got.Unreadable) != 1 || got.Unreadable[0].Effect != secrets.Effect || got.Unreadable[0].Error != wantError {
 			t.Errorf("%s sees %+v", token, got.Unreadable)
 		}
+	}
+}
+
+func TestStatus_AReplicaThatDoesNotServeNamesTheKindsThatItCannotRead(t *testing.T) {
+	f := newFixture(t, func(o *Options) {
+		o.Leading = func() bool { return false }
+		o.Unreadable = func() []UnreadableKind { return []UnreadableKind{{Kind: "Site", Error: "cannot decrypt other/name"}} }
+	})
+
+	text := f.want(t, http.StatusServiceUnavailable, http.MethodGet, "/v1/status", "").text
+	if !strings.Contains(text, "cannot read Site objects") || strings.Contains(text, "other/name") {
+		t.Errorf("the response is %s", text)
 	}
 }

@@ -2,6 +2,7 @@ package freshness
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -28,14 +29,14 @@ func (t *Tracker) Report(ctx context.Context, log logr.Logger, effect func(kind 
 		case <-poll.C:
 		}
 
-		stale := t.lastinglyStale()
+		problems := t.Problems()
 		for kind := range logged {
-			if _, found := stale[kind]; !found {
+			if !slices.ContainsFunc(problems, func(p Problem) bool { return p.Kind == kind }) {
 				delete(logged, kind)
 				log.Info("objects of a kind are no longer stale", "kind", kind)
 			}
 		}
-		for kind, p := range stale {
+		for kind, p := range t.lastinglyStale() {
 			if time.Since(logged[kind]) >= reminder {
 				logged[kind] = time.Now()
 				log.Error(p.Cause, "objects of a kind cannot be read from the API server",

@@ -20,6 +20,9 @@ const (
 	// minRetry and maxRetry bound the pause before a request is repeated, without its jitter.
 	minRetry = time.Second
 	maxRetry = 30 * time.Second
+	// maxStartupRefusals is how many refusals in a row are taken for those of an API server that has
+	// started, but has not read its roles and CRDs yet.
+	maxStartupRefusals = 8
 )
 
 var errNoResponse = errors.New("the API server has not responded")
@@ -38,9 +41,14 @@ func send[T any](ctx context.Context, cancel context.CancelCauseFunc, timeout ti
 // repeat makes a request until the API server is there to take it, or until ctx ends. The informer
 // would repeat it too, but with a backoff that grows to a minute while the API server comes and goes.
 func repeat[T any](ctx context.Context, request func() (T, error)) (T, error) {
-	for {
+	for refusals := 0; ; {
 		result, err := request()
-		if !isUnavailable(err) {
+		switch {
+		case isUnavailable(err):
+			refusals = 0
+		case isRefusal(err) && refusals < maxStartupRefusals:
+			refusals++
+		default:
 			return result, err
 		}
 
@@ -67,6 +75,10 @@ func isUnavailable(err error) bool {
 	}
 	code := status.Status().Code
 	return code == http.StatusTooManyRequests || code == http.StatusBadGateway || code == http.StatusServiceUnavailable
+}
+
+func isRefusal(err error) bool {
+	return apierrors.IsUnauthorized(err) || apierrors.IsForbidden(err) || apierrors.IsNotFound(err)
 }
 
 // isBrokenStream reports whether the client has made up the error of a watch, because it could not

@@ -41,6 +41,8 @@ type listing struct {
 
 var errRestored = errors.New("the API server was restored from a backup, so all objects are being read again")
 
+var errExpired = errors.New("the watch has expired, as after a restart of the API server, and a new list follows within a minute")
+
 // errRelist is the error that makes an informer list again, without logging a failure.
 func errRelist() error { return apierrors.NewResourceExpired("the objects must be listed again") }
 
@@ -203,7 +205,11 @@ func (s *source) observe(ctx context.Context, e watch.Event) (keep bool) {
 
 	if e.Type == watch.Error {
 		err := apierrors.FromObject(e.Object)
-		s.broken(ctx, err)
+		if apierrors.IsResourceExpired(err) {
+			s.broken(ctx, errExpired)
+		} else {
+			s.broken(ctx, err)
+		}
 		// After an error, the informer backs off and lists again. A broken stream only needs to resume.
 		return !isBrokenStream(err)
 	}

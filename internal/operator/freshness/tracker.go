@@ -51,10 +51,11 @@ func kindOf(object runtime.Object) string { return reflect.TypeOf(object).Elem()
 
 // SetDenied notes why the operator may not read the kind of object. A nil error ends that.
 func (t *Tracker) SetDenied(object runtime.Object, err error) {
+	kind := kindOf(object)
+	since := cmp.Or(t.lastinglyStale()[kind].Since, time.Now())
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
-
-	kind := kindOf(object)
 	if err == nil {
 		delete(t.denied, kind)
 		return
@@ -62,7 +63,7 @@ func (t *Tracker) SetDenied(object runtime.Object, err error) {
 
 	problem, known := t.denied[kind]
 	if !known {
-		problem = Problem{Kind: kind, Since: time.Now()}
+		problem = Problem{Kind: kind, Since: since}
 	}
 	problem.Cause = err
 	if t.denied == nil {

@@ -43,6 +43,10 @@ func cannotDecrypt(context.Context) error { return apierrors.NewInternalError(er
 
 func isInitializing(context.Context) error { return apierrors.NewTooManyRequests("no key", 5) }
 
+func denies(context.Context) error {
+	return apierrors.NewForbidden(corev1.Resource("secrets"), "", errors.New("no role"))
+}
+
 func isDown(context.Context) error { return &url.Error{Op: "Get", Err: syscall.ECONNREFUSED} }
 
 func hang(ctx context.Context) error {
@@ -201,9 +205,10 @@ func TestAWatchResumesSoonAndWithoutAListAfterTheAPIServerHasComeAndGone(t *test
 		fault func(context.Context) error
 		limit time.Duration
 	}{
-		"refuses":         {isDown, 3 * time.Second},
-		"is initializing": {isInitializing, 9 * time.Second},
-		"is silent":       {hang, 23 * time.Second},
+		"refuses":           {isDown, 3 * time.Second},
+		"is initializing":   {isInitializing, 9 * time.Second},
+		"denies everything": {denies, 3 * time.Second},
+		"is silent":         {hang, 23 * time.Second},
 	} {
 		for outages := 1; outages < 20; outages++ {
 			synctest.Test(t, func(t *testing.T) {
@@ -301,20 +306,25 @@ func TestAFailingListIsReportedWithItsReasonAndRepeatedRarely(t *testing.T) {
 	}
 }
 
-func TestADeniedKindIsAProblemButNotStale(t *testing.T) {
+func TestADeniedKindStaysAProblemButIsNotStale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, began := newRig(t, true), time.Now()
-		r.set("old", "100", cannotDecrypt)
-		r.stop()
+		lines := make(chan string, 100)
+		go r.Report(t.Context(), funcr.New(func(_, line string) { lines <- line }, funcr.Options{}), func(string) string { return "" })
+		r.set("old", "100", denies)
+		pass(20 * time.Second)
+
 		r.SetDenied(&corev1.Secret{}, errors.New("first"))
+		r.stop()
 		pass(time.Minute)
 		r.SetDenied(&corev1.Secret{}, errors.New("second"))
-		if p := r.Problems(); r.IsStale("Secret") || len(p) != 1 || !p[0].Since.Equal(began) || p[0].Cause.Error() != "second" {
-			t.Errorf("the problems are %v, and the kind is stale: %t", p, r.IsStale("Secret"))
+		if p := r.Problems(); r.IsStale("Secret") || len(p) != 1 || !p[0].Since.Equal(began) || p[0].Cause.Error() != "second" || len(lines) != 1 {
+			t.Errorf("the problems are %v, with %d lines, and the kind is stale: %t", p, len(lines), r.IsStale("Secret"))
 		}
 
-		if r.SetDenied(&corev1.Secret{}, nil); len(r.Problems()) > 0 {
-			t.Errorf("the problems are still %v", r.Problems())
+		r.SetDenied(&corev1.Secret{}, nil)
+		if pass(time.Minute); len(r.Problems()) > 0 || len(lines) != 2 {
+			t.Errorf("in the end, the problems are %v, with %d lines", r.Problems(), len(lines))
 		}
 	})
 }
