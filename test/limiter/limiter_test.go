@@ -18,6 +18,8 @@ func TestEachLimiterRejectsForItsOwnTime(t *testing.T) {
 		{SlidingWindow(2, 10*time.Second), []float64{0, 0, 10, 6, 0, 0}},
 		{StrictWindow(2, 10*time.Second), []float64{0, 0, 10, 6, 0, 9}},
 		{Penalty(2, 5*time.Second), []float64{0, 0, 5, 5, 0, 0}},
+		{WithBlock(SlidingWindow(2, time.Second), 11*time.Second), []float64{0, 0, 11, 7, 1, 0}},
+		{WithGrowingBlock(SlidingWindow(2, time.Second), 5*time.Second, 12*time.Second), []float64{0, 0, 5, 10, 12, 12}},
 	} {
 		var got []float64
 		for _, at := range requests {

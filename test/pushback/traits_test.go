@@ -15,8 +15,8 @@ import (
 // What a limiter counts by.
 const byAddress, bySomeAddresses, byEverybody, byLogin, byNothing = "address", "some addresses", "everybody", "login", ""
 
-// What a limiter says in Retry-After.
-const saysNothing, saysTruth, saysFiveSeconds = "nothing", "the truth", "always 5 s"
+// What a limiter says in Retry-After. With saysQuota, it also says that a quota is used up, as express-rate-limit does.
+const saysNothing, saysTruth, saysFiveSeconds, saysQuota = "nothing", "the truth", "always 5 s", "a quota"
 
 // traits are those of a generated site, which could serve its crawl in about a minute. A status of 0 closes the connection.
 type traits struct {
@@ -111,6 +111,9 @@ func (g *traits) judge(v *visit) *rejection {
 	switch {
 	case left > 0 && g.announces == saysTruth:
 		return status(g.status).with("Retry-After", fmt.Sprint(math.Ceil(left.Seconds())))
+	case left > 0 && g.announces == saysQuota:
+		reset := fmt.Sprint(math.Ceil(left.Seconds()))
+		return status(g.status).with("Retry-After", reset).with("RateLimit-Remaining", "0").with("RateLimit-Reset", reset)
 	case left > 0 && g.announces == saysFiveSeconds:
 		return status(g.status).with("Retry-After", "5")
 	case left > 0:
