@@ -10,6 +10,8 @@ import (
 
 // Limiter accepts or rejects requests.
 type Limiter struct {
+	// Kind is the algorithm, such as "token bucket".
+	Kind string
 	// Name describes the limit.
 	Name string
 	// Rate is how many pages a second it accepts for one key.
@@ -40,7 +42,7 @@ func TokenBucket(rate, burst float64) Limiter {
 		levels[key] = level{excess, now}
 		return 0
 	}
-	return Limiter{fmt.Sprintf("bucket of %.2g/s with a burst of %g", rate, burst), rate, seconds(1 / rate), take}
+	return Limiter{"token bucket", fmt.Sprintf("bucket of %.2g/s with a burst of %g", rate, burst), rate, seconds(1 / rate), take}
 }
 
 // FixedWindow lasts length seconds from a key's first request. With a penalty, one request too many blocks the key for that many seconds.
@@ -66,7 +68,8 @@ func FixedWindow(rate, length, penalty float64) Limiter {
 		}
 		return 0
 	}
-	return Limiter{fmt.Sprintf("window of %d in %g s with a penalty of %g s", most, length, penalty), rate, seconds(max(length, penalty)), take}
+	name := fmt.Sprintf("window of %d in %g s with a penalty of %g s", most, length, penalty)
+	return Limiter{"fixed window", name, rate, seconds(max(length, penalty)), take}
 }
 
 // SlidingWindow accepts most requests in any period. With the period Forever, it is a quota, after which the key is banned for good.
@@ -79,7 +82,8 @@ func SlidingWindow(most int, period time.Duration) Limiter {
 		}
 		return left
 	}
-	return Limiter{fmt.Sprintf("sliding window of %d in %g s", most, period.Seconds()), float64(most) / period.Seconds(), period, take}
+	name := fmt.Sprintf("sliding window of %d in %g s", most, period.Seconds())
+	return Limiter{"sliding window", name, float64(most) / period.Seconds(), period, take}
 }
 
 // StrictWindow is a SlidingWindow that counts rejected requests too, as HAProxy does.
@@ -108,7 +112,7 @@ func Penalty(most int, block time.Duration) Limiter {
 		blocked.Strike(key, now)
 		return block
 	}
-	return Limiter{fmt.Sprintf("%s with a block of %v", window.Name, block), window.Rate, block, take}
+	return Limiter{window.Kind, fmt.Sprintf("%s with a block of %v", window.Name, block), window.Rate, block, take}
 }
 
 // Concurrency serves most pages at a time, each of which takes about pageTime.
@@ -119,5 +123,5 @@ func Concurrency(most int, pageTime time.Duration) Limiter {
 		}
 		return 0
 	}
-	return Limiter{fmt.Sprintf("%d at a time", most), float64(most) / pageTime.Seconds(), pageTime, take}
+	return Limiter{"limit on connections", fmt.Sprintf("%d at a time", most), float64(most) / pageTime.Seconds(), pageTime, take}
 }

@@ -34,6 +34,7 @@ type changingWorld struct {
 	setup
 	demand   float64
 	episodes []episode
+	traits   traitNames
 }
 
 func newChangingWorld(seed int, demand float64) *changingWorld {
@@ -103,9 +104,10 @@ func (c *changingWorld) limited(lasts time.Duration, l limiter.Limiter, key stri
 	return episode{name: name, lasts: lasts, allowed: min(c.demand, l.Rate*c.keys(key)), model: g.judge}
 }
 
-func (c *changingWorld) keys(key string) float64 {
+// keys returns how many of them a limit has that counts by key.
+func (s *setup) keys(key string) float64 {
 	if key == byAddress {
-		return float64(c.members)
+		return float64(s.members)
 	}
 	return 1
 }
@@ -129,6 +131,9 @@ func generateChanging(seed int) *changingWorld {
 		c.balancing = oneAddress
 	}
 	code, announces := pick(random, 429, 429, 503), pick(random, saysNothing, saysTruth)
+	c.traits = traitNames{"a limit for " + key, fmt.Sprint("a limit with ", code), "announces " + announces}
+	c.traits.addIf(c.demand < 1, "a slow crawl")
+	c.traits.addIf(c.demand >= 5, "a fast crawl")
 	active := min(longestStory, seconds(mostRequests/c.demand)).Seconds() * uniform(random, 0.3, 1)
 	story := seconds(0.6 * active)
 	c.then(c.healthy(story / 10))
@@ -184,19 +189,28 @@ func (c *changingWorld) score(r *result) (got, allowed float64, story string) {
 	return got, allowed, strings.Join(parts, "; ")
 }
 
+// outcomeOf counts only the allowed pages of r. The story says how many each episode has had.
+func (c *changingWorld) outcomeOf(r *result) (o outcome, story string) {
+	got, allowed, story := c.score(r)
+	o = r.outcome(0, c.traits)
+	o.Pages = got
+	o.Percent = 100 * got / allowed
+	o.Seconds = 0 // the story sets the time
+	return o, story
+}
+
+func shareMissed(o outcome) float64 { return 1 - o.Percent/100 }
+
 func TestWorlds_ChangingSitesAreCrawledAsFastAsTheyAllow(t *testing.T) {
-	share := func(o outcome) float64 { return o.Pages / o.Peer.Pages }
 	all := inEveryWorld(t, (2**worlds+4)/5, func(t *testing.T, seed int) outcome {
 		c := generateChanging(seed)
 		r := crawlWithGateway(t, c.setup)
-		got, allowed, story := c.score(r)
-		o := outcome{totals: totals{Pages: got, Rejections: float64(r.rejected)}, Peer: totals{Pages: allowed}}
-		o.FallsShort = share(o) < 0.8
+		o, story := c.outcomeOf(r)
+		o.FallsShort = o.Percent < 80
 		o.describe("as fast", "seed %d: %.0f%% of the allowed pages, %d rejected; %.2g pages a second, %d exits, gateways: %d; %s",
-			seed, 100*share(o), r.rejected, c.demand, c.members, c.gateways, story)
+			seed, o.Percent, r.rejected, c.demand, c.members, c.gateways, story)
 		return o
 	})
-	missed := func(o outcome) float64 { return 1 - share(o) }
-	atMost(t, "changing_worlds_median_share_of_pages_missed", all.median(missed), limit{bound: 0.1, goal: 0.05})
-	atMost(t, "changing_worlds_p95_share_of_pages_missed", all.quantile(0.95, missed), limit{bound: 0.55, goal: 0.2})
+	atMost(t, "changing_worlds_median_share_of_pages_missed", all.median(shareMissed), limit{bound: 0.1, goal: 0.05})
+	atMost(t, "changing_worlds_p95_share_of_pages_missed", all.quantile(0.95, shareMissed), limit{bound: 0.55, goal: 0.2})
 }

@@ -23,7 +23,8 @@ var (
 	savedOutcomes = flag.String("saved", "", "the directory in which comparisons keep the outcomes of each program, to crawl no world twice")
 )
 
-// A commit is worse if its lost pages or its purchases exceed those of each of schedulesToJudge earlier schedules by more than this share.
+// A commit is worse if its lost pages or its purchases exceed those of each of schedulesToJudge earlier schedules by more than this share,
+// or if one trait is clearly worse (trait_comparison_test.go).
 const schedulesToJudge, tolerance = 3, 0.1
 
 // measure is a column of a comparison.
@@ -47,6 +48,7 @@ var measures = []measure{
 type comparedWorld struct {
 	family string
 	seed   int
+	traits traitNames
 	before []totals
 	after  totals
 }
@@ -66,18 +68,29 @@ func (c *comparison) addFamily(t *testing.T, count int) {
 	all := forEachSeed(t, count, func(t *testing.T, seed int) comparedWorld {
 		w := comparedWorld{family: strings.TrimPrefix(familyOf(t), "TestWorlds_"), seed: seed}
 		for n := range *baseSchedules {
-			w.before = append(w.before, savedOrCrawled(t, process{*baseProgram, *schedule + n}, seed))
+			w.before = append(w.before, savedOrCrawled(t, process{*baseProgram, *schedule + n}, seed).totals)
 		}
-		w.after = savedOrCrawled(t, process{os.Args[0], *schedule}, seed)
+		after := savedOrCrawled(t, process{os.Args[0], *schedule}, seed)
+		w.after = after.totals
+		w.traits = after.Traits
+		if w.before[0].Digest == "" {
+			w.after = w.after.asInOlderCommit()
+		}
 		return w
 	})
 	*c = append(*c, slices.DeleteFunc(all, func(w comparedWorld) bool { return w.family == "" })...) // those have failed the test
 }
 
+// asInOlderCommit leaves out what a commit without digests does not measure.
+func (t totals) asInOlderCommit() totals {
+	t.Percent, t.Timeouts, t.Banned, t.Digest = 0, 0, 0, ""
+	return t
+}
+
 // programHashes has the hash of each program's file, by its path.
 var programHashes sync.Map
 
-func savedOrCrawled(t *testing.T, p process, seed int) totals {
+func savedOrCrawled(t *testing.T, p process, seed int) outcome {
 	hash, known := programHashes.Load(p.program)
 	if !known {
 		content, err := os.ReadFile(p.program)
@@ -90,12 +103,12 @@ func savedOrCrawled(t *testing.T, p process, seed int) totals {
 	dir := filepath.Join(cmp.Or(*savedOutcomes, t.TempDir()), fmt.Sprint(hash), familyOf(t))
 	file := filepath.Join(dir, fmt.Sprint(seed, "-", p.schedule))
 	if saved, err := readOutcome(file); err == nil {
-		return saved.totals
+		return saved
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	return crawlInProcess(t, p, seed, file).totals
+	return crawlInProcess(t, p, seed, file)
 }
 
 // sums returns the total of m for each schedule of the other commit, and for this one.
@@ -110,7 +123,7 @@ func (c comparison) sums(m measure) (before []float64, after float64) {
 	return before, after
 }
 
-// report prints the totals and the worlds that have changed most. It returns an error if the commit is worse.
+// report prints the totals, and the worlds and traits that have changed most. It returns an error if the commit is worse.
 func (c comparison) report(out io.Writer) error {
 	if len(c) == 0 {
 		return errors.New("the two commits have none of these worlds in common")
@@ -132,12 +145,25 @@ func (c comparison) report(out io.Writer) error {
 	fmt.Fprintln(table)
 	err := table.Flush()
 	changed := slices.DeleteFunc(slices.Clone(c), func(w comparedWorld) bool { return w.after == w.before[0] })
-	fmt.Fprintf(out, "%d of %d worlds have changed.\n", len(changed), len(c))
+	c.printDigests(out, changed)
 	for _, m := range measures {
 		changed.printLargestChanges(out, m)
 		err = errors.Join(err, c.judge(m))
 	}
-	return err
+	return errors.Join(err, c.reportTraits(out))
+}
+
+// printDigests says whether the crawls are exactly the same.
+func (c comparison) printDigests(out io.Writer, changed comparison) {
+	switch {
+	case c[0].before[0].Digest == "":
+		fmt.Fprintf(out, "The totals of %d of %d worlds have changed. ", len(changed), len(c))
+		fmt.Fprintln(out, "The other commit is too old to compare digests, the share of allowed pages, timeouts or banned exits.")
+	case len(changed) == 0:
+		fmt.Fprintf(out, "All %d worlds have kept their digest.\n", len(c))
+	default:
+		fmt.Fprintf(out, "%d of %d worlds have changed, such as FAMILY=%s SEED=%d.\n", len(changed), len(c), changed[0].family, changed[0].seed)
+	}
 }
 
 func (c comparison) printRow(table io.Writer, name string) {
@@ -183,6 +209,16 @@ func TestAComparisonFailsOnlyBeyondTheWorstOfThreeSchedules(t *testing.T) {
 		err := comparison{{family: "Flaky", seed: 7, before: c.before, after: c.after}}.report(&printed)
 		if (err != nil) != c.isWorse || !strings.Contains(printed.String(), "FAMILY=Flaky SEED=7") {
 			t.Errorf("%s: got %v after\n%s", name, err, &printed)
+		}
+	}
+}
+
+func TestAComparisonNoticesAWorldThatHasKeptOnlyItsTotals(t *testing.T) {
+	for digest, want := range map[string]string{"same": "All 1 worlds have kept their digest", "other": "1 of 1 worlds have changed"} {
+		var printed strings.Builder
+		err := comparison{{family: "Flaky", before: []totals{{Digest: "same"}}, after: totals{Digest: digest}}}.report(&printed)
+		if err != nil || !strings.Contains(printed.String(), want) {
+			t.Errorf("got %v after\n%swant %q", err, &printed, want)
 		}
 	}
 }

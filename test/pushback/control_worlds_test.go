@@ -72,7 +72,8 @@ func withoutHead(r *rejection) model {
 // controlWorld is a crawl in which control requests can cost more than they decide.
 type controlWorld struct {
 	setup
-	about string
+	// trait is the kind of site, and about has its details.
+	trait, about string
 	// unobtainable counts the pages that nobody gets.
 	unobtainable int
 }
@@ -92,6 +93,7 @@ func (w *controlWorld) banPartOfTheList() {
 	w.members = pick(w.random, 20, 50, 200)
 	banned := w.members * w.between(2, 7) / 10
 	w.model = among(banned, always(forbidden))
+	w.trait = "banned addresses"
 	w.about = fmt.Sprintf("%d banned addresses", banned)
 }
 
@@ -99,6 +101,7 @@ func (w *controlWorld) allowEachAddressAFewPages() {
 	w.members = pick(w.random, 40, 100, 200)
 	allowed := withAllowances(&w.setup)
 	w.pages = allowed * w.between(85, 95) / 100
+	w.trait = "allowances"
 	w.about = fmt.Sprintf("allowances of %d pages in all", allowed)
 }
 
@@ -108,12 +111,14 @@ func (w *controlWorld) limitGuests() {
 	w.sessions = w.random.IntN(2) == 0
 	w.model = either(guestQuota(quota, period), pages(everyFifth, forbidden))
 	w.unobtainable = w.pages / 5
+	w.trait = "a quota for guests"
 	w.about = fmt.Sprintf("%d requests of guests in %v, and private pages; sessions: %t", quota, period, w.sessions)
 }
 
 func (w *controlWorld) loseFiles() {
 	w.unobtainable = w.between(5, 18)
 	imagesBehindACache(&w.setup, missingFiles(w.pages/3, w.unobtainable))
+	w.trait = "missing files"
 	w.about = fmt.Sprintf("%d missing files in a row", w.unobtainable)
 }
 
@@ -121,6 +126,7 @@ func (w *controlWorld) failHeads() {
 	code := pick(w.random, http.StatusForbidden, http.StatusInternalServerError, http.StatusServiceUnavailable)
 	w.headFirst = true
 	w.model = withoutHead(status(code))
+	w.trait = "a HEAD that never works"
 	w.about = fmt.Sprintf("%d for each HEAD, which the loop does not send", code)
 }
 
@@ -129,7 +135,8 @@ func TestWorlds_ControlsCostLessThanWhatTheyDecide(t *testing.T) {
 		w := generateForControls(seed)
 		wanted := w.pages - w.unobtainable
 		ours, loop := crawlWithGateway(t, w.setup), crawlWithPeer(t, generateForControls(seed).setup, wanted)
-		o := outcome{totals: ours.totals(wanted), Peer: loop.totals(wanted)}
+		o := ours.outcome(wanted, traitNames{w.trait})
+		o.Peer = loop.totals(wanted)
 		o.FallsShort = o.Lost > 0 || o.Seconds > 1.5*o.Peer.Seconds+30
 		o.describe("as good", "seed %d: %v; the loop: %.0f s, %d rejected; %d exits, %d clients; %s",
 			seed, ours, o.Peer.Seconds, loop.rejected, w.members, w.clients, w.about)

@@ -109,6 +109,9 @@ func generateCostly(seed int) *costlyWorld {
 
 	w := newCostlyWorld(seed, site, demand, lasts)
 	w.timeout = seconds(pick(random, 0.0, 0, 10, 20))
+	cost := "exceeding the limit costs " + site.cost
+	w.traits = append(limitTraits(site.limiter.Kind, site.key, site.announces), cost, "announces "+site.announces+", and "+cost)
+	w.traits.addIf(site.liftedAfter > 0, "the limit is lifted")
 	return w
 }
 
@@ -116,17 +119,15 @@ func generateCostly(seed int) *costlyWorld {
 func costlyWorldCount() int { return max(min(*worlds*4/3, 40), *worlds/5) }
 
 func TestWorlds_CostlyLimitsAreRarelyExceeded(t *testing.T) {
-	share := func(o outcome) float64 { return o.Pages / o.Peer.Pages }
 	all := inEveryWorld(t, costlyWorldCount(), func(t *testing.T, seed int) outcome {
 		w := generateCostly(seed)
 		r := crawlWithGateway(t, w.setup)
-		got, allowed, story := w.score(r)
-		o := outcome{totals: totals{Pages: got, Rejections: float64(r.rejected)}, Peer: totals{Pages: allowed}}
-		o.FallsShort = share(o) < 0.6
+		o, story := w.outcomeOf(r)
+		o.Banned = float64(len(w.banned))
+		o.FallsShort = o.Percent < 60
 		o.describe("as fast", "seed %d: %.0f%% of the allowed pages, %d rejected, %d timeouts, %d banned; a timeout of %v; %v; %s",
-			seed, 100*share(o), r.rejected, r.failures["timeout"], len(w.banned), w.timeout, w.site, story)
+			seed, o.Percent, r.rejected, r.failures["timeout"], len(w.banned), w.timeout, w.site, story)
 		return o
 	})
-	missed := func(o outcome) float64 { return 1 - share(o) }
-	atMost(t, "costly_worlds_median_share_of_pages_missed", all.median(missed), limit{bound: 0.75, goal: 0.1})
+	atMost(t, "costly_worlds_median_share_of_pages_missed", all.median(shareMissed), limit{bound: 0.75, goal: 0.1})
 }

@@ -49,6 +49,8 @@ func (w *world) crawl() *result {
 		r.findings = append(r.findings, f.Conclusion)
 	}
 	r.requests, r.rejected, r.vendorPages, r.vendorBytes = s.requests, s.rejected, s.vendorPages, s.vendorBytes
+	s.digest.told(&r)
+	r.digest = s.digest.String()
 	return &r
 }
 
@@ -88,6 +90,7 @@ const (
 func (w *world) note(page int, got fetchResult, took time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.sites.digest.add(page, got)
 	w.result.slowest = max(w.result.slowest, took)
 	if got == gotPage {
 		w.result.deliver(page, time.Since(w.began))
@@ -175,6 +178,7 @@ func (w *world) sendRequest(ctx context.Context, client, page int, req *message.
 	answer := w.ask(req, login.Username, session)
 	resp, failed := route.RoundTrip(ctx, req)
 	answer(resp)
+	w.sites.digest.responded(client, resp, failed)
 	if failed == nil {
 		defer resp.Body.Close()
 	}

@@ -11,6 +11,7 @@ import (
 type fleetWorld struct {
 	setup
 	about  string
+	traits traitNames
 	truths truths
 	// lost counts the pages that cannot be had, and bought bounds the purchases. free says that no page may go through the vendor.
 	lost, bought int
@@ -43,6 +44,7 @@ func generateFleet(seed int) *fleetWorld {
 
 func (f *fleetWorld) withLimit(g *traits) {
 	f.about = g.String()
+	f.traits = g.siteTraits()
 	f.truths = g.truths()
 	f.lost = len(g.bad)
 	f.bought = len(g.dead)
@@ -71,6 +73,7 @@ func (f *fleetWorld) withBans(random *rand.Rand) {
 	f.model = quota(n, ban.with)
 	f.truths = truths{mainHost: {ban: signOf(ban.with), bansAll: true, lacksControl: f.cookies}}
 	f.bought = f.pages/(n-5) + 1
+	f.traits = traitNames{"bans", "a ban by " + ban.name}
 	f.about = fmt.Sprintf("%d exits, %d clients; a ban after %d pages by %s", f.members, f.clients, n, ban.name)
 }
 
@@ -80,12 +83,16 @@ func (f *fleetWorld) withOutage(random *rand.Rand) {
 	f.model = outage(lasts, status(code))
 	f.truths = truths{mainHost: {outage: signOf(status(code)), lacksControl: f.cookies}}
 	f.free = true
+	f.traits = traitNames{"an outage"}
 	f.about = fmt.Sprintf("%d exits, %d clients; %d for %.0f s", f.members, f.clients, code, lasts.Seconds())
 }
 
 // outcomeOf judges a crawl of f by its pages and by what it has spent.
 func (f *fleetWorld) outcomeOf(r *result) outcome {
-	return outcome{totals: r.totals(f.pages - f.lost), NeedlessPurchase: len(r.purchases) > f.bought, NeedlessVendorPage: f.free && r.vendorPages > 0}
+	o := r.outcome(f.pages-f.lost, f.traits)
+	o.NeedlessPurchase = len(r.purchases) > f.bought
+	o.NeedlessVendorPage = f.free && r.vendorPages > 0
+	return o
 }
 
 // crawlFleets checks the advice and the spending. The names of its figures begin with family.

@@ -112,8 +112,9 @@ func TestWorlds_ImpatientClientsGetAsManyPagesAsWithARetryLoop(t *testing.T) {
 	all := inEveryWorld(t, (*worlds+4)/5, func(t *testing.T, seed int) outcome {
 		g := generateImpatient(seed)
 		ours, loop := crawlWithGateway(t, g.setup), crawlWithPeer(t, generateImpatient(seed).setup, g.pages)
-		o := outcome{totals: ours.totals(0)}
+		o := ours.outcome(0, g.siteTraits())
 		o.Pages = pagesPerMinute(ours, g.crawlTime)
+		o.Percent = 100 * o.Pages / (60 * g.limiter.Rate * g.keys(g.key))
 		o.Peer.Pages = pagesPerMinute(loop, g.crawlTime)
 		o.FallsShort = pagesVsLoop(o) < 0.8
 		o.describe("as good", "seed %d: %.0f pages a minute; the loop: %.0f; %v", seed, o.Pages, o.Peer.Pages, g)

@@ -31,6 +31,7 @@ type sites struct {
 	pageFields func(v *visit) []message.Field
 	log        audit.Log
 	trace      *trace
+	digest     *digest
 
 	mu sync.Mutex
 	// random draws the times of the pages.
@@ -49,7 +50,7 @@ type sites struct {
 func newSites(s *setup) *sites {
 	return &sites{
 		model: s.model, robotsModel: s.robotsModel, robots: s.robots, roundTrip: s.roundTrip, pageTime: s.pageTime, jitter: s.jitter, delay: s.delay,
-		pageFields: s.pageFields, busy: map[string]int{}, batches: map[string]int{}, trace: s.trace,
+		pageFields: s.pageFields, busy: map[string]int{}, batches: map[string]int{}, trace: s.trace, digest: newDigest(),
 		random: rand.New(rand.NewPCG(uint64(s.seed), 7)),
 	}
 }
@@ -197,6 +198,7 @@ func (s *sites) arrive(address string, req *message.Request) (*visit, *rejection
 	}
 	r := s.judgeLocked(v)
 	s.trace.visit(v, r)
+	s.digest.received(address, req)
 	if r != nil && r.turnsAway() {
 		s.turnedAway = true
 		s.log.ConnectionFailed(address)

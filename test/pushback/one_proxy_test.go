@@ -28,7 +28,8 @@ func TestWorlds_AFixedProxyPaysLittleForTheTestOfRotation(t *testing.T) {
 	all := inEveryWorld(t, (*worlds+3)/4, func(t *testing.T, seed int) outcome {
 		g := generateForOneProxy(seed)
 		listed, untested := crawlThroughOneProxy(t, seed, "list"), crawlThroughOneProxy(t, seed, "")
-		o := outcome{totals: listed.totals(g.wanted()), Peer: untested.totals(g.wanted())}
+		o := listed.outcome(g.wanted(), g.siteTraits())
+		o.Peer = untested.totals(g.wanted())
 		o.describe(fmt.Sprintf("%+.0f rejections", extra(o)), "seed %d: %v; untested: %v; %v", seed, listed, untested, g)
 		return o
 	})

@@ -17,6 +17,8 @@ import (
 type personalWorld struct {
 	*traits
 	about []string
+	// names has the traits of the requests, and what the user has stated.
+	names traitNames
 	// mayBuy bounds the purchases of its pool.
 	mayBuy int
 }
@@ -93,6 +95,7 @@ func (p *personalWorld) drawURLs(random *rand.Rand) {
 	}
 	p.personalize = together(urls.change, sender.change)
 	p.sessions = random.IntN(5) == 0
+	p.names = append(p.names, urls.name, sender.name)
 	p.describe("%s; %s; sessions: %t", urls.name, sender.name, p.sessions)
 }
 
@@ -130,6 +133,7 @@ func generateDemanding(seed int) *personalWorld {
 		random := rand.New(rand.NewPCG(uint64(seed), uint64(200+i)))
 		if random.IntN(4) == 0 {
 			trait.add(random)
+			p.names = append(p.names, trait.name)
 			p.describe("%s", trait.name)
 		}
 	}
@@ -142,7 +146,7 @@ func auditDemanding(t *testing.T, count int) {
 		p := generateDemanding(seed)
 		t.Log(p)
 		r := crawlWithGateway(t, p.setup)
-		o := outcome{totals: r.totals(0)}
+		o := r.outcome(0, append(p.siteTraits(), p.names...))
 		o.describe("audited", "seed %d: %v; %v", seed, r, p)
 		return o
 	})
@@ -161,7 +165,8 @@ func crawlPersonal(t *testing.T, timeout time.Duration) (all outcomes, lostPerce
 		p := generatePersonal(seed)
 		p.timeout = timeout
 		r := crawlWithGateway(t, p.setup)
-		o := outcome{totals: r.totals(p.wanted()), NeedlessPurchase: len(r.purchases) > p.mayBuy}
+		o := r.outcome(p.wanted(), append(p.siteTraits(), p.names...))
+		o.NeedlessPurchase = len(r.purchases) > p.mayBuy
 		o.judgeAdvice(t, seed, r, p.truths(), p)
 		o.FallsShort = o.Lost > 0 || o.NeedlessPurchase
 		o.describe("whole", "seed %d, timeout %v: %.0f lost; bought needlessly: %t; %v %v; %v", seed, timeout, o.Lost, o.NeedlessPurchase, r, r.failures, p)

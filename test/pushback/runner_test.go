@@ -30,11 +30,20 @@ var (
 // totals are what a comparison adds up. Lost is 0 in the families in which not every page can be had.
 type totals struct {
 	Pages, Lost, Rejections, Purchases, FalseFindings, Seconds float64
+	// Percent is the share of the pages that the site's limit allows. It is 0 for a crawl that ends with its last page.
+	Percent float64
+	// Timeouts counts the requests whose client has left.
+	Timeouts float64
+	// Banned counts the listed exits that the site has banned for their rejections.
+	Banned float64
+	// Digest is equal for two crawls that were exactly the same. Older commits leave it out, and also Percent, Timeouts and Banned.
+	Digest string
 }
 
 // outcome is what the crawls of one world have come to.
 type outcome struct {
 	totals
+	Traits traitNames
 	// Peer has the totals of the crawl that the family compares with, such as the retry loop's.
 	Peer   totals
 	Advice adviceVerdict
@@ -52,7 +61,13 @@ func (r *result) totals(wanted int) totals {
 	}
 	return totals{
 		Pages: float64(r.delivered), Lost: float64(lost), Rejections: float64(r.rejected), Purchases: float64(len(r.purchases)), Seconds: took.Seconds(),
+		Timeouts: float64(r.failures["timeout"]), Digest: r.digest,
 	}
+}
+
+// outcome has the totals of r. Its traits are those of the crawl and of the site.
+func (r *result) outcome(wanted int, site traitNames) outcome {
+	return outcome{totals: r.totals(wanted), Traits: append(r.crawlTraits(), site...)}
 }
 
 // printsEveryWorld reports whether the worlds that do not fall short are printed too.

@@ -62,6 +62,8 @@ type result struct {
 	failures map[string]int
 	// skippedBatches counts the batches of cursors that no client has got.
 	skippedBatches int
+	// digest is empty outside make bench-worlds.
+	digest string
 }
 
 func (r *result) String() string {

@@ -9,7 +9,8 @@ import (
 func compareWithLoop(t *testing.T, seed int, generate func(seed int) *traits) outcome {
 	g := generate(seed)
 	ours, loop := crawlWithGateway(t, g.setup), crawlWithPeer(t, generate(seed).setup, g.wanted())
-	o := outcome{totals: ours.totals(g.wanted()), Peer: loop.totals(g.wanted())}
+	o := ours.outcome(g.wanted(), g.siteTraits())
+	o.Peer = loop.totals(g.wanted())
 	o.judgeAdvice(t, seed, ours, g.truths(), g)
 	o.FallsShort = o.Lost > 0 || o.Seconds > 1.5*o.Peer.Seconds+30
 	describe := func(r *result, got totals) string {

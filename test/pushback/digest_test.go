@@ -1,0 +1,102 @@
+package pushback_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"hash"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+)
+
+// digest sums up all that the sites of a world have received and its clients have got, with the times.
+// A change that keeps every digest has changed no crawl. A nil *digest ignores the events.
+type digest struct {
+	mu   sync.Mutex
+	hash hash.Hash
+}
+
+// newDigest returns nil outside make bench-worlds, because only its crawls can be repeated exactly.
+func newDigest() *digest {
+	if *outcomeFile == "" {
+		return nil
+	}
+	return &digest{hash: sha256.New()}
+}
+
+func (d *digest) add(values ...any) {
+	if d == nil {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	fmt.Fprintln(d.hash, time.Now().UnixNano(), values)
+}
+
+// received adds a request that has reached a site from that address.
+func (d *digest) received(address string, req *message.Request) {
+	if d != nil {
+		d.add(address, req.Method, req.Authority, req.Path, fieldLines(req.Fields))
+	}
+}
+
+// responded adds the head of the response that a client has got, or the gateway's own error.
+func (d *digest) responded(client int, resp *message.Response, failed *message.Failure) {
+	switch {
+	case d == nil:
+	case failed != nil:
+		d.add(client, failed.Status, failed.Code)
+	default:
+		d.add(client, resp.Status, fieldLines(resp.Fields))
+	}
+}
+
+// told adds what the user has read. Its order is not part of the crawl.
+func (d *digest) told(r *result) {
+	lines := slices.Clone(r.findings)
+	for _, s := range r.told {
+		lines = append(lines, s.host+" "+s.text)
+	}
+	slices.Sort(lines)
+	d.add(lines)
+}
+
+func fieldLines(fields []message.Field) (lines []string) {
+	for _, f := range fields {
+		lines = append(lines, f.Name+": "+f.Value)
+	}
+	return lines
+}
+
+func (d *digest) String() string {
+	if d == nil {
+		return ""
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return fmt.Sprintf("%.8x", d.hash.Sum(nil))
+}
+
+func TestADigestChangesWithWhatASiteReceivesAndWhen(t *testing.T) {
+	digestOf := func(after time.Duration, address string, page int) (sum string) {
+		inBubble(t, func(t *testing.T) {
+			d := &digest{hash: sha256.New()}
+			sleep(t.Context(), after)
+			d.received(address, newSetup(0).request(0, page))
+			sum = d.String()
+		})
+		return sum
+	}
+
+	first := digestOf(time.Second, "a", 1)
+	if again := digestOf(time.Second, "a", 1); again != first {
+		t.Errorf("the same request has the digests %s and %s", first, again)
+	}
+	others := []string{digestOf(time.Second+1, "a", 1), digestOf(time.Second, "b", 1), digestOf(time.Second, "a", 2)}
+	if slices.Contains(others, first) {
+		t.Errorf("another time, exit and page have the digests %v, and one is that of the first request", others)
+	}
+}
