@@ -26,6 +26,8 @@ type Terms struct {
 	FlawlessProxies bool
 	// Punishes says that rejections at Host cause bans or prolong a block.
 	Punishes bool
+	// StatesQuota says that the rejections of Host state that a quota is used up.
+	StatesQuota bool
 	// Slack is how long a request or the end of a connection can be on its way from the gateway to the site. It is 0 in simulated time.
 	Slack time.Duration
 }

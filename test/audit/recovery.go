@@ -8,13 +8,15 @@ import (
 const (
 	// A learned rate or a pause ends recoveryTime after a site's last rejection, or slowRecoveryTime if Terms.Punishes is set.
 	recoveryTime, slowRecoveryTime = 10 * time.Minute, time.Hour
+	// A repeated closure of at least longClosure extends that to timesClosure times its length and slowestTest, up to slowRecoveryTime.
+	longClosure, timesClosure, slowestTest = 90 * time.Second, 20, 5 * time.Minute
 	// promptStart is how soon a request that nothing delays is sent.
 	promptStart = 250 * time.Millisecond
 )
 
 // recoveredAt returns from when on nothing may delay a request for the host. It is zero if the host has rejected nothing.
 func (c *crawl) recoveredAt() time.Time {
-	wait := recoveryTime
+	wait := max(recoveryTime, c.longestHold())
 	if c.Punishes {
 		wait = slowRecoveryTime
 	}
@@ -34,6 +36,43 @@ func (c *crawl) recoveredAt() time.Time {
 		return time.Time{}
 	}
 	return later(lastRejection, c.statedEnd).Add(wait)
+}
+
+// longestHold returns for how long a rate may be kept because the host has closed an exit again, or 0. An exit is closed from a rejection
+// until a client gets a page through it. The first closure, until any exit has reopened, does not count.
+func (c *crawl) longestHold() (longest time.Duration) {
+	var firstReopening time.Time
+	closedSince, isOwn := map[string]time.Time{}, map[*Visit]bool{}
+	for _, v := range c.own {
+		isOwn[v] = true
+	}
+
+	for _, v := range c.visits {
+		since, isClosed := closedSince[v.Exit]
+		switch {
+		case v.Host != c.Host:
+		case v.rejected:
+			closedSince[v.Exit] = cmp.Or(since, v.Sent)
+		case isClosed && !isOwn[v]:
+			delete(closedSince, v.Exit)
+			firstReopening = cmp.Or(firstReopening, v.Sent)
+			if !since.Before(firstReopening) {
+				longest = max(longest, c.holdAfter(v.Sent.Sub(since)))
+			}
+		}
+	}
+	return longest
+}
+
+// holdAfter takes the length of a repeated closure.
+func (c *crawl) holdAfter(closure time.Duration) time.Duration {
+	switch {
+	case c.StatesQuota:
+		return slowRecoveryTime
+	case closure >= longClosure:
+		return min(timesClosure*closure+slowestTest, slowRecoveryTime)
+	}
+	return 0
 }
 
 // delaysEnd judges only the end of a crawl, after the site's last rejection. Stated rates and failing proxies may delay a request at any time.

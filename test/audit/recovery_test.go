@@ -16,6 +16,13 @@ func (c *crawl) askLate(after time.Duration) {
 	r.finish("a", http.StatusOK)
 }
 
+// closeFor has the site reject a request, and serve the next one through the same exit after d.
+func (c *crawl) closeFor(d time.Duration) {
+	c.ask("/rejected").finish("a", http.StatusForbidden)
+	pass(d)
+	c.ask("/served").finish("a", http.StatusOK)
+}
+
 func TestCheck_NothingDelaysARequestOnceTheSiteHasRecovered(t *testing.T) {
 	playPairs(t, "R68", map[string]pair{
 		"ten minutes after the last rejection": func(c *crawl, bad bool) {
@@ -30,6 +37,27 @@ func TestCheck_NothingDelaysARequestOnceTheSiteHasRecovered(t *testing.T) {
 		"an hour at a site that bans": func(c *crawl, bad bool) {
 			c.terms.Punishes = true
 			c.ask("/1").finish("a", http.StatusForbidden)
+			c.askLate(pick(bad, 61*time.Minute, 59*time.Minute))
+		},
+		"twenty times a repeated closure, and five minutes": func(c *crawl, bad bool) {
+			c.closeFor(time.Second)
+			c.closeFor(90 * time.Second)
+			c.askLate(pick(bad, 34*time.Minute, 33*time.Minute))
+		},
+		"only a closure of 90 seconds or more": func(c *crawl, bad bool) {
+			c.closeFor(time.Second)
+			c.closeFor(pick(bad, 89*time.Second, 90*time.Second))
+			c.askLate(11 * time.Minute)
+		},
+		"only a repeated closure": func(c *crawl, bad bool) {
+			c.closeFor(pick(bad, 2*time.Minute, time.Second))
+			c.closeFor(pick(bad, time.Second, 2*time.Minute))
+			c.askLate(11 * time.Minute)
+		},
+		"an hour after a stated quota was used up again": func(c *crawl, bad bool) {
+			c.terms.StatesQuota = true
+			c.closeFor(time.Second)
+			c.closeFor(time.Second)
 			c.askLate(pick(bad, 61*time.Minute, 59*time.Minute))
 		},
 		"as long as the site was closed": func(c *crawl, bad bool) {

@@ -49,6 +49,7 @@ func newCostlyWorld(seed int, site costlySite, demand float64, lasts time.Durati
 	w := &costlyWorld{changingWorld: newChangingWorld(seed, demand), site: site, banned: map[string]bool{}}
 	w.clients = 8
 	w.pageTime = 500 * time.Millisecond
+	w.statesQuota = site.announces == saysQuota
 
 	l := site.limiter
 	switch site.cost {
@@ -129,5 +130,5 @@ func TestWorlds_CostlyLimitsAreRarelyExceeded(t *testing.T) {
 			seed, o.Percent, r.rejected, r.failures["timeout"], len(w.banned), w.timeout, w.site, story)
 		return o
 	})
-	atMost(t, "costly_worlds_median_share_of_pages_missed", all.median(shareMissed), limit{bound: 0.75, goal: 0.1})
+	atMost(t, "costly_worlds_median_share_of_pages_missed", all.median(shareMissed), limit{bound: 0.55, goal: 0.1})
 }

@@ -23,6 +23,8 @@ type setup struct {
 	nextRequest func(client int, last time.Duration) time.Duration
 	// punishes is audit.Terms.Punishes.
 	punishes bool
+	// statesQuota is audit.Terms.StatesQuota.
+	statesQuota bool
 	// timeout, unless it is 0, is how long a client waits for a whole page. It then leaves, and sends its next request at once.
 	timeout time.Duration
 	// retries is how often a client repeats a request after a timeout, a broken body, 429 or a server error.

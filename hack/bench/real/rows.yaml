@@ -292,14 +292,14 @@ bans: true
 keepUp: true
 bounds: {seconds: 300, rejected: .inf, bought: 7}
 ---
-# The pages fit into two windows of four exits, with room for control requests.
+# The pages fit into two windows of four exits, with room for control requests. The second window is paced.
 name: express
 pages: 440
 nginx:
   location: proxy_set_header X-Forwarded-For $remote_addr;
 express: "windowMs: 60000, limit: 60"
 keepUp: true
-margin: {times: 1.1, seconds: 10}
+margin: {times: 1.5, seconds: 10}
 bounds: {seconds: 300, rejected: .inf}
 ---
 # The filter and the three numbers are those of fail2ban's shipped jail nginx-limit-req. The goal is that no exit is banned.

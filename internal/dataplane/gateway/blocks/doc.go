@@ -69,7 +69,7 @@
 //   - If a page lacks a text that its Site expects, only a page that had the text can be the control (expected.go).
 //
 // Is it lasting? The exit is paused until the end that the site states, for at most a day, or else tested after pauses of 0.25, 1, 4 and 11
-// seconds. Later pauses last from 11 seconds to five minutes (streak.nextPause). If the exit works again, the gateway learns a rate, except under a stated quota.
+// seconds. Later pauses last from 11 seconds to five minutes (streak.nextPause). If the exit works again, the gateway learns a rate.
 // A stated end bans nothing until it has twice proved false, and one request for the site tests it every five minutes.
 //
 // Is it the address? A lasting rejection bans the exit if others are served meanwhile. A refusal or a firewall is lasting after 15 seconds,

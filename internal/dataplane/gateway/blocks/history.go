@@ -46,6 +46,8 @@ type history struct {
 	nextEndTest time.Time
 	// lastEnd is the last rejection that has stated an end.
 	lastEnd statedEnd
+	// quotaWaits is about the rejections of working exits that have stated a quota.
+	quotaWaits statedWaits
 }
 
 // hasServed reports whether any gateway has got a normal response.

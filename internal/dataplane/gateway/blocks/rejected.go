@@ -27,6 +27,9 @@ func (o *observation) rejected(r *Case) {
 	if r.Sign.Outcome == site.Limited {
 		s.history.toldToWait = o.now
 	}
+	if r.Sign.Quota && x.phase == working {
+		s.history.quotaWaits.add(r.RetryAfter, o.now)
+	}
 	if r.Sign.NamesEnd && s.history.endVaries(r) {
 		o.learn(endsByItself, r.Sign)
 	}

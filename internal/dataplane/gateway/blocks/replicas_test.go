@@ -93,7 +93,7 @@ func TestPeers_AreToldTheNewFactsThatApplyToThem(t *testing.T) {
 			s.wait(10 * time.Minute)
 			s.warmUp(a)
 			s.news() // a fact is in more than one report, so that every gateway gets it
-		}}, []string{"true_ends"}},
+		}}, []string{"chance", "limit", "limits_most_exits", "true_ends"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStory(t)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
@@ -107,7 +108,13 @@ func (o *observation) reopen(x *exit, before exitState, e exitEvent) {
 		i.reopened = sent
 		i.together = o.group(x.Group).phase == open
 		i.accepted = x.meter.run
+		if !i.isProven() && i.hadLongStatedEnd() && announcesLimit(before.streak.sign) {
+			i.prove(before.streak.sign)
+		}
 		o.learnFrom(i)
+		if sent.Sub(i.began) >= pace.LongClosure { // the closure would make the next run look slow
+			x.meter.run = run{since: sent, afterLimit: i.isProven()}
+		}
 	}
 	o.emit(Wake{})
 }

@@ -1,0 +1,28 @@
+package blocks
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+)
+
+// statedWaits tells a quota from a penalty, although a site can announce both with the same fields. The reset of a quota is nearer the
+// later it is used up, while a penalty always has the same length. Only a quota's period says what rate the site allows.
+type statedWaits struct {
+	// first is the wait that the first rejection of the last closure has stated. That closure lasts until ends.
+	first time.Duration
+	ends  time.Time
+	// isPenalty says that the closure before it has begun with the same wait.
+	isPenalty bool
+}
+
+// add leaves out short waits, which are often equal because they are rounded to seconds.
+func (w *statedWaits) add(wait time.Duration, now time.Time) {
+	if wait < longEnd || now.Before(w.ends) {
+		return
+	}
+	*w = statedWaits{first: wait, ends: now.Add(wait), isPenalty: (wait - w.first).Abs() < time.Second}
+}
+
+// showQuota is gatewayapi.Limit.Quota for a limit with that sign.
+func (w *statedWaits) showQuota(sign site.Sign) bool { return sign.Quota && !w.isPenalty }
