@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -250,4 +251,48 @@ func TestARequestDoesNotWaitForTheControlOfASilentExit(t *testing.T) {
 		}
 		return bounds{rejected: 5}.check
 	})
+}
+
+// refusesHalfOfTheList refuses five of ten entries from the 10th second until the 90th. It returns when each was next served.
+func refusesHalfOfTheList(s *setup) (servedAgain map[string]time.Duration) {
+	const begins, ends = 10 * time.Second, 90 * time.Second
+	listOf(s, 10)
+	s.pages = math.MaxInt
+	s.crawlTime = ends + time.Minute
+
+	var began time.Time
+	servedAgain = map[string]time.Duration{}
+	s.model = when(func(v *visit) bool {
+		began = cmp.Or(began, v.now)
+		age, isAffected := v.now.Sub(began), v.address < member(5)
+		if isAffected && age >= ends {
+			servedAgain[v.address] = cmp.Or(servedAgain[v.address], age-ends)
+		}
+		return isAffected && age >= begins && age < ends
+	}, forbidden)
+	return servedAgain
+}
+
+func TestRefusedEntriesReturnSoonOnlyIfMoreExitsWouldShortenTheQueue(t *testing.T) {
+	for name, c := range map[string]struct {
+		limit              site.RateLimit
+		returned, rejected int
+	}{
+		"a rate for each exit": {site.RateLimit{PerExit: site.Rate{Count: 1, Seconds: 3}}, 5, 55},
+		"a total rate":         {site.RateLimit{Total: site.Rate{Count: 1, Seconds: 1}}, 0, 35},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(s *setup) check {
+				servedAgain := refusesHalfOfTheList(s)
+				s.site = &site.Spec{Namespace: "ns", Name: "shop", Hosts: []string{mainHost}, RateLimit: c.limit}
+				return func(r *result) error {
+					if len(servedAgain) < c.returned || r.rejected > c.rejected {
+						return fmt.Errorf("entries were served again after %v, want %d and at most %d rejections", servedAgain, c.returned, c.rejected)
+					}
+					t.Log(servedAgain)
+					return nil
+				}
+			})
+		})
+	}
 }

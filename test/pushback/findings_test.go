@@ -91,6 +91,7 @@ func TestAFindingIsCertainOnlyWithItsEvidence(t *testing.T) {
 	}{
 		"a limit":           {func() model { return bucket(3, 10, status(429)) }, "limits the rate", true},
 		"a single outage":   {func() model { return outage(18*time.Second, status(429)) }, "limits the rate", false},
+		"an overload":       {func() model { return overload(40*time.Second, status(503)) }, "limits the rate", false},
 		"a firewall":        {func() model { return quota(40, refused) }, "firewall", true},
 		"one silent exit":   {func() model { return among(1, quota(10, dropped)) }, "firewall", false},
 		"forbidden URLs":    {func() model { return pages(oneInTen, status(403)) }, "forbids some URLs", true},
@@ -118,5 +119,22 @@ func TestAFindingIsCertainOnlyWithItsEvidence(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestADistantEndIsNoLongerToldOncePagesHaveReturned(t *testing.T) {
+	s := newSetup(0)
+	listOf(s, 20)
+	s.clients = 1
+	s.pages = 55
+	s.watched = true
+	s.nextRequest = func(_ int, last time.Duration) time.Duration { return last + time.Second }
+	s.model = outage(2*time.Minute, status(429).with("Retry-After", "50400"))
+	r := crawlWithGateway(t, *s)
+
+	isAboutLimit := func(told statement) bool { return strings.Contains(told.text, "limits the rate") }
+	told := slices.DeleteFunc(r.told, func(told statement) bool { return !isAboutLimit(told) })
+	if len(told) == 0 || !strings.Contains(told[0].text, "ends in 14 h") || strings.Contains(told[len(told)-1].text, "ends in") {
+		t.Errorf("%v: the user was told %q, want the end only until pages have returned", r, told)
 	}
 }

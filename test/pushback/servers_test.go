@@ -174,6 +174,15 @@ func outageAfter(requests int, d time.Duration, r *rejection) model {
 	}, r)
 }
 
+// overload is an outage that lets one request in four through, whatever the rate.
+func overload(d time.Duration, r *rejection) model {
+	during, count := outage(d, r), 0
+	return when(func(v *visit) bool {
+		count++
+		return during(v) != nil && count%4 != 0
+	}, r)
+}
+
 func byChance(random *rand.Rand, share float64, r *rejection) model {
 	return when(func(*visit) bool { return random.Float64() < share }, r)
 }

@@ -138,7 +138,8 @@ func (c *Comparison) Judge(i Incident, now time.Time) Verdict {
 	}
 	if i.Rate > 0 {
 		c.ends = policy.Later(c.ends, i.Began.Add(chanceMemory))
-		c.confirmed = c.Confirms(i.Counts, now)
+		hadCeased := i.Pages-c.counts.Pages >= pagesThatConfirm && !c.expectsChance(now)
+		c.confirmed = c.confirmed || hadCeased
 	}
 	latest := c.advance(i)
 	if c.expectsChance(now) && !c.exceedsChance(latest) {
@@ -215,8 +216,6 @@ func (c *Comparison) exceedsChance(latest sample) bool {
 // expectsChance reports whether the site is known to reject some requests at any rate.
 func (c *Comparison) expectsChance(now time.Time) bool { return now.Before(c.chanceEnds) }
 
-// Confirms reports whether the rejections have once ceased after a limit, as they would not under chance.
-func (c *Comparison) Confirms(counts Counts, now time.Time) bool {
-	hasCeased := !c.began.IsZero() && counts.Pages-c.counts.Pages >= pagesThatConfirm
-	return c.confirmed || hasCeased && !c.expectsChance(now)
-}
+// Confirms reports whether a limit has been met again after a lower rate had worked. The rejections of an overload also cease, but they
+// do not return when the rate rises.
+func (c *Comparison) Confirms() bool { return c.confirmed }

@@ -134,18 +134,23 @@ func TestAComparisonBeginsAgainFiveMinutesAfterItsLastPacedIncident(t *testing.T
 func TestPagesBeforeThePacingConfirmNoLimit(t *testing.T) {
 	var c Comparison
 	judge(&c, period{0, 3, 100, 1, time.Second})
-	if c.Confirms(Counts{Pages: 300, Rejections: 3}, start) {
+	if c.Confirms() {
 		t.Error("the runs between stray rejections confirm a limit")
 	}
 }
 
-func TestALimitIsConfirmedOnceItsRejectionsHaveCeased(t *testing.T) {
-	var c Comparison
-	if c.Confirms(Counts{Pages: 1000}, start) {
-		t.Error("pages without any limit confirm one")
-	}
-	c.Judge(Incident{Counts: Counts{Pages: 1000, Rejections: 8}, Began: start}, start)
-	if c.Confirms(Counts{Pages: 1039}, start) || !c.Confirms(Counts{Pages: 1040}, start) {
-		t.Error("want the limit to be confirmed by exactly 40 further pages")
+func TestALimitIsConfirmedOnceItIsMetAgainAfterALowerRateHasWorked(t *testing.T) {
+	for pages, want := range map[int]bool{39: false, 40: true} {
+		var c Comparison
+		c.Judge(Incident{Counts: Counts{Pages: 1000, Rejections: 8}, Began: start}, start)
+		if c.Confirms() {
+			t.Error("the first limit confirms itself")
+		}
+
+		later := start.Add(time.Minute)
+		c.Judge(Incident{Counts: Counts{Pages: 1000 + pages, Rejections: 9}, Rate: 1, Began: later}, later)
+		if c.Confirms() != want {
+			t.Errorf("a limit after %d pages at a learned rate is confirmed: %t", pages, !want)
+		}
 	}
 }

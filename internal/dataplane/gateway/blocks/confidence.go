@@ -5,7 +5,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
 // confidence is how a finding is reported. It changes no decision.
@@ -38,7 +37,7 @@ type grounds struct {
 	onLogin bool
 	// hadOutage says that the site has had an outage, or that exits were paused since its last page.
 	hadOutage bool
-	// rateHelps says that the rejections have ceased after a limit.
+	// rateHelps says that the limit has been met again after a lower rate had worked.
 	rateHelps bool
 }
 
@@ -124,7 +123,7 @@ func groundsOf(s *Site, sign site.Sign, now time.Time) grounds {
 		tally: s.tallies.get(sign, now), sign: sign, hasEnded: s.facts.haveEnded(sign, now), onLogin: onLogin || s.Scope.IsCredentials,
 		hadOutage: s.history.outages > 0 || s.history.trouble.paused != site.Sign{},
 	}
-	g.rateHelps = g.comparison.Confirms(g.counts(s.rates.served), now) || s.Scope.Dimension != scopes.NoDimension
+	g.rateHelps = g.comparison.Confirms()
 	for key, until := range s.facts {
 		switch {
 		case key.fact != meansLimit, !until.After(now):

@@ -89,7 +89,7 @@
 //   - A refused exit that no ban would replace rests instead of being tested. In a long list, it needs no control for that (rest.go).
 //   - An ID of a rotating vendor is dropped as soon as it is shown to be refused, unless the refusal states an end.
 //   - A member of a pool is banned only for a site that is still being crawled. Any other exit is never banned because of one section.
-//   - While requests wait, a banned exit is tested every 15 to 120 seconds. Its cooldown ends if it works, unless the Site sets cooldown.
+//   - While requests wait for an exit or its turn, a banned exit is tested every 15 to 120 seconds. Its cooldown ends if it works, unless the Site sets cooldown.
 //
 // A crawl may have no page that can be a control, because it sends only POSTs, polls, or has keys or tokens in its URLs. The gateway then
 // fetches / after the fourth page, and about every five minutes while that works. If / shows nothing, three different requests that are

@@ -82,11 +82,16 @@ func sumUp(s *Site, now time.Time) (p pausedExits) {
 		if p.first == nil || k.since.Before(p.first.since) {
 			p.first = k
 		}
-		if k.namesEnd() && k.end.After(now) {
+		if k.namesEnd() && k.end.After(now) && !isOutdated(s, k, now) {
 			p.end = timing.Earliest(p.end, k.end)
 		}
 	}
 	return p
+}
+
+// isOutdated reports whether k has a distant end that the site has stated before its pages returned. The exit's next test will show more.
+func isOutdated(s *Site, k *streak, now time.Time) bool {
+	return k.end.Sub(now) > longestPause && s.history.outage.ended.After(k.last)
 }
 
 // rejectsOnlyUnusedExits reports whether the sign of k has hit only exits that have had no page, so that they can have exceeded no rate.

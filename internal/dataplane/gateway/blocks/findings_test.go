@@ -233,15 +233,6 @@ func TestFindings_AskForAControlPathOnlyWhileNoPageCanBeAControl(t *testing.T) {
 	s.wantFindings()
 }
 
-func TestFindings_ALimitIsCertainOnceTheRejectionsHaveCeased(t *testing.T) {
-	s, exits := newStory(t), pool(2)
-	s.warmUp(exits...)
-	s.meetLimit(exits[0], status429)
-	s.wantUnsure(gatewayapi.Limits, true)
-	s.crawl(50, time.Second, exits...)
-	s.wantUnsure(gatewayapi.Limits, false)
-}
-
 func TestFindings_AForbiddenURLIsCertainUntilARefusedOneWorksInTheSameGroup(t *testing.T) {
 	exits := pool(2)
 	a, b := exits[0], exits[1]

@@ -13,6 +13,8 @@ import (
 const (
 	// Each rest is four times as long as the one before. The first is firstRest, and none exceeds longestRest.
 	firstRest, longestRest = time.Minute, time.Hour
+	// restIfNeeded is how long an exit rests after each refusal if requests are queued because the other exits have too few turns.
+	restIfNeeded = 30 * time.Second
 	// restsWithoutControl is after how many rests a refusal gets a control again, so that a lasting one ends in a ban.
 	restsWithoutControl = 2
 	// untilRetried is how long an exit rests while its refused request is tried elsewhere, beyond the site's usual delay.
@@ -49,7 +51,7 @@ func (m moment) othersServe(x *exit) bool {
 }
 
 // needsNoControl reports whether r can go on to another exit of a long list, whose response shows as much as a control. That does not hold
-// if a limit, chance or a forbidden URL is suspected, because the request would then make one working exit after the other rest.
+// if a limit, chance, a forbidden URL or a signed link is suspected, because one working exit after the other would then rest.
 func (j judge) needsNoControl(r *Case, x *exit) bool {
 	mayMove := !r.KeepsExit && !r.Last && !r.OldCookies && !r.hasNoGuessLeft() && len(r.Earlier) < several
 	isInUse := x.phase <= suspected && x.role == noRole && x.streak.rest.count < restsWithoutControl
@@ -58,7 +60,7 @@ func (j judge) needsNoControl(r *Case, x *exit) bool {
 	switch {
 	case x.GroupSize <= smallGroup, !j.mayRest(x, r.Sign), r.Sign.Final, !j.othersServe(x):
 		return false
-	case mayBeURL, hasPassedBefore:
+	case mayBeURL, r.MayBeSigned, hasPassedBefore:
 		return false
 	}
 	return mayMove && isInUse

@@ -87,13 +87,13 @@ func TestSeparate_FreesALoginThatOnlyTheScopesLimitHasStopped(t *testing.T) {
 	}
 }
 
-func TestSeparate_AProvenLimitIsCertainAndSaysWhoseItIs(t *testing.T) {
+func TestSeparate_AProvenLimitIsReportedAndSaysWhoseItIs(t *testing.T) {
 	for _, scope := range []scopes.Scope{searchSection, teamsKey} {
 		s := newStory(t)
 		scope.Proven = true
 		s.separate(scope)
 		f := s.wantFinding(gatewayapi.Limits)
-		if f.Section != scope.Section || f.Login != scope.IsCredentials || !scope.IsCredentials && f.Unsure {
+		if f.Section != scope.Section || f.Login != scope.IsCredentials || !f.Unsure { // it may be an overload of the scope
 			t.Errorf("the finding for %+v is %+v", scope, f)
 		}
 	}

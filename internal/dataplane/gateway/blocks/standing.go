@@ -63,6 +63,8 @@ type Standing struct {
 	Untried bool
 	// Rests says that the exit should take a request only if no other can.
 	Rests bool
+	// HasRested says that a resting exit may be tried again by a request that lacks exits.
+	HasRested bool
 	// OnlyFor, unless it is empty, is the only principal that the exit is held back for. Another gateway has paused it.
 	OnlyFor string
 }
@@ -95,6 +97,7 @@ func (s *Site) Standing(e Exit, now time.Time) Standing {
 		Untried:      x.phase == untried,
 		Rests:        x.streak.rest.ends.After(now) && moment{s, now}.mayRest(x, x.streak.sign),
 	}
+	st.HasRested = st.Rests && now.Sub(x.streak.last) >= restIfNeeded
 	resume := s.resume(x, g, e, now)
 	outlivesBlock := x.phase == working && !e.Disposable
 	testedByControl := x.phase == paused && x.check != nil

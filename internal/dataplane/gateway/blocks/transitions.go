@@ -12,7 +12,7 @@ import (
 const (
 	// unwantedAfter is from when on a paused exit is tested in the background only while requests wait.
 	unwantedAfter = 25 * time.Second
-	// slowestRetest bounds the time between two tests of a banned exit, which begins at banAfter and doubles.
+	// slowestRetest bounds the time between two tests of a banned exit, which begins at banAfter and grows by as much each time.
 	slowestRetest = 2 * time.Minute
 )
 
@@ -255,7 +255,7 @@ func (o *observation) scheduleTests(x *exit, q *Check, last bool) {
 	if x.phase == banned {
 		q.step.AfterBan = true
 		q.step.IfWanted = true
-		q.step.At = o.now.Add(min(banAfter<<min(q.retests, 8), slowestRetest))
+		q.step.At = o.now.Add(min(banAfter*time.Duration(q.retests+1), slowestRetest))
 		q.retests++
 	}
 	if !running {

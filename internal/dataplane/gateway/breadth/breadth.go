@@ -24,6 +24,8 @@ const (
 	urlsPerConnection = 5
 	// crawlGap is how long after its last try a host still counts as being crawled. It is shorter than the time that it takes to confirm a ban.
 	crawlGap = 10 * time.Second
+	// lackMemory spans the time between two turns at a low rate.
+	lackMemory = 30 * time.Second
 	// maxHosts bounds the hosts that are remembered for one principal.
 	maxHosts = 4096
 )
@@ -56,6 +58,8 @@ type Host struct {
 	urls  int
 	// tried and served are when the last try began, and when the last page arrived.
 	tried, served time.Time
+	// lackedExits is when a request last left a queue that more exits would have shortened.
+	lackedExits time.Time
 	// givenUp says that a brief effort has failed, and exhausted that its request was free to try other exits.
 	givenUp, exhausted bool
 	// connected names a proxy that probably has an idle connection to the host, or is empty.
@@ -156,6 +160,16 @@ func (h *Host) IsNew() bool { return h.urls == 1 }
 func (h *Host) IsSmall(now time.Time) bool {
 	return h != nil && h.urls <= fewURLs && h.crawl.isBroad(now)
 }
+
+// NoteLackOfExits follows a wait for a turn that more exits would have shortened. h can be nil.
+func (h *Host) NoteLackOfExits(now time.Time) {
+	if h != nil {
+		h.lackedExits = now
+	}
+}
+
+// LacksExits reports whether a request has just had such a wait. The queue itself is empty whenever every client has got its turn.
+func (h *Host) LacksExits(now time.Time) bool { return h != nil && now.Sub(h.lackedExits) < lackMemory }
 
 // IsStillCrawled reports whether a new exit would get requests for h, of which so many wait now. A small host is usually done by then.
 func (h *Host) IsStillCrawled(waiting int, now time.Time) bool {

@@ -160,8 +160,9 @@ func (c *Check) stepLocked(now time.Time) blocks.Step {
 
 // isWanted reports whether a test is worth sending. A broad crawl has usually left a small host by then.
 func (c *Check) isWanted(step blocks.Step) bool {
-	if step.IfWanted || c.origin.subject.Crawled.IsSmall(c.m.o.Clock.Now()) {
-		return c.m.waiting.forHost(c.origin.subject.Host) > 0
+	crawled, now := c.origin.subject.Crawled, c.m.o.Clock.Now()
+	if step.IfWanted || crawled.IsSmall(now) {
+		return c.m.waiting.forHost(c.origin.subject.Host) > 0 || crawled.LacksExits(now)
 	}
 	return true
 }

@@ -17,9 +17,13 @@ func (c *candidates) isSecondChoice(p *inventory.Proxy) bool {
 }
 
 // isSecondChoiceInQueue is isSecondChoice at a paced site. The exits that have worked may have no turn for long, so the first retries of
-// a request may also take an untried exit.
-func (c *candidates) isSecondChoiceInQueue(p *inventory.Proxy) bool {
+// a request may also take an untried exit. If the queue lacks exits, a first try may also end a rest early.
+func (c *candidates) isSecondChoiceInQueue(p *inventory.Proxy, lacksExits bool) bool {
 	standing := c.standing(anyExitOf(p))
+	if lacksExits && standing.HasRested && len(c.need.Rejections) == 0 {
+		standing.Rests = false
+	}
+
 	isWorthATry := standing.Untried && len(c.need.Rejections) < site.DefaultMaxTries-1
 	return c.isDistrusted(p) || c.isRisky(standing) && !isWorthATry
 }

@@ -22,6 +22,8 @@ type ticket struct {
 	// keepsExit says that the try stays open while it waits. Otherwise the try has ended, so that it does not count as load, and its request
 	// gets the first exit that is free.
 	keepsExit bool
+	// lacksExits says that the request may take any exit, and that more exits would shorten its wait.
+	lacksExits bool
 }
 
 // newTicket lets a try keep its exit if it has a lease, goes through a rotating proxy, is pinned or follows an Affinity. With keep, any try
@@ -183,7 +185,7 @@ func (k *ticket) offerAny(most int) (offered []pacing.Exit, more bool) {
 	for p := range c.m.view.ClassOf(c.client).Members(policy.Only(k.Line.Tier)) {
 		switch {
 		case !k.suits(p):
-		case c.isAvoided(p), p.Record.Backlog.IsStalled(c.request.Host, c.now), c.isSecondChoiceInQueue(p):
+		case c.isAvoided(p), p.Record.Backlog.IsStalled(c.request.Host, c.now), c.isSecondChoiceInQueue(p, k.lacksExits):
 			avoided = append(avoided, pacedExit(anyExitOf(p)))
 		default:
 			preferred = append(preferred, p)

@@ -90,6 +90,7 @@ func (s *Search) pace(ctx context.Context, t *Try) (*Try, *Refusal) {
 
 func (s *Search) redeem(ctx context.Context, k *ticket) (*Try, *Refusal) {
 	k.GivesUp = func() bool { return s.m.delaysStop(s.request.Received) }
+	k.lacksExits = !k.keepsExit && !s.request.isControl() && s.m.o.Pacing.LacksExits(k.Site)
 	turn := s.m.o.Pacing.Await(ctx, &k.Request, s.request.Peer.Left)
 	granted := s.takeTurn(k, turn)
 	s.turns.receipt = turn.Receipt
@@ -110,6 +111,10 @@ func (s *Search) takeTurn(k *ticket, turn pacing.Turn) *Try {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c.at(m.o.Clock.Now())
+	if k.lacksExits {
+		s.request.crawled.NoteLackOfExits(c.now)
+	}
+
 	p := k.t.exit.Proxy
 	if !k.keepsExit {
 		p = m.view.Proxy(turn.Exit.Proxy)

@@ -55,6 +55,8 @@ type pacedSite struct {
 	aloneShare float64
 	// exitBound says that more exits would shorten the wait.
 	exitBound bool
+	// isBacklogged says that the last round has left a request without an immediate turn.
+	isBacklogged bool
 }
 
 // line has tickets in the order of their arrival.

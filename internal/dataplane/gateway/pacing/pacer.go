@@ -2,6 +2,7 @@ package pacing
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
@@ -224,6 +225,7 @@ func (p *pacer) settle(r *round, turns []gatewayapi.SiteTurns) {
 		granted, soonest := turns[i], pace.MaxSilence
 		s.learning = granted.Learned > 0 || len(s.limits) > 0
 		s.exitBound = granted.ExitBound
+		s.isBacklogged = slices.ContainsFunc(granted.Lines, gatewayapi.LineTurns.IsDelayed)
 		if !r.alone {
 			s.known.Share = granted.Share
 			s.known.Learned = granted.Learned

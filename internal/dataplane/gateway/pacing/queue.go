@@ -154,6 +154,14 @@ func (q *Queue) Applies(key blocks.Key, stated site.RateLimit, inspected bool) b
 	return s != nil && s.learning
 }
 
+// LacksExits reports whether the requests for a site have to wait for their turns, and more exits would shorten that wait.
+func (q *Queue) LacksExits(key blocks.Key) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	s := q.sites.byKey[key]
+	return s != nil && s.exitBound && s.isBacklogged
+}
+
 // Await blocks until the turn of r has come, or r has left the queue without one. It gives up when ctx ends or left reports true. A turn
 // that the first response of the operator grants is taken even after the deadline. left is also called from other goroutines, and must
 // neither block nor call the Queue.
