@@ -194,7 +194,7 @@ func (c *Core) AddTo(ctx context.Context, mgr manager.Manager, cloudInit, auth c
 		return nil, err
 	}
 	// The health engine adopts the stored verdicts of the Proxies that it finds at its start, so the fleet must be read first.
-	return synced, add(mgr, early{cloudInit}, early{auth}, feed, c.Ledger, c.Keeper, fenced(c.leadership, c.Collector),
+	return synced, add(mgr, early{cloudInit}, early{auth}, &afterSecrets{cloudInit, feed}, c.Ledger, c.Keeper, fenced(c.leadership, c.Collector),
 		&after{synced, c.Health}, &after{synced, first}, &after{first.over, c.Observer}, &after{synced, c.Requeuer},
 		&after{synced, c.Meter})
 }

@@ -79,6 +79,8 @@ func newElector(mgr manager.Manager, o *Options, caches election.Caches, afterOu
 type electedManager struct {
 	manager.Manager
 	elector *election.Elector
+	// synced returns a channel that is closed once the Proxies and their Secrets have been read.
+	synced func() <-chan struct{}
 }
 
 // Elected implements manager.Manager.
@@ -99,7 +101,8 @@ func isForLeader(r manager.Runnable) bool {
 }
 
 // Start runs the manager until ctx ends or this replica is deposed. The election begins once the
-// manager's caches have synced, and the Lease is released only after every runnable has stopped.
+// Proxies and their Secrets have been read, because a leader without them could do nothing. The Lease
+// is released only after every runnable has stopped.
 func (m electedManager) Start(ctx context.Context) error {
 	managing, stopManaging := context.WithCancel(ctx)
 	defer stopManaging()
@@ -110,7 +113,7 @@ func (m electedManager) Start(ctx context.Context) error {
 		defer close(lost)
 		defer stopManaging()
 		select {
-		case <-m.Manager.Elected(): // without an election of its own, it closes this after the sync
+		case <-m.synced():
 			lost <- m.elector.Run(electing)
 		case <-electing.Done():
 		}

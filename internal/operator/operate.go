@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -102,7 +103,7 @@ func (a *app) join(first firstContact) (err error) {
 			return fmt.Errorf("preparing the election: %w", err)
 		}
 		a.leadership = elector
-		a.mgr = electedManager{Manager: a.mgr, elector: elector}
+		a.mgr = electedManager{Manager: a.mgr, elector: elector, synced: func() <-chan struct{} { return a.synced }}
 	}
 	return recordInstallation(a.o, a.owner)
 }
@@ -122,6 +123,8 @@ func newManager(cfg *rest.Config, o *Options, informers *caches) (ctrl.Manager, 
 		// The manager's client never caches Secrets: those with the operator's labels have caches of their own.
 		Client: client.Options{Cache: &client.CacheOptions{DisableFor: []client.Object{&corev1.Secret{}}}},
 	}
+	// The controllers wait for their caches, because an exit would only add the kubelet's backoff.
+	opts.Controller.CacheSyncTimeout = math.MaxInt64
 	opts.Cache.DefaultTransform = fleet.Compact()
 	opts.Cache.NewInformer = informers.NewInformer
 	if o.namespace != "" {
@@ -146,6 +149,8 @@ type app struct {
 	// certificates are those that are followed, by what they are for.
 	certificates map[string]metrics.Certificate
 	spans        *export.Counts
+	// synced is closed once the Proxies and their Secrets have been read. assemble sets it.
+	synced <-chan struct{}
 	// paced tells the controller of Sites that a gateway has asked for turns.
 	paced sites.Signal
 }
@@ -161,8 +166,7 @@ func (a *app) assemble(ctx context.Context, file providersFile) error {
 	if err := a.build(ctx, file, m, &refresh); err != nil {
 		return err
 	}
-	synced, err := a.addCore(ctx, m)
-	if err != nil {
+	if a.synced, err = a.addCore(ctx, m); err != nil {
 		return err
 	}
 	reloading, err := a.reloader(file, m)
@@ -177,7 +181,7 @@ func (a *app) assemble(ctx context.Context, file providersFile) error {
 	if err := a.serveAPI(m); err != nil {
 		return err
 	}
-	if err := errors.Join(a.serveMetrics(ctx, m.Handler(ctrlmetrics.Registry)), a.serveProbes(ctx, synced)); err != nil {
+	if err := errors.Join(a.serveMetrics(ctx, m.Handler(ctrlmetrics.Registry)), a.serveProbes(ctx, a.synced)); err != nil {
 		return err
 	}
 	runnables := []manager.Runnable{fenced(a.leadership, monitor), reloading}
@@ -192,11 +196,11 @@ func (a *app) assemble(ctx context.Context, file providersFile) error {
 
 // addCore builds the core on the cluster and registers it. The channel is closed once the fleet has been read.
 func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan struct{}, err error) {
-	cloudInit, err := a.secrets(ctx, v1alpha1.LabelCloudInit)
+	cloudInit, err := a.secrets(v1alpha1.LabelCloudInit)
 	if err != nil {
 		return nil, err
 	}
-	auth, err := a.secrets(ctx, v1alpha1.LabelProxyAuth)
+	auth, err := a.secrets(v1alpha1.LabelProxyAuth)
 	if err != nil {
 		return nil, err
 	}
@@ -243,7 +247,7 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 
 // managesInstances reports whether this replica may change instances now. It does not block.
 func (a *app) managesInstances() bool {
-	return isClosed(a.mgr.Elected()) && a.leadership.MayAct() && !a.caches.fleetIsStale()
+	return isClosed(a.mgr.Elected()) && isClosed(a.synced) && a.leadership.MayAct() && !a.caches.fleetIsStale()
 }
 
 // serveAPI registers the HTTP API, its token file and the gauges that read from them.
@@ -301,10 +305,8 @@ func (p principals) tokens() server.Tokens {
 	return p.file
 }
 
-// secrets returns a cache of the Secrets that carry the label, and of nothing else. The manager reads
-// it before the election, because a leader that has never read it would withdraw every proxy that has
-// credentials, and could reconcile none.
-func (a *app) secrets(ctx context.Context, label string) (cache.Cache, error) {
+// secrets returns a cache of the Secrets that carry the label, and of nothing else.
+func (a *app) secrets(label string) (cache.Cache, error) {
 	opts := cache.Options{
 		HTTPClient: a.mgr.GetHTTPClient(), Scheme: a.mgr.GetScheme(), Mapper: a.mgr.GetRESTMapper(),
 		DefaultTransform: fleet.Compact(), NewInformer: a.caches.NewInformer,
@@ -315,11 +317,5 @@ func (a *app) secrets(ctx context.Context, label string) (cache.Cache, error) {
 	if a.o.namespace != "" {
 		opts.DefaultNamespaces = map[string]cache.Config{a.o.namespace: {}}
 	}
-	secrets, err := cache.New(a.mgr.GetConfig(), opts)
-	if err != nil {
-		return nil, err
-	}
-
-	_, err = secrets.GetInformer(ctx, &corev1.Secret{}, cache.BlockUntilSynced(false))
-	return secrets, err
+	return cache.New(a.mgr.GetConfig(), opts)
 }

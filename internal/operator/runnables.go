@@ -2,8 +2,10 @@ package operator
 
 import (
 	"context"
+	"fmt"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 )
@@ -45,6 +47,24 @@ func (a *after) Start(ctx context.Context) error {
 
 // NeedLeaderElection is the part's own answer.
 func (a *after) NeedLeaderElection() bool { return isForLeader(a.then) }
+
+// afterSecrets starts a part once a cache has read its Secrets. A standby thereby reads the Secrets
+// that only a leader uses, which it may no longer be able to list when it takes over.
+type afterSecrets struct {
+	secrets cache.Cache
+	then    manager.Runnable
+}
+
+// Start waits and then runs the part.
+func (a *afterSecrets) Start(ctx context.Context) error {
+	if _, err := a.secrets.GetInformer(ctx, &corev1.Secret{}); err != nil && ctx.Err() == nil {
+		return fmt.Errorf("watching Secrets: %w", err)
+	}
+	return a.then.Start(ctx)
+}
+
+// NeedLeaderElection is the part's own answer.
+func (a *afterSecrets) NeedLeaderElection() bool { return isForLeader(a.then) }
 
 // maxHeadStart keeps a slow lease store from delaying repairs for long.
 const maxHeadStart = 10 * time.Second

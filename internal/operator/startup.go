@@ -98,15 +98,15 @@ func isMisconfigured(err error) bool {
 }
 
 // run runs the manager until ctx ends or this replica is deposed. started is closed once the manager
-// has read its caches, before which it runs only the servers for probes and metrics.
+// has read the Proxies, before which it runs only the servers for probes and metrics.
 func (a *app) run(ctx context.Context, started <-chan struct{}) error {
 	var reporting sync.WaitGroup
 	defer reporting.Wait()
 	running, stopReporting := context.WithCancel(ctx)
 	defer stopReporting()
 	effect := func(kind string) string {
-		if !isClosed(started) {
-			return "this replica neither serves nor leads until it has read them"
+		if !isClosed(a.synced) {
+			return "this replica neither serves crawlers nor manages instances until it has read the Proxies and Secrets"
 		}
 		return a.caches.effect(kind)
 	}

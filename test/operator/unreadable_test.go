@@ -153,10 +153,24 @@ func TestOutage_WithUnreadableSecretsOnlyAReplicaThatHasReadThemTakesOver(t *tes
 		t.Errorf("/readyz says %q", ready)
 	}
 
+	if _, text := late.request(http.MethodGet, "/v1/status", http.Header{"Authorization": {"Bearer " + testToken}}, ""); !strings.Contains(text, "cannot read Secret") {
+		t.Errorf("/v1/status says %q", text)
+	}
+
 	fatal(t, x.operator.stop(t))
 	x.remove("deleted")
 	eventually.True(t, "the standby carries out a deletion", func() bool { return x.gone("deleted") && standby.managesInstances() })
 	fatal(t, late.stop(t))
+}
+
+func TestOutage_AnOperatorThatHasNeverReadTheProxiesSaysWhyAndCanBeStopped(t *testing.T) {
+	tier.Full(t, "it waits for the report")
+	t.Parallel()
+	link := newAPILink(t)
+	link.breakLists("proxies")
+	p := newWorld(t).startWith(link.env)
+	eventually.True(t, "it says why it waits", func() bool { return p.logsUnreadable("Proxy", undecryptable) && p.cannotRead("Proxy") })
+	fatal(t, p.stop(t))
 }
 
 func TestOutage_AnAPIServerThatBrieflyDeniesEverythingMakesNoKindIgnored(t *testing.T) {
