@@ -14,6 +14,7 @@ var (
 		"GOOGLE_APPLICATION_CREDENTIALS", "CLUSTER_PROJECT",
 		"PermitOpen", "AllowTcpForwarding", // sshd_config
 		"WithTransport",                // Colly
+		"ignoreDifferences",            // Argo CD
 		"DOWNLOAD_DELAY",               // Scrapy
 		"DOWNLOAD_TIMEOUT",             // Scrapy
 		"disableNameSuffixHash",        // kustomize

@@ -83,9 +83,7 @@ spec:
         severity: warning
       annotations:
         summary: A list of instances or of Kubernetes objects is out of date.
-        description: >-
-          {{ if $labels.kind }}The operator cannot read {{ $labels.kind }} objects, so changes to them have no effect. Its log says why.
-          {{- else }}The operator has not listed the instances of provider {{ $labels.provider }} recently, so lost instances go unnoticed. Check its ProviderHealth.{{ end }}
+        description: The operator of {{ $labels.job }} has not listed the instances of a provider, or cannot read a kind of object, so changes go unnoticed. The label provider or kind says which. Check the ProviderHealth or the log.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressobservationstale
     - alert: EgressProviderChecksStale
       expr: time() - max by (job, provider) (proxy_operator_provider_check_timestamp_seconds) > 900
