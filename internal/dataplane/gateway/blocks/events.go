@@ -38,8 +38,6 @@ type Request struct {
 	// BestEffort says that the request must cause neither a control request nor a ban. KeepsExit says that it has a session or follows another.
 	BestEffort, KeepsExit bool
 	IsHead                bool
-	// MayBeSigned says that the URL may work only through another exit, which has last served the client's connection.
-	MayBeSigned bool
 	// Earlier has the last rejections of the same request.
 	Earlier []*Case
 	Rates   LearnedRates

@@ -51,7 +51,7 @@ func (m moment) othersServe(x *exit) bool {
 }
 
 // needsNoControl reports whether r can go on to another exit of a long list, whose response shows as much as a control. That does not hold
-// if a limit, chance, a forbidden URL or a signed link is suspected, because one working exit after the other would then rest.
+// if a limit, chance or a forbidden URL is suspected, because the request would then make one working exit after the other rest.
 func (j judge) needsNoControl(r *Case, x *exit) bool {
 	mayMove := !r.KeepsExit && !r.Last && !r.OldCookies && !r.hasNoGuessLeft() && len(r.Earlier) < several
 	isInUse := x.phase <= suspected && x.role == noRole && x.streak.rest.count < restsWithoutControl
@@ -60,7 +60,7 @@ func (j judge) needsNoControl(r *Case, x *exit) bool {
 	switch {
 	case x.GroupSize <= smallGroup, !j.mayRest(x, r.Sign), r.Sign.Final, !j.othersServe(x):
 		return false
-	case mayBeURL, r.MayBeSigned, hasPassedBefore:
+	case mayBeURL, hasPassedBefore:
 		return false
 	}
 	return mayMove && isInUse

@@ -78,7 +78,6 @@ func (t *Try) described() blocks.Request {
 	return blocks.Request{
 		Exit: t.m.view.Describe(t.exit), Origin: origin, Sent: t.sent, Path: page.Path, Use: page.Use, OwnExit: page.OwnExit, ID: r.id, Login: page.Login,
 		BestEffort: page.BestEffort, KeepsExit: r.keepsExit(), IsHead: page.IsHead, Earlier: t.earlier.rejections, Rates: rates,
-		MayBeSigned: r.LastExit != Ref{} && r.LastExit != t.Ref(),
 	}
 }
 
