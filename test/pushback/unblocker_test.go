@@ -32,6 +32,8 @@ type unblocker struct {
 	billsErrors bool
 	// affordable is for how many requests its Budget pays.
 	affordable int64
+	// pages is how many pages its crawl has.
+	pages int
 
 	began            time.Time
 	budget           *budget.Spec
@@ -45,7 +47,7 @@ func newUnblocker(t *testing.T, name string) *unblocker {
 		t.Fatal(err)
 	}
 	spec := presets[slices.IndexFunc(presets, func(p preset.Preset) bool { return p.Name == name })].Spec(nil)
-	return &unblocker{spec: spec, affordable: 120, ownError: func(string, time.Duration) *rejection { return nil }}
+	return &unblocker{spec: spec, affordable: 120, pages: 100, ownError: func(string, time.Duration) *rejection { return nil }}
 }
 
 func (u *unblocker) setBudget(book *budget.Book) {
@@ -95,9 +97,9 @@ func explained(a *transport.Attempt, head message.Head) (*message.Response, *tra
 	return &message.Response{Head: head, Body: &message.Buffer{}}, nil
 }
 
-// crawl fetches 100 pages through u alone. It fails the test unless the usage and the Budget agree with the bill, and no site is blamed.
+// crawl fetches its pages through u alone. It fails the test unless the usage and the Budget agree with the bill, and no site is blamed.
 func (u *unblocker) crawl(t *testing.T, s *setup) (r *result) {
-	s.pages = 100
+	s.pages = u.pages
 	s.members = 0
 	s.listed = true
 	s.vendor = true

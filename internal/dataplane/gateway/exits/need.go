@@ -32,6 +32,8 @@ type Need struct {
 	// Escapes asks for a new ID, as in evidence.Renewal. RejectedNew is the last try that the site has rejected on a new ID, or nil.
 	Escapes     bool
 	RejectedNew *Try
+	// Limit delays the next try through a vendor that has turned the request away.
+	Limit EarlierLimit
 }
 
 // Wait says whether a request waits for an exit. Each value allows more than those before it.

@@ -144,7 +144,7 @@ func (r *recorder) recordServed() {
 }
 
 func (r *recorder) recordFailure() {
-	recordVendorsLimit(r.t, r.outcome.Vendor, r.now)
+	recordVendorsLimit(r.t, &r.outcome, r.now)
 	r.found.Assessment = assess(r.t, r.outcome.Earlier, r.now)
 	if r.outcome.MayBeChance {
 		r.recordSetback()

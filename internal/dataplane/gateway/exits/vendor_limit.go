@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
@@ -18,19 +18,37 @@ func heedsVendorLimits(t *Try) bool {
 	return t.spec.Rotating.HasErrorRules() && t.client.Pin == "" && t.search != nil && !t.request().isControl()
 }
 
-// isPausedByVendor reports whether the request would have to wait for the vendor of p.
-func isPausedByVendor(c *candidates, p *inventory.Proxy) bool {
-	return c.m.vendorPauses.any() && c.m.vendorPauses.end(p.Spec.ID, c.request.Host).After(c.now)
+// EarlierLimit is the last limit of a vendor that a request has met.
+type EarlierLimit struct {
+	// Try is nil if the request has met no limit.
+	Try *Try
+	// Until is when the request may be sent through the proxy of Try again.
+	Until time.Time
 }
 
-// recordVendorsLimit takes the vendor's own error, or nil if t has failed in another way.
-func recordVendorsLimit(t *Try, e *proxyspec.VendorError, now time.Time) {
-	if e == nil || !e.Meaning.IsLimit() || !heedsVendorLimits(t) {
+// vendorPauseEnd returns until when the request must keep away from a proxy, which can be in the past.
+func vendorPauseEnd(c *candidates, proxyID string) time.Time {
+	end := c.m.vendorPauses.end(proxyID, c.request.Host)
+	if own := c.need.Limit; own.Try != nil && own.Try.spec.ID == proxyID {
+		return policy.Later(end, own.Until)
+	}
+	return end
+}
+
+// isPausedByVendor reports whether the request would have to wait for the vendor of p.
+func isPausedByVendor(c *candidates, p *inventory.Proxy) bool {
+	return c.m.vendorPauses.any() && vendorPauseEnd(c, p.Spec.ID).After(c.now)
+}
+
+// recordVendorsLimit takes the outcome of any try that has failed.
+func recordVendorsLimit(t *Try, o *Outcome, now time.Time) {
+	if o.Vendor == nil || !o.Vendor.Meaning.IsLimit() || !heedsVendorLimits(t) {
 		return
 	}
 	t.m.vendorPauses.limited(vendorLimit{
-		response: e, principal: t.client.Principal, proxyID: t.spec.ID, host: strings.Clone(t.subject.Host), sent: t.sent,
-		billed: FeeOf(t).WasReserved() && !t.spec.Rotating.HasFreeErrors(),
+		response: o.Vendor, principal: t.client.Principal, proxyID: t.spec.ID, host: strings.Clone(t.subject.Host), sent: t.sent,
+		billed:   FeeOf(t).WasReserved() && !t.spec.Rotating.HasFreeErrors(),
+		repeated: o.Earlier.Limit.Try != nil, otherTries: t.exit.Proxy.Load() - 1,
 	}, now)
 }
 
@@ -41,7 +59,7 @@ func (s *Search) awaitVendor(ctx context.Context, t *Try) (*Try, *Refusal) {
 		return admitted, refusal
 	}
 	defer s.stopWaiting()
-	for timing.Wait(ctx, s.m.o.Clock, nil, timing.Earliest(s.m.endOfVendorPause(t), s.vendorDeadline())) && s.keepsWaiting() {
+	for timing.Wait(ctx, s.m.o.Clock, nil, timing.Earliest(s.endOfVendorPause(t), s.vendorDeadline())) && s.keepsWaiting() {
 	}
 	if ctx.Err() != nil || !s.keepsWaiting() {
 		return nil, because(NothingFree)
@@ -55,7 +73,7 @@ func (s *Search) admitAtVendor(t *Try) (*Try, *Refusal) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.o.Clock.Now()
-	end, deadline := m.vendorPauses.end(t.spec.ID, t.subject.Host), s.vendorDeadline()
+	end, deadline := vendorPauseEnd(s.chooser.at(now), t.spec.ID), s.vendorDeadline()
 	if !end.After(now) {
 		m.vendorPauses.sending(t.spec.ID, t.subject.Host, now)
 		return t, nil
@@ -83,11 +101,12 @@ func (s *Search) vendorDeadline() time.Time {
 	return s.request.Received.Add(s.request.Client.Wait)
 }
 
-// endOfVendorPause returns a time in the past once nothing keeps requests like that of t from its proxy.
-func (m *Manager) endOfVendorPause(t *Try) time.Time {
+// endOfVendorPause returns a time in the past once nothing keeps the request from the proxy of t.
+func (s *Search) endOfVendorPause(t *Try) time.Time {
+	m := s.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if end := m.vendorPauses.end(t.spec.ID, t.subject.Host); !end.IsZero() {
+	if end := vendorPauseEnd(s.chooser.at(m.o.Clock.Now()), t.spec.ID); !end.IsZero() {
 		return end
 	}
 	return m.started

@@ -9,9 +9,16 @@ import (
 )
 
 const (
-	// A vendor's limit causes a pause of firstFreePause, or of firstBilledPause if each test of the limit costs money. The pause doubles
-	// with each test that fails, up to longestVendorPause.
-	firstFreePause, firstBilledPause, longestVendorPause = 2 * time.Second, 20 * time.Second, time.Minute
+	// firstVendorPause is the length of a pause that may have begun by chance. The pause doubles with
+	// each test that fails, up to longestVendorPause.
+	firstVendorPause, longestVendorPause = 2 * time.Second, time.Minute
+	// billedVendorPause is the shortest pause for a limit that is no chance, if each test costs money.
+	billedVendorPause = 20 * time.Second
+	// shortestSeries is how many limits in a row are no chance.
+	shortestSeries = 3
+	// pagesPerLimit is how many pages take one limit off a series. A vendor that rejects more than one
+	// request in five therefore causes pauses, even if some pages pass between its limits.
+	pagesPerLimit = 4
 	// longestRetryAfter bounds what a vendor can ask for.
 	longestRetryAfter = 10 * time.Minute
 	// vendorTestTime is how long the first request after a pause is alone. A vendor reports its limit at once, while a page can take minutes.
@@ -25,15 +32,19 @@ const (
 
 // vendorPause is about one limit of a vendor. The zero value is open.
 //
-//	open --limit--> paused --until--> due --request--> testing --vendorTestTime--> open
+//	open --limits--> paused --until--> due --request--> testing --vendorTestTime--> open
 //
-// A limit in the last three states starts a longer pause, and a page that was requested after the pause ends them.
+// Vendors reject some requests at any rate, so a single limit starts no pause. A request's second
+// limit does, and so do a series of limits and a failed test. A page that was requested after the
+// pause ends all of these states.
 type vendorPause struct {
 	// length is that of the last pause, or 0 if the vendor has served a page since.
 	length time.Duration
 	until  time.Time
 	// testedUntil is zero before the first request after the pause.
 	testedUntil time.Time
+	// series counts the recent limits, less one for every pagesPerLimit pages.
+	series float64
 }
 
 // end returns until when requests must wait, which can be in the past.
@@ -41,16 +52,44 @@ func (p vendorPause) end() time.Time { return policy.Later(p.until, p.testedUnti
 
 func (p *vendorPause) postpone(until time.Time) { p.until = policy.Later(p.until, until) }
 
-// afterLimit returns the pause that follows the limit which a request has met that was sent at sent.
-func (p vendorPause) afterLimit(first time.Duration, sent, now time.Time) vendorPause {
-	if sent.Before(p.until) { // The requests that meet a limit together count once.
+// afterLimit returns the pause that follows l.
+func (p vendorPause) afterLimit(l *vendorLimit, now time.Time) vendorPause {
+	p.series++
+	if now.Sub(p.until) > longestVendorPause { // The earlier limit is long over.
+		p.length = 0
+	}
+
+	// Limits arrive sooner than pages, so a burst of many requests begins with a few limits in a row.
+	// They are a series only once they outnumber the requests that may still succeed.
+	isSeries := p.series >= shortestSeries && p.series > float64(l.otherTries)
+	isFailedTest := l.sent.Before(p.testedUntil)
+	length := min(max(2*p.length, firstVendorPause), longestVendorPause)
+	switch {
+	case l.sent.Before(p.until):
+		// The requests that meet a limit together count once, but they can show that it is no chance.
+		if !isSeries || !l.billed || p.length >= billedVendorPause {
+			return p
+		}
+		length = billedVendorPause
+	case !l.repeated && !isSeries && !isFailedTest:
+		return p
+	case l.billed && (isSeries || p.length > 0):
+		length = max(length, billedVendorPause)
+	}
+	return vendorPause{length: length, until: policy.Later(p.until, now.Add(length)), series: p.series}
+}
+
+// afterPage returns the pause that follows a site's response to a request that was sent at sent. Even
+// an earlier request makes the next pause short again, because slow pages would otherwise let the
+// pauses under a steady limit grow to the longest.
+func (p vendorPause) afterPage(sent time.Time) vendorPause {
+	p.length = 0
+	p.series = max(p.series-1.0/pagesPerLimit, 0)
+	if p.until.IsZero() || sent.Before(p.until) {
 		return p
 	}
-	length := min(max(2*p.length, first), longestVendorPause)
-	if now.Sub(p.until) > longestVendorPause { // The earlier limit is long over.
-		length = first
-	}
-	return vendorPause{length: length, until: now.Add(length)}
+	// The limits that have caused this pause must not turn the next single limit into a series.
+	return vendorPause{series: min(p.series, 1)}
 }
 
 // vendorScope is what a vendor limits. host is empty for the whole account.
@@ -67,6 +106,10 @@ type vendorLimit struct {
 	sent                     time.Time
 	// billed says that the request has had a price.
 	billed bool
+	// repeated says that the request has met a limit before.
+	repeated bool
+	// otherTries counts the other open tries through the proxy.
+	otherTries int
 }
 
 // vendorPauses has the limits that vendors have named. They apply to all principals, and say nothing about a site.
@@ -84,22 +127,20 @@ func (all *vendorPauses) end(proxyID, host string) (end time.Time) {
 	return end
 }
 
-// limited pauses the host, and also the account if the limit is for that.
+// limited counts l for the host, and also for the account if the limit is for that.
 func (all *vendorPauses) limited(l vendorLimit, now time.Time) {
-	first := firstFreePause
-	if l.billed {
-		first = firstBilledPause
-	}
 	scopes := scopesOf(l.proxyID, l.host)
-	ofHost := all.byScope.Get(scopes[1]).afterLimit(first, l.sent, now)
+	ofHost := all.byScope.Get(scopes[1]).afterLimit(&l, now)
 	if l.response.RetryAfter > 0 {
 		ofHost.postpone(now.Add(min(l.response.RetryAfter, longestRetryAfter)))
 	}
 	if l.response.Meaning == proxyspec.AccountLimited {
-		ofAccount := all.byScope.Get(scopes[0]).afterLimit(first, l.sent, now)
+		ofAccount := all.byScope.Get(scopes[0]).afterLimit(&l, now)
 		all.byScope.Put("", scopes[0], ofAccount, 1) // It belongs to no principal, so that the hosts of one cannot displace it.
 		all.byScope.Trim("", maxVendorPauses)
-		ofHost.postpone(ofAccount.until.Add(headStart))
+		if ofAccount.until.After(now) {
+			ofHost.postpone(ofAccount.until.Add(headStart))
+		}
 	}
 	all.byScope.Put(l.principal, scopes[1], ofHost, 1)
 	all.byScope.Trim(l.principal, maxVendorPauses)
@@ -115,16 +156,12 @@ func (all *vendorPauses) sending(proxyID, host string, now time.Time) {
 	}
 }
 
-// served takes a site's response to a request that was sent at sent. Even an earlier request makes the next pause short again, because
-// slow pages would otherwise let the pauses under a steady limit grow to the longest.
+// served takes a site's response to a request that was sent at sent.
 func (all *vendorPauses) served(proxyID, host string, sent time.Time) {
 	for _, scope := range scopesOf(proxyID, host) {
-		switch p := all.byScope.Get(scope); {
-		case p.until.IsZero():
-		case sent.Before(p.until):
-			p.length = 0
+		if p := all.byScope.Get(scope).afterPage(sent); p != (vendorPause{}) {
 			all.replace(scope, p)
-		default:
+		} else {
 			all.byScope.Delete(scope)
 		}
 	}

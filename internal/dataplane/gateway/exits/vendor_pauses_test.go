@@ -29,8 +29,9 @@ func (v *pausedVendor) wait(host string) time.Duration { return max(v.end("id", 
 
 func (v *pausedVendor) pass(d time.Duration) { v.now = v.now.Add(d) }
 
+// limitOf returns a request's second limit.
 func limitOf(m proxyspec.Meaning, retryAfter time.Duration) vendorLimit {
-	return vendorLimit{response: &proxyspec.VendorError{Meaning: m, RetryAfter: retryAfter}, principal: "team"}
+	return vendorLimit{response: &proxyspec.VendorError{Meaning: m, RetryAfter: retryAfter}, principal: "team", repeated: true}
 }
 
 func TestVendorPauses_GrowWhileTheLimitLasts(t *testing.T) {
@@ -39,7 +40,7 @@ func TestVendorPauses_GrowWhileTheLimitLasts(t *testing.T) {
 	for want, l := range map[string]vendorLimit{
 		"[2s 4s 8s 16s 32s 1m0s 1m0s]":                limitOf(proxyspec.SiteLimited, 0),
 		"[3s 5s 9s 17s 33s 1m1s 1m1s]":                limitOf(proxyspec.AccountLimited, 0),
-		"[20s 40s 1m0s 1m0s 1m0s 1m0s 1m0s]":          billed,
+		"[2s 20s 40s 1m0s 1m0s 1m0s 1m0s]":            billed,
 		"[10s 10s 10s 16s 32s 1m0s 1m0s]":             limitOf(proxyspec.SiteLimited, 10*time.Second),
 		"[10m0s 10m0s 10m0s 10m0s 10m0s 10m0s 10m0s]": limitOf(proxyspec.SiteLimited, 24*time.Hour),
 	} {
@@ -53,6 +54,37 @@ func TestVendorPauses_GrowWhileTheLimitLasts(t *testing.T) {
 		}
 		if got := fmt.Sprint(waits); got != want {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestVendorPauses_BeginOnlyWithLimitsThatAreNoChance(t *testing.T) {
+	for name, c := range map[string]struct {
+		// events has an l for a request's first limit, an L for its second, and a p for a page.
+		events     string
+		otherTries int
+		retryAfter time.Duration
+		want       time.Duration
+	}{
+		"single limits":                 {events: "llppppppppll"},
+		"limits with few pages between": {events: "lplplpl", want: billedVendorPause},
+		"a stated end":                  {events: "l", retryAfter: 5 * time.Second, want: 5 * time.Second},
+		"a second limit":                {events: "lpL", want: firstVendorPause},
+		"a series":                      {events: "lll", want: billedVendorPause},
+		"a series after a second limit": {events: "Lll", want: billedVendorPause},
+		"the first limits of a burst":   {events: "lllll", otherTries: 95},
+	} {
+		v := newPausedVendor()
+		for _, event := range c.events {
+			if event == 'p' {
+				v.served("id", "shop", v.now)
+				continue
+			}
+			l := limitOf(proxyspec.SiteLimited, c.retryAfter)
+			v.limited(vendorLimit{response: l.response, proxyID: "id", host: "shop", sent: v.now, billed: true, repeated: event == 'L', otherTries: c.otherTries}, v.now)
+		}
+		if got := v.wait("shop"); got != c.want {
+			t.Errorf("%s: the wait is %v, want %v", name, got, c.want)
 		}
 	}
 }
@@ -76,15 +108,15 @@ func TestVendorPauses_End(t *testing.T) {
 		"an earlier page makes the next pause short": {func(v *pausedVendor) {
 			v.served("id", "shop", v.now.Add(-time.Minute))
 			v.meet("shop", limit)
-		}, firstFreePause},
+		}, firstVendorPause},
 		"so does a long time without a limit": {func(v *pausedVendor) {
 			v.pass(longestVendorPause + time.Second)
 			v.meet("shop", limit)
-		}, firstFreePause},
+		}, firstVendorPause},
 	} {
 		v := newPausedVendor()
 		v.meet("shop", limit)
-		v.pass(firstFreePause)
+		v.pass(firstVendorPause)
 		c.then(v)
 		if got := v.wait("shop"); got != c.want {
 			t.Errorf("%s: the wait is %v, want %v", name, got, c.want)
@@ -93,7 +125,7 @@ func TestVendorPauses_End(t *testing.T) {
 }
 
 func TestVendorPauses_ReachOtherHostsOnlyForTheAccountAndWithoutTheStatedEnd(t *testing.T) {
-	for meaning, want := range map[proxyspec.Meaning]time.Duration{proxyspec.SiteLimited: 0, proxyspec.AccountLimited: firstFreePause} {
+	for meaning, want := range map[proxyspec.Meaning]time.Duration{proxyspec.SiteLimited: 0, proxyspec.AccountLimited: firstVendorPause} {
 		v := newPausedVendor()
 		v.meet("shop", limitOf(meaning, time.Minute))
 		if got := v.wait("other"); got != want || !v.end("another proxy", "shop").IsZero() {

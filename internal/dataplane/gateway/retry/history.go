@@ -23,6 +23,7 @@ type history struct {
 	session    sessionMove
 	renewal    idRenewal
 	link       tiedLink
+	limit      exits.EarlierLimit
 	rejections []*blocks.Case
 	// misrouted is as in exits.Need.
 	misrouted *exits.Try
@@ -39,6 +40,7 @@ func (h *history) fill(need *exits.Need) {
 	need.Doubts = h.doubts.Doubts
 	need.Rejections = h.rejections
 	need.Misrouted = h.misrouted
+	need.Limit = h.limit
 	need.Leaving = h.session.leaving
 	need.Successor = h.session.successor
 	need.Returns = h.link == linkReturning

@@ -20,7 +20,8 @@ const (
 	maxPaidTries = 2
 	// paidResponseTime is the default, and outlasts most vendors' own retries. One of them bills a request that is given up within 70 seconds.
 	paidResponseTime = 90 * time.Second
-	// vendorPause follows a vendor's own error, which can be a limit that no rule names.
+	// vendorPause follows a vendor's single limit. It also follows the vendor's other errors, which can
+	// be limits that no rule names.
 	vendorPause = time.Second
 )
 

@@ -7,9 +7,12 @@ func (e *Event) isVendorsLimit() bool {
 	return e.Fault.Vendor != nil && e.Fault.Vendor.Meaning.IsLimit()
 }
 
-// afterVendorsLimit counts the try against nothing, because the site has not got it. Package exits holds the next try back for as long as
-// the vendor is paused, and refuses it once the request's wait is over.
+// afterVendorsLimit counts the try against nothing, because the site has not got it.
+// Package exits holds the next try through that vendor back for vendorPause, or for as long as the
+// vendor is paused. It refuses that try once the request's wait is over.
 func afterVendorsLimit(s *State, e *Event) Action {
+	s.history.limit = exits.EarlierLimit{Try: e.Try, Until: e.Now.Add(vendorPause)}
+
 	t := s.assess(e)
 	a := Action{Step: Retry}
 	// A site can imitate the vendor's response, so a request with an effect is not sent again.
