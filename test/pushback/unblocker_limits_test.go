@@ -22,64 +22,55 @@ func oneIn(n, seed int, limit *rejection) func(string, time.Duration) *rejection
 }
 
 func TestUnblocker_OneLimitInTwentyCostsLittleSpeed(t *testing.T) {
-	const pageTime = time.Second
-	for name, c := range map[string]struct {
-		preset  string
-		limit   *rejection
-		clients int
-	}{
-		"Bright Data":               {"brightdata", brightDataLimit, 8},
-		"Bright Data, many clients": {"brightdata", brightDataLimit, 100},
-		"Zyte's account":            {"zyte", zyteAccountLimit, 8},
-	} {
+	for name, limit := range map[string]*rejection{"brightdata": brightDataLimit, "zyte": zyteAccountLimit} {
 		for seed := range seedCount() {
 			t.Run(fmt.Sprint(name, ", seed ", seed), func(t *testing.T) {
-				s, u := newSetup(seed), newUnblocker(t, c.preset)
-				s.pageTime = pageTime
-				s.jitter = 0.5
-				s.clients = c.clients
-				u.pages = 800
-				u.affordable = 1000
-				u.billsErrors = !u.spec.FreeErrors
-				free := u.crawl(t, s).took
-				s, u = newSetup(seed), newUnblocker(t, c.preset)
-				s.pageTime = pageTime
-				s.jitter = 0.5
-				s.clients = c.clients
-				u.pages = 800
-				u.affordable = 1000
-				u.billsErrors = !u.spec.FreeErrors
-				u.ownError = oneIn(20, seed, c.limit)
-				r := u.crawl(t, s)
-				t.Logf("SPEED %s %.2f %v %d", name, float64(free)/float64(r.took), free, r.delivered)
+				without := crawlBusily(t, newUnblocker(t, name), seed)
+				u := newUnblocker(t, name)
+				u.ownError = oneIn(20, seed, limit)
+				r := crawlBusily(t, u, seed)
+
+				// The usual result is above 90%, but a series of limits can also come by chance.
+				speed := float64(without.took) / float64(r.took)
+				t.Logf("it has kept %.0f%% of its speed", 100*speed)
+				if speed < 0.55 || r.delivered != u.pages {
+					t.Error("the crawl is too slow, or has lost pages")
+				}
 			})
 		}
 	}
 }
 
+// Some pages pass between the limits of a vendor that allows a rate, so those limits can look single.
 func TestUnblocker_ASteadyLimitThatIsBilledCostsLittleMoney(t *testing.T) {
-	for _, burst := range []float64{2, 20} {
-	for _, rate := range []float64{2, 6} {
-	for _, jitter := range []float64{0, 0.5} {
-		s, u := newSetup(0), newUnblocker(t, "brightdata")
-		s.pageTime = time.Second
-		s.jitter = jitter
-		u.pages = 300
-		u.affordable = 3000
-		u.billsErrors = true
-		var mu sync.Mutex
-		tokens, last := burst, time.Duration(0)
-		u.ownError = func(_ string, at time.Duration) *rejection {
-			mu.Lock()
-			defer mu.Unlock()
-			tokens, last = min(burst, tokens+rate*(at-last).Seconds()), at
-			if tokens < 1 {
-				return brightDataLimit
-			}
-			tokens--
-			return nil
+	const perSecond, burst = 2.0, 20.0
+	var mu sync.Mutex
+	tokens, last := burst, time.Duration(0)
+	u := newUnblocker(t, "brightdata")
+	u.ownError = func(_ string, at time.Duration) *rejection {
+		mu.Lock()
+		defer mu.Unlock()
+		tokens = min(burst, tokens+perSecond*(at-last).Seconds())
+		last = at
+		if tokens < 1 {
+			return brightDataLimit
 		}
-		r := u.crawl(t, s)
-		t.Log("SPEED", burst, rate, jitter, r.delivered, u.billed.Load(), r.took)
-	}}}
+		tokens--
+		return nil
+	}
+
+	if r := crawlBusily(t, u, 0); r.delivered != u.pages || u.billed.Load() > int64(u.pages)*14/10 {
+		t.Error("pages were lost, or too many rejections were billed")
+	}
+}
+
+// crawlBusily fetches 500 pages of about a second each, so that the clients are not in step.
+func crawlBusily(t *testing.T, u *unblocker, seed int) *result {
+	s := newSetup(seed)
+	s.pageTime = time.Second
+	s.jitter = 0.5
+	u.pages = 500
+	u.affordable = 1000
+	u.billsErrors = !u.spec.FreeErrors
+	return u.crawl(t, s)
 }
