@@ -112,7 +112,7 @@ func jobCases() map[string]jobCase {
 			script: `curl -s -A "crawler $$" 'https://captcha.test/[1-300]'`, flags: "--max-lost 1%",
 			code: lost, counts: "40 260 0", says: `(?s)warning: captcha.test probably sends a block that no rule recognizes.*260 responses of captcha.test .* \{match: \{bodyContains: '.+'\}, result: ok\}`,
 		},
-		"401 and 451":      {script: "curl -s 'https://shop.test/[1-30]?status={401,451,200}'", flags: "--max-lost 1%", code: lost, counts: "30 60 0", says: "30 recent responses had the status (401|451), such as one of shop.test"},
+		"401 and 451":      {script: "curl -s 'https://shop.test/[1-30]?status={401,451,200}'", flags: "--max-lost 1%", code: lost, counts: "30 60 0", says: "30 recent responses had the status (401|451), such as one of shop.test.* epx create site shop.test --banned-status (401|451)"},
 		"POSTs to one URL": {script: lateBodies, flags: "--max-lost 9", code: lost, counts: "30 10 0"},
 		"block pages with a script": {
 			script: `while :; do curl -s 'https://one-try.test/?status=403' --next -s -H 'Sec-Fetch-Dest: script' https://one-try.test/app.js; done`,

@@ -50,6 +50,10 @@ func builtIn(path string, response *message.Head, body func() []byte) (Classific
 		// Varnish and Fastly put the field on every error of their own, so the sign stays that of the status.
 		_, sign := ofStatus(byStatus[status], status)
 		return Classification{Result: RateLimited, Rule: "status " + sign.Name + " with Retry-After"}, sign
+	case status == http.StatusTeapot && response.Find("Retry-After") != nil:
+		c, sign := ofStatus(Limited, status)
+		c.Rule += " with Retry-After"
+		return c, sign
 	case byStatus[status] == Limited:
 		// A site that asks for a lower rate gets one, whatever page it shows.
 		return ofStatus(Limited, status)

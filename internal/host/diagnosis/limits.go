@@ -54,11 +54,16 @@ func (d describer) bannedRule(f client.SiteFinding) string {
 	case f.Site != "":
 		return "add the rule {match: {status: [" + f.Sign + "]}, result: banned} with " + edit
 	}
-	name := f.Target
+	return "run " + BanStatusCommand(f.Target, f.Sign) + namespace
+}
+
+// BanStatusCommand returns the command that creates a Site for host in which that status is a ban.
+func BanStatusCommand(host, status string) string {
+	name := host
 	if !strings.Contains(name, ".") || strings.ContainsAny(name, ":_") { // the host is no valid name for a Site
 		name = "NAME --host " + name
 	}
-	return "run epx create site " + name + " --banned-status " + f.Sign + namespace
+	return "epx create site " + name + " --banned-status " + status
 }
 
 func (d describer) limitsLogin() bool {

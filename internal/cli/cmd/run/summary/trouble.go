@@ -97,8 +97,8 @@ func (t *Trouble) Lines(proxies []client.ProxyFinding) (lines []string) {
 	}
 	if t.passed.count >= fewestSuspect {
 		r := &t.passed.example
-		lines = append(lines, fmt.Sprintf("%s had the status %d, such as one of %s; if that is a block, describe it with epx create site",
-			t.passed.counted("recent response", "recent responses"), r.Status, r.Host))
+		lines = append(lines, fmt.Sprintf("%s had the status %d, such as one of %s; if that is a block, describe it with %s",
+			t.passed.counted("recent response", "recent responses"), r.Status, r.Host, diagnosis.BanStatusCommand(r.Host, fmt.Sprint(r.Status))))
 	}
 	return lines
 }
