@@ -66,7 +66,7 @@ type Rotating struct {
 	// freeErrors exempts the responses that match errors from price.perRequest. A timeout is never free.
 	// +optional
 	FreeErrors bool `json:"freeErrors,omitempty"`
-	// responseTimeout bounds each try with price.perRequest, and should outlast the vendor's own retries. Defaults to 90s.
+	// responseTimeout bounds each try with price.perRequest, and should outlast the vendor's own retries. Defaults to 210s.
 	// +kubebuilder:validation:XValidation:rule="!self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('10m'))",message="responseTimeout must be between 1s and 10m"
 	// +optional
 	ResponseTimeout *Duration `json:"responseTimeout,omitempty"`
@@ -142,7 +142,7 @@ type PortRange struct {
 }
 
 // Meaning is what a response of a vendor means.
-// +kubebuilder:validation:Enum=Exhausted;NoExit;SiteProhibited;AccountLimited;SiteLimited
+// +kubebuilder:validation:Enum=Exhausted;NoExit;SiteProhibited;AccountLimited;SiteLimited;RequestRefused
 type Meaning string
 
 const (
@@ -156,6 +156,8 @@ const (
 	MeaningAccountLimited Meaning = "AccountLimited"
 	// MeaningSiteLimited makes the requests through the Proxy for that host wait.
 	MeaningSiteLimited Meaning = "SiteLimited"
+	// MeaningRequestRefused has one request sent through another Proxy.
+	MeaningRequestRefused Meaning = "RequestRefused"
 )
 
 // VendorError gives a meaning to the responses of a vendor that it matches.
@@ -164,7 +166,7 @@ type VendorError struct {
 	// +required
 	Match VendorMatch `json:"match"`
 	// meaning is Exhausted (the account has no traffic left, or is suspended), NoExit (another ID may work), SiteProhibited (the vendor
-	// does not allow the site), AccountLimited or SiteLimited (its own rate limits).
+	// does not allow the site), RequestRefused (it does not allow this one request), AccountLimited or SiteLimited (its own rate limits).
 	// +required
 	Meaning Meaning `json:"meaning"`
 }

@@ -35,6 +35,8 @@ func TestCheck_PrintsCausesAndWritesTheWorkingEntries(t *testing.T) {
 		switch {
 		case user != "good":
 			w.WriteHeader(http.StatusProxyAuthRequired)
+		case strings.HasPrefix(host, "unpaid.test"):
+			w.WriteHeader(http.StatusPaymentRequired)
 		case host != "probe.test":
 			w.WriteHeader(http.StatusBadGateway)
 		}
@@ -49,6 +51,8 @@ func TestCheck_PrintsCausesAndWritesTheWorkingEntries(t *testing.T) {
 		{check + " --write-working " + good, 0, `Wrote`},
 		{check + " --write-working " + good + ".json", 0, `Wrote`},
 		{check + " --probe-url=http://down.test/ --write-working " + good, exit.Failed, `no entry works.*--probe-url`},
+		{check + " --probe-url=http://unpaid.test/", exit.Failed, `no entry works\n`},
+		{check + " --probe-url=https://unpaid.test/", exit.Failed, `no entry works\n`},
 		{"check --probe-url=http://probe.test/ " + good, 0, `^1 entry: 1 working`},
 		{"check --probe-url=http://probe.test/ " + good + ".json", 0, `^1 entry: 1 working`},
 		{check + " --write-working " + good + "/below", exit.Invalid, `cannot create`},

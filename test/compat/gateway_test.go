@@ -86,7 +86,7 @@ func gatewayProtocol(t *testing.T) (out []string) {
 		gatewayapi.MovedRejected, gatewayapi.MovedCooldown, gatewayapi.MovedBudget, gatewayapi.MovedOther, gatewayapi.SharedLimit,
 		gatewayapi.NoControl, gatewayapi.ExitRejected, gatewayapi.ExitTried, sites.Shopify,
 		gatewayapi.RejectsCA, gatewayapi.VendorLimit, gatewayapi.VendorError, gatewayapi.NoResponse,
-		proxyspec.AccountLimited, proxyspec.SiteLimited,
+		proxyspec.AccountLimited, proxyspec.SiteLimited, proxyspec.RequestRefused,
 	} {
 		out = append(out, fmt.Sprint("constant ", value))
 	}

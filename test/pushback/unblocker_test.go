@@ -244,18 +244,18 @@ func TestUnblocker_FreeErrorsNeverLetABudgetBeExceeded(t *testing.T) {
 }
 
 func TestUnblocker_ASlowPageArrivesWithinTheVendorsTimeoutAndIsChargedBeyondIt(t *testing.T) {
-	for name, want := range map[string]string{"zyte": "100 pages for 100 requests", "brightdata": "99 pages for 101 requests"} {
-		s, u := newSetup(0), newUnblocker(t, name)
+	for delay, want := range map[time.Duration]string{200 * time.Second: "100 pages for 100 requests", 220 * time.Second: "99 pages for 101 requests"} {
+		s, u := newSetup(0), newUnblocker(t, "brightdata")
 		u.spec.FreeErrors = true
 		s.delay = func(v *visit) time.Duration {
 			if strings.HasSuffix(v.url, "/17") {
-				return 200 * time.Second
+				return delay
 			}
 			return 0
 		}
 		r := u.crawl(t, s)
 		if got := fmt.Sprint(r.delivered, " pages for ", u.billed.Load(), " requests"); got != want {
-			t.Errorf("%s: got %s, want %s", name, got, want)
+			t.Errorf("a page of %v: got %s, want %s", delay, got, want)
 		}
 	}
 }

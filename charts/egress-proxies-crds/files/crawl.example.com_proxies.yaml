@@ -531,13 +531,14 @@ spec:
                         meaning:
                           description: |-
                             meaning is Exhausted (the account has no traffic left, or is suspended), NoExit (another ID may work), SiteProhibited (the vendor
-                            does not allow the site), AccountLimited or SiteLimited (its own rate limits).
+                            does not allow the site), RequestRefused (it does not allow this one request), AccountLimited or SiteLimited (its own rate limits).
                           enum:
                           - Exhausted
                           - NoExit
                           - SiteProhibited
                           - AccountLimited
                           - SiteLimited
+                          - RequestRefused
                           type: string
                       required:
                       - match
@@ -656,7 +657,7 @@ spec:
                       rule: self.from < self.to
                   responseTimeout:
                     description: responseTimeout bounds each try with price.perRequest,
-                      and should outlast the vendor's own retries. Defaults to 90s.
+                      and should outlast the vendor's own retries. Defaults to 210s.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:

@@ -1,7 +1,6 @@
 package proxyspec
 
 import (
-	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
@@ -21,11 +20,15 @@ const (
 	SiteProhibited Meaning = "SiteProhibited"
 	AccountLimited Meaning = "AccountLimited"
 	SiteLimited    Meaning = "SiteLimited"
+	RequestRefused Meaning = "RequestRefused"
 )
+
+// LoginRejected is the meaning of a response that rejects the credentials. No rule can state it.
+const LoginRejected Meaning = "LoginRejected"
 
 // known is false for a meaning that a later release of the operator has added.
 func (m Meaning) known() bool {
-	return m == Exhausted || m == NoExit || m == SiteProhibited || m.IsLimit()
+	return m == Exhausted || m == NoExit || m == SiteProhibited || m == RequestRefused || m.IsLimit()
 }
 
 // IsLimit reports whether the vendor takes the same request again after a pause.
@@ -41,8 +44,8 @@ type ErrorRule struct {
 // VendorError says that an ErrorRule has matched the proxy's response.
 type VendorError struct {
 	Meaning Meaning
-	// Reason has the status and the texts that the rule has found. It is printable ASCII, and has no other text of the response, which
-	// could repeat the credentials.
+	// Reason has the status, and quotes the parts of the response that the rule has matched. It is
+	// printable ASCII without the credentials.
 	Reason string
 	// RetryAfter is how long the vendor has asked to wait, or 0.
 	RetryAfter time.Duration
@@ -67,13 +70,11 @@ func (p *Proxy) explain(response *message.Head, body func() []byte, own bool) er
 	}
 	for i := range p.Errors {
 		rule := &p.Errors[i]
-		found := rule.texts()
-		if !rule.Meaning.known() || !own && len(found) == 0 {
+		if !rule.Meaning.known() || !own && rule.hasOnlyStatus() {
 			continue
 		}
 		if strings.Contains(strings.ToLower(response.Reason), strings.ToLower(rule.ReasonContains)) && rule.Match.Matches("", response, body) {
-			reason := strings.Join(append([]string{"status " + strconv.Itoa(response.Status)}, found...), " and ")
-			return &VendorError{Meaning: rule.Meaning, Reason: reason, RetryAfter: retryAfter(response)}
+			return &VendorError{Meaning: rule.meaningOf(response), Reason: p.describe(response, rule), RetryAfter: retryAfter(response)}
 		}
 	}
 	return nil
@@ -92,16 +93,34 @@ func retryAfter(response *message.Head) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// texts quotes what the rule looks for besides the status.
-func (r *ErrorRule) texts() (texts []string) {
-	if r.ReasonContains != "" {
-		texts = append(texts, strconv.QuoteToASCII(r.ReasonContains))
+func (r *ErrorRule) hasOnlyStatus() bool {
+	return r.ReasonContains == "" && r.Match.Header == nil && r.Match.BodyContains == ""
+}
+
+// meaningOf returns the meaning of a response that r matches. A NoExit rule that names only a field
+// matches all errors of its vendor, but no other exit helps against a wrong password.
+func (r *ErrorRule) meaningOf(response *message.Head) Meaning {
+	m := &r.Match
+	namesOnlyField := m.Header != nil && m.Header.Contains == "" && len(m.Status) == 0 && m.BodyContains == "" && r.ReasonContains == ""
+	asksForLogin := response.Status == http.StatusProxyAuthRequired || response.Status == http.StatusUnauthorized
+	if r.Meaning == NoExit && namesOnlyField && asksForLogin {
+		return LoginRejected
 	}
-	if h := r.Match.Header; h != nil {
-		texts = append(texts, fmt.Sprintf("%+q", strings.TrimSuffix(h.Name+": "+h.Contains, ": ")))
+	return r.Meaning
+}
+
+// describe returns the Reason for a response that rule matches. Of a body, which can be a whole page,
+// it quotes only the rule's text.
+func (p *Proxy) describe(response *message.Head, rule *ErrorRule) string {
+	parts := []string{"status " + strconv.Itoa(response.Status)}
+	if rule.ReasonContains != "" {
+		parts = append(parts, p.quote(response.Reason))
 	}
-	if r.Match.BodyContains != "" {
-		texts = append(texts, strconv.QuoteToASCII(r.Match.BodyContains))
+	if h := rule.Match.Header; h != nil {
+		parts = append(parts, p.quote(h.Name+": "+h.Find(response).Value))
 	}
-	return texts
+	if text := rule.Match.BodyContains; text != "" {
+		parts = append(parts, strconv.QuoteToASCII(text))
+	}
+	return strings.Join(parts, " and ")
 }

@@ -31,7 +31,13 @@ type Proxy struct {
 	External bool `json:"external,omitzero"`
 	// Errors explain the error responses of a vendor.
 	Errors []ErrorRule `json:"-"`
+	// Account is zero unless Username and Password are a vendor's templates, filled in.
+	Account Account `json:"-"`
 }
+
+// Account has the secrets from which a vendor's credentials were made. The vendor's errors can repeat
+// each of them alone.
+type Account struct{ Username, Password, ExitID string }
 
 // Address returns host:port.
 func (p *Proxy) Address() string { return net.JoinHostPort(p.Host, strconv.Itoa(int(p.Port))) }

@@ -154,6 +154,7 @@ func (s *Spec) Finish(p proxyspec.Proxy, e Exit) proxyspec.Proxy {
 			values.id = strconv.FormatUint(id, ids.Base)
 		}
 	}
+	p.Account = proxyspec.Account{Username: p.Username, Password: p.Password, ExitID: values.id}
 	p.Username = s.Username.fill(&values)
 	p.Password = s.Password.fill(&values)
 	p.Errors = s.Errors

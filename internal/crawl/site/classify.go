@@ -98,13 +98,16 @@ func hasPathPrefix(target, prefix string) bool {
 	return strings.HasPrefix(strings.TrimPrefix(afterHost, "/"), strings.TrimPrefix(prefix, "/"))
 }
 
-func (h *HeaderMatch) matches(response *message.Head) bool {
+func (h *HeaderMatch) matches(response *message.Head) bool { return h.Find(response) != nil }
+
+// Find returns the first field of the response that h selects, or nil.
+func (h *HeaderMatch) Find(response *message.Head) *message.Field {
 	for i := range response.Fields {
 		if f := &response.Fields[i]; f.Is(h.Name) && containsFold(f.Value, h.Contains) {
-			return true
+			return f
 		}
 	}
-	return false
+	return nil
 }
 
 func containsFold(s, part string) bool {

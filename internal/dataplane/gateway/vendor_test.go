@@ -175,7 +175,7 @@ func TestVendor_AnErrorNamesTheReasonAndAnotherProxyIsTried(t *testing.T) {
 		response       string
 		tries, blocked int
 	}{
-		exhausted:  {`503 account_exhausted the vendor's account is exhausted or suspended: the vendor responded with status 407 and "X-Reason: traffic limit"`, 1, 0},
+		exhausted:  {`503 account_exhausted the vendor's account is exhausted or suspended: the vendor responded with status 407 and "X-Reason: Traffic limit reached for (hidden)"`, 1, 0},
 		noExit:     {`502 no_exit the vendor has no exit for this request: the vendor responded with status 503 and "NO_RAY"`, 5, 0},
 		restricted: {`502 site_prohibited the vendor does not allow this site: the vendor responded with status 403 and "X-Reason: restricted target"`, 1, 1},
 	} {

@@ -67,13 +67,13 @@ func TestVendorError_OverHTTP(t *testing.T) {
 		// tunnelOnly says that the response to a plain request can be the site's.
 		tunnelOnly bool
 	}{
-		"status and header":       {response: "407 SENTINEL\r\nx-error: SENTINEL Traffic Limit\r\n\r\nSENTINEL", want: `Exhausted: status 407 and "X-Error: traffic limit"`},
+		"status and header":       {response: "407 SENTINEL\r\nx-error: SENTINEL Traffic Limit\r\n\r\nSENTINEL", want: `Exhausted: status 407 and "X-Error: (hidden) Traffic Limit"`},
 		"another text":            {response: "407 No\r\nX-Error: wrong password SENTINEL\r\n\r\n"},
 		"another status":          {response: "403 No\r\nX-Error: traffic limit\r\n\r\n"},
 		"a proxy's status":        {response: "402 SENTINEL\r\n\r\n", want: "Exhausted: status 402"},
 		"any other status":        {response: "502 SENTINEL\r\n\r\n", want: "NoExit: status 502", tunnelOnly: true},
-		"the first match decides": {response: "502 No\r\nX-Policy: SENTINEL\r\n\r\n", want: `SiteProhibited: status 502 and "X-Policy"`},
-		"reason phrase":           {response: "403 SENTINEL Not Allowed\r\n\r\n", want: `SiteProhibited: status 403 and "not allowed"`},
+		"the first match decides": {response: "502 No\r\nX-Policy: SENTINEL\r\n\r\n", want: `SiteProhibited: status 502 and "X-Policy: (hidden)"`},
+		"reason phrase":           {response: "403 SENTINEL Not Allowed\r\n\r\n", want: `SiteProhibited: status 403 and "(hidden) Not Allowed"`},
 		"body":                    {response: "400 No\r\n\r\n" + body, want: byBody},
 		"chunked body":            {response: fmt.Sprintf("400 No\r\nTransfer-Encoding: chunked\r\n\r\nc\r\n%s\r\n%x\r\n%s\r\n0\r\n\r\n", body[:12], len(body)-12, body[12:]), want: byBody},
 		"compressed body":         {response: "400 No\r\nContent-Encoding: gzip\r\n\r\n" + gzipped(body), want: byBody},
@@ -113,7 +113,7 @@ func TestVendorError_OverSOCKS5(t *testing.T) {
 		return upstream.Tunnel(responding(response), p, "site.test:443", "")
 	}
 	p := vendor(proxyspec.SOCKS5)
-	for code, want := range map[byte]string{2: `SiteProhibited: status 403 and "not allowed"`, 4: "NoExit: status 502"} {
+	for code, want := range map[byte]string{2: `SiteProhibited: status 403 and "connection not allowed"`, 4: "NoExit: status 502"} {
 		if got := describe(t, tunnel(p, reply(code))); got != want {
 			t.Errorf("reply %d: got %q, want %q", code, got, want)
 		}

@@ -87,12 +87,17 @@ type Result struct {
 	TargetRefused bool
 	// AtProxy says that the proxy could not be reached or rejected the credentials, which the probe URL cannot be the cause of.
 	AtProxy bool
+	// Unpaid says that the proxy has asked for payment, or that its vendor has called the account exhausted.
+	Unpaid bool
 	// Symptom is set for each failure of a Managed proxy.
 	Symptom fleet.Symptom
 	// Inconclusive says that the probe was interrupted, or that this process ran out of file descriptors. Such a
 	// result says nothing about the proxy.
 	Inconclusive bool
 }
+
+// MayBeProbeURL reports whether another probe URL is worth suggesting after the failure r.
+func (r *Result) MayBeProbeURL() bool { return !r.AtProxy && !r.Unpaid }
 
 // ProberOptions configure a TunnelProber. The zero value is usable.
 type ProberOptions struct {
@@ -146,6 +151,7 @@ func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 			Message:       failed.message,
 			TargetRefused: failed.targetRefused,
 			AtProxy:       failed.atProxy || failed.reason == v1alpha1.ReasonProxyAuthFailed,
+			Unpaid: failed.unpaid,
 			Inconclusive:  failed.inconclusive,
 		}
 		if !t.External {

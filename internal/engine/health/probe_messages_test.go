@@ -41,6 +41,7 @@ var messages = map[string][]string{
 	},
 	v1alpha1.ReasonProxyAuthFailed: {
 		"the proxy rejected the credentials (407); check its entry in the list, or the spec.auth Secret",
+		"the vendor rejected the credentials (…); check its entry in the list, or the spec.auth Secret",
 		"the proxy requires credentials (407); add them to its entry in the list, or set spec.auth",
 		"the SOCKS5 proxy rejected the credentials; check its entry in the list, or the spec.auth Secret",
 		"the SOCKS5 proxy requires credentials; add them to its entry in the list, or set spec.auth",
@@ -220,7 +221,7 @@ func failures(t *testing.T) (all []failure) {
 		add(statusFailure(status, 0, true))
 		add(statusFailure(status, 204, false))
 	}
-	for _, meaning := range []proxyspec.Meaning{proxyspec.Exhausted, proxyspec.NoExit, proxyspec.SiteProhibited, proxyspec.SiteLimited} {
+	for _, meaning := range []proxyspec.Meaning{proxyspec.Exhausted, proxyspec.NoExit, proxyspec.SiteProhibited, proxyspec.SiteLimited, proxyspec.LoginRejected} {
 		add(tunnelFailure(&proxyspec.Proxy{}, &proxyspec.VendorError{Meaning: meaning, Reason: "status 402"}))
 	}
 	r := NewProber(ProberOptions{}).Probe(t.Context(), Target{Probe: v1alpha1.Probe{URL: "ftp://example.com"}})

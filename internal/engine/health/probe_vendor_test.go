@@ -147,7 +147,7 @@ func TestProbe_AppliesTheVendorsRulesToAPlainResponse(t *testing.T) {
 		match          v1alpha1.VendorMatch
 		response, want string
 	}{
-		"reason phrase": {v1alpha1.VendorMatch{ReasonContains: "traffic_exhausted"}, "407 TRAFFIC_EXHAUSTED sentinel\r\n\r\n", exhausted},
+		"reason phrase": {v1alpha1.VendorMatch{ReasonContains: "traffic_exhausted"}, "407 TRAFFIC_EXHAUSTED\r\n\r\n", exhausted},
 		"chunked body": {
 			v1alpha1.VendorMatch{BodyContains: "no credit"},
 			"502 Bad\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nno \r\nf\r\ncredit sentinel\r\n0\r\n\r\n", exhausted,
@@ -190,6 +190,26 @@ func TestProbe_AppliesTheRulesInsideATunnelOnlyIfTheVendorEndsTLS(t *testing.T) 
 		target.Rotating.Errors = []proxyspec.ErrorRule{{Match: site.Match{Header: &site.HeaderMatch{Name: "X-Own-Error"}}, Meaning: c.meaning}}
 		if r := NewProber(ProberOptions{}).Probe(t.Context(), target); r.Reason != c.reason || r.Requests != c.billed {
 			t.Errorf("%s: got %+v, want %s and %d billed requests", name, r, c.reason, c.billed)
+		}
+	}
+}
+
+func TestProbe_BlamesNeitherAnExitNorItsURLForTheVendorsAccount(t *testing.T) {
+	rules := []v1alpha1.VendorError{
+		vendorRule(v1alpha1.MeaningExhausted, 402, "traffic limit"),
+		{Meaning: v1alpha1.MeaningNoExit, Match: v1alpha1.VendorMatch{Header: &v1alpha1.HeaderMatch{Name: "X-Error-Description"}}},
+	}
+	for response, want := range map[string]string{
+		"407 No\r\nX-Error-Description: unknown key sentinel": `rejected the credentials (status 407 and "X-Error-Description: unknown key (hidden)")`,
+		"402 No\r\nX-Error-Description: traffic limit of 5GB": `exhausted or suspended (status 402 and "X-Error-Description: traffic limit of 5GB")`,
+		"402 No": "402 Payment Required; the account may have no traffic or credit left",
+	} {
+		r := NewProber(ProberOptions{}).Probe(t.Context(), Target{
+			Endpoint: serve(t, says("HTTP/1.1 "+response+"\r\n\r\n")), Credentials: &provider.Credentials{Username: "sentinel"},
+			Rotating: fleet.RotatingSpec(&v1alpha1.Rotating{Errors: rules}), Probe: v1alpha1.Probe{URL: "https://target.test/", Timeout: enough},
+		})
+		if !strings.Contains(r.Message, want) || r.MayBeProbeURL() {
+			t.Errorf("got %+v, want %s", r, want)
 		}
 	}
 }

@@ -27,7 +27,8 @@ import (
 const MaxMessageBytes = 512
 
 // failure is why a probe failed. Its message uses only fixed texts and values from the spec. It never quotes an
-// error or a proxy's response, because their socket addresses, times and request IDs change with each probe.
+// error or a proxy's response, because their socket addresses, times and request IDs change with each probe. The
+// exception is a vendor's own error, whose text says what the user must change.
 type failure struct {
 	reason        string
 	message       string
@@ -38,6 +39,8 @@ type failure struct {
 	everyExit bool
 	// proxyForbids says that the proxy itself has responded with 403.
 	proxyForbids bool
+	// unpaid says that the proxy asks for payment.
+	unpaid bool
 	// dialErr is the error of connecting to the proxy, or nil.
 	dialErr error
 }
@@ -220,8 +223,8 @@ func tunnelFailure(via *proxyspec.Proxy, err error) *failure {
 		return &failure{reason: v1alpha1.ReasonProxyRefused, message: "the SOCKS5 proxy rejected the connection: " + refused.Reply}
 	case errors.As(err, &refused):
 		return &failure{
-			reason: v1alpha1.ReasonProxyRefused, message: "the proxy rejected CONNECT with " + statusText(refused.Status) + credentialsHint(refused.Status),
-			proxyForbids: refused.Status == http.StatusForbidden,
+			reason: v1alpha1.ReasonProxyRefused, message: "the proxy rejected CONNECT with " + statusText(refused.Status) + accountHint(refused.Status),
+			proxyForbids: refused.Status == http.StatusForbidden, unpaid: refused.Status == http.StatusPaymentRequired,
 		}
 	case via.Scheme != proxyspec.SOCKS5:
 		return firstResponseFailure(stageConnect, err)
@@ -261,17 +264,21 @@ func statusFailure(status, want int, inTunnel bool) *failure {
 		f.targetRefused = inTunnel
 	}
 	if !inTunnel {
-		f.message += credentialsHint(status)
+		f.message += accountHint(status)
+		f.unpaid = status == http.StatusPaymentRequired
 	}
 	return f
 }
 
-// credentialsHint is for a status that may be the proxy's own. Tinyproxy rejects a wrong password with 401 instead of 407.
-func credentialsHint(status int) string {
-	if status != http.StatusUnauthorized {
-		return ""
+// accountHint is for a status that may be the proxy's own.
+func accountHint(status int) string {
+	switch status {
+	case http.StatusUnauthorized: // Tinyproxy rejects a wrong password with 401 instead of 407.
+		return "; the proxy's credentials may be wrong"
+	case http.StatusPaymentRequired:
+		return "; the account may have no traffic or credit left"
 	}
-	return "; the proxy's credentials may be wrong"
+	return ""
 }
 
 func answered(status int) string { return "the probe returned " + statusText(status) }

@@ -52,12 +52,16 @@ func vendorFailure(e *proxyspec.VendorError) *failure {
 	switch e.Meaning {
 	case proxyspec.Exhausted:
 		f.reason = v1alpha1.ReasonAccountExhausted
+		f.unpaid = true
 		f.message = "the vendor's account is exhausted or suspended (" + e.Reason + "); add traffic or credit to it, and the proxy returns by itself"
+	case proxyspec.LoginRejected:
+		f.reason = v1alpha1.ReasonProxyAuthFailed
+		f.message = "the vendor rejected the credentials (" + e.Reason + "); check its entry in the list, or the spec.auth Secret"
 	case proxyspec.NoExit:
 		f.message = "the vendor has no exit available (" + e.Reason + ")"
 	case proxyspec.AccountLimited, proxyspec.SiteLimited:
 		f.message = "the vendor limits the rate of requests (" + e.Reason + ")"
-	case proxyspec.SiteProhibited:
+	case proxyspec.SiteProhibited, proxyspec.RequestRefused:
 		f.message = "the vendor does not allow the probe URL (" + e.Reason + "); choose another spec.healthCheck.url"
 	}
 	return f

@@ -17,10 +17,10 @@ import (
 type Failures struct {
 	// Failing counts those among all Proxies. Alike counts those that have failed in the commonest way.
 	Proxies, Failing, Alike int
-	// Message describes that way, and names one such proxy. Reason and AtProxy are as in health.Result.
+	// Message describes that way, and names one such proxy. Reason and MayBeProbeURL are as in health.Result.
 	Message string
 	Reason  string
-	AtProxy bool
+	MayBeProbeURL bool
 }
 
 // probeLog keeps the failure of each proxy's last probe until it is stopped. A verdict has a reason only after several failures.
@@ -85,7 +85,7 @@ func (l *probeLog) failuresOf(proxies []*fleet.Proxy) Failures {
 		}
 		found.Alike = counts[result.Reason]
 		found.Reason = result.Reason
-		found.AtProxy = result.AtProxy
+		found.MayBeProbeURL = result.MayBeProbeURL()
 		found.Message = result.Message
 		if address := p.Endpoint.Address(); !strings.Contains(result.Message, address) {
 			found.Message = address + ": " + result.Message

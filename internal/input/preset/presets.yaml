@@ -34,6 +34,10 @@
       - {meaning: NoExit, match: {header: {name: x-brd-err-code, contains: "10061"}}}
       - {meaning: NoExit, match: {header: {name: x-brd-err-code, contains: "10062"}}}
       - {meaning: NoExit, match: {header: {name: x-brd-err-code, contains: "30030"}}}
+      # The policies with 402 are about a method (policy_20130) or a path in robots.txt (policy_20140).
+      # Older gateways skip these rules, and apply the later ones for the same statuses.
+      - {meaning: RequestRefused, match: {status: [402], header: {name: x-brd-err-code, contains: policy}}}
+      - {meaning: RequestRefused, match: {status: [402], header: {name: Proxy-Status, contains: policy}}}
       - {meaning: SiteProhibited, match: {status: [402, 403], header: {name: x-brd-err-code, contains: policy}}}
       # The vendor is replacing its own headers with Proxy-Status. That also has free text, in which a number alone could be a port.
       - {meaning: Exhausted, match: {header: {name: Proxy-Status, contains: client_10020}}}
@@ -56,6 +60,8 @@
       # The unlocker marks all its own errors with x-brd-error. Its limits are sr_rate_limit (429) and rate_limit (502).
       - {meaning: SiteLimited, match: {header: {name: x-brd-error-code, contains: rate_limit}}}
       - {meaning: SiteLimited, match: {status: [429], header: {name: x-brd-error}}}
+      # The zone's settings or the request itself cause a 400, such as premium.
+      - {meaning: RequestRefused, match: {status: [400], header: {name: x-brd-error}}}
       # 407 is left out, because it means wrong credentials.
       - {meaning: NoExit, match: {status: [400, 403, 500, 502, 503, 504], header: {name: x-brd-error}}}
 
@@ -166,5 +172,6 @@
       - {meaning: AccountLimited, match: {header: {name: Zyte-Error-Type, contains: /limits/over-user-limit}}}
       # The other limits are for a domain, or are the vendor's own overload (503).
       - {meaning: SiteLimited, match: {status: [429, 503], header: {name: Zyte-Error-Type}}}
+      - {meaning: RequestRefused, match: {status: [400], header: {name: Zyte-Error-Type}}}
       # Among these is a ban that the vendor could not get past (520).
       - {meaning: NoExit, match: {header: {name: Zyte-Error-Type}}}

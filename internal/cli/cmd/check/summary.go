@@ -56,7 +56,7 @@ func noneWorks(entries []*entry) error {
 		return errors.New("the site serves no entry")
 	case slices.ContainsFunc(entries, func(e *entry) bool { return !e.probe.AtProxy && e.probe.Reason == v1alpha1.ReasonTLSFailed }):
 		return errors.New("no entry works; if the probe URL has a private certificate, pass --site-ca-file")
-	case slices.ContainsFunc(entries, func(e *entry) bool { return !e.probe.AtProxy }):
+	case slices.ContainsFunc(entries, func(e *entry) bool { return e.probe.MayBeProbeURL() }):
 		return errors.New("no entry works; if the proxies cannot reach the probe URL, pass another with --probe-url")
 	}
 	return errors.New("no entry works")

@@ -128,7 +128,7 @@ func (o *Options) startEmbedded(ctx context.Context, hooks egressgateway.Hooks) 
 func explainWait(err error, r *route.Flags) error {
 	failures, noneWorks := errors.AsType[*embedded.NoneWorksError](err)
 	switch {
-	case noneWorks && failures.AtProxy:
+	case noneWorks && !failures.MayBeProbeURL:
 		return exit.Unreachablef("%w", err)
 	case noneWorks && failures.Reason == v1alpha1.ReasonTLSFailed:
 		return exit.Unreachablef("%w\nIf the probe URL has a certificate from a private authority, pass --site-ca-file. Otherwise choose another with --probe-url.", err)

@@ -50,6 +50,8 @@ const (
 	BlameAllIDs
 	// BlameProhibition is for a site that the vendor does not allow.
 	BlameProhibition
+	// BlameRequest is for one request that the vendor does not allow. The vendor stays as good as before.
+	BlameRequest
 	// BlameLimit is for a vendor's own limit. The request waits for that vendor, which stays as good as before.
 	BlameLimit
 )

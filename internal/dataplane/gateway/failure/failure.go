@@ -97,6 +97,10 @@ func OfVendor(e *proxyspec.VendorError) *message.Failure {
 		return retryAfter(max(e.RetryAfter, 2*time.Second), codeVendorLimited, "the vendor limits the rate of requests: "+e.Error())
 	case proxyspec.NoExit:
 		return of(http.StatusBadGateway, "no_exit", "the vendor has no exit for this request: "+e.Error())
+	case proxyspec.RequestRefused:
+		return of(http.StatusBadGateway, "request_refused", "the vendor does not allow this request: "+e.Error())
+	case proxyspec.LoginRejected:
+		return of(UpstreamRefused.Status, UpstreamRefused.Code, "the vendor rejected the credentials: "+e.Error())
 	default:
 		return of(http.StatusBadGateway, "site_prohibited", "the vendor does not allow this site: "+e.Error())
 	}

@@ -46,6 +46,9 @@ func (s *State) afterFailure(e *Event) Action {
 	if e.isVendorsLimit() && !e.wasInterrupted() {
 		return afterVendorsLimit(s, e)
 	}
+	if e.isVendorsRefusal() && !e.wasInterrupted() {
+		return afterVendorsRefusal(s, e)
+	}
 	if s.isBrief(e) {
 		return s.afterBriefFailure(e)
 	}

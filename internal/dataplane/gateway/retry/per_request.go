@@ -18,8 +18,9 @@ import (
 const (
 	// maxPaidTries bounds what one request pays. A vendor can return a block page, and bill it.
 	maxPaidTries = 2
-	// paidResponseTime is the default, and outlasts most vendors' own retries. One of them bills a request that is given up within 70 seconds.
-	paidResponseTime = 90 * time.Second
+	// paidResponseTime is the default, and outlasts the vendors' own retries, because they can bill a
+	// request that is given up. Bright Data asks for 180 seconds, and Zyte allows 200.
+	paidResponseTime = 210 * time.Second
 	// vendorPause follows a vendor's single limit. It also follows the vendor's other errors, which can
 	// be limits that no rule names.
 	vendorPause = time.Second
@@ -90,7 +91,7 @@ func withinPaidTries(s *State, e *Event, a Action) Action {
 	case !e.Paid, e.isVendorsLimit(), !a.Step.sendsAgain():
 	case s.paid >= maxPaidTries:
 		return Action{Step: Fail, Response: cmp.Or(a.Cause, failure.UpstreamFailed), Cause: a.Cause, Blame: a.Blame}
-	case e.Fault.Cause == transport.Explained:
+	case e.Fault.Cause == transport.Explained && !e.isVendorsRefusal():
 		a.NotBefore = s.resumeAfter(vendorPause, e.Now)
 	}
 	return a

@@ -1,0 +1,71 @@
+package proxyspec
+
+import (
+	"encoding/base64"
+	"encoding/hex"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	// maxQuoted bounds the bytes of a vendor's text in a message, before they are escaped.
+	maxQuoted = 200
+	hidden    = "(hidden)"
+)
+
+// escapeSequence matches how URLs, JSON and HTML write a character that is no letter or digit.
+var escapeSequence = regexp.MustCompile(`%[[:xdigit:]]{2}|\\u[[:xdigit:]]{4}|\\x[[:xdigit:]]{2}|&#?\w+;`)
+
+// quote returns a text of the proxy's response as printable ASCII in quotes. It shortens the text,
+// and hides each word that repeats a credential, because vendors name the login that they reject.
+func (p *Proxy) quote(text string) string {
+	secrets := p.secretForms()
+	var shown strings.Builder
+	for word := range strings.FieldsSeq(text) {
+		if shown.Len() > maxQuoted {
+			break
+		}
+		if containsAny(word, secrets) || containsAny(escapeSequence.ReplaceAllString(word, ""), secrets) {
+			word = hidden
+		}
+		shown.WriteString(" " + word)
+	}
+
+	text = strings.TrimPrefix(shown.String(), " ")
+	if shown.Len() > maxQuoted {
+		text = text[:maxQuoted] + "..."
+	}
+	return strconv.QuoteToASCII(text)
+}
+
+// secretForms returns the lettersAndDigits of each credential and of its encodings.
+func (p *Proxy) secretForms() (forms []string) {
+	a := &p.Account
+	for _, secret := range []string{p.Username, p.Password, p.Username + ":" + p.Password, a.Username, a.Password, a.Username + ":" + a.Password, a.ExitID} {
+		if secret == "" || secret == ":" {
+			continue
+		}
+		encodings := []string{hex.EncodeToString([]byte(secret)), base64.StdEncoding.EncodeToString([]byte(secret))}
+		for _, form := range append(strings.Fields(secret), encodings...) {
+			forms = append(forms, lettersAndDigits(form))
+		}
+	}
+	return forms
+}
+
+func containsAny(word string, forms []string) bool {
+	word = lettersAndDigits(word)
+	return slices.ContainsFunc(forms, func(form string) bool { return strings.Contains(word, form) })
+}
+
+// lettersAndDigits returns those characters of s that escaping leaves alone, in lower case.
+func lettersAndDigits(s string) string {
+	return strings.Map(func(r rune) rune {
+		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
+			return r
+		}
+		return -1
+	}, strings.ToLower(s))
+}

@@ -1,0 +1,26 @@
+package retry
+
+import (
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+)
+
+// isVendorsRefusal reports whether the vendor will never take this request, although it takes others
+// for the same site.
+func (e *Event) isVendorsRefusal() bool {
+	return e.Fault.Vendor != nil && e.Fault.Vendor.Meaning == proxyspec.RequestRefused
+}
+
+// afterVendorsRefusal sends the request through another proxy, which may be in a higher tier.
+func afterVendorsRefusal(s *State, e *Event) Action {
+	t := s.assess(e)
+	s.failures.add(&t, otherExit, exits.NoWait)
+	a := Action{Step: Retry}
+	// One request is no reason to move a session or a login.
+	if t.isFinal() || s.Binding != Unbound || s.failures.exits >= maxFailedExits {
+		a = s.giveUp(e, t.cause)
+	}
+	a.Cause = t.cause
+	a.Blame = t.blame
+	return a
+}
