@@ -23,7 +23,7 @@ var gatewayAdvice = map[string]string{
 	"budget_exhausted":          "a budget keeps the request from every matching proxy; see epx get budgets",
 	"no_exit":                   "the vendor has no exit for this selector, or cannot connect to the site",
 	"vendor_limited":            "the vendor limits the rate of the account or for this site; try again later",
-	"request_refused": "the vendor does not allow this request",
+	"request_refused":           "the vendor does not allow this request",
 	"site_prohibited":           "the vendor does not allow this site",
 }
 

@@ -151,7 +151,7 @@ func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 			Message:       failed.message,
 			TargetRefused: failed.targetRefused,
 			AtProxy:       failed.atProxy || failed.reason == v1alpha1.ReasonProxyAuthFailed,
-			Unpaid: failed.unpaid,
+			Unpaid:        failed.unpaid,
 			Inconclusive:  failed.inconclusive,
 		}
 		if !t.External {

@@ -18,8 +18,8 @@ type Failures struct {
 	// Failing counts those among all Proxies. Alike counts those that have failed in the commonest way.
 	Proxies, Failing, Alike int
 	// Message describes that way, and names one such proxy. Reason and MayBeProbeURL are as in health.Result.
-	Message string
-	Reason  string
+	Message       string
+	Reason        string
 	MayBeProbeURL bool
 }
 

@@ -12,7 +12,7 @@ import (
 
 var vendorBlame = map[proxyspec.Meaning]exits.Blame{
 	proxyspec.Exhausted:      exits.BlameProxy,
-	proxyspec.LoginRejected: exits.BlameProxy,
+	proxyspec.LoginRejected:  exits.BlameProxy,
 	proxyspec.RequestRefused: exits.BlameRequest,
 	proxyspec.NoExit:         exits.BlameID,
 	proxyspec.SiteProhibited: exits.BlameProhibition,
