@@ -64,6 +64,9 @@ func (s *setup) senderTo(sites *sites) transport.Sender {
 	if s.unblocker != nil {
 		return throughUnblocker{s.unblocker, sites}
 	}
+	if s.outage != nil {
+		return &throughOutage{proxyOutage: s.outage, sites: sites, idle: map[string]int{}}
+	}
 	if s.flaky == nil {
 		return sites
 	}

@@ -203,6 +203,9 @@ func newWorld(t *testing.T, s setup) *world {
 	if !s.listed {
 		w.background(w.replaceBanned)
 	}
+	if s.outage != nil {
+		s.outage.start(w)
+	}
 	if s.watched {
 		w.background(w.keepLooking)
 	}

@@ -1,0 +1,171 @@
+package pushback_test
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+)
+
+// outageKind says how all proxies fail.
+type outageKind string
+
+const (
+	networkUnreachable outageKind = "the network is unreachable"
+	packetsVanish      outageKind = "packets vanish"
+	// offAllowList responds to CONNECT with 403, and captivePortal with 302.
+	offAllowList  outageKind = "the proxies refuse CONNECT"
+	captivePortal outageKind = "a captive portal"
+)
+
+// proxyOutage is a time during which no request gets past its proxy, although the site works.
+type proxyOutage struct {
+	kind outageKind
+	// begins counts from the beginning of the crawl.
+	begins, lasts time.Duration
+	// hasDeadEntry adds a proxy that has never passed a probe.
+	hasDeadEntry bool
+	// only, unless it is empty, is the one host and port for which the proxies fail.
+	only string
+
+	// from and until are set once the crawl begins.
+	from, until time.Time
+}
+
+func (o *proxyOutage) String() string {
+	return fmt.Sprintf("%s for %v after %v, with a dead entry: %v", o.kind, o.lasts, o.begins, o.hasDeadEntry)
+}
+
+// start must be called before the first request.
+func (o *proxyOutage) start(w *world) {
+	o.from = w.began.Add(o.begins)
+	o.until = o.from.Add(o.lasts)
+	w.sites.turnedAway = true
+
+	working := w.proxyNames()
+	if o.hasDeadEntry {
+		w.addMember(w.members)
+		w.setHealth(member(w.members), fleet.Unhealthy)
+	}
+	w.background(func(ctx context.Context) { o.probe(ctx, w, working) })
+}
+
+// probe stands in for the operator's probes. They fail the proxies once the outage has outlasted
+// three probes, and afterwards find five working proxies a second.
+func (o *proxyOutage) probe(ctx context.Context, w *world, names []string) {
+	noticedAfter := map[outageKind]time.Duration{networkUnreachable: 2500 * time.Millisecond, packetsVanish: 35 * time.Second}[o.kind]
+	if noticedAfter == 0 || noticedAfter >= o.lasts || !sleep(ctx, o.begins+noticedAfter) {
+		return
+	}
+	for _, name := range names {
+		w.setHealth(name, fleet.Unhealthy)
+	}
+
+	sleep(ctx, time.Until(o.until)+time.Second)
+	for _, name := range names {
+		w.setHealth(name, fleet.Healthy)
+		sleep(ctx, time.Second/5)
+	}
+}
+
+func (w *world) proxyNames() (names []string) {
+	for n := range w.members {
+		names = append(names, member(n))
+	}
+	if w.vendor {
+		names = append(names, vendorName)
+	}
+	return names
+}
+
+func (w *world) setHealth(name string, health fleet.Health) {
+	key := types.NamespacedName{Namespace: "ns", Name: name}
+	if p := w.fleet.Get(key); p != nil {
+		w.fleet.SetVerdict(key, fleet.Verdict{Subject: p.Subject(), Health: health})
+	}
+}
+
+// throughOutage is a transport.Sender whose proxies fail during the outage.
+type throughOutage struct {
+	*proxyOutage
+	sites *sites
+
+	mu sync.Mutex
+	// idle counts the open connections of each address, which a new request finds silent if packets vanish.
+	idle map[string]int
+}
+
+func (n *throughOutage) RoundTrip(ctx context.Context, req *message.Request, a *transport.Attempt) (*message.Response, *transport.Fault) {
+	address := addressOf(a)
+	isReused := a.Reuse && n.takeIdle(address)
+	isAffected := n.only == "" || n.only == req.Address
+	if now := time.Now(); isAffected && !now.Before(n.from) && now.Before(n.until) {
+		if fault := n.fail(ctx, a, isReused); fault != nil {
+			n.sites.log.ConnectionFailed(address)
+			return nil, fault
+		}
+	}
+
+	resp, fault := n.sites.RoundTrip(ctx, req, a)
+	if fault == nil {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.idle[address]++
+	}
+	return resp, fault
+}
+
+func (n *throughOutage) takeIdle(address string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.idle[address] == 0 {
+		return false
+	}
+	n.idle[address]--
+	return true
+}
+
+// fail returns nil if the outage ends while the try is still waiting.
+func (n *throughOutage) fail(ctx context.Context, a *transport.Attempt, isReused bool) *transport.Fault {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if n.kind == networkUnreachable || !a.User.Attach(&stream{cut: cancel}) {
+		return &transport.Fault{}
+	}
+
+	switch {
+	case n.kind != packetsVanish:
+		sleep(ctx, n.sites.roundTrip)
+		code := map[outageKind]int{offAllowList: 403, captivePortal: 302}[n.kind]
+		return &transport.Fault{Cause: transport.TunnelRefused, Status: code, Progress: transport.Connected}
+	case isReused:
+		a.Reused = true
+		connected(a)
+		return n.retransmit(ctx)
+	}
+
+	dialTime, left := a.ConnectTimeout/3, time.Until(n.until)
+	switch {
+	case !sleep(ctx, min(dialTime, left)):
+		return &transport.Fault{}
+	case dialTime < left:
+		return &transport.Fault{Cause: transport.TimedOut}
+	}
+	return nil
+}
+
+// retransmit waits as TCP does, until a packet gets through or the try is cut.
+func (n *throughOutage) retransmit(ctx context.Context) *transport.Fault {
+	for pause := 200 * time.Millisecond; time.Now().Before(n.until); pause *= 2 {
+		if !sleep(ctx, pause) {
+			return &transport.Fault{Progress: transport.Sent, Reused: true}
+		}
+	}
+	return nil
+}
