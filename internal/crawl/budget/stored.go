@@ -35,6 +35,13 @@ func (b *Book) Loaded() {
 	b.loaded = true
 }
 
+// IsLoaded reports whether Loaded has been called.
+func (b *Book) IsLoaded() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.loaded
+}
+
 // Changes returns the entries that have changed since the last call, or all. It forgets the account of a Budget that was deleted in an
 // earlier month, whose entry expires by itself.
 func (b *Book) Changes(all bool, now time.Time) (entries []store.Entry) {

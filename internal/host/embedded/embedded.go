@@ -27,6 +27,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/keeper"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
@@ -179,9 +180,16 @@ func (in *Instance) startEngine(ctx context.Context) (err error) {
 		in.loadInputs()
 	}
 	e := in.engine
-	for _, part := range []func(context.Context) error{e.Keeper.Start, e.Ledger.Start, e.Meter.Start, e.Health.Start} {
+	for _, part := range []func(context.Context) error{e.Keeper.Start, e.Ledger.Start, e.Meter.Start} {
 		in.run(ctx, part)
 	}
+
+	// An earlier probe would be paid for even if its Budget is spent. A failing store must not keep the gateway from starting.
+	knowsSpending := func(context.Context) bool { return e.Budgets.IsLoaded() || e.Keeper.State() == keeper.Unavailable }
+	if err := in.await(ctx, "loading the spending of Budgets", knowsSpending); err != nil {
+		return err
+	}
+	in.run(ctx, e.Health.Start)
 	return in.await(ctx, "loading the data directory", func(context.Context) bool { return e.Ready() })
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
@@ -41,8 +42,8 @@ func (e *NoneWorksError) Error() string {
 	return text
 }
 
-// AwaitProxies blocks until enough of the proxies that match selector work for a crawl to begin. Errors: ErrNoProxies, *NoneWorksError
-// and that of ctx.
+// AwaitProxies blocks until enough of the proxies that match selector work for a crawl to begin. Errors: ErrNoProxies, *NoneWorksError,
+// that of ctx, and one that names the spent Budget if no proxy is probed.
 func (in *Instance) AwaitProxies(ctx context.Context, selector map[string]string) error {
 	if !in.o.KeepFailures {
 		defer in.probes.stop()
@@ -56,6 +57,8 @@ func (in *Instance) AwaitProxies(ctx context.Context, selector map[string]string
 			return ErrNoProxies
 		case enough(proxies, waited):
 			return nil
+		case !slices.ContainsFunc(proxies, isProbed):
+			return errors.New(proxies[0].Verdict.Message)
 		case waited >= giveUpAfter:
 			return &NoneWorksError{Failures: in.probes.failuresOf(proxies), InheritsProxy: os.Getenv("https_proxy")+os.Getenv("HTTPS_PROXY") != ""}
 		case time.Since(probedAt) >= probeAgainAfter:
@@ -80,6 +83,8 @@ func (in *Instance) Failures(selector map[string]string) Failures {
 func (in *Instance) uncordoned(selector map[string]string) []*fleet.Proxy {
 	return slices.DeleteFunc(in.engine.Fleet.Select("", selector), func(p *fleet.Proxy) bool { return p.Cordoned })
 }
+
+func isProbed(p *fleet.Proxy) bool { return p.Verdict.Reason != v1alpha1.ReasonProbesPaused }
 
 // enough reports whether a crawl may begin. With only the first proxy, it would meet that exit's limit or use a dearer tier at once.
 func enough(proxies []*fleet.Proxy, waited time.Duration) bool {
