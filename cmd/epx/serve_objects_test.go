@@ -177,6 +177,15 @@ func TestServe_CommandsChangeOnlyValidObjectsThatNoFileHas(t *testing.T) {
 		t.Fatal(err)
 	}
 	u.awaitFile(filepath.Join(u.dir, "logs/epx.log"), "the budget crawl/traffic no longer limits anything, because it has gone from "+file)
+
+	// The stored object returns when that file goes.
+	if err := os.Remove(taken); err != nil {
+		t.Fatal(err)
+	}
+	u.awaitFile(filepath.Join(u.dir, "logs/epx.log"), "the budget crawl/own no longer comes from "+taken)
+
+	// The next list would come from another gateway.
+	u.expect(2, "leave one of them out", "create", "budget", "own", "--limit=1G/month", "--data-dir", u.dir, "--api=http://127.0.0.1:1")
 }
 
 func TestServe_ADroppedBudgetReachesTheEventLogAndTheWebhook(t *testing.T) {

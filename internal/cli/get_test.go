@@ -20,6 +20,7 @@ func TestGet_WithOnlyAnAPI(t *testing.T) {
 		{"get leases", 0, `There are no leases`},
 		{"get sites", 0, `There are no sites`},
 		{"get pools", exit.Unreachable, `needs the Kubernetes API`},
+		{"create site shop.example --api https://127.0.0.1:1", exit.Unreachable, `ask the gateway's administrator to run it\n$`},
 	})
 }
 

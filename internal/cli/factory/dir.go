@@ -115,6 +115,16 @@ func (in *Installation) Host() (standalone.Dir, *standalone.Running) {
 	return "", nil
 }
 
+// CheckSameAPI returns an error if the API that commands read is not that of up. A change in the
+// data directory would then go to one gateway, and the next list would come from another.
+func (in *Installation) CheckSameAPI(dir standalone.Dir, up *standalone.Running) error {
+	if in.usesAPIOf(up) || up.Public != nil && in.flags.apiURL == up.Public.API {
+		return nil
+	}
+	return exit.Usagef("--data-dir or EPX_DATA_DIR names the %s in %s, but --api or EGRESS_API is not its API, %s; leave one of them out",
+		dir.Command(), dir, up.API)
+}
+
 // LocalPrincipals is Dir.Principals for the epx up or epx serve that commands are meant for. It is nil for any other installation.
 func (in *Installation) LocalPrincipals() []string {
 	if dir, up := in.Host(); up != nil && up.ReadsTokens {

@@ -76,6 +76,8 @@ func (in *Installation) KubeConfig() (*rest.Config, string, error) {
 // noKubeconfig is the error for a missing kubeconfig.
 func (in *Installation) noKubeconfig() error {
 	switch {
+	case strings.HasPrefix(in.flags.apiURL, "https://"): // A host serves other machines only with TLS.
+		return noKubernetesError{exit.Unreachablef("a token does not allow this command; ask the gateway's administrator to run it")}
 	case in.flags.apiURL != "":
 		return noKubernetesError{exit.Unreachablef("this command needs the Kubernetes API, and there is no kubeconfig; set KUBECONFIG to use a cluster, " +
 			"or run the command on the host of epx up or epx serve. For the all-in-one image, use docker exec -i epx epx")}

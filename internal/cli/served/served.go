@@ -42,6 +42,9 @@ func Open(in *factory.Installation) (*Store, error) {
 	if err != nil || up == nil || !up.Serves() {
 		return nil, nil //nolint:nilerr // the command goes on to Installation.Kube, which has the same error
 	}
+	if err := in.CheckSameAPI(dir, up); err != nil {
+		return nil, err
+	}
 	if !up.StoresObjects {
 		return nil, exit.Unreachablef("this epx serve is older than epx, and takes objects only from the files of -f; restart it")
 	}

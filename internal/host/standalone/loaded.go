@@ -84,8 +84,13 @@ func (r *loadRecorder) record(load embedded.Load) {
 		next.Objects[i].File = absolute(next.Objects[i].File)
 	}
 	for _, before := range r.last.Objects {
-		if before.Kind == v1alpha1.KindBudget && !slices.ContainsFunc(next.Objects, before.SameObject) {
+		switch i := slices.IndexFunc(next.Objects, before.SameObject); {
+		case before.Kind != v1alpha1.KindBudget:
+		case i < 0:
 			r.warnOfDropped(before)
+		case before.File != "" && next.Objects[i].File == "":
+			r.warn(fmt.Sprintf("Warning: the budget %s/%s no longer comes from %s, so the one that a command has stored applies again, "+
+				"and may allow more. epx get budgets shows its limit.", before.Namespace, before.Name, before.File))
 		}
 	}
 	r.last = next
