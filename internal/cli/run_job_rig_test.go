@@ -58,6 +58,8 @@ type jobRig struct {
 	dir string
 	// inputs are the flags that give a gateway the proxies.
 	inputs []string
+	// env has further variables for epx.
+	env []string
 }
 
 // newJobRig serves each site under its host. The proxy cannot reach dead.test or any other host.
@@ -100,6 +102,7 @@ func newJobRig(t *testing.T, sites map[string]http.HandlerFunc) *jobRig {
 func (r *jobRig) epx(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, filepath.Join(r.dir, "epx"), args...)
 	cmd.Env = []string{"PATH=" + r.dir + ":" + os.Getenv("PATH"), "HOME=" + r.dir, "EPX_DATA_DIR=" + filepath.Join(r.dir, "data")}
+	cmd.Env = append(cmd.Env, r.env...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = 10 * time.Second
 	return cmd

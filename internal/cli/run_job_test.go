@@ -84,6 +84,19 @@ func TestRunJob_ListsLostURLsAndFailsAboveTheLimit(t *testing.T) {
 	}
 }
 
+func TestRunJob_PrintsTheCommandThatAcceptsA401(t *testing.T) {
+	unauthorized := func(r *http.Request) int {
+		if r.URL.Path == "/" { // The probes must pass.
+			return http.StatusOK
+		}
+		return http.StatusUnauthorized
+	}
+	code, notes, _ := runJob(t, unauthorized, "--max-lost=0", "--", "curl", "-s", loginSite+"/{me;id=zzz,$(id),cart?key=zzz}")
+	if code != exit.TooManyLost || !strings.Contains(notes, "epx create site 127.0.0.2 --unauthorized-path /me,/cart --dry-run > ") || strings.Contains(notes, "zzz") {
+		t.Errorf("the exit code is %d, and the notes are\n%s", code, notes)
+	}
+}
+
 func TestRunJob_PrintsOnlyJSONAlsoIfTheCommandCannotStart(t *testing.T) {
 	for outcome, command := range map[summary.Outcome][]string{summary.TooManyLost: {"curl", "-s", loginSite + "/broken"}, summary.NotStarted: {"no-such-crawler"}} {
 		t.Run(string(outcome), func(t *testing.T) {

@@ -76,6 +76,12 @@ func jobSites() map[string]http.HandlerFunc {
 				w.WriteHeader(http.StatusInternalServerError)
 			}
 		},
+		"app.test": respondWithStatus,
+		"private.test": func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/robots.txt" {
+				w.WriteHeader(http.StatusForbidden)
+			}
+		},
 		"links.test": func(w http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodHead {
 				w.WriteHeader(http.StatusNotImplemented)
@@ -112,12 +118,17 @@ func jobCases() map[string]jobCase {
 			script: `curl -s -A "crawler $$" 'https://captcha.test/[1-300]'`, flags: "--max-lost 1%",
 			code: lost, counts: "40 260 0", says: `(?s)warning: captcha.test probably sends a block that no rule recognizes.*260 responses of captcha.test .* \{match: \{bodyContains: '.+'\}, result: ok\}`,
 		},
-		"401 and 451":      {script: "curl -s 'https://shop.test/[1-30]?status={401,451,200}'", flags: "--max-lost 1%", code: lost, counts: "30 60 0", says: "30 recent responses had the status (401|451), such as one of shop.test.* epx create site shop.test --banned-status (401|451)"},
+		"401 and 451":      {script: "curl -s 'https://shop.test/[1-30]?status={451,200}' 'https://shop.test/[1-20]?status=401'", flags: "--max-lost 1%", code: lost, counts: "30 50 0", says: "30 recent responses had the status 451, such as one of shop.test.* epx create site shop.test --banned-status 451"},
 		"POSTs to one URL": {script: lateBodies, flags: "--max-lost 9", code: lost, counts: "30 10 0"},
 		"block pages with a script": {
 			script: `while :; do curl -s 'https://one-try.test/?status=403' --next -s -H 'Sec-Fetch-Dest: script' https://one-try.test/app.js; done`,
 			flags:  "--give-up-after 1s", plan: "paid", code: exit.GaveUp, counts: `0 1 [01]`,
 		},
+		"nothing but 4xx": {
+			script: "curl -s 'https://shop.test/{robots.txt,a?status=400,b?status=404,c?status=406}'", flags: "--max-lost 0 --min-pages 2",
+			code: lost, counts: "4 0 0", says: "(?s)3 of the pages had a 4xx status.*1 page through the gateway apart from 3 with a 4xx status",
+		},
+		"a forbidden robots.txt":    {script: "curl -s 'https://private.test/{robots.txt,a,b}'", flags: "--max-lost 0 --min-pages 2", counts: "2 0 0"},
 		"a GET after a HEAD":        {script: "curl -sI https://shop.test/a; curl -s https://shop.test/a; curl -sI https://shop.test/b", flags: "--min-pages 2", counts: "2 0 0"},
 		"a name without a dot":      {script: "curl -s http://splash:8050/", counts: "0 0 0", says: "for splash, a name without a dot.*NO_PROXY"},
 		"a GET after a failed HEAD": {script: "curl -sI https://links.test/a; curl -s https://links.test/a", flags: "--max-lost 0", counts: "1 0 0"},
@@ -157,6 +168,7 @@ func TestRunJob_SucceedsOnlyIfItsCrawlHas(t *testing.T) {
 		})
 	}
 	tests["two jobs share a Budget and have their own losses"] = func(t *testing.T) { checkTwoJobs(t, r) }
+	tests["a guest's 401 can be accepted"] = func(t *testing.T) { checkAdviceFor401(t, r) }
 	tests["epx url in the command belongs to the run"] = func(t *testing.T) {
 		jobCase{script: `curl -s -x "$(epx url --inspect --attr plan=free)" 'https://shop.test/?status=401'`, flags: "--max-lost 0", code: exit.TooManyLost, counts: "0 1 0"}.check(t, r)
 	}

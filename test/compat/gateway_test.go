@@ -136,6 +136,7 @@ func runProtocol() (out []string) {
 		"GotPage":              forwardproxy.GotPage,
 		"GotError":             forwardproxy.GotError,
 		"MetConnectionLimit":   forwardproxy.MetConnectionLimit,
+		"FoundUnavailable":     forwardproxy.FoundUnavailable,
 	} {
 		out = append(out, fmt.Sprintf("event of a run %s=%d", name, position))
 	}

@@ -164,7 +164,12 @@ func (c *conn) authenticate(username, password string, ok bool) *message.Failure
 	}
 	route, f := c.server.cfg.Backend.Admit(username, password, ok)
 	if f != nil {
-		if ok && f.Status < http.StatusInternalServerError {
+		switch {
+		case f.Code == c.server.cfg.Overloaded.Code:
+			c.server.cfg.OnEvent(MetConnectionLimit)
+		case f.Status >= http.StatusInternalServerError:
+			c.server.cfg.OnEvent(FoundUnavailable)
+		case ok:
 			c.server.cfg.OnEvent(SentWrongCredentials)
 		}
 		return f

@@ -26,8 +26,10 @@ const (
 	BeganRequest
 	GotPage
 	GotError
-	// MetConnectionLimit is for a connection that was turned away before its request was read.
+	// MetConnectionLimit is for a connection or a request that was turned away before it got a route.
 	MetConnectionLimit
+	// FoundUnavailable is for one that has found the proxy not ready, or has not reached it.
+	FoundUnavailable
 	// NumEvents is the number of events.
 	NumEvents
 )

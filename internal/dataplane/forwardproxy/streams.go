@@ -85,14 +85,19 @@ func (c *conn) serveStream(x *http2.Exchange) {
 	s.forward(route, c.inspected.to)
 }
 
-func (s *stream) admit(in Inspection) (Route, *message.Failure) {
+func (s *stream) admit(in *inspected) (Route, *message.Failure) {
 	switch {
 	case s.exchange.TooLarge:
 		return nil, badRequest(http1.ErrTooLarge)
 	case s.exchange.Head.Method == http.MethodConnect:
 		return nil, badRequest(errNestedConnect)
 	}
-	return in.Stream()
+
+	route, full := in.Stream()
+	if full != nil {
+		s.cfg.observe(in.tunnel, MetConnectionLimit)
+	}
+	return route, full
 }
 
 func (s *stream) forward(route Route, to message.Destination) {

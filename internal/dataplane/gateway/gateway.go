@@ -274,6 +274,7 @@ func (g *Gateway) apply(u *gatewayapi.Update, snapshot bool) {
 	if snapshot {
 		g.pacing.SetConnected(true)
 	}
+	g.pages.Unban(u.Unbans)
 	g.exits.Apply(u, snapshot)
 	if u.Budgets != nil && g.budgets.Any() {
 		g.reporter.due.Send()

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/url"
+	"os"
 	"strings"
 	"time"
 )
@@ -15,6 +16,9 @@ import (
 const (
 	maxHeadBytes = 64 << 10
 	headTimeout  = time.Minute
+	// slowDial is from when on a dial ends if its client has left. A client that only closes its
+	// sending half seems to leave at once.
+	slowDial = time.Second
 )
 
 // DialFunc opens a connection to one fixed peer.
@@ -42,7 +46,8 @@ func Forward(ctx context.Context, l net.Listener, dial DialFunc, user *url.Useri
 }
 
 func forward(ctx context.Context, conn net.Conn, dial DialFunc, user *url.Userinfo) error {
-	from := io.Reader(conn)
+	unread := bufio.NewReader(conn)
+	from := io.Reader(unread)
 	if user != nil {
 		_ = conn.SetReadDeadline(time.Now().Add(headTimeout))
 		limited := &io.LimitedReader{R: conn, N: maxHeadBytes}
@@ -54,9 +59,14 @@ func forward(ctx context.Context, conn net.Conn, dial DialFunc, user *url.Userin
 		}
 		_ = conn.SetReadDeadline(time.Time{})
 		limited.N = 0
-		from = io.MultiReader(strings.NewReader(head), buffered, conn)
+		from = io.MultiReader(strings.NewReader(head), buffered, unread)
 	}
+
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stopWatching := watchClient(conn, unread, cancel)
 	peer, err := dial(ctx)
+	stopWatching()
 	if err != nil {
 		if user != nil {
 			fmt.Fprint(conn, "HTTP/1.1 502 gateway_unreachable\r\nConnection: close\r\n\r\nepx forward cannot reach the gateway.\n")
@@ -74,6 +84,26 @@ func forward(ctx context.Context, conn net.Conn, dial DialFunc, user *url.Userin
 	}()
 	_, _ = io.Copy(conn, peer)
 	return nil
+}
+
+// watchClient calls left if the client closes conn during a slow dial. Otherwise a connection that
+// is made too late would seem to have served it. What the client sends meanwhile stays in unread.
+func watchClient(conn net.Conn, unread *bufio.Reader, left func()) (stop func()) {
+	ended := make(chan struct{})
+	timer := time.AfterFunc(slowDial, func() {
+		defer close(ended)
+		if _, err := unread.Peek(unread.Size()); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+			left()
+		}
+	})
+	return func() {
+		if timer.Stop() {
+			return
+		}
+		_ = conn.SetReadDeadline(time.Now())
+		<-ended
+		_ = conn.SetReadDeadline(time.Time{})
+	}
 }
 
 // withCredentials reads the head of a request and returns it with user's credentials in place of any others. The order and case

@@ -1,75 +1,147 @@
 package through
 
 import (
+	"bytes"
 	"context"
 	"net"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 )
 
-// loginReply is how the gateway begins its part of a connection, and what that says about the client's credentials.
+// loginReply is how the gateway begins a response, and what that says about the client's login.
 type loginReply struct {
 	start string
 	event forwardproxy.Event
 }
 
-var loginReplies = []loginReply{
+// firstReplies count only at the start of a connection.
+var firstReplies = []loginReply{
 	{"HTTP/1.1 407 ", forwardproxy.SentNoCredentials},
-	{"HTTP/1.1 403 invalid_credentials\r", forwardproxy.SentWrongCredentials},
 	{"HTTP/1.1 400 invalid_parameter\r", forwardproxy.SentWrongCredentials},
 	{"HTTP/1.1 200 ", forwardproxy.Authenticated},
-	// These are the replies of SOCKS5.
+	// These are the replies of SOCKS5, which has only one code for every 503.
 	{"\x05\xff", forwardproxy.SentNoCredentials},
 	{"\x05\x02\x01\x01", forwardproxy.SentWrongCredentials},
 	{"\x05\x02\x01\x00\x05\x00", forwardproxy.Authenticated},
+	{"\x05\x02\x01\x00\x05\x01", forwardproxy.FoundUnavailable},
 }
 
-// WatchLogins returns a dial that reports for each connection whether the gateway has accepted its credentials, if the first response
-// shows that. A shared gateway cannot say whose client it has turned away, but the port through which that has come can.
-func WatchLogins(dial DialFunc, observe func(forwardproxy.Event)) DialFunc {
+// rejections count at any time, because each plain request on a connection is admitted by itself.
+var rejections = []loginReply{
+	{"HTTP/1.1 403 invalid_credentials\r", forwardproxy.SentWrongCredentials},
+	{"HTTP/1.1 503 overloaded\r", forwardproxy.MetConnectionLimit},
+	{"HTTP/1.1 503 not_ready\r", forwardproxy.FoundUnavailable},
+}
+
+// LoginWatcher reports for each connection whether it has reached the gateway and been admitted. A
+// shared gateway cannot say whose client it has turned away, but the client's local port can.
+type LoginWatcher struct {
+	// Observe must be safe for concurrent use.
+	Observe func(forwardproxy.Event)
+
+	// dialing is held for reading during each dial.
+	dialing sync.RWMutex
+}
+
+// Watch returns a dial whose connections are reported.
+func (w *LoginWatcher) Watch(dial DialFunc) DialFunc {
 	return func(ctx context.Context) (net.Conn, error) {
+		w.dialing.RLock()
+		defer w.dialing.RUnlock()
+
 		conn, err := dial(ctx)
 		if err != nil {
+			w.Observe(forwardproxy.FoundUnavailable)
 			return nil, err
 		}
-		return &loginConn{Conn: conn, observe: observe}, nil
+		return &loginConn{Conn: conn, observe: w.Observe, opened: time.Now()}, nil
 	}
+}
+
+// AwaitDials blocks until the dials that are under way have succeeded or been reported.
+func (w *LoginWatcher) AwaitDials() {
+	w.dialing.Lock()
+	defer w.dialing.Unlock()
 }
 
 type loginConn struct {
 	net.Conn
-	// observe is nil once the beginning is known, and start is what has arrived until then.
 	observe func(forwardproxy.Event)
-	start   string
+	opened  time.Time
+	// used says that the client has sent something.
+	used atomic.Bool
+	// settled says that the end of the connection is no news, because the gateway has responded, the
+	// client has left, or the end has been reported.
+	settled atomic.Bool
+	// start is what has arrived, until isMatched says that no first reply can follow.
+	start     string
+	isMatched bool
 }
 
 func (c *loginConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if c.observe != nil {
+	if n > 0 {
+		c.settled.Store(true)
 		c.match(p[:n])
+	}
+	if err != nil {
+		c.noteEnd()
 	}
 	return n, err
 }
 
+func (c *loginConn) Write(p []byte) (int, error) {
+	c.used.Store(true)
+	n, err := c.Conn.Write(p)
+	if err != nil {
+		c.noteEnd()
+	}
+	return n, err
+}
+
+// noteEnd reports a connection that was closed without a response, as a flooded gateway does at
+// once. A browser's spare connection, which the gateway closes much later, has lost nothing.
+func (c *loginConn) noteEnd() {
+	isSpare := !c.used.Load() && time.Since(c.opened) > time.Second
+	if !c.settled.Swap(true) && !isSpare {
+		c.observe(forwardproxy.FoundUnavailable)
+	}
+}
+
 func (c *loginConn) match(data []byte) {
+	for _, reply := range rejections {
+		if bytes.HasPrefix(data, []byte(reply.start)) {
+			c.observe(reply.event)
+		}
+	}
+	if c.isMatched {
+		return
+	}
+
 	const longestReply = 64
 	c.start += string(data[:min(len(data), longestReply)])
-	mayMatchLater := false
-	for _, reply := range loginReplies {
+	c.isMatched = true
+	for _, reply := range firstReplies {
 		if strings.HasPrefix(c.start, reply.start) {
 			c.observe(reply.event)
 		} else if strings.HasPrefix(reply.start, c.start) {
-			mayMatchLater = true
+			c.isMatched = false
 		}
 	}
-	if !mayMatchLater {
-		c.observe = nil
-	}
+}
+
+func (c *loginConn) Close() error {
+	c.settled.Store(true)
+	return c.Conn.Close()
 }
 
 // CloseWrite passes the end of the client's data on.
 func (c *loginConn) CloseWrite() error {
+	c.settled.Store(true)
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
 	}

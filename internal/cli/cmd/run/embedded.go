@@ -20,6 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
@@ -70,7 +71,8 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	}
 	defer os.RemoveAll(l.trustDir) //nolint:errcheck // it holds no secret
 	countProxies := func() (all, working, unchecked int) { return instance.CountProxies(o.route.Attributes) }
-	stopWatching := w.start(ctx, o, in, source{api: instance.Client, scope: wholeGateway{run}, countProxies: countProxies})
+	from := source{api: instance.Client, scope: wholeGateway{run}, advice: diagnosis.Installation{Kind: diagnosis.Run}, countProxies: countProxies}
+	stopWatching := w.start(ctx, o, in, from)
 	stopOutages := instance.ReportOutages(ctx, o.route.Attributes)
 	err = l.start(ctx, in)
 	stopOutages()
@@ -82,7 +84,7 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	if failure := o.summarize(context.WithoutCancel(ctx), &notes, d, in, instance, w); failure != nil {
 		fmt.Fprintln(&notes, "epx: the summary is incomplete:", output.Printable(failure.Error(), ""))
 	}
-	o.conclude(ctx, &notes, d, w, err)
+	o.conclude(ctx, &notes, d, w, from, err)
 	return nil
 }
 

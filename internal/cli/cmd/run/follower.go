@@ -11,6 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/summary"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
@@ -87,6 +88,9 @@ func (f *follower) apply(m *runs.Message) {
 		f.w.losses.Add(*o)
 		f.failures.Add(o)
 		f.addHostLocked(o.Host)
+		if o.Error == failure.InvalidCredentials.Code { // The request was inside an open tunnel.
+			f.w.noteRejection()
+		}
 	}
 	if m.Revoked != nil {
 		f.w.losses.Revoke(*m.Revoked)

@@ -14,7 +14,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 )
@@ -30,8 +29,8 @@ type launch struct {
 	stays bool
 	// orders has signals for a command that this process outlives. It can be nil.
 	orders <-chan os.Signal
-	// onLogin, unless it is nil, puts the command behind a local port, and is told of the logins there.
-	onLogin func(forwardproxy.Event)
+	// logins, unless it is nil, puts the command behind a local port, and watches the logins there.
+	logins *through.LoginWatcher
 }
 
 const unusedGateway = "epx: the command ended without using the gateway; if it made requests, they went out directly"
@@ -61,7 +60,7 @@ func (l launch) run(ctx context.Context) error {
 		fmt.Fprintln(l.Notes, "epx:", notice)
 	}
 	// Many clients cannot use TLS to a proxy, or would not trust its certificate.
-	if !l.forward && l.onLogin == nil && !l.gateway.InCluster() && l.gateway.URL.Scheme != "https" {
+	if !l.forward && l.logins == nil && !l.gateway.InCluster() && l.gateway.URL.Scheme != "https" {
 		if err := l.setVariables(); err != nil {
 			return err
 		}
@@ -97,8 +96,11 @@ func (l launch) run(ctx context.Context) error {
 		}).Stop()
 	}
 	err = child.Supervise(l.Streams, l.command, l.orders)
+	if l.logins != nil {
+		l.logins.AwaitDials()
+	}
 	failedToStart := exit.HasCode(err) && !exit.IsSilent(err)
-	summarySaysSo := l.onLogin != nil
+	summarySaysSo := l.logins != nil
 	if !port.Used() && !failedToStart && !summarySaysSo {
 		fmt.Fprintln(l.Notes, unusedGateway)
 	}
@@ -117,8 +119,8 @@ func (l launch) openPort(ctx context.Context) (*through.Port, error) {
 		added, local.User = local.User, nil
 	}
 	dial = through.AwaitRestart(dial, l.gateway.Access.Credentials)
-	if l.onLogin != nil {
-		dial = through.WatchLogins(dial, l.onLogin)
+	if l.logins != nil {
+		dial = l.logins.Watch(dial)
 	}
 	port, err := through.OpenPort(ctx, dial, added, noteUnreachable(l.Notes))
 	if err != nil {

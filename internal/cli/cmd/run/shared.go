@@ -77,20 +77,32 @@ func (o *Options) crawlShared(ctx context.Context, d *summary.Document) error {
 		f.stream.Close()
 		return err
 	}
-	lasting := context.WithoutCancel(ctx)
-	stopWatching := w.start(ctx, o, o.Installation, source{api: g.API.Client, scope: f})
+
+	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	from := source{api: g.API.Client, scope: f, advice: g.API.Advice()}
+	stopWatching := w.start(ctx, o, o.Installation, from)
+	stopChecking := watchRevocation(lasting, f.run, w.rejected, func() { o.noteRevocation(lasting, w) })
 	go f.relayStops(lasting)
 	go f.read(func(err error) {
-		fmt.Fprintln(o.Notes, "epx: the gateway no longer reports on this run, so further losses are unknown:", output.Printable(err.Error(), ""))
+		if !w.revoked.Load() { // Otherwise the user has been told the cause.
+			fmt.Fprintln(o.Notes, "epx: the gateway no longer reports on this run, so further losses are unknown:", output.Printable(err.Error(), ""))
+		}
 	})
-	logins := portLogins{turnedAway: w.monitor.Observe}
-	err = launch{Options: o, gateway: g, stays: true, orders: w.orders, onLogin: logins.observe}.start(ctx, o.Installation)
+
+	logins := portLogins{w: w}
+	err = launch{Options: o, gateway: g, stays: true, orders: w.orders, logins: &through.LoginWatcher{Observe: logins.observe}}.start(ctx, o.Installation)
 	stopWatching()
 	incomplete := f.finish(lasting)
+	stopChecking()
 	if err != nil && !exit.IsSilent(err) { // A silent error is only the command's exit code.
 		return err
 	}
+
 	state := f.State()
+	if w.revoked.Load() {
+		incomplete = errRevoked
+	}
 	if incomplete == nil && logins.accepted.Load() > state.Events[forwardproxy.Authenticated] {
 		incomplete = errors.New("the command has used a user name without the word " + runs.MemberWord + "… that EGRESS_GATEWAY has")
 	}
@@ -101,7 +113,7 @@ func (o *Options) crawlShared(ctx context.Context, d *summary.Document) error {
 	}
 	w.losses.AddUnlisted(state.Waiting) // The command has not waited for their responses.
 	o.summarizeShared(lasting, &notes, d, g, f)
-	o.conclude(ctx, &notes, d, w, err)
+	o.conclude(ctx, &notes, d, w, from, err)
 	return nil
 }
 
@@ -130,22 +142,26 @@ func beginRun(ctx context.Context, g *route.Gateway, id string, w *watch) (*foll
 
 // portLogins takes the logins that the run's local port has seen. The gateway reports the accepted ones too, if they name the run.
 type portLogins struct {
-	turnedAway func(forwardproxy.Event)
-	accepted   atomic.Int64
+	w        *watch
+	accepted atomic.Int64
 }
 
 func (p *portLogins) observe(e forwardproxy.Event) {
 	if e == forwardproxy.Authenticated {
 		p.accepted.Add(1)
-	} else {
-		p.turnedAway(e)
+		return
+	}
+
+	p.w.monitor.Observe(e)
+	if e == forwardproxy.SentWrongCredentials {
+		p.w.noteRejection()
 	}
 }
 
 // summarizeShared is like summarize. It leaves out what the API has only for all runs together. The stream must have ended.
 func (o *Options) summarizeShared(ctx context.Context, notes io.Writer, d *summary.Document, g *route.Gateway, f *follower) {
 	mistaken := f.w.monitor.Finish()
-	total := summary.TotalsOfRun(f.State().Usage, f.w.losses.Pages())
+	total := summary.TotalsOfRun(f.State().Usage, f.w.losses)
 	d.SetTotals(&total)
 	if total.Connections+total.Refused+total.Pages == 0 {
 		if !mistaken && !d.Incomplete && !f.w.stopping() {

@@ -67,7 +67,7 @@ func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Doc
 			trouble = append(trouble, line)
 		}
 	}
-	total := summary.Totals{Pages: w.losses.Pages()}
+	total := summary.NewTotals(w.losses)
 	for _, u := range used.Usage {
 		total.Add(u)
 	}
@@ -106,6 +106,9 @@ func (o *Options) summarize(ctx context.Context, notes io.Writer, d *summary.Doc
 
 func (o *Options) summarizeTotals(notes io.Writer, total *summary.Totals, mistaken bool) {
 	fmt.Fprintln(notes, "epx:", total.String())
+	if total.ClientErrors > 0 {
+		fmt.Fprintf(notes, "epx: %d of the pages had a 4xx status\n", total.ClientErrors)
+	}
 	if line := total.CacheLine(); line != "" {
 		fmt.Fprintln(notes, "epx:", line)
 	}

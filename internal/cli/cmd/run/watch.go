@@ -29,14 +29,29 @@ type watch struct {
 	// orders has the signals with which the command is given up.
 	orders chan os.Signal
 	gaveUp atomic.Bool
+	// rejected has a value if a shared gateway has rejected some credentials since the last check.
+	rejected chan struct{}
+	// revoked says that the gateway no longer accepts the run's own credentials.
+	revoked atomic.Bool
 }
 
-func newWatch() *watch { return &watch{orders: make(chan os.Signal), losses: losses.NewLedger()} }
+func newWatch() *watch {
+	return &watch{orders: make(chan os.Signal), losses: losses.NewLedger(), rejected: make(chan struct{}, 1)}
+}
+
+func (w *watch) noteRejection() {
+	select {
+	case w.rejected <- struct{}{}:
+	default:
+	}
+}
 
 // source is where a watch learns about the gateway.
 type source struct {
 	api   *client.Client
 	scope scope
+	// advice says how the user changes the gateway's Sites.
+	advice diagnosis.Installation
 	// countProxies is as in monitor.Options.
 	countProxies func() (all, working, unchecked int)
 }

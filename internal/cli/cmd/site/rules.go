@@ -2,6 +2,7 @@ package site
 
 import (
 	"errors"
+	"net/http"
 	"regexp"
 	"strconv"
 	"strings"
@@ -28,15 +29,20 @@ func registerRuleFlags(f *pflag.FlagSet, rules *[]v1alpha1.SiteRule) {
 	add("banned-header", v1alpha1.SiteResultBanned, matchHeader, "a response with this header is a ban; `NAME[:TEXT]` can give a part of its value")
 	add("rate-limited-text", v1alpha1.SiteResultRateLimited, matchText, "a response whose body contains this `TEXT` is a rate limit")
 	add("rate-limited-status", v1alpha1.SiteResultRateLimited, matchStatus, "a response with one of these `CODES` is a rate limit")
-	f.Func("forbidden-path", "a 403 for a path with this `PREFIX` is no ban", func(list string) error {
-		if list == "" {
-			return errEmptyValue
-		}
-		for _, prefix := range splitPaths(list) {
-			*rules = append(*rules, v1alpha1.SiteRule{Match: matchForbiddenPath(prefix), Result: v1alpha1.SiteResultOK})
-		}
-		return nil
-	})
+
+	accept := func(name string, status int32, usage string) {
+		f.Func(name, usage, func(list string) error {
+			if list == "" {
+				return errEmptyValue
+			}
+			for _, prefix := range splitPaths(list) {
+				*rules = append(*rules, v1alpha1.SiteRule{Match: matchPath(status, prefix), Result: v1alpha1.SiteResultOK})
+			}
+			return nil
+		})
+	}
+	accept("forbidden-path", http.StatusForbidden, "a 403 for a path with this `PREFIX` is no ban")
+	accept("unauthorized-path", http.StatusUnauthorized, "a 401 for a path with this `PREFIX` is no loss of a run")
 }
 
 var (
@@ -80,10 +86,10 @@ func parseHeader(field string) *v1alpha1.HeaderMatch {
 	return &v1alpha1.HeaderMatch{Name: strings.TrimSpace(name), Contains: strings.TrimSpace(text)}
 }
 
-func matchForbiddenPath(prefix string) v1alpha1.ResponseMatch {
+func matchPath(status int32, prefix string) v1alpha1.ResponseMatch {
 	// A prefix already matches whatever follows it.
 	if strings.HasPrefix(prefix, "/") {
 		prefix = strings.TrimRight(prefix, "*")
 	}
-	return v1alpha1.ResponseMatch{Status: []int32{403}, PathPrefix: prefix}
+	return v1alpha1.ResponseMatch{Status: []int32{status}, PathPrefix: prefix}
 }

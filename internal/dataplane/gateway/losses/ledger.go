@@ -40,25 +40,34 @@ type Ledger struct {
 	lost, apart     list
 	unknown         []Copies
 	heads           heads
+	statuses        statuses
 }
 
 // heads remembers the pages that were responses to HEAD, so that a later GET for the URL can count in their place.
 type heads struct {
 	// pages counts them by the key of their request.
-	pages map[uint64]int64
+	pages map[uint64]headPages
 	// replaced counts the pages that a GET has followed.
 	replaced int64
 }
 
-func (h *heads) add(key uint64) {
-	if h.pages[key] > 0 || len(h.pages) < maxHeads {
-		h.pages[key]++
+type headPages struct {
+	count  int64
+	errors clientErrors
+}
+
+func (h *heads) add(key uint64, errors clientErrors) {
+	if known := h.pages[key]; known.count > 0 || len(h.pages) < maxHeads {
+		h.pages[key] = headPages{count: known.count + 1, errors: known.errors.plus(errors)}
 	}
 }
 
-func (h *heads) replace(key uint64) {
-	h.replaced += h.pages[key]
+// replace returns the client errors among the pages that no longer count.
+func (h *heads) replace(key uint64) clientErrors {
+	known := h.pages[key]
+	h.replaced += known.count
 	delete(h.pages, key)
+	return known.errors
 }
 
 // Copies counts the responses that were one unknown page.
@@ -70,10 +79,11 @@ type Copies struct {
 // NewLedger returns an empty Ledger.
 func NewLedger() *Ledger {
 	return &Ledger{
-		seed:  maphash.MakeSeed(),
-		heads: heads{pages: map[uint64]int64{}},
-		lost:  newList(bounds{listed: MaxListed, listedBytes: MaxListedBytes, unlisted: maxUnlisted}),
-		apart: newList(bounds{listed: MaxListed / apartDivisor, listedBytes: MaxListedBytes / apartDivisor, unlisted: maxUnlisted / apartDivisor}),
+		seed:     maphash.MakeSeed(),
+		heads:    heads{pages: map[uint64]headPages{}},
+		statuses: statuses{serving: map[uint64]struct{}{}, doubtful: map[uint64]int64{}},
+		lost:     newList(bounds{listed: MaxListed, listedBytes: MaxListedBytes, unlisted: maxUnlisted}),
+		apart:    newList(bounds{listed: MaxListed / apartDivisor, listedBytes: MaxListedBytes / apartDivisor, unlisted: maxUnlisted / apartDivisor}),
 	}
 }
 
@@ -90,12 +100,17 @@ func (l *Ledger) keyOf(method, url string, body Body) uint64 {
 	return maphash.Comparable(l.seed, identity{method: method, url: url, body: body})
 }
 
+func (l *Ledger) keyOfHost(host string) uint64 { return maphash.String(l.seed, host) }
+
 // Add notes what the client has got. It keeps the strings of o.
 func (l *Ledger) Add(o Outcome) {
 	key, verdict := l.keyOf(o.Method, o.URL, o.Body), o.Verdict()
 	loss := Loss{URL: o.URL, Method: o.Method, Cause: causeOf(o.Ending), Status: o.Status, Error: o.Error}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if o.showsServingHost() {
+		l.statuses.markServing(l.keyOfHost(o.Host))
+	}
 	if verdict == LostApart {
 		if !l.lost.has(key) {
 			l.apart.add(key, loss)
@@ -111,13 +126,19 @@ func (l *Ledger) Add(o Outcome) {
 	}
 	l.lost.remove(key)
 	if verdict == Page {
-		l.pages++
-	}
-	if verdict == Page && o.Method == http.MethodHead {
-		l.heads.add(key)
+		l.addPage(&o, key)
 	}
 	if verdict == Unrecognized {
 		l.addCopies(Copies{UnknownPage: *o.Unknown, Responses: 1})
+	}
+}
+
+func (l *Ledger) addPage(o *Outcome, key uint64) {
+	errors := clientErrorsOf(o.Status, o.Rule, 1)
+	l.pages++
+	l.statuses.add(l.keyOfHost(o.Host), errors)
+	if o.Method == http.MethodHead {
+		l.heads.add(key, errors)
 	}
 }
 
@@ -127,7 +148,7 @@ func (l *Ledger) clearForerunners(o *Outcome, verdict Verdict) {
 		head := l.keyOf(http.MethodHead, o.URL, Body{})
 		l.lost.remove(head)
 		if verdict != Settled {
-			l.heads.replace(head)
+			l.statuses.add(l.keyOfHost(o.Host), l.heads.replace(head).negated())
 		}
 	}
 	if o.Body.Hash == 0 {
@@ -140,11 +161,12 @@ func (l *Ledger) clearForerunners(o *Outcome, verdict Verdict) {
 	}
 }
 
-// Revoke turns responses that count as pages into losses.
+// Revoke turns responses that count as pages into losses. A negative number turns copies back into pages.
 func (l *Ledger) Revoke(c Copies) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.pages -= c.Responses
+	l.statuses.add(l.keyOfHost(c.Host), clientErrorsOf(c.Status, "", -c.Responses))
 	l.addCopies(c)
 }
 
@@ -188,7 +210,7 @@ func (l *Ledger) pagesLocked() int64 { return max(l.pages-l.heads.replaced, 0) }
 func (l *Ledger) UnknownPages() []Copies {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clone(l.unknown)
+	return slices.DeleteFunc(slices.Clone(l.unknown), func(c Copies) bool { return c.Responses <= 0 })
 }
 
 // Report describes the URLs that are lost.

@@ -77,7 +77,7 @@ type List struct {
 }
 
 func (l *list) report() List {
-	r := List{Unlisted: int64(len(l.unlisted)) + l.untracked, URLs: make([]Loss, 0, len(l.listed))}
+	r := List{Unlisted: int64(len(l.unlisted)) + max(l.untracked, 0), URLs: make([]Loss, 0, len(l.listed))}
 	r.Count = int64(len(l.listed)) + r.Unlisted
 	for _, item := range slices.SortedFunc(maps.Values(l.listed), func(a, b listing) int { return cmp.Compare(a.order, b.order) }) {
 		r.URLs = append(r.URLs, item.Loss)

@@ -93,6 +93,8 @@ func (o *Outcome) Verdict() Verdict {
 		return Settled
 	case o.Overtaken:
 		return Settled
+	case o.lacksRobotsFile() && (hasFailed || o.Unknown != nil): // RFC 9309 takes any 4xx to mean that there are no rules.
+		return Settled
 	case hasFailed && counts:
 		return Lost
 	case hasFailed:
@@ -105,6 +107,23 @@ func (o *Outcome) Verdict() Verdict {
 		return Unrecognized
 	}
 	return Page
+}
+
+func (o *Outcome) lacksRobotsFile() bool {
+	return o.Error == "" && isClientError(o.Status) && o.isForRobotsFile()
+}
+
+func (o *Outcome) isForRobotsFile() bool {
+	_, rest, _ := strings.Cut(o.URL, "://")
+	_, path, _ := strings.Cut(rest, "/")
+	return path == "robots.txt"
+}
+
+// showsServingHost reports whether the host has sent some content. A broken application often still
+// has its robots.txt.
+func (o *Outcome) showsServingHost() bool {
+	hasContent := o.Status/100 == 2 || o.Status == http.StatusNotModified
+	return hasContent && !o.HasFailed() && o.Unknown == nil && !o.isForRobotsFile()
 }
 
 // HasFailed reports whether the client lacks the site's real response.

@@ -30,6 +30,8 @@ type check struct {
 	samples []*sample
 	// everywhere says that the crawl has lately got nothing but the suspected page.
 	everywhere bool
+	// repeats is the page whose check is repeated, or nil.
+	repeats *unknownPage
 	// sent counts the requests so far.
 	sent int
 }
@@ -49,9 +51,14 @@ func (s *Stage) start(c *check) {
 		return
 	}
 	s.checks.Go(func() {
+		defer failure.Recover(s.o.Log, "checking a page")
+		if c.repeats != nil {
+			s.repeat(c)
+			return
+		}
+
 		var found *gatewayapi.Page
 		defer func() { s.finish(c, found) }()
-		defer failure.Recover(s.o.Log, "checking a page")
 		found = s.run(c)
 	})
 }
@@ -139,6 +146,6 @@ func (s *Stage) finish(c *check, found *gatewayapi.Page) {
 	}
 	described := &losses.UnknownPage{Host: h.host, Status: g.status, Page: *found}
 	g.shares.revoke(described)
-	h.unknown = &unknownPage{shape: g.shape, text: c.page.text, described: described, responses: g.alike, since: g.since, last: h.seen}
+	h.unknown = &unknownPage{shape: g.shape, text: c.page.text, described: described, responses: g.alike, since: g.since, last: h.seen, recovery: newRecovery(c)}
 	s.flagged[h.key] = true
 }

@@ -20,15 +20,27 @@ type unknownPage struct {
 	described   *losses.UnknownPage
 	responses   int
 	since, last time.Time
+	recovery    recovery
 }
 
-// count reports whether p is another copy of u, which can be nil.
-func (u *unknownPage) count(p *page, now time.Time) bool {
-	if u == nil || u.text != p.text {
+// countCopy reports whether p, a page of g, is another copy of the host's unknown page u.
+func (s *Stage) countCopy(h *host, g *group, u *unknownPage, req *pipeline.Request, p *page) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if u == nil || u != h.unknown || u.text != p.text {
 		return false
 	}
+
 	u.responses++
-	u.last = now
+	u.last = h.seen
+	u.recovery.noteCopy(req)
+
+	run := req.Tracked.RunOfPage(req.Record.Ending)
+	g.shares.add(run, -1)
+	if h.checking {
+		u.recovery.pending.add(run, 1)
+	}
+	req.Tracked.MarkUnknown(u.described)
 	return true
 }
 

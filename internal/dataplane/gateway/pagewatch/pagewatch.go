@@ -3,6 +3,7 @@
 //   - A block page that no rule knows. Each response has a shape, which costs no reading (shape.go), and a host's responses are grouped by
 //     that (host.go). If a group is large, a few of its pages are read (page.go). If different URLs have the same text, a check fetches an
 //     earlier page of another shape through the same exit (check.go). If that has the text too, the URL is not the cause.
+//     The check is repeated once the host serves other pages again (recovery.go).
 //   - A rule of the user's that matches every response (findings.go).
 //
 // Each principal has its own records, so none learns anything about another's pages.
@@ -98,10 +99,19 @@ func (s *Stage) watch(req *pipeline.Request, resp *message.Response) {
 	if needs.sample {
 		s.keep(h, g, sampleOf(req, resp))
 	}
-	if !needs.reading {
-		return
+
+	var c *check
+	if needs.reading {
+		p := pageOf(&resp.Head, bodyOf(req, resp))
+		if s.countCopy(h, g, needs.unknown, req, p) {
+			return
+		}
+		c = s.compare(h, g, req, p)
 	}
-	if c := s.compare(h, g, needs.unknown, req, pageOf(&resp.Head, bodyOf(req, resp))); c != nil {
+	if c == nil && needs.unknown != nil && resp.Status == http.StatusOK {
+		c = s.noteOtherPage(h, needs.unknown)
+	}
+	if c != nil {
 		resp.Body = &closeHook{Body: resp.Body, closed: func() { s.start(c) }}
 	}
 }
@@ -149,15 +159,10 @@ func (s *Stage) keep(h *host, g *group, taken *sample) {
 }
 
 // compare takes a page of g that has been read, and returns the check that it calls for, or nil.
-func (s *Stage) compare(h *host, g *group, unknown *unknownPage, req *pipeline.Request, p *page) *check {
+func (s *Stage) compare(h *host, g *group, req *pipeline.Request, p *page) *check {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	run := req.Tracked.RunOfPage(req.Record.Ending)
-	if unknown.count(p, h.seen) {
-		g.shares.add(run, -1)
-		req.Tracked.MarkUnknown(unknown.described)
-		return nil
-	}
 	repeated := g.read(p, req.Path, h.seen)
 	if g.varies {
 		g.shares = nil

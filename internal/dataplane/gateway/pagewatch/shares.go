@@ -42,3 +42,10 @@ func (s *shares) revoke(page *losses.UnknownPage) {
 	}
 	*s = nil
 }
+
+// restore tells each run that its copies of page were pages after all.
+func (s *shares) restore(page *losses.UnknownPage) {
+	for _, share := range *s {
+		share.run.Revoke(losses.Copies{UnknownPage: *page, Responses: -share.responses})
+	}
+}

@@ -41,7 +41,7 @@ func (h *hopeless) poll(ctx context.Context, c *counts, o *Options) {
 		return
 	}
 	now := o.GiveUp.Progress()
-	now.Failures += c.turnedAway()
+	now.Failures += c.failedLogins() + c.unserved()
 	// Pages may be arriving in a download or a tunnel.
 	if now.Pages > h.last.Pages || now.Receiving > 0 {
 		*h = hopeless{last: now, failuresBefore: now.Failures}

@@ -30,7 +30,7 @@ func mistakesOf(o Options) mistakes {
 		{shows: rejectsCA, advice: "the client seems to reject the gateway's certificate; " + trust},
 		{shows: lacksPassword, advice: "the client sends no proxy password, so the gateway rejects its requests; browsers and Java need --forward"},
 		{shows: hasWrongPassword, advice: "the gateway rejects the client's proxy user name or password; use the URL in EGRESS_GATEWAY"},
-		{shows: exceedsLimit, advice: "the gateway has turned connections away, which the summary does not count; use fewer, or raise --gateway-arg=--max-connections"},
+		{shows: exceedsLimit, advice: "the gateway has turned connections away, which are losses; use fewer, or raise --gateway-arg=--max-connections"},
 	}
 	if !o.Inspected {
 		possible = append(possible, &mistake{shows: usesHTTPS, advice: "the command uses HTTPS without --inspect, so blocked pages are neither counted nor retried"})
@@ -50,9 +50,14 @@ func hasWrongPassword(c *counts) bool {
 	return c[forwardproxy.SentWrongCredentials] > 0 && c[forwardproxy.Authenticated] == 0
 }
 
-// turnedAway counts the failed logins if none has succeeded, and likewise the failed handshakes. Otherwise they are harmless: many
+// unserved counts the connections that have not reached the gateway, or found it full or not ready.
+func (c *counts) unserved() int64 {
+	return c[forwardproxy.MetConnectionLimit] + c[forwardproxy.FoundUnavailable]
+}
+
+// failedLogins counts the failed logins if none has succeeded, and likewise the failed handshakes. Otherwise they are harmless: many
 // clients send their password only after a 407, and browsers open connections that they never use.
-func (c *counts) turnedAway() (connections int64) {
+func (c *counts) failedLogins() (connections int64) {
 	if c[forwardproxy.Authenticated] == 0 {
 		connections += c[forwardproxy.SentNoCredentials] + c[forwardproxy.SentWrongCredentials]
 	}

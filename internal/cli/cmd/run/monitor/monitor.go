@@ -43,6 +43,8 @@ type Monitor struct {
 	events [forwardproxy.NumEvents]atomic.Int64
 	// incomplete says that the gateway no longer reports events.
 	incomplete atomic.Bool
+	// revoked says that the gateway no longer accepts the run's own credentials.
+	revoked atomic.Bool
 
 	o        Options
 	mistakes mistakes
@@ -72,6 +74,10 @@ func (m *Monitor) Add(e forwardproxy.Event, count int64) { m.events[e].Add(count
 // MarkIncomplete says that further events will be missing. The monitor then gives no more advice and never gives up, because a crawl
 // would seem to stand still, or never to have logged in. It is safe for concurrent use.
 func (m *Monitor) MarkIncomplete() { m.incomplete.Store(true) }
+
+// MarkRevoked says that rejected logins are losses, whatever has succeeded before. It is safe for
+// concurrent use.
+func (m *Monitor) MarkRevoked() { m.revoked.Store(true) }
 
 func (m *Monitor) counts() *counts {
 	var c counts
@@ -119,11 +125,24 @@ func (m *Monitor) Finish() (mistaken bool) {
 }
 
 // TurnedAway counts the connections that are losses, because the client has not got as far as a request.
-func (m *Monitor) TurnedAway() int64 {
-	if m.incomplete.Load() { // A later login or handshake may have succeeded.
-		return 0
+type TurnedAway struct {
+	// AtLogin counts those that have failed at the login or the TLS handshake.
+	AtLogin int64
+	// Unserved counts those that have not reached the gateway, or found it full or not ready.
+	Unserved int64
+}
+
+// TurnedAway returns the counts so far.
+func (m *Monitor) TurnedAway() TurnedAway {
+	c := m.counts()
+	t := TurnedAway{Unserved: c.unserved()}
+	switch {
+	case m.revoked.Load():
+		t.AtLogin = c[forwardproxy.SentWrongCredentials]
+	case !m.incomplete.Load(): // Otherwise a later login or handshake may have succeeded.
+		t.AtLogin = c.failedLogins()
 	}
-	return m.counts().turnedAway()
+	return t
 }
 
 func (m *Monitor) poll(ctx context.Context) {

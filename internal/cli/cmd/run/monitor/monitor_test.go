@@ -108,7 +108,7 @@ func TestMonitor_ConcludesNothingFromMissingEvents(t *testing.T) {
 			m.MarkIncomplete()
 			<-time.After(time.Hour)
 			stop()
-			if m.Finish() || m.TurnedAway() > 0 {
+			if m.Finish() || m.TurnedAway() != (TurnedAway{}) {
 				t.Errorf("%s: the monitor has found a mistake or a loss", name)
 			}
 		})

@@ -55,6 +55,7 @@ type Document struct {
 type Counts struct {
 	Requests     int64 `json:"requests"`
 	Pages        int64 `json:"pages"`
+	ClientErrors int64 `json:"clientErrors"`
 	Other        int64 `json:"other"`
 	Blocked      int64 `json:"blocked"`
 	Failed       int64 `json:"failed"`

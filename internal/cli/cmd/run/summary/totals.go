@@ -8,6 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -20,17 +21,28 @@ type Totals struct {
 	client.Usage
 	// Pages is the count of the ledger of losses, which is stricter than Results.OK.
 	Pages int64
-	cost  money.Amount
-	cache gatewayapi.CacheUse
+	// ClientErrors counts the pages with a 4xx status.
+	ClientErrors int64
+	cost         money.Amount
+	cache        gatewayapi.CacheUse
+}
+
+// NewTotals returns the pages of a run without any usage.
+func NewTotals(l *losses.Ledger) Totals {
+	clientErrors, _ := l.ClientErrors()
+	return Totals{Pages: l.Pages(), ClientErrors: clientErrors}
 }
 
 // TotalsOfRun takes what a shared gateway has counted for one run.
-func TotalsOfRun(u gatewayapi.Usage, pages int64) Totals {
-	r := u.Results
-	return Totals{Pages: pages, cost: u.Cost, cache: u.Cache, Usage: client.Usage{
+func TotalsOfRun(u gatewayapi.Usage, l *losses.Ledger) Totals {
+	t, r := NewTotals(l), u.Results
+	t.cost = u.Cost
+	t.cache = u.Cache
+	t.Usage = client.Usage{
 		Connections: u.Connections, Failures: u.Failures, Refused: u.Refused, BytesUp: u.BytesUp, BytesDown: u.BytesDown,
 		Results: client.UsageResults{OK: r.OK, Banned: r.Banned, RateLimited: r.RateLimited, Tries: r.Tries, BlockedTries: r.BlockedTries},
-	}}
+	}
+	return t
 }
 
 // Add counts one row of a usage report.

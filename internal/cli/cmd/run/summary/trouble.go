@@ -9,6 +9,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -28,13 +29,13 @@ type Trouble struct{ failed, passed requestGroup }
 func ReadTrouble(ctx context.Context, c *client.Client) *Trouble {
 	return &Trouble{
 		failed: commonest(ctx, c, "failed", sampledFailures, func(r client.RecentRequest) string { return r.Error }),
-		passed: commonest(ctx, c, "ok", sampledPages, func(r client.RecentRequest) string { return suspectStatus(r.Status) }),
+		passed: commonest(ctx, c, "ok", sampledPages, func(r client.RecentRequest) string { return suspectStatus(r.Status, r.Rule) }),
 	}
 }
 
 // suspectStatus returns the status of a normal response as text if it may be a block, and otherwise "".
-func suspectStatus(status int) string {
-	if status < http.StatusBadRequest || status == http.StatusNotFound {
+func suspectStatus(status int, rule string) string {
+	if status < http.StatusBadRequest || status == http.StatusNotFound || site.IsOwnRule(rule) {
 		return ""
 	}
 	return fmt.Sprint(status)
@@ -49,7 +50,7 @@ func (f *Failures) Add(o *losses.Outcome) {
 	example := client.RecentRequest{Host: o.Host, RequestEnding: client.RequestEnding{Status: o.Status, Error: o.Error}}
 	f.byCode.add(o.Error, &example)
 	if o.Result == gatewayapi.OK {
-		f.byStatus.add(suspectStatus(o.Status), &example)
+		f.byStatus.add(suspectStatus(o.Status, o.Rule), &example)
 	}
 }
 
@@ -97,8 +98,12 @@ func (t *Trouble) Lines(proxies []client.ProxyFinding) (lines []string) {
 	}
 	if t.passed.count >= fewestSuspect {
 		r := &t.passed.example
-		lines = append(lines, fmt.Sprintf("%s had the status %d, such as one of %s; if that is a block, describe it with %s",
-			t.passed.counted("recent response", "recent responses"), r.Status, r.Host, diagnosis.BanStatusCommand(r.Host, fmt.Sprint(r.Status))))
+		advice := "if that is a block, describe it with " + diagnosis.BanStatusCommand(r.Host, fmt.Sprint(r.Status))
+		if r.Status == http.StatusUnauthorized {
+			advice = "the client has no valid login for them"
+		}
+		lines = append(lines, fmt.Sprintf("%s had the status %d, such as one of %s; %s",
+			t.passed.counted("recent response", "recent responses"), r.Status, r.Host, advice))
 	}
 	return lines
 }

@@ -1,0 +1,83 @@
+package losses
+
+import (
+	"net/http"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+)
+
+// maxHosts bounds each map of statuses. The 404s of a further host count for --min-pages.
+const maxHosts = 100_000
+
+// clientErrors counts pages with a 4xx status.
+type clientErrors struct {
+	all int64
+	// missing counts those with 404 or 410, and rejected those with any other status. Both leave
+	// out the pages that a Site's rule has accepted.
+	missing, rejected int64
+}
+
+// clientErrorsOf describes a number of pages that have the same status and rule.
+func clientErrorsOf(status int, rule string, pages int64) clientErrors {
+	switch {
+	case !isClientError(status):
+		return clientErrors{}
+	case site.IsOwnRule(rule):
+		return clientErrors{all: pages}
+	case status == http.StatusNotFound, status == http.StatusGone:
+		return clientErrors{all: pages, missing: pages}
+	}
+	return clientErrors{all: pages, rejected: pages}
+}
+
+func isClientError(status int) bool { return status/100 == 4 }
+
+func (c clientErrors) plus(other clientErrors) clientErrors {
+	return clientErrors{c.all + other.all, c.missing + other.missing, c.rejected + other.rejected}
+}
+
+func (c clientErrors) negated() clientErrors { return clientErrors{-c.all, -c.missing, -c.rejected} }
+
+// statuses finds the pages that do not count for --min-pages. It knows a host by its hash.
+type statuses struct {
+	total clientErrors
+	// serving has the hosts that have sent a 2xx or 304, and whose 404s are therefore believed.
+	serving map[uint64]struct{}
+	// doubtful counts the missing pages of each other host.
+	doubtful map[uint64]int64
+}
+
+func (s *statuses) add(host uint64, c clientErrors) {
+	s.total = s.total.plus(c)
+	if _, isServing := s.serving[host]; isServing || c.missing == 0 {
+		return
+	}
+
+	_, isKnown := s.doubtful[host]
+	if hasRoom := max(len(s.serving), len(s.doubtful)) < maxHosts; isKnown || hasRoom {
+		s.doubtful[host] += c.missing
+	}
+}
+
+func (s *statuses) markServing(host uint64) {
+	delete(s.doubtful, host)
+	if len(s.serving) < maxHosts {
+		s.serving[host] = struct{}{}
+	}
+}
+
+func (s *statuses) uncounted() int64 {
+	pages := s.total.rejected
+	for _, missing := range s.doubtful {
+		pages += max(missing, 0)
+	}
+	return pages
+}
+
+// ClientErrors returns how many of Pages have had a 4xx status, and how many of those do not count
+// for --min-pages.
+func (l *Ledger) ClientErrors() (all, uncounted int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return max(l.statuses.total.all, 0), min(max(l.statuses.uncounted(), 0), l.pagesLocked())
+}
