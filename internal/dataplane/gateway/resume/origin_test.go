@@ -65,6 +65,8 @@ type reply struct {
 	status  int
 	field   message.Field
 	chunked bool
+	// added, unless it is zero, is a further field.
+	added message.Field
 	// unfinished is as in pipeline.Progress.
 	unfinished bool
 }
@@ -105,6 +107,9 @@ func (r reply) serve(req *message.Request) (message.Head, []byte) {
 	}
 	for name, values := range w.Header() {
 		head.Fields = append(head.Fields, message.Field{Name: name, Value: values[0]})
+	}
+	if r.added.Name != "" {
+		head.Fields = append(head.Fields, r.added)
 	}
 	return head, w.Body.Bytes()
 }

@@ -2,7 +2,9 @@ package resume
 
 import (
 	"crypto/sha256"
+	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
@@ -15,16 +17,26 @@ import (
 // bytes that the client has. The client then gets exactly the body of that response.
 type page struct {
 	// length is as in message.Head.
-	length   int64
-	encoding string
+	length int64
+	// version stands for the encoding, the validators and the cookies. The client keeps the head of
+	// the first response, and a form in the rest of another body may need that body's cookie.
+	version [sha256.Size]byte
 }
 
 func pageOf(resp *message.Head) page {
-	p := page{length: resp.Length}
-	if f := resp.Find("Content-Encoding"); f != nil {
-		p.encoding = f.Value
+	var text []byte
+	for _, name := range []string{"Content-Encoding", "ETag", "Last-Modified", "Set-Cookie"} {
+		for _, f := range resp.Fields {
+			if !f.Is(name) {
+				continue
+			}
+			if name == "Set-Cookie" { // A site that renews a cookie sends a later expiry each time.
+				f.Value, _, _ = strings.Cut(f.Value, ";")
+			}
+			text = fmt.Appendf(text, "%s%q", name, f.Value)
+		}
 	}
-	return p
+	return page{length: resp.Length, version: sha256.Sum256(text)}
 }
 
 // mayRefetch reports whether the body of resp is a page that may be fetched again if it breaks.

@@ -108,6 +108,31 @@ func TestPage_EndsWithAnErrorIfItHasChanged(t *testing.T) {
 	}
 }
 
+func TestPage_IsCompletedOnlyWithTheSameCookiesAndValidators(t *testing.T) {
+	for _, c := range []struct {
+		field, first, second string
+		isCompleted          bool
+	}{
+		{"Set-Cookie", "csrftoken=a", "csrftoken=b", false},
+		{"Set-Cookie", "csrftoken=a; expires=Mon, 01 Jan 2001 00:00:00 GMT", "csrftoken=a; expires=Mon, 01 Jan 2001 00:00:07 GMT", true},
+		{"ETag", `W/"1"`, `W/"2"`, false},
+		{"ETag", `W/"1"`, `W/"1"`, true},
+		{"Last-Modified", "Mon, 01 Jan 2001 00:00:00 GMT", "Mon, 01 Jan 2001 00:00:07 GMT", false},
+	} {
+		t.Run(c.field+": "+c.second, func(t *testing.T) {
+			forEachBreak(t, func(t *testing.T, broken, whole reply) {
+				broken.added = message.Field{Name: c.field, Value: c.first}
+				whole.added = message.Field{Name: c.field, Value: c.second}
+				if o := newOrigin(t, inTurn(broken, whole)); c.isCompleted {
+					o.wantDownload(newRequest(), small, 2)
+				} else {
+					o.wantError(newRequest(), 2)
+				}
+			})
+		})
+	}
+}
+
 func TestPage_ThatPausesByItselfKeepsItsResponse(t *testing.T) {
 	pausing := func(content []byte, pause time.Duration) reply {
 		return page(content).with(func(r *reply) {
