@@ -33,7 +33,7 @@ spec: {hosts: [shop.test], maxTries: 1, learning: Disabled, refuse: [image]}
 `
 	summaryCrawl = `
 curl -s 'https://shop.test/{1,2,3,missing,logo.png,icon.png,photo.png}'
-curl -s -H 'Sec-Fetch-Dest: script' https://shop.test/app.js https://shop.test/app.js
+curl -s -H 'Sec-Fetch-Dest: script' -b visitor=1 https://shop.test/app.js https://shop.test/app.js
 curl -s 'https://shop.test/{broken?page=2,forbidden,limited}'
 curl -s --data order https://shop.test/dropped
 exit 0`

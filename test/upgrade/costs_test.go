@@ -90,6 +90,7 @@ func (g *gateway) checkUnblockerAndCache(site string) {
 		req, err := http.NewRequestWithContext(g.t.Context(), http.MethodGet, script, nil)
 		must(g.t, err)
 		req.Header.Set("Sec-Fetch-Dest", "script")
+		req.Header.Set("Cookie", "visitor=1")
 		res, err := g.crawler(",cache").Do(req)
 		must(g.t, err)
 		_, err = io.Copy(io.Discard, res.Body)

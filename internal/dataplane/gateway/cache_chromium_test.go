@@ -71,6 +71,10 @@ func TestChromium_TheCacheSavesFourFifthsOfTheBytesAndChangesNoPage(t *testing.T
 	if with > without/5 {
 		t.Error("that is more than a fifth")
 	}
+	for n := range 8 {
+		path := fmt.Sprintf("/static/%d.js", n)
+		w.want("the fetches of "+path+", of which the first was without the cache", fmt.Sprint(w.count(path)), "3")
+	}
 	for n := range pages {
 		if got[n] != strings.Replace(uncached, numbered(0), numbered(n), 1) || !strings.Contains(got[n], "<title>80000</title>") {
 			t.Errorf("page %d differs, or has not run all of its scripts: %.200s", n, got[n])

@@ -133,11 +133,11 @@ func TestChromium_RunsACORSScriptAfterAnotherSiteHasLoadedItPlainly(t *testing.T
 	w.addExit("a")
 	g := w.startInspector(withCache)
 	for _, host := range []string{"shop.test", "other.test"} {
-		for _, page := range g.loadInNewContexts(",cache", host, 2) {
+		for _, page := range g.loadInNewContexts(",cache", host, 3) {
 			if !strings.Contains(page, "<title>ran</title>") {
 				t.Errorf("a page of %s has not run the script: %s", host, page)
 			}
 		}
 	}
-	w.want("the fetches of the script", fmt.Sprint(w.count("/app.js")), "2")
+	w.want("the fetches of the script", fmt.Sprint(w.count("/app.js")), "4") // two for each origin
 }

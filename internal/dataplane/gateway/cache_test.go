@@ -122,7 +122,7 @@ func (r *rig) awaitBill(isWanted func(client.UsageCost) bool) {
 }
 
 func TestCache_FetchesAScriptOnceAndCountsWhatThatSaves(t *testing.T) {
-	for name, words := range map[string][2]string{"stored by HTTP/1.1": {"", ",mirror"}, "stored by HTTP/2": {",mirror", ",session=a"}} {
+	for name, words := range map[string][2]string{"stored by HTTP/1.1": {"", ",mirror"}, "stored by HTTP/2": {",mirror", ""}} {
 		t.Run(name, func(t *testing.T) {
 			w := newWeb(t, serveScripts)
 			w.addVendor(sticky(), atFourPerGB)
@@ -209,6 +209,22 @@ func TestCache_TwoSessionsGetOnlyTheirOwnPersonalScriptAndCookie(t *testing.T) {
 	}
 }
 
+func TestCache_NoLoginGetsTheFreshScriptOfAnother(t *testing.T) {
+	w := newWeb(t, func(w http.ResponseWriter, v visit) {
+		w.Header().Set("Cache-Control", "max-age=3600")
+		w.Header().Set("Content-Type", "text/javascript")
+		login, _, _ := strings.Cut(v.Header.Get("Cookie"), ";")
+		io.WriteString(w, "// "+login)
+	})
+	w.addVendor(sticky())
+	g := w.startInspector(withCache)
+	for n, session := range "aaabacbbbca" {
+		c := g.loader(",cache,session=" + string(session))
+		c.header.Set("Cookie", fmt.Sprintf("user=%c; clicks=%d", session, n))
+		w.want("the script", c.get("/me.js").body, "// user="+string(session))
+	}
+}
+
 func TestCache_IsOffWithoutItsWordAndCountsWhatItWouldSave(t *testing.T) {
 	w := newWeb(t, serveScripts)
 	w.addVendor(sticky(), atFourPerGB)
@@ -216,8 +232,10 @@ func TestCache_IsOffWithoutItsWordAndCountsWhatItWouldSave(t *testing.T) {
 	for _, path := range []string{"/app", "/app", "/app", "/other", "/cookie", "/cookie"} {
 		w.want(path, c.get(path).String(), "200 1")
 	}
+	c.header.Set("Cookie", "visitor=2") // the cache would fetch the script again for this visitor
+	w.want("another visitor", c.get("/app").String(), "200 1")
 	avoidable := client.UsageCache{SavedCost: "0", AvoidableBytes: 200_000, AvoidableCost: "0.0008"}
-	w.awaitBill(func(u client.UsageCost) bool { return u.Cache == avoidable && u.Connections == 6 })
+	w.awaitBill(func(u client.UsageCost) bool { return u.Cache == avoidable && u.Connections == 7 })
 }
 
 func TestCache_AHitNeedsNoExit(t *testing.T) {

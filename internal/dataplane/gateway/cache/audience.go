@@ -21,8 +21,9 @@ func visitorOf(req *pipeline.Request) visitor {
 	return v
 }
 
-// audience has the visitors for whom a stored response may be revalidated. A script can be personal, and a validator can track a visitor,
-// so the audience grows only when another visitor gets the same body and validator by itself.
+// audience has the visitors who may get a stored response, whether it is fresh or revalidated. A
+// script can be personal without saying so, and a validator can track a visitor. The audience
+// therefore grows only when the site sends another visitor the same body and validator.
 //
 // Sessions and cookies count separately. A session gets its own script again after its cookies have changed, which does not show that
 // another session would get it. Nor do two sessions with the same login show what another login would get.

@@ -3,8 +3,8 @@
 // is revalidated through the exit of each request.
 //
 // The Stage decides by the rules in request.go and response.go. A body is copied on its way to the first client (recording.go), kept in
-// the store (store.go), and replayed from there (entry.go). revalidate.go sends the conditions of validator.go, but only for the visitors
-// that audience.go allows. For clients without the cache, estimate.go counts what the fresh responses would have saved.
+// the store (store.go), and replayed from there (entry.go) to the visitors that audience.go allows. revalidate.go sends the conditions of
+// validator.go. For clients without the cache, estimate.go counts what the fresh responses would have saved.
 package cache
 
 import (
@@ -185,10 +185,10 @@ func (s *Stage) entryOf(req *pipeline.Request, resp *message.Response, f *fill) 
 	stored := message.Head{Fields: storedFields(&resp.Head)}
 	e := &entry{
 		terms: reuse, principal: f.key.principal, fields: stored.Fields, group: req.LastTry.UsageKey().Group,
-		isPublic: reuse.isFresh(s.o.Clock.Now()), audience: newAudience(f.visitor), validator: validatorOf(&stored),
+		audience: newAudience(f.visitor), validator: validatorOf(&stored),
 	}
 	e.conditions = e.validator.firstConditions()
-	if isUseless := !e.isPublic && e.conditions == noConditions; isUseless || sizeOf(e.fields) > maxFieldsSize {
+	if !e.isReusable() || sizeOf(e.fields) > maxFieldsSize {
 		return nil
 	}
 	return e
@@ -233,19 +233,19 @@ func (s *Stage) passAndEstimate(ctx context.Context, req *pipeline.Request) (*me
 	return resp, failed
 }
 
-// countIfAvoidable adds resp to the usage if the cache would have had a fresh copy. It leaves out what revalidation would save, because
-// only a comparison of the bodies could tell that.
+// countIfAvoidable adds resp to the usage if the cache would have had a fresh copy. It compares no
+// bodies, so it takes every fresh file for a public one, and leaves out what revalidation would save.
 func (s *Stage) countIfAvoidable(req *pipeline.Request, resp *message.Response) {
 	if setsCookie(&resp.Head) {
 		return
 	}
 	reuse, isStorable := s.judge(req, &req.Head, resp)
-	if !isStorable || !reuse.isFresh(s.o.Clock.Now()) {
+	if !isStorable || !reuse.arrivedFresh {
 		return
 	}
-	k, try := keyOf(req, gatewayapi.Filter{}), req.LastTry
+	k, from, try := keyOf(req, gatewayapi.Filter{}), visitorOf(req), req.LastTry
 	record(resp, func([]byte) {}, func(got received) {
-		if got.isWhole && got.size <= int64(s.store.maxBody) && s.estimate.repeats(k, &reuse, s.o.Clock.Now()) {
+		if got.isWhole && got.size <= int64(s.store.maxBody) && s.estimate.repeats(k, from, &reuse, s.o.Clock.Now()) {
 			avoidable := gatewayapi.CacheUse{AvoidableBytes: got.size, AvoidableCost: costOf(try, got.size)}
 			s.o.Usage.AddCacheUse(try.UsageKey(), avoidable)
 			req.Tracked.AddCacheUse(avoidable)

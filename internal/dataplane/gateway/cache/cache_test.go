@@ -98,7 +98,7 @@ func (r *rig) request(principal, path string, lines ...string) *pipeline.Request
 		Head:        message.Head{Method: http.MethodGet, Fields: fieldsOf(append(lines, "Sec-Fetch-Dest: script")...)},
 		Destination: message.Destination{Address: exitstest.Address, Inside: message.TLSTunnel}, Path: path, Client: message.NoClient{},
 	}
-	req := &pipeline.Request{Request: m, From: &exits.Client{Principal: principal, Cache: true}, Inspected: true, Filters: r}
+	req := &pipeline.Request{Request: m, From: &exits.Client{Principal: principal, Session: "only", Cache: true}, Inspected: true, Filters: r}
 	req.Record.Arrived = time.Now()
 	return req
 }

@@ -31,9 +31,6 @@ type entry struct {
 	group string
 	cost  money.Amount
 
-	// isPublic says that the site has always sent the response fresh, so that every visitor may have it while it is. Otherwise only the
-	// audience may.
-	isPublic   bool
 	audience   audience
 	validator  validator
 	conditions conditions
@@ -50,6 +47,9 @@ type body struct {
 func (e *entry) isSameFile(other *entry) bool {
 	return e.validator == other.validator && bytes.Equal(e.body.content, other.body.content)
 }
+
+// isReusable reports whether e can ever save a fetch.
+func (e *entry) isReusable() bool { return e.arrivedFresh || e.conditions != noConditions }
 
 func (e *entry) size() int {
 	size := entryOverhead + cap(e.body.content) + sizeOf(e.fields)

@@ -12,8 +12,14 @@ const maxEstimated = 2048
 
 // estimate remembers which responses a cache would hold. It is safe for concurrent use, and the zero value is empty.
 type estimate struct {
-	mu      sync.Mutex
-	expires fair.LRU[variantKey, time.Time]
+	mu    sync.Mutex
+	files fair.LRU[variantKey, estimated]
+}
+
+// estimated stands for a stored response.
+type estimated struct {
+	expires  time.Time
+	audience audience
 }
 
 type variantKey struct {
@@ -22,15 +28,22 @@ type variantKey struct {
 }
 
 // repeats notes a response that could be stored, and reports whether an earlier one would have served its request.
-func (e *estimate) repeats(k key, t *terms, now time.Time) bool {
+func (e *estimate) repeats(k key, from visitor, t *terms, now time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	id := variantKey{k, t.variant}
-	if now.Before(e.expires.Get(id)) {
-		e.expires.Use(id)
+	old := e.files.Get(id)
+	if now.Before(old.expires) && old.audience.has(from) {
+		e.files.Use(id)
 		return true
 	}
-	e.expires.Put(k.principal, id, t.expires, 1)
-	e.expires.TrimLargest(k.principal, maxEstimated)
+
+	fetched := estimated{expires: t.expires, audience: newAudience(from)}
+	if !old.expires.IsZero() {
+		fetched.audience = old.audience.with(from)
+	}
+	e.files.Put(k.principal, id, fetched, 1)
+	e.files.TrimLargest(k.principal, maxEstimated)
 	return false
 }

@@ -26,8 +26,10 @@ type terms struct {
 	// generated is when the response had the age 0, by the gateway's clock.
 	generated time.Time
 	// expires is zero for a response that must be revalidated for each request.
-	expires    time.Time
-	setsCookie bool
+	expires time.Time
+	// arrivedFresh says that the response had not expired when the site last sent or confirmed it.
+	arrivedFresh bool
+	setsCookie   bool
 }
 
 func (t *terms) suit(req *message.Head) bool { return variantOf(req, t.vary) == t.variant }
@@ -71,6 +73,7 @@ func termsOf(req, resp *message.Head, requested, received time.Time) (_ terms, i
 	}
 	if _, mustAsk := directives["no-cache"]; !mustAsk {
 		t.expires = t.generated.Add(lifetimeOf(resp, directives, date))
+		t.arrivedFresh = t.isFresh(received)
 	}
 	return t, true
 }

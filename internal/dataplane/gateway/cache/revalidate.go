@@ -75,8 +75,7 @@ func (s *Stage) confirm(req *pipeline.Request, stale *entry, notModified *messag
 
 // renew stores e on the terms of the head that a 304 has given it, or drops it if that head forbids storing it.
 func (s *Stage) renew(e entry, head *message.Head, requested time.Time, f *fill) {
-	now := s.o.Clock.Now()
-	reuse, isStorable := termsOf(&f.request.Head, head, requested, now)
+	reuse, isStorable := termsOf(&f.request.Head, head, requested, s.o.Clock.Now())
 	if !isStorable || sizeOf(e.fields) > maxFieldsSize {
 		s.store.remove(f.key, &e)
 		return
@@ -85,7 +84,6 @@ func (s *Stage) renew(e entry, head *message.Head, requested time.Time, f *fill)
 		reuse = reuse.withCookie()
 	}
 	e.terms = reuse
-	e.isPublic = e.isPublic && e.isFresh(now)
 	s.store.update(f.key, e)
 }
 

@@ -275,6 +275,7 @@ func TestSessionsThatStartTogether_WaitOnlyWhileThatSavesABody(t *testing.T) {
 	}{
 		"shared":   {file{fields: []string{tag}}.respond, "2 bodies in 3s, 0 bodies in 1s"},
 		"personal": {personal, "20 bodies in 3s, 20 bodies in 1s"},
+		"fresh":    {file{fields: []string{fresh}}.respond, "2 bodies in 2s, 0 bodies in 0s"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, clock.RealClock{}, nil)
@@ -294,6 +295,18 @@ func TestAFreshFileThatExpires_IsRevalidatedOnceForAllSessions(t *testing.T) {
 		<-time.After(time.Hour)
 		if got := r.together(site.respond); got != "0 bodies in 1s" || r.fetches.Load() != 3 {
 			t.Errorf("the sessions took %s, and the site has seen %d requests instead of 3", got, r.fetches.Load())
+		}
+	})
+}
+
+func TestANewVersionOfAFreshFile_IsFetchedTwiceForAllSessions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, clock.RealClock{}, nil)
+		r.visit(t, file{fields: []string{tag, fresh}}.respond, "a b")
+		<-time.After(time.Hour)
+		changed := file{fields: []string{`ETag: "2"`, fresh}, ignores: "tag"}
+		if got := r.together(changed.respond); got != "2 bodies in 2s" {
+			t.Errorf("the sessions took %s", got)
 		}
 	})
 }

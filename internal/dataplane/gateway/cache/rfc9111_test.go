@@ -283,10 +283,10 @@ func (c chance) responseFields(now time.Time) []string {
 func (c chance) exchange(now time.Time) *exchange {
 	status, _ := strconv.Atoi(cmp.Or(c.oneIn(8, "", "206", "304", "404", "500"), "200"))
 	x := &exchange{
-		method: cmp.Or(c.oneIn(10, "", http.MethodPost, http.MethodHead), http.MethodGet), path: c.oneIn(1, "/", "a", "A", "a?1"), session: c.oneIn(2, "", "a", "b"),
+		method: cmp.Or(c.oneIn(10, "", http.MethodPost, http.MethodHead), http.MethodGet), path: c.oneIn(1, "/", "a", "A", "a?1"), session: cmp.Or(c.oneIn(8, "", "b", ""), "a"),
 		status: status, body: "script" + c.oneIn(10, "", "2"), response: c.responseFields(now),
 		request: []string{
-			c.oneIn(2, "Accept-Encoding: ", "gzip", "br", ""), c.oneIn(6, "accept-encoding: ", "br"), c.oneIn(3, "Cookie: ", "a=1", "a=2"), c.oneIn(10, "Authorization: ", "Basic YTpi"),
+			c.oneIn(2, "Accept-Encoding: ", "gzip", "br", ""), c.oneIn(6, "accept-encoding: ", "br"), c.oneIn(6, "Cookie: ", "a=1", "a=2"), c.oneIn(10, "Authorization: ", "Basic YTpi"),
 			c.oneIn(4, "Cache-Control: ", "no-cache", "no-store", "no-cache, no-store", "max-age=3", "min-fresh=20"), c.oneIn(6, "Origin: https://", "a.test", "b.test"),
 		},
 	}

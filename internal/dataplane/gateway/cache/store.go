@@ -79,13 +79,13 @@ func (s *store) find(q query, now time.Time) lookup {
 		s.resources.Use(q.key.withoutOrigin())
 	}
 	isInAudience := e != nil && e.audience.has(q.visitor)
-	if e != nil && e.isFresh(now) && (e.isPublic || isInAudience) {
+	if isInAudience && e.isFresh(now) {
 		return lookup{hit: s.acquireLocked(e)}
 	}
 
 	mayRevalidate := isInAudience && e.conditions != noConditions
 	// A revalidation helps other requests only if it is likely to make the response fresh for them.
-	helpsOthers := !now.Before(known.unsharedUntil) && (!mayRevalidate || e.isPublic)
+	helpsOthers := !now.Before(known.unsharedUntil) && (!mayRevalidate || e.arrivedFresh)
 	// A response that needs a second visitor is worth a second wait.
 	mayWait := q.waits == 0 || q.waits == 1 && e != nil && !isInAudience
 	var found lookup
@@ -139,7 +139,9 @@ func (s *store) put(k key, e *entry, now time.Time) {
 			e.audience = old[i].audience.with(e.audience.first)
 			e.conditions = old[i].conditions
 		}
-		if !e.isPublic && (!isSame || e.conditions == noConditions) { // the file may differ for each visitor, or cannot be revalidated
+		// A new file for a visitor of the old one is only a new version.
+		mayBePersonal := !isSame && !old[i].audience.has(e.audience.first)
+		if mayBePersonal || !e.isReusable() {
 			unsharedUntil = now.Add(unsharedTime)
 		}
 	}
