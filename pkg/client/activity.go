@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -25,6 +26,8 @@ type ActivityQuery struct {
 	Site string
 	// Limit is at most 1,000.
 	Limit int
+	// Exits asks for ActivityRow.Exits, which can take a second.
+	Exits bool
 }
 
 // Activity summarizes the traffic through the gateways in about the last 30 seconds.
@@ -88,6 +91,9 @@ type ActivityRow struct {
 	// PausedProxies lists the proxies that a gateway has paused for a site after rejections or failures, as namespace/name. All rows
 	// together list at most 10,000.
 	PausedProxies []string `json:"pausedProxies,omitempty"`
+	// Exits is set for a site with ActivityQuery.Exits. It is nil if no gateway has responded, if the
+	// operator is too old, and for the less busy sites of a large fleet.
+	Exits *SiteExits `json:"exits,omitempty"`
 	// UnappliedSites lists the Sites of a site whose settings do not hold, because at least some of the traffic is not inspected.
 	UnappliedSites []UnappliedSite `json:"unappliedSites,omitempty"`
 	// LastPageAt is when a site last served an inspected request. The operator remembers that for up to a day, and not across restarts.
@@ -100,6 +106,17 @@ type ActivityRow struct {
 	PagesPerBan int64 `json:"pagesPerBan,omitempty"`
 	// CooldownUntil is set with ActivityByExit if the proxy is in cooldown for ActivityQuery.Site. It is when the cooldown ends.
 	CooldownUntil time.Time `json:"cooldownUntil,omitzero"`
+}
+
+// SiteExits says which proxies the gateways would pick for a site.
+type SiteExits struct {
+	// Available counts the available proxies.
+	Available int `json:"available"`
+	// Usable counts the available proxies that are not in Unusable.
+	Usable int `json:"usable"`
+	// Unusable lists the available proxies that a gateway would pass over for an inspected request,
+	// for any reason, as namespace/name.
+	Unusable []string `json:"unusable,omitempty"`
 }
 
 // InspectedActivity describes the requests of an ActivityRow that the gateway inspected, which means that it terminated TLS and
@@ -176,7 +193,14 @@ func (c *Client) Activity(ctx context.Context, q ActivityQuery) (Activity, error
 	if q.Limit != 0 {
 		query.Set("limit", strconv.Itoa(q.Limit))
 	}
+	if q.Exits {
+		query.Set("exits", "true")
+	}
 	a, err := c.do(ctx, call{method: http.MethodGet, path: "/v1/activity", query: query}, http.StatusOK)
+	if q.Exits && errors.Is(err, ErrInvalidRequest) { // An older operator rejects the parameter.
+		q.Exits = false
+		return c.Activity(ctx, q)
+	}
 	if err != nil {
 		return Activity{}, err
 	}

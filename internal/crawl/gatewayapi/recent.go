@@ -13,6 +13,9 @@ const (
 	MaxRecentPath  = 256
 )
 
+// MaxUnusable bounds the names in RecentResponse.Unusable, for all hosts together.
+const MaxUnusable = 10_000
+
 // RecentQuery asks a gateway for the requests that have ended last. Empty fields select all.
 type RecentQuery struct {
 	// ID is repeated in the response.
@@ -25,6 +28,9 @@ type RecentQuery struct {
 	// After is the Last of an earlier response of this gateway.
 	After uint64 `json:"after,omitzero"`
 	Limit int    `json:"limit"`
+	// Hosts, unless it is empty, asks for RecentResponse.Unusable in place of requests. The most
+	// important host comes first.
+	Hosts []string `json:"hosts,omitempty"`
 }
 
 // RecentResponse has the newest requests that match a query, the oldest first.
@@ -33,6 +39,9 @@ type RecentResponse struct {
 	Requests []RecentRequest `json:"requests,omitempty"`
 	// Last is the number of the last request that has ended in this gateway.
 	Last uint64 `json:"last,omitzero"`
+	// Unusable has, for each of RecentQuery.Hosts, the available proxies that a request would pass
+	// over now, as namespace/name. A large fleet leaves out the last hosts, and an older gateway all.
+	Unusable map[string][]string `json:"unusable,omitempty"`
 }
 
 // RequestResult says how a request or one of its tries has ended.

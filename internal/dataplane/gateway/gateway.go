@@ -184,7 +184,7 @@ type Gateway struct {
 	runs     *runs.Registry
 	reporter *reporter
 
-	// budgetsSet asks for Budgets to be enforced, and queries are the operator's, for recent requests.
+	// budgetsSet asks for Budgets to be enforced, and queries are the operator's, for recent requests and usable exits.
 	budgetsSet timing.Signal
 	queries    chan gatewayapi.RecentQuery
 }
@@ -305,16 +305,23 @@ func (g *Gateway) enforceBudgets(ctx context.Context) {
 	}
 }
 
-// answerQueries responds to the operator's queries for recent requests until ctx ends.
+// answerQueries responds to the operator's queries until ctx ends.
 func (g *Gateway) answerQueries(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case query := <-g.queries:
-			_ = g.operator.Recent(ctx, g.requests.Search(query, g.o.Clock.Now())) // the operator tells its client that a gateway is missing
+			_ = g.operator.Recent(ctx, g.answer(query)) // the operator tells its client that a gateway is missing
 		}
 	}
+}
+
+func (g *Gateway) answer(q gatewayapi.RecentQuery) *gatewayapi.RecentResponse {
+	if len(q.Hosts) > 0 {
+		return &gatewayapi.RecentResponse{ID: q.ID, Unusable: g.exits.Unusable(q.Principal, q.Hosts)}
+	}
+	return g.requests.Search(q, g.o.Clock.Now())
 }
 
 // Ready reports whether the gateway has a view that is recent enough to serve from.

@@ -22,12 +22,16 @@ func (s *trafficRoutes) listActivity(x *exchange, r *http.Request) {
 		x.fail(failure)
 		return
 	}
-	summary, ok := s.summarize(r, &x.principal, q)
+	summary, ok := s.summarize(r, &x.principal, q.ActivityQuery)
 	if !ok {
 		x.Header().Set("Retry-After", retryAfter(time.Second))
 		x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "too many activity requests are in progress; retry later"})
 		return
 	}
+	if q.wantsExits {
+		summary.rows = s.withExits(r.Context(), &x.principal, summary.rows, q.Host)
+	}
+
 	total := bytes.NewBufferString(`"total":`)
 	encode(total, summary.total)
 	window := `"windowSeconds":` + strconv.FormatFloat(summary.window.Seconds(), 'f', 1, 64)
@@ -35,8 +39,15 @@ func (s *trafficRoutes) listActivity(x *exchange, r *http.Request) {
 	s.lists.write(x, r, "activity", len(rows), func(i int) any { return rows[i] }, "", `"omitted":`+strconv.Itoa(summary.omitted), window, total.String())
 }
 
-func parseActivity(raw string) (q usage.ActivityQuery, failure *apiError) {
-	params, failure := parameters(raw, "", "by", "site", "limit")
+// activityQuery has the parameters of a request for the activity.
+type activityQuery struct {
+	usage.ActivityQuery
+	// wantsExits says that the gateways are asked which exits the sites can use.
+	wantsExits bool
+}
+
+func parseActivity(raw string) (q activityQuery, failure *apiError) {
+	params, failure := parameters(raw, "", "by", "site", "limit", "exits")
 	if failure != nil {
 		return q, failure
 	}
@@ -51,6 +62,12 @@ func parseActivity(raw string) (q usage.ActivityQuery, failure *apiError) {
 			return q, failure
 		}
 		q.Host = host
+	}
+	if value, given := params["exits"]; given {
+		if value != "true" && value != "false" {
+			return q, invalid("exits must be true or false")
+		}
+		q.wantsExits = value == "true" && q.By == usage.BySite
 	}
 	q.Limit, failure = pageLimit(params)
 	return q, failure

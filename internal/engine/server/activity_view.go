@@ -30,6 +30,7 @@ type activityView struct {
 	BlockedGroups    []blockedGroupView `json:"blockedGroups,omitempty"`
 	ExitsInCooldown  int                `json:"exitsInCooldown,omitzero"`
 	PausedProxies    []string           `json:"pausedProxies,omitempty"`
+	Exits            *exitsView         `json:"exits,omitzero"`
 	UnappliedSites   []unappliedView    `json:"unappliedSites,omitempty"`
 	CooldownUntil    time.Time          `json:"cooldownUntil,omitzero"`
 	Rejections       []rejectionView    `json:"rejections,omitempty"`

@@ -77,6 +77,8 @@ type request struct {
 	crawled *breadth.Host
 	// isFirstURL says that the host has had no other URL.
 	isFirstURL bool
+	// isHypothetical says that the request only stands for those of a crawl, and is never sent.
+	isHypothetical bool
 	// id is blocks.Request.ID.
 	id uint64
 	// moved is the cause of the last move that the session has made for the request.

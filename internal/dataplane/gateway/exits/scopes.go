@@ -16,7 +16,8 @@ type scopeTest struct {
 }
 
 func (c *candidates) scopeTest(e inventory.Exit, standing blocks.Standing) scopeTest {
-	if standing.Access < blocks.AwaitsTest || c.request.crawled == nil || len(c.beside) > 0 {
+	mayBeTest := c.request.crawled != nil && !c.request.isHypothetical && len(c.beside) == 0
+	if standing.Access < blocks.AwaitsTest || !mayBeTest {
 		return scopeTest{}
 	}
 	at, mayTestOwner := c.nextTest(e, scopes.ByOwner)

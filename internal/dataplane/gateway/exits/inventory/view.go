@@ -2,6 +2,7 @@ package inventory
 
 import (
 	"iter"
+	"maps"
 	"sync/atomic"
 	"time"
 
@@ -119,6 +120,9 @@ func (v *View) Instance(name, id string) *Proxy { return v.picker.instance(name,
 
 // Available counts the proxies that take new connections.
 func (v *View) Available() int { return v.picker.available }
+
+// Proxies yields all proxies in no particular order.
+func (v *View) Proxies() iter.Seq[*Proxy] { return maps.Values(v.picker.proxies) }
 
 // ClassOf returns the class of c, which is empty if its password is not valid any more.
 func (v *View) ClassOf(c *Client) *Class {

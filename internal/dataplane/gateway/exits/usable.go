@@ -1,0 +1,96 @@
+package exits
+
+import (
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
+)
+
+const (
+	// forViews has every obstacle but those that depend on one client or request, so that it
+	// includes each new obstacle.
+	forViews = ^(unseen | unwanted | needsLease | tooCostly)
+	// maxViewChecks bounds the pairs of a host and a proxy that one call of Unusable looks at.
+	maxViewChecks = 100_000
+)
+
+// Unusable returns gatewayapi.RecentResponse.Unusable for a principal, or for all if that is empty.
+// It holds the mutex for one host at a time, and changes no later choice.
+func (m *Manager) Unusable(principal string, hosts []string) map[string][]string {
+	byHost := map[string][]string{}
+	names, checks := 0, 0
+	for _, host := range hosts {
+		unusable, checked := m.unusableFor(principal, host)
+		names += len(unusable)
+		if names > gatewayapi.MaxUnusable {
+			break
+		}
+
+		byHost[host] = unusable
+		checks += checked
+		if checks >= maxViewChecks {
+			break
+		}
+	}
+	return byHost
+}
+
+// unusableFor returns the available proxies that none of the crawls of host would pick.
+func (m *Manager) unusableFor(principal, host string) (names []string, checked int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	now := m.o.Clock.Now()
+	var crawls []*candidates
+	for _, crawler := range m.crawlersOf(principal, host) {
+		crawls = append(crawls, m.ordinaryRequest(crawler, host, now))
+	}
+
+	for p := range m.view.Proxies() {
+		if p.Spec.Available && !slices.ContainsFunc(crawls, func(c *candidates) bool { return c.wouldPick(p) }) {
+			names = append(names, p.Spec.Name)
+		}
+	}
+	return names, len(crawls) * m.view.Available()
+}
+
+// crawlersOf replaces an empty principal with those that have recently crawled host, because
+// Budgets, platforms and some pauses apply to one principal.
+func (m *Manager) crawlersOf(principal, host string) (crawlers []string) {
+	if principal != "" {
+		return []string{principal}
+	}
+
+	for _, login := range m.view.Settings().Logins {
+		name := login.Principal.Name
+		if m.evidence.Breadth.Find(name, host) != nil && !slices.Contains(crawlers, name) {
+			crawlers = append(crawlers, name)
+		}
+	}
+	if len(crawlers) == 0 {
+		return []string{""}
+	}
+	return crawlers
+}
+
+// ordinaryRequest returns the candidates for the first try of an inspected request without a
+// session. Its path is the front page, so a pause for one section leaves an exit usable.
+func (m *Manager) ordinaryRequest(principal, host string, now time.Time) *candidates {
+	s := &Search{}
+	s.Begin(m, Query{Client: &Client{Principal: principal}, Host: host, Page: Page{Address: host, Path: "/"}})
+	s.request.crawled = m.evidence.Breadth.Find(principal, host)
+	s.request.isHypothetical = true
+	return s.candidatesLocked(&Need{}, now)
+}
+
+// wouldPick reports whether p takes its share of the requests that reach its tier. A proxy does not
+// if it is only a last choice, or if it may only carry the trial of its blocked group.
+func (c *candidates) wouldPick(p *inventory.Proxy) bool {
+	e := anyExitOf(p)
+	if !c.isEligible(e, forViews) || c.standing(e).Trial {
+		return false
+	}
+	return !c.isSecondChoice(p) && !c.isAvoided(p)
+}

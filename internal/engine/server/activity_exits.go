@@ -1,0 +1,91 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
+)
+
+// exitsView says which proxies the gateways would pick for a site.
+type exitsView struct {
+	Available int      `json:"available"`
+	Usable    int      `json:"usable"`
+	Unusable  []string `json:"unusable,omitempty"`
+}
+
+// withExits adds the usable exits to the rows of sites. It blocks until the gateways have
+// responded. only is the host that the query has named, or empty.
+func (s *trafficRoutes) withExits(ctx context.Context, principal *Principal, rows []*activityView, only string) []*activityView {
+	// An exit can be held back for long after the last request. Only an observer may learn that
+	// about a site without traffic of its own.
+	if len(rows) == 0 && only != "" && principal.observed() == "" {
+		idle := []*activityView{{Key: only}}
+		s.describeUsable(ctx, principal, idle)
+		return slices.DeleteFunc(idle, func(row *activityView) bool { return row.Exits == nil || len(row.Exits.Unusable) == 0 })
+	}
+
+	s.describeUsable(ctx, principal, rows)
+	return rows
+}
+
+// describeUsable leaves out the rows about which no gateway has said anything.
+func (s *trafficRoutes) describeUsable(ctx context.Context, principal *Principal, rows []*activityView) {
+	unusable := s.askForUnusable(ctx, principal, troubledFirst(rows))
+	if len(unusable) == 0 {
+		return
+	}
+
+	available := map[string]bool{}
+	for _, p := range s.o.Fleet.Select("", nil) {
+		if p.Withheld() == fleet.WithheldNot && principal.sees(p) {
+			available[p.Key.String()] = true
+		}
+	}
+
+	for _, row := range rows {
+		if names, isKnown := unusable[row.Key]; isKnown {
+			names = slices.DeleteFunc(names, func(name string) bool { return !available[name] })
+			row.Exits = &exitsView{Available: len(available), Usable: len(available) - len(names), Unusable: names}
+		}
+	}
+}
+
+// troubledFirst returns the hosts of rows. A gateway with a large fleet looks only at the first ones.
+func troubledFirst(rows []*activityView) (hosts []string) {
+	var others []string
+	for _, row := range rows {
+		switch {
+		case row.Key == gatewayapi.Other:
+		case cmp.Or(len(row.Findings), len(row.Waiting), len(row.BlockedGroups), row.ExitsInCooldown) > 0:
+			hosts = append(hosts, row.Key)
+		default:
+			others = append(others, row.Key)
+		}
+	}
+	return append(hosts, others...)
+}
+
+// askForUnusable returns the sorted names of the proxies that any gateway passes over, by host.
+func (s *trafficRoutes) askForUnusable(ctx context.Context, principal *Principal, hosts []string) map[string][]string {
+	if len(hosts) == 0 {
+		return nil
+	}
+	leave, ok := s.recent.running.enter(ctx, principal.Name, listPatience)
+	if !ok {
+		return nil
+	}
+	defer leave()
+
+	byHost := map[string][]string{}
+	// An older gateway responds with requests, of which the limit allows only one.
+	query := gatewayapi.RecentQuery{Principal: principal.observed(), Hosts: hosts, Limit: 1}
+	s.recent.ask(ctx, query, recentCursor{}, func(reply *recentReply) {
+		for host, names := range reply.Unusable {
+			byHost[host] = slices.Compact(slices.Sorted(slices.Values(append(byHost[host], names...))))
+		}
+	})
+	return byHost
+}
