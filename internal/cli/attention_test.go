@@ -61,25 +61,25 @@ func (v views) status() (problems []string) {
 
 var consoleItem = regexp.MustCompile(`<li id="finding:[^>]*><a(?: href="([^"]*)")?><b [^>]*>([^<]*)</b>(?:<span>([^<]*)</span>)?`)
 
-// console returns the items of the overview of epx console, and their links.
-func (v views) console() (problems, links []string) {
+// openConsole runs epx console until stop is called. fetch returns the page with a path.
+func (v views) openConsole() (fetch func(path string) string, stop func()) {
 	printed, out := io.Pipe()
-	ctx, stop := context.WithCancel(v.Context())
+	ctx, cancel := context.WithCancel(v.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer out.Close()
 		execute(ctx, v.factory("console --read-only -o json", out))
 	})
-	defer running.Wait()
-	defer stop()
 	var started struct{ Link string }
 	if err := json.NewDecoder(printed).Decode(&started); err != nil {
-		v.Fatal(err)
+		v.Error(err)
 	}
+
 	jar, _ := cookiejar.New(nil)
 	browser := &http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true}}
-	fetch := func(url string) string {
-		res, err := browser.Get(url)
+	origin := regexp.MustCompile(`^http://[^/]*`).FindString(started.Link)
+	fetch = func(path string) string {
+		res, err := browser.Get(origin + path)
 		if err != nil {
 			v.Fatal(err)
 		}
@@ -87,11 +87,20 @@ func (v views) console() (problems, links []string) {
 		page, _ := io.ReadAll(res.Body)
 		return string(page)
 	}
-	fetch(started.Link)
-	origin := regexp.MustCompile(`^http://[^/]*`).FindString(started.Link)
+	fetch(strings.TrimPrefix(started.Link, origin))
+	return fetch, func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// console returns the items of the overview of epx console, and their links.
+func (v views) console() (problems, links []string) {
+	fetch, stop := v.openConsole()
+	defer stop()
 	var page string
 	eventually.True(v, "the overview has loaded", func() bool {
-		page = fetch(origin)
+		page = fetch("/")
 		return consoleItem.MatchString(page) || strings.Contains(page, "Nothing needs attention")
 	})
 	for _, item := range consoleItem.FindAllStringSubmatch(page, -1) {

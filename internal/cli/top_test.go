@@ -3,10 +3,15 @@ package cli
 import (
 	"encoding/json"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -45,4 +50,16 @@ func TestTop_RejectsInvalidFlags(t *testing.T) {
 			t.Errorf("%s: exit code %d, %s", flag, code, stderr)
 		}
 	}
+}
+
+func TestTop_WorksWithAnOperatorThatCannotAskForExits(t *testing.T) {
+	serveReport(t, gatewayapi.Report{Usage: []gatewayapi.Usage{pagesFrom("shop.example")}})
+	api, _ := url.Parse(os.Getenv("EGRESS_API"))
+	older := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		r.SetURL(api)
+		r.Out.URL.RawQuery = strings.Replace(r.Out.URL.RawQuery, "exits=", "unknown=", 1)
+	}})
+	defer older.Close()
+	t.Setenv("EGRESS_API", older.URL)
+	runSteps(t, nil, []step{{"top", 0, `\nshop.example `}})
 }

@@ -49,7 +49,7 @@ func TestScreenshots(t *testing.T) {
 		width       int64
 	}{{"light", "light", 1440}, {"dark", "dark", 1440}, {"phone-light", "light", 390}, {"phone-dark", "dark", 390}} {
 		b.yields("localStorage.theme = '"+look.theme+"'", look.theme)
-		b.do(chromedp.EmulateViewport(look.width, 882, chromedp.EmulateScale(1.5)))
+		b.do(chromedp.EmulateViewport(look.width, 1040, chromedp.EmulateScale(1.5)))
 		for _, page := range pages {
 			b.visit(page[1])
 			b.sees("#head", "")
@@ -79,7 +79,8 @@ func refusals() func(*http.Request, string, bool) bool {
 
 // crawl keeps fetching at a pace that rises and falls. news.example has more clients than its rate limit admits.
 func (w *world) crawl() {
-	w.epx("create", "site", "flights.example", "--cooldown", "90s")
+	w.epx("create", "site", "flights.example", "--cooldown", "90s", "--control-path", "/")
+	w.epx("create", "site", "shop.example", "--control-path", "/")
 	w.epx("create", "site", "news.example", "--rate", "8/s")
 	began := time.Now()
 	for i, site := range []struct {

@@ -100,24 +100,14 @@ func (t timeline) Traffic() chart {
 	return c
 }
 
-// Bans charts the bans of each bin.
-func (t timeline) Bans() chart {
-	return t.bars("Bans", func(u client.Usage) (int64, string) { return u.Bans, plural(int(u.Bans), "ban", "bans") })
-}
-
 // Requests charts the requests of each bin. It suits bins that are too few for a line.
 func (t timeline) Requests() chart {
-	return t.bars("Requests", func(u client.Usage) (int64, string) { return u.Connections, trafficTip(u) })
-}
-
-func (t timeline) bars(what string, of func(client.Usage) (value int64, tip string)) chart {
 	values, tips := make([]float64, len(t.bins)), make([]string, len(t.bins))
 	for i, u := range t.bins {
-		value, tip := of(u)
-		values[i], tips[i] = float64(value), tip
+		values[i], tips[i] = float64(u.Connections), trafficTip(u)
 	}
 	top := roundUp(values, 4)
-	c := t.frame(t.per(what), top, tips)
+	c := t.frame(t.per("Requests"), top, tips)
 	for i, value := range values {
 		if value > 0 {
 			c.Bins[i].Bars = []bar{{Y: coordinate(100 - 100*value/top), Height: coordinate(100 * value / top)}}

@@ -26,7 +26,7 @@ func (s *siteRow) findings() (found []finding) {
 		note("bad", s.Key+" blocks "+groupInWords(g.Group), "It has refused several of these exits in a row, so requests use other proxies if there are any.")
 	}
 	if s.Exits > 0 && s.toneOfExits() != "ok" && len(s.Blocked) == 0 {
-		cause := fmt.Sprintf("%s of %s are in cooldown or paused after bans, rate limits or failures.", count(float64(s.Exits-s.Usable)), plural(s.Exits, "exit", "exits"))
+		cause := fmt.Sprintf("%s of %s are held back because of bans, rate limits, failures, a Budget or the Site’s maxTier.", count(float64(s.Exits-s.Usable)), plural(s.Exits, "exit", "exits"))
 		note(s.toneOfExits(), s.Key+" has "+plural(s.Usable, "usable exit", "usable exits"), cause)
 	}
 	responded := diagnosis.Responded(s.Results, s.Failures)

@@ -12,7 +12,12 @@ func overviewPage(v *view) any {
 	sites := readSites(v, proxies)
 	rows := sites.sorted()
 	// Counting takes time for each site, so only the first have their exits checked.
-	worst := sites.countExits(rows[:min(len(rows), 25)])
+	worst := worstFirst(sites.exits.count(rows[:min(len(rows), 25)]))
+	var queued int64
+	for _, row := range rows {
+		queued += row.Queued()
+	}
+
 	available, leases, open := 0, 0, 0
 	for i := range proxies {
 		if proxies[i].Unavailable == "" {
@@ -25,7 +30,7 @@ func overviewPage(v *view) any {
 	budgets := slices.DeleteFunc(slices.Clone(peek(v, v.c.feeds.budgets).value), func(b budgetRow) bool { return len(b.Spec.Principals) > 0 })
 	return map[string]any{
 		"Empty": len(proxies)+len(pools) == 0, "Available": available, "Desired": desired(proxies, pools), "Leases": leases, "Open": open,
-		"Cooldowns": len(sites.cooldowns), "Sites": worst[:min(len(worst), 6)], "Attention": pageOf(v, "attention", attention.Rows, 5),
+		"Queued": queued, "Cooldowns": len(sites.cooldowns), "Sites": worst[:min(len(worst), 6)], "Attention": pageOf(v, "attention", attention.Rows, 5),
 		"AttentionKnown": attention.Known,
 		"Today":          today(v, client.UsageBySite), "Budgets": budgets[:min(len(budgets), 1)],
 		"Timeline": newTimeline(readAPI(v, v.usage().history), v.Window.length, v.Window.step),

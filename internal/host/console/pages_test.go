@@ -265,7 +265,7 @@ func TestWithoutKubeconfig_ShowsWhatTheAPIHas(t *testing.T) {
 	x := newRig(t)
 	x.populate("text")
 	x.open(func(o *Options) { o.Kube = nil })
-	x.shows("/", "1 of 2 desired")
+	x.shows("/", "Available proxies 1 of 2 Requests")
 	for _, path := range []string{"/", "/proxies", "/proxies/crawl/a"} {
 		page := x.shows(path, "Overview Proxies Sites Costs Principals Connect")
 		if strings.Contains(page, "Kubernetes") || strings.Contains(page, "Events") {
@@ -283,16 +283,16 @@ func TestTimeline_BinsUsageAndLeavesOutABinThatJustBegan(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2030, 1, 2, 3, 0, 5, 0, time.UTC)
 	at := func(ago time.Duration, connections int64) client.UsageStep {
-		return client.UsageStep{Start: now.Add(-ago), Usage: client.Usage{Connections: connections, Bans: 1}}
+		return client.UsageStep{Start: now.Add(-ago), Usage: client.Usage{Connections: connections}}
 	}
 	steps := []client.UsageStep{at(20*time.Minute, 60), at(65*time.Second, 120), at(55*time.Second, 120), at(-time.Hour, 1)}
 	line := newTimeline(reading[[]client.UsageStep]{value: steps, at: now}, time.Hour, time.Minute)
-	traffic, bans := line.Traffic(), line.Bans()
-	if line.Total.Connections != 301 || len(traffic.Bins) != 20 || len(bans.Bins) != 21 {
-		t.Fatalf("got %+v in %d and %d bins", line.Total, len(traffic.Bins), len(bans.Bins))
+	traffic, bars := line.Traffic(), line.Requests()
+	if line.Total.Connections != 301 || len(traffic.Bins) != 20 || len(bars.Bins) != 21 {
+		t.Fatalf("got %+v in %d and %d bins", line.Total, len(traffic.Bins), len(bars.Bins))
 	}
-	if !strings.HasPrefix(traffic.Line, "0.0,75.0 ") || !strings.HasSuffix(traffic.Line, " 100.0,0.0 ") || traffic.YLabels[0] != "4" || bans.Bins[19].Tip != "02:59: 2 bans" {
-		t.Errorf("got %+v and %+v", traffic, bans.Bins[19])
+	if !strings.HasPrefix(traffic.Line, "0.0,75.0 ") || !strings.HasSuffix(traffic.Line, " 100.0,0.0 ") || traffic.YLabels[0] != "4" || !strings.HasPrefix(bars.Bins[19].Tip, "02:59: 240 ") {
+		t.Errorf("got %+v and %+v", traffic, bars.Bins[19])
 	}
 }
 

@@ -29,7 +29,8 @@ func resultFilters() []string { return []string{"", "banned", "rate_limited", "f
 // siteFeeds are what only the page of one site needs.
 type siteFeeds struct {
 	pastFeeds
-	exits *feed[client.Activity]
+	exits   *feed[client.Activity]
+	current *feed[client.Activity]
 	// history is by window.Name, and requests by result.
 	history  map[string]*feed[[]client.UsageStep]
 	requests map[string]*feed[client.RecentRequests]
@@ -42,6 +43,9 @@ func (c *Console) newSiteFeeds(host string) *siteFeeds {
 		now, err := c.o.API.Activity(ctx, client.ActivityQuery{By: client.ActivityByExit, Site: host, Limit: busiestExits})
 		now.Rows = slices.DeleteFunc(now.Rows, func(r client.ActivityRow) bool { return c.hides(r.Key) })
 		return now, err
+	}}
+	f.current = &feed[client.Activity]{what: "usable exits", leastPause: time.Second, fetch: func(ctx context.Context) (client.Activity, error) {
+		return c.o.API.Activity(ctx, client.ActivityQuery{Site: host, Exits: true})
 	}}
 	for _, w := range windows() {
 		f.history[w.Name] = &feed[[]client.UsageStep]{what: "traffic history", fetch: func(ctx context.Context) ([]client.UsageStep, error) {
@@ -182,7 +186,11 @@ func sitePage(v *view) any {
 	f := v.c.siteFeeds.get(host, v.c.newSiteFeeds)
 	result := chosen(resultFilters(), func(r string) bool { return r == v.Query.Get("result") })
 	all := readSites(v, fromAPI(v, v.c.feeds.proxies))
-	site := all.countExits([]*siteRow{all.row(host)})[0]
+	site := all.row(host)
+	if own := fromAPI(v, f.current); len(own.Rows) > 0 { // The list of all sites leaves out an idle one.
+		site.Now = &own.Rows[0]
+	}
+	all.exits.count([]*siteRow{site})
 	cooldowns := all.cooldownsWhere(policy.Target{Host: host}.CoveredBy)
 	now := fromAPI(v, f.exits)
 	return map[string]any{

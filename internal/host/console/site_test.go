@@ -143,7 +143,7 @@ func TestCosts_ShowBudgetsAndWhoHasSpentThem(t *testing.T) {
 
 	x.putBudget("tight", v1alpha1.BudgetReasonSpent, v1alpha1.BudgetSpec{Selector: acme, Period: "Day", MaxCost: "0"}, v1alpha1.BudgetStatus{})
 	x.shows("/providers", "acme crawl Budget spent")
-	x.shows("/sites/news.example", "Usable exits 2 of 2", "own pool Available", "acme source Budget spent")
+	x.shows("/sites/news.example", "Usable exits 2 of 3", "own pool Available", "acme source Budget spent")
 }
 
 func TestOverview_NamesItsBudgetAndCountsRequests(t *testing.T) {

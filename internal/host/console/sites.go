@@ -9,21 +9,26 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
+
+// idle is the current traffic of a site that has none. It must not be changed.
+var idle client.ActivityRow
 
 type siteRow struct {
 	client.Usage
 	// Cooldowns counts those that name the site itself.
 	Cooldowns int
-	// Usable counts the exits that the gateway can use for the site, out of the Exits of all available proxies that no Budget has stopped.
+	// Usable counts the exits that the gateway can use for the site, out of the Exits of all available
+	// proxies. Both are 0 until they have been counted.
 	Usable, Exits int
 	Blocked       []client.BlockedGroup
 	// Pacing has an entry for each namespace in which the site is paced, and for each paced section.
 	Pacing []client.PacedTarget
 	// Trouble is nil unless the site is in trouble now.
 	Trouble *siteTrouble
+	// Now is the traffic of about the last 30 seconds.
+	Now *client.ActivityRow
 }
 
 // Queue returns the pacing with the longest wait, or nil if the site is not paced.
@@ -62,53 +67,27 @@ func (s *siteRow) toneOfExits() string {
 // Named is false for the row that stands for all sites beyond the operator's limits.
 func (s *siteRow) Named() bool { return s.Key != gatewayapi.Other }
 
-// sites joins traffic, cooldowns, blocked groups and pacing by target.
+// sites joins traffic, cooldowns, blocked groups, pacing and findings by target.
 type sites struct {
 	byHost    map[string]*siteRow
 	cooldowns []client.Cooldown
-	// Available proxies and their exits are numbered. exits counts the proxies of each exit, and exitOf has the exit of each proxy.
-	exits  []int
-	exitOf []int
-	// cooling has the available proxies in cooldown by target, and members those of each group that a site blocks.
-	cooling map[string][]int
-	members map[fleet.Group][]int
-	// paused has the available proxies that a gateway has paused, by host.
-	paused map[string][]int
+	exits     *exitCounter
 }
 
 func readSites(v *view, proxies []client.Proxy) *sites {
-	s := &sites{members: map[fleet.Group][]int{}, cooldowns: fromAPI(v, v.c.feeds.cooldowns), cooling: map[string][]int{}}
+	s := &sites{cooldowns: fromAPI(v, v.c.feeds.cooldowns)}
+	s.exits = newExitCounter(proxies, s.cooldowns, peek(v, v.c.feeds.budgets).value)
 	traffic := fromAPI(v, v.usage().byTarget)
 	s.byHost = make(map[string]*siteRow, len(traffic)+len(s.cooldowns))
-	type name struct{ namespace, name string }
-	available, exits := make(map[name]int, len(proxies)), make(map[string]int, len(proxies))
-	for _, g := range fromAPI(v, v.c.feeds.blocked) {
-		row := s.row(g.Target)
-		row.Blocked = append(row.Blocked, g)
-		s.members[fleet.GroupWithID(g.Namespace, g.Group)] = []int{}
-	}
-	spent := stopping(peek(v, v.c.feeds.budgets).value)
-	for i := range proxies {
-		if p := &proxies[i]; p.Unavailable == "" && !covered(p, spent) {
-			exit, known := exits[p.ExitAddress]
-			if !known || p.ExitAddress == "" { // an unknown exit counts as one of its own
-				exit, s.exits = len(s.exits), append(s.exits, 0)
-				exits[p.ExitAddress] = exit
-			}
-			s.exits[exit]++
-			if group := groupOf(p); s.members[group] != nil {
-				s.members[group] = append(s.members[group], len(s.exitOf))
-			}
-			available[name{p.Namespace, p.Name}], s.exitOf = len(s.exitOf), append(s.exitOf, exit)
-		}
-	}
+
 	for _, u := range traffic {
 		s.row(u.Key).Usage = u
 	}
+	for _, g := range fromAPI(v, v.c.feeds.blocked) {
+		row := s.row(g.Target)
+		row.Blocked = append(row.Blocked, g)
+	}
 	for _, cd := range s.cooldowns {
-		if i, ok := available[name{cd.Namespace, cd.Name}]; ok {
-			s.cooling[cd.Target] = append(s.cooling[cd.Target], i)
-		}
 		if cd.Target != "" {
 			s.row(cd.Target).Cooldowns++
 		}
@@ -119,18 +98,12 @@ func readSites(v *view, proxies []client.Proxy) *sites {
 			row.Pacing = append(row.Pacing, p)
 		}
 	}
-	troubled := fromAPI(v, v.c.feeds.troubled)
-	for host, trouble := range troubled.byHost {
-		s.row(host).Trouble = trouble
-	}
-	s.paused = map[string][]int{}
-	for host, keys := range troubled.paused {
-		for _, key := range keys {
-			namespace, proxy, _ := strings.Cut(key, "/")
-			if i, ok := available[name{namespace, proxy}]; ok {
-				s.paused[host] = append(s.paused[host], i)
-			}
-		}
+
+	current := fromAPI(v, v.c.feeds.troubled)
+	for host, now := range current.now {
+		row := s.row(host)
+		row.Now = now
+		row.Trouble = current.byHost[host]
 	}
 	return s
 }
@@ -138,44 +111,17 @@ func readSites(v *view, proxies []client.Proxy) *sites {
 // row returns the row of a host, which it adds if there is none.
 func (s *sites) row(host string) *siteRow {
 	if s.byHost[host] == nil {
-		s.byHost[host] = &siteRow{Usage: client.Usage{Key: host}}
+		s.byHost[host] = &siteRow{Usage: client.Usage{Key: host}, Now: &idle}
 	}
 	return s.byHost[host]
 }
 
-// sorted returns the sites that block a group first, then those with the most cooldowns, and then the busiest.
+// sorted returns the troubled sites first. Within each severity, those that block a group come
+// first, then those with the most cooldowns, and then the busiest.
 func (s *sites) sorted() []*siteRow {
-	return slices.SortedFunc(maps.Values(s.byHost), func(a, b *siteRow) int {
+	return worstFirst(slices.SortedFunc(maps.Values(s.byHost), func(a, b *siteRow) int {
 		return cmp.Or(cmp.Compare(len(b.Blocked), len(a.Blocked)), cmp.Compare(b.Cooldowns, a.Cooldowns), cmp.Compare(b.Connections, a.Connections), cmp.Compare(a.Key, b.Key))
-	})
-}
-
-// countExits fills in Usable and Exits. Like the gateway, it skips blocked groups and paused exits, and applies the cooldowns for a site,
-// for its parent domains and for all sites.
-func (s *sites) countExits(rows []*siteRow) []*siteRow {
-	free, seen := make([]int, len(s.exits)), make([]bool, len(s.exitOf))
-	for _, row := range rows {
-		copy(free, s.exits)
-		clear(seen)
-		row.Usable, row.Exits = len(s.exits), len(s.exits)
-		exclude := func(proxies []int) {
-			for _, proxy := range proxies {
-				if exit := s.exitOf[proxy]; !seen[proxy] {
-					if seen[proxy], free[exit] = true, free[exit]-1; free[exit] == 0 {
-						row.Usable--
-					}
-				}
-			}
-		}
-		for target := range (policy.Target{Host: row.Key}).Names() {
-			exclude(s.cooling[target])
-		}
-		exclude(s.paused[row.Key])
-		for _, g := range row.Blocked {
-			exclude(s.members[fleet.GroupWithID(g.Namespace, g.Group)])
-		}
-	}
-	return rows
+	}))
 }
 
 // cooldownsWhere returns the cooldowns whose target keep accepts, the longest first.
@@ -199,7 +145,7 @@ func (c *Console) listBlockedGroups(ctx context.Context) ([]client.BlockedGroup,
 func sitesPage(v *view) any {
 	s, search := readSites(v, fromAPI(v, v.c.feeds.proxies)), strings.ToLower(strings.TrimSpace(v.Query.Get("q")))
 	page := pageOf(v, "page", slices.DeleteFunc(s.sorted(), func(r *siteRow) bool { return !strings.Contains(r.Key, search) }), 25)
-	s.countExits(page.Rows)
+	s.exits.count(page.Rows)
 	cooldowns := s.cooldownsWhere(func(target string) bool {
 		return strings.Contains(target, search) || policy.Target{Host: search}.CoveredBy(target)
 	})

@@ -29,22 +29,22 @@ func (t *siteTrouble) Tone() string {
 type troubledSites struct {
 	byHost      map[string]*siteTrouble
 	neverServed string
-	// paused has the paused proxies of each host, as namespace/name.
-	paused map[string][]string
+	// now has the current traffic of all sites, by host.
+	now map[string]*client.ActivityRow
 }
 
 // listTroubledSites returns none if the operator is too old.
 func (c *Console) listTroubledSites(ctx context.Context) (troubledSites, error) {
 	const mostSites = 1000
-	now, err := c.o.API.Activity(ctx, client.ActivityQuery{Limit: mostSites})
+	now, err := c.o.API.Activity(ctx, client.ActivityQuery{Limit: mostSites, Exits: true})
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return troubledSites{}, err
 	}
 	troubled := map[string]*siteTrouble{}
-	paused := map[string][]string{}
+	byHost := map[string]*client.ActivityRow{}
 	for _, row := range now.Rows {
-		paused[row.Key] = row.PausedProxies
 		row = diagnosis.InNamespace(row, c.o.Namespace)
+		byHost[row.Key] = &row
 		if diagnosis.InTrouble(&row) {
 			troubled[row.Key] = &siteTrouble{
 				Site: diagnosis.Describe(&row, withoutNamespace), bannedGroups: row.BannedGroups, Installation: c.o.Advice,
@@ -52,7 +52,7 @@ func (c *Console) listTroubledSites(ctx context.Context) (troubledSites, error) 
 		}
 	}
 	total := diagnosis.InNamespace(now.Total, c.o.Namespace)
-	return troubledSites{byHost: troubled, neverServed: diagnosis.NeverServed(total.Findings), paused: paused}, nil
+	return troubledSites{byHost: troubled, neverServed: diagnosis.NeverServed(total.Findings), now: byHost}, nil
 }
 
 // poolFindings says why the pools that the site has used up do not replace their members. t can be nil.

@@ -60,6 +60,8 @@ type view struct {
 
 	// proxies is by namespace/name, and nil until ProxyLabel needs it.
 	proxies map[string]*client.Proxy
+	// columns is nil until Has needs it.
+	columns *columns
 }
 
 func (c *Console) page(name, section string, data func(*view) any) http.HandlerFunc {

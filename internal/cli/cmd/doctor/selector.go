@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/await"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
@@ -133,28 +135,33 @@ func (d *doctor) checkCooldowns(ctx context.Context) (string, error) {
 	}
 	message := fmt.Sprintf("%d of %d available proxies can be used for %s", len(outOfCooldown)-setAside, len(d.proxies), d.site.Hostname())
 	if setAside > 0 {
-		return "", warningError{fmt.Errorf("%s; inspected requests avoid %d after rejections or failures, and epx status says why", message, setAside)}
+		return "", warningError{fmt.Errorf("%s; inspected requests avoid %d because of rejections, failures, a Budget or maxTier; see epx status", message, setAside)}
 	}
 	return message, nil
 }
 
-// countSetAside counts the proxies that a gateway does not use for host, because it has paused them or their group is blocked.
+// countSetAside counts the proxies that the gateways would not pick for host.
 func (d *doctor) countSetAside(ctx context.Context, host string, proxies []client.Proxy) (count int, _ error) {
-	activity, err := d.client.Activity(ctx, client.ActivityQuery{Site: host})
+	activity, err := d.client.Activity(ctx, client.ActivityQuery{Site: host, Exits: true})
 	if err != nil && !errors.Is(err, client.ErrNotFound) { // An old operator has no activity.
 		return 0, err
 	}
-	paused, blocked := map[string]bool{}, map[string]bool{}
-	for _, row := range activity.Rows {
-		for _, key := range row.PausedProxies {
-			paused[key] = true
-		}
-		for _, g := range row.BlockedGroups {
-			blocked[g.Namespace+"/"+g.Group] = true
-		}
+	if len(activity.Rows) == 0 {
+		return 0, nil
 	}
+
+	row := &activity.Rows[0]
+	unusable, blocked := row.PausedProxies, row.BlockedGroups // An older gateway reports only these.
+	if row.Exits != nil {
+		unusable, blocked = row.Exits.Unusable, nil
+	}
+
+	names := sets.New(unusable...)
 	for _, p := range proxies {
-		if paused[p.Namespace+"/"+p.Name] || blocked[p.Namespace+"/"+cmp.Or(p.Group, "proxy/"+p.Name)] {
+		hasProxy := func(g client.BlockedGroup) bool {
+			return g.Namespace == p.Namespace && g.Group == cmp.Or(p.Group, "proxy/"+p.Name)
+		}
+		if names.Has(p.Namespace+"/"+p.Name) || slices.ContainsFunc(blocked, hasProxy) {
 			count++
 		}
 	}

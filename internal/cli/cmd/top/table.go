@@ -103,11 +103,19 @@ func (t table) findings(row *client.ActivityRow) string {
 	case row.NeverServed:
 		return "has served no page"
 	case t.query.By == client.ActivityBySite:
-		return diagnosis.Describe(row, t.shorten).Summary()
+		return strings.Trim(diagnosis.Describe(row, t.shorten).Summary()+"; "+usableProxies(row.Exits), "; ")
 	case !row.CooldownUntil.IsZero():
 		return "in cooldown until " + row.CooldownUntil.Local().Format(time.TimeOnly)
 	}
 	return ""
+}
+
+// usableProxies is empty unless the gateways pass over some proxy. exits can be nil.
+func usableProxies(exits *client.SiteExits) string {
+	if exits == nil || exits.Usable == exits.Available {
+		return ""
+	}
+	return fmt.Sprintf("%d of %s can be used", exits.Usable, output.Counted(exits.Available, "proxy", "proxies"))
 }
 
 // fitColumns drops columns and narrows the first until they fit into width, and returns the gap between two.

@@ -90,7 +90,7 @@ func run(ctx context.Context, o *Options) error {
 	if err != nil || host == "" && o.given("site") {
 		return exit.Usagef("--site must be a host name such as shop.example, or an address")
 	}
-	return o.show(ctx, client.ActivityQuery{By: client.ActivityBy(o.by), Site: host})
+	return o.show(ctx, client.ActivityQuery{By: client.ActivityBy(o.by), Site: host, Exits: true})
 }
 
 func (o *Options) show(ctx context.Context, q client.ActivityQuery) error {
