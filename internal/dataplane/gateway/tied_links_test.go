@@ -57,7 +57,9 @@ func TestTiedLinks_RefusalsByChanceKeepNoCrawlOnOneExit(t *testing.T) {
 		}
 	})
 	w.addExits("a", "b", "c")
-	c := w.startInspector().crawler("")
+	// With the real clock, a busy machine can make an exit look slow, and the gateway then passes it over.
+	g, _ := w.startStoppedInspector()
+	c := g.crawler("")
 	for c.get("/playlist").exit() != "a" {
 	}
 	var exits []string
