@@ -19,6 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
@@ -74,7 +75,8 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		return resp, nil
 	}
 	s.learn(req, &resp.Head, login, redirect.IsLogin())
-	if conn != nil {
+	// A crawler can ask for robots.txt between a page and its links, and that file has no signed links.
+	if conn != nil && !blocks.IsRobots(req.Path) {
 		conn.served(req)
 	}
 	return resp, nil

@@ -12,9 +12,7 @@ type Case struct {
 	// incident is nil if the rejection has not counted against the exit.
 	incident *incident
 	// blamed says that the exit works, so that the URL, the credentials or chance was the cause.
-	blamed bool
-	// movedOn says that the request has left its exit without a control.
-	movedOn   bool
+	blamed    bool
 	frequency frequency
 }
 

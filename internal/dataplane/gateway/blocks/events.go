@@ -89,6 +89,8 @@ type Judgement struct {
 	Verdict Verdict
 	// Unproven says that the exit may still be the cause. ServedElsewhere must follow if the request succeeds.
 	Unproven bool
+	// MovedOn says that the request leaves its exit without a control, because its next try shows as much.
+	MovedOn bool
 	// NoSearch says that the request is not worth a search through all exits, because its file is probably missing or its method unsupported.
 	NoSearch bool
 	// Strikes counts the earlier tries with the verdict Presumed or Guessed for which the exit has not turned out to be the cause.

@@ -58,9 +58,8 @@ func (o *observation) rejected(r *Case) {
 	case x.phase == confirming:
 		x.check.waiting = append(x.check.waiting, r)
 	case how == moveOn:
-		r.movedOn = true
 		x.apply(exitEvent{kind: retriedElsewhere, until: o.now.Add(untilRetried + s.history.slowest)})
-		o.decide(r, Judgement{Verdict: Guessed})
+		o.decide(r, Judgement{Verdict: Guessed, MovedOn: true})
 	case x.phase == suspected && !s.history.hasServed():
 		o.decide(r, Judgement{Verdict: Occasional})
 	case x.phase == suspected:

@@ -9,7 +9,7 @@ import (
 
 // tiedLink is about a random URL, which a site may have signed for the address that has got the page with the link.
 //
-//	linkUntested ── the first refusal is not the exit's fault ──> linkReturning ── another rejection ──> linkTested
+//	linkUntested ── the first refusal may be the link's fault ──> linkReturning ── another rejection ──> linkTested
 //	linkUntested ── any other verdict ──> linkTested
 type tiedLink uint8
 
@@ -26,7 +26,7 @@ func (l *tiedLink) steer(e *Event, sign site.Sign, a Action) Action {
 	case e.Kind == Rejected && *l == linkReturning:
 		*l = linkTested
 	case e.Kind != Judged, *l != linkUntested, sign.Outcome == site.Unreachable:
-	case a.Step == Retry && e.MayReturn && mayBeAboutLink(sign, e.Verdict):
+	case a.Step == Retry && e.MayReturn && mayBeAboutLink(sign, e.Judgement):
 		*l = linkReturning
 		a.next = anyExit
 		a.NotBefore = time.Time{}
@@ -36,8 +36,8 @@ func (l *tiedLink) steer(e *Event, sign site.Sign, a Action) Action {
 	return a
 }
 
-func mayBeAboutLink(sign site.Sign, v blocks.Verdict) bool {
+func mayBeAboutLink(sign site.Sign, j blocks.Judgement) bool {
 	isPlainRefusal := sign.Outcome == site.Refused && !sign.NamesEnd && !sign.Final
-	exitWorks := v == blocks.Forbidden || v == blocks.Occasional || v == blocks.Unknown
-	return isPlainRefusal && exitWorks
+	exitWorks := j.Verdict == blocks.Forbidden || j.Verdict == blocks.Occasional || j.Verdict == blocks.Unknown
+	return isPlainRefusal && (exitWorks || j.MovedOn)
 }
