@@ -101,6 +101,10 @@ func (e *Engine) record(st *state, r Result) (told []types.NamespacedName, laten
 	}
 	if before.Health == fleet.Healthy && st.judge.verdict.Health == fleet.Unhealthy {
 		st.fellAt = e.now()
+		st.rechecked = false
+	}
+	if before.Health == fleet.Unhealthy && st.judge.verdict.Health == fleet.Healthy {
+		e.probeAfterRecovery(st)
 	}
 	if !e.publish(st) {
 		return told, false

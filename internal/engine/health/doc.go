@@ -13,7 +13,8 @@
 // timeout occupies a worker for seconds, so slow proxies have their own pool of probe workers.
 //
 // Vendors bill the traffic of probes, so the entries of a list that nobody uses are probed rarely (idle.go). Probes are brought
-// forward while requests wait and no proxy works (awaited.go), and when a gateway cannot tell whether a proxy or a site fails (doubt.go).
+// forward while requests wait and no proxy works (awaited.go), when a gateway cannot tell whether a proxy or a site fails (doubt.go),
+// and when one of several proxies that have failed together recovers (recovery.go).
 //
 // # Guarantees
 //

@@ -39,6 +39,8 @@ type state struct {
 	dead bool
 	// fellAt is when the verdict last changed from Healthy to Unhealthy, or never.
 	fellAt time.Duration
+	// rechecked says that the recovery of another proxy has brought a probe forward since fellAt.
+	rechecked bool
 	// alone counts the consecutive failures that only the proxy itself can have caused.
 	alone int
 	// rotatedAt is when the credentials that the proxy is being rotated to were first seen.

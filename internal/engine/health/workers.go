@@ -34,7 +34,8 @@ type job struct {
 	began time.Duration
 	pool  poolID
 	young *list.Element
-	// repeat asks for an early probe after this one, which may have begun before the failure that a gateway has reported.
+	// repeat asks for an early probe after this one, which may have begun before the failure that a gateway has
+	// reported, or before another proxy has recovered.
 	repeat bool
 }
 
