@@ -16,6 +16,8 @@ type Assessment struct {
 	SiteHasWorked bool
 	// GroupHasWorked and Unpromising are as in blocks.GroupStanding.
 	GroupHasWorked, Unpromising bool
+	// JustReached says that the request's host and port have recently responded through the try's group.
+	JustReached bool
 	// Flaky says that connections through the try's group often fail by chance.
 	Flaky  bool
 	Effort breadth.Effort
@@ -50,6 +52,7 @@ func assess(t *Try, need *Need, now time.Time) Assessment {
 		Unexplained: countUnexplained(t), Renewal: t.earlier.renewal, OutsideSession: isOutsideSession(t),
 		HasDearer: c.hasDearer(t.spec.Tier), CanExplore: isUnexplored(t, known) && c.hasBetterExit(t), SessionIsNew: isOfNewSession(t, known),
 	}
+	a.JustReached = t.m.evidence.Destinations.WasJustReached(&t.subject, t.request().Page.Address, now)
 	a.Guest = isGuestAmongOthers(t, now)
 	if a.Effort == breadth.Brief {
 		a.HostRejections = t.request().crawled.Rejected

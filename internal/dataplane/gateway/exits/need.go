@@ -76,6 +76,8 @@ type Exclusions struct {
 type Failure struct {
 	Try   *Try
 	Until Lapse
+	// Final says that the proxy will never take the request, so it stays excluded when the others get another try.
+	Final bool
 }
 
 // Lapse says when a Failure stops counting. That can happen while the request waits.

@@ -75,6 +75,7 @@ func (r *recorder) recordResponse() {
 	if !o.MayBeErrorPage {
 		r.settleSetbacks()
 		r.recordSpeed()
+		r.m.evidence.Destinations.Reached(&r.t.subject, r.t.request().Page.Address, r.now)
 	}
 	r.recordVersion()
 	switch o.Summary.Outcome {

@@ -100,21 +100,22 @@ func (w *waitingRequests) report(shared bool, now time.Time) (rows []gatewayapi.
 }
 
 // Pause blocks until the request may be sent again at that time, but not once ctx has ended or the client has left.
-func (s *Search) Pause(ctx context.Context, until time.Time) {
+// Meanwhile, users are told that it waits for cause.
+func (s *Search) Pause(ctx context.Context, until time.Time, cause gatewayapi.WaitCause) {
 	s.turns.receipt = pacing.Receipt{} // the try of that turn has given no page
 	if !until.After(s.m.o.Clock.Now()) {
 		return
 	}
-	until = until.Add(s.beginPause())
+	until = until.Add(s.beginPause(cause))
 	defer s.stopWaiting()
 	for s.keepsWaiting() && timing.Wait(ctx, s.m.o.Clock, nil, until) {
 	}
 }
 
-func (s *Search) beginPause() (jitter time.Duration) {
+func (s *Search) beginPause(cause gatewayapi.WaitCause) (jitter time.Duration) {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
-	s.m.waiting.add(s, gatewayapi.ForPause, s.m.o.Clock.Now())
+	s.m.waiting.add(s, cause, s.m.o.Clock.Now())
 	return s.m.waiting.nextJitter()
 }
 

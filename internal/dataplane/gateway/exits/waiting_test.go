@@ -276,13 +276,13 @@ func TestWait_EndsWhenItsClientHasNoUseForIt(t *testing.T) {
 		story(t, reason+" between two tries", func(g *gateway) {
 			r, began := g.page(), time.Now()
 			g.after(2*time.Second, func() { end(g, r) })
-			r.search.Pause(g.Context(), began.Add(wait))
+			r.search.Pause(g.Context(), began.Add(wait), gatewayapi.ForPause)
 			expect(g, "the wait", time.Since(began).Round(time.Second), 2*time.Second)
 		})
 	}
 	story(t, "a pause between two tries ends by itself", func(g *gateway) {
 		began := time.Now()
-		g.page().search.Pause(g.Context(), began.Add(3*time.Second))
+		g.page().search.Pause(g.Context(), began.Add(3*time.Second), gatewayapi.ForPause)
 		expect(g, "the wait", time.Since(began).Round(time.Second), 3*time.Second)
 	})
 	story(t, "a crawler that is ended can still upload its results", func(g *gateway) {

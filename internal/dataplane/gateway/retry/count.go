@@ -51,7 +51,7 @@ func signOfPaidFailure(e *Event, isSites bool) string {
 
 // countOthers adds the tries that have lost a race to the usage and the log. If none has succeeded, they count against the Site's maxTries.
 func (r *run) countOthers(result *tries.Result) {
-	r.state.history.addLosses(result.Losses)
+	r.state.addLosses(result.Losses)
 	for _, t := range result.Others {
 		var end gatewayapi.Ending
 		if t.Status != 0 {

@@ -33,9 +33,11 @@ const (
 	quickAsGuest = 2
 )
 
-// Decide says what follows e for a request in the state s. The rules for failures are in decide_failures.go, chance.go, dead_link.go and
-// same_exit.go, and the rules for rejections are in decide_rejections.go and tied_link.go. effort.go shortens or extends both, and stated_tries.go and
-// per_request.go have the last word. history.go then works out which exits the next try may use.
+// Decide says what follows e for a request in the state s. The rules for failures are in
+// decide_failures.go, chance.go, dead_link.go, same_exit.go and proxy_outage.go, and the rules for
+// rejections are in decide_rejections.go and tied_link.go. effort.go shortens or extends both, and
+// stated_tries.go and per_request.go have the last word. history.go then works out which exits the
+// next try may use.
 func Decide(s State, e Event) (State, Action) {
 	was := s.nextTry()
 	s.history.learn(&e, was)
@@ -63,6 +65,7 @@ func (s *State) applyRules(e *Event) Action {
 	s.stated.update(e)
 	s.paid.update(e)
 	s.errorPages.update(e)
+	s.noteOutage(e)
 	var a Action
 	switch e.Kind {
 	case NoExit:
@@ -109,11 +112,14 @@ func (s *State) afterAdvice(e *Event) Action {
 	return a
 }
 
-// giveUp ends the tries with response, unless the site has given a better response. A session that has moved up in vain returns first.
+// giveUp ends the tries with response, unless the site has given a better response. The request first
+// waits for the end of an outage of its proxies, and a session that has moved up in vain first returns.
 func (s *State) giveUp(e *Event, response *message.Failure) Action {
 	response = cmp.Or(s.failures.tunnelTestFor, response)
 	s.failures.tunnelTestFor = nil
 	switch {
+	case s.outlastsOutage(e):
+		return s.beginRound(e)
 	case s.sessionTier.isInHigherTier(e) && !e.ClientLeft && e.Fault.Progress != transport.Answered:
 		s.failures = failures{}
 		s.blocked.wait = exits.NoWait

@@ -34,9 +34,6 @@ type failedTry struct {
 	spent, late bool
 	// unreachable says that an inspected request without a session cannot reach its site, and nothing is known about that.
 	unreachable bool
-	// brokenEntry says that an inspected request has met a broken entry of a list, and goes on while it may wait. Otherwise each request would
-	// fail after three entries while a vendor renews its whole list.
-	brokenEntry bool
 }
 
 // mayBeForged reports whether the try has met a bad certificate at a site that has worked.
@@ -93,9 +90,6 @@ func (s *State) afterFailure(e *Event) Action {
 		if t.unreachable && a.next != higherTier && s.blocked.spent > 1 && e.Now.Add(pause).Before(s.Deadline) {
 			a.NotBefore = e.Now.Add(pause)
 		}
-		if t.brokenEntry && s.failures.exits >= maxFailedExits {
-			a.NotBefore = s.resumeAfter(forLuck.after(s.failures.exits-maxFailedExits), e.Now)
-		}
 	case testTunnelFirst:
 		s.failures.tunnelTestFor = t.cause
 	}
@@ -142,8 +136,6 @@ func (s *State) describe(e *Event) failedTry {
 	closedWhileIdle := f.Reused && f.Cause != transport.TimedOut
 	turnedAway := e.Sign == site.NoConnection || e.Sign == site.Reset
 	t.unreachable = turnedAway && !s.inSession() && !s.BestEffort
-	mayWait := s.inspected() && !s.BestEffort && !t.late && e.Now.Before(s.Deadline)
-	t.brokenEntry = e.Listed && t.blame == exits.BlameProxy && s.Binding < StrictSession && mayWait
 	t.spent = s.inspected() && t.mayCountAtSite() && !e.Cut && !closedWhileIdle && !s.blocked.spend(e.MaxTries)
 	return t
 }
@@ -188,8 +180,8 @@ func (s *State) remedy(t *failedTry) remedy {
 		if !t.spent && !s.inSession() {
 			return otherExit
 		}
-	case t.brokenEntry, t.mayBeForged() && f.exits+1 < maxForged && !t.late && !s.inSession():
-		// Many entries of a list can be bad, and their tries do not reach the site.
+	case t.mayBeForged() && f.exits+1 < maxForged && !t.late && !s.inSession():
+		// Many entries of a list can forge certificates, and their tries do not reach the site.
 		return otherExit
 	case f.exits+1 >= maxFailedExits, t.late, s.Binding == StrictSession:
 		// The request has no exit or no time left.
@@ -209,7 +201,7 @@ func (f *failures) add(t *failedTry, help remedy, wait exits.Wait) {
 	f.wait = wait
 	f.again = help == otherExit && t.isWorthRepeating()
 	f.retry = 0
-	if mayRecover := t.unreachable || t.brokenEntry; mayRecover && help == otherExit {
+	if t.unreachable && help == otherExit {
 		f.retry = forRecovery.after(f.exits)
 	}
 	if t.blame == exits.BlameNobody {

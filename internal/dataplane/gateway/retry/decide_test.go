@@ -65,7 +65,6 @@ func TestDecide(t *testing.T) {
 		"no verdict in time":                        {page, 4, []played{blocked, judged(blocks.Undecided)}, "verdict, replay"},
 		"a block that was too large":                {page, 4, []played{blocked.large(), unknown, noExit, blocked}, "verdict, retry in 250ms if free, last resort, relay"},
 		"a block outranks later failures":           {page, 4, []played{blocked, refused, dead, noExit}, "verdict, retry, retry (proxy), replay"},
-		"a page outlasts a dead list":               {page, 4, []played{listed, listed, listed, listed, noExit, listed.after(26 * time.Second)}, "retry (proxy), retry (proxy), retry in 250ms (proxy), retry in 500ms (proxy), retry in 2s, fail upstream_failed (proxy)"},
 		"a response resets the failures":            {page, 4, []played{dead, dead, blocked, refused, dead, dead}, "retry (proxy), retry (proxy), verdict, retry, retry (proxy), retry (proxy)"},
 		"blocks and resets share maxTries":          {page, 3, []played{blocked, unknown, reset, blocked, unknown}, "verdict, retry in 250ms if free, retry if free (unclear), verdict, replay"},
 		"a site that rejects many URLs may limit":   {page, 4, slices.Repeat([]played{blocked, reached(unknown).dearer().with(func(e *played) { e.Excused = 1 })}, 3), "verdict, retry in 250ms if free, verdict, retry in 500ms if free, verdict, retry higher if free"},

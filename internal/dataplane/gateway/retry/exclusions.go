@@ -1,6 +1,8 @@
 package retry
 
 import (
+	"slices"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 )
@@ -17,6 +19,8 @@ func (x *exclusions) addFailure(e *Event, blame exits.Blame, was tryKind) {
 	isWholeProxy := blame.Certain() || blame == exits.BlameRoute
 	switch {
 	case blame == exits.BlameNobody, blame == exits.BlameChance, blame == exits.BlameID, blame == exits.BlameLimit:
+	case blame == exits.BlameRequest:
+		x.Failed = with(x.Failed, exits.Failure{Try: e.Try, Final: true})
 	case e.Rotating && !isWholeProxy:
 		// Single exits of a vendor often fail, so its proxy stays a candidate.
 	case blame == exits.BlameUnclear && was.inspected && !e.SiteHasWorked:
@@ -24,6 +28,11 @@ func (x *exclusions) addFailure(e *Event, blame exits.Blame, was tryKind) {
 	default:
 		x.exclude(e.Try, exits.NeverLapses)
 	}
+}
+
+// readmit lets the proxies that have failed the request have it again.
+func (x *exclusions) readmit() {
+	x.Failed = slices.DeleteFunc(slices.Clone(x.Failed), func(f exits.Failure) bool { return !f.Final })
 }
 
 // pass keeps further tries from the exit of a try whose rejection may have been about the URL.

@@ -88,7 +88,7 @@ func (h *history) follow(e *Event, a *Action, was tryKind) {
 	switch a.next {
 	case anyExit:
 	case sameExits:
-		h.exclusions.Failed = nil
+		h.exclusions.readmit()
 	case higherTier:
 		h.tiers.moveUp(e)
 	case lowerTier:
@@ -105,7 +105,7 @@ func (h *history) follow(e *Event, a *Action, was tryKind) {
 // addSuspicion follows a try that is about to be judged. The site has got that try, so the earlier failures of the request count no more.
 func (h *history) addSuspicion(e *Event, r *exits.Suspect) {
 	if !e.SessionIsNew { // a new session must not return to the exits that it has left
-		h.exclusions.Failed = nil
+		h.exclusions.readmit()
 	}
 	h.doubts.forgetSuspects()
 	if r.Sign.Outcome == site.Failed {

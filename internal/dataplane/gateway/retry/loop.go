@@ -85,7 +85,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 
 // endTry gives the exit of the last try back, if an event of that kind has left it open. cause explains a failure.
 func (r *run) endTry(kind Kind, cause *message.Failure, c exits.Conclusion) {
-	r.req.FailedTries = r.state.failures.counted() + r.state.failures.ordinary + r.state.failures.repeats
+	r.req.FailedTries = r.state.failures.tries() + r.state.outage.tries
 	switch kind {
 	case Failed, BrokenOff:
 		r.last.Close()
@@ -125,7 +125,7 @@ func (r *run) awaitFirstPage(ctx context.Context) Event {
 
 func (r *run) tryAgain(ctx context.Context, notBefore time.Time) Event {
 	r.req.Client.Suspend()
-	r.search.Pause(ctx, notBefore)
+	r.search.Pause(ctx, notBefore, r.state.outage.waitCause())
 	if r.clientLeft(ctx) {
 		return Event{Kind: NoExit, Refusal: failure.NothingFree, ClientLeft: true}
 	}

@@ -14,6 +14,8 @@ var (
 	forLuck = schedule{250 * time.Millisecond, 2 * time.Second}
 	// forRecovery gives a site or a limit the time to recover, once another exit alone has not helped.
 	forRecovery = schedule{250 * time.Millisecond, 4 * time.Second}
+	// forProxies spaces the rounds of tries while all proxies fail. It stays short, because the site does not get those tries.
+	forProxies = schedule{250 * time.Millisecond, 2 * time.Second}
 	// forLimit spaces the free tries of a request that one exit after the other rejects.
 	forLimit = schedule{250 * time.Millisecond, 8 * time.Second}
 	// forGuest spaces the tries at a host that has served no page, and waits with a platform.

@@ -23,6 +23,7 @@ type State struct {
 	brief       briefEffort
 	sessionTier sessionTier
 	probeWait   probeWait
+	outage      proxyOutage
 	errorPages  errorPages
 	// kept says that a withheld response is in memory.
 	kept bool
@@ -58,8 +59,8 @@ type failures struct {
 	// last is what the client gets for those failures, and wait says whether the next try waits for an exit despite them.
 	last *message.Failure
 	wait exits.Wait
-	// retry is the pause before the same exits get the request again, or 0 if they do not. It follows a broken entry of a list, and a failure
-	// to reach a site that has never worked.
+	// retry is the pause before the same exits get the request again, or 0 if they do not. It follows
+	// a failure to reach a site that has never worked.
 	retry time.Duration
 	// again says that the same exits get the request again at once if there is no other exit.
 	again bool
@@ -76,6 +77,9 @@ type failures struct {
 }
 
 func (f *failures) counted() int { return f.exits + f.unserved + f.unroutable }
+
+// tries counts all failed tries that the gateway has not ended itself.
+func (f *failures) tries() int { return f.counted() + f.ordinary + f.repeats }
 
 // mayCutAgain reports whether the request is still sent again after one more try that the gateway ends.
 func (f *failures) mayCutAgain() bool { return f.cuts+1 < maxFailedExits }
@@ -143,6 +147,9 @@ func (s *State) Need() exits.Need {
 	}
 	if s.failures.last != nil {
 		need.Wait = min(need.Wait, s.failures.wait)
+	}
+	if s.outage.state == roundFailed {
+		need.Wait = exits.NoWait
 	}
 	if s.waitsAfterAll {
 		need.Wait = exits.WaitForAny

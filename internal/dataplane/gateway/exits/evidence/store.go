@@ -7,6 +7,7 @@
 //   - Bans (bans.go) exchanges bans and pauses with the operator.
 //   - Performance (performance.go) has the table of package quality. It also says when an ID of a vendor should be renewed (vendor_ids.go).
 //   - Health (reputation.go) has the proxies to avoid and to probe.
+//   - Destinations (destinations.go) has the hosts and ports that each group of proxies has just reached.
 //   - Breadth is the table of package breadth, and Platforms that of package platforms (platforms.go).
 //
 // What is known about one proxy is in a Proxy (proxy.go), which its caller keeps beside the proxy so that a pick needs no lookup. A
@@ -37,12 +38,13 @@ type Options struct {
 
 // Store is all evidence of one gateway.
 type Store struct {
-	Sites       Sites
-	Bans        Bans
-	Performance Performance
-	Health      Health
-	Breadth     breadth.Table
-	Platforms   platforms.Table
+	Sites        Sites
+	Bans         Bans
+	Performance  Performance
+	Health       Health
+	Destinations Destinations
+	Breadth      breadth.Table
+	Platforms    platforms.Table
 
 	o Options
 }

@@ -1,0 +1,130 @@
+package retry
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
+)
+
+// proxyOutage keeps an inspected request alive while none of its tries gets past its proxy, as when
+// the user's network drops or a vendor renews its list. The other rules still choose the exits and
+// move sessions. Where they would give up, the request pauses and then begins a new round of tries,
+// in which the proxies that have failed it are candidates again.
+//
+//	noOutage ── a proxy that should work fails ──> roundFailed ── the rules give up ──> roundBegun
+//	roundBegun ── another proxy fails ──> roundFailed
+//	any state ── the site responds or is suspected ──> noOutage
+type proxyOutage struct {
+	state outageState
+	// rounds counts the rounds that have failed, and tries their tries.
+	rounds int
+	tries  int
+	// tiers are those from before the outage. Each round begins with them, because a higher tier
+	// would otherwise be paid for the page once the outage is over.
+	tiers tiers
+}
+
+type outageState uint8
+
+const (
+	noOutage outageState = iota
+	// roundFailed means that a proxy has failed since the last pause. The request then takes only a
+	// free exit, because the proxies that it has not tried may be dead for good.
+	roundFailed
+	// roundBegun means that no proxy has failed since the last pause, so the request waits for any exit.
+	roundBegun
+)
+
+// waitCause says what the request waits for while it pauses.
+func (o *proxyOutage) waitCause() gatewayapi.WaitCause {
+	if o.state == roundBegun {
+		return gatewayapi.ForExit
+	}
+	return gatewayapi.ForPause
+}
+
+// stoppedAtProxy reports whether the site has had no part in t. A server error, a timeout or a reset
+// behind the proxy does not count, because a site's firewall looks like that.
+func (t *failedTry) stoppedAtProxy() bool {
+	f := &t.Fault
+	isRefusal := f.Status >= http.StatusMultipleChoices && f.Status < http.StatusInternalServerError
+	refusesTunnel := f.Cause == transport.TunnelRefused && isRefusal && !t.sent
+	// Probes can fail a proxy while a try is still waiting for it.
+	wasCutWhileDialing := t.Cut && t.Aborted == nil && f.Progress == transport.Dialing
+
+	return t.Kind == Failed && !t.isFinal() && (t.blame == exits.BlameProxy || refusesTunnel || wasCutWhileDialing)
+}
+
+// shouldHaveWorked reports whether a failure at the proxy is likely to pass. A proxy that refuses a
+// destination which it has not reached before probably forbids that host or port. A broken entry of
+// a list says nothing about the other entries.
+func (t *failedTry) shouldHaveWorked() bool {
+	return t.JustReached || t.Listed && t.blame == exits.BlameProxy
+}
+
+// noteOutage follows e before the other rules see it.
+func (s *State) noteOutage(e *Event) {
+	switch e.Kind {
+	case NoExit:
+	case Failed:
+		t := s.assess(e)
+		if t.stoppedAtProxy() && (t.shouldHaveWorked() || s.outage.state != noOutage) {
+			s.failRound()
+		}
+	default:
+		s.outage.state = noOutage
+	}
+}
+
+// addLosses takes in the second tries of a race. A proxy that has failed one of them may be back soon, too.
+func (s *State) addLosses(losses []tries.Loss) {
+	s.history.addLosses(losses)
+	if slices.ContainsFunc(losses, func(l tries.Loss) bool { return l.Dead != nil }) {
+		s.failRound()
+	}
+}
+
+// failRound notes that a proxy has failed, unless the request is of a kind that does not wait for one.
+func (s *State) failRound() {
+	if s.Mode < InspectedPlain || s.Binding >= StrictSession || s.BestEffort {
+		return
+	}
+
+	if s.outage.state == noOutage {
+		s.outage.tiers = s.history.tiers
+	}
+	s.outage.state = roundFailed
+}
+
+// outlastsOutage reports whether the request goes on although the other rules give up after e.
+func (s *State) outlastsOutage(e *Event) bool {
+	isOverBudget := e.Kind == NoExit && e.Refusal.Code == failure.CodeBudgetExhausted
+	if s.outage.state != roundFailed || isOverBudget || e.ClientLeft || !e.Now.Before(s.Deadline) {
+		return false
+	}
+	if e.Kind == NoExit {
+		return true
+	}
+	t := s.assess(e)
+	return t.stoppedAtProxy()
+}
+
+// beginRound pauses the request, and forgets the failures of its last round. Those failures blame no proxy.
+func (s *State) beginRound(e *Event) Action {
+	o := &s.outage
+	resume := s.resumeAfter(forProxies.after(o.rounds), e.Now)
+	o.state = roundBegun
+	o.rounds++
+	o.tries += s.failures.tries()
+
+	s.failures = failures{last: s.failures.last, wait: exits.WaitForAny, cuts: s.failures.cuts, stale: s.failures.stale}
+	s.blocked.wait = exits.WaitForAny
+	s.history.tiers = o.tiers
+	s.history.doubts.forgetSuspects()
+	return Action{Step: Retry, next: sameExits, NotBefore: resume}
+}
