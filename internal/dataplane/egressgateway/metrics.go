@@ -75,6 +75,16 @@ func newMetrics(g *gateway.Gateway, connections func() int) *metrics {
 			Help: "Requests to the operator that failed, by call: report, pace, lease, sign or recent.",
 		}, func() float64 { return float64(g.Stats().FailedCalls[call]) }))
 	}
+	for state, count := range map[string]func() float64{
+		"untroubled": func() float64 { return float64(g.Stats().Evictions.Untroubled) },
+		"troubled":   func() float64 { return float64(g.Stats().Evictions.Troubled) },
+		"stated_end": func() float64 { return float64(g.Stats().Evictions.StatedEnd) },
+	} {
+		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Namespace: namespace, Name: "evicted_sites_total", ConstLabels: prometheus.Labels{"state": state},
+			Help: "Sites whose pauses and evidence were forgotten because their table was full, by state: untroubled, troubled or stated_end.",
+		}, count))
+	}
 	gauge("pace_waiting_requests", "Requests that wait for their turn at a paced site.", func() float64 { return float64(g.Stats().Queued) })
 	gauge("memory_budget_used_bytes", "Memory that is reserved for inspected traffic.", func() float64 { return float64(g.Stats().MemoryUsed) })
 	gauge("memory_waiting_requests", "Inspected requests that wait for memory.", func() float64 { return float64(g.Stats().WaitingForMemory) })

@@ -123,6 +123,18 @@ func (c *LRU[K, V]) Oldest(principal string) K {
 	return e.key
 }
 
+// OldestFirst yields the values of principal, which must have one, with their sizes. It begins with
+// the least recently used. No entry may be used or deleted meanwhile.
+func (c *LRU[K, V]) OldestFirst(principal string) iter.Seq2[V, int] {
+	return func(yield func(V, int) bool) {
+		for at := c.holdings[principal].entries.Front(); at != nil; at = at.Next() {
+			if e, _ := at.Value.(*entry[K, V]); !yield(e.value, e.size) {
+				return
+			}
+		}
+	}
+}
+
 // Largest is the function of that name for the principals of c.
 func (c *LRU[K, V]) Largest(asking string) string {
 	return Largest(c.holdings, func(h *holding) int { return h.size }, asking)

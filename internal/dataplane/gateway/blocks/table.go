@@ -21,7 +21,7 @@ const (
 // Key names a site in a namespace. Site is a site.Site.Key.
 type Key struct{ Namespace, Site string }
 
-// Table has the sites that were used recently. When it is full, the principal that has added the most loses its least recently used ones.
+// Table has the sites that were used recently. When it is full, the principal that has added the most loses some (eviction.go).
 type Table struct {
 	// Trace is nil outside a simulation.
 	Trace Tracer
@@ -37,8 +37,9 @@ type Table struct {
 	sharing map[*Site]*sharing
 	isAlone bool
 	// trials has when each pool last replaced an exit to tell a firewall from an outage. The key has its group in place of a site.
-	trials map[Key]time.Time
-	swept  time.Time
+	trials    map[Key]time.Time
+	swept     time.Time
+	evictions Evictions
 	// mayRefetch is as in NewTable.
 	mayRefetch func(principal, address, path string) bool
 }
@@ -56,14 +57,14 @@ func (t *Table) Get(key Key) *Site { return t.sites.Get(key) }
 // Open returns the site for a request of principal to host, and adds it if it is new.
 func (t *Table) Open(key Key, host, principal string, now time.Time) *Site {
 	for t.sites.Size() > maxTableBytes {
-		t.remove(t.Get(t.sites.Oldest(t.sites.Largest(principal))))
+		t.evict(t.sites.Largest(principal), now)
 	}
 	s := t.Get(key)
 	if s == nil {
 		key.Site = strings.Clone(key.Site)
 		s = &Site{table: t, key: key, exits: map[string]*exit{}, groups: map[string]*group{}, paused: map[string]*exit{}, facts: facts{}, notes: notes{}}
 		s.controls = &controlBook{mayRefetch: t.mayRefetch}
-		t.addRecent(key, principal)
+		t.addRecent(key, principal, now)
 	}
 	s.seen = now
 	s.Host = host
@@ -73,14 +74,15 @@ func (t *Table) Open(key Key, host, principal string, now time.Time) *Site {
 }
 
 // addRecent keeps the hosts that a broad crawl visits once from filling the table.
-func (t *Table) addRecent(key Key, principal string) {
+func (t *Table) addRecent(key Key, principal string, now time.Time) {
 	t.recent.Put(principal, key, struct{}{}, 1)
 	if t.recent.Held(principal) <= maxNewSites {
 		return
 	}
 	oldest := t.Get(t.recent.Oldest(principal))
 	t.recent.Delete(oldest.key)
-	if oldest.rates.served == 1 && len(oldest.exits) == 1 && oldest.lastExitWorks() && len(oldest.groups) == 1 {
+	servedOnce := oldest.rates.served == 1 && len(oldest.exits) == 1 && oldest.lastExitWorks() && len(oldest.groups) == 1
+	if servedOnce && oldest.importance(now) != hasStatedEnd {
 		t.remove(oldest)
 	}
 }

@@ -177,6 +177,8 @@ type Stats struct {
 	Available, Sessions int
 	// BlockedGroups counts a group once for each site that blocks it.
 	BlockedGroups int
+	// Evictions counts the sites that were forgotten to make room.
+	Evictions blocks.Evictions
 }
 
 // Stats returns the present figures.
@@ -185,6 +187,6 @@ func (m *Manager) Stats() Stats {
 	defer m.mu.Unlock()
 	return Stats{
 		Connected: m.view.IsConnected(), ViewAge: m.view.Age(m.o.Clock.Now()), Available: m.view.Available(),
-		Sessions: m.inventory.Leases.Sessions(), BlockedGroups: m.evidence.Sites.CountBlocked(),
+		Sessions: m.inventory.Leases.Sessions(), BlockedGroups: m.evidence.Sites.CountBlocked(), Evictions: m.evidence.Sites.Evictions(),
 	}
 }

@@ -9,6 +9,7 @@ package scopes
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"time"
 
@@ -124,6 +125,17 @@ func (t *Tracker) scopeIn(c Class) *Scope {
 		}
 	}
 	return nil
+}
+
+// SeparateKeys yields the key of each separate scope.
+func (t *Tracker) SeparateKeys() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for _, r := range t.classes {
+			if r.limit != nil && r.limit.phase == separate && !yield(r.limit.Key) {
+				return
+			}
+		}
+	}
 }
 
 // Knows reports whether c is among the classes that have been served.

@@ -39,3 +39,6 @@ func (s Sites) Open(sub *Subject, now time.Time) *blocks.Site {
 
 // CountBlocked counts a group once for each site that blocks it.
 func (s Sites) CountBlocked() int { return s.known.CountBlocked() }
+
+// Evictions counts the sites that were forgotten to make room.
+func (s Sites) Evictions() blocks.Evictions { return s.known.Evictions() }
