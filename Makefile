@@ -359,7 +359,7 @@ bench-crawl: $(if $(BLOCK_ROWS),controlplane) ## Crawl mock sites through mock p
 
 # This crawls nginx, HAProxy and other servers beside a retry loop, Scrapy and Crawlee, and needs hack/install servers.
 .PHONY: bench-real
-bench-real: controlplane ## Crawl real servers (needs root); ROW=a,b selects rows.
+bench-real: controlplane-for-tests ## Crawl real servers (needs root); ROW=a,b selects rows.
 	tools=$$(hack/python-env curl_cffi); scrapy=$$(hack/python-env); $(GO) run ./hack/bench/real -python "$${tools:+$$tools/bin/}python3" \
 	  -scrapy-python "$${scrapy:+$$scrapy/bin/}python3" -row '$(ROW)' $(REALFLAGS)
 
