@@ -8,7 +8,8 @@ import (
 const (
 	// A learned rate or a pause ends recoveryTime after a site's last rejection, or slowRecoveryTime if Terms.Punishes is set.
 	recoveryTime, slowRecoveryTime = 10 * time.Minute, time.Hour
-	// A repeated closure of at least longClosure extends that to timesClosure times its length and slowestTest, up to slowRecoveryTime.
+	// A repeated closure of at least longClosure extends that to timesClosure times its length and
+	// slowestTest, up to slowRecoveryTime.
 	longClosure, timesClosure, slowestTest = 90 * time.Second, 20, 5 * time.Minute
 	// promptStart is how soon a request that nothing delays is sent.
 	promptStart = 250 * time.Millisecond
@@ -38,8 +39,9 @@ func (c *crawl) recoveredAt() time.Time {
 	return later(lastRejection, c.statedEnd).Add(wait)
 }
 
-// longestHold returns for how long a rate may be kept because the host has closed an exit again, or 0. An exit is closed from a rejection
-// until a client gets a page through it. The first closure, until any exit has reopened, does not count.
+// longestHold returns for how long a rate may be kept because the host has closed an exit again, or
+// 0. An exit is closed from a rejection until a client gets a page through it. The first closure,
+// until any exit has reopened, does not count.
 func (c *crawl) longestHold() (longest time.Duration) {
 	var firstReopening time.Time
 	closedSince, isOwn := map[string]time.Time{}, map[*Visit]bool{}

@@ -2,7 +2,8 @@ package limiter
 
 import "time"
 
-// WithBlock returns a limiter that blocks a key for that long once the key has exceeded l. Requests during the block do not prolong it.
+// WithBlock returns a limiter that blocks a key for that long once the key has exceeded l. Requests
+// during the block do not prolong it.
 func WithBlock(l Limiter, block time.Duration) Limiter {
 	ends := map[string]time.Time{}
 	blocking := l
@@ -23,7 +24,8 @@ func WithBlock(l Limiter, block time.Duration) Limiter {
 	return blocking
 }
 
-// WithGrowingBlock is like WithBlock, but each rejection of a key starts its block again, and makes it one step longer, up to longest.
+// WithGrowingBlock is like WithBlock, but each rejection of a key starts its block again, and makes
+// it one step longer, up to longest.
 func WithGrowingBlock(l Limiter, step, longest time.Duration) Limiter {
 	ends, lengths := map[string]time.Time{}, map[string]time.Duration{}
 	blocking := l

@@ -23,8 +23,9 @@ var (
 	savedOutcomes = flag.String("saved", "", "the directory in which comparisons keep the outcomes of each program, to crawl no world twice")
 )
 
-// A commit is worse if its lost pages or its purchases exceed those of each of schedulesToJudge earlier schedules by more than this share,
-// or if one trait is clearly worse (trait_comparison_test.go).
+// A commit is worse if its lost pages or its purchases exceed those of each of schedulesToJudge
+// earlier schedules by more than this share, or if one trait is clearly worse
+// (trait_comparison_test.go).
 const schedulesToJudge, tolerance = 3, 0.1
 
 // measure is a column of a comparison.
@@ -123,7 +124,8 @@ func (c comparison) sums(m measure) (before []float64, after float64) {
 	return before, after
 }
 
-// report prints the totals, and the worlds and traits that have changed most. It returns an error if the commit is worse.
+// report prints the totals, and the worlds and traits that have changed most. It returns an error
+// if the commit is worse.
 func (c comparison) report(out io.Writer) error {
 	if len(c) == 0 {
 		return errors.New("the two commits have none of these worlds in common")

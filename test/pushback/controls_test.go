@@ -253,7 +253,8 @@ func TestARequestDoesNotWaitForTheControlOfASilentExit(t *testing.T) {
 	})
 }
 
-// refusesHalfOfTheList refuses five of ten entries from the 10th second until the 90th. It returns when each was next served.
+// refusesHalfOfTheList refuses five of ten entries from the 10th second until the 90th. It returns
+// when each was next served.
 func refusesHalfOfTheList(s *setup) (servedAgain map[string]time.Duration) {
 	const begins, ends = 10 * time.Second, 90 * time.Second
 	listOf(s, 10)

@@ -86,7 +86,8 @@ func (w *costlyWorld) banAfter(strikes int) {
 	}
 }
 
-// generateCostly draws each trait independently. The limits are low, because a crawl of hours must stay cheap to simulate.
+// generateCostly draws each trait independently. The limits are low, because a crawl of hours must
+// stay cheap to simulate.
 func generateCostly(seed int) *costlyWorld {
 	const lasts, exits = 2 * time.Hour, 4
 	random := rand.New(rand.NewPCG(uint64(seed), 13))
@@ -116,7 +117,8 @@ func generateCostly(seed int) *costlyWorld {
 	return w
 }
 
-// costlyWorldCount is lower than that of the other families in a large run, because each crawl takes several times as long.
+// costlyWorldCount is lower than that of the other families in a large run, because each crawl
+// takes several times as long.
 func costlyWorldCount() int { return max(min(*worlds*4/3, 40), *worlds/5) }
 
 func TestWorlds_CostlyLimitsAreRarelyExceeded(t *testing.T) {

@@ -30,13 +30,15 @@ var (
 // totals are what a comparison adds up. Lost is 0 in the families in which not every page can be had.
 type totals struct {
 	Pages, Lost, Rejections, Purchases, FalseFindings, Seconds float64
-	// Percent is the share of the pages that the site's limit allows. It is 0 for a crawl that ends with its last page.
+	// Percent is the share of the pages that the site's limit allows. It is 0 for a crawl that ends
+	// with its last page.
 	Percent float64
 	// Timeouts counts the requests whose client has left.
 	Timeouts float64
 	// Banned counts the listed exits that the site has banned for their rejections.
 	Banned float64
-	// Digest is equal for two crawls that were exactly the same. Older commits leave it out, and also Percent, Timeouts and Banned.
+	// Digest is equal for two crawls that were exactly the same. Older commits leave it out, and
+	// also Percent, Timeouts and Banned.
 	Digest string
 }
 

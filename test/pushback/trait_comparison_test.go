@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// unluckyWorlds is how many worlds of a trait are left out of its verdict, because a schedule alone can ruin a crawl or two.
+	// unluckyWorlds is how many worlds of a trait are left out of its verdict, because a schedule
+	// alone can ruin a crawl or two.
 	unluckyWorlds = 2
 	// traitsPrinted is how many of the traits that have worsened most are printed for each measure.
 	traitsPrinted = 3
@@ -25,7 +26,8 @@ type traitMeasure struct {
 	of   func(totals) float64
 	// moreIsBetter is false for a cost.
 	moreIsBetter bool
-	// A mean is clearly worse if it has worsened by more than the part share of the earlier mean, and by slack beside that.
+	// A mean is clearly worse if it has worsened by more than the part share of the earlier mean,
+	// and by slack beside that.
 	share, slack float64
 }
 
@@ -57,7 +59,8 @@ func (m traitMeasure) worstBefore(w comparedWorld) float64 {
 	return m.cost(slices.MaxFunc(w.before, func(a, b totals) int { return cmp.Compare(m.cost(a), m.cost(b)) }))
 }
 
-// isClearlyWorse compares each world with its own worst schedule, and leaves out the unluckyWorlds that have worsened most.
+// isClearlyWorse compares each world with its own worst schedule, and leaves out the unluckyWorlds
+// that have worsened most.
 func (m traitMeasure) isClearlyWorse(worlds comparison) bool {
 	if len(worlds) <= unluckyWorlds || len(worlds[0].before) < schedulesToJudge {
 		return false
@@ -115,8 +118,8 @@ func (m traitMeasure) changes(groups map[string]comparison) (all []traitChange) 
 	return all
 }
 
-// reportTraits prints the traits that have worsened most by each measure, and the one that has improved most. It returns an error
-// for each trait that is clearly worse.
+// reportTraits prints the traits that have worsened most by each measure, and the one that has
+// improved most. It returns an error for each trait that is clearly worse.
 func (c comparison) reportTraits(out io.Writer) (err error) {
 	const noticeable = 0.1 // of a margin
 	fmt.Fprintln(out, "The traits that have changed most, with the mean of their worlds:")

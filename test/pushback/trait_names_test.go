@@ -2,8 +2,8 @@ package pushback_test
 
 import "fmt"
 
-// traitNames are the traits of a world, by which a comparison groups it with others of its family. A name must fit several worlds, so it
-// has no drawn number unless there are only a few choices.
+// traitNames are the traits of a world, by which a comparison groups it with others of its family.
+// A name must fit several worlds, so it has no drawn number unless there are only a few choices.
 type traitNames []string
 
 func (names *traitNames) addIf(applies bool, format string, values ...any) {

@@ -15,7 +15,8 @@ import (
 // What a limiter counts by.
 const byAddress, bySomeAddresses, byEverybody, byLogin, byNothing = "address", "some addresses", "everybody", "login", ""
 
-// What a limiter says in Retry-After. With saysQuota, it also says that a quota is used up, as express-rate-limit does.
+// What a limiter says in Retry-After. With saysQuota, it also says that a quota is used up, as
+// express-rate-limit does.
 const saysNothing, saysTruth, saysFiveSeconds, saysQuota = "nothing", "the truth", "always 5 s", "a quota"
 
 // traits are those of a generated site, which could serve its crawl in about a minute. A status of 0 closes the connection.

@@ -97,7 +97,8 @@ func explained(a *transport.Attempt, head message.Head) (*message.Response, *tra
 	return &message.Response{Head: head, Body: &message.Buffer{}}, nil
 }
 
-// crawl fetches its pages through u alone. It fails the test unless the usage and the Budget agree with the bill, and no site is blamed.
+// crawl fetches its pages through u alone. It fails the test unless the usage and the Budget agree
+// with the bill, and no site is blamed.
 func (u *unblocker) crawl(t *testing.T, s *setup) (r *result) {
 	s.pages = u.pages
 	s.members = 0

@@ -44,7 +44,7 @@ type history struct {
 	version    string
 	generation int64
 	status     fingerprint
-	// changedAt is when the object was first seen, or last changed by somebody else.
+	// changedAt is when the object was first seen, or last changed by another writer.
 	changedAt time.Time
 	// usedAt is when the Guard was last asked about the object.
 	usedAt time.Time
@@ -58,7 +58,7 @@ type history struct {
 	hold hold
 }
 
-// see notes a version of the object, and reports whether somebody else has changed its status.
+// see notes a version of the object, and reports whether another writer has changed its status.
 func (h *history) see(o Object, now time.Time) (statusChanged bool) {
 	h.usedAt = now
 	if order, err := resourceversion.CompareResourceVersion(o.Version, h.version); err == nil && order <= 0 {
@@ -80,7 +80,7 @@ func (h *history) wrote(o Object) {
 	h.wroteLast = true
 }
 
-// contested notes that somebody else has changed the status of an object which needs no provider. It
+// contested notes that another writer has changed the status of an object which needs no provider. It
 // reports whether to give way, which takes limit overwrites the first time.
 func (h *history) contested(limit int, now time.Time) bool {
 	overwritten := h.wroteLast

@@ -76,7 +76,8 @@ type Intervals struct {
 	Drain time.Duration
 }
 
-// Reconciler reconciles Proxies. Metrics, Overlap and the functions are optional, and all other fields are required.
+// Reconciler reconciles Proxies. Metrics, Overlap and the functions are optional, and all other
+// fields are required.
 type Reconciler struct {
 	// AllowTenantTrust is true if the operator honors the CA certificates that users set in a Proxy's spec.endpoint.siteCA.
 	AllowTenantTrust bool

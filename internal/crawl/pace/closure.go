@@ -10,9 +10,11 @@ import (
 const LongClosure = 90 * time.Second
 
 const (
-	// pagesBeforeClosure is how many pages of each exit must precede a costly closure. An overload closes the exits after fewer.
+	// pagesBeforeClosure is how many pages of each exit must precede a costly closure. An overload
+	// closes the exits after fewer.
 	pagesBeforeClosure = 8
-	// clearlyMorePages is the factor by which one run of pages must exceed another to show that a lower rate has helped.
+	// clearlyMorePages is the factor by which one run of pages must exceed another to show that a
+	// lower rate has helped.
 	clearlyMorePages = 1.2
 )
 
@@ -21,8 +23,9 @@ func (h hold) wasKeptUntil(l gatewayapi.Limit) bool {
 	return h.cost == longClosure && l.Rate < noticeable*h.rate
 }
 
-// ceilingAfter returns where the search after the long closure l ends. If h has only put that closure off, the site has a bucket, whose
-// burst hides too high a rate for long. Small steps would then cost many more closures.
+// ceilingAfter returns where the search after the long closure l ends. If h has only put that
+// closure off, the site has a bucket, whose burst hides too high a rate for long. Small steps would
+// then cost many more closures.
 func (h hold) ceilingAfter(l gatewayapi.Limit, gateways int) float64 {
 	run := runBefore(l)
 	if !h.wasKeptUntil(l) || !h.before.isShorterThan(run) {
@@ -33,8 +36,9 @@ func (h hold) ceilingAfter(l gatewayapi.Limit, gateways int) float64 {
 	return min(belowRateOf(l), max(backOff*refill, backOffAgain*l.Rate))
 }
 
-// isHeldInVain reports whether the site has closed an exit for long again, although the rate was not raised, and after no more pages
-// than the last time. No rate avoids such closures, and each would lower the rate further. e can be nil.
+// isHeldInVain reports whether the site has closed an exit for long again, although the rate was
+// not raised, and after no more pages than the last time. No rate avoids such closures, and each
+// would lower the rate further. e can be nil.
 func (e *estimate) isHeldInVain(l gatewayapi.Limit, now time.Time) bool {
 	if e == nil || l.Punished || l.Quota || l.Isolated || !firstRejection(l, now).After(e.incidentEnds) {
 		return false
@@ -57,7 +61,8 @@ func (r pageRun) isShorterThan(other pageRun) bool {
 	return other.pages > clearlyMorePages*r.pages && other.seconds > r.seconds
 }
 
-// rateBeyond returns the rate of the pages that r has had beyond a shorter run. A burst that both runs have had does not count.
+// rateBeyond returns the rate of the pages that r has had beyond a shorter run. A burst that both
+// runs have had does not count.
 func (r pageRun) rateBeyond(shorter pageRun) float64 {
 	return (r.pages - shorter.pages) / (r.seconds - shorter.seconds)
 }

@@ -216,6 +216,6 @@ func (c *Comparison) exceedsChance(latest sample) bool {
 // expectsChance reports whether the site is known to reject some requests at any rate.
 func (c *Comparison) expectsChance(now time.Time) bool { return now.Before(c.chanceEnds) }
 
-// Confirms reports whether a limit has been met again after a lower rate had worked. The rejections of an overload also cease, but they
-// do not return when the rate rises.
+// Confirms reports whether a limit has been met again after a lower rate had worked. The rejections
+// of an overload also cease, but they do not return when the rate rises.
 func (c *Comparison) Confirms() bool { return c.confirmed }

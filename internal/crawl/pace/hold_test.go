@@ -12,7 +12,8 @@ func closure(rate float64, pages int, seconds gatewayapi.Millis) gatewayapi.Limi
 	return gatewayapi.Limit{Rate: rate, Accepted: pages, Span: 1000 * seconds, Pause: 300_000, Cycle: 1000*seconds + 300_000, Announced: true}
 }
 
-// usedUp is a stated quota that has allowed so many pages in the cycle, and was closed for the last seconds of that.
+// usedUp is a stated quota that has allowed so many pages in the cycle, and was closed for the last
+// seconds of that.
 func usedUp(rate float64, pages int, cycle, closed gatewayapi.Millis) gatewayapi.Limit {
 	return gatewayapi.Limit{
 		Quota: true, Rate: rate, Accepted: pages, Span: 1000 * (cycle - closed), Pause: 1000 * closed, Cycle: 1000 * cycle, Announced: true,

@@ -11,9 +11,11 @@ const (
 	quotaShare = 0.95
 	// shortestQuota is the shortest period that shows a quota, because stated ends are rounded to seconds.
 	shortestQuota = 5 * time.Second
-	// smallestQuota is in pages of each exit. A sliding window or a bucket can be used up again after fewer, whatever its size.
+	// smallestQuota is in pages of each exit. A sliding window or a bucket can be used up again
+	// after fewer, whatever its size.
 	smallestQuota = 3
-	// briefClosure is the part of a cycle below which a closure shows that the rate was only a little too high, or has long been right.
+	// briefClosure is the part of a cycle below which a closure shows that the rate was only a
+	// little too high, or has long been right.
 	briefClosure = 0.1
 	// Two measurements of a quota agree if neither exceeds the other by more than this factor.
 	quotaTolerance = 1.25
@@ -49,8 +51,8 @@ func (q *quotaRates) add(l gatewayapi.Limit, m measurement, now time.Time) {
 	q.reportedAt = now
 }
 
-// isInDoubt reports whether the last two rates disagree. A rate is too low if it covers several periods in which a guess has risen, or
-// only a part of a sliding window.
+// isInDoubt reports whether the last two rates disagree. A rate is too low if it covers several
+// periods in which a guess has risen, or only a part of a sliding window.
 func (q *quotaRates) isInDoubt() bool {
 	return q.earlier > 0 && max(q.latest/q.earlier, q.earlier/q.latest) > quotaTolerance
 }

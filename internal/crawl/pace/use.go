@@ -23,8 +23,9 @@ func (u *use) add(now time.Time) {
 	u.peak = max(u.peak, u.turns)
 }
 
-// reportedRate returns the rate for users, or 0. Requests that arrive together wait for a moment at any rate, so a rate can rise far beyond
-// what the crawl sends. The site has never accepted such a rate, and it paces nothing. e can be nil.
+// reportedRate returns the rate for users, or 0. Requests that arrive together wait for a moment at
+// any rate, so a rate can rise far beyond what the crawl sends. The site has never accepted such a
+// rate, and it paces nothing. e can be nil.
 func (e *estimate) reportedRate() float64 {
 	if e == nil || e.rate() > unusedFactor*max(e.base, float64(e.use.peak)) {
 		return 0

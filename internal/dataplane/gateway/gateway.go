@@ -184,7 +184,8 @@ type Gateway struct {
 	runs     *runs.Registry
 	reporter *reporter
 
-	// budgetsSet asks for Budgets to be enforced, and queries are the operator's, for recent requests and usable exits.
+	// budgetsSet asks for Budgets to be enforced, and queries are the operator's, for recent
+	// requests and usable exits.
 	budgetsSet timing.Signal
 	queries    chan gatewayapi.RecentQuery
 }

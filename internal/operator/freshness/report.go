@@ -16,7 +16,7 @@ const (
 )
 
 // Report logs each kind that stays stale, and its recovery, until ctx ends. effect says what the
-// operator does not do while a kind is stale. A denied kind is logged by whoever watches it.
+// operator does not do while a kind is stale. A denied kind is logged by its own watcher.
 func (t *Tracker) Report(ctx context.Context, log logr.Logger, effect func(kind string) string) {
 	poll := time.NewTicker(reportPoll)
 	defer poll.Stop()

@@ -168,7 +168,8 @@ func (h *Host) NoteLackOfExits(now time.Time) {
 	}
 }
 
-// LacksExits reports whether a request has just had such a wait. The queue itself is empty whenever every client has got its turn.
+// LacksExits reports whether a request has just had such a wait. The queue itself is empty whenever
+// every client has got its turn.
 func (h *Host) LacksExits(now time.Time) bool { return h != nil && now.Sub(h.lackedExits) < lackMemory }
 
 // IsStillCrawled reports whether a new exit would get requests for h, of which so many wait now. A small host is usually done by then.

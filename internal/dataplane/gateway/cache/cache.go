@@ -2,9 +2,10 @@
 // in RFC 9111, except that it ignores a request's no-cache, which Playwright sends with every request. A response that is not fresh
 // is revalidated through the exit of each request.
 //
-// The Stage decides by the rules in request.go and response.go. A body is copied on its way to the first client (recording.go), kept in
-// the store (store.go), and replayed from there (entry.go) to the visitors that audience.go allows. revalidate.go sends the conditions of
-// validator.go. For clients without the cache, estimate.go counts what the fresh responses would have saved.
+// The Stage decides by the rules in request.go and response.go. A body is copied on its way to the
+// first client (recording.go), kept in the store (store.go), and replayed from there (entry.go) to
+// the visitors that audience.go allows. revalidate.go sends the conditions of validator.go. For
+// clients without the cache, estimate.go counts what the fresh responses would have saved.
 package cache
 
 import (
