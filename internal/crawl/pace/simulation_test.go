@@ -107,7 +107,7 @@ type crawler struct {
 	// busy is until when it waits for a response or a pause. Its turn is at sendAt through exit, which is -1 if it has none.
 	busy, sendAt time.Duration
 	exit         int
-	rejections   []*blocks.Case
+	rejections   []*blocks.RejectedTry
 	request      retry.State
 }
 
@@ -152,7 +152,7 @@ func (w *world) run(d time.Duration) tally {
 func exitOf(n int) blocks.Exit { return blocks.Exit{ID: strconv.Itoa(n), GroupSize: 8} }
 
 func (w *world) open(g *replica, exit int) bool {
-	return g.known.Standing(exitOf(exit), w.time()).Access == blocks.Open
+	return g.known.Availability(exitOf(exit), w.time()).Access == blocks.Open
 }
 
 func (w *world) ask(g *replica) {
@@ -210,7 +210,7 @@ func (w *world) send(g *replica, c *crawler) {
 	}
 	c.busy = w.now + 2*tick
 	w.arrivals = append(w.arrivals, w.now)
-	if g.known.Standing(exitOf(exit), w.time()).Test {
+	if g.known.Availability(exitOf(exit), w.time()).Test {
 		w.observe(g, blocks.Sending{Exit: exitOf(exit)})
 	}
 	request := blocks.Request{Exit: exitOf(exit), Origin: blocks.Origin{ControlPath: "/"}, Sent: w.time(), Earlier: c.rejections}
@@ -230,12 +230,12 @@ func (w *world) send(g *replica, c *crawler) {
 	c.rejections = append(c.rejections, r)
 	c.request.Request = retry.Request{Mode: retry.InspectedInTunnel, Repeat: retry.Always, Page: exits.Page{Deadline: w.time().Add(time.Hour)}}
 	var next retry.Action
-	c.request, next = retry.Decide(c.request, retry.Event{Kind: retry.Judged, Explanation: exits.Explanation{Judgement: r.Judgement}, MaxTries: site.DefaultMaxTries, Now: w.time()})
+	c.request, next = retry.Decide(c.request, retry.Event{Kind: retry.Judged, Explanation: exits.Explanation{Diagnosis: r.Diagnosis}, MaxTries: site.DefaultMaxTries, Now: w.time()})
 	c.busy = max(c.busy, next.NotBefore.Sub(epoch))
 }
 
 func limited(retryAfter time.Duration) site.Sign {
-	return site.Sign{Outcome: site.Limited, NamesEnd: retryAfter > 0}
+	return site.Sign{Outcome: site.Limited, HasRetryAfter: retryAfter > 0}
 }
 
 func (w *world) observe(g *replica, event blocks.Event) {

@@ -14,7 +14,7 @@ const largePage = 16 << 10
 type Summary struct {
 	Classification
 	Sign
-	// Grade, Static and Large are set if the outcome is Normal, and RetryAfter with NamesEnd.
+	// Grade, Static and Large are set if the outcome is Normal, and RetryAfter with HasRetryAfter.
 	Grade         Grade
 	Static, Large bool
 	RetryAfter    time.Duration
@@ -33,8 +33,8 @@ type Sign struct {
 	Final bool `json:"final,omitzero"`
 	// Temporary says that a Site's rule or a used-up quota shows a limit, which is never a ban.
 	Temporary bool `json:"temporary,omitzero"`
-	// NamesEnd says that the response has stated for how long to wait.
-	NamesEnd bool `json:"namesEnd,omitzero"`
+	// HasRetryAfter says that the response has stated for how long to wait.
+	HasRetryAfter bool `json:"namesEnd,omitzero"`
 	// Quota says that the response has also stated that a quota is used up.
 	Quota bool `json:"quota,omitzero"`
 	// NeedsGET says that the response to a HEAD may not show the sign.
@@ -112,8 +112,8 @@ func (s Site) Summarize(path string, response *message.Response, now time.Time) 
 	case Limited, Refused, Failed:
 		if !summary.Final {
 			summary.RetryAfter = plausibleEnd(&response.Head, now)
-			summary.NamesEnd = summary.RetryAfter > 0
-			summary.Quota = summary.NamesEnd && quotaUsedUp(&response.Head)
+			summary.HasRetryAfter = summary.RetryAfter > 0
+			summary.Quota = summary.HasRetryAfter && quotaUsedUp(&response.Head)
 		}
 	default:
 	}

@@ -37,7 +37,7 @@ func TestRelay_PassesBoundedListsToTheOtherGatewaysWhileTheyAreRecent(t *testing
 
 func TestRelay_DropsOversizedFactsAboutSites(t *testing.T) {
 	f := newFixture(t, withGateways)
-	fact := gatewayapi.SiteFact{Sign: site.Sign{Outcome: site.Limited, Name: "429", NamesEnd: true}, Meaning: "limit"}
+	fact := gatewayapi.SiteFact{Sign: site.Sign{Outcome: site.Limited, Name: "429", HasRetryAfter: true}, Meaning: "limit"}
 	f.reportAs(t, "g", gatewayapi.Report{Rejecting: []gatewayapi.RejectingSite{
 		{Site: "many.example", Facts: make([]gatewayapi.SiteFact, gatewayapi.MaxSiteFacts+1)},
 		{Site: "long.example", Facts: []gatewayapi.SiteFact{{Meaning: strings.Repeat("x", 1000)}}},

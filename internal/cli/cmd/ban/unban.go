@@ -32,7 +32,7 @@ func NewUnban(f *factory.Factory) *cobra.Command {
 		Use:   "unban [PROXY | EXIT-ADDRESS]",
 		Short: "End cooldowns",
 		Long: `End the cooldowns of one exit, those for one site, or those of one exit for one
-site. Gateways also try the exits again that they have set aside, and the pools
+site. Gateways also try the exits again that they have quarantined, and the pools
 and lists that the site has blocked. With --target, the rate that was learned
 for the site is forgotten, and the warning of an unknown block page ends.`,
 		Example: `  epx unban 203.0.113.9

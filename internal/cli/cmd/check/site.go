@@ -132,7 +132,7 @@ func (p *sitePage) judge(r *health.Response, result health.Result) visit {
 		v.Result = siteError
 		v.Cause = causeOf(result)
 	}
-	if summary.NamesEnd {
+	if summary.HasRetryAfter {
 		v.Cause += fmt.Sprintf("; the site asks to wait %s", summary.RetryAfter.Round(time.Second))
 	}
 	return v

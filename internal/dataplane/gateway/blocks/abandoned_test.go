@@ -27,7 +27,7 @@ func TestARequestWhoseClientHasLeftShowsALimitIfNothingElseIsLikely(t *testing.T
 			s.reply(proxyFails, toControls)
 			page := s.request("", withLogin(c.login))
 			page.meet(c.response, exitA)
-			s.observe(blocks.GivenBack{Rejections: page.Earlier, ClientLeft: true})
+			s.observe(blocks.GaveUp{Rejections: page.Earlier, ClientLeft: true})
 			s.wait(time.Second)
 			s.warmUp(exitA)
 			wantEffects[blocks.LearnRate](s, c.rates)

@@ -27,20 +27,20 @@ const (
 )
 
 // approachFor chooses the cheapest approach that r allows. Control requests use up a tight limit, and many are rejected themselves.
-func (j judge) approachFor(r *Case, x *exit, g *group) approach {
+func (j judge) approachFor(r *RejectedTry, x *exit, g *group) approach {
 	t := traitsOf(r.Sign)
 	saysLimit := r.Sign.Outcome == site.Limited
 	knownLimit := j.knows(meansLimit, r.Sign)
 	mayBeLogin := r.Login != 0 && !knownLimit
 	oftenPasses := knownLimit || saysLimit || t.oftenChance
 	switch {
-	case r.BestEffort, r.Origin.NoControls && r.Sign.NamesEnd, r.Corroborated:
+	case r.BestEffort, r.Origin.NoControls && r.Sign.HasRetryAfter, r.Corroborated:
 		// The request needs or must cause no control, but a limit still binds its exit.
 		return neverAsk
 	case j.mayNeverWork(r.Sign):
 		// No page is known that could be the control. A pause would make each URL of a dead host use up its whole wait.
 		return guess
-	case r.NeedsProof && !x.incident.isProven():
+	case r.NeedsProof && !x.episode.isProven():
 		// Without a control, the request would be given back although its exit may be the cause.
 		return insist
 	case j.needsNoControl(r, x):
@@ -57,7 +57,7 @@ func (j judge) approachFor(r *Case, x *exit, g *group) approach {
 	case r.hasNoGuessLeft(), !knownLimit && r.isDueForControl():
 		// The URL must be judged before it pauses further exits, or is given back.
 		return ask
-	case x.Disposable && !x.served && r.keepsFailing():
+	case x.Rotating && !x.served && r.keepsFailing():
 		// A vendor has a new ID for each try, so the exits would get the blame for ever.
 		return ask
 	case j.retriesAreInVain(r) && r.isSuspect():
@@ -69,7 +69,7 @@ func (j judge) approachFor(r *Case, x *exit, g *group) approach {
 	case mayBeLogin && x.served && j.frequency(r.Sign) != rarely:
 		// Only a control tells the login from the exit.
 		return ask
-	case r.isSuspect() && !r.Sign.NamesEnd && x.served && oftenPasses:
+	case r.isSuspect() && !r.Sign.HasRetryAfter && x.served && oftenPasses:
 		// The URL is the likelier cause, so it must not pause an exit that works.
 		return guess
 	case knownLimit, saysLimit && r.Login == 0, g.phase == open:
@@ -87,11 +87,11 @@ func (j judge) mayNeverWork(sign site.Sign) bool {
 	if j.site.history.hasServed() {
 		return false
 	}
-	isBroken := sign.Outcome == site.Failed && !sign.NamesEnd
+	isBroken := sign.Outcome == site.Failed && !sign.HasRetryAfter
 	return isBroken || sign.Outcome == site.Unreachable
 }
 
-// losesExitAtOnce reports whether x would be banned, dropped or set aside without a pause if it is the cause of sign.
+// losesExitAtOnce reports whether x would be banned, dropped or quarantined without a pause if it is the cause of sign.
 func (j judge) losesExitAtOnce(sign site.Sign, x *exit) bool {
 	if sign.Final || x.role != noRole {
 		return true
@@ -99,27 +99,27 @@ func (j judge) losesExitAtOnce(sign site.Sign, x *exit) bool {
 	if j.knows(meansLimit, sign) {
 		return false
 	}
-	knownBan := traitsOf(sign).mostlyBans && j.knows(addressIsKey, sign)
-	refusedID := x.Disposable && sign.Outcome == site.Refused
+	knownBan := traitsOf(sign).mostlyBans && j.knows(bansByAddress, sign)
+	refusedID := x.Rotating && sign.Outcome == site.Refused
 	return knownBan || refusedID
 }
 
 // hasNoGuessLeft reports whether too many rejections of the request have gone without a control. One that has paused an exit for long is enough.
-func (r *Case) hasNoGuessLeft() bool {
+func (r *RejectedTry) hasNoGuessLeft() bool {
 	doubts, longEnds := r.doubts()
 	repeatsLongEnd := longEnds > 0 && r.RetryAfter >= longEnd
 	return doubts >= r.Guesses || repeatsLongEnd
 }
 
 // approachForTest is approachFor if r has tested a paused exit. If every client holds a URL that never works, only a control can clear the exit.
-func (j judge) approachForTest(r *Case, x *exit) approach {
+func (j judge) approachForTest(r *RejectedTry, x *exit) approach {
 	doubts, _ := r.doubts()
-	isNewSign := r.Sign.Outcome != x.streak.sign.Outcome || r.Sign.Name != x.streak.sign.Name
+	isNewSign := r.Sign.Outcome != x.rejectionRun.sign.Outcome || r.Sign.Name != x.rejectionRun.sign.Name
 	switch {
 	case isNewSign, r.isDueForControl(), r.isSuspect() && doubts > 1:
 		// The sign is new, or the URL keeps failing.
 		return ask
-	case r.Sign.NamesEnd:
+	case r.Sign.HasRetryAfter:
 		// The site has asked to be left alone.
 		return presume
 	case r.isSuspect(), x.served && j.knows(meansBadURL, r.Sign), x.served && r.keepsTesting(x):
@@ -130,20 +130,20 @@ func (j judge) approachForTest(r *Case, x *exit) approach {
 }
 
 // keepsTesting reports whether the request has tested x both before and after a long pause, as that of a session does.
-func (r *Case) keepsTesting(x *exit) bool {
-	return x.streak.pauses >= len(pauses) && len(r.Earlier) > 0 && r.Earlier[len(r.Earlier)-1].incident == x.incident
+func (r *RejectedTry) keepsTesting(x *exit) bool {
+	return x.rejectionRun.pauses >= len(pauses) && len(r.Earlier) > 0 && r.Earlier[len(r.Earlier)-1].episode == x.episode
 }
 
 // isDueForControl reports whether the URL of r should be checked because of a stated end, which pauses each exit that the request tries.
-func (r *Case) isDueForControl() bool {
-	if !r.Sign.NamesEnd {
+func (r *RejectedTry) isDueForControl() bool {
+	if !r.Sign.HasRetryAfter {
 		return false
 	}
 	return !r.isFirst() || r.isFourthTry()
 }
 
 // isFourthTry picks the tries that get a control although their cause seems to be known.
-func (r *Case) isFourthTry() bool { return len(r.Earlier)%4 == 3 }
+func (r *RejectedTry) isFourthTry() bool { return len(r.Earlier)%4 == 3 }
 
 // keepsFailing reports whether the URL of r is due for a control although it has met only exits that were never served.
-func (r *Case) keepsFailing() bool { return !r.isFirst() || len(r.Earlier)%3 == 2 }
+func (r *RejectedTry) keepsFailing() bool { return !r.isFirst() || len(r.Earlier)%3 == 2 }

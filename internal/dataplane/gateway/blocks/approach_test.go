@@ -12,7 +12,7 @@ type scene struct {
 	moment
 	exit      *exit
 	group     *group
-	rejection *Case
+	rejection *RejectedTry
 }
 
 func newScene(sign site.Sign) scene {
@@ -20,34 +20,34 @@ func newScene(sign site.Sign) scene {
 	s.history.first = at(-60)
 	x := &exit{Exit: Exit{ID: "a"}, exitState: exitState{phase: working, served: true, servedPage: true}}
 	s.exits[x.ID] = x
-	return scene{moment{s, at(2)}, x, &group{}, &Case{Rejection: Rejection{Sign: sign, Guesses: 3}}}
+	return scene{moment{s, at(2)}, x, &group{}, &RejectedTry{Rejection: Rejection{Sign: sign, Guesses: 3}}}
 }
 
 func TestTheCheapestApproachIsChosenThatIsSafe(t *testing.T) {
 	type given []func(scene)
 	known := func(f fact) func(scene) { return func(s scene) { s.learn(f, s.rejection.Sign) } }
 	in := func(p phase) func(scene) {
-		return func(s scene) { s.exit.phase, s.exit.streak = p, streak{sign: s.rejection.Sign} }
+		return func(s scene) { s.exit.phase, s.exit.rejectionRun = p, rejectionRun{sign: s.rejection.Sign} }
 	}
 	rejectedBefore := func(s scene) {
-		s.rejection.Earlier = append(s.rejection.Earlier, Settled(Rejection{Sign: s.rejection.Sign, RetryAfter: s.rejection.RetryAfter}, Judgement{Verdict: Guessed}))
+		s.rejection.Earlier = append(s.rejection.Earlier, Settled(Rejection{Sign: s.rejection.Sign, RetryAfter: s.rejection.RetryAfter}, Diagnosis{Verdict: ProbablyOccasional}))
 	}
 	longEnd := func(s scene) { s.rejection.RetryAfter = time.Minute }
-	newID := func(s scene) { *s.exit = exit{Exit: Exit{Disposable: true}} }
+	newID := func(s scene) { *s.exit = exit{Exit: Exit{Rotating: true}} }
 	inVain := func(s scene) {
 		s.site.badURLs.inVain = map[principalSign]int{s.rejection.principalSign(): urlsToDoubtRetries}
 	}
 	metPausedExit := func(s scene) {
-		earlier := Settled(Rejection{Sign: s.rejection.Sign}, Judgement{Verdict: Paused})
+		earlier := Settled(Rejection{Sign: s.rejection.Sign}, Diagnosis{Verdict: Paused})
 		s.rejection.Earlier = append(s.rejection.Earlier, earlier)
 	}
 	blamedBefore := func(s scene) {
-		earlier := Settled(Rejection{Sign: s.rejection.Sign}, Judgement{Verdict: Occasional})
+		earlier := Settled(Rejection{Sign: s.rejection.Sign}, Diagnosis{Verdict: Occasional})
 		earlier.blamed = true
 		s.rejection.Earlier = append(s.rejection.Earlier, earlier)
 	}
 	strayError := func(s scene) {
-		s.rejection.Earlier = append(s.rejection.Earlier, Settled(Rejection{Sign: badGateway}, Judgement{Verdict: Guessed}))
+		s.rejection.Earlier = append(s.rejection.Earlier, Settled(Rejection{Sign: badGateway}, Diagnosis{Verdict: ProbablyOccasional}))
 	}
 	lastTry := func(s scene) { s.rejection.Guesses = 0 }
 	oneTry := func(s scene) { s.rejection.Origin.NoControls = true }
@@ -58,18 +58,18 @@ func TestTheCheapestApproachIsChosenThatIsSafe(t *testing.T) {
 	deadHost := func(s scene) { s.site.history = history{} }
 	allFail := func(s scene) { s.group.phase = open }
 	neverServed := func(s scene) { s.exit.served = false }
-	vendorsID := func(s scene) { s.exit.Disposable = true }
-	proven := func(s scene) { s.exit.incident = &incident{proven: 1} }
+	vendorsID := func(s scene) { s.exit.Rotating = true }
+	proven := func(s scene) { s.exit.episode = &episode{proven: 1} }
 	pausedLong := func(s scene) {
 		in(paused)(s)
-		s.exit.streak.pauses = len(pauses)
+		s.exit.rejectionRun.pauses = len(pauses)
 	}
 	testedBefore := func(s scene) {
 		metPausedExit(s)
 		proven(s)
-		s.rejection.Earlier[0].incident = s.exit.incident
+		s.rejection.Earlier[0].episode = s.exit.episode
 	}
-	maintenance := site.Sign{Outcome: site.Failed, Name: "503", NamesEnd: true}
+	maintenance := site.Sign{Outcome: site.Failed, Name: "503", HasRetryAfter: true}
 	quotaUsedUp := site.Sign{Outcome: site.Limited, Name: "403", Temporary: true}
 	for _, c := range []struct {
 		name  string
@@ -105,8 +105,8 @@ func TestTheCheapestApproachIsChosenThatIsSafe(t *testing.T) {
 
 		// A mistake would cost an exit.
 		{"a reset at a site without a firewall", site.Reset, nil, guess},
-		{"a reset at a site whose firewall has just banned an exit", site.Reset, given{known(addressIsKey)}, ask},
-		{"a 429 must last, even after a ban with that status", tooMany, given{known(addressIsKey)}, presume},
+		{"a reset at a site whose firewall has just banned an exit", site.Reset, given{known(bansByAddress)}, ask},
+		{"a 429 must last, even after a ban with that status", tooMany, given{known(bansByAddress)}, presume},
 		{"a refused ID is dropped, even while all are refused", forbidden, given{vendorsID, allFail}, ask},
 		{"a refused member of a pool is only paused then", forbidden, given{allFail}, presume},
 		{"the trial of a blocked group", tooMany, given{func(s scene) { s.exit.role = timedTrial }}, ask},
@@ -195,7 +195,7 @@ func TestRequestsWaitForTheFirstTestOfAnExitOnlyIfMostOfItsGroupIsPaused(t *test
 		}
 		tested := Exit{ID: "a", GroupSize: c.groupSize}
 		s.Observe(Sending{Exit: tested}, at(1))
-		if got := s.Standing(tested, at(1)).Access; got != c.want {
+		if got := s.Availability(tested, at(1)).Access; got != c.want {
 			t.Errorf("with %d of %d exits paused, the access is %d, want %d", len(c.paused), c.groupSize, got, c.want)
 		}
 	}

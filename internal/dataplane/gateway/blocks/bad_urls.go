@@ -26,7 +26,7 @@ type principalSign struct {
 	sign      site.Sign
 }
 
-func (r *Case) principalSign() principalSign { return principalSign{r.Origin.Principal, r.Sign} }
+func (r *RejectedTry) principalSign() principalSign { return principalSign{r.Origin.Principal, r.Sign} }
 
 type badURL struct {
 	principal   string
@@ -38,7 +38,7 @@ func badURLOf(r *Request, sign site.Sign) badURL {
 	return badURL{principal: r.Origin.Principal, hash: r.hash() + maphash.String(urlSeed, r.Origin.Host), login: r.Login, sign: sign}
 }
 
-func (b *badURLs) add(r *Case) {
+func (b *badURLs) add(r *RejectedTry) {
 	if b.has(r) {
 		return
 	}
@@ -50,7 +50,7 @@ func (b *badURLs) add(r *Case) {
 	b.inVain[r.principalSign()]++
 }
 
-func (b *badURLs) has(r *Case) bool {
+func (b *badURLs) has(r *RejectedTry) bool {
 	return slices.Contains(b.recent, badURLOf(&r.Request, r.Sign))
 }
 
@@ -70,15 +70,15 @@ func (b *badURLs) served(r *Request) {
 
 // isClientsRetry reports whether r only repeats a URL that was just given back. The client's retries and the gateway's would multiply, and
 // such a URL would pause one exit after the other. A stated end still binds, and a refusal has its own small number of tries.
-func (j judge) isClientsRetry(r *Case, x *exit) bool {
+func (j judge) isClientsRetry(r *RejectedTry, x *exit) bool {
 	isError := r.Sign.Outcome == site.Failed || r.Sign.Outcome == site.Limited
-	return isError && !r.Sign.NamesEnd && x.served && j.knows(meansBadURL, r.Sign) && j.site.badURLs.has(r)
+	return isError && !r.Sign.HasRetryAfter && x.served && j.knows(meansBadURL, r.Sign) && j.site.badURLs.has(r)
 }
 
 // retriesAreInVain reports whether the sign of r has lately meant a bad URL, and nothing else.
-func (j judge) retriesAreInVain(r *Case) bool {
+func (j judge) retriesAreInVain(r *RejectedTry) bool {
 	hasOtherMeaning := j.knows(meansChance, r.Sign) || j.knows(meansLimit, r.Sign) || j.site.Logins.limitedBy(r)
-	if hasOtherMeaning || r.Sign.NamesEnd || !j.knows(meansBadURL, r.Sign) {
+	if hasOtherMeaning || r.Sign.HasRetryAfter || !j.knows(meansBadURL, r.Sign) {
 		return false
 	}
 	// A limit that has just begun shows in the number of rejections, before any retry could succeed.

@@ -71,7 +71,7 @@ func TestURLsGetTwoTriesOnceRetriesHaveNeverHelped(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		response  site.Summary
-		givenBack int
+		gaveUp    int
 		meanwhile func(s *story)
 		final     bool
 	}{
@@ -93,7 +93,7 @@ func TestURLsGetTwoTriesOnceRetriesHaveNeverHelped(t *testing.T) {
 		{"no control shows that the exit works", status503, 3, func(s *story) { s.reply(proxyFails, toControls) }, false},
 	} {
 		tell(t, c.name, func(s *story) {
-			giveBackURLs(s, c.givenBack, c.response)
+			giveBackURLs(s, c.gaveUp, c.response)
 			if c.meanwhile != nil {
 				c.meanwhile(s)
 			}

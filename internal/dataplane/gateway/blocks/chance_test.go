@@ -22,7 +22,7 @@ func TestRefusalsDuringAUselessControlBlameTheExitOnlyIfNoPageCameBetweenThem(t 
 			s.reply(status503, toControls)
 			s.holdsControls = true
 			s.get(a, "/refused")
-			var pageArrives func() *blocks.Case
+			var pageArrives func() *blocks.RejectedTry
 			if c.servesPage {
 				pageArrives = s.request("").send(a)
 			}

@@ -27,7 +27,7 @@ type Check struct {
 	// trusted says that the control, in the form in which it is sent, has shown the exit to be the cause. Its success then clears the exit.
 	trusted bool
 	// waiting has the rejections that wait for the answer. The first has caused the check.
-	waiting []*Case
+	waiting []*RejectedTry
 	// lacksControl says that the site serves requests like the rejected one, and that none of them can be a control.
 	lacksControl bool
 	// erred says that a control which usually works has got an error of the site.
@@ -105,7 +105,7 @@ func (q *Check) sign(x *exit) site.Sign {
 	if len(q.waiting) > 0 {
 		return q.waiting[0].Sign
 	}
-	return x.streak.sign
+	return x.rejectionRun.sign
 }
 
 // answer is what a control request shows about a rejection.

@@ -50,7 +50,7 @@ func TestWhatTheControlOfAnExitThatHasWorkedShows(t *testing.T) {
 			}
 			got := s.meet(c.response, exitA, append(c.options, noGuess)...)
 			s.wantVerdict(got, c.verdict)
-			wantEqual(s, "unproven", got.Unproven, c.unproven)
+			wantEqual(s, "unproven", got.ExitNotCleared, c.unproven)
 			s.wantAccess(exitA, c.access)
 		})
 	}
@@ -61,7 +61,7 @@ func TestAnImageClearsAnExitOfAServerError(t *testing.T) {
 	s.reply(okFile, under("/a.png"))
 	s.get(exitA, "/a.png")
 	wantControlFor(s, status502, exitA, "/a.png?_")
-	s.wantVerdict(s.meet(status502, exitA), blocks.Guessed)
+	s.wantVerdict(s.meet(status502, exitA), blocks.ProbablyOccasional)
 }
 
 func TestASecondControlIsSentOnlyIfAMistakeWouldBeCostly(t *testing.T) {

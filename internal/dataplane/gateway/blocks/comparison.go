@@ -71,7 +71,7 @@ func (c *comparison) addPage(sent time.Time) {
 
 // addPause takes a member of the group that has just been paused.
 func (c *comparison) addPause(x *exit, now time.Time) {
-	if x.ID == c.newExit && looksAlike(x.streak.sign, c.sign) {
+	if x.ID == c.newExit && looksAlike(x.rejectionRun.sign, c.sign) {
 		c.pausedAt = cmp.Or(c.pausedAt, now)
 	}
 }

@@ -25,7 +25,7 @@ const (
 
 // grounds is what is known about the sign of a finding.
 type grounds struct {
-	tally
+	counters
 	sign site.Sign
 	// hasEnded says that an exit which was rejected with the sign has worked again by itself.
 	hasEnded bool
@@ -49,7 +49,7 @@ var needs = map[gatewayapi.Conclusion]func(g grounds) confidence{
 	gatewayapi.Failing: func(g grounds) confidence { return certainIf(g.sign.Outcome != site.Unreachable) },
 	// The sign may be that of exits which never work, or of forbidden URLs. Chance alone can pause one or two exits for seconds.
 	gatewayapi.Recovered: func(g grounds) confidence {
-		return certainIf(g.comebacks > 0 && g.givenBack == 0 && g.controlsPassed < several && !g.hasOtherLimit)
+		return certainIf(g.comebacks > 0 && g.gaveUp == 0 && g.controlsPassed < several && !g.hasOtherLimit)
 	},
 	gatewayapi.Limits: limitConfidence,
 	gatewayapi.Bans:   banConfidence,
@@ -60,7 +60,7 @@ var needs = map[gatewayapi.Conclusion]func(g grounds) confidence{
 		return certainIf(g.soundBans >= bansForFirewall && !g.hasEnded)
 	},
 	// A control can get past a limit that the request has met.
-	gatewayapi.Forbids: func(g grounds) confidence { return certainIf(g.givenBack > 0 && !g.hasEnded && g.urlsWorked == 0) },
+	gatewayapi.Forbids: func(g grounds) confidence { return certainIf(g.gaveUp > 0 && !g.hasEnded && g.urlsWorked == 0) },
 	gatewayapi.Errs:    errorConfidence,
 	// A control has no credentials, so a controlPath explains nothing about a login that is known to be limited.
 	gatewayapi.NoControl: func(g grounds) confidence {
@@ -89,7 +89,7 @@ func banConfidence(g grounds) confidence {
 func limitConfidence(g grounds) confidence {
 	if g.onLogin {
 		controlsPass := g.controlsPassed >= controlsForLogin && g.controlsRejected == 0
-		return certainIf(controlsPass && g.urlsWorked >= several && g.givenBack == 0 && !g.meansLimit)
+		return certainIf(controlsPass && g.urlsWorked >= several && g.gaveUp == 0 && !g.meansLimit)
 	}
 	if g.sign.Temporary || announcesLimit(g.sign) { // the user or the site has said so
 		return certain
@@ -106,7 +106,7 @@ func errorConfidence(g grounds) confidence {
 	case !MayBeBan(g.sign):
 		return certain
 	}
-	return certainIf(g.givenBack > 0 && g.urlsWorked == 0 && !g.hasEnded)
+	return certainIf(g.gaveUp > 0 && g.urlsWorked == 0 && !g.hasEnded)
 }
 
 func confidenceOf(c gatewayapi.Conclusion, g grounds) confidence {
@@ -120,8 +120,8 @@ func confidenceOf(c gatewayapi.Conclusion, g grounds) confidence {
 func groundsOf(s *Site, sign site.Sign, now time.Time) grounds {
 	onLogin := s.Logins.areLimitedWith(sign)
 	g := grounds{
-		tally: s.tallies.get(sign, now), sign: sign, hasEnded: s.facts.haveEnded(sign, now), onLogin: onLogin || s.Scope.IsCredentials,
-		hadOutage: s.history.outages > 0 || s.history.trouble.paused != site.Sign{},
+		counters: s.countersBySign.get(sign, now), sign: sign, hasEnded: s.facts.haveEnded(sign, now), onLogin: onLogin || s.Scope.IsCredentials,
+		hadOutage: s.history.outages > 0 || s.history.suspectedOutage.paused != site.Sign{},
 	}
 	g.rateHelps = g.comparison.Confirms()
 	for key, until := range s.facts {

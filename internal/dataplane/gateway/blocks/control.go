@@ -258,7 +258,7 @@ func (b *controlBook) learn(a Audience, e Exit, offer Control, now time.Time) {
 		return
 	}
 	b.offered = 0
-	if best := b.keepBest(a, offer, now); hasQuery(best.Path) && !e.Disposable {
+	if best := b.keepBest(a, offer, now); hasQuery(best.Path) && !e.Rotating {
 		a.exit = e.ID
 		b.keepBest(a, offer, now)
 	}
@@ -336,7 +336,7 @@ func (b *controlBook) find(origin Origin, e Exit, now time.Time) Control {
 	a := origin.Audience
 	common := cmp.Or(b.byAudience.Get(a), &controlState{})
 	c := b.usable(a, now)
-	if c == nil || hasQuery(c.Path) && !e.Disposable {
+	if c == nil || hasQuery(c.Path) && !e.Rotating {
 		a.exit = e.ID
 		c = b.usable(a, now)
 	}
@@ -355,7 +355,7 @@ func (b *controlBook) find(origin Origin, e Exit, now time.Time) Control {
 }
 
 // controlFor returns the control for r. A limit may cover only the class of r, so that a page of another class would blame the URL.
-func (m moment) controlFor(r *Case) Control {
+func (m moment) controlFor(r *RejectedTry) Control {
 	narrow := r.Origin
 	narrow.Audience = r.Origin.inClass()
 	control := m.site.controls.find(narrow, r.Exit, m.now)

@@ -30,7 +30,7 @@ func (o *observation) controlled(c *ControlResult) {
 	case q.question == whySilent:
 		o.silenceChecked(x, q, c)
 	case x.check != q: // the exit was unbanned, or the site forgotten
-		o.finish(x, q, Judgement{Verdict: Unknown})
+		o.finish(x, q, Diagnosis{Verdict: Unknown})
 	case x.phase == banned && !s.liftsBan(x, c):
 		o.scheduleTests(x, q, false)
 	default:
@@ -40,7 +40,7 @@ func (o *observation) controlled(c *ControlResult) {
 
 // liftsBan reports whether c shows that the banned exit x works again. Many sites serve static files to the addresses that they refuse.
 func (s *Site) liftsBan(x *exit, c *ControlResult) bool {
-	servedToAnybody := c.Static && !s.guardsStatic && x.streak.sign.Outcome == site.Refused
+	servedToAnybody := c.Static && !s.guardsStatic && x.rejectionRun.sign.Outcome == site.Refused
 	return c.Normal() && !servedToAnybody
 }
 
@@ -54,7 +54,7 @@ func (o *observation) silenceChecked(x *exit, q *Check, c *ControlResult) {
 	if c.Sent.IsZero() || c.Outcome != site.Unreachable || h.first.IsZero() || isJudgedOtherwise || q.Origin.NoLearning {
 		return
 	}
-	h.trouble.since = cmp.Or(h.trouble.since, o.now)
+	h.suspectedOutage.since = cmp.Or(h.suspectedOutage.since, o.now)
 	q.trusted = true
 	since := q.silentSince
 	if x.meter.latest.After(since) || x.meter.warnedAt.After(since) { // the site has responded meanwhile, so that silence had another cause
@@ -66,7 +66,7 @@ func (o *observation) silenceChecked(x *exit, q *Check, c *ControlResult) {
 // answered acts on what a control shows about the rejections of x.
 func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 	s := o.site
-	x.apply(exitEvent{kind: rejectionCounted, incident: &incident{exit: x, began: x.streak.since}})
+	x.apply(exitEvent{kind: rejectionCounted, episode: &episode{exit: x, began: x.rejectionRun.since}})
 	if o.hasMetGuestQuota(x, q, c) {
 		x.guestQuotaEnds = o.now.Add(min(max(c.RetryAfter, shortestGuestPause), longestEnd))
 		o.withoutGuestQuota(x, q)
@@ -78,13 +78,13 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 	}
 	if a == exitRejected || a == askAgain || a == askAsFetched {
 		q.rejected++
-		x.incident.add(c.Sign, c.RetryAfter, o.now)
-		x.incident.prove(c.Sign)
+		x.episode.add(c.Sign, c.RetryAfter, o.now)
+		x.episode.prove(c.Sign)
 		x.apply(exitEvent{kind: controlRejected})
 		if x.served {
-			o.tally(c.Sign).controlsRejected++
+			o.counters(c.Sign).controlsRejected++
 		}
-		if x.served && x.incident.proven == 1 {
+		if x.served && x.episode.proven == 1 {
 			o.learn(meansChance, c.Sign)
 			s.history.falseRejections.mark(1)
 		}
@@ -99,7 +99,7 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 		q.trusted = true
 		s.refused.doubt = doubt{}
 		if q.Control.Source == FrontPage {
-			x.incident.frontPage = c.Sign
+			x.episode.frontPage = c.Sign
 		}
 		o.confirm(x, q, exitEvent{sign: c.Sign, retryAfter: c.RetryAfter, sent: c.Sent})
 	case askAsFetched:
@@ -109,11 +109,11 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 	case mayBeCached:
 		o.behindCache(x, q, c)
 	case frontPageWorks, fileWorks:
-		x.incident.urls = nil
-		o.unexplained(x, q, Judgement{Verdict: Forbidden, Unproven: true, NoSearch: a == fileWorks && x.served})
+		x.episode.urls = nil
+		o.unexplained(x, q, Diagnosis{Verdict: Forbidden, ExitNotCleared: true, NoSearch: a == fileWorks && x.served})
 	case frontPageRefused:
 		o.group(x.Group).frontPageRefused = true
-		x.incident.rejections++
+		x.episode.rejections++
 		o.afterUselessControl(x, q)
 	case noAnswer:
 		q.erred = c.Outcome == site.Failed && q.Control.Source > FrontPage
@@ -124,7 +124,7 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 // afterUselessControl goes on with the last choice if the front page has shown nothing about a run of rejections. Otherwise the run
 // would pause the exit, although its URLs may all be forbidden.
 func (o *observation) afterUselessControl(x *exit, q *Check) {
-	if q.lacksControl && q.Control.Source == FrontPage && len(x.incident.urls) >= rejectionsToBan {
+	if q.lacksControl && q.Control.Source == FrontPage && len(x.episode.urls) >= rejectionsToBan {
 		if last := o.site.controls.lastChoiceFor(&q.Origin, q.Exit, o.now); last.Source != None {
 			q.Control = last
 			q.step.Path = last.Path
@@ -140,20 +140,20 @@ func (o *observation) exitWorks(x *exit, q *Check, c *ControlResult) {
 	byChance := sign.Outcome != site.Refused || q.rejected > 0 || o.knows(meansChance, sign) || o.knows(meansLimit, sign)
 	waiting := q.waiting
 	if len(waiting) > 0 && q.rejected == 0 {
-		o.tally(sign).controlsPassed++
+		o.counters(sign).controlsPassed++
 	}
 	q.waiting = nil
 	q.step = Step{}
 	o.accept(x, exitEvent{kind: cleared, sent: c.Sent, now: o.now}, q.Origin, c.Static)
 	o.endTrial(x)
 	for _, r := range waiting {
-		j := Judgement{Verdict: Forbidden}
+		j := Diagnosis{Verdict: Forbidden}
 		if byChance || r.Sign != sign {
 			j.Verdict = Occasional
 		}
 		o.decide(r, o.judge.blame(r, j))
 		for _, earlier := range r.Earlier {
-			if i := earlier.incident; earlier.doubtful() && earlier.RetryAfter >= longEnd && i != nil && i.exit.incident == i && i.exit.phase == paused {
+			if i := earlier.episode; earlier.doubtful() && earlier.RetryAfter >= longEnd && i != nil && i.exit.episode == i && i.exit.phase == paused {
 				o.move(i.exit, exitEvent{kind: exonerated, sent: o.now, now: o.now}, ask)
 			}
 		}
@@ -162,13 +162,13 @@ func (o *observation) exitWorks(x *exit, q *Check, c *ControlResult) {
 
 // behindCache decides whether a cache hides a ban.
 func (o *observation) behindCache(x *exit, q *Check, c *ControlResult) {
-	s, sign := o.site, x.streak.sign
-	urls := max(len(x.incident.urls), len(s.history.trouble.urls))
+	s, sign := o.site, x.rejectionRun.sign
+	urls := max(len(x.episode.urls), len(s.history.suspectedOutage.urls))
 	switch {
 	case hasQuery(q.Control.Path): // the random parameter may have broken a signature
-		o.unexplained(x, q, Judgement{Verdict: Unknown, Unproven: true})
-	case urls < urlsBehindCache && !x.streak.confirmed && !o.knows(addressIsKey, sign): // other requests can settle it while this one pauses
-		o.unexplained(x, q, Judgement{Verdict: Occasional, Unproven: true})
+		o.unexplained(x, q, Diagnosis{Verdict: Unknown, ExitNotCleared: true})
+	case urls < urlsBehindCache && !x.rejectionRun.confirmed && !o.knows(bansByAddress, sign): // other requests can settle it while this one pauses
+		o.unexplained(x, q, Diagnosis{Verdict: Occasional, ExitNotCleared: true})
 	default:
 		q.step.Random = true
 		q.trusted = true
@@ -178,15 +178,15 @@ func (o *observation) behindCache(x *exit, q *Check, c *ControlResult) {
 
 // withoutControl judges a rejection that no control can explain. Only other requests can then show whether the exit is the cause.
 func (o *observation) withoutControl(x *exit, q *Check) {
-	s, sign := o.site, x.streak.sign
+	s, sign := o.site, x.rejectionRun.sign
 	if len(q.waiting) == 0 {
-		o.unexplained(x, q, Judgement{})
+		o.unexplained(x, q, Diagnosis{})
 		return
 	}
 	r := q.waiting[0]
-	urls := min(s.doubted.others(x.incident.urls), x.incident.inARow)
+	urls := min(s.doubted.others(x.episode.urls), x.episode.inARow)
 	if o.group(x.Group).wasRefusedThroughout(x.Exit) { // a long list would otherwise need that many URLs for each of its exits
-		urls = max(urls, s.doubted.others(s.history.trouble.urls))
+		urls = max(urls, s.doubted.others(s.history.suspectedOutage.urls))
 	}
 	doubted := s.doubted.has(r)
 	isTooMany := !doubted && o.judge.areTooManyInARow(urls, x, q)
@@ -194,10 +194,10 @@ func (o *observation) withoutControl(x *exit, q *Check) {
 	switch {
 	case sign.Outcome != site.Refused && (!q.lacksControl || !isTooMany):
 		// Limits and errors often pass.
-		o.unexplained(x, q, Judgement{Verdict: Occasional, Unproven: q.lacksControl})
+		o.unexplained(x, q, Diagnosis{Verdict: Occasional, ExitNotCleared: q.lacksControl})
 	case sign.Lacks != 0 && x.role == noRole:
 		// Any number of pages may never have had the text.
-		o.unexplained(x, q, Judgement{Verdict: Unknown, Unproven: true})
+		o.unexplained(x, q, Diagnosis{Verdict: Unknown, ExitNotCleared: true})
 	case isTooMany, x.role != noRole:
 		// So many URLs in a row are not all forbidden, and a blocked group needs no more evidence.
 		q.Control = Control{}
@@ -207,16 +207,16 @@ func (o *observation) withoutControl(x *exit, q *Check) {
 		o.confirm(x, q, exitEvent{sign: sign, retryAfter: r.RetryAfter, sent: r.Sent})
 	case q.lacksControl && s.LimitsWith(sign, o.now), refusedByChance:
 		// Such refusals have passed before.
-		o.unexplained(x, q, Judgement{Verdict: Occasional})
+		o.unexplained(x, q, Diagnosis{Verdict: Occasional})
 	case q.erred && x.served:
 		// If the site refused the exit, it would probably have refused the control too. The error may be a limit that the request got past.
-		o.unexplained(x, q, Judgement{Verdict: Occasional})
+		o.unexplained(x, q, Diagnosis{Verdict: Occasional})
 	case urls > 0:
 		// A request was refused that is not doubted, so the exit may still be the cause.
-		o.unexplained(x, q, Judgement{Verdict: Unknown, Unproven: !doubted})
+		o.unexplained(x, q, Diagnosis{Verdict: Unknown, ExitNotCleared: !doubted})
 	default:
 		// Only a request that was refused before is refused again.
-		o.unexplained(x, q, Judgement{Verdict: Forbidden})
+		o.unexplained(x, q, Diagnosis{Verdict: Forbidden})
 	}
 }
 
@@ -225,7 +225,7 @@ func (o *observation) confirm(x *exit, q *Check, e exitEvent) {
 	s := o.site
 	e.kind = confirmed
 	e.now = o.now
-	if e.sign.Outcome == site.Limited && e.sign.NamesEnd {
+	if e.sign.Outcome == site.Limited && e.sign.HasRetryAfter {
 		o.learn(meansLimit, e.sign)
 	}
 	if e.retryAfter >= longEnd {
@@ -238,7 +238,7 @@ func (o *observation) confirm(x *exit, q *Check, e exitEvent) {
 	isLimit := e.sign.Outcome == site.Limited || o.knows(meansLimit, e.sign)
 	for _, r := range q.waiting {
 		if isLimit && r.Sign.Name != e.sign.Name && !o.knows(meansLimit, r.Sign) { // the request got past the limit, which only its control has met
-			o.decide(r, o.judge.blame(r, Judgement{Verdict: Occasional}))
+			o.decide(r, o.judge.blame(r, Diagnosis{Verdict: Occasional}))
 			continue
 		}
 		s.Logins.release(r)
@@ -250,12 +250,12 @@ func (o *observation) confirm(x *exit, q *Check, e exitEvent) {
 	}
 	o.group(x.Group).comparison.addFailedTest(x.ID, o.now)
 	o.move(x, e, ask)
-	o.finish(x, q, Judgement{Verdict: x.verdict()})
+	o.finish(x, q, Diagnosis{Verdict: x.verdict()})
 	o.scheduleTests(x, q, last && !o.knows(meansLimit, e.sign))
 }
 
 // unexplained ends q without an answer.
-func (o *observation) unexplained(x *exit, q *Check, j Judgement) {
+func (o *observation) unexplained(x *exit, q *Check, j Diagnosis) {
 	e := exitEvent{kind: unexplained, sent: o.now, now: o.now}
 	for _, r := range q.waiting {
 		if r.Login != 0 && r.Sign.Outcome == site.Limited {
@@ -265,12 +265,12 @@ func (o *observation) unexplained(x *exit, q *Check, j Judgement) {
 		}
 	}
 	if o.move(x, e, ask) == beginPause {
-		j = Judgement{Verdict: Paused}
+		j = Diagnosis{Verdict: Paused}
 	}
 	o.finish(x, q, j)
 }
 
-func (o *observation) finish(x *exit, q *Check, j Judgement) {
+func (o *observation) finish(x *exit, q *Check, j Diagnosis) {
 	q.step.Kind = Stop
 	for _, r := range q.waiting {
 		if j.Verdict == Forbidden {

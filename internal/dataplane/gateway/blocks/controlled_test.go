@@ -100,7 +100,7 @@ func TestAURLThatAlwaysGetsALongEndLeavesNoExitPaused(t *testing.T) {
 			s.warmUp(exitA, exitB)
 			s.reply(retryAfter(status429, c.end), under("/trap"))
 			trap := s.request("/trap")
-			s.wantVerdict(trap.try(exitA), blocks.Presumed)
+			s.wantVerdict(trap.try(exitA), blocks.PausedOnSuspicion)
 			if c.meanwhile != nil {
 				c.meanwhile(s)
 			}
@@ -143,7 +143,7 @@ func TestAConfirmedRejectionExcusesTheEarlierTriesWithItsSign(t *testing.T) {
 		verdict blocks.Verdict
 	}{
 		{"an outage", status503, nil, 0, blocks.Paused},
-		{"another error before it", status500, nil, 1, blocks.Guessed},
+		{"another error before it", status500, nil, 1, blocks.ProbablyOccasional},
 		{"a try that its own control has blamed on the URL", status503, []option{noGuess}, 0, blocks.Occasional},
 	} {
 		tell(t, c.name, func(s *story) {
@@ -250,7 +250,7 @@ func TestSilencePausesAnExitOnlyIfItsControlCannotReachASiteThatHasWorked(t *tes
 		fallSilent(s, exitA, func() { s.reply(timedOut) })
 		s.wantAccess(exitA, blocks.AwaitsTest)
 	})
-	tell(t, "an exit that was set aside stays so", func(s *story) {
+	tell(t, "an exit that was quarantined stays so", func(s *story) {
 		s.warmUp(list(1)...)
 		fallSilent(s, exitA, func() {
 			s.reply(status403)

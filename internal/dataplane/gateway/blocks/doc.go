@@ -1,7 +1,7 @@
 // Package blocks draws conclusions from how a site treats inspected requests. It does no I/O and is given the time, so that it can be
 // simulated. Nothing in it is safe for concurrent use. The responses that count as rejections are listed in package site (builtin.go).
 //
-// A Site (site.go) takes events and returns effects (events.go). For a Rejection, it also returns a Case (case.go) with the verdict.
+// A Site (site.go) takes events and returns effects (events.go). For a Rejection, it also returns a RejectedTry (rejected_try.go) with the verdict.
 // A Table (table.go) holds a bounded number of Sites.
 // An observation (observation.go) applies one event: it feeds the pure state machines, and stores their next states. It asks a judge
 // (judge.go) about the client's request, and a limitFinder (rates.go) about limits. rejected.go, served.go and controlled.go handle the
@@ -26,12 +26,12 @@
 //	         │                                             control is rejected
 //	         │                          ┌───────────────────────────┼───────────────────────┐
 //	         │                          v                           v                       v
-//	         └─ known limit ───────> paused <── group is served ── setAside              banned
+//	         └─ known limit ───────> paused <── group is served ── quarantined              banned
 //	                                  │   ^                     (never worked)              ^
 //	                                  ├───┘ test is rejected                                │
 //	                                  └──── lasting, and the address is the cause ──────────┘
 //
-// The same state machine holds what the exit has been served, its check and its incident (record.go).
+// The same state machine holds what the exit has been served, its check and its episode (record.go).
 //
 // Each group of exits has a circuit breaker (group.go). What has been learned about the site as a whole is in signs.go and history.go, and
 // findings.go reports it to the operator, with the confidence that confidence.go allows.
@@ -69,7 +69,7 @@
 //   - If a page lacks a text that its Site expects, only a page that had the text can be the control (expected.go).
 //
 // Is it lasting? The exit is paused until the end that the site states, for at most a day, or else tested after pauses of 0.25, 1, 4 and 11
-// seconds. Later pauses last from 11 seconds to five minutes (streak.nextPause). If the exit works again, the gateway learns a rate.
+// seconds. Later pauses last from 11 seconds to five minutes (rejectionRun.nextPause). If the exit works again, the gateway learns a rate.
 // A stated end bans nothing until it has twice proved false, and one request for the site tests it every five minutes.
 //
 // Is it the address? A lasting rejection bans the exit if others are served meanwhile. A refusal or a firewall is lasting after 15 seconds,
@@ -98,8 +98,8 @@
 //
 // If a site refuses a whole group, replacing its exits would only cost money:
 //
-//   - A refused exit that has never worked is set aside for a minute, and banned only once another exit of its group works.
-//   - A group is blocked when all its exits, or three in a row, are set aside. That takes ten if it has worked before or is a rotating vendor,
+//   - A refused exit that has never worked is quarantined for a minute, and banned only once another exit of its group works.
+//   - A group is blocked when all its exits, or three in a row, are quarantined. That takes ten if it has worked before or is a rotating vendor,
 //     and more if the site refuses many of that vendor's addresses anyway (first_tries.go).
 //   - One request tries a blocked group after a minute, and at doubling intervals up to an hour. If no other group is left, a refused trial
 //     bans its exit if that is a member of a pool, so that the next trial has a new address.

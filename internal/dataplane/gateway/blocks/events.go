@@ -12,14 +12,14 @@ import (
 // Event is one of the types from here to Disposal. Served has Site.ObserveServed, and Rejection has Site.Judge.
 type Event any
 
-// Sending says that a request or a control is about to go through an exit whose Standing has Test or Trial.
+// Sending says that a request or a control is about to go through an exit whose Availability has Test or Trial.
 type Sending struct {
 	Exit Exit
 	// MayBuy says that a ban could bring a new address, and that the request has no other group left. It matters only for a trial.
 	MayBuy bool
 }
 
-// TrialOver follows each try whose Standing had Trial.
+// TrialOver follows each try whose Availability had Trial.
 type TrialOver struct{ Exit Exit }
 
 // Request describes a client's try.
@@ -39,7 +39,7 @@ type Request struct {
 	BestEffort, KeepsExit bool
 	IsHead                bool
 	// Earlier has the last rejections of the same request.
-	Earlier []*Case
+	Earlier []*RejectedTry
 	Rates   LearnedRates
 }
 
@@ -84,19 +84,19 @@ type Rejection struct {
 	OldCookies bool
 }
 
-// Judgement is what a Rejection has turned out to mean.
-type Judgement struct {
+// Diagnosis is what a Rejection has turned out to mean.
+type Diagnosis struct {
 	Verdict Verdict
-	// Unproven says that the exit may still be the cause. ServedElsewhere must follow if the request succeeds.
-	Unproven bool
+	// ExitNotCleared says that the exit may still be the cause. ServedElsewhere must follow if the request succeeds.
+	ExitNotCleared bool
 	// MovedOn says that the request leaves its exit without a control, because its next try shows as much.
 	MovedOn bool
 	// NoSearch says that the request is not worth a search through all exits, because its file is probably missing or its method unsupported.
 	NoSearch bool
-	// Strikes counts the earlier tries with the verdict Presumed or Guessed for which the exit has not turned out to be the cause.
+	// Strikes counts the earlier tries with the verdict PausedOnSuspicion or ProbablyOccasional for which the exit has not turned out to be the cause.
 	Strikes int
-	// Excused counts the tries, this one included, that prove little because the site was rejecting many URLs that work.
-	Excused int
+	// ExtraTries counts the tries, this one included, that prove little because the site was rejecting many URLs that work.
+	ExtraTries int
 	// OnLogin says that the request's credentials are limited, so that no other tier helps.
 	OnLogin bool
 	// BlamesCookies says that the exit works, and that the request's cookies are a likelier cause than its URL. See Rejection.OldCookies.
@@ -112,12 +112,12 @@ type Verdict uint8
 const (
 	// Undecided means that a control request is under way.
 	Undecided Verdict = iota
-	// ExitRefused means that the exit is banned or set aside, and Paused that the exit or the request's login is paused.
+	// ExitRefused means that the exit is banned or quarantined, and Paused that the exit or the request's login is paused.
 	ExitRefused
 	Paused
-	// Presumed and Guessed come without a control request. With Presumed the exit is paused, and with Guessed it stays in use.
-	Presumed
-	Guessed
+	// PausedOnSuspicion and ProbablyOccasional come without a control request. With PausedOnSuspicion the exit is paused, and with ProbablyOccasional it stays in use.
+	PausedOnSuspicion
+	ProbablyOccasional
 	// Forbidden means that the site refuses the URL.
 	Forbidden
 	// Occasional means that the URL or chance is to blame, so that a later try may succeed.
@@ -129,13 +129,13 @@ const (
 // ServedElsewhere says that the request of an unproven Rejection has succeeded through another exit. That request is the control now,
 // unless Control is zero.
 type ServedElsewhere struct {
-	Case    *Case
-	Control Control
+	RejectedTry *RejectedTry
+	Control     Control
 }
 
-// GivenBack says that the client has got a rejection, after those tries.
-type GivenBack struct {
-	Rejections []*Case
+// GaveUp says that the client has got a rejection, after those tries.
+type GaveUp struct {
+	Rejections []*RejectedTry
 	// ClientLeft says that the client has not waited for the end of the tries.
 	ClientLeft bool
 }

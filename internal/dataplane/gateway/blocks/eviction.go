@@ -110,5 +110,5 @@ func (x *exit) hasStatedEnd(now time.Time) bool {
 			return true
 		}
 	}
-	return x.streak.end.After(now)
+	return x.rejectionRun.end.After(now)
 }

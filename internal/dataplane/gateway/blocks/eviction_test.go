@@ -30,7 +30,7 @@ func (f fullTable) visit(host string) {
 func (f fullTable) refuse(host string) { refuse(f.open(host), onlyExit, f.now) }
 
 func (f fullTable) pauseForAnHour(host string) {
-	s, sign := f.open(host), site.Sign{Outcome: site.Limited, Name: "429", NamesEnd: true}
+	s, sign := f.open(host), site.Sign{Outcome: site.Limited, Name: "429", HasRetryAfter: true}
 	_, effects := s.Judge(blocks.Rejection{Request: request(onlyExit, f.now), Sign: sign, RetryAfter: time.Hour}, f.now)
 	for _, effect := range effects {
 		if send, ok := effect.(blocks.SendControls); ok {

@@ -8,14 +8,17 @@ import (
 )
 
 // pauses follow each other while an exit is rejected. Some servers extend a block of ten seconds with each request, so one is longer.
-var pauses = [...]time.Duration{250 * time.Millisecond, time.Second, 4 * time.Second, quietPause}
+var pauses = [...]time.Duration{shortestPause, time.Second, 4 * time.Second, quietPause}
 
 const (
+	// shortestPause is the first pause, and so the least time for which a site can be seen to be closed.
+	shortestPause = 250 * time.Millisecond
+	// quietPause outlasts a block of ten seconds.
 	quietPause = 11 * time.Second
 	// longestPause bounds the pauses that the gateway chooses, and longestEnd those that a site asks for.
 	longestPause, longestEnd = 5 * time.Minute, 24 * time.Hour
-	// asideTime is how long an exit that was set aside is left alone while its group is not blocked.
-	asideTime = time.Minute
+	// quarantineTime is how long an exit that was quarantined is left alone while its group is not blocked.
+	quarantineTime = time.Minute
 	// falseEnds is how often a stated end may pass without the exit working before it counts as none.
 	falseEnds = 2
 	// testsToRuleOutLuck is how often an exit must be singled out where the site also turns working exits away.
@@ -36,31 +39,31 @@ const (
 	confirming
 	// paused takes one test at a time, after exitState.until.
 	paused
-	// setAside is for a refused exit that has never worked. Whether another address would help is not known until its group is served.
-	setAside
+	// quarantined is for a refused exit that has never worked. Whether another address would help is not known until its group is served.
+	quarantined
 	banned
 )
 
 // exitState is the state machine of one exit at one site. Only next changes it.
 type exitState struct {
 	phase phase
-	// until is when paused, setAside and banned let the next request through.
-	until  time.Time
-	streak streak
+	// until is when paused, quarantined and banned let the next request through.
+	until        time.Time
+	rejectionRun rejectionRun
 	// served says that the exit has got a normal response since its last ban, and servedPage that one was not static.
 	served, servedPage bool
 	// check is the one that is under way, or nil.
 	check *Check
-	// incident is that of the streak, or nil.
-	incident *incident
+	// episode is that of the rejection run, or nil.
+	episode *episode
 }
 
-// hasMovedFrom reports whether x is in another phase, pause or streak than before. The streak counts the pauses.
+// hasMovedFrom reports whether x is in another phase, pause or rejection run than before. The rejection run counts the pauses.
 func (x exitState) hasMovedFrom(before exitState) bool {
-	return x.phase != before.phase || x.streak != before.streak
+	return x.phase != before.phase || x.rejectionRun != before.rejectionRun
 }
 
-// afresh returns an exit in phase p that has no streak, no check and no incident, and has been served like x.
+// afresh returns an exit in phase p that has no rejection run, no check and no episode, and has been served like x.
 func (x exitState) afresh(p phase) exitState {
 	return exitState{phase: p, served: x.served, servedPage: x.servedPage}
 }
@@ -73,12 +76,12 @@ type exitEvent struct {
 	sent, now  time.Time
 	// until is set for controlSent, retriedElsewhere and excluded.
 	until time.Time
-	// endsPassed is set for testedElsewhere, and is as in streak.
+	// endsPassed is set for testedElsewhere, and is as in rejection run.
 	endsPassed int
 	// check is set for urlWorksElsewhere, controlSent and testLeftToCheck, and for confirmed if the check began with a silence.
 	check *Check
-	// incident is set for rejectionCounted, and for copiedToScope if the streak goes on only in the scope.
-	incident *incident
+	// episode is set for rejectionCounted, and for copiedToScope if the rejection run goes on only in the scope.
+	episode *episode
 }
 
 type exitEventKind uint8
@@ -91,7 +94,7 @@ const (
 	cleared
 	confirmed
 	unexplained
-	// exonerated is like cleared, but a URL or the limit of a scope has caused the streak, so its incident shows nothing.
+	// exonerated is like cleared, but a URL or the limit of a scope has caused the rejection run, so its episode shows nothing.
 	exonerated
 	// groupServed means that another exit of the group has been served.
 	groupServed
@@ -101,10 +104,10 @@ const (
 	urlWorksElsewhere
 	// record.go has the transitions of the kinds from here to forgotten.
 	//
-	// gotPage and gotStaticFile are normal responses through the exit, whether or not they end a streak.
+	// gotPage and gotStaticFile are normal responses through the exit, whether or not they end a rejection run.
 	gotPage
 	gotStaticFile
-	// rejectionCounted begins an incident, unless the streak has one.
+	// rejectionCounted begins an episode, unless the rejection run has one.
 	rejectionCounted
 	// testLeftToCheck and testLeftToRequest say who sends the next test of an exit that is held back.
 	testLeftToCheck
@@ -138,13 +141,13 @@ const (
 type exitFacts struct {
 	// approach is how much evidence the rejected request asks for.
 	approach approach
-	// hasWorked is about the exit, and groupHasWorked about any of its group. groupServed says that one was served during the streak.
+	// hasWorked is about the exit, and groupHasWorked about any of its group. groupServed says that one was served during the rejection run.
 	hasWorked, groupHasWorked, groupServed bool
-	// groupStopped says that the last of those requests was under way when the streak began, and has only overtaken the rejected one.
+	// groupStopped says that the last of those requests was under way when the rejection run began, and has only overtaken the rejected one.
 	groupStopped bool
 	// disposable is as in Exit. role is that of a try through a blocked group.
-	disposable bool
-	role       role
+	rotating bool
+	role     role
 	// lastingAfter is as in traits, but longer if the site is known to limit.
 	lastingAfter time.Duration
 	// othersServed says that another exit was served right before this one was rejected.
@@ -154,7 +157,7 @@ type exitFacts struct {
 	// reopened is as in history.
 	reopened time.Time
 	// These are the site's facts about the sign.
-	endsByItself, statesTrueEnds, addressIsKey, addressIsNotKey, meansBadURL bool
+	endsByItself, statesTrueEnds, bansByAddress, ignoresAddress, meansBadURL bool
 	// mayTry says that the exit's pool may have a trial now.
 	mayTry bool
 	// buysInVain says that a ban would buy an exit although the site needs none.
@@ -219,14 +222,14 @@ func (x exitState) afterServed(e exitEvent) exitState {
 	case confirming:
 		return x
 	case suspected:
-		if e.sent.Before(x.streak.since) {
+		if e.sent.Before(x.rejectionRun.since) {
 			return x
 		}
 	case paused, banned:
 		if e.sent.Before(x.until) {
 			return x
 		}
-	case untried, working, setAside: // a limit on connections can reject a request before the first one has succeeded
+	case untried, working, quarantined: // a limit on connections can reject a request before the first one has succeeded
 	}
 	return x.afresh(working)
 }
@@ -235,27 +238,27 @@ func (x exitState) afterRejected(e exitEvent, f exitFacts) (exitState, exitEffec
 	switch x.phase {
 	case confirming:
 		return x, noEffect
-	case paused, setAside, banned:
+	case paused, quarantined, banned:
 		isTestedNow := x.phase == paused && f.approach == insist
 		if e.sent.Before(x.until) && !isTestedNow {
 			return x, noEffect
 		}
 		// The operator declines a trial if another gateway has just had one. The exit then returns at once, and has not recovered.
-		if x.streak.trial && e.sent.Sub(x.streak.last) < asideTime {
+		if x.rejectionRun.trial && e.sent.Sub(x.rejectionRun.last) < quarantineTime {
 			x.phase = paused
 		}
 		if x.phase != paused {
 			x.phase = untried
 			x.until = time.Time{}
-			x.streak = streak{}
+			x.rejectionRun = rejectionRun{}
 		}
 	case untried, working, suspected:
 	}
 	wasTest := x.phase == paused
-	x.streak.add(e, f)
+	x.rejectionRun.add(e, f)
 	// A ban needs a control, whatever the request asks for. No ban follows where the site states true ends, and controls
 	// would only take the few pages that such a limit allows.
-	mayBeBan := wasTest && x.streak.lasting && !x.streak.namesEnd() && !f.statesTrueEnds
+	mayBeBan := wasTest && x.rejectionRun.lasting && !x.rejectionRun.namesEnd() && !f.statesTrueEnds
 	switch {
 	case mayBeBan && f.approach != neverAsk, f.approach == ask, f.approach == insist:
 		x.phase = confirming
@@ -274,33 +277,33 @@ func (x exitState) afterConfirmed(e exitEvent, f exitFacts) (exitState, exitEffe
 	if e.check != nil {
 		x.check = e.check
 	}
-	x.streak.add(e, f)
-	x.streak.confirmed = true
+	x.rejectionRun.add(e, f)
+	x.rejectionRun.confirmed = true
 	t := traitsOf(e.sign)
-	refusal := e.sign.Outcome == site.Refused && !x.streak.namesEnd()
-	hopeless := refusal || x.streak.lasting
+	refusal := e.sign.Outcome == site.Refused && !x.rejectionRun.namesEnd()
+	hopeless := refusal || x.rejectionRun.lasting
 	refusedFromStart := refusal && !f.hasWorked && !f.groupServed
-	groupNeverWorked := t.mostlyBans && !x.streak.namesEnd() && !f.groupHasWorked
-	switch effect := purchase(x.streak, f, e.now); {
+	groupNeverWorked := t.mostlyBans && !x.rejectionRun.namesEnd() && !f.groupHasWorked
+	switch effect := purchase(x.rejectionRun, f, e.now); {
 	case effect != noEffect:
-		x.streak.trial = effect == banAsTrial
+		x.rejectionRun.trial = effect == banAsTrial
 		return x.ban(effect), effect
-	case f.disposable && f.hasWorked && hopeless:
+	case f.rotating && f.hasWorked && hopeless:
 		// A new ID costs less than a pause.
 		return x.ban(banExit), banExit
-	case refusedFromStart, groupNeverWorked, f.disposable && hopeless, f.role != noRole && t.mostlyBans:
+	case refusedFromStart, groupNeverWorked, f.rotating && hopeless, f.role != noRole && t.mostlyBans:
 		// The site may refuse the whole network, so that neither a pause nor a new address would help.
-		x.phase = setAside
-		x.until = e.now.Add(asideTime)
+		x.phase = quarantined
+		x.until = e.now.Add(quarantineTime)
 		return x, noEffect
 	}
 	return x.pause(e, f), beginPause
 }
 
-// ban ends the incident, and takes back what the exit has been served. effect is banExit or banAsTrial.
+// ban ends the episode, and takes back what the exit has been served. effect is banExit or banAsTrial.
 func (x exitState) ban(effect exitEffect) exitState {
 	x.phase = banned
-	x.incident = nil
+	x.episode = nil
 	if effect != banAsTrial { // the operator may decline a trial
 		x.served = false
 		x.servedPage = false
@@ -314,8 +317,8 @@ func (x exitState) afterUnexplained(e exitEvent, f exitFacts) (exitState, exitEf
 	if x.phase != confirming {
 		return x, noEffect
 	}
-	if x.streak.confirmed || x.streak.sign.Outcome == site.Limited {
-		x.streak.unexplained = true
+	if x.rejectionRun.confirmed || x.rejectionRun.sign.Outcome == site.Limited {
+		x.rejectionRun.unexplained = true
 		return x.pause(e, f), beginPause
 	}
 	x.phase = suspected
@@ -323,10 +326,10 @@ func (x exitState) afterUnexplained(e exitEvent, f exitFacts) (exitState, exitEf
 }
 
 func (x exitState) afterGroupServed(e exitEvent, f exitFacts) (exitState, exitEffect) {
-	if x.phase != setAside {
+	if x.phase != quarantined {
 		return x, noEffect
 	}
-	if effect := purchase(x.streak, f, e.now); effect != noEffect {
+	if effect := purchase(x.rejectionRun, f, e.now); effect != noEffect {
 		return x.ban(effect), effect
 	}
 	return x.pause(e, f), beginPause
@@ -335,7 +338,7 @@ func (x exitState) afterGroupServed(e exitEvent, f exitFacts) (exitState, exitEf
 // afterNewExitHelped judges the last test again. An exit that is being checked is left to its control.
 func (x exitState) afterNewExitHelped(e exitEvent, f exitFacts) (exitState, exitEffect) {
 	f.othersServed = true
-	if x.phase == paused && purchase(x.streak, f, e.now) == banExit {
+	if x.phase == paused && purchase(x.rejectionRun, f, e.now) == banExit {
 		return x.ban(banExit), banExit
 	}
 	return x, noEffect
@@ -343,7 +346,7 @@ func (x exitState) afterNewExitHelped(e exitEvent, f exitFacts) (exitState, exit
 
 // pause begins the next pause, which lasts at least until the end that the site has stated.
 func (x exitState) pause(e exitEvent, f exitFacts) exitState {
-	k := &x.streak
+	k := &x.rejectionRun
 	if k.pauses == 0 && !f.hasWorked && f.groupHasWorked { // such an exit rarely recovers within a moment
 		k.pauses++
 	}

@@ -15,6 +15,8 @@ import (
 const (
 	// noteMemory is how long something that a site has done is reported.
 	noteMemory = 5 * time.Minute
+	// shownAfter keeps rejections that pass within a moment out of the findings.
+	shownAfter = time.Second
 	// shareGrace is how long an exit still counts as paused after its pause, for its test.
 	shareGrace = 2 * time.Second
 )
@@ -56,7 +58,7 @@ func outOfUse(s *Site, x *exit, now time.Time) bool {
 }
 
 func (x *exit) longPause() bool {
-	return x.streak.pauses > 1 || x.until.Sub(x.streak.last) > outageTime
+	return x.rejectionRun.pauses > 1 || x.until.Sub(x.rejectionRun.last) > outageTime
 }
 
 // isWorthShowing reports whether x, which is paused in s, is out of use for more than a moment.
@@ -67,15 +69,15 @@ func isWorthShowing(s *Site, x *exit, now time.Time) bool {
 // pausedExits sums up those that have been paused for more than a moment.
 type pausedExits struct {
 	count int
-	// first is the oldest streak, or nil, and end the first one that the site has stated.
-	first *streak
+	// first is the oldest rejection run, or nil, and end the first one that the site has stated.
+	first *rejectionRun
 	end   time.Time
 }
 
 func sumUp(s *Site, now time.Time) (p pausedExits) {
 	for _, x := range s.paused {
-		k := &x.streak
-		if !isWorthShowing(s, x, now) || now.Sub(k.since) < pauses[1] {
+		k := &x.rejectionRun
+		if !isWorthShowing(s, x, now) || now.Sub(k.since) < shownAfter {
 			continue
 		}
 		p.count++
@@ -90,13 +92,13 @@ func sumUp(s *Site, now time.Time) (p pausedExits) {
 }
 
 // isOutdated reports whether k has a distant end that the site has stated before its pages returned. The exit's next test will show more.
-func isOutdated(s *Site, k *streak, now time.Time) bool {
+func isOutdated(s *Site, k *rejectionRun, now time.Time) bool {
 	return k.end.Sub(now) > longestPause && s.history.outage.ended.After(k.last)
 }
 
 // rejectsOnlyUnusedExits reports whether the sign of k has hit only exits that have had no page, so that they can have exceeded no rate.
-func rejectsOnlyUnusedExits(s *Site, k *streak, now time.Time) bool {
-	return !k.namesEnd() && !k.sign.Temporary && s.tallies.get(k.sign, now).rejections == 0
+func rejectsOnlyUnusedExits(s *Site, k *rejectionRun, now time.Time) bool {
+	return !k.namesEnd() && !k.sign.Temporary && s.countersBySign.get(k.sign, now).rejections == 0
 }
 
 // findingsOf returns what s does now, and what it has done recently.
@@ -128,11 +130,11 @@ func findingsOf(s *Site, now time.Time) (all []gatewayapi.Finding) {
 	}
 	limit, down := s.notes[gatewayapi.Limits], s.Overview().DownSince
 	// A limit can close the site to every exit for a while.
-	mayBeLimit := looksAlike(limit.sign, s.history.trouble.paused) && now.Sub(down) < slowBanAfter
+	mayBeLimit := looksAlike(limit.sign, s.history.suspectedOutage.paused) && now.Sub(down) < slowBanAfter
 	switch {
 	case p.first != nil && limit.sign == p.first.sign, mayBeLimit:
-	case !down.IsZero() && now.Sub(down) >= pauses[1] && now.Sub(s.seen) < noteMemory: // nothing has shown that it is back
-		add(gatewayapi.Down, s.history.trouble.paused, down, p.count)
+	case !down.IsZero() && now.Sub(down) >= shownAfter && now.Sub(s.seen) < noteMemory: // nothing has shown that it is back
+		add(gatewayapi.Down, s.history.suspectedOutage.paused, down, p.count)
 	case p.first == nil:
 	case p.first.sign.Outcome == site.Limited && rejectsOnlyUnusedExits(s, p.first, now):
 		add(gatewayapi.Failing, p.first.sign, p.first.since, p.count)

@@ -31,5 +31,5 @@ func (f *firstTries) runIsUsual() bool {
 
 // expectsRejectionOf reports whether x is a new ID that the site has rejected as it does many others.
 func (g *group) expectsRejectionOf(x *exit) bool {
-	return x.Disposable && !x.served && g.firstTries.runIsUsual()
+	return x.Rotating && !x.served && g.firstTries.runIsUsual()
 }

@@ -11,10 +11,10 @@ const (
 	// pausesToOpen is after how many pauses in a row, without a normal response, a group's circuit breaker opens.
 	// That of a smallGroup never does, because the pauses of its few members keep the tests rare enough.
 	pausesToOpen, smallGroup = 4, 5
-	// A group is blocked when so many of its exits in a row were set aside, or as many as it has.
-	asideToBlock, asideToBlockWorkingGroup = 3, 10
-	// asideToGiveUp is after how many the untried members of a blocked group get no try any more. A bought list can be mostly unusable.
-	asideToGiveUp = 32
+	// A group is blocked when so many of its exits in a row were quarantined, or as many as it has.
+	quarantinedToBlock, quarantinedToBlockWorkingGroup = 3, 10
+	// quarantinedToGiveUp is after how many the untried members of a blocked group get no try any more. A bought list can be mostly unusable.
+	quarantinedToGiveUp = 32
 	// The first trial of a blocked group is after firstInterval, and each further one after twice as long.
 	firstInterval, longestInterval = time.Minute, time.Hour
 	// retrialDelay follows a trial that has shown nothing, for example because the proxy was unreachable.
@@ -24,7 +24,7 @@ const (
 // breakerPhase is that of a group's circuit breaker. No phase holds back an exit that has served its last request.
 //
 //	closed ── several exits paused in a row ──> open      Paused exits and a vendor's new IDs take turns to test the site.
-//	closed or open ── several exits set aside ──> blocked  Only newcomers and timed trials go through the group.
+//	closed or open ── several exits quarantined ──> blocked  Only newcomers and timed trials go through the group.
 //	open or blocked ── a normal response ──> closed
 type breakerPhase uint8
 
@@ -39,8 +39,8 @@ type breaker struct {
 	phase breakerPhase
 	// since is when the phase began, and until when the next test or timed trial may go.
 	since, until time.Time
-	// paused and aside count the exits that were paused or set aside since the last normal response.
-	paused, aside int
+	// paused and quarantinedInARow count the exits that were paused or quarantined since the last normal response.
+	paused, quarantinedInARow int
 	// interval is the time between two trials. It is 0 before the first.
 	interval time.Duration
 	// onTrial says that a timed trial is under way.
@@ -56,7 +56,7 @@ type groupEvent uint8
 const (
 	memberServed groupEvent = iota
 	memberPaused
-	memberSetAside
+	memberQuarantined
 	// testSent is for a test while the breaker is open.
 	testSent
 	// A timed trial begins, and then either fails or ends without a result.
@@ -70,8 +70,8 @@ const (
 	prohibited
 )
 
-// next returns the state after e. asideLimit is how many exits must be set aside to block the group. It is pure.
-func (b breaker) next(e groupEvent, asideLimit int, now time.Time) breaker {
+// next returns the state after e. quarantineLimit is how many exits must be quarantined to block the group. It is pure.
+func (b breaker) next(e groupEvent, quarantineLimit int, now time.Time) breaker {
 	switch e {
 	case memberServed:
 		return breaker{}
@@ -80,15 +80,15 @@ func (b breaker) next(e groupEvent, asideLimit int, now time.Time) breaker {
 		if b.phase == closed && b.paused >= pausesToOpen {
 			b.phase = open
 			b.since = now
-			b.until = now.Add(pauses[0])
+			b.until = now.Add(shortestPause)
 		}
-	case memberSetAside:
-		b.aside++
-		if b.phase != blocked && b.aside >= asideLimit {
+	case memberQuarantined:
+		b.quarantinedInARow++
+		if b.phase != blocked && b.quarantinedInARow >= quarantineLimit {
 			return b.block(max(b.interval, firstInterval), now)
 		}
 	case testSent:
-		b.until = now.Add(min(max(now.Sub(b.since)/2, pauses[0]), quietPause))
+		b.until = now.Add(min(max(now.Sub(b.since)/2, shortestPause), quietPause))
 	case trialBegun:
 		b.onTrial = true
 	case trialFailed:
@@ -146,8 +146,8 @@ type group struct {
 	refusals         int
 	frontPageRefused bool
 	firstTries       firstTries
-	// setAside has the IDs of the exits that were set aside since then.
-	setAside map[string]struct{}
+	// quarantined has the IDs of the exits that were quarantined since then.
+	quarantined map[string]struct{}
 	// tried says that an exit was banned as a trial, and that it is not known yet whether that has helped.
 	tried bool
 	// comparison holds back the purchases that would rest on the first pages of a new member.
@@ -169,23 +169,23 @@ func (g *group) waitedForTrial(now time.Time) time.Duration {
 	return min(max(g.interval, firstInterval), now.Sub(g.served))
 }
 
-func (g *group) asideLimit(e Exit) int {
+func (g *group) quarantineLimit(e Exit) int {
 	switch {
-	case e.Disposable: // another try costs little, and many of a vendor's exits are blocked by chance
-		return asideToBlockWorkingGroup
+	case e.Rotating: // another try costs little, and many of a vendor's exits are blocked by chance
+		return quarantinedToBlockWorkingGroup
 	case g.hasWorked():
-		return min(asideToBlockWorkingGroup, e.GroupSize)
+		return min(quarantinedToBlockWorkingGroup, e.GroupSize)
 	}
-	return min(asideToBlock, e.GroupSize)
+	return min(quarantinedToBlock, e.GroupSize)
 }
 
 // roleFor says why e, whose record is x, could take a request now although g is blocked.
 func (g *group) roleFor(e Exit, x *exit, now time.Time) role {
-	mayDiffer := e.Joined.After(g.since) || g.aside < asideToGiveUp
+	mayDiffer := e.Joined.After(g.since) || g.quarantinedInARow < quarantinedToGiveUp
 	switch {
 	case x.role != noRole:
 		return noRole
-	case !e.Disposable && x.phase == untried && mayDiffer:
+	case !e.Rotating && x.phase == untried && mayDiffer:
 		return newcomer
 	case !g.onTrial && !g.until.After(now):
 		return timedTrial

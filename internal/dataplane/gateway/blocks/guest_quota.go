@@ -18,18 +18,18 @@ func (o *observation) hasMetGuestQuota(x *exit, q *Check, c *ControlResult) bool
 		return false
 	}
 	limitsClients := o.now.Sub(o.site.history.toldToWait) <= meansLimit.lifetime()
-	return q.waiting[0].Login != 0 && x.served && !x.streak.confirmed && !limitsClients
+	return q.waiting[0].Login != 0 && x.served && !x.rejectionRun.confirmed && !limitsClients
 }
 
 // sparesGuestQuota reports whether r gets no control. Several refused URLs in a row get one again, because the exit may have been banned.
-func (o *observation) sparesGuestQuota(x *exit, r *Case) bool {
-	return x.guestQuotaEnds.After(o.now) && r.Login != 0 && r.Sign.Outcome != site.Limited && len(x.incident.urls) < rejectionsToBan
+func (o *observation) sparesGuestQuota(x *exit, r *RejectedTry) bool {
+	return x.guestQuotaEnds.After(o.now) && r.Login != 0 && r.Sign.Outcome != site.Limited && len(x.episode.urls) < rejectionsToBan
 }
 
 // withoutGuestQuota ends q, which can have no control.
 func (o *observation) withoutGuestQuota(x *exit, q *Check) {
-	if x.streak.sign.Outcome == site.Refused && len(x.incident.urls) < rejectionsToBan {
-		o.unexplained(x, q, Judgement{Verdict: Forbidden, Unproven: true})
+	if x.rejectionRun.sign.Outcome == site.Refused && len(x.episode.urls) < rejectionsToBan {
+		o.unexplained(x, q, Diagnosis{Verdict: Forbidden, ExitNotCleared: true})
 		return
 	}
 	o.withoutControl(x, q)

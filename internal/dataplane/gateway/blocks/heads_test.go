@@ -51,7 +51,7 @@ func TestAHeadGetsOneTryAtASiteThatServesOnlyGET(t *testing.T) {
 		s.crawl(20, 0, exitA)
 		s.request("", asHead).failThrough(exitA)
 		s.knows(status403, factChance)
-		wantEqual(s, "excused tries", s.meet(status403, exitA).Excused, 1)
+		wantEqual(s, "excused tries", s.meet(status403, exitA).ExtraTries, 1)
 	})
 }
 

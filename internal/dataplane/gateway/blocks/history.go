@@ -28,8 +28,8 @@ type history struct {
 	// servedElsewhere says that another gateway has got a normal response.
 	servedElsewhere bool
 	// slowest is the last Served.Slowest.
-	slowest time.Duration
-	trouble trouble
+	slowest         time.Duration
+	suspectedOutage suspectedOutage
 	// outage is the last one, and outages counts those that have followed each other within outageMemory.
 	outage  period
 	outages int
@@ -39,7 +39,7 @@ type history struct {
 	// uptime is the time since that outage, lastUptime the one before it, and bestUptime the one between those outages with the most responses.
 	uptime, lastUptime, bestUptime uptime
 	// rejections has a mark for the first of each recent request, and falseRejections for each whose URL has turned out to work.
-	rejections, falseRejections marks
+	rejections, falseRejections slidingWindow
 	// toldToWait is when a response last said that it is a rate limit.
 	toldToWait time.Time
 	// nextEndTest is when a request may next test whether a stated end was true.
@@ -53,8 +53,8 @@ type history struct {
 // hasServed reports whether any gateway has got a normal response.
 func (h *history) hasServed() bool { return !h.first.IsZero() || h.servedElsewhere }
 
-// trouble is about the rejections since the last normal response, without those of exits that were paused already.
-type trouble struct {
+// suspectedOutage is about the rejections since the last normal response, without those of exits that were paused already.
+type suspectedOutage struct {
 	// since is zero if there is none.
 	since time.Time
 	urls  urlSet
@@ -69,7 +69,7 @@ type statedEnd struct {
 
 // endVaries notes the end that r states, and reports whether that differs from the last one with its sign. A limiter computes its ends,
 // while a cache puts the same value on every error.
-func (h *history) endVaries(r *Case) bool {
+func (h *history) endVaries(r *RejectedTry) bool {
 	last := h.lastEnd
 	h.lastEnd = statedEnd{r.Sign, r.RetryAfter}
 	return last.sign == r.Sign && (last.after-r.RetryAfter).Abs() >= time.Second
@@ -94,11 +94,11 @@ func (h *history) served(exit string, sent, now time.Time) (outage site.Sign) {
 	h.uptime.served++
 	h.rejections <<= 1
 	h.falseRejections <<= 1
-	t := h.trouble
+	t := h.suspectedOutage
 	if sent.Before(t.since) {
 		return site.Sign{}
 	}
-	h.trouble = trouble{}
+	h.suspectedOutage = suspectedOutage{}
 	if t.paused == (site.Sign{}) || sent.Sub(t.since) < outageTime {
 		return site.Sign{}
 	}
@@ -126,7 +126,7 @@ func (h *history) cameAtLowerRate() bool {
 
 // servedBetween reports whether the site served an exit after since, and was still doing so when a request was sent.
 func (h *history) servedBetween(since, sent time.Time) bool {
-	troubled := !h.trouble.since.IsZero() && !h.trouble.since.After(sent)
+	troubled := !h.suspectedOutage.since.IsZero() && !h.suspectedOutage.since.After(sent)
 	return h.last.After(since) && !troubled && sent.Sub(h.last) < justBefore+h.slowest
 }
 
@@ -152,39 +152,39 @@ const maxDoubted = 128
 // further tries are no evidence.
 type doubtedRequests urlSet
 
-// add takes an incident that has ended.
-func (d *doubtedRequests) add(i *incident) {
+// add takes an episode that has ended.
+func (d *doubtedRequests) add(i *episode) {
 	if i.lacksControl {
 		*d = append(*d, i.urls...)
 		*d = slices.Delete(*d, 0, max(len(*d)-maxDoubted, 0))
 	}
 }
 
-func (d *doubtedRequests) has(r *Case) bool { return slices.Contains(*d, r.hash()) }
+func (d *doubtedRequests) has(r *RejectedTry) bool { return slices.Contains(*d, r.hash()) }
 
 // others counts the requests among urls that are not doubted.
 func (d *doubtedRequests) others(urls urlSet) int {
 	return len(slices.DeleteFunc(slices.Clone(urls), func(request uint64) bool { return slices.Contains(*d, request) }))
 }
 
-// marks has a bit for each recent try. It is set if the site has rejected a URL that works.
-type marks uint32
+// slidingWindow has a bit for each recent try. It is set if the site has rejected a URL that works.
+type slidingWindow uint32
 
-func (m *marks) mark(n int) { *m = *m<<n | (1<<n - 1) }
+func (m *slidingWindow) mark(n int) { *m = *m<<n | (1<<n - 1) }
 
-func (m marks) count() int { return bits.OnesCount32(uint32(m) & (1<<recentTries - 1)) }
+func (m slidingWindow) count() int { return bits.OnesCount32(uint32(m) & (1<<recentTries - 1)) }
 
-// run counts the normal responses since a limit, or since the requests began.
-type run struct {
+// pageRun counts the normal responses since a limit, or since the requests began.
+type pageRun struct {
 	count int
 	since time.Time
 	// afterLimit says that the site had no burst left to give at the start.
 	afterLimit bool
 }
 
-func (r *run) add(sent, activeSince time.Time) {
+func (r *pageRun) add(sent, activeSince time.Time) {
 	if r.since.Before(activeSince) || r.since.IsZero() {
-		*r = run{since: sent}
+		*r = pageRun{since: sent}
 	}
 	r.count++
 }
@@ -192,8 +192,8 @@ func (r *run) add(sent, activeSince time.Time) {
 // exitMeter measures what a site accepts through one exit.
 type exitMeter struct {
 	// life is not restarted by a limit.
-	run, life run
-	recent    marks
+	run, life pageRun
+	recent    slidingWindow
 	// latest is when the last request was sent that was served, and limitedAt when the exit last met a limit.
 	latest, limitedAt time.Time
 	// warnedAt is when the exit last got a response that rejected it.
@@ -206,7 +206,7 @@ func (m *exitMeter) limited() bool { return !m.limitedAt.IsZero() }
 
 // punishment follows a ban at the end of k. If the site rejected requests before its firewall shut the exit out, it bans those who exceed a
 // limit, as fail2ban can. The next exits must then meet that limit as rarely as possible.
-func (m *exitMeter) punishment(k streak, now time.Time) (_ Limit, punished bool) {
+func (m *exitMeter) punishment(k rejectionRun, now time.Time) (_ Limit, punished bool) {
 	justMetLimit := m.warnedOfLimit && k.since.Sub(m.warnedAt) < time.Minute
 	warned := m.warnedAt.After(m.latest) || justMetLimit
 	l := gatewayapi.Limit{
@@ -217,8 +217,8 @@ func (m *exitMeter) punishment(k streak, now time.Time) (_ Limit, punished bool)
 
 // rates measures what a site accepts through all exits together.
 type rates struct {
-	run    run
-	recent marks
+	run    pageRun
+	recent slidingWindow
 	// served counts all normal responses, and sign is that of the last mark.
 	served int
 	sign   site.Sign

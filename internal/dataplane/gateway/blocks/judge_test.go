@@ -135,7 +135,7 @@ func TestARequestGetsMoreTriesTheMoreWorkingURLsTheSiteRejects(t *testing.T) {
 			}
 			s.reply(status429, under("/item"))
 			last := s.request("/item").failThrough(exitA, exitA, exitA, exitA, exitA)
-			wantEqual(s, "excused of five tries", last.Excused, c.excused)
+			wantEqual(s, "excused of five tries", last.ExtraTries, c.excused)
 		}, noGuess)
 	}
 	tell(t, "tries without a control are excused too, but not those that a pause has made free", func(s *story) {
@@ -146,7 +146,7 @@ func TestARequestGetsMoreTriesTheMoreWorkingURLsTheSiteRejects(t *testing.T) {
 		page.meet(status503, exitA)
 		noGuess(page)
 		s.wantVerdict(page.try(exitC), blocks.Paused)
-		wantEqual(s, "excused", page.meet(status503, exitB).Excused, 2)
+		wantEqual(s, "excused", page.meet(status503, exitB).ExtraTries, 2)
 	})
 	tell(t, "pages that have recovered from another error", func(s *story) {
 		s.warmUp(exitA)
@@ -156,17 +156,17 @@ func TestARequestGetsMoreTriesTheMoreWorkingURLsTheSiteRejects(t *testing.T) {
 			page.try(exitA)
 		}
 		s.knows(status429, factBadURLs)
-		wantEqual(s, "excused", s.meet(status429, exitA).Excused, 0)
+		wantEqual(s, "excused", s.meet(status429, exitA).ExtraTries, 0)
 	}, noGuess)
 	tell(t, "a limited login at a site with broken pages", func(s *story) {
 		limitLogin(s, status503)
 		s.crawl(20, 0, exitA)
 		s.knows(status503, factBadURLs)
-		wantEqual(s, "excused before a URL has recovered", s.meet(status503, exitA, withLogin(1)).Excused, 0)
+		wantEqual(s, "excused before a URL has recovered", s.meet(status503, exitA, withLogin(1)).ExtraTries, 0)
 		s.get(exitA, "", withLogin(1))
 		s.knows(status503, factChance)
-		wantEqual(s, "excused afterwards", s.meet(status503, exitA, withLogin(1)).Excused, 1)
-		wantEqual(s, "excused for a guest", s.meet(status503, exitA).Excused, 0)
+		wantEqual(s, "excused afterwards", s.meet(status503, exitA, withLogin(1)).ExtraTries, 1)
+		wantEqual(s, "excused for a guest", s.meet(status503, exitA).ExtraTries, 0)
 	})
 }
 
@@ -188,7 +188,7 @@ func TestARefusalThatNoControlExplainsGetsNoExtraTriesWhereThoseHaveNotHelped(t 
 			for range 5 {
 				s.meet(c.response, exitA)
 			}
-			wantEqual(s, "excused", s.meet(c.response, exitA).Excused, c.excused)
+			wantEqual(s, "excused", s.meet(c.response, exitA).ExtraTries, c.excused)
 		})
 	}
 }
@@ -210,13 +210,13 @@ func TestTriesInARowThroughOneExitCountAsOneAgainstTheirURL(t *testing.T) {
 			s.warmUp(exitA, exitB)
 			s.knows(c.response, c.facts...)
 			s.reply(c.response, toClients)
-			wantEqual(s, "excused", s.request("").failThrough(c.exits...).Excused, c.excused)
+			wantEqual(s, "excused", s.request("").failThrough(c.exits...).ExtraTries, c.excused)
 		})
 	}
 	tell(t, "tries that have had their controls count fully", func(s *story) {
 		s.get(exitA, "", asPost)
 		s.reply(status403, toClients)
-		wantEqual(s, "excused", s.request("").failThrough(exitA, exitA).Excused, 0)
+		wantEqual(s, "excused", s.request("").failThrough(exitA, exitA).ExtraTries, 0)
 	})
 }
 
@@ -224,7 +224,7 @@ func TestOldCookiesAreBlamedAtOnceUnlessTheExitIsTheCause(t *testing.T) {
 	tell(t, "the control works", func(s *story) {
 		s.warmUp(exitA)
 		got := s.meet(status403, exitA, withOldCookies)
-		wantEqual(s, "the judgement", got.Judgement, blocks.Judgement{Verdict: blocks.Forbidden, BlamesCookies: true, Final: true})
+		wantEqual(s, "the judgement", got.Diagnosis, blocks.Diagnosis{Verdict: blocks.Forbidden, BlamesCookies: true, Final: true})
 	})
 	tell(t, "the control is refused", func(s *story) {
 		s.warmUp(exitA)

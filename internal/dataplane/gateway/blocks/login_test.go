@@ -34,7 +34,7 @@ func (s loginStory) rejectURLs(n int, response site.Summary) (all []*fetch) {
 	return all
 }
 
-func (s loginStory) rejectAgain(f *fetch, response site.Summary) *blocks.Case {
+func (s loginStory) rejectAgain(f *fetch, response site.Summary) *blocks.RejectedTry {
 	s.reply(response, toLogins, times(1))
 	return f.try(s.exit)
 }
@@ -324,7 +324,7 @@ func TestLogin_ThatIsStoppedDoesNotExplainAnotherStatus(t *testing.T) {
 	s := newLoginStory(t)
 	s.rejectURLs(4, status429)
 	if c := s.rejectAgain(s.request(""), status403); c.OnLogin {
-		t.Errorf("a forbidden URL has the judgement %+v", c.Judgement)
+		t.Errorf("a forbidden URL has the judgement %+v", c.Diagnosis)
 	}
 }
 

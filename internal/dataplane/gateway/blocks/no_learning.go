@@ -31,19 +31,19 @@ func (x *exit) keepEnd(principal string, end time.Time) {
 }
 
 // takeAtFaceValue judges r by its response alone: a stated end is a limit, and anything else is chance.
-func takeAtFaceValue(o *observation, r *Case) {
+func takeAtFaceValue(o *observation, r *RejectedTry) {
 	x := o.exit(r.Exit)
 	if len(r.Earlier) == 0 { // the more URLs are rejected, the more tries each gets
 		o.site.history.rejections.mark(1)
 	}
 	if r.RetryAfter <= 0 {
 		o.note(gatewayapi.Errs, r.Sign)
-		o.decide(r, Judgement{Verdict: Occasional})
+		o.decide(r, Diagnosis{Verdict: Occasional})
 		return
 	}
 	x.keepEnd(r.Origin.Principal, o.now.Add(min(r.RetryAfter, longestEnd)))
 	o.note(gatewayapi.Limits, r.Sign)
-	o.decide(r, Judgement{Verdict: Paused})
+	o.decide(r, Diagnosis{Verdict: Paused})
 }
 
 // Principal returns the principal of the last request.
@@ -53,11 +53,11 @@ func (s *Site) Principal() string { return s.principal }
 // The checks that are under way end with their next control request.
 func (s *Site) Unlearn(now time.Time) (lifted []Exit) {
 	for _, x := range s.exits {
-		if x.phase == banned && !x.Disposable {
+		if x.phase == banned && !x.Rotating {
 			lifted = append(lifted, x.Exit)
 		}
-		if x.streak.end.After(now) {
-			x.keepEnd(x.rejectedFor, x.streak.end)
+		if x.rejectionRun.end.After(now) {
+			x.keepEnd(x.rejectedFor, x.rejectionRun.end)
 		}
 		ends := x.ends
 		x.forget()
@@ -66,12 +66,12 @@ func (s *Site) Unlearn(now time.Time) (lifted []Exit) {
 	}
 	for name, g := range s.groups {
 		delete(s.table.blocked, g)
-		*g = group{name: name, seen: g.seen, served: g.served, setAside: map[string]struct{}{}}
+		*g = group{name: name, seen: g.seen, served: g.served, quarantined: map[string]struct{}{}}
 	}
 	clear(s.paused)
 	clear(s.facts)
 	clear(s.notes)
-	s.history.trouble = trouble{}
+	s.history.suspectedOutage = suspectedOutage{}
 	s.badURLs = badURLs{}
 	s.refused = refusedURLs{}
 	s.Logins = Logins{}
@@ -81,6 +81,6 @@ func (s *Site) Unlearn(now time.Time) (lifted []Exit) {
 
 // isProbablyMissing reports whether r gets no more than the usual tries, however many other URLs are refused. Its exit has worked, and no
 // retry has helped so far.
-func (j judge) isProbablyMissing(r *Case) bool {
+func (j judge) isProbablyMissing(r *RejectedTry) bool {
 	return isBareRefusal(r.Sign) && j.site.HasServed(r.Exit.ID) && !j.knows(retryHelps, r.Sign)
 }

@@ -32,7 +32,7 @@ func TestWithoutLearningOnlyAProbablyMissingFileGetsNoExtraTries(t *testing.T) {
 			}
 			s.meet(c.response, exitA)
 			s.meet(c.response, exitA)
-			wantEqual(s, "excused tries", s.meet(c.response, c.exit).Excused, c.excused)
+			wantEqual(s, "excused tries", s.meet(c.response, c.exit).ExtraTries, c.excused)
 			s.wantControls()
 		}, withoutLearning)
 	}

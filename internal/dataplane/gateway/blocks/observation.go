@@ -10,6 +10,10 @@ import (
 // testTime is how long other requests wait for the one that tests an exit, beyond the site's usual delay.
 const testTime = time.Second
 
+// fewestToBeMost is how many exits must be paused to count as most of their group. One or two are
+// often paused by chance.
+const fewestToBeMost = 3
+
 // moment is a Site at the time of one event.
 type moment struct {
 	site *Site
@@ -56,8 +60,8 @@ type observation struct {
 func (o *observation) emit(e Effect) { o.effects = append(o.effects, e) }
 
 // decide ends the wait for the judgement of r.
-func (o *observation) decide(r *Case, j Judgement) {
-	r.Judgement = o.judge.withEarlierTries(r, j)
+func (o *observation) decide(r *RejectedTry, j Diagnosis) {
+	r.Diagnosis = o.judge.withEarlierTries(r, j)
 	o.traceVerdict(r)
 	o.emit(Wake{})
 }
@@ -71,8 +75,8 @@ func (o *observation) take(event Event) {
 		o.endTrial(o.exit(e.Exit))
 	case ServedElsewhere:
 		o.servedElsewhere(e)
-	case GivenBack:
-		o.judge.givenBack(e.Rejections)
+	case GaveUp:
+		o.judge.gaveUp(e.Rejections)
 		if e.ClientLeft {
 			o.abandoned(e.Rejections)
 		}
@@ -126,7 +130,7 @@ func (o *observation) exit(e Exit) *exit {
 func (o *observation) group(name string) *group {
 	g := o.site.groups[name]
 	if g == nil {
-		g = &group{name: name, setAside: map[string]struct{}{}}
+		g = &group{name: name, quarantined: map[string]struct{}{}}
 		o.site.groups[name] = g
 	}
 	g.seen = o.now
@@ -136,7 +140,7 @@ func (o *observation) group(name string) *group {
 func (o *observation) moveGroup(e Exit, event groupEvent) {
 	g := o.group(e.Group)
 	before := g.phase
-	g.breaker = g.next(event, g.asideLimit(e), o.now)
+	g.breaker = g.next(event, g.quarantineLimit(e), o.now)
 	if g.phase != before {
 		o.traceGroup(g)
 	}
@@ -170,13 +174,13 @@ func (o *observation) sending(e Sending) {
 	// After a first pause on suspicion, the exit most likely works, and other requests need not wait for its test.
 	// That does not hold if most of its group is paused too. All waiting requests would then be rejected at each exit in turn.
 	// The count includes the paused exits of other groups. If it is too high, requests only wait for one test.
-	mostArePaused := len(o.site.paused) >= several && 2*len(o.site.paused) > x.GroupSize
-	mayFail := x.streak.pauses > 1 || x.streak.confirmed || x.streak.sign.NamesEnd || mostArePaused
+	mostArePaused := len(o.site.paused) >= fewestToBeMost && 2*len(o.site.paused) > x.GroupSize
+	mayFail := x.rejectionRun.pauses > 1 || x.rejectionRun.confirmed || x.rejectionRun.sign.HasRetryAfter || mostArePaused
 	if x.phase == paused && mayFail {
 		x.tested = o.now.Add(testTime + h.slowest)
 	}
 	// An exit that has never worked shows little about those that have.
-	standsForGroup := x.served || x.Disposable || !g.hasWorked()
+	standsForGroup := x.served || x.Rotating || !g.hasWorked()
 	if g.phase == open && standsForGroup {
 		o.moveGroup(e.Exit, testSent)
 	}
@@ -211,7 +215,7 @@ func (o *observation) unban(e Unban) {
 	for name, g := range s.groups {
 		if e.Groups[name] {
 			o.moveGroup(Exit{Group: name}, memberServed)
-			*g = group{name: name, seen: g.seen, served: g.served, setAside: map[string]struct{}{}}
+			*g = group{name: name, seen: g.seen, served: g.served, quarantined: map[string]struct{}{}}
 		}
 	}
 }

@@ -83,7 +83,7 @@ func TestControlsGoOnTestingAnExitIfNoRequestWaitsForIt(t *testing.T) {
 		s.get(exitA, "")
 		s.wantVerdict(s.get(exitA, ""), blocks.Paused)
 		s.wait(time.Second)
-		wantEqual(s, "the standing", s.standing(exitA), blocks.Standing{})
+		wantEqual(s, "the standing", s.standing(exitA), blocks.Availability{})
 	}, lastTry)
 }
 
@@ -160,7 +160,7 @@ func TestTestsAreSkippedWhileNoRequestWaits(t *testing.T) {
 		s.get(exitA, "")
 		s.observe(blocks.TestSkipped{Check: old})
 		s.wait(time.Second)
-		wantEqual(s, "the standing", s.standing(exitA), blocks.Standing{})
+		wantEqual(s, "the standing", s.standing(exitA), blocks.Availability{})
 	})
 }
 
@@ -274,7 +274,7 @@ func TestOnlyTheFirstPauseWithoutAControlLeavesTheURLInDoubt(t *testing.T) {
 	s.warmUp(exitA)
 	s.reply(status429)
 	arrive := s.request("").send(exitA)
-	s.wantVerdict(s.get(exitA, ""), blocks.Presumed)
+	s.wantVerdict(s.get(exitA, ""), blocks.PausedOnSuspicion)
 	s.wantVerdict(arrive(), blocks.Paused)
 	s.wait(time.Second)
 	s.wantVerdict(s.get(exitA, ""), blocks.Paused)
@@ -291,8 +291,8 @@ func TestFourPausesInARowLookLikeAnOutageOnlyIfTheExitsStandForTheirGroup(t *tes
 		{"a list that has never worked", nil, long[:4], blocks.Paused},
 		{"one entry that keeps failing its tests", long[:2], []blocks.Exit{long[0], long[0], long[0], long[1]}, blocks.Paused},
 		{"a vendor's IDs", ids, ids, blocks.Paused},
-		{"unusable entries of a list that works", long[9:], long[:4], blocks.Presumed},
-		{"a short list, whose pauses keep the tests rare", list(4), list(4), blocks.Presumed},
+		{"unusable entries of a list that works", long[9:], long[:4], blocks.PausedOnSuspicion},
+		{"a short list, whose pauses keep the tests rare", list(4), list(4), blocks.PausedOnSuspicion},
 	} {
 		tell(t, c.name, func(s *story) {
 			s.warmUp(c.served...)

@@ -13,9 +13,9 @@ func TestPurchase_ARequestThatHasOvertakenTheFirstRejectionPreventsNoTrial(t *te
 	for servedAfter, want := range map[time.Duration]exitEffect{5 * time.Millisecond: banAsTrial, time.Minute: noEffect} {
 		s := NewTable(anyPage).Open(Key{}, "shop.test", "team", began)
 		x := &exit{Exit: Exit{Replaceable: true}, exitState: exitState{servedPage: true}}
-		x.streak = streak{since: began, sign: sign, lasting: true}
+		x.rejectionRun = rejectionRun{since: began, sign: sign, lasting: true}
 		known := moment{s, now}.factsAbout(x, &group{served: began.Add(servedAfter)}, exitEvent{kind: confirmed, sign: sign, sent: now})
-		if got := purchase(x.streak, known, now); got != want {
+		if got := purchase(x.rejectionRun, known, now); got != want {
 			t.Errorf("with a last page %v into the streak, the effect is %d, want %d", servedAfter, got, want)
 		}
 	}
@@ -34,26 +34,26 @@ func TestPurchase_ALastingRejectionBuysAnExitOnlyIfThatHelps(t *testing.T) {
 	} {
 		c.facts.groupServed = true
 		c.facts.othersServed = true
-		if got := purchase(streak{since: epoch, sign: site.Timeout, lasting: true, pauses: pausesToRuleOutHangs}, c.facts, at(60)); got != c.want {
+		if got := purchase(rejectionRun{since: epoch, sign: site.Timeout, lasting: true, pauses: pausesToRuleOutHangs}, c.facts, at(60)); got != c.want {
 			t.Errorf("%s: the effect is %d, want %d", name, got, c.want)
 		}
 	}
 }
 
 func TestPurchase_ARefusalWhoseStatedEndsVaryMustLastLonger(t *testing.T) {
-	sign := site.Sign{Outcome: site.Refused, Name: "403", NamesEnd: true}
+	sign := site.Sign{Outcome: site.Refused, Name: "403", HasRetryAfter: true}
 	for second, want := range map[time.Duration]time.Duration{5 * time.Second: banAfter, 3 * time.Second: time.Minute} {
 		s := newScene(sign).site
 		s.Judge(Rejection{Request: Request{Exit: Exit{ID: "a"}}, Sign: sign, RetryAfter: 5 * time.Second}, epoch)
 		s.Judge(Rejection{Request: Request{Exit: Exit{ID: "b"}}, Sign: sign, RetryAfter: second}, epoch)
-		if got := s.lastingAfter(&streak{since: epoch, sign: sign}, epoch); got != want {
+		if got := s.lastingAfter(&rejectionRun{since: epoch, sign: sign}, epoch); got != want {
 			t.Errorf("after ends of 5s and %v, a ban takes %v, want %v", second, got, want)
 		}
 	}
 }
 
 func TestPurchase_AnExitThatNeverHadATurnBuysNoTrialWhileItsGroupIsServed(t *testing.T) {
-	k := streak{since: epoch, sign: site.Reset, lasting: true, singledOut: 1}
+	k := rejectionRun{since: epoch, sign: site.Reset, lasting: true, singledOut: 1}
 	for groupServed, want := range map[bool]exitEffect{true: noEffect, false: banAsTrial} {
 		f := exitFacts{endsByItself: true, mayTry: true, groupServed: groupServed}
 		if got := purchase(k, f, at(600)); got != want {
@@ -67,7 +67,7 @@ func TestPurchase_OneUnluckyTestBuysNoExitWhereTheSiteClosesForAll(t *testing.T)
 	for name, f := range map[string]exitFacts{"a limit": {endsByItself: true}, "an outage": {hasWorked: true, reopened: at(30)}} {
 		f.groupServed = true
 		f.lastingAfter = slowBanAfter
-		k := streak{since: epoch, last: epoch, sign: sign, pauses: 1}
+		k := rejectionRun{since: epoch, last: epoch, sign: sign, pauses: 1}
 		now := epoch
 		for i, step := range []struct {
 			othersServed bool
@@ -89,10 +89,10 @@ func TestPurchase_TheFirstPageOfAnUnluckyExitExcusesTheTestsOfOthers(t *testing.
 		s := NewTable(anyPage).Open(Key{}, "shop.test", "team", epoch)
 		lucky := Exit{ID: "lucky"}
 		s.Judge(Rejection{Request: Request{Exit: lucky, Sent: at(119)}, Sign: sign}, at(119))
-		s.exits[lucky.ID].streak.singledOut = singledOut
+		s.exits[lucky.ID].rejectionRun.singledOut = singledOut
 		s.ObserveServed(&Served{Request: Request{Exit: lucky, Sent: at(120)}}, at(120))
 
-		other := streak{since: epoch, last: at(100), sign: sign, pauses: 1, singledOut: testsToRuleOutLuck - 1}
+		other := rejectionRun{since: epoch, last: at(100), sign: sign, pauses: 1, singledOut: testsToRuleOutLuck - 1}
 		f := exitFacts{endsByItself: true, groupServed: true, othersServed: true, lastingAfter: slowBanAfter, reopened: s.history.reopened}
 		other.add(exitEvent{kind: confirmed, sign: sign, sent: at(121), now: at(121)}, f)
 		if got := purchase(other, f, at(121)); got != want {
@@ -111,9 +111,9 @@ func TestPurchase_ATimeoutAndItsControlBuyNoExitUntilTestsFailToo(t *testing.T) 
 		"a further ban, of a flaky proxy": {afterBan: true, flaky: true, wantControls: 2},
 	} {
 		f := exitFacts{hasWorked: true, groupHasWorked: true, groupServed: true, othersServed: true, lastingAfter: banAfter}
-		f.addressIsKey = c.afterBan
+		f.bansByAddress = c.afterBan
 		f.flaky = c.flaky
-		x := exitState{phase: confirming, streak: streak{since: epoch, last: at(12), sign: site.Timeout}}
+		x := exitState{phase: confirming, rejectionRun: rejectionRun{since: epoch, last: at(12), sign: site.Timeout}}
 		controls := 0
 		for now := at(22); x.phase != banned && controls < 10; now = now.Add(quietPause) {
 			x, _ = x.next(exitEvent{kind: confirmed, sign: site.Timeout, sent: now.Add(-10 * time.Second), now: now}, f)
@@ -128,10 +128,10 @@ func TestPurchase_ATimeoutAndItsControlBuyNoExitUntilTestsFailToo(t *testing.T) 
 func TestPurchase_AProxyThatHangsGetsTwoTestsBeforeAnyFirstPurchase(t *testing.T) {
 	alone := exitFacts{hasWorked: true, groupHasWorked: true, groupServed: true, othersServed: true, lastingAfter: banAfter}
 	together := exitFacts{hasWorked: true, groupHasWorked: true, mayTry: true, lastingAfter: banAfter}
-	afterTimeout := streak{since: epoch, last: at(12), sign: site.Timeout}
-	afterLimit := streak{since: epoch, last: at(12), sign: tooMany, pauses: 3}
+	afterTimeout := rejectionRun{since: epoch, last: at(12), sign: site.Timeout}
+	afterLimit := rejectionRun{since: epoch, last: at(12), sign: tooMany, pauses: 3}
 	for name, c := range map[string]struct {
-		before streak
+		before rejectionRun
 		sign   site.Sign
 		facts  exitFacts
 		want   exitEffect
@@ -141,7 +141,7 @@ func TestPurchase_AProxyThatHangsGetsTwoTestsBeforeAnyFirstPurchase(t *testing.T
 		"it was paused for a limit":    {afterLimit, site.Timeout, alone, banExit},
 		"a limit has paused all exits": {afterLimit, site.Timeout, together, banAsTrial},
 	} {
-		x := exitState{phase: confirming, streak: c.before}
+		x := exitState{phase: confirming, rejectionRun: c.before}
 		for i, want := range []exitEffect{beginPause, beginPause, c.want} {
 			sent := at(30).Add(time.Duration(i) * time.Minute)
 			var got exitEffect
@@ -156,12 +156,12 @@ func TestPurchase_AProxyThatHangsGetsTwoTestsBeforeAnyFirstPurchase(t *testing.T
 func TestPurchase_AControlThatMeetsALimitRightAfterItsRequestBuysNoExitIfAnEarlierOneWasServed(t *testing.T) {
 	f := exitFacts{hasWorked: true, groupServed: true, othersServed: true, endsByItself: true, lastingAfter: slowBanAfter}
 	for wasServed, want := range map[bool]exitEffect{true: beginPause, false: banExit} {
-		x := exitState{phase: confirming, streak: streak{since: epoch, last: at(200), sign: tooMany, pauses: 10, confirmed: true, lasting: true}}
+		x := exitState{phase: confirming, rejectionRun: rejectionRun{since: epoch, last: at(200), sign: tooMany, pauses: 10, confirmed: true, lasting: true}}
 		if wasServed {
 			x, _ = x.next(exitEvent{kind: unexplained, now: at(201)}, f)
 			x, _ = x.next(exitEvent{kind: requestRejected, sign: tooMany, sent: at(300), now: at(300)}, f)
 		}
-		control := x.streak.last.Add(time.Second)
+		control := x.rejectionRun.last.Add(time.Second)
 		if _, got := x.next(exitEvent{kind: confirmed, sign: tooMany, sent: control, now: control}, f); got != want {
 			t.Errorf("with an earlier control that was served: %t, the effect is %d, want %d", wasServed, got, want)
 		}
@@ -169,7 +169,7 @@ func TestPurchase_AControlThatMeetsALimitRightAfterItsRequestBuysNoExitIfAnEarli
 }
 
 func TestPurchase_OnlyTheBuyingTrialOfABlockedGroupBuysAnExit(t *testing.T) {
-	refusal := streak{since: epoch, sign: forbidden, lasting: true}
+	refusal := rejectionRun{since: epoch, sign: forbidden, lasting: true}
 	for role, want := range map[role]exitEffect{newcomer: noEffect, timedTrial: noEffect, buyingTrial: banAsTrial} {
 		if got := purchase(refusal, exitFacts{role: role}, at(60)); got != want {
 			t.Errorf("for the role %d, the effect is %d, want %d", role, got, want)
@@ -179,21 +179,21 @@ func TestPurchase_OnlyTheBuyingTrialOfABlockedGroupBuysAnExit(t *testing.T) {
 
 func TestPurchase_TheTrialOfABlockedGroupBuysNoExitForALimitOrAnOutage(t *testing.T) {
 	for _, sign := range []site.Sign{tooMany, unavailable, site.NoConnection} {
-		if got := purchase(streak{since: epoch, sign: sign, lasting: true}, exitFacts{role: buyingTrial}, at(600)); got != noEffect {
+		if got := purchase(rejectionRun{since: epoch, sign: sign, lasting: true}, exitFacts{role: buyingTrial}, at(600)); got != noEffect {
 			t.Errorf("for %s, the effect is %d", sign.Name, got)
 		}
 	}
 }
 
 func TestPurchase_WeighsWhatTheOtherExitsAndEarlierBansHaveShown(t *testing.T) {
-	lasting := func(sign site.Sign) streak {
-		return streak{since: epoch, sign: sign, lasting: true, pauses: len(pauses)}
+	lasting := func(sign site.Sign) rejectionRun {
+		return rejectionRun{since: epoch, sign: sign, lasting: true, pauses: len(pauses)}
 	}
 	for _, c := range []struct {
-		crawl  string
-		streak streak
-		facts  exitFacts
-		want   exitEffect
+		crawl        string
+		rejectionRun rejectionRun
+		facts        exitFacts
+		want         exitEffect
 	}{
 		{
 			"a new member gets 429, and its group was last served long before that test",
@@ -201,7 +201,7 @@ func TestPurchase_WeighsWhatTheOtherExitsAndEarlierBansHaveShown(t *testing.T) {
 		},
 		{
 			"a site that has banned one exit with 429 does so with the last one",
-			lasting(tooMany), exitFacts{hasWorked: true, addressIsKey: true}, banExit,
+			lasting(tooMany), exitFacts{hasWorked: true, bansByAddress: true}, banExit,
 		},
 		{
 			"a site bans a pool's exits one after the other, until none is served",
@@ -217,26 +217,26 @@ func TestPurchase_WeighsWhatTheOtherExitsAndEarlierBansHaveShown(t *testing.T) {
 		},
 		{
 			"a challenge for a new member, at a site that also has outages",
-			streak{since: epoch, sign: challenge}, exitFacts{groupServed: true, reopened: at(30)}, banExit,
+			rejectionRun{since: epoch, sign: challenge}, exitFacts{groupServed: true, reopened: at(30)}, banExit,
 		},
 		{
 			"a trial has not helped, but the site has never reopened by itself since",
-			lasting(forbidden), exitFacts{hasWorked: true, othersServed: true, addressIsNotKey: true}, banExit,
+			lasting(forbidden), exitFacts{hasWorked: true, othersServed: true, ignoresAddress: true}, banExit,
 		},
 		{
 			"a challenge, although one has once ended by itself after a trial",
-			streak{since: epoch, sign: challenge}, exitFacts{hasWorked: true, addressIsNotKey: true, endsByItself: true}, banExit,
+			rejectionRun{since: epoch, sign: challenge}, exitFacts{hasWorked: true, ignoresAddress: true, endsByItself: true}, banExit,
 		},
 		{
 			"a new pool is challenged from its first request on",
-			streak{since: epoch, sign: challenge}, exitFacts{mayTry: true}, noEffect,
+			rejectionRun{since: epoch, sign: challenge}, exitFacts{mayTry: true}, noEffect,
 		},
 		{
 			"a flaky proxy that has never worked is refused, which chance does not explain",
 			lasting(forbidden), exitFacts{flaky: true, groupServed: true, othersServed: true}, banExit,
 		},
 	} {
-		if got := purchase(c.streak, c.facts, at(600)); got != c.want {
+		if got := purchase(c.rejectionRun, c.facts, at(600)); got != c.want {
 			t.Errorf("%s: the effect is %d, want %d", c.crawl, got, c.want)
 		}
 	}

@@ -8,87 +8,87 @@ import (
 )
 
 func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
-	outages := func(n int) func(scene, *incident) {
-		return func(s scene, _ *incident) {
+	outages := func(n int) func(scene, *episode) {
+		return func(s scene, _ *episode) {
 			s.site.exits["b"] = &exit{exitState: exitState{served: true}}
 			s.site.history.outages = n
 			s.site.history.outage = period{epoch, at(2)}
 		}
 	}
-	outageAt := func(began, ended float64) func(scene, *incident) {
-		return func(s scene, i *incident) {
+	outageAt := func(began, ended float64) func(scene, *episode) {
+		return func(s scene, i *episode) {
 			outages(1)(s, i)
 			s.site.history.outage = period{at(began), at(ended)}
 		}
 	}
-	knownLimit := func(recent marks, paced func(scene, *incident)) func(scene, *incident) {
-		return func(s scene, i *incident) {
+	knownLimit := func(recent slidingWindow, paced func(scene, *episode)) func(scene, *episode) {
+		return func(s scene, i *episode) {
 			s.learn(meansLimit, i.sign)
 			s.site.rates.recent = recent
 			paced(s, i)
 		}
 	}
-	exitIsPaced := func(s scene, _ *incident) { s.exit.meter.limitedAt = at(-30) }
-	allArePaced := func(s scene, i *incident) { s.learn(limitsMostExits, i.sign) }
-	together := func(_ scene, i *incident) { i.together = true }
-	unchanged := func(scene, *incident) {}
+	exitIsPaced := func(s scene, _ *episode) { s.exit.meter.limitedAt = at(-30) }
+	allArePaced := func(s scene, i *episode) { s.learn(limitsMostExits, i.sign) }
+	together := func(_ scene, i *episode) { i.together = true }
+	unchanged := func(scene, *episode) {}
 	for _, c := range []struct {
 		name   string
 		sign   site.Sign
 		proven int
-		change func(scene, *incident)
+		change func(scene, *episode)
 		want   string
 	}{
 		{"one rejection may be chance", tooMany, 1, unchanged, "none"},
 		{"unless it states an end", tooManyTill, 1, unchanged, "exit"},
 		{"but not if its URL never works", tooManyTill, 0, unchanged, "none"},
-		{"one rejection lowers a known rate", tooMany, 1, func(s scene, i *incident) { s.learn(meansLimit, i.sign) }, "isolated"},
+		{"one rejection lowers a known rate", tooMany, 1, func(s scene, i *episode) { s.learn(meansLimit, i.sign) }, "isolated"},
 		{"three in a row", forbidden, 3, unchanged, "exit"},
-		{"but not with a page between them", forbidden, 3, func(_ scene, i *incident) { i.addPage(at(0.5)) }, "none"},
-		{"a page that was sent with the first does not end the run", forbidden, 3, func(_ scene, i *incident) { i.addPage(epoch) }, "exit"},
+		{"but not with a page between them", forbidden, 3, func(_ scene, i *episode) { i.addPage(at(0.5)) }, "none"},
+		{"a page that was sent with the first does not end the run", forbidden, 3, func(_ scene, i *episode) { i.addPage(epoch) }, "exit"},
 		{"errors come in clusters", badGateway, 4, unchanged, "none"},
 		{"but not in such long ones", badGateway, 5, unchanged, "exit"},
-		{"frequent ones at one exit", unavailable, 1, func(s scene, _ *incident) { s.exit.meter.recent.mark(5) }, "exit"},
-		{"frequent ones at all exits", unavailable, 1, func(s scene, i *incident) { s.site.rates = rates{recent: 0x7f, sign: i.sign} }, "site"},
-		{"the exit is still rejected", tooMany, 3, func(_ scene, i *incident) { i.reopened = time.Time{} }, "none"},
-		{"it was tested too late", tooMany, 3, func(_ scene, i *incident) { i.reopened = at(60) }, "none"},
-		{"it had never been served", tooMany, 3, func(_ scene, i *incident) { i.unserved = true }, "none"},
-		{"nor had any other", tooMany, 3, func(s scene, _ *incident) { s.site.history.first = at(1) }, "none"},
+		{"frequent ones at one exit", unavailable, 1, func(s scene, _ *episode) { s.exit.meter.recent.mark(5) }, "exit"},
+		{"frequent ones at all exits", unavailable, 1, func(s scene, i *episode) { s.site.rates = rates{recent: 0x7f, sign: i.sign} }, "site"},
+		{"the exit is still rejected", tooMany, 3, func(_ scene, i *episode) { i.reopened = time.Time{} }, "none"},
+		{"it was tested too late", tooMany, 3, func(_ scene, i *episode) { i.reopened = at(60) }, "none"},
+		{"it had never been served", tooMany, 3, func(_ scene, i *episode) { i.unserved = true }, "none"},
+		{"nor had any other", tooMany, 3, func(s scene, _ *episode) { s.site.history.first = at(1) }, "none"},
 		{"one outage may be a restart", unavailable, 3, outages(1), "none"},
 		{"a second is a limit", unavailable, 3, outages(2), "site"},
 		{"so is one with 429", tooMany, 1, outages(1), "site"},
-		{"even if many pages have followed it", tooMany, 3, func(s scene, i *incident) {
+		{"even if many pages have followed it", tooMany, 3, func(s scene, i *episode) {
 			outages(1)(s, i)
 			s.site.rates.served = 100
 		}, "site"},
-		{"an outage is measured only once", tooMany, 3, func(s scene, i *incident) {
+		{"an outage is measured only once", tooMany, 3, func(s scene, i *episode) {
 			outages(1)(s, i)
-			s.site.rates.run = run{since: at(2), afterLimit: true}
+			s.site.rates.run = pageRun{since: at(2), afterLimit: true}
 		}, "none"},
-		{"no firewall is that strict", site.NoConnection, 3, func(_ scene, i *incident) { i.accepted.count = 2 }, "none"},
+		{"no firewall is that strict", site.NoConnection, 3, func(_ scene, i *episode) { i.accepted.count = 2 }, "none"},
 		{"a firewall that limits connections", site.NoConnection, 3, unchanged, "exit"},
 		{"three that a Site's rule calls a limit", site.Sign{Outcome: site.Limited, Name: "slow-down", Temporary: true}, 3, unchanged, "exit"},
-		{"one 503 with its cache's Retry-After", site.Sign{Outcome: site.Failed, Name: "503", NamesEnd: true}, 1, unchanged, "none"},
+		{"one 503 with its cache's Retry-After", site.Sign{Outcome: site.Failed, Name: "503", HasRetryAfter: true}, 1, unchanged, "none"},
 
 		{"a limit after a restart", unavailable, 3, outageAt(-50, -40), "exit"},
 		{"a limit whose URL is repeated only after a restart", unavailable, 3, outageAt(10, 20), "exit"},
 		{"no restart causes 403", forbidden, 3, outages(1), "site"},
-		{"a site that has outages at any rate has another", unavailable, 3, func(s scene, i *incident) {
+		{"a site that has outages at any rate has another", unavailable, 3, func(s scene, i *episode) {
 			outages(2)(s, i)
 			s.learn(meansOutage, i.sign)
 		}, "none"},
-		{"it limits one exit in between", unavailable, 3, func(s scene, i *incident) { s.learn(meansOutage, i.sign) }, "exit"},
-		{"the only exit is closed out", tooMany, 3, func(s scene, i *incident) {
+		{"it limits one exit in between", unavailable, 3, func(s scene, i *episode) { s.learn(meansOutage, i.sign) }, "exit"},
+		{"the only exit is closed out", tooMany, 3, func(s scene, i *episode) {
 			outages(1)(s, i)
 			delete(s.site.exits, "b")
 		}, "exit"},
-		{"one exit is limited after all were", tooMany, 3, func(s scene, _ *incident) { s.site.rates.run = run{since: at(-10), afterLimit: true} }, "exit"},
+		{"one exit is limited after all were", tooMany, 3, func(s scene, _ *episode) { s.site.rates.run = pageRun{since: at(-10), afterLimit: true} }, "exit"},
 
 		{"each exit of a large pool is told to wait once", tooMany, 1, together, "site"},
 		{"each gets one 503", unavailable, 1, together, "none"},
-		{"two stray errors", unavailable, 1, func(s scene, i *incident) { s.site.rates = rates{recent: 1, sign: i.sign} }, "none"},
-		{"one error after many of another kind", unavailable, 1, func(s scene, _ *incident) { s.site.rates = rates{recent: 0x7f, sign: tooMany} }, "none"},
-		{"its URL works only after many pages of other exits", unavailable, 1, func(s scene, i *incident) {
+		{"two stray errors", unavailable, 1, func(s scene, i *episode) { s.site.rates = rates{recent: 1, sign: i.sign} }, "none"},
+		{"one error after many of another kind", unavailable, 1, func(s scene, _ *episode) { s.site.rates = rates{recent: 0x7f, sign: tooMany} }, "none"},
+		{"its URL works only after many pages of other exits", unavailable, 1, func(s scene, i *episode) {
 			s.site.rates = rates{recent: 0x7f, sign: i.sign, served: 100}
 		}, "none"},
 
@@ -96,12 +96,12 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		{"the third in a short time", tooMany, 1, knownLimit(0b11, exitIsPaced), "exit"},
 		{"the same while all exits are paced", tooMany, 1, knownLimit(0b11, allArePaced), "exit"},
 		{"the same at an exit without a rate", tooMany, 1, knownLimit(0b11, unchanged), "isolated"},
-		{"a second URL of one incident works", tooMany, 2, knownLimit(0, func(_ scene, i *incident) { i.marked = 1 }), "none"},
-		{"the proxy has failed its probes since", unavailable, 3, func(s scene, _ *incident) { s.exit.excused = at(1) }, "none"},
-		{"a further URL works after the limit was learned", tooMany, 4, func(_ scene, i *incident) { i.used = true }, "none"},
+		{"a second URL of one incident works", tooMany, 2, knownLimit(0, func(_ scene, i *episode) { i.marked = 1 }), "none"},
+		{"the proxy has failed its probes since", unavailable, 3, func(s scene, _ *episode) { s.exit.excused = at(1) }, "none"},
+		{"a further URL works after the limit was learned", tooMany, 4, func(_ scene, i *episode) { i.used = true }, "none"},
 	} {
 		s := newScene(c.sign)
-		i := &incident{exit: s.exit, sign: c.sign, began: epoch, last: at(1), reopened: at(2), proven: c.proven, inARow: c.proven, accepted: run{count: 30, since: at(-10)}}
+		i := &episode{exit: s.exit, sign: c.sign, began: epoch, last: at(1), reopened: at(2), proven: c.proven, inARow: c.proven, accepted: pageRun{count: 30, since: at(-10)}}
 		c.change(s, i)
 		got, isComplete := "none", i.showsSomething()
 		switch limit, found := (limitFinder{s.moment}).limitIn(i); {
@@ -123,9 +123,9 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 }
 
 func TestTheRateOfTheFirstExitToReopenCoversAllOnlyIfMostAreStillLimited(t *testing.T) {
-	limited := exitState{phase: paused, streak: streak{sign: tooMany, pauses: rejectionsToLimit}}
-	unlucky := exitState{phase: paused, streak: streak{sign: tooMany, pauses: 1}}
-	refused := exitState{phase: paused, streak: streak{sign: forbidden, pauses: rejectionsToLimit}}
+	limited := exitState{phase: paused, rejectionRun: rejectionRun{sign: tooMany, pauses: rejectionsToLimit}}
+	unlucky := exitState{phase: paused, rejectionRun: rejectionRun{sign: tooMany, pauses: 1}}
+	refused := exitState{phase: paused, rejectionRun: rejectionRun{sign: forbidden, pauses: rejectionsToLimit}}
 	healthy := exitState{phase: working}
 	for name, c := range map[string]struct {
 		others        map[string]exitState
@@ -142,7 +142,7 @@ func TestTheRateOfTheFirstExitToReopenCoversAllOnlyIfMostAreStillLimited(t *test
 			state.served = true
 			s.site.exits[id] = &exit{exitState: state, seen: s.now}
 		}
-		i := &incident{exit: s.exit, sign: tooMany, began: epoch, last: at(1), reopened: at(2), proven: rejectionsToLimit, inARow: rejectionsToLimit}
+		i := &episode{exit: s.exit, sign: tooMany, began: epoch, last: at(1), reopened: at(2), proven: rejectionsToLimit, inARow: rejectionsToLimit}
 		limit, found := limitFinder{s.moment}.limitIn(i)
 		if coversAll := limit.Exit == ""; !found || coversAll != c.wantCoversAll {
 			t.Errorf("%s: found a limit: %t, for the exit %q; want it for all: %t", name, found, limit.Exit, c.wantCoversAll)
@@ -167,7 +167,7 @@ func TestPagesThatALimitSavesUpDuringALongPauseDoNotMakeItAnOutage(t *testing.T)
 		var h history
 		seconds := 0.0
 		for _, next := range []cycle{c.first, c.second, {6, 1}} {
-			h.trouble = trouble{since: at(seconds), paused: unavailable}
+			h.suspectedOutage = suspectedOutage{since: at(seconds), paused: unavailable}
 			seconds += next.closedSeconds
 			for range next.pages {
 				h.served("a", at(seconds), at(seconds))

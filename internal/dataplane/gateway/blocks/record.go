@@ -18,7 +18,7 @@ func responseEvent(static bool) exitEvent {
 	return exitEvent{kind: gotPage}
 }
 
-// recorded is exitState.next for the events that change what an exit has been served, its check or its incident.
+// recorded is exitState.next for the events that change what an exit has been served, its check or its episode.
 func (x exitState) recorded(e exitEvent) exitState {
 	switch e.kind {
 	case gotPage:
@@ -27,8 +27,8 @@ func (x exitState) recorded(e exitEvent) exitState {
 	case gotStaticFile:
 		x.served = true
 	case rejectionCounted:
-		if x.incident == nil {
-			x.incident = e.incident
+		if x.episode == nil {
+			x.episode = e.episode
 		}
 	case testLeftToCheck:
 		x.check = e.check
@@ -36,7 +36,7 @@ func (x exitState) recorded(e exitEvent) exitState {
 		x.check = nil
 	case copiedToScope:
 		x, _ = x.afterUnexplained(e, exitFacts{}) // no check continues there
-		x.incident = e.incident
+		x.episode = e.episode
 	case forgotten:
 		return x.afresh(untried)
 	default:

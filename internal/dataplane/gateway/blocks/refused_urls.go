@@ -28,9 +28,9 @@ type doubt struct {
 	onLogin           bool
 }
 
-func isBareRefusal(sign site.Sign) bool { return sign.Outcome == site.Refused && !sign.NamesEnd }
+func isBareRefusal(sign site.Sign) bool { return sign.Outcome == site.Refused && !sign.HasRetryAfter }
 
-func (u *refusedURLs) add(r *Case) {
+func (u *refusedURLs) add(r *RejectedTry) {
 	if !isBareRefusal(r.Sign) || len(r.Earlier) > 0 {
 		return
 	}
@@ -45,7 +45,7 @@ func (u *refusedURLs) add(r *Case) {
 func (u *refusedURLs) endRun() { u.inARow = 0 }
 
 // doubtRefusals notes the conclusion c, for which r and the refusals before it are the only evidence.
-func (m moment) doubtRefusals(r *Case, c gatewayapi.Conclusion) {
+func (m moment) doubtRefusals(r *RejectedTry, c gatewayapi.Conclusion) {
 	m.note(c, r.Sign)
 	// Other refusals, such as a known block page, do not mean a forbidden URL.
 	if r.Sign.Name == "403" && isBareRefusal(r.Sign) && !m.knows(retryHelps, r.Sign) && m.site.refused.prefix != "" {
@@ -78,7 +78,7 @@ func (j judge) showsMissingFile(q *Check, c *ControlResult, sign site.Sign) bool
 	}
 	// A refusal does not say what its page would have been, so only the URL can show that it is of the control's kind.
 	kind := extensionOf(q.Control.Path)
-	isOtherKind := func(r *Case) bool { return extensionOf(r.Path) != kind }
+	isOtherKind := func(r *RejectedTry) bool { return extensionOf(r.Path) != kind }
 	return kind != "" && kind != ".php" && !slices.ContainsFunc(q.waiting, isOtherKind)
 }
 

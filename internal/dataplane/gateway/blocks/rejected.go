@@ -8,9 +8,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-func (o *observation) rejected(r *Case) {
+func (o *observation) rejected(r *RejectedTry) {
 	if o.site.heads.explain(r) {
-		o.decide(r, Judgement{Verdict: Occasional, Final: true})
+		o.decide(r, Diagnosis{Verdict: Occasional, Final: true})
 		return
 	}
 	if r.Origin.NoLearning {
@@ -21,7 +21,7 @@ func (o *observation) rejected(r *Case) {
 	s.table.shareRejection(s, o.now)
 	if o.judge.isClientsRetry(r, x) {
 		r.blamed = true
-		o.decide(r, Judgement{Verdict: Occasional, Final: true})
+		o.decide(r, Diagnosis{Verdict: Occasional, Final: true})
 		return
 	}
 	if r.Sign.Outcome == site.Limited {
@@ -30,7 +30,7 @@ func (o *observation) rejected(r *Case) {
 	if r.Sign.Quota && x.phase == working {
 		s.history.quotaWaits.add(r.RetryAfter, o.now)
 	}
-	if r.Sign.NamesEnd && s.history.endVaries(r) {
+	if r.Sign.HasRetryAfter && s.history.endVaries(r) {
 		o.learn(endsByItself, r.Sign)
 	}
 	if x.phase != paused && !r.isSuspect() && !r.OldCookies {
@@ -41,7 +41,7 @@ func (o *observation) rejected(r *Case) {
 	if r.Login != 0 && !o.knows(meansLimit, r.Sign) {
 		s.Logins.toldEnd(r, o.moment)
 		if x.phase <= working && x.served && s.Logins.explains(r) {
-			o.decide(r, o.judge.blame(r, Judgement{Verdict: Guessed}))
+			o.decide(r, o.judge.blame(r, Diagnosis{Verdict: ProbablyOccasional}))
 			return
 		}
 	}
@@ -59,16 +59,16 @@ func (o *observation) rejected(r *Case) {
 		x.check.waiting = append(x.check.waiting, r)
 	case how == moveOn:
 		x.apply(exitEvent{kind: retriedElsewhere, until: o.now.Add(untilRetried + s.history.slowest)})
-		o.decide(r, Judgement{Verdict: Guessed, MovedOn: true})
+		o.decide(r, Diagnosis{Verdict: ProbablyOccasional, MovedOn: true})
 	case x.phase == suspected && !s.history.hasServed():
-		o.decide(r, Judgement{Verdict: Occasional})
+		o.decide(r, Diagnosis{Verdict: Occasional})
 	case x.phase == suspected:
 		o.note(gatewayapi.Errs, r.Sign)
-		o.decide(r, Judgement{Verdict: Guessed})
+		o.decide(r, Diagnosis{Verdict: ProbablyOccasional})
 	case effect == beginPause && before.phase != paused && g.phase != open:
-		o.decide(r, Judgement{Verdict: Presumed})
+		o.decide(r, Diagnosis{Verdict: PausedOnSuspicion})
 	default:
-		o.decide(r, Judgement{Verdict: x.verdict()})
+		o.decide(r, Diagnosis{Verdict: x.verdict()})
 	}
 	if effect == beginPause && !r.BestEffort && !r.Corroborated {
 		o.scheduleTests(x, newCheck(whyRejected, r.Exit, r.Origin, o.controlFor(r)), r.Last)
@@ -84,33 +84,33 @@ func (x *exit) verdict() Verdict {
 }
 
 // count adds r to the evidence against its exit, whose state was before.
-func (o *observation) count(r *Case, x *exit, g *group, before exitState) {
+func (o *observation) count(r *RejectedTry, x *exit, g *group, before exitState) {
 	s := o.site
 	if x.phase == banned {
 		return
 	}
-	begun := &incident{exit: x, began: r.Sent, unserved: !x.served, servedBefore: s.rates.served, rate: r.Rates.Site}
-	if before.streak.elsewhere { // otherwise an old block would count against the present rate
-		begun.began = before.streak.since
+	begun := &episode{exit: x, began: r.Sent, unserved: !x.served, servedBefore: s.rates.served, rate: r.Rates.Site}
+	if before.rejectionRun.elsewhere { // otherwise an old block would count against the present rate
+		begun.began = before.rejectionRun.since
 	}
-	x.apply(exitEvent{kind: rejectionCounted, incident: begun})
+	x.apply(exitEvent{kind: rejectionCounted, episode: begun})
 	if before.phase == untried {
 		g.firstTries.inARow++
 	}
 	if before.phase < confirming {
-		s.history.trouble.since = cmp.Or(s.history.trouble.since, o.now)
+		s.history.suspectedOutage.since = cmp.Or(s.history.suspectedOutage.since, o.now)
 	}
-	if x.served || x.Disposable {
-		o.tally(r.Sign).rejections++
+	if x.served || x.Rotating {
+		o.counters(r.Sign).rejections++
 	}
 	x.events.rejection = o.now
 	x.rejectedFor = r.Origin.Principal
-	r.incident = x.incident
-	x.incident.add(r.Sign, r.RetryAfter, o.now)
+	r.episode = x.episode
+	x.episode.add(r.Sign, r.RetryAfter, o.now)
 	cannotAwaitSuccess := r.Last && r.Sign.Outcome == site.Limited
 	isFromMember := r.Corroborated && !r.FromGuest
 	if cannotAwaitSuccess || isFromMember {
-		x.incident.prove(r.Sign)
+		x.episode.prove(r.Sign)
 	}
 	if r.Sign.Outcome != site.Unreachable {
 		x.meter.warnedAt = o.now
@@ -120,22 +120,22 @@ func (o *observation) count(r *Case, x *exit, g *group, before exitState) {
 		g.refusals++
 	}
 	if (r.Sign.Outcome == site.Refused || r.LacksControl()) && !s.doubted.has(r) {
-		x.incident.lacksControl = x.incident.lacksControl || r.LacksControl()
-		x.incident.urls.add(&r.Request)
-		s.history.trouble.urls.add(&r.Request)
+		x.episode.lacksControl = x.episode.lacksControl || r.LacksControl()
+		x.episode.urls.add(&r.Request)
+		s.history.suspectedOutage.urls.add(&r.Request)
 	}
 }
 
 // beginCheck begins to find out whether x is the cause of r.
-func (o *observation) beginCheck(x *exit, r *Case) {
+func (o *observation) beginCheck(x *exit, r *RejectedTry) {
 	control := o.controlFor(r)
 	q := newCheck(whyRejected, r.Exit, r.Origin, control)
-	q.waiting = []*Case{r}
+	q.waiting = []*RejectedTry{r}
 	isCrawlOfSuch := x.hasWorked(o.site.guardsStatic) || o.site.controls.hasOnlyUnfitPages()
 	q.lacksControl = r.LacksControl() && control.Source == FrontPage && isCrawlOfSuch
 	q.step.Full = r.Sign.Final
 	// A limit that has covered the front page is over once that works. A URL that always gets 429 would otherwise keep the exit paused.
-	q.trusted = control.Source == FrontPage && r.Sign.Outcome == site.Limited && x.incident.frontPage.Outcome == site.Limited
+	q.trusted = control.Source == FrontPage && r.Sign.Outcome == site.Limited && x.episode.frontPage.Outcome == site.Limited
 	isUnexplained := r.Sign.Outcome == site.Refused && x.served && !r.OldCookies
 	if isUnexplained && control.Source == FrontPage && o.site.controls.hasOnlyUnfitPages() {
 		o.note(gatewayapi.NoControl, r.Sign)
@@ -159,7 +159,7 @@ func (o *observation) beginCheck(x *exit, r *Case) {
 }
 
 // isWorthSending reports whether a control could tell anything about x. The front page cannot if it is refused to the whole group.
-func (o *observation) isWorthSending(control Control, x *exit, r *Case) bool {
+func (o *observation) isWorthSending(control Control, x *exit, r *RejectedTry) bool {
 	if control.Source != FrontPage {
 		return control.Source != None
 	}
@@ -171,16 +171,16 @@ func (o *observation) isWorthSending(control Control, x *exit, r *Case) bool {
 
 // servedElsewhere suspects an exit again, unless the question has been settled since.
 func (o *observation) servedElsewhere(e ServedElsewhere) {
-	r := e.Case
+	r := e.RejectedTry
 	x := o.exit(r.Exit)
-	if x.phase != suspected || x.incident == nil {
+	if x.phase != suspected || x.episode == nil {
 		return
 	}
 	q := newCheck(whyServedElsewhere, r.Exit, r.Origin, e.Control)
 	controlAddsNothing := e.Control.Source == None || !x.hasWorked(o.site.guardsStatic)
 	switch {
-	case x.incident.rejections >= rejectionsToBan && controlAddsNothing:
-		o.confirm(x, q, exitEvent{sign: x.streak.sign, sent: o.now})
+	case x.episode.rejections >= rejectionsToBan && controlAddsNothing:
+		o.confirm(x, q, exitEvent{sign: x.rejectionRun.sign, sent: o.now})
 	case e.Control.Source != None:
 		o.move(x, exitEvent{kind: urlWorksElsewhere, check: q}, ask)
 		o.emit(SendControls{q})

@@ -12,10 +12,10 @@ import (
 func TestAnErrorOfAHostThatHasNeverWorkedIsNoFinding(t *testing.T) {
 	s := newStory(t)
 	s.wantVerdict(s.meet(status502, exitA), blocks.Occasional)
-	s.wantVerdict(s.meet(status429, exitB), blocks.Presumed)
+	s.wantVerdict(s.meet(status429, exitB), blocks.PausedOnSuspicion)
 	s.warmUp(exitC)
 	wantEqual(s, "the finding", s.finding(gatewayapi.Errs), nil)
-	s.wantVerdict(s.meet(status502, exitC), blocks.Guessed)
+	s.wantVerdict(s.meet(status502, exitC), blocks.ProbablyOccasional)
 }
 
 func TestAKnownLimitOfALoginNeedsNoControlThroughAnExitThatWorks(t *testing.T) {
@@ -26,11 +26,11 @@ func TestAKnownLimitOfALoginNeedsNoControlThroughAnExitThatWorks(t *testing.T) {
 		before func(s *story)
 		want   blocks.Verdict
 	}{
-		{"the limited login", exitA, 1, nil, blocks.Guessed},
+		{"the limited login", exitA, 1, nil, blocks.ProbablyOccasional},
 		{"another login", exitA, 2, nil, blocks.Occasional},
 		{"an exit that has never worked", exitB, 1, nil, blocks.Occasional},
 		{"an exit that has just failed", exitA, 1, func(s *story) { s.meet(status502, exitA) }, blocks.Occasional},
-		{"the site limits exits too", exitA, 1, func(s *story) { s.knows(status429, factLimit) }, blocks.Presumed},
+		{"the site limits exits too", exitA, 1, func(s *story) { s.knows(status429, factLimit) }, blocks.PausedOnSuspicion},
 	} {
 		tell(t, c.name, func(s *story) {
 			limitLogin(s, status429)

@@ -15,6 +15,8 @@ import (
 const (
 	// eventTime is for how long an event is reported, so that every other gateway finds it in one of its responses.
 	eventTime = 2 * time.Second
+	// peerLag is how far the time of another gateway's event may be off.
+	peerLag = time.Second
 	// sharingTime is for how long after a rejection the events of its site are reported.
 	sharingTime = longestPause
 )
@@ -103,7 +105,7 @@ func recentEvents(s *Site, now time.Time) (events []gatewayapi.ExitEvent) {
 		return nil
 	}
 	add := func(x *exit, kind gatewayapi.ExitEventKind, at time.Time) {
-		if at.After(since) && !x.Disposable {
+		if at.After(since) && !x.Rotating {
 			events = append(events, gatewayapi.ExitEvent{
 				Namespace: s.key.Namespace, Site: s.key.Site, Exit: x.ID, Group: x.Group, Principal: s.principal, Kind: kind, Age: gatewayapi.MillisOf(now.Sub(at)),
 			})
@@ -143,8 +145,8 @@ func takeSharedEvent(o *observation, e SharedEvent) {
 	switch e.Kind {
 	case gatewayapi.ExitBanned:
 		// Otherwise this gateway would wait for a trial of its own. A single rejection may have had another cause than the ban.
-		if x != nil && (x.streak.pauses > 0 || x.streak.confirmed) {
-			o.learnOfBan(o.group(x.Group), x.streak.sign)
+		if x != nil && (x.rejectionRun.pauses > 0 || x.rejectionRun.confirmed) {
+			o.learnOfBan(o.group(x.Group), x.rejectionRun.sign)
 		}
 	case gatewayapi.ExitRejected:
 		// Other principals do not keep to this one's pauses, so the exit would never count as rested.
@@ -164,7 +166,7 @@ func takeSharedEvent(o *observation, e SharedEvent) {
 		if x.phase == banned {
 			return
 		}
-		restartStreak(o, x, e.At)
+		restartRejectionRun(o, x, e.At)
 		if e.Principal == o.site.principal {
 			acceptSharedPage(o, x, e)
 		}
@@ -173,22 +175,22 @@ func takeSharedEvent(o *observation, e SharedEvent) {
 
 // takeSharedTrial keeps this gateway from asking for a trial of its own. It also keeps sessions from moving to x if the operator declines.
 func takeSharedTrial(o *observation, x *exit, e SharedEvent) {
-	noteTrial(o, Exit{Group: e.Group}, x.streak.sign)
+	noteTrial(o, Exit{Group: e.Group}, x.rejectionRun.sign)
 	x.shared = e.At.Add(quietPause)
 	x.sharedFor = e.Principal
-	x.sharedRefusal = x.streak.sign.Outcome == site.Refused
+	x.sharedRefusal = x.rejectionRun.sign.Outcome == site.Refused
 }
 
-// restartStreak keeps the time before another gateway's page from counting towards a ban of x.
-func restartStreak(o *observation, x *exit, served time.Time) {
-	k := &x.streak
+// restartRejectionRun keeps the time before another gateway's page from counting towards a ban of x.
+func restartRejectionRun(o *observation, x *exit, served time.Time) {
+	k := &x.rejectionRun
 	// The age of the event leaves out its way through the network, and a request that was under way can overtake the first rejection.
 	lasted := served.Sub(k.since)
-	if x.phase <= working || lasted <= pauses[1] {
+	if x.phase <= working || lasted <= peerLag {
 		return
 	}
 	if lasted >= o.site.lastingAfter(k, o.now) { // waiting has helped after all
-		o.site.facts.forget(addressIsKey, k.sign)
+		o.site.facts.forget(bansByAddress, k.sign)
 	}
 	x.apply(exitEvent{kind: outageEnded, now: served})
 }
@@ -198,16 +200,16 @@ func restartStreak(o *observation, x *exit, served time.Time) {
 func acceptSharedPage(o *observation, x *exit, e SharedEvent) {
 	h, g := &o.site.history, o.group(e.Group)
 	x.apply(exitEvent{kind: gotPage})
-	switch lasted := e.At.Sub(h.trouble.since); {
-	case h.trouble.since.IsZero(), lasted <= pauses[0]:
+	switch lasted := e.At.Sub(h.suspectedOutage.since); {
+	case h.suspectedOutage.since.IsZero(), lasted <= shortestPause:
 	case lasted < outageTime:
 		// A gateway that gets few requests would otherwise take the time between two of them for an outage.
-		h.trouble = trouble{}
+		h.suspectedOutage = suspectedOutage{}
 	case !h.first.IsZero():
-		// Only the gateway's own page ends an outage. A streak that ended before it would pass for a limit.
+		// Only the gateway's own page ends an outage. A rejection run that ended before it would pass for a limit.
 		return
 	}
-	switch k := &x.streak; {
+	switch k := &x.rejectionRun; {
 	case x.phase == working, x.check != nil:
 	case k.elsewhere && !x.shared.After(o.now) && !e.At.Before(k.since):
 		o.move(x, exitEvent{kind: cleared, sent: e.At, now: o.now}, ask)

@@ -153,9 +153,9 @@ func TestPeers_ABanByAnotherGatewayCountsIfTheExitIsHeldBackHereToo(t *testing.T
 		controlFails bool
 		bans         int
 	}{
-		"it is paused without a control":  {hasWorked: true, options: []option{bestEffort}, bans: 1},
-		"it is set aside after a control": {bans: 1},
-		"it has had one doubtful refusal": {hasWorked: true, controlFails: true},
+		"it is paused without a control":    {hasWorked: true, options: []option{bestEffort}, bans: 1},
+		"it is quarantined after a control": {bans: 1},
+		"it has had one doubtful refusal":   {hasWorked: true, controlFails: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStory(t)
@@ -303,20 +303,20 @@ func TestPeers_AGatewayGoesOnWithTheTestsOfAnotherInTheSameCrawl(t *testing.T) {
 		// before can change the pause of the other gateway.
 		before func(s *story, p *blocks.SharedPause)
 		// want is the standing after that pause.
-		want blocks.Standing
+		want blocks.Availability
 	}{
-		"the same crawl":                  {func(*story, *blocks.SharedPause) {}, blocks.Standing{Test: true}},
-		"another principal":               {func(_ *story, p *blocks.SharedPause) { p.Principal = "other" }, blocks.Standing{}},
-		"an older gateway states no sign": {func(_ *story, p *blocks.SharedPause) { p.Sign = site.Sign{} }, blocks.Standing{}},
-		"the exit has worked here since":  {func(s *story, _ *blocks.SharedPause) { s.warmUp(a) }, blocks.Standing{}},
+		"the same crawl":                  {func(*story, *blocks.SharedPause) {}, blocks.Availability{Test: true}},
+		"another principal":               {func(_ *story, p *blocks.SharedPause) { p.Principal = "other" }, blocks.Availability{}},
+		"an older gateway states no sign": {func(_ *story, p *blocks.SharedPause) { p.Sign = site.Sign{} }, blocks.Availability{}},
+		"the exit has worked here since":  {func(s *story, _ *blocks.SharedPause) { s.warmUp(a) }, blocks.Availability{}},
 		"it is banned here": {func(s *story, _ *blocks.SharedPause) {
 			s.reply(captcha)
 			s.get(a, "")
-		}, blocks.Standing{Access: blocks.Excluded, Unreliable: true, OnlyRejected: true}},
+		}, blocks.Availability{Access: blocks.Excluded, Unreliable: true, OnlyRejected: true}},
 		"its long pause here ends with the other's": {func(s *story, _ *blocks.SharedPause) {
 			s.reply(retryAfter(status429, time.Minute))
 			s.get(a, "")
-		}, blocks.Standing{Test: true}},
+		}, blocks.Availability{Test: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStory(t)
@@ -388,7 +388,7 @@ func TestPeers_APageEndsAJoinedPauseOnceTheOtherGatewayHasEndedIt(t *testing.T) 
 			}
 			s.observe(blocks.SharedEvent{ID: a.ID, Kind: gatewayapi.ExitServed, At: s.now.Add(-c.age), Group: a.Group, Principal: "team"})
 			s.wait(3 * time.Second)
-			s.wantStanding("three seconds later", a, blocks.Standing{Test: c.wantTest})
+			s.wantStanding("three seconds later", a, blocks.Availability{Test: c.wantTest})
 		})
 	}
 }

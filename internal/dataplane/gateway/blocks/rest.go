@@ -17,11 +17,13 @@ const (
 	restIfNeeded = 30 * time.Second
 	// restsWithoutControl is after how many rests a refusal gets a control again, so that a lasting one ends in a ban.
 	restsWithoutControl = 2
+	// movesWithoutControl is how many exits a refused request may leave before its URL gets a control.
+	movesWithoutControl = 3
 	// untilRetried is how long an exit rests while its refused request is tried elsewhere, beyond the site's usual delay.
 	untilRetried = 2 * time.Second
 )
 
-// rest is a part of a streak.
+// rest is a part of a rejection run.
 type rest struct {
 	// count leaves out the short rest before the request has been retried.
 	count int
@@ -40,7 +42,7 @@ func (r rest) next(now time.Time) rest {
 // worked has probably met a limit, and the crawl needs it back soon.
 func (m moment) mayRest(x *exit, sign site.Sign) bool {
 	mayHaveMetLimit := x.served && m.site.facts.haveEnded(sign, m.now)
-	return !x.Replaceable && !x.Disposable && isBareRefusal(sign) && !mayHaveMetLimit
+	return !x.Replaceable && !x.Rotating && isBareRefusal(sign) && !mayHaveMetLimit
 }
 
 // othersServe reports whether another exit than x has just got a page.
@@ -52,9 +54,9 @@ func (m moment) othersServe(x *exit) bool {
 
 // needsNoControl reports whether r can go on to another exit of a long list, whose response shows as much as a control. That does not hold
 // if a limit, chance or a forbidden URL is suspected, because the request would then make one working exit after the other rest.
-func (j judge) needsNoControl(r *Case, x *exit) bool {
-	mayMove := !r.KeepsExit && !r.Last && !r.OldCookies && !r.hasNoGuessLeft() && len(r.Earlier) < several
-	isInUse := x.phase <= suspected && x.role == noRole && x.streak.rest.count < restsWithoutControl
+func (j judge) needsNoControl(r *RejectedTry, x *exit) bool {
+	mayMove := !r.KeepsExit && !r.Last && !r.OldCookies && !r.hasNoGuessLeft() && len(r.Earlier) < movesWithoutControl
+	isInUse := x.phase <= suspected && x.role == noRole && x.rejectionRun.rest.count < restsWithoutControl
 	mayBeURL := x.served && (r.isSuspect() || j.knows(meansBadURL, r.Sign))
 	hasPassedBefore := j.site.facts.haveEnded(r.Sign, j.now) || j.knows(meansChance, r.Sign)
 	switch {
@@ -71,13 +73,13 @@ func (o *observation) beginRest(x *exit) {
 	x.apply(exitEvent{kind: restDue, now: o.now})
 	o.traceRest(x)
 	if o.othersServe(x) {
-		o.note(gatewayapi.Bans, x.streak.sign)
+		o.note(gatewayapi.Bans, x.rejectionRun.sign)
 	}
 }
 
 // endRest follows a page for an exit that has rested because of that sign, which therefore was no ban.
 func (o *observation) endRest(sign site.Sign) {
-	if o.site.tallies.get(sign, o.now).bans == 0 {
+	if o.site.countersBySign.get(sign, o.now).bans == 0 {
 		delete(o.site.notes, gatewayapi.Bans)
 	}
 }

@@ -18,30 +18,30 @@ func (x exitState) rescheduled(e exitEvent) exitState {
 	case e.kind == testDue:
 		x.until = e.now
 	case e.kind == restDue:
-		x.streak.rest = x.streak.rest.next(e.now)
-	case e.kind == retriedElsewhere && e.until.After(x.streak.rest.ends):
-		x.streak.rest.ends = e.until
+		x.rejectionRun.rest = x.rejectionRun.rest.next(e.now)
+	case e.kind == retriedElsewhere && e.until.After(x.rejectionRun.rest.ends):
+		x.rejectionRun.rest.ends = e.until
 	case e.kind == outageEnded:
-		x.streak.restart(e.now)
-	case e.kind == rejectedElsewhere && x.phase > working && e.now.After(x.streak.last):
-		x.streak.last = e.now
+		x.rejectionRun.restart(e.now)
+	case e.kind == rejectedElsewhere && x.phase > working && e.now.After(x.rejectionRun.last):
+		x.rejectionRun.last = e.now
 	case e.kind == testedElsewhere:
 		if x.phase != paused {
 			x.phase = paused
-			x.streak = streak{sign: e.sign, pauses: pausesWhenShared}
+			x.rejectionRun = rejectionRun{sign: e.sign, pauses: pausesWhenShared}
 		}
 		x.check = nil
 		x.until = e.now
-		x.streak.elsewhere = true
-		x.streak.restart(e.sent)
-		x.streak.endsPassed = e.endsPassed
-		x.streak.last = e.now
+		x.rejectionRun.elsewhere = true
+		x.rejectionRun.restart(e.sent)
+		x.rejectionRun.endsPassed = e.endsPassed
+		x.rejectionRun.last = e.now
 	}
 	return x
 }
 
-// restart lets the streak count towards a ban only from that time on.
-func (k *streak) restart(since time.Time) {
+// restart lets the rejection run count towards a ban only from that time on.
+func (k *rejectionRun) restart(since time.Time) {
 	k.since = since
 	k.endsPassed = 0
 	k.singledOut = 0

@@ -22,7 +22,7 @@ func (s *Site) Separate(e scopes.Separation, now time.Time) []Effect {
 	s.Logins.handOver(&part.Logins, &e)
 	if e.Proven {
 		moment{part, now}.note(gatewayapi.Limits, e.Sign)
-		moment{part, now}.tally(e.Sign).limits++
+		moment{part, now}.counters(e.Sign).limits++
 	}
 
 	o := s.observation(now)
@@ -39,11 +39,11 @@ func (s *Site) inherit(whole *Site, share float64) {
 	s.guardsStatic = whole.guardsStatic
 	s.facts = maps.Clone(whole.facts)
 	s.history = whole.history
-	s.history.trouble.urls = nil
+	s.history.suspectedOutage.urls = nil
 	s.rates = whole.rates
 	s.rates.run = whole.rates.run.part(share)
 	for name, g := range whole.groups {
-		copied := &group{name: name, seen: g.seen, served: g.served, setAside: maps.Clone(g.setAside)}
+		copied := &group{name: name, seen: g.seen, served: g.served, quarantined: maps.Clone(g.quarantined)}
 		s.groups[name] = copied
 		if g.phase == blocked {
 			copied.breaker = copied.block(g.interval, g.since)
@@ -52,7 +52,7 @@ func (s *Site) inherit(whole *Site, share float64) {
 	}
 }
 
-func (r run) part(share float64) run {
+func (r pageRun) part(share float64) pageRun {
 	r.count = int(math.Ceil(share * float64(r.count)))
 	return r
 }
@@ -61,14 +61,14 @@ func (r run) part(share float64) run {
 func (o *observation) handOver(x *exit, part *Site, e *scopes.Separation) {
 	// An exit that has never been served may be unusable for all paths, but only this owner has tried it.
 	mayBeUnusable := !x.served && e.Dimension == scopes.ByPath
-	isHeldByScope := !mayBeUnusable && x.streak.sign.Name == e.Sign.Name
+	isHeldByScope := !mayBeUnusable && x.rejectionRun.sign.Name == e.Sign.Name
 
 	copied := &exit{exitState: x.exitState, Exit: x.Exit, seen: x.seen, rejectedFor: x.rejectedFor, meter: x.meter}
 	copied.meter.run = x.meter.run.part(e.Share)
 	first := exitEvent{kind: copiedToScope, sent: o.now, now: o.now}
-	if isHeldByScope && x.incident != nil {
-		first.incident = x.incident
-		first.incident.exit = copied
+	if isHeldByScope && x.episode != nil {
+		first.episode = x.episode
+		first.episode.exit = copied
 	}
 	copied.apply(first)
 	part.exits[x.ID] = copied
@@ -80,7 +80,7 @@ func (o *observation) handOver(x *exit, part *Site, e *scopes.Separation) {
 		return
 	}
 	if x.check != nil {
-		o.finish(x, x.check, Judgement{Verdict: Paused})
+		o.finish(x, x.check, Diagnosis{Verdict: Paused})
 	}
 	o.move(x, exitEvent{kind: exonerated, sent: o.now, now: o.now}, ask)
 }
@@ -94,7 +94,7 @@ func (o *observation) forgetLimit(sign site.Sign) {
 	maps.DeleteFunc(s.facts, func(key factKey, _ time.Time) bool { return key.sign.Name == sign.Name })
 	maps.DeleteFunc(s.notes, func(_ gatewayapi.Conclusion, n note) bool { return n.sign.Name == sign.Name })
 	s.rates.recent = 0
-	s.history.trouble = trouble{}
+	s.history.suspectedOutage = suspectedOutage{}
 	o.emit(Wake{})
 }
 

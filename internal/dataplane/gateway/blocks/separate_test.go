@@ -44,7 +44,7 @@ func TestSeparate_FreesTheExitsThatOnlyTheScopesLimitHasPaused(t *testing.T) {
 			s.get(a, "/search", noGuess)
 			part := s.separate(c.scope)
 			s.wantAccess(a, c.want)
-			if got := part.Standing(a, s.now).Access; got != blocks.AwaitsTest {
+			if got := part.Availability(a, s.now).Access; got != blocks.AwaitsTest {
 				t.Errorf("within the scope, the exit has the access %s", accessNames[got])
 			}
 		})

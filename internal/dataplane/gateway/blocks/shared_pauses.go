@@ -7,11 +7,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// One gateway tests a paused exit, and the others leave it alone. So that all of them count the same streak, it tells them when that began.
+// One gateway tests a paused exit, and the others leave it alone. So that all of them count the same rejection run, it tells them when that began.
 
 // isWorthSharing reports whether other gateways should leave x alone, which is paused in s.
 func isWorthSharing(s *Site, x *exit, now time.Time) bool {
-	switch k := &x.streak; {
+	switch k := &x.rejectionRun; {
 	case !outOfUse(s, x, now), x.shared.After(now):
 		return false
 	case cannotConnect(k.sign):
@@ -28,7 +28,7 @@ func isWorthSharing(s *Site, x *exit, now time.Time) bool {
 func pauseOf(s *Site, x *exit, now time.Time) gatewayapi.Pause {
 	return gatewayapi.Pause{
 		Namespace: s.key.Namespace, Site: s.key.Site, Exit: x.ID, Principal: x.rejectedFor,
-		RejectedFor: gatewayapi.MillisOf(now.Sub(x.streak.since)), Refused: x.streak.isLastingRefusal(), Sign: x.streak.sign, EndsPassed: x.streak.endsPassed,
+		RejectedFor: gatewayapi.MillisOf(now.Sub(x.rejectionRun.since)), Refused: x.rejectionRun.isLastingRefusal(), Sign: x.rejectionRun.sign, EndsPassed: x.rejectionRun.endsPassed,
 	}
 }
 
@@ -44,13 +44,13 @@ func (o *observation) share(e SharedPause) {
 		return
 	}
 	told := exitEvent{kind: testedElsewhere, sign: e.Sign, sent: o.now.Add(-e.RejectedFor), now: o.now, endsPassed: e.EndsPassed}
-	// This gateway goes on with the streak if the other one runs out of requests, unless its own pages show that the exit works for it.
-	isSameCrawl := e.Principal == o.site.principal && !x.meter.latest.After(told.sent.Add(pauses[1]))
-	joinsStreak := x.phase <= suspected && e.Sign.Outcome != site.Normal && isSameCrawl
-	if x.phase == paused || joinsStreak { // only the other gateway knows when the pause ends, and whether the exit has worked meanwhile
+	// This gateway goes on with the rejection run if the other one runs out of requests, unless its own pages show that the exit works for it.
+	isSameCrawl := e.Principal == o.site.principal && !x.meter.latest.After(told.sent.Add(peerLag))
+	joinsRun := x.phase <= suspected && e.Sign.Outcome != site.Normal && isSameCrawl
+	if x.phase == paused || joinsRun { // only the other gateway knows when the pause ends, and whether the exit has worked meanwhile
 		x.apply(told)
 	}
-	if !joinsStreak || !x.served {
+	if !joinsRun || !x.served {
 		return
 	}
 	o.site.notePause(e.Sign, o.now)
@@ -59,7 +59,7 @@ func (o *observation) share(e SharedPause) {
 	}
 }
 
-// onlyPausedFor returns Standing.OnlyFor.
+// onlyPausedFor returns Availability.OnlyFor.
 func (x *exit) onlyPausedFor(now time.Time) string {
 	if x.phase != paused && x.shared.After(now) {
 		return x.sharedFor

@@ -14,7 +14,7 @@ type traits struct {
 	// trialAfter is when one exit is replaced as a trial if all were rejected together. rareTrials allows a pool one in ten minutes.
 	trialAfter time.Duration
 	rareTrials bool
-	// mostlyBans says that the sign is more often a ban than a limit. An exit that has never worked is then set aside at once, and after one
+	// mostlyBans says that the sign is more often a ban than a limit. An exit that has never worked is then quarantined at once, and after one
 	// ban, further exits are banned without waiting.
 	mostlyBans bool
 	// oftenChance says that one rejection is not worth a control request, because the next request through the exit shows as much.
@@ -45,7 +45,7 @@ func traitsOf(sign site.Sign) traits {
 }
 
 // announcesLimit reports whether the site has called the rejection a limit, and has stated its end.
-func announcesLimit(sign site.Sign) bool { return sign.Outcome == site.Limited && sign.NamesEnd }
+func announcesLimit(sign site.Sign) bool { return sign.Outcome == site.Limited && sign.HasRetryAfter }
 
 // cannotConnect reports whether a try with that sign has probably not got as far as the server.
 func cannotConnect(sign site.Sign) bool { return sign == site.NoConnection || sign == site.Timeout }
@@ -70,10 +70,10 @@ const (
 	meansBadURL
 	// meansOutage says that all exits have got the sign again and again, whatever their rate.
 	meansOutage
-	// addressIsKey says that an exit which had worked was banned with the sign.
-	addressIsKey
-	// addressIsNotKey says that the old exits came back by themselves after a trial, and that the new one did no better.
-	addressIsNotKey
+	// bansByAddress says that an exit which had worked was banned with the sign.
+	bansByAddress
+	// ignoresAddress says that the old exits came back by themselves after a trial, and that the new one did no better.
+	ignoresAddress
 	// retryHelps says that a refused request has succeeded later, through any exit of the same group.
 	retryHelps
 )
@@ -83,7 +83,7 @@ func (f fact) lifetime() time.Duration {
 	return cmp.Or(otherLifetimes[f], 10*time.Minute)
 }
 
-var otherLifetimes = map[fact]time.Duration{meansChance: time.Minute, addressIsKey: time.Hour, addressIsNotKey: time.Hour, retryHelps: time.Hour}
+var otherLifetimes = map[fact]time.Duration{meansChance: time.Minute, bansByAddress: time.Hour, ignoresAddress: time.Hour, retryHelps: time.Hour}
 
 type factKey struct {
 	fact fact

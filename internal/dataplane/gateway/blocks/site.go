@@ -15,8 +15,8 @@ type Exit struct {
 	// GroupSize counts the available members of the group, and Joined is when this one became available.
 	GroupSize int
 	Joined    time.Time
-	// Disposable says that the group has any number of exits like this one, which is dropped once it is refused. GroupSize and Joined are unset then.
-	Disposable bool
+	// Rotating says that the group has any number of exits like this one, which is dropped once it is refused. GroupSize and Joined are unset then.
+	Rotating bool
 	// Replaceable says that a ban could bring a new address.
 	Replaceable bool
 	// Flaky says that connections through the group often fail by chance. It is set only in a ControlResult.
@@ -47,10 +47,10 @@ type Site struct {
 	history history
 	rates   rates
 	// controls are shared with the site's sections.
-	controls *controlBook
-	Logins   Logins
-	notes    notes
-	tallies  tallies
+	controls       *controlBook
+	Logins         Logins
+	notes          notes
+	countersBySign countersBySign
 	// guardsStatic says that the site refuses even static files to an exit that it bans, so that they show that an exit works.
 	guardsStatic bool
 	doubted      doubtedRequests
@@ -107,8 +107,8 @@ func (s *Site) ObserveServed(e *Served, now time.Time) []Effect {
 }
 
 // Judge is Observe for a rejection. The verdict of its case is Undecided while a control request is under way. s must not be nil.
-func (s *Site) Judge(r Rejection, now time.Time) (*Case, []Effect) {
-	c, o := &Case{Rejection: r}, s.observation(now)
+func (s *Site) Judge(r Rejection, now time.Time) (*RejectedTry, []Effect) {
+	c, o := &RejectedTry{Rejection: r}, s.observation(now)
 	o.rejected(c)
 	return c, o.effects
 }
@@ -133,9 +133,9 @@ func (s *Site) Overview() Overview {
 	}
 	h := &s.history
 	o := Overview{Reached: h.hasServed()}
-	looksDown := h.trouble.paused.Outcome == site.Failed || h.trouble.paused.Outcome == site.Unreachable
+	looksDown := h.suspectedOutage.paused.Outcome == site.Failed || h.suspectedOutage.paused.Outcome == site.Unreachable
 	if looksDown && !s.lastExitWorks() {
-		o.DownSince = h.trouble.since
+		o.DownSince = h.suspectedOutage.since
 	}
 	return o
 }
@@ -164,7 +164,7 @@ func (s *Site) NextStep(q *Check, now time.Time) Step {
 	}
 	if x, g := s.records(q.Exit); x.phase == paused {
 		step.At = s.resume(x, g, q.Exit, now)
-		step.Elsewhere = step.Elsewhere && !s.history.servedBetween(x.streak.since, now)
+		step.Elsewhere = step.Elsewhere && !s.history.servedBetween(x.rejectionRun.since, now)
 	}
 	return step
 }

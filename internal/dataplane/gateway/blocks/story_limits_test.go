@@ -99,7 +99,7 @@ func (s *story) wantUnsure(c gatewayapi.Conclusion, want bool) {
 
 // sendMany begins n new requests through e. Their responses are under way until arrive is called.
 func (s *story) sendMany(n int, e blocks.Exit) (arrive func()) {
-	var tries []func() *blocks.Case
+	var tries []func() *blocks.RejectedTry
 	for range n {
 		tries = append(tries, s.request("").send(e))
 		s.advanceTo(s.now.Add(time.Millisecond))

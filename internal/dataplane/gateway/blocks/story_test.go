@@ -90,7 +90,7 @@ func members(group string, n int, replaceable bool) (all []blocks.Exit) {
 // vendorIDs returns IDs of a rotating vendor.
 func vendorIDs(n int) (all []blocks.Exit) {
 	for i := range n {
-		all = append(all, blocks.Exit{ID: fmt.Sprint("id-", i), Name: "vendor", Vendor: "vendor", Group: "vendor", Disposable: true})
+		all = append(all, blocks.Exit{ID: fmt.Sprint("id-", i), Name: "vendor", Vendor: "vendor", Group: "vendor", Rotating: true})
 	}
 	return all
 }
@@ -114,7 +114,7 @@ var (
 
 // retryAfter returns the response with a stated end.
 func retryAfter(response site.Summary, d time.Duration) site.Summary {
-	response.NamesEnd = true
+	response.HasRetryAfter = true
 	response.RetryAfter = d
 	return response
 }
@@ -234,7 +234,7 @@ func (s *story) request(path string, options ...option) *fetch {
 }
 
 // get is the first try of a new request.
-func (s *story) get(e blocks.Exit, path string, options ...option) *blocks.Case {
+func (s *story) get(e blocks.Exit, path string, options ...option) *blocks.RejectedTry {
 	return s.request(path, options...).try(e)
 }
 
@@ -256,14 +256,14 @@ func (s *story) crawl(n int, interval time.Duration, exits ...blocks.Exit) {
 }
 
 // try sends the request through e, whatever its standing. It returns nil if the response is normal.
-func (f *fetch) try(e blocks.Exit) *blocks.Case {
+func (f *fetch) try(e blocks.Exit) *blocks.RejectedTry {
 	arrive := f.send(e)
 	f.story.now = f.story.now.Add(f.story.latency)
 	return arrive()
 }
 
 // send begins a try. The site responds at once, but the response is under way until arrive is called.
-func (f *fetch) send(e blocks.Exit) (arrive func() *blocks.Case) {
+func (f *fetch) send(e blocks.Exit) (arrive func() *blocks.RejectedTry) {
 	s, r := f.story, f.Rejection
 	r.Exit = e
 	r.Origin.Group = e.Group
@@ -274,7 +274,7 @@ func (f *fetch) send(e blocks.Exit) (arrive func() *blocks.Case) {
 	}
 	isTrial := s.announce(e)
 	response := s.responseTo(visit{exit: e, path: r.Path, login: r.Login, isHead: r.IsHead, at: s.now})
-	return func() *blocks.Case {
+	return func() *blocks.RejectedTry {
 		s.site = s.table.Open(storyKey, "shop.test", r.Origin.Principal, s.now)
 		c := f.record(r, response)
 		if isTrial {
@@ -300,7 +300,7 @@ func (f *fetch) guesses() int {
 	return f.maxTries - spent - 1
 }
 
-func (f *fetch) record(r blocks.Rejection, response site.Summary) *blocks.Case {
+func (f *fetch) record(r blocks.Rejection, response site.Summary) *blocks.RejectedTry {
 	s := f.story
 	if response.Outcome == site.Normal {
 		served := blocks.Served{
@@ -318,10 +318,10 @@ func (f *fetch) record(r blocks.Rejection, response site.Summary) *blocks.Case {
 }
 
 // giveBack ends the request with its last rejection.
-func (f *fetch) giveBack() { f.story.observe(blocks.GivenBack{Rejections: f.Earlier}) }
+func (f *fetch) giveBack() { f.story.observe(blocks.GaveUp{Rejections: f.Earlier}) }
 
 // failThrough tries the request through each exit, and then gives it back. It returns the last rejection.
-func (f *fetch) failThrough(exits ...blocks.Exit) (last *blocks.Case) {
+func (f *fetch) failThrough(exits ...blocks.Exit) (last *blocks.RejectedTry) {
 	f.story.t.Helper()
 	for _, e := range exits {
 		if last = f.try(e); last == nil {
@@ -349,12 +349,12 @@ func (s *story) knows(response site.Summary, meanings ...string) {
 }
 
 // meet is the first try of a new request that gets that response. Its controls are not affected.
-func (s *story) meet(response site.Summary, e blocks.Exit, options ...option) *blocks.Case {
+func (s *story) meet(response site.Summary, e blocks.Exit, options ...option) *blocks.RejectedTry {
 	return s.request("", options...).meet(response, e)
 }
 
 // meet is a try that gets that response.
-func (f *fetch) meet(response site.Summary, e blocks.Exit) *blocks.Case {
+func (f *fetch) meet(response site.Summary, e blocks.Exit) *blocks.RejectedTry {
 	f.story.reply(response, times(1))
 	return f.try(e)
 }
@@ -431,7 +431,7 @@ func (s *story) nextControl() (next *blocks.Check, step blocks.Step) {
 
 func (s *story) sendControl(q *blocks.Check, step blocks.Step) {
 	e := q.Exit
-	other := slices.IndexFunc(s.exits, func(o blocks.Exit) bool { return o.ID != e.ID && s.standing(o) == blocks.Standing{} })
+	other := slices.IndexFunc(s.exits, func(o blocks.Exit) bool { return o.ID != e.ID && s.standing(o) == blocks.Availability{} })
 	switch {
 	case step.IfWanted && s.isIdle:
 		s.observe(blocks.TestSkipped{Check: q, Later: true})
@@ -458,7 +458,7 @@ func (s *story) forget() {
 	s.effects = nil
 }
 
-func (s *story) standing(e blocks.Exit) blocks.Standing { return s.site.Standing(e, s.now) }
+func (s *story) standing(e blocks.Exit) blocks.Availability { return s.site.Availability(e, s.now) }
 
 func (s *story) report() (r gatewayapi.Report) {
 	s.table.Report(&r, false, s.now)
@@ -498,7 +498,7 @@ var (
 	accessNames  = []string{"Open", "AwaitsControl", "AwaitsTest", "Excluded", "GroupBlocked"}
 )
 
-func (s *story) wantVerdict(c *blocks.Case, want blocks.Verdict) {
+func (s *story) wantVerdict(c *blocks.RejectedTry, want blocks.Verdict) {
 	s.t.Helper()
 	if c == nil {
 		s.t.Fatalf("the request was served, want the verdict %s", verdictNames[want])

@@ -120,7 +120,7 @@ func TestSite_HoldsANewExitUntilThoseThatWereRejectedTogetherAreTested(t *testin
 	}
 	now = now.Add(time.Second)
 	serve(s, fresh, now)
-	if soon, later := s.Standing(fresh, now).Access, s.Standing(fresh, now.Add(2*time.Second)).Access; soon != blocks.AwaitsTest || later != blocks.Open {
+	if soon, later := s.Availability(fresh, now).Access, s.Availability(fresh, now.Add(2*time.Second)).Access; soon != blocks.AwaitsTest || later != blocks.Open {
 		t.Errorf("the new exit has the standing %d, and %d two seconds later", soon, later)
 	}
 }

@@ -13,7 +13,7 @@ type Tracer func(key Key, sentence string)
 
 var (
 	phaseNames = [...]string{
-		untried: "untried", working: "working", suspected: "suspected", confirming: "being checked", paused: "paused", setAside: "set aside",
+		untried: "untried", working: "working", suspected: "suspected", confirming: "being checked", paused: "paused", quarantined: "quarantined",
 		banned: "banned",
 	}
 	reasons = map[exitEventKind]string{
@@ -23,13 +23,13 @@ var (
 		testedElsewhere: "another gateway tests it", newExitHelped: "a new exit does better",
 	}
 	verdictNames = [...]string{
-		Undecided: "undecided", ExitRefused: "the exit is refused", Paused: "the exit or the login is paused", Presumed: "presumably the exit",
-		Guessed: "probably chance", Forbidden: "the URL is forbidden", Occasional: "the URL or chance", Unknown: "unknown",
+		Undecided: "undecided", ExitRefused: "the exit is refused", Paused: "the exit or the login is paused", PausedOnSuspicion: "presumably the exit",
+		ProbablyOccasional: "probably chance", Forbidden: "the URL is forbidden", Occasional: "the URL or chance", Unknown: "unknown",
 	}
 	factNames = [...]string{
 		meansLimit: "means a limit", endsByItself: "ends by itself", statesTrueEnds: "states true ends", limitsMostExits: "limits most exits",
 		meansChance: "can be chance", meansBadURL: "can mean a bad URL", meansOutage: "means an outage",
-		addressIsKey: "depends on the address", addressIsNotKey: "does not depend on the address", retryHelps: "has passed with a retry",
+		bansByAddress: "depends on the address", ignoresAddress: "does not depend on the address", retryHelps: "has passed with a retry",
 	}
 	breakerNames    = [...]string{closed: "closed", open: "open", blocked: "blocked"}
 	loginPhaseNames = [...]string{free: "free", stopped: "stopped", paced: "paced", distrusted: "no longer stopped by rejections"}
@@ -49,23 +49,23 @@ func (m moment) timeUntil(end time.Time) string {
 	return fmt.Sprintf(" for %v", end.Sub(m.now).Round(time.Millisecond))
 }
 
-func (m moment) traceVerdict(r *Case) {
+func (m moment) traceVerdict(r *RejectedTry) {
 	if m.isTraced() {
 		m.trace("verdict on %s for %s through %s: %s (login: %t, final: %t, excused tries: %d)",
-			r.Sign.Name, r.Path, r.Exit.Name, verdictNames[r.Verdict], r.OnLogin, r.Final, r.Excused)
+			r.Sign.Name, r.Path, r.Exit.Name, verdictNames[r.Verdict], r.OnLogin, r.Final, r.ExtraTries)
 	}
 }
 
 func (m moment) traceExit(x *exit, e exitEvent) {
 	if m.isTraced() {
 		m.trace("%s is %s%s, because %s (lasting: %t, trial: %t)",
-			x.Name, phaseNames[x.phase], m.timeUntil(x.until), reasons[e.kind], x.streak.lasting, x.streak.trial)
+			x.Name, phaseNames[x.phase], m.timeUntil(x.until), reasons[e.kind], x.rejectionRun.lasting, x.rejectionRun.trial)
 	}
 }
 
 func (m moment) traceRest(x *exit) {
 	if m.isTraced() {
-		m.trace("%s rests%s", x.Name, m.timeUntil(x.streak.rest.ends))
+		m.trace("%s rests%s", x.Name, m.timeUntil(x.rejectionRun.rest.ends))
 	}
 }
 

@@ -17,7 +17,7 @@ const (
 )
 
 func (m moment) factsAbout(x *exit, g *group, e exitEvent) exitFacts {
-	s, k := m.site, x.streak
+	s, k := m.site, x.rejectionRun
 	if e.sign != (site.Sign{}) && !k.continuesWith(e.sign) {
 		k.since = m.now
 	}
@@ -25,10 +25,10 @@ func (m moment) factsAbout(x *exit, g *group, e exitEvent) exitFacts {
 	poolMayTry := !traitsOf(k.sign).rareTrials || m.now.Sub(s.table.trials[Key{s.key.Namespace, x.Group}]) >= gatewayapi.TrialInterval
 	return exitFacts{
 		hasWorked: x.hasWorked(s.guardsStatic), groupHasWorked: g.hasWorked(), groupServed: e.kind == groupServed || g.served.After(k.since),
-		disposable: x.Disposable, role: x.role, lastingAfter: s.lastingAfter(&k, m.now), othersServed: s.history.servedBetween(k.since, e.sent),
-		endsByItself: s.facts.haveEnded(k.sign, m.now), addressIsKey: m.knows(addressIsKey, k.sign),
-		addressIsNotKey: m.knows(addressIsNotKey, k.sign), statesTrueEnds: m.knows(statesTrueEnds, k.sign),
-		groupStopped: e.kind != groupServed && g.served.Sub(k.since) < min(s.history.slowest+pauses[0], justBefore),
+		rotating: x.Rotating, role: x.role, lastingAfter: s.lastingAfter(&k, m.now), othersServed: s.history.servedBetween(k.since, e.sent),
+		endsByItself: s.facts.haveEnded(k.sign, m.now), bansByAddress: m.knows(bansByAddress, k.sign),
+		ignoresAddress: m.knows(ignoresAddress, k.sign), statesTrueEnds: m.knows(statesTrueEnds, k.sign),
+		groupStopped: e.kind != groupServed && g.served.Sub(k.since) < min(s.history.slowest+shortestPause, justBefore),
 		mayTry:       x.Replaceable && poolMayTry && g.phase != blocked && !g.nextPurchase.After(m.now),
 		buysInVain:   x.Replaceable && s.NeedsNoExit,
 		banOnlyHarms: s.banOnlyHarms(x, k.sign),
@@ -59,68 +59,68 @@ func (o *observation) move(x *exit, e exitEvent, how approach) exitEffect {
 		o.reopen(x, before, e)
 	case paused:
 		o.keepPaused(x, f)
-	case setAside:
-		o.setAside(x)
+	case quarantined:
+		o.quarantine(x)
 	case banned:
 		o.ban(x, f, effect == banAsTrial)
 	case untried, suspected, confirming:
 	}
 	if effect == liftBan {
-		o.site.facts.forget(addressIsKey, before.streak.sign) // waiting has helped after all
+		o.site.facts.forget(bansByAddress, before.rejectionRun.sign) // waiting has helped after all
 		o.emit(Lift{x.Exit})
 	}
 	return effect
 }
 
-// reopen follows the end of a streak.
+// reopen follows the end of a rejection run.
 func (o *observation) reopen(x *exit, before exitState, e exitEvent) {
 	sent := e.sent
 	if before.phase == untried {
 		return
 	}
-	if before.streak.rest.count > 0 {
-		o.endRest(before.streak.sign)
+	if before.rejectionRun.rest.count > 0 {
+		o.endRest(before.rejectionRun.sign)
 	}
-	if g := o.group(x.Group); g.tried && before.streak.lasting {
+	if g := o.group(x.Group); g.tried && before.rejectionRun.lasting {
 		g.tried = false
-		o.learn(addressIsNotKey, before.streak.sign)
+		o.learn(ignoresAddress, before.rejectionRun.sign)
 	}
 	hasPagesSinceBan := x.meter.life.count > 0 // a ban resets the meter
-	if before.streak.confirmed && before.streak.pauses > 1 && hasPagesSinceBan {
-		o.learn(endsByItself, before.streak.sign)
+	if before.rejectionRun.confirmed && before.rejectionRun.pauses > 1 && hasPagesSinceBan {
+		o.learn(endsByItself, before.rejectionRun.sign)
 	}
-	if before.streak.singledOut > 0 && before.phase != banned && !hasPagesSinceBan { // its tests were unlucky, and so may be those of the others
+	if before.rejectionRun.singledOut > 0 && before.phase != banned && !hasPagesSinceBan { // its tests were unlucky, and so may be those of the others
 		o.site.history.reopened = sent
 	}
-	if before.streak.end.After(sent) { // the end was false, so the next exit may test its own
+	if before.rejectionRun.end.After(sent) { // the end was false, so the next exit may test its own
 		o.site.history.nextEndTest = time.Time{}
 	}
-	if before.streak.sign.NamesEnd && before.streak.pauses > 0 && before.phase != banned {
-		o.learn(statesTrueEnds, before.streak.sign)
+	if before.rejectionRun.sign.HasRetryAfter && before.rejectionRun.pauses > 0 && before.phase != banned {
+		o.learn(statesTrueEnds, before.rejectionRun.sign)
 	}
-	if i := before.incident; i != nil && e.kind != exonerated {
+	if i := before.episode; i != nil && e.kind != exonerated {
 		if sent.After(i.last) { // a request that was under way may have arrived before the refusals began
 			o.site.doubted.add(i)
 		}
-		if i.givenBack != (site.Sign{}) {
-			o.learn(meansBadURL, i.givenBack)
+		if i.gaveUp != (site.Sign{}) {
+			o.learn(meansBadURL, i.gaveUp)
 		}
 		i.reopened = sent
 		i.together = o.group(x.Group).phase == open
 		i.accepted = x.meter.run
-		if !i.isProven() && i.hadLongStatedEnd() && announcesLimit(before.streak.sign) {
-			i.prove(before.streak.sign)
+		if !i.isProven() && i.hadLongStatedEnd() && announcesLimit(before.rejectionRun.sign) {
+			i.prove(before.rejectionRun.sign)
 		}
 		o.learnFrom(i)
 		if sent.Sub(i.began) >= pace.LongClosure { // the closure would make the next run look slow
-			x.meter.run = run{since: sent, afterLimit: i.isProven()}
+			x.meter.run = pageRun{since: sent, afterLimit: i.isProven()}
 		}
 	}
 	o.emit(Wake{})
 }
 
 func (o *observation) keepPaused(x *exit, f exitFacts) {
-	s, k := o.site, &x.streak
+	s, k := o.site, &x.rejectionRun
 	s.paused[x.ID] = x
 	s.table.troubled[s] = struct{}{}
 	s.notePause(k.sign, o.now)
@@ -131,49 +131,49 @@ func (o *observation) keepPaused(x *exit, f exitFacts) {
 	// An exit that has never worked, unlike its group, says nothing about the others.
 	unusable := !x.served && f.groupHasWorked
 	countsForGroup := !unusable && x.GroupSize > smallGroup
-	if x.Disposable {
+	if x.Rotating {
 		countsForGroup = !o.group(x.Group).expectsRejectionOf(x)
 	}
 	if countsForGroup {
 		o.moveGroup(x.Exit, memberPaused)
 	}
-	if x.Disposable && k.confirmed && k.sign.Outcome == site.Unreachable {
+	if x.Rotating && k.confirmed && k.sign.Outcome == site.Unreachable {
 		o.emit(Drop{x.Exit})
 	}
 }
 
 // notePause follows a pause with that sign, which may belong to an outage.
 func (s *Site) notePause(sign site.Sign, now time.Time) {
-	if t := &s.history.trouble; !t.since.IsZero() || !s.lastExitWorks() {
+	if t := &s.history.suspectedOutage; !t.since.IsZero() || !s.lastExitWorks() {
 		t.since = cmp.Or(t.since, now)
 		t.paused = sign
 	}
 }
 
-func (o *observation) setAside(x *exit) {
+func (o *observation) quarantine(x *exit) {
 	g := o.group(x.Group)
 	if x.role >= timedTrial {
 		o.moveGroup(x.Exit, trialFailed)
 	}
-	if _, again := g.setAside[x.ID]; !again && !g.expectsRejectionOf(x) {
-		o.moveGroup(x.Exit, memberSetAside)
+	if _, again := g.quarantined[x.ID]; !again && !g.expectsRejectionOf(x) {
+		o.moveGroup(x.Exit, memberQuarantined)
 	}
 	// New addresses no longer help. Under a limit on all exits, each ban without waiting would otherwise justify the next.
 	if x.Replaceable && g.phase == blocked && g.hasWorked() {
-		o.site.facts.forget(addressIsKey, x.streak.sign)
+		o.site.facts.forget(bansByAddress, x.rejectionRun.sign)
 	}
 	if x.Joined.After(g.boughtAt) {
 		o.moveGroup(x.Exit, newcomerRefused)
 	}
-	if x.Disposable {
+	if x.Rotating {
 		o.emit(Drop{x.Exit})
 	} else {
-		g.setAside[x.ID] = struct{}{}
+		g.quarantined[x.ID] = struct{}{}
 	}
 }
 
 func (o *observation) ban(x *exit, f exitFacts, trial bool) {
-	g, sign := o.group(x.Group), x.streak.sign
+	g, sign := o.group(x.Group), x.rejectionRun.sign
 	rare := traitsOf(sign).rareTrials
 	ban := Ban{Exit: x.Exit, Trial: trial && rare}
 	if trial && !rare {
@@ -185,27 +185,27 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 	case trial:
 		x.events.trial = o.now
 		noteTrial(o, x.Exit, sign)
-	case f.hasWorked && !x.Disposable:
+	case f.hasWorked && !x.Rotating:
 		x.events.ban = o.now
 		o.learnOfBan(g, sign)
 	}
 	if !trial {
-		o.tally(sign).bans++
+		o.counters(sign).bans++
 	}
 	if !trial && f.hasWorked && !f.flaky {
-		o.tally(sign).soundBans++
+		o.counters(sign).soundBans++
 	}
 	if !trial && sign.Outcome == site.Unreachable {
 		o.note(gatewayapi.Firewalls, sign)
 	} else if !trial {
 		o.note(gatewayapi.Bans, sign)
 	}
-	if limit, punished := x.meter.punishment(x.streak, o.now); punished {
+	if limit, punished := x.meter.punishment(x.rejectionRun, o.now); punished {
 		o.emit(LearnRate{Limit: limit})
 	}
 	x.meter = exitMeter{}
-	if x.Disposable {
-		x.apply(exitEvent{kind: excluded, until: o.now.Add(asideTime)})
+	if x.Rotating {
+		x.apply(exitEvent{kind: excluded, until: o.now.Add(quarantineTime)})
 		o.emit(Drop{x.Exit})
 	} else {
 		o.emit(ban)
@@ -224,14 +224,14 @@ func noteTrial(o *observation, e Exit, sign site.Sign) {
 // learnOfBan follows the ban of a member of g that had worked.
 func (m moment) learnOfBan(g *group, sign site.Sign) {
 	g.tried = false
-	m.learn(addressIsKey, sign)
-	m.site.facts.forget(addressIsNotKey, sign)
+	m.learn(bansByAddress, sign)
+	m.site.facts.forget(ignoresAddress, sign)
 }
 
 // scheduleTests decides who tests x, which has just been paused or banned. Usually that is the next request, because a page costs the site
 // no more than a control. q is the check that could do it instead, and last says that the rejected request could not be repeated.
 func (o *observation) scheduleTests(x *exit, q *Check, last bool) {
-	s, k := o.site, &x.streak
+	s, k := o.site, &x.rejectionRun
 	usable := q.trusted || q.Control.Source > FrontPage
 	lastingAfter := s.lastingAfter(k, o.now)
 	willEnd := k.namesEnd() || o.knows(statesTrueEnds, k.sign)
@@ -242,7 +242,7 @@ func (o *observation) scheduleTests(x *exit, q *Check, last bool) {
 	running := x.check == q
 	pauseNeedsControl := x.phase == paused && requestWillNotDo && k.end.Sub(o.now) <= longestPause
 	needsControl := x.phase == banned || pauseNeedsControl
-	if !usable || !needsControl || x.Disposable {
+	if !usable || !needsControl || x.Rotating {
 		x.apply(exitEvent{kind: testLeftToRequest})
 		q.step.Kind = Stop
 		return

@@ -13,7 +13,7 @@ var (
 	forbidden   = site.Sign{Outcome: site.Refused, Name: "403"}
 	challenge   = site.Sign{Outcome: site.Refused, Name: "cf-mitigated", Final: true}
 	tooMany     = site.Sign{Outcome: site.Limited, Name: "429"}
-	tooManyTill = site.Sign{Outcome: site.Limited, Name: "429", NamesEnd: true}
+	tooManyTill = site.Sign{Outcome: site.Limited, Name: "429", HasRetryAfter: true}
 	unavailable = site.Sign{Outcome: site.Failed, Name: "503"}
 	badGateway  = site.Sign{Outcome: site.Failed, Name: "502"}
 )
@@ -23,7 +23,7 @@ func at(seconds float64) time.Time { return epoch.Add(time.Duration(seconds * fl
 
 func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 	in := func(p phase, sign site.Sign) exitState {
-		return exitState{phase: p, until: at(1), streak: streak{since: epoch, last: epoch, sign: sign, pauses: 1}}
+		return exitState{phase: p, until: at(1), rejectionRun: rejectionRun{since: epoch, last: epoch, sign: sign, pauses: 1}}
 	}
 	event := func(kind exitEventKind, sign site.Sign, seconds float64) exitEvent {
 		return exitEvent{kind: kind, sign: sign, sent: at(seconds), now: at(seconds)}
@@ -32,23 +32,23 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 		return exitFacts{approach: how, hasWorked: true, groupHasWorked: true, othersServed: true, lastingAfter: banAfter}
 	}
 	justRejected := func(sign site.Sign) exitState {
-		return exitState{phase: confirming, streak: streak{since: epoch, last: at(100), sign: sign, lasting: true}}
+		return exitState{phase: confirming, rejectionRun: rejectionRun{since: epoch, last: at(100), sign: sign, lasting: true}}
 	}
 	limited := worked(ask)
 	limited.endsByItself = true
 	withBadURLs := limited
 	withBadURLs.meansBadURL = true
 	oftenTested := justRejected(tooMany)
-	oftenTested.streak.pauses = 5
+	oftenTested.rejectionRun.pauses = 5
 	lastingLimit, limitedTest := justRejected(tooMany), limited
 	lastingLimit.phase = paused
 	limitedTest.approach = presume
 	onTrial := in(banned, forbidden)
-	onTrial.streak.trial = true
+	onTrial.rejectionRun.trial = true
 	shownBefore := in(confirming, forbidden)
-	shownBefore.streak.confirmed = true
-	usedID := exitFacts{disposable: true, hasWorked: true, groupHasWorked: true, lastingAfter: slowBanAfter}
-	forbiddenTill := site.Sign{Outcome: site.Refused, Name: "403", NamesEnd: true}
+	shownBefore.rejectionRun.confirmed = true
+	usedID := exitFacts{rotating: true, hasWorked: true, groupHasWorked: true, lastingAfter: slowBanAfter}
+	forbiddenTill := site.Sign{Outcome: site.Refused, Name: "403", HasRetryAfter: true}
 	var none site.Sign
 	for _, c := range []struct {
 		name   string
@@ -75,10 +75,10 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 		{"a late control that shows nothing", exitState{phase: working}, event(unexplained, none, 1), worked(ask), working, noEffect},
 		{"the control is rejected", in(confirming, forbidden), event(confirmed, forbidden, 1), worked(ask), paused, beginPause},
 		{"the control is challenged", in(confirming, challenge), event(confirmed, challenge, 1), worked(ask), banned, banExit},
-		{"the exit has never worked", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{}, setAside, noEffect},
-		{"a vendor's ID that has worked", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{disposable: true, hasWorked: true}, banned, banExit},
-		{"a vendor's ID that has not", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{disposable: true, groupHasWorked: true}, setAside, noEffect},
-		{"a failed trial", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{role: timedTrial, hasWorked: true, groupHasWorked: true}, setAside, noEffect},
+		{"the exit has never worked", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{}, quarantined, noEffect},
+		{"a vendor's ID that has worked", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{rotating: true, hasWorked: true}, banned, banExit},
+		{"a vendor's ID that has not", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{rotating: true, groupHasWorked: true}, quarantined, noEffect},
+		{"a failed trial", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{role: timedTrial, hasWorked: true, groupHasWorked: true}, quarantined, noEffect},
 		{"a success during the pause", in(paused, tooMany), event(requestServed, none, 0.5), exitFacts{}, paused, noEffect},
 		{"a rejection during the pause", in(paused, tooMany), event(requestRejected, tooMany, 0.5), worked(presume), paused, noEffect},
 		{"the test is served", in(paused, tooMany), event(requestServed, none, 1), exitFacts{}, working, noEffect},
@@ -92,9 +92,9 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 		{"a control well after such a URL", oftenTested, event(confirmed, tooMany, 112), withBadURLs, banned, banExit},
 		{"a control well after a request", justRejected(tooMany), event(confirmed, tooMany, 112), limited, banned, banExit},
 		{"a control right after a request, without a limit", justRejected(forbidden), event(confirmed, forbidden, 101), worked(ask), banned, banExit},
-		{"an exit that was set aside is served", in(setAside, forbidden), event(requestServed, none, 0.5), exitFacts{}, working, noEffect},
-		{"its group is served", in(setAside, forbidden), event(groupServed, none, 2), exitFacts{groupServed: true}, paused, beginPause},
-		{"its group is served after a challenge", in(setAside, challenge), event(groupServed, none, 2), exitFacts{groupServed: true}, banned, banExit},
+		{"an exit that was quarantined is served", in(quarantined, forbidden), event(requestServed, none, 0.5), exitFacts{}, working, noEffect},
+		{"its group is served", in(quarantined, forbidden), event(groupServed, none, 2), exitFacts{groupServed: true}, paused, beginPause},
+		{"its group is served after a challenge", in(quarantined, challenge), event(groupServed, none, 2), exitFacts{groupServed: true}, banned, banExit},
 		{"the group of a working exit is served", exitState{phase: working}, event(groupServed, none, 2), exitFacts{}, working, noEffect},
 		{"a banned exit is banned once", in(banned, challenge), event(confirmed, challenge, 2), worked(ask), banned, noEffect},
 		{"a banned exit passes its test", in(banned, forbidden), event(cleared, none, 0.5), exitFacts{}, working, liftBan},
@@ -110,8 +110,8 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 		{"a vendor's ID waits for a limit", in(confirming, tooMany), event(confirmed, tooMany, 20), usedID, paused, beginPause},
 		{"and for the end of a refusal", in(confirming, forbiddenTill), event(confirmed, forbiddenTill, 1), usedID, paused, beginPause},
 		{"but not for a limit that lasts", in(confirming, tooMany), event(confirmed, tooMany, 100), usedID, banned, banExit},
-		{"a server error never costs an ID", in(confirming, badGateway), event(confirmed, badGateway, 100), exitFacts{disposable: true, hasWorked: true}, paused, beginPause},
-		{"a new ID waits for a limit too", in(confirming, tooMany), event(confirmed, tooMany, 1), exitFacts{disposable: true}, paused, beginPause},
+		{"a server error never costs an ID", in(confirming, badGateway), event(confirmed, badGateway, 100), exitFacts{rotating: true, hasWorked: true}, paused, beginPause},
+		{"a new ID waits for a limit too", in(confirming, tooMany), event(confirmed, tooMany, 1), exitFacts{rotating: true}, paused, beginPause},
 		{"a new exit is refused while its group is served", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{groupHasWorked: true, groupServed: true}, paused, beginPause},
 		{"a new group is told an end", in(confirming, forbiddenTill), event(confirmed, forbiddenTill, 1), exitFacts{}, paused, beginPause},
 		{"a trial meets only a limit", in(confirming, tooMany), event(confirmed, tooMany, 1), exitFacts{role: timedTrial}, paused, beginPause},
@@ -128,10 +128,10 @@ func TestAnExitsRecordFollowsItsEvents(t *testing.T) {
 		phase              phase
 		served, servedPage bool
 		check              *Check
-		incident           *incident
+		episode            *episode
 	}
 	running, other := &Check{}, &Check{}
-	open, later := &incident{}, &incident{}
+	open, later := &episode{}, &episode{}
 	// troubled is an exit that has got a page, and then rejections with a check.
 	troubled := func(p phase) record { return record{p, true, true, running, open} }
 	healthy := record{phase: working, served: true, servedPage: true}
@@ -147,8 +147,8 @@ func TestAnExitsRecordFollowsItsEvents(t *testing.T) {
 		{"a static file is no page", record{}, exitEvent{kind: gotStaticFile}, others, record{served: true}},
 		{"a static file takes no page back", healthy, exitEvent{kind: gotStaticFile}, others, healthy},
 		{"a page counts during a check", record{phase: confirming, check: running}, exitEvent{kind: gotPage}, others, record{confirming, true, true, running, nil}},
-		{"the first rejection begins an incident", record{phase: suspected}, exitEvent{kind: rejectionCounted, incident: open}, others, record{phase: suspected, incident: open}},
-		{"further rejections join it", troubled(paused), exitEvent{kind: rejectionCounted, incident: later}, others, troubled(paused)},
+		{"the first rejection begins an incident", record{phase: suspected}, exitEvent{kind: rejectionCounted, episode: open}, others, record{phase: suspected, episode: open}},
+		{"further rejections join it", troubled(paused), exitEvent{kind: rejectionCounted, episode: later}, others, troubled(paused)},
 		{"a control begins a check", record{phase: confirming}, exitEvent{kind: controlSent, check: running}, others, record{phase: confirming, check: running}},
 		{"a URL that works elsewhere begins one", record{phase: suspected}, exitEvent{kind: urlWorksElsewhere, check: running}, others, record{phase: confirming, check: running}},
 		{"but replaces none", troubled(confirming), exitEvent{kind: urlWorksElsewhere, check: other}, others, troubled(confirming)},
@@ -166,30 +166,30 @@ func TestAnExitsRecordFollowsItsEvents(t *testing.T) {
 		{"a trial does not", troubled(confirming), exitEvent{kind: confirmed, sign: forbidden}, alone, record{banned, true, true, running, nil}},
 		{"a new streak after a ban keeps the record", troubled(banned), exitEvent{kind: requestRejected, sign: forbidden}, others, troubled(confirming)},
 		{"a scope gets no check", troubled(confirming), exitEvent{kind: copiedToScope}, others, record{suspected, true, true, nil, nil}},
-		{"a scope gets the incident of its limit", troubled(paused), exitEvent{kind: copiedToScope, incident: open}, others, record{paused, true, true, nil, open}},
+		{"a scope gets the incident of its limit", troubled(paused), exitEvent{kind: copiedToScope, episode: open}, others, record{paused, true, true, nil, open}},
 		{"only the pages are not forgotten", troubled(banned), exitEvent{kind: forgotten}, others, record{untried, true, true, nil, nil}},
 	} {
-		x := exitState{phase: c.from.phase, served: c.from.served, servedPage: c.from.servedPage, check: c.from.check, incident: c.from.incident}
+		x := exitState{phase: c.from.phase, served: c.from.served, servedPage: c.from.servedPage, check: c.from.check, episode: c.from.episode}
 		if x.phase > working {
-			x.streak = streak{since: epoch, last: epoch, sign: forbidden, pauses: len(pauses)}
+			x.rejectionRun = rejectionRun{since: epoch, last: epoch, sign: forbidden, pauses: len(pauses)}
 		}
 		c.event.sent, c.event.now = at(20), at(20)
 		x, _ = x.next(c.event, c.facts)
-		if got := (record{x.phase, x.served, x.servedPage, x.check, x.incident}); got != c.want {
+		if got := (record{x.phase, x.served, x.servedPage, x.check, x.episode}); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", c.name, got, c.want)
 		}
 	}
 }
 
 func TestPausesGrowAndFollowAStatedEndUntilItHasProvedFalse(t *testing.T) {
-	pausesAfter := func(sign site.Sign, retryAfter time.Duration) (all [4]time.Duration, last streak) {
+	pausesAfter := func(sign site.Sign, retryAfter time.Duration) (all [4]time.Duration, last rejectionRun) {
 		x, now := exitState{phase: working}, epoch
 		for i := range all {
 			x, _ = x.next(exitEvent{kind: requestRejected, sign: sign, retryAfter: retryAfter, sent: now, now: now}, exitFacts{approach: presume, hasWorked: true})
 			all[i] = x.until.Sub(now)
 			now = x.until
 		}
-		return all, x.streak
+		return all, x.rejectionRun
 	}
 	if got, _ := pausesAfter(tooMany, 0); got != pauses {
 		t.Errorf("without an end, the pauses are %v", got)
@@ -204,18 +204,18 @@ func TestPausesGrowAndFollowAStatedEndUntilItHasProvedFalse(t *testing.T) {
 }
 
 func TestAnExitIsBoughtOnlyIfAnotherAddressWouldHelp(t *testing.T) {
-	brief := func(sign site.Sign) streak { return streak{since: epoch, sign: sign} }
-	lasting := func(sign site.Sign) streak {
-		return streak{since: epoch, sign: sign, lasting: true, pauses: len(pauses)}
+	brief := func(sign site.Sign) rejectionRun { return rejectionRun{since: epoch, sign: sign} }
+	lasting := func(sign site.Sign) rejectionRun {
+		return rejectionRun{since: epoch, sign: sign, lasting: true, pauses: len(pauses)}
 	}
 	alone := exitFacts{hasWorked: true, othersServed: true}
 	together := exitFacts{hasWorked: true, mayTry: true}
 	for _, c := range []struct {
-		name    string
-		streak  streak
-		facts   exitFacts
-		seconds float64
-		want    exitEffect
+		name         string
+		rejectionRun rejectionRun
+		facts        exitFacts
+		seconds      float64
+		want         exitEffect
 	}{
 		{"a brief 403", brief(forbidden), alone, 5, noEffect},
 		{"a lasting 403 while others work", lasting(forbidden), alone, 16, banExit},
@@ -223,33 +223,33 @@ func TestAnExitIsBoughtOnlyIfAnotherAddressWouldHelp(t *testing.T) {
 		{"a lasting 503 while others work", lasting(unavailable), alone, 91, banExit},
 		{"a lasting 502", lasting(badGateway), alone, 600, noEffect},
 		{"a limit that names its end", lasting(tooManyTill), alone, 600, noEffect},
-		{"ends that have proved false", streak{since: epoch, sign: tooManyTill, lasting: true, endsPassed: falseEnds}, alone, 600, banExit},
-		{"ends that were true for another exit", streak{since: epoch, sign: tooManyTill, lasting: true, endsPassed: falseEnds}, exitFacts{hasWorked: true, othersServed: true, statesTrueEnds: true}, 600, noEffect},
+		{"ends that have proved false", rejectionRun{since: epoch, sign: tooManyTill, lasting: true, endsPassed: falseEnds}, alone, 600, banExit},
+		{"ends that were true for another exit", rejectionRun{since: epoch, sign: tooManyTill, lasting: true, endsPassed: falseEnds}, exitFacts{hasWorked: true, othersServed: true, statesTrueEnds: true}, 600, noEffect},
 		{"a Site's rule for a limit", lasting(site.Sign{Outcome: site.Limited, Temporary: true}), alone, 600, noEffect},
 		{"a challenge", brief(challenge), together, 0, banExit},
-		{"a 403 that has just banned another exit", brief(forbidden), exitFacts{hasWorked: true, addressIsKey: true}, 0, banExit},
-		{"a 403 that has also ended by itself", brief(forbidden), exitFacts{hasWorked: true, addressIsKey: true, endsByItself: true}, 0, noEffect},
-		{"a brief 429 that has just banned another exit", brief(tooMany), exitFacts{hasWorked: true, addressIsKey: true}, 5, noEffect},
+		{"a 403 that has just banned another exit", brief(forbidden), exitFacts{hasWorked: true, bansByAddress: true}, 0, banExit},
+		{"a 403 that has also ended by itself", brief(forbidden), exitFacts{hasWorked: true, bansByAddress: true, endsByItself: true}, 0, noEffect},
+		{"a brief 429 that has just banned another exit", brief(tooMany), exitFacts{hasWorked: true, bansByAddress: true}, 5, noEffect},
 		{"all exits together", lasting(forbidden), together, 16, banAsTrial},
 		{"a 429 while the group was served, but not just now", lasting(tooMany), exitFacts{hasWorked: true, mayTry: true, groupServed: true}, 91, noEffect},
 		{"all exits together, soon after a trial", lasting(forbidden), exitFacts{hasWorked: true}, 16, noEffect},
-		{"all exits together, where a trial has not helped", lasting(tooMany), exitFacts{hasWorked: true, mayTry: true, addressIsNotKey: true}, 91, noEffect},
+		{"all exits together, where a trial has not helped", lasting(tooMany), exitFacts{hasWorked: true, mayTry: true, ignoresAddress: true}, 91, noEffect},
 		{"a site that may be restarting", lasting(site.NoConnection), together, 16, noEffect},
 		{"a site that stays unreachable", lasting(site.NoConnection), together, 31, banAsTrial},
 		{"an exit that has never worked, like its group", lasting(forbidden), exitFacts{othersServed: true}, 16, noEffect},
 		{"an exit that has never worked, unlike its group", lasting(forbidden), exitFacts{othersServed: true, groupServed: true}, 16, banExit},
-		{"a vendor's ID", lasting(forbidden), exitFacts{hasWorked: true, othersServed: true, disposable: true}, 16, noEffect},
+		{"a vendor's ID", lasting(forbidden), exitFacts{hasWorked: true, othersServed: true, rotating: true}, 16, noEffect},
 		{"a newcomer in a blocked group", brief(challenge), exitFacts{role: newcomer}, 0, noEffect},
 		{"the failed trial of a blocked group", brief(forbidden), exitFacts{role: buyingTrial}, 0, banAsTrial},
 	} {
-		if got := purchase(c.streak, c.facts, at(c.seconds)); got != c.want {
+		if got := purchase(c.rejectionRun, c.facts, at(c.seconds)); got != c.want {
 			t.Errorf("%s: effect %d, want %d", c.name, got, c.want)
 		}
 	}
 }
 
 func TestAGroupsCircuitBreakerMovesBetweenItsPhases(t *testing.T) {
-	const asideLimit = 3
+	const quarantineLimit = 3
 	onTrial := breaker{phase: blocked, interval: time.Minute, onTrial: true}
 	for _, c := range []struct {
 		name  string
@@ -262,8 +262,8 @@ func TestAGroupsCircuitBreakerMovesBetweenItsPhases(t *testing.T) {
 		{"tests become rarer", breaker{phase: open, since: at(-8)}, testSent, breaker{phase: open, since: at(-8), until: at(4)}},
 		{"tests go on", breaker{phase: open, since: at(-800)}, testSent, breaker{phase: open, since: at(-800), until: at(11)}},
 		{"a test is served", breaker{phase: open, paused: 9}, memberServed, breaker{}},
-		{"one exit is set aside", breaker{}, memberSetAside, breaker{aside: 1}},
-		{"several are", breaker{aside: 2}, memberSetAside, breaker{phase: blocked, aside: 3, since: epoch, until: at(60), interval: time.Minute}},
+		{"one exit is quarantined", breaker{}, memberQuarantined, breaker{quarantinedInARow: 1}},
+		{"several are", breaker{quarantinedInARow: 2}, memberQuarantined, breaker{phase: blocked, quarantinedInARow: 3, since: epoch, until: at(60), interval: time.Minute}},
 		{"a trial begins", breaker{phase: blocked, interval: time.Minute}, trialBegun, onTrial},
 		{"it fails", onTrial, trialFailed, breaker{phase: blocked, interval: 2 * time.Minute, until: at(120)}},
 		{"it shows nothing", onTrial, trialEnded, breaker{phase: blocked, interval: time.Minute, until: at(5)}},
@@ -274,7 +274,7 @@ func TestAGroupsCircuitBreakerMovesBetweenItsPhases(t *testing.T) {
 		{"any other new exit is refused", breaker{}, newcomerRefused, breaker{}},
 		{"the vendor forbids the site", breaker{}, prohibited, breaker{phase: blocked, since: epoch, until: at(3600), interval: time.Hour, byVendor: true}},
 	} {
-		if got := c.from.next(c.event, asideLimit, epoch); got != c.want {
+		if got := c.from.next(c.event, quarantineLimit, epoch); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", c.name, got, c.want)
 		}
 	}
@@ -340,11 +340,11 @@ func TestALoginMovesBetweenItsPhases(t *testing.T) {
 	refused := func(urls int, seconds float64) step {
 		return func(all *Logins) {
 			for range urls {
-				all.rejected(&Case{Rejection: Rejection{Request: request(seconds), Sign: forbidden}}, moment{untraced, at(seconds)})
+				all.rejected(&RejectedTry{Rejection: Rejection{Request: request(seconds), Sign: forbidden}}, moment{untraced, at(seconds)})
 			}
 		}
 	}
-	limit := &Case{Rejection: Rejection{Request: request(1), Sign: tooManyTill, RetryAfter: time.Minute}}
+	limit := &RejectedTry{Rejection: Rejection{Request: request(1), Sign: tooManyTill, RetryAfter: time.Minute}}
 	toldEnd := func(all *Logins) { all.toldEnd(limit, moment{untraced, limit.Sent}) }
 	for _, c := range []struct {
 		name  string
@@ -376,7 +376,7 @@ func TestALoginMovesBetweenItsPhases(t *testing.T) {
 
 func TestTheLoginsOfOnePrincipalAreBoundedAndLeaveThoseOfOthers(t *testing.T) {
 	var all Logins
-	modest := &Case{Rejection: Rejection{Request: Request{Login: 1, Origin: Origin{Audience: Audience{Principal: "modest"}}}, Sign: tooManyTill, RetryAfter: time.Minute}}
+	modest := &RejectedTry{Rejection: Rejection{Request: Request{Login: 1, Origin: Origin{Audience: Audience{Principal: "modest"}}}, Sign: tooManyTill, RetryAfter: time.Minute}}
 	all.toldEnd(modest, moment{untraced, epoch})
 	for n := range uint64(10_000) {
 		all.served(&Request{Login: n + 1}, epoch)

@@ -26,22 +26,22 @@ func excuse(s *Site, x *exit, now time.Time) {
 	if n := s.notes[gatewayapi.Errs]; mayBeProxys(n.sign) && now.Sub(n.first) < verdictLag {
 		delete(s.notes, gatewayapi.Errs)
 	}
-	if x.phase == paused && mayBeProxys(x.streak.sign) {
+	if x.phase == paused && mayBeProxys(x.rejectionRun.sign) {
 		x.forget()
 		delete(s.paused, x.ID)
 	}
 	x.excused = now
-	explainsTrouble := len(s.paused) == 0 || s.history.lastExit == x.ID
-	if explainsTrouble && mayBeProxys(s.history.trouble.paused) {
-		s.history.trouble = trouble{}
+	explainsOutage := len(s.paused) == 0 || s.history.lastExit == x.ID
+	if explainsOutage && mayBeProxys(s.history.suspectedOutage.paused) {
+		s.history.suspectedOutage = suspectedOutage{}
 	}
 }
 
 // isExcused reports whether the proxy of i has turned out to be its cause.
-func (i *incident) isExcused() bool { return mayBeProxys(i.sign) && i.exit.excused.After(i.began) }
+func (i *episode) isExcused() bool { return mayBeProxys(i.sign) && i.exit.excused.After(i.began) }
 
 // mayBeProxys reports whether a broken proxy can cause that sign.
 func mayBeProxys(sign site.Sign) bool {
 	isError := sign.Outcome == site.Failed || sign.Outcome == site.Unreachable
-	return isError && !sign.NamesEnd
+	return isError && !sign.HasRetryAfter
 }

@@ -99,10 +99,10 @@ func TestRequestsThatWereRefusedThroughAWorkingExitAreNoEvidenceAgain(t *testing
 		refuseOnce(s, "/x")
 		fresh := s.meet(status403, exitA)
 		s.wantVerdict(fresh, blocks.Unknown)
-		wantEqual(s, "the new one is unproven", fresh.Unproven, true)
+		wantEqual(s, "the new one is unproven", fresh.ExitNotCleared, true)
 		again := s.request("/x").meet(status403, exitA)
 		s.wantVerdict(again, blocks.Unknown)
-		wantEqual(s, "the old one is unproven", again.Unproven, false)
+		wantEqual(s, "the old one is unproven", again.ExitNotCleared, false)
 	}, asPost)
 	tell(t, "such a request at a site that refuses by chance", func(s *story) {
 		s.crawl(4, 0, exitA)
@@ -329,7 +329,7 @@ func TestAnUnprovenRefusalIsCheckedAgainOnceItsURLHasWorkedElsewhere(t *testing.
 			if c.hasWorked {
 				s.get(exitA, "", asPost)
 			}
-			var last *blocks.Case
+			var last *blocks.RejectedTry
 			for range c.refusals {
 				last = s.meet(status403, exitA)
 			}
@@ -338,7 +338,7 @@ func TestAnUnprovenRefusalIsCheckedAgainOnceItsURLHasWorkedElsewhere(t *testing.
 			}
 			s.forget()
 			s.reply(status403, through(exitA), under("/item"), func(v visit) bool { return v.AsSent })
-			s.observe(blocks.ServedElsewhere{Case: last, Control: c.control})
+			s.observe(blocks.ServedElsewhere{RejectedTry: last, Control: c.control})
 			s.sendControls()
 			s.wantControls(c.want...)
 			s.wantAccess(exitA, c.access)
@@ -349,7 +349,7 @@ func TestAnUnprovenRefusalIsCheckedAgainOnceItsURLHasWorkedElsewhere(t *testing.
 		refused := s.meet(status403, exitA)
 		s.meet(status429, exitA)
 		s.forget()
-		s.observe(blocks.ServedElsewhere{Case: refused, Control: page})
+		s.observe(blocks.ServedElsewhere{RejectedTry: refused, Control: page})
 		wantEffects[blocks.SendControls](s, 0)
 	})
 }

@@ -108,7 +108,7 @@ func (s scene) play(t *testing.T) (o outcome) {
 		})
 		synctest.Wait()
 		sender.Stop(fleet.Manager.CutChecks)
-		o.verdict = rejected.Case().Verdict
+		o.verdict = rejected.RejectedTry().Verdict
 		o.counted = fleet.Usage.Totals().Controls
 	})
 	return o

@@ -52,7 +52,7 @@ func (c *candidates) hasExitAbove(tier policy.Tier) bool {
 // isUnrefused reports whether p, a member of the client's class, is eligible apart from a pause or a check.
 func isUnrefused(c *candidates, p *inventory.Proxy) bool {
 	e := anyExitOf(p)
-	return c.isEligible(e, forMember) && !isRefused(c.known(p.Spec.Namespace).Standing(c.m.view.Describe(e), c.now))
+	return c.isEligible(e, forMember) && !isRefused(c.known(p.Spec.Namespace).Availability(c.m.view.Describe(e), c.now))
 }
 
 // hasBetterExit reports whether the tier of t has another free exit that the site has served, or has not seen yet.

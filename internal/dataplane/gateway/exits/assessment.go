@@ -14,7 +14,7 @@ type Assessment struct {
 	// SiteHasWorked says that the site has given a normal response, so that control requests can tell why it is
 	// unreachable. It is false for a session on an ID of a vendor.
 	SiteHasWorked bool
-	// GroupHasWorked and Unpromising are as in blocks.GroupStanding.
+	// GroupHasWorked and Unpromising are as in blocks.GroupAvailability.
 	GroupHasWorked, Unpromising bool
 	// JustReached says that the request's host and port have recently responded through the try's group.
 	JustReached bool

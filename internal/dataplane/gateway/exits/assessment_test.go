@@ -309,7 +309,7 @@ func TestRejections_OfOneURLCountAsDifferentRequests(t *testing.T) {
 			g.serves("a")
 			idOf := func(r *request) uint64 {
 				r.gets("a").isRejected(forbidden).verdict()
-				return r.try.Case().ID
+				return r.try.RejectedTry().ID
 			}
 			r := g.page(c.kind, path("/graphql"))
 			first := idOf(r)

@@ -31,7 +31,7 @@ func (a *admission) testsScope() bool { return a.scopeTest != scopes.NoDimension
 
 // earlierTries is the part of its Need on which the meaning of a try's response depends.
 type earlierTries struct {
-	rejections []*blocks.Case
+	rejections []*blocks.RejectedTry
 	// renewal is replaced once the try's own rejection has been judged.
 	renewal evidence.Renewal
 	// forbiddenBelow says that a lower tier has found the URL forbidden.
@@ -84,7 +84,7 @@ func (c *chooser) beginInspection(t *Try) {
 }
 
 func (c *chooser) admissionOf(e inventory.Exit, known *blocks.Site) (a admission) {
-	page, standing := &c.request.Page, known.Standing(c.m.view.Describe(e), c.now)
+	page, standing := &c.request.Page, known.Availability(c.m.view.Describe(e), c.now)
 	if !c.need.LastResort {
 		a.testsPlatform = c.platformStanding(e).Test
 		isHeldBack := standing.Test || standing.Trial || a.testsPlatform
@@ -107,7 +107,7 @@ func (t *Try) beginTest() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now, e := m.o.Clock.Now(), m.view.Describe(t.exit)
-	standing := t.known().Standing(e, now).For(t.client.Principal)
+	standing := t.known().Availability(e, now).For(t.client.Principal)
 	if t.admission.testsScope() && m.evidence.Sites.Scopes(t.subject.SiteKey()).BeginTest(new(t.request().inClass(t.exit, now)), t.admission.scopeTest) {
 		return true
 	}
@@ -161,7 +161,7 @@ func (c *chooser) reusable(key inventory.ReuseKey) *inventory.VendorExit {
 			continue
 		}
 		// A new ID costs little, so the request tests no paused ID. After a rejection, it takes no unreliable ID either.
-		standing := c.known(e.Proxy.Spec.Namespace).Standing(c.m.view.Describe(e), c.now)
+		standing := c.known(e.Proxy.Spec.Namespace).Availability(c.m.view.Describe(e), c.now)
 		isRisky := standing.Unreliable && len(c.need.Rejections) > 0
 		if standing.Access != blocks.AwaitsTest && !isRisky {
 			return idle

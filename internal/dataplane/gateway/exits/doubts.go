@@ -53,7 +53,7 @@ func (r *recorder) settleSetbacks() {
 func (r *recorder) settleUnproven() {
 	for _, earlier := range r.outcome.Earlier.Exclusions.Unproven {
 		if r.clearsURL(earlier) && isStillInUse(earlier, r.now) {
-			again := blocks.ServedElsewhere{Case: earlier.suspicion.rejection, Control: r.controlFor(earlier)}
+			again := blocks.ServedElsewhere{RejectedTry: earlier.suspicion.rejection, Control: r.controlFor(earlier)}
 			r.found.Checks = append(r.found.Checks, r.m.record(earlier, again, r.now)...)
 			r.found.Checks = r.m.addOwnCheck(r.found.Checks, earlier, nil, r.now)
 		}

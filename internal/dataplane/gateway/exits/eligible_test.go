@@ -40,7 +40,7 @@ func (e *eligibility) serves(exit string) {
 
 func (e *eligibility) pausesExit() {
 	request := blocks.Request{Exit: blocks.Exit{ID: "a"}, Sent: time.Now(), BestEffort: true}
-	limit := blocks.Rejection{Request: request, Sign: site.Sign{Outcome: site.Limited, NamesEnd: true}, RetryAfter: time.Hour}
+	limit := blocks.Rejection{Request: request, Sign: site.Sign{Outcome: site.Limited, HasRetryAfter: true}, RetryAfter: time.Hour}
 	e.earlier.m.evidence.RecordRejection(&e.earlier.subject, limit, time.Now())
 }
 

@@ -74,7 +74,7 @@ type pause struct {
 // isOutage reports whether the site is down, and has not said for how long.
 func (p pause) isOutage() bool { return !p.down.IsZero() && !p.stated }
 
-func (c *candidates) pauseOf(p *inventory.Proxy, s blocks.Standing) pause {
+func (c *candidates) pauseOf(p *inventory.Proxy, s blocks.Availability) pause {
 	namespace := p.Spec.Namespace
 	site := cmp.Or(c.request.crawled.Platform().KeyIn(namespace), c.siteKey(namespace).Site)
 	return pause{until: s.Until, stated: s.Stated, site: site, down: c.known(namespace).Overview().DownSince}

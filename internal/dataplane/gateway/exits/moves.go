@@ -106,7 +106,7 @@ func isOutsideSession(t *Try) bool {
 // has left.
 func mayRefuseOldCookies(t *Try, sign site.Sign) bool {
 	r, s := t.request(), t.session
-	if !r.Page.HasCookies || sign.Outcome != site.Refused || sign.NamesEnd {
+	if !r.Page.HasCookies || sign.Outcome != site.Refused || sign.HasRetryAfter {
 		return false
 	}
 	if s != nil {

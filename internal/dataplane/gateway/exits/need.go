@@ -21,7 +21,7 @@ type Need struct {
 	Exclusions Exclusions
 	Doubts     Doubts
 	// Rejections show something about the site once the request has succeeded.
-	Rejections []*blocks.Case
+	Rejections []*blocks.RejectedTry
 
 	// Misrouted is the last try whose address family may have kept it from the site, or nil.
 	Misrouted *Try

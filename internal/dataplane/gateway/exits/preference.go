@@ -40,7 +40,7 @@ func (c *candidates) isDistrusted(p *inventory.Proxy) bool {
 }
 
 // isRisky reports whether the site will probably reject an exit. A request that has been rejected is not the test of an unreliable exit.
-func (c *candidates) isRisky(standing blocks.Standing) bool {
+func (c *candidates) isRisky(standing blocks.Availability) bool {
 	return standing.Rests || len(c.need.Rejections) > 0 && (standing.Unreliable || standing.OnlyRejected)
 }
 

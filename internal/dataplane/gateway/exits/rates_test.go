@@ -222,8 +222,8 @@ func TestRatePerExit(t *testing.T) {
 		g.serves("a")
 		r := g.page(via("c")).gets("c").isRejected(retryAfter(time.Hour))
 		one := r.need.Rejections[0]
-		g.page().needs(func(n *exits.Need) { n.Rejections = []*blocks.Case{one, one, one} }).getsAfter("a", 3*time.Second)
-		g.page().needs(func(n *exits.Need) { n.Rejections = []*blocks.Case{one} }).gets("b")
+		g.page().needs(func(n *exits.Need) { n.Rejections = []*blocks.RejectedTry{one, one, one} }).getsAfter("a", 3*time.Second)
+		g.page().needs(func(n *exits.Need) { n.Rejections = []*blocks.RejectedTry{one} }).gets("b")
 	})
 	story(t, "keeps a retry from an exit that has only been rejected", func(g *gateway) {
 		g.set("a b")
@@ -232,7 +232,7 @@ func TestRatePerExit(t *testing.T) {
 		rejected.receives(overloaded).ends(exits.Conclusion{Suspect: &exits.Suspect{Sign: overloaded.Sign, Guesses: 1}})
 		g.pass(time.Minute)
 		g.serves("a")
-		g.page().needs(func(n *exits.Need) { n.Rejections = []*blocks.Case{rejected.try.Case()} }).getsAfter("a", 3*time.Second)
+		g.page().needs(func(n *exits.Need) { n.Rejections = []*blocks.RejectedTry{rejected.try.RejectedTry()} }).getsAfter("a", 3*time.Second)
 	})
 }
 

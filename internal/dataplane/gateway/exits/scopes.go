@@ -15,7 +15,7 @@ type scopeTest struct {
 	due time.Time
 }
 
-func (c *candidates) scopeTest(e inventory.Exit, standing blocks.Standing) scopeTest {
+func (c *candidates) scopeTest(e inventory.Exit, standing blocks.Availability) scopeTest {
 	mayBeTest := c.request.crawled != nil && !c.request.isHypothetical && len(c.beside) == 0
 	if standing.Access < blocks.AwaitsTest || !mayBeTest {
 		return scopeTest{}

@@ -386,7 +386,7 @@ func TestRefusalAfterAMove_IsPutDownToOldCookies(t *testing.T) {
 	}
 	nothing := func(*gateway, option) {}
 	namesEnd := forbidden
-	namesEnd.NamesEnd = true
+	namesEnd.HasRetryAfter = true
 	for name, c := range map[string]struct {
 		before    func(g *gateway, bound option)
 		kind      option
@@ -407,7 +407,7 @@ func TestRefusalAfterAMove_IsPutDownToOldCookies(t *testing.T) {
 			g.ban("a")
 			g.page(bound).gets("b").ends(exits.Conclusion{})
 			c.before(g, bound)
-			expect(g, "OldCookies", g.page(bound, c.kind).gets("b").isRejected(c.rejection).try.Case().OldCookies, c.want)
+			expect(g, "OldCookies", g.page(bound, c.kind).gets("b").isRejected(c.rejection).try.RejectedTry().OldCookies, c.want)
 		}
 		sessionStory(t, "of a session: "+name, func(g *gateway) { events(g, inSession) })
 		loginStory(t, "of a login: "+name, events)
@@ -415,16 +415,16 @@ func TestRefusalAfterAMove_IsPutDownToOldCookies(t *testing.T) {
 	loginStory(t, "not for a redirect", func(g *gateway, _ option) {
 		redirect := following(g.page(via("a")).gets("a").isServed().try.Ref().Affinity(time.Now().Add(wait)))
 		g.ban("a")
-		expect(g, "OldCookies", g.page(redirect, withCookies).gets("b").isRejected(forbidden).try.Case().OldCookies, false)
+		expect(g, "OldCookies", g.page(redirect, withCookies).gets("b").isRejected(forbidden).try.RejectedTry().OldCookies, false)
 	})
 	loginStory(t, "not for a login that has not moved", func(g *gateway, login option) {
-		expect(g, "OldCookies", g.page(login, withCookies).gets("a").isRejected(forbidden).try.Case().OldCookies, false)
+		expect(g, "OldCookies", g.page(login, withCookies).gets("a").isRejected(forbidden).try.RejectedTry().OldCookies, false)
 	})
 	loginStory(t, "still after a late page through the old exit", func(g *gateway, login option) {
 		late := g.page(login, withCookies).gets("a")
 		g.ban("a")
 		moved := g.page(login, withCookies).gets("b")
 		late.isServed()
-		expect(g, "OldCookies", moved.isRejected(forbidden).try.Case().OldCookies, true)
+		expect(g, "OldCookies", moved.isRejected(forbidden).try.RejectedTry().OldCookies, true)
 	})
 }

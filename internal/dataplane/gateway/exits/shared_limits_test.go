@@ -239,7 +239,7 @@ func TestOutage(t *testing.T) {
 	})
 	story(t, "with a stated end counts as a limit", func(g *gateway) {
 		maintenance := overloaded
-		maintenance.NamesEnd = true
+		maintenance.HasRetryAfter = true
 		maintenance.RetryAfter = 10 * time.Minute
 		g.outage(maintenance)
 		g.page().isRefusedAfter(exits.RateLimited, wait)

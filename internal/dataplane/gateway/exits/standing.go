@@ -17,14 +17,14 @@ func (c *candidates) known(namespace string) *blocks.Site {
 }
 
 // standing says whether the evidence about the site and its platform lets the request go through e.
-func (c *candidates) standing(e inventory.Exit) blocks.Standing {
+func (c *candidates) standing(e inventory.Exit) blocks.Availability {
 	if !c.inspected() || c.need.LastResort {
-		return blocks.Standing{}
+		return blocks.Availability{}
 	}
 	standing := c.siteStanding(e)
 	if standing.Access == blocks.Open {
 		if shared := c.platformStanding(e); shared.Access != blocks.Open {
-			standing = blocks.Standing{Access: shared.Access, Until: shared.Until, Stated: shared.Stated}
+			standing = blocks.Availability{Access: shared.Access, Until: shared.Until, Stated: shared.Stated}
 		}
 	}
 	if standing.Access != blocks.Open {
@@ -33,36 +33,36 @@ func (c *candidates) standing(e inventory.Exit) blocks.Standing {
 	return standing
 }
 
-func (c *candidates) platformStanding(e inventory.Exit) blocks.Standing {
+func (c *candidates) platformStanding(e inventory.Exit) blocks.Availability {
 	namespace := e.Proxy.Spec.Namespace
 	shared := c.m.evidence.Sites.OfPlatform(c.request.crawled.Platform(), namespace)
 	if shared == nil || !c.m.view.SiteOf(namespace, c.request.Host).Learns() {
-		return blocks.Standing{}
+		return blocks.Availability{}
 	}
-	return shared.Standing(c.m.view.Describe(e), c.now)
+	return shared.Availability(c.m.view.Describe(e), c.now)
 }
 
-func (c *candidates) siteStanding(e inventory.Exit) blocks.Standing {
+func (c *candidates) siteStanding(e inventory.Exit) blocks.Availability {
 	p := e.Proxy
 	known := c.known(p.Spec.Namespace)
 	if known == nil || c.effort(p.Spec.Namespace) != breadth.Full {
-		return blocks.Standing{}
+		return blocks.Availability{}
 	}
 	described := c.m.view.Describe(e)
 	if end := known.StatedEnd(c.client.Principal, described.ID); end.After(c.now) {
-		return blocks.Standing{Access: blocks.AwaitsTest, Until: end, Stated: true}
+		return blocks.Availability{Access: blocks.AwaitsTest, Until: end, Stated: true}
 	}
-	standing, bestEffort := known.Standing(described, c.now).For(c.client.Principal), c.request.Page.BestEffort
+	standing, bestEffort := known.Availability(described, c.now).For(c.client.Principal), c.request.Page.BestEffort
 	hasNoOther := c.inStrictSession() || bestEffort && c.inSession()
 	// A control must show that the site works, and the rejection of a second try would not count.
 	needsWorkingExit := c.request.isControl() || len(c.beside) > 0
 	switch test := c.scopeTest(e, standing); {
 	case hasNoOther && isRefused(standing), bestEffort && standing.Access == blocks.AwaitsControl:
-		return blocks.Standing{}
+		return blocks.Availability{}
 	case test.by != scopes.NoDimension:
-		return blocks.Standing{}
+		return blocks.Availability{}
 	case !test.due.IsZero():
-		return blocks.Standing{Access: blocks.AwaitsTest, Until: test.due}
+		return blocks.Availability{Access: blocks.AwaitsTest, Until: test.due}
 	case c.inSession() && !hasNoOther && standing.Unusable && standing.Access == blocks.AwaitsTest: // the session has nothing to lose by moving
 		standing.Access = blocks.Excluded
 	case standing.Access == blocks.Open && e.Vendor == nil && !bestEffort && !p.Record.HasRoom(p.Load(), c.now):
@@ -73,7 +73,7 @@ func (c *candidates) siteStanding(e inventory.Exit) blocks.Standing {
 	return standing
 }
 
-func isRefused(s blocks.Standing) bool {
+func isRefused(s blocks.Availability) bool {
 	return s.Access == blocks.Excluded || s.Access == blocks.GroupBlocked
 }
 

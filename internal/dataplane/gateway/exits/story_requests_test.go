@@ -25,7 +25,7 @@ var (
 )
 
 func retryAfter(d time.Duration) site.Summary {
-	return site.Summary{Sign: site.Sign{Outcome: site.Limited, Name: "429", NamesEnd: true}, RetryAfter: d}
+	return site.Summary{Sign: site.Sign{Outcome: site.Limited, Name: "429", HasRetryAfter: true}, RetryAfter: d}
 }
 
 // option is how a request differs from a plain request for the shop.
@@ -182,7 +182,7 @@ func (r *request) isServed() *request { return r.receives(page).ends(exits.Concl
 func (r *request) isRejected(s site.Summary) *request {
 	r.receives(s).ends(exits.Conclusion{Suspect: &exits.Suspect{Sign: s.Sign, RetryAfter: s.RetryAfter}})
 	r.need.Responded = true
-	r.need.Rejections = append(r.need.Rejections, r.try.Case())
+	r.need.Rejections = append(r.need.Rejections, r.try.RejectedTry())
 	return r
 }
 

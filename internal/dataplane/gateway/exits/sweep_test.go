@@ -52,7 +52,7 @@ func TestSweep_ForgetsAProxyThatIsGoneAndWasNotUsedSinceThePreviousOne(t *testin
 				known.Observe(blocks.TrialOver{Exit: exit}, time.Now())
 			}
 			m.Sweep()
-			if standing := known.Standing(exit, now); (standing.Access == blocks.Open) != c.forgotten {
+			if standing := known.Availability(exit, now); (standing.Access == blocks.Open) != c.forgotten {
 				t.Errorf("the paused exit has the standing %v, and should be forgotten: %t", standing, c.forgotten)
 			}
 		})

@@ -18,7 +18,7 @@ const maxSearched = 1024
 type suspicion struct {
 	t *Try
 	// rejection is set once the try has ended.
-	rejection *blocks.Case
+	rejection *blocks.RejectedTry
 	// began is when the rejection was recorded.
 	began time.Time
 	// rotation is nil unless the proxy may turn out to rotate, and the connection is kept to test that.
@@ -47,7 +47,7 @@ func (s *suspicion) judge(suspect *Suspect, now time.Time) []*Check {
 }
 
 // record completes the rejection, and passes it to the record of its site, its scope or its platform.
-func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.Case, evidence.Effects) {
+func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.RejectedTry, evidence.Effects) {
 	m, t := s.t.m, s.t
 	if !m.view.SiteOf(t.spec.Namespace, t.subject.Host).Learns() {
 		return s.recordWithoutLearning(rejection, now)
@@ -63,7 +63,7 @@ func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.C
 	}
 	m.recordClass(t, &site.Summary{Sign: rejection.Sign, RetryAfter: rejection.RetryAfter}, now)
 	if scope := t.subject.Scope; scope.Separate != nil { // the separation explains what the request has met before
-		t.earlier.rejections = slices.DeleteFunc(slices.Clone(t.earlier.rejections), func(r *blocks.Case) bool { return r.Origin.Site != scope.Key })
+		t.earlier.rejections = slices.DeleteFunc(slices.Clone(t.earlier.rejections), func(r *blocks.RejectedTry) bool { return r.Origin.Site != scope.Key })
 	}
 	rejection.Request = t.described()
 	if mayRefuseOldCookies(t, rejection.Sign) && !t.known().LimitsWith(rejection.Sign, now) {
@@ -79,16 +79,16 @@ func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.C
 	}
 	switch {
 	case wasBannedMeanwhile(t, now), t.isOutdated():
-		return blocks.Settled(rejection, blocks.Judgement{Verdict: blocks.ExitRefused}), evidence.Effects{}
+		return blocks.Settled(rejection, blocks.Diagnosis{Verdict: blocks.ExitRefused}), evidence.Effects{}
 	case t.earlier.forbiddenBelow && isRefusedAsNewGroup: // the response is no evidence against this group
 		m.inventory.Vendor.GiveUp(t.exit.Vendor)
-		return blocks.Settled(rejection, blocks.Judgement{Verdict: blocks.Unknown, Unproven: true}), evidence.Effects{}
+		return blocks.Settled(rejection, blocks.Diagnosis{Verdict: blocks.Unknown, ExitNotCleared: true}), evidence.Effects{}
 	}
 	return m.evidence.RecordRejection(&t.subject, rejection, now)
 }
 
 // recordWithoutLearning keeps the rejection from the evidence about scopes, platforms and rotation. A vendor's next ID costs no time.
-func (s *suspicion) recordWithoutLearning(rejection blocks.Rejection, now time.Time) (*blocks.Case, evidence.Effects) {
+func (s *suspicion) recordWithoutLearning(rejection blocks.Rejection, now time.Time) (*blocks.RejectedTry, evidence.Effects) {
 	t := s.t
 	rejection.Request = t.described()
 	rejection.Origin.NoLearning = true // the Site may have changed during the try
@@ -124,10 +124,10 @@ func wasBannedMeanwhile(t *Try, now time.Time) bool {
 
 // Explanation says what a suspected try has turned out to mean.
 type Explanation struct {
-	blocks.Judgement
+	blocks.Diagnosis
 	Basis Basis
 	// Rejections has the rejections of the request that still count, ending with that of the try.
-	Rejections []*blocks.Case
+	Rejections []*blocks.RejectedTry
 	// LacksControl is as in blocks.Request.
 	LacksControl bool
 	// MayRotate says that the proxy is the only entry of its list, and that its next connection may have another address.
@@ -150,9 +150,9 @@ const (
 	IdleExit
 )
 
-// Case follows End for a suspected try. The caller must only pass the result back, in Need.Rejections or to GiveBack,
+// RejectedTry follows End for a suspected try. The caller must only pass the result back, in Need.Rejections or to GiveBack,
 // because its verdict changes under the Manager's mutex.
-func (t *Try) Case() *blocks.Case { return t.suspicion.rejection }
+func (t *Try) RejectedTry() *blocks.RejectedTry { return t.suspicion.rejection }
 
 // AwaitVerdict follows End for a suspected try, and blocks until it is clear what the try means. The verdict is blocks.Undecided if the
 // deadline passes, ctx ends or the client leaves first.
@@ -174,7 +174,7 @@ func (s *suspicion) readVerdict(need *Need, waits bool) (Explanation, Assessment
 	now := m.o.Clock.Now()
 	var found Explanation
 	if waits {
-		found.Judgement, found.Basis = s.judgement(need, now)
+		found.Diagnosis, found.Basis = s.judgement(need, now)
 	}
 	if waits && found.Verdict == blocks.Undecided {
 		return Explanation{}, Assessment{}, m.waiting.changed
@@ -185,31 +185,31 @@ func (s *suspicion) readVerdict(need *Need, waits bool) (Explanation, Assessment
 	return found, assess(t, need, now), nil
 }
 
-func (s *suspicion) judgement(need *Need, now time.Time) (blocks.Judgement, Basis) {
+func (s *suspicion) judgement(need *Need, now time.Time) (blocks.Diagnosis, Basis) {
 	m, t, rejection := s.t.m, s.t, s.rejection
 	mayAwaitPages := now.Before(timing.Earliest(t.request().Page.Deadline, t.sent.Add(m.o.Patience)))
 	switch {
 	case t.isOutdated():
-		return blocks.Judgement{Verdict: blocks.ExitRefused}, OwnRejection
+		return blocks.Diagnosis{Verdict: blocks.ExitRefused}, OwnRejection
 	case s.overlapping != nil && m.evidence.Assess(&t.subject).Group.HasWorked:
-		return blocks.Judgement{Verdict: blocks.Paused}, ConcurrentPage
+		return blocks.Diagnosis{Verdict: blocks.Paused}, ConcurrentPage
 	case mayAwaitPages && slices.ContainsFunc(s.overlapping, m.tries.has):
-		return blocks.Judgement{}, OwnRejection
+		return blocks.Diagnosis{}, OwnRejection
 	case rejection.Verdict == blocks.Unknown && rejection.LacksControl() && t.search.candidatesLocked(need, now).passedExitIsAtFault():
-		return blocks.Judgement{Verdict: blocks.Paused}, EarlierExit
+		return blocks.Diagnosis{Verdict: blocks.Paused}, EarlierExit
 	case rejection.Verdict == blocks.Undecided && isBetterOffElsewhere(t, need, now):
-		return blocks.Judgement{Verdict: blocks.Paused}, IdleExit
+		return blocks.Diagnosis{Verdict: blocks.Paused}, IdleExit
 	}
-	return rejection.Judgement, OwnRejection
+	return rejection.Diagnosis, OwnRejection
 }
 
 // GiveBack says that the request ends without a page after those rejections. last is its last try.
-func (s *Search) GiveBack(last *Try, rejections []*blocks.Case) {
-	rejections = slices.DeleteFunc(slices.Clone(rejections), func(r *blocks.Case) bool { return r.Corroborated }) // those are proven already
+func (s *Search) GiveBack(last *Try, rejections []*blocks.RejectedTry) {
+	rejections = slices.DeleteFunc(slices.Clone(rejections), func(r *blocks.RejectedTry) bool { return r.Corroborated }) // those are proven already
 	if len(rejections) == 0 {
 		return
 	}
-	event := blocks.GivenBack{Rejections: rejections, ClientLeft: s.request.Peer.Left()}
+	event := blocks.GaveUp{Rejections: rejections, ClientLeft: s.request.Peer.Left()}
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	s.m.record(last, event, s.m.o.Clock.Now())

@@ -109,8 +109,8 @@ func (t *try) verdictName() string {
 }
 
 var verdictNames = map[blocks.Verdict]string{
-	blocks.ExitRefused: "refused", blocks.Paused: "paused", blocks.Presumed: "paused", blocks.Forbidden: "forbidden",
-	blocks.Guessed: "occasional", blocks.Occasional: "occasional", blocks.Unknown: "unknown",
+	blocks.ExitRefused: "refused", blocks.Paused: "paused", blocks.PausedOnSuspicion: "paused", blocks.Forbidden: "forbidden",
+	blocks.ProbablyOccasional: "occasional", blocks.Occasional: "occasional", blocks.Unknown: "unknown",
 }
 
 func (e *entry) describe(principal string, now time.Time) gatewayapi.RecentRequest {

@@ -22,7 +22,7 @@ func (s *State) afterRejection(e *Event) Action {
 		s.sessionTier.askForVerdict()
 	}
 	a := Action{Step: AwaitVerdict}
-	saysLimit := e.Sign.Outcome == site.Limited || e.Sign.NamesEnd
+	saysLimit := e.Sign.Outcome == site.Limited || e.Sign.HasRetryAfter
 	onlyExitRefused := s.Binding == StrictSession && e.Sign.Outcome == site.Refused && !saysLimit
 	if !s.mayRepeat(e.MaxTries) || onlyExitRefused {
 		a.Step = Relay
@@ -62,7 +62,7 @@ func (s *State) afterVerdict(e *Event) Action {
 		return s.abandon(e)
 	case s.errorPages.showDeadLink(e) && v != blocks.ExitRefused && !s.explores(e):
 		return s.abandon(e)
-	case v == blocks.ExitRefused, v == blocks.Paused, v == blocks.Presumed, v == blocks.Guessed:
+	case v == blocks.ExitRefused, v == blocks.Paused, v == blocks.PausedOnSuspicion, v == blocks.ProbablyOccasional:
 		return s.afterExitsFault(e)
 	case s.explores(e):
 		return s.explore(e)
@@ -91,13 +91,13 @@ func (s *State) afterExitsFault(e *Event) Action {
 	var pause time.Duration
 	switch {
 	case e.Verdict == blocks.ExitRefused: // the next exit is a new start
-	case b.sign.NamesEnd && b.free >= quickEnds: // a site may state the same near end for ever
+	case b.sign.HasRetryAfter && b.free >= quickEnds: // a site may state the same near end for ever
 		pause = forFalseEnd.after(b.free - quickEnds)
 	case e.Guest && b.free >= quickAsGuest: // the host may reject everybody, so other hosts are the better tests of the platform
 		pause = forGuest.after(b.free - quickAsGuest)
 	case b.free > quickFree: // the limit is probably not per address, and a long list must not use up the tries
 		pause = forLimit.after((b.free - quickFree) / 3)
-	case e.Verdict == blocks.Guessed && b.byChance > 0 && b.sign.Outcome == site.Limited && b.spent+e.Strikes+2 >= e.MaxTries: // the next try may be the last
+	case e.Verdict == blocks.ProbablyOccasional && b.byChance > 0 && b.sign.Outcome == site.Limited && b.spent+e.Strikes+2 >= e.MaxTries: // the next try may be the last
 		pause = e.restOf(lastPause)
 	case e.Strikes > 0 && e.Verdict != blocks.Paused: // the next exit alone has not helped
 		pause = e.restOf(forRecovery.after(e.Strikes - 1))
@@ -115,7 +115,7 @@ func (s *State) afterChance(e *Event) Action {
 	b.byChance++
 	b.spent++
 	b.wait = exits.WaitForAny
-	left := e.MaxTries - b.spent - e.Strikes + e.Excused
+	left := e.MaxTries - b.spent - e.Strikes + e.ExtraTries
 	if left == 1 && b.sign.Outcome == site.Limited && e.Now.Add(lastPause).Before(s.Deadline) {
 		pause = max(pause, e.restOf(lastPause))
 	}
@@ -123,12 +123,12 @@ func (s *State) afterChance(e *Event) Action {
 	if left <= 0 || resume.After(s.Deadline) {
 		return s.abandon(e)
 	}
-	mayBeNetwork := b.sign.Outcome == site.Refused && !b.sign.NamesEnd && e.Excused == 0
+	mayBeNetwork := b.sign.Outcome == site.Refused && !b.sign.HasRetryAfter && e.ExtraTries == 0
 	movesUp := mayBeNetwork && e.HasDearer && left == 1
 	if !movesUp {
 		return Action{Step: Retry, NotBefore: resume}
 	}
-	if !e.Unproven { // the exit was not the cause, so this is the one paid try of a forbidden URL
+	if !e.ExitNotCleared { // the exit was not the cause, so this is the one paid try of a forbidden URL
 		b.extra |= policy.Above(e.Tier)
 	}
 	return Action{Step: Retry, NotBefore: resume, next: higherTier}
@@ -142,15 +142,15 @@ func (s *State) afterForbidden(e *Event) Action {
 		b.extra |= policy.Above(e.Tier)
 		b.forbidden++
 	}
-	rejectsMany := e.Excused > 0 && e.SiteHasWorked && !e.Unpromising && !s.HasBody
-	looksLikeLimit := b.sign.NamesEnd || rejectsMany
+	rejectsMany := e.ExtraTries > 0 && e.SiteHasWorked && !e.Unpromising && !s.HasBody
+	looksLikeLimit := b.sign.HasRetryAfter || rejectsMany
 	mayBeLimit := e.Verdict == blocks.Unknown && looksLikeLimit
 	excused := 0
 	// A stated end from a group that works is worth more patience than a higher tier is worth its price.
-	statesLimit := b.sign.NamesEnd && rejectsMany
+	statesLimit := b.sign.HasRetryAfter && rejectsMany
 	worthPatience := !e.HasDearer || statesLimit
 	if mayBeLimit && worthPatience {
-		excused = e.Excused
+		excused = e.ExtraTries
 	}
 	b.inTier++
 	b.wait = exits.NoWait

@@ -67,7 +67,7 @@ func TestDecide(t *testing.T) {
 		"a block outranks later failures":           {page, 4, []played{blocked, refused, dead, noExit}, "verdict, retry, retry (proxy), replay"},
 		"a response resets the failures":            {page, 4, []played{dead, dead, blocked, refused, dead, dead}, "retry (proxy), retry (proxy), verdict, retry, retry (proxy), retry (proxy)"},
 		"blocks and resets share maxTries":          {page, 3, []played{blocked, unknown, reset, blocked, unknown}, "verdict, retry in 250ms if free, retry if free (unclear), verdict, replay"},
-		"a site that rejects many URLs may limit":   {page, 4, slices.Repeat([]played{blocked, reached(unknown).dearer().with(func(e *played) { e.Excused = 1 })}, 3), "verdict, retry in 250ms if free, verdict, retry in 500ms if free, verdict, retry higher if free"},
+		"a site that rejects many URLs may limit":   {page, 4, slices.Repeat([]played{blocked, reached(unknown).dearer().with(func(e *played) { e.ExtraTries = 1 })}, 3), "verdict, retry in 250ms if free, verdict, retry in 500ms if free, verdict, retry higher if free"},
 		"server errors get growing pauses":          {page, 3, []played{serverError, chance, serverError, chance, serverError, chance}, "verdict, retry in 250ms, verdict, retry in 500ms, verdict, replay"},
 		"and do not move up":                        {page, 2, []played{serverError, chance.dearer()}, "verdict, retry in 250ms"},
 		"a crowded site gives three more":           {page, 2, slices.Repeat([]played{serverError, crowded}, 5), "verdict, retry in 250ms, verdict, retry in 500ms, verdict, retry in 1s, verdict, retry in 2s, verdict, replay"},

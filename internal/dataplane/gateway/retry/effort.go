@@ -164,7 +164,7 @@ func (s *State) mayExplore(e *Event) bool {
 
 // explores is mayExplore after a verdict, unless that has shown the URL to be the cause.
 func (s *State) explores(e *Event) bool {
-	isUnexplained := e.Verdict != blocks.Forbidden || e.Unproven && !e.NoSearch
+	isUnexplained := e.Verdict != blocks.Forbidden || e.ExitNotCleared && !e.NoSearch
 	return isUnexplained && blocks.MayBeBan(s.blocked.sign) && s.mayExplore(e)
 }
 

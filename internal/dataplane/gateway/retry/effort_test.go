@@ -96,7 +96,7 @@ func TestBriefEffort_AsksWhetherTheProxyIsFullOnlyWithItsLastConnection(t *testi
 
 func TestExploring_LooksForOneOfTheFewAddressesThatASiteAccepts(t *testing.T) {
 	session := bound(page, Session)
-	doubtful := forbidden.explorable().with(func(e *played) { e.Unproven = true })
+	doubtful := forbidden.explorable().with(func(e *played) { e.ExitNotCleared = true })
 	checkStories(t, map[string]story{
 		"after a refusal whose control is unproven": {
 			page, 2, times(2, blocked, doubtful), "verdict, retry if free, verdict, retry if free",

@@ -57,14 +57,14 @@ func (x *exclusions) addVerdict(e *Event, was tryKind) {
 		return
 	case exits.OwnRejection:
 	}
-	if e.Verdict == blocks.Paused || e.Verdict == blocks.Presumed {
+	if e.Verdict == blocks.Paused || e.Verdict == blocks.PausedOnSuspicion {
 		// The request waits from now on, and the exits that it has passed may be the only ones that work.
 		x.Passed = nil
 	}
 	if passesExit(e, was) {
 		x.pass(e, was)
 	}
-	if e.Unproven || e.Verdict == blocks.Unknown && e.LacksControl {
+	if e.ExitNotCleared || e.Verdict == blocks.Unknown && e.LacksControl {
 		x.Unproven = with(x.Unproven, e.Try)
 	}
 }
@@ -74,7 +74,7 @@ func passesExit(e *Event, was tryKind) bool {
 	switch v := e.Verdict; {
 	case v == blocks.Undecided, v == blocks.ExitRefused:
 		return false
-	case v == blocks.Paused, v == blocks.Presumed:
+	case v == blocks.Paused, v == blocks.PausedOnSuspicion:
 		// Only a new session does not wait for its exit, if the site serves other exits of the group.
 		return e.GroupHasWorked && e.SessionHasBetterExit
 	case e.SessionHasBetterExit && v != blocks.Forbidden:
@@ -84,7 +84,7 @@ func passesExit(e *Event, was tryKind) bool {
 		return false
 	case e.Rotating:
 		return true
-	case v == blocks.Guessed, v == blocks.Occasional, v == blocks.Unknown && e.LacksControl:
+	case v == blocks.ProbablyOccasional, v == blocks.Occasional, v == blocks.Unknown && e.LacksControl:
 		// The exit may be the last, and other requests will soon judge it.
 		return false
 	}

@@ -24,7 +24,7 @@ type history struct {
 	renewal    idRenewal
 	link       tiedLink
 	limit      exits.EarlierLimit
-	rejections []*blocks.Case
+	rejections []*blocks.RejectedTry
 	// misrouted is as in exits.Need.
 	misrouted *exits.Try
 }
@@ -117,7 +117,7 @@ func (h *history) addSuspicion(e *Event, r *exits.Suspect) {
 }
 
 // addRejection follows the end of a suspected try.
-func (h *history) addRejection(r *blocks.Case) {
+func (h *history) addRejection(r *blocks.RejectedTry) {
 	if len(h.rejections) < maxRejections {
 		h.rejections = with(h.rejections, r)
 	}

@@ -180,7 +180,7 @@ var (
 func withDearer(e *Event)   { e.HasDearer = true }
 func atKnownSite(e *Event)  { e.SiteHasWorked, e.GroupHasWorked = true, true }
 func inBroadCrawl(e *Event) { e.Effort = breadth.Brief }
-func unproven(e *Event)     { e.Unproven = true }
+func unproven(e *Event)     { e.ExitNotCleared = true }
 func ofNewSession(e *Event) { e.SessionIsNew, e.SessionHasBetterExit = true, true }
 
 func TestHistory_ExcludesTheExitsThatHaveNotHelped(t *testing.T) {
@@ -215,7 +215,7 @@ func TestHistory_RemembersWhatEachKindOfFailureSaysAboutItsExit(t *testing.T) {
 		"a vague refusal through IPv6 asks for IPv4":    {aTunnel, []step{fails("a0", noRoute, throughIPv6)}, "not a0, suspect a0, IPv4 after a0, if free"},
 		"a dead proxy with IPv6 does not":               {aTunnel, []step{fails("a0", deadProxy, throughIPv6)}, "not a0, if free"},
 		"a failure at a site that works does not lapse": {aPage, []step{fails("a0", forbiddenHost.Fault, atKnownSite)}, "not a0, suspect a0, if free"},
-		"a presumed limit readmits the passed proxies":  {aPage, []step{refuses("a0", blocks.Unknown), refuses("b0", blocks.Presumed)}, ""},
+		"a presumed limit readmits the passed proxies":  {aPage, []step{refuses("a0", blocks.Unknown), refuses("b0", blocks.PausedOnSuspicion)}, ""},
 		"an exit without a control stays a candidate":   {aPage, []step{refuses("a0", blocks.Unknown, lacksControl)}, "unproven a0, if free"},
 		"unless the URL is known to be forbidden":       {aPage, []step{refuses("a0", blocks.Forbidden, lacksControl)}, "passed a0, if free"},
 		"a page waits for a paused exit":                {aPage, []step{refuses("a0", blocks.Paused, atKnownSite)}, ""},

@@ -58,7 +58,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		}
 		r.endTry(event.Kind, next.Cause, conclusion)
 		if next.Suspect != nil {
-			r.state.history.addRejection(r.current.Case())
+			r.state.history.addRejection(r.current.RejectedTry())
 		}
 		if givesUp := next.Step == Replay || next.Step == LastResort || next.Step == Fail; givesUp {
 			r.search.GiveBack(r.current, r.state.history.rejections)

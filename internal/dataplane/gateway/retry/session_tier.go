@@ -30,7 +30,7 @@ func (t *sessionTier) hasAskedForVerdict() bool { return *t != sessionUnjudged }
 
 // mayMoveUp reports whether a higher tier could help the session against a sign for that path.
 func (t *sessionTier) mayMoveUp(e *Event, sign site.Sign, path string) bool {
-	mayBeNetwork := sign.Outcome == site.Refused && !sign.NamesEnd && !blocks.IsRobots(path)
+	mayBeNetwork := sign.Outcome == site.Refused && !sign.HasRetryAfter && !blocks.IsRobots(path)
 	return mayBeNetwork && e.SessionHasDearerExit && *t < sessionMovedUp
 }
 

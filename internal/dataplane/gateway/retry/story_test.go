@@ -56,7 +56,7 @@ func (e played) inTier1() played { return e.with(func(e *played) { e.Tier = 1 })
 func (e played) signed() played { return e.with(func(e *played) { e.Sign = e.Fault.Sign() }) }
 
 // excused says that so many of the request's tries have met a site that rejects many URLs which work.
-func (e played) excused(tries int) played { return e.with(func(e *played) { e.Excused = tries }) }
+func (e played) excused(tries int) played { return e.with(func(e *played) { e.ExtraTries = tries }) }
 
 // unpromising says that the site seems to refuse the whole group of the exit.
 func (e played) unpromising() played { return e.with(func(e *played) { e.Unpromising = true }) }
@@ -84,11 +84,11 @@ func vendor(m proxyspec.Meaning) played {
 }
 
 func judged(v blocks.Verdict) played {
-	return played{Event: Event{Kind: Judged, Explanation: exits.Explanation{Judgement: blocks.Judgement{Verdict: v}}}}
+	return played{Event: Event{Kind: Judged, Explanation: exits.Explanation{Diagnosis: blocks.Diagnosis{Verdict: v}}}}
 }
 
 func limited(end time.Duration) played {
-	return played{Event: Event{Kind: Rejected, Sign: site.Sign{Outcome: site.Limited, NamesEnd: end > 0}, RetryAfter: end}}
+	return played{Event: Event{Kind: Rejected, Sign: site.Sign{Outcome: site.Limited, HasRetryAfter: end > 0}, RetryAfter: end}}
 }
 
 func (e played) strikes(n int) played { return e.with(func(e *played) { e.Strikes = n }) }
@@ -221,8 +221,8 @@ var (
 	noID                    = vendor(proxyspec.NoExit)
 	refused, forbidden      = judged(blocks.ExitRefused), judged(blocks.Forbidden)
 	held, chance            = judged(blocks.Paused), judged(blocks.Occasional)
-	crowded                 = chance.with(func(e *played) { e.Excused = 3 })
-	guessed                 = judged(blocks.Guessed)
+	crowded                 = chance.with(func(e *played) { e.ExtraTries = 3 })
+	guessed                 = judged(blocks.ProbablyOccasional)
 	untried                 = chance.with(func(e *played) { e.CanExplore = true })
 	brief                   = func(e played) played { return e.with(func(e *played) { e.Effort = breadth.Brief }) }
 	single                  = func(e played) played { return e.with(func(e *played) { e.Effort = breadth.Single }) }
@@ -240,7 +240,7 @@ var (
 	badHandshake = fault(transport.HandshakeFailed, transport.Connected)
 	unroutable   = fault(transport.Unroutable, transport.Connected)
 	// blockedForNow is a 403 with Retry-After, as GitHub's API sends it.
-	blockedForNow  = blocked.with(func(e *played) { e.Sign.NamesEnd, e.RetryAfter = true, time.Second })
+	blockedForNow  = blocked.with(func(e *played) { e.Sign.HasRetryAfter, e.RetryAfter = true, time.Second })
 	challenged     = blocked.with(func(e *played) { e.Sign.Final = true })
 	unknown, short = judged(blocks.Unknown), limited(time.Second)
 )

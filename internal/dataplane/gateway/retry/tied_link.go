@@ -26,7 +26,7 @@ func (l *tiedLink) steer(e *Event, sign site.Sign, a Action) Action {
 	case e.Kind == Rejected && *l == linkReturning:
 		*l = linkTested
 	case e.Kind != Judged, *l != linkUntested, sign.Outcome == site.Unreachable:
-	case a.Step == Retry && e.MayReturn && mayBeAboutLink(sign, e.Judgement):
+	case a.Step == Retry && e.MayReturn && mayBeAboutLink(sign, e.Diagnosis):
 		*l = linkReturning
 		a.next = anyExit
 		a.NotBefore = time.Time{}
@@ -36,8 +36,8 @@ func (l *tiedLink) steer(e *Event, sign site.Sign, a Action) Action {
 	return a
 }
 
-func mayBeAboutLink(sign site.Sign, j blocks.Judgement) bool {
-	isPlainRefusal := sign.Outcome == site.Refused && !sign.NamesEnd && !sign.Final
+func mayBeAboutLink(sign site.Sign, j blocks.Diagnosis) bool {
+	isPlainRefusal := sign.Outcome == site.Refused && !sign.HasRetryAfter && !sign.Final
 	exitWorks := j.Verdict == blocks.Forbidden || j.Verdict == blocks.Occasional || j.Verdict == blocks.Unknown
 	return isPlainRefusal && (exitWorks || j.MovedOn)
 }

@@ -106,7 +106,7 @@ func (l *limit) isOld(now time.Time) bool {
 	switch quiet := now.Sub(l.rejected); {
 	case l.Dimension == ByOwner && l.phase == separate && now.Sub(l.servedBeside) > ownerLifetime:
 		return true
-	case l.phase == separate, l.sign.NamesEnd:
+	case l.phase == separate, l.sign.HasRetryAfter:
 		return quiet > sectionLifetime
 	case l.Dimension == ByOwner:
 		return quiet > ownerLifetime

@@ -63,7 +63,7 @@ func wantBans(t *testing.T, got []gatewayapi.Ban, hosts ...string) {
 
 func wantOpen(t *testing.T, s *evidence.Store, try *evidence.Subject, after time.Duration, want bool) {
 	t.Helper()
-	if got := s.Sites.Of(try).Standing(exitA, start.Add(after)); (got.Access == blocks.Open) != want {
+	if got := s.Sites.Of(try).Availability(exitA, start.Add(after)); (got.Access == blocks.Open) != want {
 		t.Errorf("after %v, the standing at %s is %+v, want the exit to be open: %t", after, try.Host, got, want)
 	}
 }

@@ -91,19 +91,19 @@ func (s *Store) PlatformRejected(sub *Subject, r PlatformResponse, now time.Time
 }
 
 // RecordOnPlatform judges r as a limit, whatever its sign. Without control requests, nothing could show that it is a ban.
-func (s *Store) RecordOnPlatform(sub *Subject, r blocks.Rejection, shared *platforms.Rejection, now time.Time) (*blocks.Case, Effects) {
+func (s *Store) RecordOnPlatform(sub *Subject, r blocks.Rejection, shared *platforms.Rejection, now time.Time) (*blocks.RejectedTry, Effects) {
 	shareOrigin(sub, &r.Request)
 	r.Corroborated = true
 	r.FromGuest = sub.Crawled.Membership.IsGuest()
 	r.RetryAfter = shared.RetryAfter
-	r.Sign = site.Sign{Outcome: site.Limited, Name: r.Sign.Name, Temporary: true, NamesEnd: shared.RetryAfter > 0}
+	r.Sign = site.Sign{Outcome: site.Limited, Name: r.Sign.Name, Temporary: true, HasRetryAfter: shared.RetryAfter > 0}
 	return s.RecordRejection(sub.onPlatform(), r, now)
 }
 
 // BeginPlatformTest counts sub as the test of an exit that is paused for its platform. It reports false if another request has been quicker.
 func (s *Store) BeginPlatformTest(sub *Subject, e blocks.Exit, now time.Time) bool {
 	known := s.Sites.OfPlatform(sub.Crawled.Platform(), sub.Spec.Namespace)
-	standing := known.Standing(e, now)
+	standing := known.Availability(e, now)
 	if standing.Test {
 		known.Observe(blocks.Sending{Exit: e}, now)
 	}

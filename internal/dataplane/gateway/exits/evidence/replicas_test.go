@@ -96,7 +96,7 @@ func TestReplicas_DoNotWaitForAnExitThatAnotherHasFoundRefused(t *testing.T) {
 	serve(r.Store, r.try)
 	pause.Pauses[0].Refused = true
 	r.hear(pause, 0)
-	if got := r.Sites.Of(r.try).Standing(exitA, start); got.Access != blocks.Excluded {
+	if got := r.Sites.Of(r.try).Availability(exitA, start); got.Access != blocks.Excluded {
 		t.Errorf("the standing is %+v", got)
 	}
 }
@@ -187,7 +187,7 @@ func TestReplicas_ThePagesOfAnotherEndNoPauseEarly(t *testing.T) {
 // limit has the site tell exitA to wait for a second, in a way that needs no control.
 func (r replica) limit(after time.Duration) {
 	sign := tooMany
-	sign.NamesEnd = true
+	sign.HasRetryAfter = true
 	rejection := blocks.Rejection{Request: requestOf(r.try, "/page"), Sign: sign, RetryAfter: time.Second, Corroborated: true}
 	rejection.Sent = start.Add(after)
 	r.RecordRejection(r.try, rejection, rejection.Sent)
@@ -218,7 +218,7 @@ func TestReplicas_ThePageOfAnotherEndsAShortPauseButNoOutage(t *testing.T) {
 		r.serve(0)
 		r.limit(time.Second)
 		r.hear(sharedEvent(gatewayapi.ExitServed), after)
-		if got := r.Sites.Of(r.try).Standing(exitA, start.Add(after)); got.Access != blocks.Open || got.Test != wantTest {
+		if got := r.Sites.Of(r.try).Availability(exitA, start.Add(after)); got.Access != blocks.Open || got.Test != wantTest {
 			t.Errorf("after %v, the standing is %+v, want an open exit that needs a test: %t", after, got, wantTest)
 		}
 	}

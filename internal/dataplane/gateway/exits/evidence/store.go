@@ -96,7 +96,7 @@ func (s *Store) RecordServed(sub *Subject, served *blocks.Served, now time.Time)
 }
 
 // RecordRejection is Record for a rejection. It also returns the case, which has the verdict.
-func (s *Store) RecordRejection(sub *Subject, r blocks.Rejection, now time.Time) (*blocks.Case, Effects) {
+func (s *Store) RecordRejection(sub *Subject, r blocks.Rejection, now time.Time) (*blocks.RejectedTry, Effects) {
 	known := s.open(sub, now)
 	judged, effects := known.Judge(r, now)
 	return judged, s.take(sub, known, effects, now)
@@ -138,7 +138,7 @@ func (s *Store) take(sub *Subject, known *blocks.Site, observed []blocks.Effect,
 type Assessment struct {
 	// Reached says that the site has given a normal response, and HasServed that the exit has got one since its last ban.
 	Reached, HasServed bool
-	Group              blocks.GroupStanding
+	Group              blocks.GroupAvailability
 }
 
 // Assess changes nothing.

@@ -78,8 +78,8 @@ func (p *Performance) RejectedID(sub *Subject, r IDRejection, now time.Time) (ne
 	sub.VendorID.responses++
 
 	// A URL that always fails must not count again and again.
-	isRepeated := slices.ContainsFunc(r.Earlier, func(before *blocks.Case) bool {
-		return before.Exit.Disposable && before.Sign == r.Sign && before.Verdict != blocks.ExitRefused
+	isRepeated := slices.ContainsFunc(r.Earlier, func(before *blocks.RejectedTry) bool {
+		return before.Exit.Rotating && before.Sign == r.Sign && before.Verdict != blocks.ExitRefused
 	})
 	if isRepeated && !r.Escaped {
 		return next, effects

@@ -44,8 +44,8 @@ func (v *vendor) reject(id *evidence.Subject, r evidence.IDRejection) (evidence.
 	return v.store.Performance.RejectedID(id, r, start)
 }
 
-func rejection(sign site.Sign, earlier ...*blocks.Case) evidence.IDRejection {
-	return evidence.IDRejection{Rejection: blocks.Rejection{Request: blocks.Request{Exit: blocks.Exit{Disposable: true}, Earlier: earlier}, Sign: sign}}
+func rejection(sign site.Sign, earlier ...*blocks.RejectedTry) evidence.IDRejection {
+	return evidence.IDRejection{Rejection: blocks.Rejection{Request: blocks.Request{Exit: blocks.Exit{Rotating: true}, Earlier: earlier}, Sign: sign}}
 }
 
 // escape lets an ID meet the limit, after which a new ID serves the request.
@@ -60,9 +60,11 @@ func (v *vendor) escape() evidence.Effects {
 func TestPerformance_TriesANewIDOnlyForALimitThatMayBePerAddress(t *testing.T) {
 	ofSession := rejection(limited)
 	ofSession.KeepsExit = true
-	earlier := func(sign site.Sign) *blocks.Case { return &blocks.Case{Rejection: rejection(sign).Rejection} }
+	earlier := func(sign site.Sign) *blocks.RejectedTry {
+		return &blocks.RejectedTry{Rejection: rejection(sign).Rejection}
+	}
 	ofFixedProxy, ofBannedID := earlier(limited), earlier(limited)
-	ofFixedProxy.Exit.Disposable = false
+	ofFixedProxy.Exit.Rotating = false
 	ofBannedID.Verdict = blocks.ExitRefused
 	for name, c := range map[string]struct {
 		// limitedNewIDs have met the limit with their first request before.
@@ -120,7 +122,7 @@ func TestPerformance_RenewsIDsBeforeTheLimitOnceThreeNewIDsHaveEscapedIt(t *test
 
 func TestPerformance_StopsTryingNewIDsOnceTheyHaveNotEscapedTheLimit(t *testing.T) {
 	v := &vendor{store: newStore()}
-	failedEscape := rejection(limited, &blocks.Case{Rejection: rejection(limited).Rejection})
+	failedEscape := rejection(limited, &blocks.RejectedTry{Rejection: rejection(limited).Rejection})
 	failedEscape.Escaped = true
 	for range 2 {
 		v.reject(v.newID(), failedEscape)
@@ -135,7 +137,7 @@ func TestPerformance_StopsTryingNewIDsOnceTheyHaveNotEscapedTheLimit(t *testing.
 func TestStore_ForgetsWhatASiteHasShownAboutAnIDThatIsGone(t *testing.T) {
 	s, try := newStore(), tryOf(&evidence.Proxy{}, "shop.test")
 	request := requestOf(try, "/known")
-	request.Exit = blocks.Exit{ID: "id", Name: "ns/a", Vendor: "a", Group: exitA.Group, Disposable: true}
+	request.Exit = blocks.Exit{ID: "id", Name: "ns/a", Vendor: "a", Group: exitA.Group, Rotating: true}
 	id := &evidence.VendorID{}
 	for range 100 { // the pages of another site must not take the room
 		id.AddSite(blocks.Key{Namespace: "ns", Site: "news.test"})

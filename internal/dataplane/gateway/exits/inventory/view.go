@@ -166,7 +166,7 @@ func (v *View) SiteAllows(namespace, host string, tier policy.Tier) bool {
 func (v *View) Describe(e Exit) blocks.Exit {
 	s := e.Proxy.Spec
 	if e.Proxy.Rotation() != nil || e.Vendor != nil {
-		return blocks.Exit{ID: e.ID(), Name: s.Name, Vendor: s.ID, Group: s.Group, Disposable: true}
+		return blocks.Exit{ID: e.ID(), Name: s.Name, Vendor: s.ID, Group: s.Group, Rotating: true}
 	}
 	return blocks.Exit{ID: s.ID, Name: s.Name, Group: s.Group, GroupSize: v.picker.groupSizes.Held(s.GroupKey), Joined: e.Proxy.joined, Replaceable: s.InPool()}
 }

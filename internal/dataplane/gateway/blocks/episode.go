@@ -9,8 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// incident is the evidence of one streak. It shows something about the rate once the exit works again and the URL is known to work.
-type incident struct {
+// episode is the evidence of one rejection run. It shows something about the rate once the exit works again and the URL is known to work.
+type episode struct {
 	exit *exit
 	sign site.Sign
 	// began is when the first rejected request was sent, last is when the last rejection arrived, and reopened when the exit worked again.
@@ -24,12 +24,12 @@ type incident struct {
 	// urls has the refused requests, and lacksControl says that Request.LacksControl holds for some.
 	urls         urlSet
 	lacksControl bool
-	// frontPage is the sign with which the front page has confirmed the streak, or zero.
+	// frontPage is the sign with which the front page has confirmed the rejection run, or zero.
 	frontPage site.Sign
-	// givenBack is the sign with which such a request was given back, or zero. Its URL was the cause if the exit works again.
-	givenBack site.Sign
+	// gaveUp is the sign with which such a request was given back, or zero. Its URL was the cause if the exit works again.
+	gaveUp site.Sign
 	// accepted is the exit's run until it reopened. unserved says that the site had not served the exit before.
-	accepted run
+	accepted pageRun
 	unserved bool
 	// together says that the circuit breaker of the exit's group was open when the exit worked again.
 	together bool
@@ -37,11 +37,11 @@ type incident struct {
 	servedBefore int
 	// rate is the learned rate of the first rejected request, or 0.
 	rate float64
-	// used says that a rate has been learned from the incident.
+	// used says that a rate has been learned from the episode.
 	used bool
 }
 
-func (i *incident) add(sign site.Sign, retryAfter time.Duration, now time.Time) {
+func (i *episode) add(sign site.Sign, retryAfter time.Duration, now time.Time) {
 	i.rejections++
 	i.inARow++
 	if i.proven == 0 || sign == i.sign {
@@ -54,7 +54,7 @@ func (i *incident) add(sign site.Sign, retryAfter time.Duration, now time.Time) 
 
 // addPage notes a normal response to a request that was under way when the exit was rejected. Rejections arrive sooner
 // than pages, so that scattered ones look like a run until then.
-func (i *incident) addPage(sent time.Time) {
+func (i *episode) addPage(sent time.Time) {
 	i.unserved = false
 	if sent.After(i.began) {
 		i.inARow = 0
@@ -62,7 +62,7 @@ func (i *incident) addPage(sent time.Time) {
 }
 
 // prove notes that the URL of a rejection with that sign works.
-func (i *incident) prove(sign site.Sign) {
+func (i *episode) prove(sign site.Sign) {
 	if i.proven == 0 {
 		i.sign = sign
 	}
@@ -72,18 +72,18 @@ func (i *incident) prove(sign site.Sign) {
 }
 
 // isProven reports whether the exit has been rejected for a URL that works. i can be nil.
-func (i *incident) isProven() bool { return i != nil && i.proven > 0 }
+func (i *episode) isProven() bool { return i != nil && i.proven > 0 }
 
 // hadLongStatedEnd reports whether the exit has stayed closed until a distant end that the site had stated. The rejected requests have
 // usually been given up by then, so that none of them can show that its URL works.
-func (i *incident) hadLongStatedEnd() bool {
+func (i *episode) hadLongStatedEnd() bool {
 	return i.end.Sub(i.began) >= pace.LongClosure && !i.end.After(i.reopened)
 }
 
 // limit says what was accepted in the run before i.
-func (i *incident) limit(accepted run) gatewayapi.Limit {
+func (i *episode) limit(accepted pageRun) gatewayapi.Limit {
 	// The exit may have been tested long after the site had reopened.
-	rejectedFor := max(i.last.Sub(i.began), pauses[0])
+	rejectedFor := max(i.last.Sub(i.began), shortestPause)
 	closed := min(i.reopened.Sub(i.began), 3*rejectedFor)
 	l := gatewayapi.Limit{
 		Accepted: max(accepted.count, 1), Span: gatewayapi.MillisOf(max(i.began.Sub(cmp.Or(accepted.since, i.began)), 0)), Rejected: i.proven,

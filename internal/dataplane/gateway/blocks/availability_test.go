@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
-func (s *story) wantStanding(when string, e blocks.Exit, want blocks.Standing) {
+func (s *story) wantStanding(when string, e blocks.Exit, want blocks.Availability) {
 	s.t.Helper()
 	got := s.standing(e)
 	got.Until = time.Time{}
@@ -22,24 +22,24 @@ func (s *story) wantStanding(when string, e blocks.Exit, want blocks.Standing) {
 func TestStanding_RanksAnExitByWhatItHasBeenServed(t *testing.T) {
 	s, exits := newStory(t), pool(3)
 	a, b, c := exits[0], exits[1], exits[2]
-	s.wantStanding("at first", a, blocks.Standing{Untried: true})
+	s.wantStanding("at first", a, blocks.Availability{Untried: true})
 
 	s.reply(status429, through(b))
 	s.get(b, "")
-	s.wantStanding("before any page", b, blocks.Standing{Access: blocks.AwaitsTest, OnlyRejected: true})
+	s.wantStanding("before any page", b, blocks.Availability{Access: blocks.AwaitsTest, OnlyRejected: true})
 
 	s.warmUp(a)
-	s.wantStanding("after its page", a, blocks.Standing{})
-	s.wantStanding("after a page of another", b, blocks.Standing{Access: blocks.AwaitsTest, OnlyRejected: true, Unreliable: true, Unusable: true})
-	s.wantStanding("after a page of another", c, blocks.Standing{Untried: true, Unreliable: true})
+	s.wantStanding("after its page", a, blocks.Availability{})
+	s.wantStanding("after a page of another", b, blocks.Availability{Access: blocks.AwaitsTest, OnlyRejected: true, Unreliable: true, Unusable: true})
+	s.wantStanding("after a page of another", c, blocks.Availability{Untried: true, Unreliable: true})
 
 	s.reply(status429, through(a))
 	s.failTests(1, a)
-	s.wantStanding("in its first pause", a, blocks.Standing{Access: blocks.AwaitsTest})
+	s.wantStanding("in its first pause", a, blocks.Availability{Access: blocks.AwaitsTest})
 	s.awaitAccess(a)
-	s.wantStanding("after that pause", a, blocks.Standing{Test: true})
+	s.wantStanding("after that pause", a, blocks.Availability{Test: true})
 	s.failTests(2, a)
-	s.wantStanding("in its third pause", a, blocks.Standing{Access: blocks.AwaitsTest, Unreliable: true})
+	s.wantStanding("in its third pause", a, blocks.Availability{Access: blocks.AwaitsTest, Unreliable: true})
 
 	if !s.site.HasServed(a.ID) || s.site.HasServed(b.ID) {
 		t.Errorf("the site has served %s: %t, and %s: %t", a.ID, s.site.HasServed(a.ID), b.ID, s.site.HasServed(b.ID))
@@ -91,7 +91,7 @@ func TestStanding_ABannedExitReturnsOnlyAfterItsCooldown(t *testing.T) {
 	s.wait(storyCooldown)
 	s.wantAccess(a, blocks.Open)
 	s.warmUp(a)
-	s.wantStanding("after its next page", a, blocks.Standing{})
+	s.wantStanding("after its next page", a, blocks.Availability{})
 }
 
 func TestStanding_ABannedExitReturnsEarlyIfItsControlWorks(t *testing.T) {
@@ -101,7 +101,7 @@ func TestStanding_ABannedExitReturnsEarlyIfItsControlWorks(t *testing.T) {
 	s.get(a, "")
 	s.wait(20 * time.Second)
 	wantEffects[blocks.Lift](s, 1)
-	s.wantStanding("after its control", a, blocks.Standing{})
+	s.wantStanding("after its control", a, blocks.Availability{})
 }
 
 func TestStanding_AnExitThatWasSetAsideGetsAnotherTryAfterAMinute(t *testing.T) {
@@ -166,14 +166,14 @@ func TestStanding_WhileAVendorsIDsFailOneNewIDAtATimeTestsTheSite(t *testing.T) 
 	working, fresh := ids[4], ids[5]
 	listed := blocks.Exit{ID: "listed", Group: "vendor", GroupSize: 1}
 	s.warmUp(ids[:5]...)
-	untried := blocks.Standing{Untried: true, Unreliable: true}
+	untried := blocks.Availability{Untried: true, Unreliable: true}
 	s.wantStanding("while all is well", fresh, untried)
 	s.reply(status502)
 	for _, e := range ids[:4] {
 		s.get(e, "", noGuess)
 	}
 	s.wantAccess(fresh, blocks.AwaitsTest)
-	s.wantStanding("during the outage", working, blocks.Standing{})
+	s.wantStanding("during the outage", working, blocks.Availability{})
 	s.wantStanding("during the outage", listed, untried)
 	s.awaitAccess(fresh)
 	untried.Test = true
@@ -327,7 +327,7 @@ func TestSite_AURLThatWorksElsewhereExplainsARejectionUnlessTheExitMayBeUnusable
 			rejection := f.try(c.rejected)
 			f.try(other)
 			if got := rejection.IsExplained(); got != c.want {
-				t.Errorf("the rejection %+v is explained: %t", rejection.Judgement, got)
+				t.Errorf("the rejection %+v is explained: %t", rejection.Diagnosis, got)
 			}
 		})
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 func disposable(n int) blocks.Exit {
-	return blocks.Exit{ID: fmt.Sprint(n), Group: "vendor", Disposable: true}
+	return blocks.Exit{ID: fmt.Sprint(n), Group: "vendor", Rotating: true}
 }
 
 func newSite(now time.Time) *blocks.Site {
@@ -31,13 +31,13 @@ func TestSite_BlocksAVendorAfterTenRefusedExitsInARow(t *testing.T) {
 	}
 	serve(s, disposable(9), now)
 	for n := 10; n < 20; n++ {
-		if standing := s.Standing(disposable(n), now).Access; standing != blocks.Open {
+		if standing := s.Availability(disposable(n), now).Access; standing != blocks.Open {
 			t.Fatalf("after %d refusals in a row, a new exit has the standing %d", n-10, standing)
 		}
 		drop(s, disposable(n), now)
 	}
 	// A new ID is no new member, which would get a try at once.
-	if got := s.Standing(disposable(20), now); got.Access != blocks.GroupBlocked || !got.Until.Equal(now.Add(time.Minute)) {
+	if got := s.Availability(disposable(20), now); got.Access != blocks.GroupBlocked || !got.Until.Equal(now.Add(time.Minute)) {
 		t.Errorf("after ten refusals, a new exit has the standing %d for %v", got.Access, got.Until.Sub(now))
 	}
 }
@@ -67,7 +67,7 @@ func TestDisposal_ClearsOnlyThatExit(t *testing.T) {
 	refuse(s, disposable(1), now)
 	s.Observe(blocks.Disposal{ID: disposable(0).ID}, now)
 	for n, want := range []blocks.Access{blocks.Open, blocks.Excluded} {
-		if got := s.Standing(disposable(n), now).Access; got != want {
+		if got := s.Availability(disposable(n), now).Access; got != want {
 			t.Errorf("exit %d has the standing %d, want %d", n, got, want)
 		}
 	}
@@ -78,7 +78,7 @@ func TestProhibition_BlocksOneGroupForAnHourOrUntilItIsUnbanned(t *testing.T) {
 	s := newSite(now)
 	want := func(when string, e blocks.Exit, after time.Duration, standing blocks.Access) {
 		t.Helper()
-		if got := s.Standing(e, now.Add(after)).Access; got != standing {
+		if got := s.Availability(e, now.Add(after)).Access; got != standing {
 			t.Errorf("%s: group %s has the standing %d, want %d", when, e.Group, got, standing)
 		}
 	}
@@ -89,7 +89,7 @@ func TestProhibition_BlocksOneGroupForAnHourOrUntilItIsUnbanned(t *testing.T) {
 
 	// The trial meets the prohibition again, and ends in the order that a gateway uses.
 	trial := now.Add(time.Hour)
-	if !s.Standing(disposable(0), trial).Trial {
+	if !s.Availability(disposable(0), trial).Trial {
 		t.Fatal("the request after an hour is no trial")
 	}
 	s.Observe(blocks.Sending{Exit: disposable(0)}, trial)

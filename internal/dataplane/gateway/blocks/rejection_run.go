@@ -6,8 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// streak is about the rejections of an exit since its last normal response.
-type streak struct {
+// rejectionRun is about the rejections of an exit since its last normal response.
+type rejectionRun struct {
 	// since is when the first rejection with this kind of sign arrived, and last when the last one did, with sign.
 	since, last time.Time
 	sign        site.Sign
@@ -30,21 +30,21 @@ type streak struct {
 }
 
 // namesEnd reports whether the site has stated an end that is still believed.
-func (k *streak) namesEnd() bool { return k.sign.NamesEnd && k.endsPassed < falseEnds }
+func (k *rejectionRun) namesEnd() bool { return k.sign.HasRetryAfter && k.endsPassed < falseEnds }
 
 // isLastingRefusal reports whether the exit is not worth waiting for.
-func (k *streak) isLastingRefusal() bool {
+func (k *rejectionRun) isLastingRefusal() bool {
 	return k.lasting && k.sign.Outcome == site.Refused && !k.namesEnd()
 }
 
 // continuesWith reports whether a rejection belongs to k. A limit can end in a ban, which must last by itself.
-func (k *streak) continuesWith(sign site.Sign) bool {
+func (k *rejectionRun) continuesWith(sign site.Sign) bool {
 	return !k.since.IsZero() && k.sign.Outcome == sign.Outcome
 }
 
-func (k *streak) add(e exitEvent, f exitFacts) {
+func (k *rejectionRun) add(e exitEvent, f exitFacts) {
 	if !k.continuesWith(e.sign) {
-		*k = streak{since: e.sent, last: e.sent, pauses: k.pauses, earlierPauses: k.pauses}
+		*k = rejectionRun{since: e.sent, last: e.sent, pauses: k.pauses, earlierPauses: k.pauses}
 	}
 	if !k.end.IsZero() && !e.sent.Before(k.end) {
 		k.endsPassed++
@@ -74,7 +74,7 @@ func (k *streak) add(e exitEvent, f exitFacts) {
 }
 
 // nextPause returns how long the exit is paused if the site has stated no end.
-func (k *streak) nextPause(f exitFacts, now time.Time) time.Duration {
+func (k *rejectionRun) nextPause(f exitFacts, now time.Time) time.Duration {
 	lasted := now.Sub(k.since)
 	switch {
 	case k.pauses < len(pauses):

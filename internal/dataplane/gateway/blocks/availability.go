@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// GroupStanding is where a group stands with a site.
-type GroupStanding struct {
+// GroupAvailability is where a group stands with a site.
+type GroupAvailability struct {
 	// Unpromising says that the group has never worked, and has been refused several times in a row.
 	Blocked, HasWorked, Unpromising bool
 	// Unexplored says that it has never worked, but that too few of its exits were tried to give up on the others.
@@ -19,15 +19,15 @@ type GroupStanding struct {
 }
 
 // Group returns the standing of the named group.
-func (s *Site) Group(name string) GroupStanding {
+func (s *Site) Group(name string) GroupAvailability {
 	if s == nil || s.groups[name] == nil {
-		return GroupStanding{}
+		return GroupAvailability{}
 	}
 	g := s.groups[name]
-	standing := GroupStanding{Blocked: g.phase == blocked, Prohibited: g.byVendor, HasWorked: g.hasWorked()}
+	standing := GroupAvailability{Blocked: g.phase == blocked, Prohibited: g.byVendor, HasWorked: g.hasWorked()}
 	if !standing.HasWorked {
 		standing.Unpromising = g.refusals >= rejectionsToBan
-		standing.Unexplored = g.firstTries.inARow < asideToGiveUp
+		standing.Unexplored = g.firstTries.inARow < quarantinedToGiveUp
 	}
 	return standing
 }
@@ -47,8 +47,8 @@ const (
 	GroupBlocked
 )
 
-// Standing is where an exit stands with a site at one moment.
-type Standing struct {
+// Availability is where an exit stands with a site at one moment.
+type Availability struct {
 	Access Access
 	// Until is when AwaitsTest or GroupBlocked is expected to end. Stated says that the site has named that time.
 	Until  time.Time
@@ -70,7 +70,7 @@ type Standing struct {
 }
 
 // For returns st as it applies to a principal.
-func (st Standing) For(principal string) Standing {
+func (st Availability) For(principal string) Availability {
 	if st.OnlyFor != "" && st.OnlyFor != principal {
 		st.Access = Open
 		st.Until = time.Time{}
@@ -83,25 +83,25 @@ var (
 	unknownGroup group
 )
 
-// Standing says whether e may take a request now.
-func (s *Site) Standing(e Exit, now time.Time) Standing {
+// Availability says whether e may take a request now.
+func (s *Site) Availability(e Exit, now time.Time) Availability {
 	if s == nil {
-		return Standing{}
+		return Availability{}
 	}
 	x, g := s.records(e)
 	neverWorked := !x.served && s.history.hasServed()
-	st := Standing{
-		Unreliable:   neverWorked || x.streak.pauses > 2,
+	st := Availability{
+		Unreliable:   neverWorked || x.rejectionRun.pauses > 2,
 		Unusable:     !x.served && x.phase == paused && g.hasWorked(),
 		OnlyRejected: !x.served && x.phase != untried,
 		Untried:      x.phase == untried,
-		Rests:        x.streak.rest.ends.After(now) && moment{s, now}.mayRest(x, x.streak.sign),
+		Rests:        x.rejectionRun.rest.ends.After(now) && moment{s, now}.mayRest(x, x.rejectionRun.sign),
 	}
-	st.HasRested = st.Rests && now.Sub(x.streak.last) >= restIfNeeded
+	st.HasRested = st.Rests && now.Sub(x.rejectionRun.last) >= restIfNeeded
 	resume := s.resume(x, g, e, now)
-	outlivesBlock := x.phase == working && !e.Disposable
+	outlivesBlock := x.phase == working && !e.Rotating
 	testedByControl := x.phase == paused && x.check != nil
-	newIDTestsGroup := g.phase == open && e.Disposable && x.phase == untried
+	newIDTestsGroup := g.phase == open && e.Rotating && x.phase == untried
 	switch {
 	case x.phase == confirming:
 		if x.until.IsZero() || x.until.After(now) {
@@ -115,17 +115,17 @@ func (s *Site) Standing(e Exit, now time.Time) Standing {
 			st.Access = GroupBlocked
 			st.Until = policy.Later(g.until, now)
 		}
-	case x.phase == setAside && x.until.After(now):
+	case x.phase == quarantined && x.until.After(now):
 		st.Access = Excluded
 	case !resume.After(now) && !testedByControl:
 		st.Test = x.phase == paused || newIDTestsGroup
-	case x.streak.isLastingRefusal(), x.sharedRefusal && x.shared.After(now):
+	case x.rejectionRun.isLastingRefusal(), x.sharedRefusal && x.shared.After(now):
 		st.Access = Excluded
 		st.OnlyFor = x.onlyPausedFor(now)
 	default:
 		st.Access = AwaitsTest
 		st.Until = policy.Later(policy.Later(resume, x.until), now)
-		st.Stated = x.streak.end.After(now)
+		st.Stated = x.rejectionRun.end.After(now)
 		st.OnlyFor = x.onlyPausedFor(now)
 	}
 	return st
@@ -139,28 +139,28 @@ func (s *Site) records(e Exit) (*exit, *group) {
 // resume returns when the next request or test may go through e, whose records are x and g.
 func (s *Site) resume(x *exit, g *group, e Exit, now time.Time) time.Time {
 	at := policy.Later(x.tested, x.shared)
-	isNewID := x.phase == untried && e.Disposable
+	isNewID := x.phase == untried && e.Rotating
 	if x.phase != paused && !isNewID {
 		return at
 	}
 	until := x.until
-	if endTest := policy.Later(x.streak.last.Add(longestPause), s.history.nextEndTest); endTest.Before(until) {
+	if endTest := policy.Later(x.rejectionRun.last.Add(longestPause), s.history.nextEndTest); endTest.Before(until) {
 		until = endTest
 	}
-	if g.phase == open && !s.isDecisive(&x.streak, now) {
+	if g.phase == open && !s.isDecisive(&x.rejectionRun, now) {
 		at = policy.Later(at, g.until)
 	}
 	return policy.Later(at, until)
 }
 
 // isDecisive reports whether k is old enough for its next test to make it lasting.
-func (s *Site) isDecisive(k *streak, now time.Time) bool {
+func (s *Site) isDecisive(k *rejectionRun, now time.Time) bool {
 	lastingAfter := s.lastingAfter(k, now)
 	return lastingAfter > 0 && !k.lasting && !k.namesEnd() && now.Sub(k.since) >= lastingAfter
 }
 
 // lastingAfter returns for how long k must last to be a ban, or 0 if it never is one.
-func (s *Site) lastingAfter(k *streak, now time.Time) time.Duration {
+func (s *Site) lastingAfter(k *rejectionRun, now time.Time) time.Duration {
 	after := traitsOf(k.sign).lastingAfter
 	if after == 0 {
 		return 0
