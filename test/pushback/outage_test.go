@@ -17,6 +17,7 @@ func TestAnOutageOfAllProxiesCostsOnlyItsOwnTime(t *testing.T) {
 		{proxyOutage{kind: networkUnreachable, lasts: 3 * time.Second, hasDeadEntry: true}, 1},
 		{proxyOutage{kind: networkUnreachable, lasts: 3 * time.Second, hasDeadEntry: true}, 5},
 		{proxyOutage{kind: networkUnreachable, lasts: 30 * time.Second}, 10},
+		{proxyOutage{kind: packetsVanish, lasts: 30 * time.Second}, 4},
 		{proxyOutage{kind: packetsVanish, lasts: 70 * time.Second}, 10},
 		{proxyOutage{kind: offAllowList, lasts: 25 * time.Second}, 10},
 		{proxyOutage{kind: captivePortal, lasts: 25 * time.Second}, 1},

@@ -87,7 +87,10 @@ func TestWorlds_OutagesOfTheProxiesCostOnlyTheirOwnTime(t *testing.T) {
 		s, traits := generateOutage(seed)
 		r := crawlWithGateway(t, *s)
 		o := r.outcome(s.pages, traits)
-		o.FallsShort = o.Lost > 0 || o.Purchases > 0 || r.timeToResume() > resumeTime
+		if r.rejected == 0 {
+			o.FalseFindings = float64(len(r.findings))
+		}
+		o.FallsShort = o.Lost > 0 || o.Purchases > 0 || o.FalseFindings > 0 || r.timeToResume() > resumeTime
 		o.describe("complete", "seed %d: %v, resumed after %.1f s, the slowest page took %.0f s, failures %v; %d exits; %v; %q",
 			seed, r, r.timeToResume().Seconds(), r.slowest.Seconds(), r.failures, s.members, s.outage, o.Traits)
 		return o

@@ -131,7 +131,11 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) exits.Cont
 	if fault != nil {
 		summary := site.Summary{Sign: fault.Sign()}
 		s.o.Usage.AddControl(t.UsageKey(), summary, false)
-		return exits.ControlResult{Summary: summary, Conclusive: summary.Outcome == site.Unreachable && !t.WasCut() && s.life.Err() == nil}
+		return exits.ControlResult{
+			Summary:     summary,
+			Conclusive:  summary.Outcome == site.Unreachable && !t.WasCut() && s.life.Err() == nil,
+			ProxyIsDown: fault.Progress == transport.Dialing,
+		}
 	}
 	defer resp.Body.Close()
 	s.awaitBody(c, resp)

@@ -179,7 +179,7 @@ func (c *Check) Report(got ControlResult) (further []*Check) {
 	}
 	if c.forSilence {
 		c.forSilence = false
-		m.silent.end(t, !got.Conclusive || got.Outcome == site.Unreachable)
+		m.silent.end(t, &got)
 	}
 	switch found := c.rotation.Take(&got, now); {
 	case c.origin.isOutdated():

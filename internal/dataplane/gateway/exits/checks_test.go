@@ -97,10 +97,13 @@ func TestSilentTry_IsCutOnlyIfAControlFailsToo(t *testing.T) {
 		control  exits.ControlResult
 		responds bool
 		cut      bool
+		// silenced says that the try counts as a timeout of the site.
+		silenced bool
 	}{
 		"a slow page":                      {control: exits.ControlResult{Summary: page, Conclusive: true}},
-		"a firewall":                       {control: exits.ControlResult{Summary: timeout, Conclusive: true}, cut: true},
-		"a proxy that takes no connection": {control: exits.ControlResult{}, cut: true},
+		"a firewall":                       {control: exits.ControlResult{Summary: timeout, Conclusive: true}, cut: true, silenced: true},
+		"a proxy that never responds":      {control: exits.ControlResult{}, cut: true, silenced: true},
+		"a proxy that takes no connection": {control: exits.ControlResult{ProxyIsDown: true}, cut: true},
 		"a response during the control":    {control: exits.ControlResult{Summary: timeout, Conclusive: true}, responds: true},
 	} {
 		story(t, name, func(g *gateway) {
@@ -113,7 +116,8 @@ func TestSilentTry_IsCutOnlyIfAControlFailsToo(t *testing.T) {
 				try.Received()
 			}
 			g.pass(controlTime)
-			expect(g, "cut", try.WasSilenced(), c.cut)
+			expect(g, "cut", try.WasCut(), c.cut)
+			expect(g, "silenced", try.WasSilenced(), c.silenced)
 		})
 	}
 }

@@ -3,6 +3,7 @@ package exits
 import (
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
 )
@@ -41,14 +42,19 @@ func (m *Manager) checkSilence(t *Try, now time.Time) []*Check {
 	return checks
 }
 
-// end follows the control request of t. If that request has failed too, it cuts the tries that are still silent.
-func (all silentTries) end(t *Try, failed bool) {
+// end follows the control request of t. If that request has failed too, it cuts the tries that are
+// still silent. Their silence is a sign of the site only if the control request has reached its proxy.
+func (all silentTries) end(t *Try, control *ControlResult) {
 	key := silenceKeyOf(t)
+	failed := !control.Conclusive || control.Outcome == site.Unreachable
 	for _, silent := range all[key] {
-		if failed && !silent.activity.Responded() {
-			silent.link.silenced.Store(true)
-			silent.Cut()
+		if !failed || silent.activity.Responded() {
+			continue
 		}
+		if !control.ProxyIsDown {
+			silent.link.silenced.Store(true)
+		}
+		silent.Cut()
 	}
 	delete(all, key)
 }
