@@ -15,8 +15,9 @@ const (
 	hidden    = "(hidden)"
 )
 
-// escapeSequence matches how URLs, JSON and HTML write a character that is no letter or digit.
-var escapeSequence = regexp.MustCompile(`%[[:xdigit:]]{2}|\\u[[:xdigit:]]{4}|\\x[[:xdigit:]]{2}|&#?\w+;`)
+// escapeSequence matches how URLs, JSON and HTML write a character that is no letter or digit. A
+// URL inside another URL is escaped more than once.
+var escapeSequence = regexp.MustCompile(`%(?:25)*[[:xdigit:]]{2}|\\u[[:xdigit:]]{4}|\\x[[:xdigit:]]{2}|&#?\w+;`)
 
 // quote returns a text of the proxy's response as printable ASCII in quotes. It shortens the text,
 // and hides each word that repeats a credential, because vendors name the login that they reject.
@@ -48,9 +49,25 @@ func (p *Proxy) secretForms() (forms []string) {
 			continue
 		}
 		encodings := []string{hex.EncodeToString([]byte(secret)), base64.StdEncoding.EncodeToString([]byte(secret))}
-		for _, form := range append(strings.Fields(secret), encodings...) {
+		for _, form := range slices.Concat(strings.Fields(secret), encodings, base64Inside(secret)) {
 			forms = append(forms, lettersAndDigits(form))
 		}
+	}
+	return forms
+}
+
+// base64Inside returns what Base64 makes of secret inside a longer text, for each of the three
+// offsets that it can have. The characters that also depend on its neighbours are left out.
+func base64Inside(secret string) (forms []string) {
+	// minSecret keeps the forms from being so short that ordinary words contain them.
+	const minSecret = 5
+	if len(secret) < minSecret {
+		return nil
+	}
+
+	for offset, first := range []int{0, 2, 3} {
+		text := append(make([]byte, offset), secret...)
+		forms = append(forms, base64.StdEncoding.EncodeToString(text)[first:len(text)*8/6])
 	}
 	return forms
 }

@@ -41,6 +41,8 @@ func TestVendorError_HidesTheCredentialsInEachEncoding(t *testing.T) {
 			secret, strings.ToUpper(secret), url.QueryEscape(secret), url.PathEscape(secret), string(inJSON), html.EscapeString(secret),
 			base64.StdEncoding.EncodeToString([]byte(secret)), base64.RawURLEncoding.EncodeToString([]byte(secret)),
 			url.QueryEscape(base64.StdEncoding.EncodeToString([]byte(secret))), hex.EncodeToString([]byte(secret)),
+			url.QueryEscape(url.QueryEscape(secret)), base64.StdEncoding.EncodeToString([]byte("a" + secret + "&b")),
+			base64.StdEncoding.EncodeToString([]byte("a=" + secret + "&b")), base64.URLEncoding.EncodeToString([]byte("ab=" + secret + "&b")),
 		} {
 			if got := quoted(&p, "this customer has login="+form+", and no session"); got != `"X-Error: this customer has (hidden) and no session"` {
 				t.Errorf("%s is shown as %s", form, got)
