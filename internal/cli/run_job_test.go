@@ -86,12 +86,12 @@ func TestRunJob_ListsLostURLsAndFailsAboveTheLimit(t *testing.T) {
 
 func TestRunJob_PrintsTheCommandThatAcceptsA401(t *testing.T) {
 	unauthorized := func(r *http.Request) int {
-		if r.URL.Path == "/" { // The probes must pass.
+		if r.URL.RequestURI() == "/" { // The probes must pass.
 			return http.StatusOK
 		}
 		return http.StatusUnauthorized
 	}
-	code, notes, _ := runJob(t, unauthorized, "--max-lost=0", "--", "curl", "-s", loginSite+"/{me;id=zzz,$(id),cart?key=zzz}")
+	code, notes, _ := runJob(t, unauthorized, "--max-lost=0", "--", "curl", "-s", loginSite+"/{?page=zzz,me;id=zzz,$(id),cart?key=zzz}")
 	if code != exit.TooManyLost || !strings.Contains(notes, "epx create site 127.0.0.2 --unauthorized-path /me,/cart --dry-run > ") || strings.Contains(notes, "zzz") {
 		t.Errorf("the exit code is %d, and the notes are\n%s", code, notes)
 	}

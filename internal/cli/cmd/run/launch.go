@@ -8,6 +8,8 @@ import (
 	"os"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/child"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cmd/run/monitor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
@@ -131,9 +133,13 @@ func (l launch) openPort(ctx context.Context) (*through.Port, error) {
 	return port, nil
 }
 
-// noteUnreachable returns what a local port calls when it cannot reach the gateway.
+// noteUnreachable returns what a local port calls when it cannot reach the gateway. Every
+// connection of a crawler fails during an outage, so it writes at most one note a minute.
 func noteUnreachable(notes io.Writer) func(error) {
+	sometimes := rate.Sometimes{Interval: time.Minute}
 	return func(err error) {
-		fmt.Fprintln(notes, "epx: the gateway is not reachable:", output.Printable(err.Error(), ""))
+		sometimes.Do(func() {
+			fmt.Fprintln(notes, "epx: the gateway is not reachable:", output.Printable(err.Error(), ""))
+		})
 	}
 }

@@ -128,6 +128,9 @@ func firstUnauthorized(lost []losses.Loss) (host string, paths []string) {
 		if err != nil || !diagnosis.IsPlainURL(u) {
 			continue
 		}
+		if u.Path == "/" { // As a prefix, it would accept every 401 of the host.
+			continue
+		}
 
 		name, path := message.CanonicalHost(u.Hostname()), u.EscapedPath()
 		if len(paths) == 0 {
