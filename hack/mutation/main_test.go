@@ -2,7 +2,6 @@ package main
 
 import (
 	"os"
-	"strings"
 	"testing"
 )
 
@@ -14,8 +13,11 @@ func TestEveryMutantApplies(t *testing.T) {
 	}
 	for _, m := range mutants() {
 		text, err := os.ReadFile(m.file)
-		if n := strings.Count(string(text), m.from); n != 1 {
-			t.Errorf("%s (%s): %q is %d times in %s: %v", m.rule, m.what, m.from, n, m.file, err)
+		if err == nil {
+			_, err = m.apply(string(text))
+		}
+		if err != nil {
+			t.Errorf("%s (%s): %q: %v", m.rule, m.what, m.from, err)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -14,7 +15,7 @@ import (
 // mutant is one broken rule.
 type mutant struct {
 	rule, what string
-	// In file, the only occurrence of from becomes to.
+	// In file, the only occurrence of from becomes to. A line may break wherever from has a space.
 	file, from, to string
 	// test in pkg must fail; sub narrows it for speed.
 	pkg, test, sub string
@@ -22,6 +23,19 @@ type mutant struct {
 
 // key identifies the mutant's test.
 func (m mutant) key() string { return m.pkg + " " + m.test + m.sub }
+
+// apply returns the source of m.file with the mutation.
+func (m mutant) apply(source string) (string, error) {
+	words := strings.Fields(regexp.QuoteMeta(m.from))
+	before, after, _ := strings.Cut(m.from, strings.TrimSpace(m.from))
+	pattern := before + strings.Join(words, `\s+`) + after
+
+	found := regexp.MustCompile(pattern).FindAllStringIndex(source, -1)
+	if len(found) != 1 {
+		return "", fmt.Errorf("the text to replace occurs %d times in %s; update the mutant", len(found), m.file)
+	}
+	return source[:found[0][0]] + m.to + source[found[0][1]:], nil
+}
 
 // runner tries mutants in a copy of the repository.
 type runner struct {
@@ -43,10 +57,11 @@ func (r *runner) try(ctx context.Context, m mutant) error {
 	if err != nil {
 		return err
 	}
-	if n := strings.Count(string(original), m.from); n != 1 {
-		return fmt.Errorf("the text to replace occurs %d times in %s; update the mutant", n, m.file)
+	mutated, err := m.apply(string(original))
+	if err != nil {
+		return err
 	}
-	if err := os.WriteFile(path, []byte(strings.Replace(string(original), m.from, m.to, 1)), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte(mutated), 0o600); err != nil {
 		return err
 	}
 	out, failed := r.test(ctx, m, max(r.minHang, 5*took))
