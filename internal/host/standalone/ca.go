@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 )
 
@@ -26,10 +27,10 @@ func (d Dir) ensureCA() error {
 		return err
 	}
 	// The certificate comes last, so that the next start repeats an interrupted one.
-	if err := writeFile(d.caKey(), key); err != nil {
+	if err := atomicfile.WriteExclusive(d.caKey(), key); err != nil {
 		return err
 	}
-	return writeFile(d.caCertificate(), certificate)
+	return atomicfile.WriteExclusive(d.caCertificate(), certificate)
 }
 
 // redateCA repairs a CA that was generated while the clock was wrong.
@@ -43,5 +44,5 @@ func (d Dir) redateCA(certificate []byte) error {
 	if redated == nil {
 		return err
 	}
-	return writeFile(d.caCertificate(), redated)
+	return atomicfile.WriteExclusive(d.caCertificate(), redated)
 }

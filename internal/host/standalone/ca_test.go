@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/selfsigned"
 )
@@ -28,8 +29,8 @@ func TestEnsureCA_RepairsOnlyItsOwnCAFromAWrongClock(t *testing.T) {
 		old := selfsigned.New(x509.Certificate{Subject: pkix.Name{CommonName: tc.name}, NotBefore: then, NotAfter: then.AddDate(10, 0, 0), IsCA: true, BasicConstraintsValid: true})
 		d := Dir(t.TempDir())
 		check(os.MkdirAll(filepath.Dir(d.caKey()), 0o700))
-		check(writeFile(d.caKey(), old.KeyPEM))
-		check(writeFile(d.caCertificate(), old.PEM))
+		check(atomicfile.WriteExclusive(d.caKey(), old.KeyPEM))
+		check(atomicfile.WriteExclusive(d.caCertificate(), old.PEM))
 
 		check(d.ensureCA())
 

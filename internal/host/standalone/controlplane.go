@@ -24,6 +24,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/config"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 )
 
 // etcd has no authentication, so it listens on sockets inside the data directory and on no port that other users could reach.
@@ -87,7 +88,7 @@ func (s *supervisor) writeCredentials(port int) (rest.Interface, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := writeFile(key("tokens.csv"), []byte(s.state.KubeToken+",epx,epx,system:masters\n")); err != nil {
+	if err := atomicfile.WriteExclusive(key("tokens.csv"), []byte(s.state.KubeToken+",epx,epx,system:masters\n")); err != nil {
 		return nil, err
 	}
 	const name = "epx"
@@ -100,7 +101,7 @@ func (s *supervisor) writeCredentials(port int) (rest.Interface, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := writeFile(s.dir.Kubeconfig(), kubeconfig); err != nil {
+	if err := atomicfile.WriteExclusive(s.dir.Kubeconfig(), kubeconfig); err != nil {
 		return nil, err
 	}
 	cfg, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
@@ -127,10 +128,10 @@ func generateKeys(path func(name string) string) (certificate []byte, err error)
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(writeFile(path("server.key"), serverKey), writeFile(path("accounts.key"), accountsKey)); err != nil {
+	if err := errors.Join(atomicfile.WriteExclusive(path("server.key"), serverKey), atomicfile.WriteExclusive(path("accounts.key"), accountsKey)); err != nil {
 		return nil, err
 	}
-	return certificate, writeFile(path("server.crt"), certificate)
+	return certificate, atomicfile.WriteExclusive(path("server.crt"), certificate)
 }
 
 // applyCRDs installs or upgrades the CustomResourceDefinitions, and blocks until the API server lists their resources.

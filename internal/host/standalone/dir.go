@@ -9,7 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 )
 
 // Dir is the absolute path of a data directory.
@@ -216,19 +217,5 @@ func writeJSON(path string, value any) error {
 	if err != nil {
 		return err
 	}
-	return writeFile(path, append(data, '\n'))
-}
-
-// writeFile replaces a file atomically and durably, with mode 0600.
-func writeFile(path string, data []byte) error {
-	temporary := strings.TrimSuffix(path, filepath.Ext(path)) + ".partial"
-	f, err := os.OpenFile(temporary, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, os.Remove(temporary))
-	}
-	return os.Rename(temporary, path)
+	return atomicfile.WriteExclusive(path, append(data, '\n'))
 }

@@ -13,6 +13,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -28,7 +29,7 @@ func (d Dir) SaveImport(namespace, source string, data []byte) error {
 	if err := os.MkdirAll(d.path(importsDir), 0o700); err != nil {
 		return err
 	}
-	return writeFile(d.savedImport(namespace, source), data)
+	return atomicfile.WriteExclusive(d.savedImport(namespace, source), data)
 }
 
 // DeleteImport implements importer.SavedImports.

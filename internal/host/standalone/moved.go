@@ -11,6 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/yamledit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/installations"
 )
 
@@ -122,7 +123,7 @@ func (m move) imports() error {
 		path := m.to.path(importsDir, entry.Name())
 		data, _ := os.ReadFile(path) // The repeater reports a file that cannot be read.
 		if moved := importer.MoveSaved(data, m.path); moved != nil {
-			if err := writeFile(path, moved); err != nil {
+			if err := atomicfile.WriteExclusive(path, moved); err != nil {
 				return err
 			}
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/manifest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 )
 
 // loadedPoll is how often a command checks whether epx serve has applied its change.
@@ -61,7 +62,7 @@ func (d Dir) ChangeObjects(ctx context.Context, timeout time.Duration, change fu
 
 func (d Dir) writeObjects(data []byte) error {
 	if len(data) > 0 {
-		return writeFile(d.StoredObjects(), data)
+		return atomicfile.WriteExclusive(d.StoredObjects(), data)
 	}
 	if err := os.Remove(d.StoredObjects()); !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 )
 
 // maxExits is the most items that the local provider's pool may have.
@@ -42,7 +44,7 @@ func (s *supervisor) writeProviders(ctx context.Context) error {
 	}
 	text, note := firstProviders(ctx, s.dir, s.state.Demo)
 	s.state.ProvidersDigest = digest(text)
-	if err := writeFile(s.dir.Providers(), text); err != nil {
+	if err := atomicfile.WriteExclusive(s.dir.Providers(), text); err != nil {
 		return err
 	}
 	fmt.Fprintf(s.Notes, "%s\nFor more exits, run epx create provider or epx import.\n", note)

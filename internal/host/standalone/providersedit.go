@@ -19,6 +19,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/filewatch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/providersetup"
 )
@@ -74,7 +75,7 @@ func (d Dir) ReadProviders(ctx context.Context) ([]byte, error) {
 func (d Dir) ReplaceProviders(before, after []byte) error {
 	path, err := filepath.EvalSymlinks(d.Providers())
 	if errors.Is(err, fs.ErrNotExist) {
-		return writeFile(d.Providers(), after)
+		return atomicfile.WriteExclusive(d.Providers(), after)
 	} else if err != nil || bytes.Equal(before, after) {
 		return err
 	}
@@ -88,25 +89,22 @@ func (d Dir) ReplaceProviders(before, after []byte) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".providers-*.partial")
+
+	draft, err := atomicfile.NewDraft(path, after, info.Mode().Perm())
 	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) //nolint:errcheck // gone after the rename
-	_, err = f.Write(after)
-	if err := errors.Join(err, f.Chmod(info.Mode().Perm()), f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	now, err := filewatch.Read(path, maxProvidersBytes)
+	if err == nil && !bytes.Equal(now, before) {
+		err = fmt.Errorf("another program has just changed %s; repeat the command", d.Providers())
+	}
 	if err != nil {
+		return errors.Join(err, draft.Discard())
+	}
+	if err := draft.Commit(); err != nil {
 		return err
 	}
-	if !bytes.Equal(now, before) {
-		return fmt.Errorf("another program has just changed %s; repeat the command", d.Providers())
-	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return err
-	}
+
 	// The operator watches d, and would notice a change behind a link only at its next poll.
 	_ = os.Chtimes(string(d), time.Time{}, time.Now())
 	return nil
@@ -130,7 +128,7 @@ func (d Dir) WriteCredentials(path string, data []byte) error {
 	if err := errors.Join(mark.Close(), os.MkdirAll(d.path(credentialsDir), 0o700)); err != nil {
 		return err
 	}
-	return writeFile(path, data)
+	return atomicfile.WriteExclusive(path, data)
 }
 
 // RemoveUnusedCredentials removes a file that WriteCredentials wrote, unless the providers file may still name it.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/publictls"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 )
 
 // The first ports that are tried for other machines.
@@ -109,7 +110,7 @@ func (d Dir) ensureSelfSigned(host string) (certFile, keyFile string, _ error) {
 	key, err := os.ReadFile(keyFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		if key, err = publictls.NewKey(); err == nil {
-			err = writeFile(keyFile, key)
+			err = atomicfile.WriteExclusive(keyFile, key)
 		}
 	}
 	if err != nil {
@@ -119,7 +120,7 @@ func (d Dir) ensureSelfSigned(host string) (certFile, keyFile string, _ error) {
 	if err != nil {
 		return "", "", fmt.Errorf("%s: %w; delete it to get a new key and pin", keyFile, err)
 	}
-	return certFile, keyFile, writeFile(certFile, certificate)
+	return certFile, keyFile, atomicfile.WriteExclusive(certFile, certificate)
 }
 
 func (d Dir) linkPublicFiles(certFile, keyFile string) error {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/tokenfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/certfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store/file"
@@ -101,7 +102,7 @@ func (s *supervisor) startEmbedded(ctx context.Context, read ReadInputs) (instan
 	if err := writeJSON(s.dir.path(stateFile), s.state); err != nil {
 		return nil, err
 	}
-	if err := writeFile(s.dir.SiteCA(), o.SiteCA); err != nil {
+	if err := atomicfile.WriteExclusive(s.dir.SiteCA(), o.SiteCA); err != nil {
 		return nil, err
 	}
 	if err := s.openKeys(ctx, &o); err != nil {

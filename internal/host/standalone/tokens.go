@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/tokenlist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/filewatch"
 )
 
@@ -68,7 +69,7 @@ func (d Dir) ChangeTokens(ctx context.Context, change func([]tokenlist.Entry) ([
 	if err != nil {
 		return err
 	}
-	return writeFile(d.tokens(), data)
+	return atomicfile.WriteExclusive(d.tokens(), data)
 }
 
 // ensureTokens gives the operator a valid file to watch.

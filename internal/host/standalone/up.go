@@ -18,6 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/attention"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/demosite"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -237,7 +238,7 @@ func (s *supervisor) startDemo(ctx context.Context) error {
 	s.running.Site = "http://" + loopback(site.Port)
 	s.running.HTTPSSite = site.HTTPS.URL
 	s.running.RotatingVendor = site.Rotating.Address.String()
-	return writeFile(s.dir.DemoCertificate(), site.HTTPS.Certificate)
+	return atomicfile.WriteExclusive(s.dir.DemoCertificate(), site.HTTPS.Certificate)
 }
 
 func (s *supervisor) startControlPlane(ctx context.Context, paths map[string]string) error {

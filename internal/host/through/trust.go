@@ -4,12 +4,13 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 )
 
 // maxTrustBytes is many times the size of a system's roots.
@@ -130,19 +131,11 @@ func (t Trust) write(extension string, content []byte) (path string, err error) 
 	if err := os.MkdirAll(t.Dir, 0o700); err != nil {
 		return "", err
 	}
-	f, err := os.CreateTemp(t.Dir, "partial")
-	if err != nil {
-		return "", err
-	}
-	defer os.Remove(f.Name()) //nolint:errcheck // it is gone unless something has failed
-	_, err = f.Write(content)
-	if err := errors.Join(err, f.Close()); err != nil {
-		return "", err
-	}
+
 	sum := sha256.Sum256(content)
 	path = filepath.Join(t.Dir, fmt.Sprintf("%x%s", sum[:12], extension))
 	// Windows does not replace a file that a command has open. It then already has this content.
-	if err := os.Rename(f.Name(), path); err != nil && !bytes.Equal(readTrust(path), content) {
+	if err := atomicfile.Write(path, content); err != nil && !bytes.Equal(readTrust(path), content) {
 		return "", err
 	}
 	return path, nil

@@ -10,6 +10,8 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 )
 
 // What epx and the operator, which are released together, agree on.
@@ -74,16 +76,11 @@ func Move(path string, move func(providers string) string) error {
 }
 
 func write(path string, all []Installation) error {
-	temporary := path + ".partial"
-	f, err := os.OpenFile(temporary, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
+	var lines bytes.Buffer
 	for _, each := range all {
-		err = errors.Join(err, json.NewEncoder(f).Encode(each))
+		if err := json.NewEncoder(&lines).Encode(each); err != nil {
+			return err
+		}
 	}
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, os.Remove(temporary))
-	}
-	return os.Rename(temporary, path)
+	return atomicfile.WriteExclusive(path, lines.Bytes())
 }

@@ -2,13 +2,13 @@ package check
 
 import (
 	"encoding/json"
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/exit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxylist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 )
 
 // checkWritable finds a wrong --write-working before the check has taken its time. path can be empty.
@@ -21,16 +21,10 @@ func checkWritable(path string) error {
 	if isSpecial || path == "-" {
 		return exit.Usagef("--write-working must name a regular file, because the list contains passwords")
 	}
-	f, err := createBeside(path)
-	if err != nil {
-		return exit.Usagef("--write-working: cannot create a file in %s: %w", filepath.Dir(path), errors.Unwrap(err))
+	if err := atomicfile.CheckWritable(path); err != nil {
+		return exit.Usagef("--write-working: %w", err)
 	}
-	return errors.Join(f.Close(), os.Remove(f.Name()))
-}
-
-// createBeside creates a file with mode 0600 in the directory of path.
-func createBeside(path string) (*os.File, error) {
-	return os.CreateTemp(filepath.Dir(path), ".epx-check-*")
+	return nil
 }
 
 // writeList replaces the file in one step, so that epx serve never reloads half of it, and an earlier mode does not stay.
@@ -39,16 +33,7 @@ func writeList(path string, entries []*proxylist.Entry) error {
 	if err != nil {
 		return err
 	}
-	f, err := createBeside(path)
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) //nolint:errcheck // the file is gone unless a step has failed
-	_, err = f.Write(data)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return atomicfile.Write(path, data)
 }
 
 func encodeList(path string, entries []*proxylist.Entry) (data []byte, err error) {

@@ -1,13 +1,15 @@
 package summary
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"regexp"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 )
 
 // CheckFile returns an error if WriteFile would fail, or would replace another kind of file.
@@ -24,12 +26,7 @@ func CheckFile(path string) error {
 	case !errors.Is(err, os.ErrNotExist):
 		return err
 	}
-	f, err := createBeside(path)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString("\n") // A full disk can still hold an empty file.
-	return errors.Join(err, f.Close(), os.Remove(f.Name()))
+	return atomicfile.CheckWritable(path)
 }
 
 // summaryStart matches the beginning of a Document, even if a tool such as jq has indented it.
@@ -53,26 +50,13 @@ func checkReplaceable(path string) error {
 	return nil
 }
 
-// createBeside creates a file with mode 0600 in the directory of path.
-func createBeside(path string) (*os.File, error) {
-	f, err := os.CreateTemp(filepath.Dir(path), ".epx-summary-*")
-	if err != nil {
-		return nil, fmt.Errorf("cannot create a file in %s: %w", filepath.Dir(path), errors.Unwrap(err))
-	}
-	return f, nil
-}
-
 // WriteFile replaces the file in one step, so that a script never reads half of it, and an earlier mode does not stay.
 func (d *Document) WriteFile(path string) error {
-	f, err := createBeside(path)
-	if err != nil {
+	var line bytes.Buffer
+	if err := d.Encode(&line); err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) //nolint:errcheck // the file is gone unless a step has failed
-	if err := errors.Join(d.Encode(f), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return atomicfile.Write(path, line.Bytes())
 }
 
 // Encode writes d as JSON on one line, so that a script can take it from the end of a log.
