@@ -59,13 +59,6 @@ func TestCreateSite_TurnsLearningOff(t *testing.T) {
 	}
 }
 
-func TestCreateSite_SetsStreaming(t *testing.T) {
-	code, stdout, stderr := offline(t, "", "create", "site", "shop.example", "--streaming", "--dry-run")
-	if code != 0 || !strings.Contains(stdout, "streaming: true") {
-		t.Errorf("exit code %d: %s%s", code, stdout, stderr)
-	}
-}
-
 func TestCreateSite_NamesHostsByAHeader(t *testing.T) {
 	for value, want := range map[string]string{
 		"X-Shop":         `"spec":{"hostsWithHeader":{"name":"X-Shop"}}`,

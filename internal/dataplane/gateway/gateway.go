@@ -35,9 +35,20 @@
 // Each kind of extension has one place:
 //
 //   - A kind of block: builtIn in site/builtin.go; and retry/decide_rejections.go if it is retried differently.
-//   - A field of a Site: site.Spec, siteobject.Spec, and newerFields in site/fields.go, so that the status names an older gateway.
 //   - A filter: the list in filter.New.
 //   - An HTTP version: towards sites, transport.RoundTrip. Towards clients, a front end that calls a forwardproxy.Route.
+//
+// A new field of a Site needs several places. Add it to SiteSpec in api/v1alpha1, and then run
+// TestSiteSpec_EveryListOfFieldsIsComplete in internal/cli, which names each place that lacks it:
+//
+//   - the rule above SiteSpec, which forbids other fields beside hostsWithHeader;
+//   - site.Spec, and the conversions siteobject.Spec and siteobject.Object;
+//   - newerFields in site/fields.go, so that the status names a gateway that ignores the field;
+//   - the flag in cli/cmd/site/create.go, and overlay in from.go beside it;
+//   - cli/advice/sites.go, if the field needs inspection.
+//
+// A switch also belongs in the state column in cli/cmd/site/get.go. make generate updates the CRD,
+// its copy in the chart, the deep copy and the reference pages.
 //
 // # Guarantees
 //
