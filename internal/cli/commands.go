@@ -31,8 +31,19 @@ import (
 
 // addCommands adds every command of epx to root, in the groups of the help.
 func addCommands(root *cobra.Command, f *factory.Factory) {
-	addGroup(root, "Run without a cluster",
+	addGroup(root, "Get started",
+		run.New(f),
+		check.New(f),
 		host.NewServe(f),
+	)
+	addGroup(root, "Crawl",
+		run.NewURL(f),
+		run.NewForward(f),
+		run.NewCA(f),
+		ban.New(f),
+		ban.NewUnban(f),
+	)
+	addGroup(root, "Run the operator on this host",
 		host.NewUp(f),
 		host.NewDown(f),
 		host.NewEnv(f),
@@ -45,15 +56,6 @@ func addCommands(root *cobra.Command, f *factory.Factory) {
 		newDelete(f),
 		apply.New(f),
 		importlist.New(f),
-	)
-	addGroup(root, "Crawl",
-		check.New(f),
-		run.NewURL(f),
-		run.New(f),
-		run.NewForward(f),
-		run.NewCA(f),
-		ban.New(f),
-		ban.NewUnban(f),
 	)
 	addGroup(root, "Inspect",
 		status.New(f),

@@ -90,12 +90,12 @@ func newRoot(f *factory.Factory) *cobra.Command {
 		Short: "Run and manage egress proxies for web crawlers",
 		Long: `epx runs and manages egress proxies for web crawlers.
 
-It finds the operator through --api or EGRESS_API with DISCOVERY_TOKEN, else
-through a running "epx serve" or "epx up", else through the kubeconfig by
-port-forward. "epx run --proxies" needs none of them.`,
-		Example: `  epx run --proxies vendor.txt --inspect -- scrapy crawl shop
-  epx up --detach
-  epx import vendor.txt --source acme
+"epx run" sends one command's requests through your proxies, and retries those
+that are blocked. "epx check" tests a list of proxies. "epx serve" keeps a
+gateway running for all your crawlers. These need no cluster.`,
+		Example: `  epx run --proxies list.txt --inspect -- scrapy crawl shop
+  epx check list.txt
+  epx serve --proxies list.txt --detach
   curl -x "$(epx url)" https://example.com/`,
 		Version:       version.Line("epx"),
 		SilenceErrors: true,

@@ -171,7 +171,10 @@ func TestRunHelp_IsShortAndNamesTheGlobalFlags(t *testing.T) {
 }
 
 func TestRunHelp_HasEachFlagInOneGroup(t *testing.T) {
-	wantOutputs(t, map[string][]string{"run --help": {`\nProxies for this run:\n +--proxies (.+\n)+ +--scheme `, `\nHealth checks:\n +--probe-url `}})
+	wantOutputs(t, map[string][]string{"run --help": {
+		`\nCommon flags:\n +--proxies (.+\n){10}\nProxies for this run:\n(.+\n)+ +--scheme `,
+		`\nHealth checks:\n +--probe-url `,
+	}})
 	help, _, _ := epx("run --help")
 	run, _, _ := newRoot(&factory.Factory{}).Find([]string{"run"})
 	run.Flags().VisitAll(func(f *pflag.Flag) {

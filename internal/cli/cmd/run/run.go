@@ -32,14 +32,16 @@ type Options struct {
 
 // flagGroups are the sections of the help. The list's section takes the rest, because other packages register those flags.
 var flagGroups = []cmdline.FlagGroup{
-	{Title: "Proxies for this run", Flags: []string{"proxies", "proxy", "filename", "format", "columns", "skip-invalid"}, TakesRest: true},
-	{Title: "Retries and browsers", Flags: []string{"inspect", "mirror", "cache", "no-learning", "forward", "wait"}},
-	{Title: "Choice of exits", Flags: []string{"attr", "pool", "session", "ttl", "strict", "target"}},
+	{Title: "Common flags", Flags: []string{
+		"proxies", "proxy", "inspect", "filename", "attr", "session", "forward", "max-lost", "min-pages", "give-up-after",
+	}},
+	{Title: "Proxies for this run", Flags: []string{"format", "columns", "skip-invalid"}, TakesRest: true},
+	{Title: "Retries and browsers", Flags: []string{"mirror", "cache", "no-learning", "wait"}},
+	{Title: "Choice of exits", Flags: []string{"pool", "ttl", "strict", "target"}},
 	{Title: "Health checks", Flags: []string{"probe-url", "probe-interval", "observe-exit"}},
 	{Title: "Prices and limits", Flags: []string{"price-per-gb", "price-per-hour", "price-per-request", "tier", "max-concurrent-leases"}},
 	{Title: "Gateway and access", Flags: []string{"allow-destinations", "site-ca-file", "gateway-arg", "metrics-listen", "as", "inspect-allow-http"}},
-	{Title: "Unattended jobs", Flags: jobFlagNames},
-	{Title: "Output", Flags: []string{"quiet", "help"}},
+	{Title: "Output", Flags: []string{"summary-file", "quiet", "help"}},
 }
 
 // New returns the command epx run.
