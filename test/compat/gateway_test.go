@@ -29,7 +29,7 @@ func gatewayFlags(*testing.T) []string {
 // gatewayNames reads the gateway's reference. Its table of metrics is generated. The other tables are not, so a key, code or header
 // counts only if the source has it too. The gateway's own tests check what each does.
 func gatewayNames(t *testing.T) (out []string) {
-	const reference = "docs/reference/gateway.md"
+	const reference = "docs/reference/gateway/*.md"
 	code := source(t, "internal/dataplane") + source(t, "internal/crawl/message") + source(t, "internal/crawl/gatewayapi")
 	add := func(kind, name string) {
 		if regexp.MustCompile(`[^:]"` + regexp.QuoteMeta(name) + `[":]`).MatchString(code) { // a struct tag does not count

@@ -152,7 +152,7 @@ func TestFlags(t *testing.T) {
 func ownFlags(t *testing.T) map[string]bool {
 	t.Helper()
 	flags := map[string]bool{}
-	generated := read(t, "docs/reference/flags.md") + read(t, "docs/reference/gateway.md") + read(t, "docs/reference/epx.md")
+	generated := read(t, "docs/reference/flags.md") + read(t, "docs/reference/gateway/running.md") + read(t, "docs/reference/epx.md")
 	for _, m := range regexp.MustCompile("(?m)^\\| `(--[a-z0-9-]+)`").FindAllStringSubmatch(generated, -1) {
 		flags[m[1]] = true
 	}

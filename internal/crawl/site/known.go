@@ -28,7 +28,7 @@ type knownPage struct {
 	unwelcome bool
 }
 
-// knownPages is checked in order. Each entry needs a case in package sitetest, and each defence a place in docs/reference/gateway.md.
+// knownPages is checked in order. Each entry needs a case in package sitetest, and each defence a place in docs/reference/gateway/blocks.md.
 // The page of a single site belongs in a Site.
 var knownPages = []knownPage{
 	{defence: "Akamai", marks: []mark{{refreshTarget, "bm-verify="}}, maxSize: smallPage},

@@ -36,7 +36,7 @@ func TestKnownPages_EachHasACaseAndIsInTheReference(t *testing.T) {
 		defences = append(defences, known.defence)
 	}
 	list := "\n" + strings.Join(slices.Compact(defences), ", ") + ".\n"
-	if reference, err := os.ReadFile("../../../docs/reference/gateway.md"); !bytes.Contains(reference, []byte(list)) {
+	if reference, err := os.ReadFile("../../../docs/reference/gateway/blocks.md"); !bytes.Contains(reference, []byte(list)) {
 		t.Errorf("the reference (error: %v) must have this line:%s", err, list)
 	}
 }

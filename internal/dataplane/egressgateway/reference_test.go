@@ -14,7 +14,7 @@ import (
 var update = flag.Bool("update", false, "rewrite the generated tables in the gateway's reference")
 
 func TestReference_ListsTheFlagsAndMetrics(t *testing.T) {
-	const path = "../../../docs/reference/gateway.md"
+	const path = "../../../docs/reference/gateway/running.md"
 	flags := "| Flag | Default | Meaning |\n|---|---|---|\n"
 	new(options).flags().VisitAll(func(f *flag.Flag) {
 		_, meaning := flag.UnquoteUsage(f)

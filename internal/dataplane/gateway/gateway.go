@@ -61,7 +61,7 @@
 //   - R41. A connection needs a current password and uses only proxies that its principal may see.
 //   - R52. A request uses no tier above its maxTier, and a forbidden robots.txt sends no page to a higher tier.
 //   - R53. A spent Budget closes the connections that it covers, and holds while the operator is away, within the limits in
-//     docs/reference/gateway.md. A request that has paid its whole price may finish.
+//     docs/reference/gateway/limits.md. A request that has paid its whole price may finish.
 package gateway
 
 import (

@@ -1,4 +1,4 @@
-// Package failure has the responses that the gateway itself gives. docs/reference/gateway.md lists their codes.
+// Package failure has the responses that the gateway itself gives. docs/reference/gateway/responses.md lists their codes.
 package failure
 
 import (
