@@ -318,7 +318,8 @@ type HealthCheck struct {
 	// +optional
 	FailureThreshold *int32 `json:"failureThreshold,omitempty"`
 	// observeExit says that url returns the caller's address: as plain text, as the JSON field ip or origin, or as a line
-	// ip=ADDRESS. That address becomes status.exitAddress if the provider reports none.
+	// ip=ADDRESS. That address becomes status.exitAddress if the provider reports none. A country on that page becomes
+	// status.observedCountry, which a client's selector matches unless the Proxy has the attribute country.
 	// +optional
 	ObserveExit bool `json:"observeExit,omitempty"`
 	// tls adjusts how the certificate of an https url is verified.

@@ -59,6 +59,11 @@ type ProxyStatus struct {
 	// the exit keeps changing.
 	// +optional
 	ExitObserved bool `json:"exitObserved,omitempty"`
+	// observedCountry is the two-letter code, in lower case, of the country that the probe's page names if spec.healthCheck.observeExit
+	// is set. It is empty while the country or the exit keeps changing.
+	// +kubebuilder:validation:MaxLength=2
+	// +optional
+	ObservedCountry string `json:"observedCountry,omitempty"`
 	// latencyMillis is the duration of the last reported probe in milliseconds.
 	// +kubebuilder:validation:Minimum=0
 	// +optional

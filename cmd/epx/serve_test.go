@@ -222,7 +222,7 @@ func TestRunWithAList_HidesItsSecretsAndSumsUp(t *testing.T) {
 	u.expect(0, "epx: at least 100 recent responses had the status 418", append(run, "--inspect", "--", "curl", "-s", site+"/teapot?[1-130]")...)
 	u.expect(127, "not found", append(run, "--", "no-such-crawler")...)
 	u.expect(2, "--as does not apply", append(run, "--as=team", "--", "true")...)
-	u.expect(2, "no proxy has the attributes", append(run, "--attr=country=de", "--", "true")...)
+	u.expect(2, "no proxy has the attributes", append(run, "--attr=plan=gold", "--", "true")...)
 	u.expect(2, "--probe-url applies only together with --proxies", "run", "--probe-url="+site, "--", "true")
 	u.expect(2, "list.txt: line 2", "run", "--proxies", u.write("list.txt", vendor.list()+"not a proxy\n"), "--", "true")
 }

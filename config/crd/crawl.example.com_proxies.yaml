@@ -263,7 +263,8 @@ spec:
                   observeExit:
                     description: |-
                       observeExit says that url returns the caller's address: as plain text, as the JSON field ip or origin, or as a line
-                      ip=ADDRESS. That address becomes status.exitAddress if the provider reports none.
+                      ip=ADDRESS. That address becomes status.exitAddress if the provider reports none. A country on that page becomes
+                      status.observedCountry, which a client's selector matches unless the Proxy has the attribute country.
                     type: boolean
                   successThreshold:
                     description: successThreshold is the number of consecutive successful
@@ -1062,6 +1063,12 @@ spec:
                 format: int64
                 minimum: 0
                 type: integer
+              observedCountry:
+                description: |-
+                  observedCountry is the two-letter code, in lower case, of the country that the probe's page names if spec.healthCheck.observeExit
+                  is set. It is empty while the country or the exit keeps changing.
+                maxLength: 2
+                type: string
               observedGeneration:
                 description: observedGeneration is the generation of the spec that
                   this status describes.

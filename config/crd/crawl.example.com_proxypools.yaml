@@ -434,7 +434,8 @@ spec:
                           observeExit:
                             description: |-
                               observeExit says that url returns the caller's address: as plain text, as the JSON field ip or origin, or as a line
-                              ip=ADDRESS. That address becomes status.exitAddress if the provider reports none.
+                              ip=ADDRESS. That address becomes status.exitAddress if the provider reports none. A country on that page becomes
+                              status.observedCountry, which a client's selector matches unless the Proxy has the attribute country.
                             type: boolean
                           successThreshold:
                             description: successThreshold is the number of consecutive

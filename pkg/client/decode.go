@@ -166,6 +166,7 @@ type wireProxy struct {
 	Healthy             bool              `json:"healthy"`
 	LatencyMillis       *int64            `json:"latencyMillis"`
 	ExitAddress         string            `json:"exitAddress"`
+	ObservedCountry     string            `json:"observedCountry"`
 	ActiveLeases        int               `json:"activeLeases"`
 	MaxConcurrentLeases int               `json:"maxConcurrentLeases"`
 	Cordoned            bool              `json:"cordoned"`
@@ -205,7 +206,7 @@ func (w *wireProxy) proxy(at string) (Proxy, error) {
 	}
 	p := Proxy{
 		Namespace: w.Namespace, Name: w.Name, URL: w.URL, IP: w.IP, Port: w.Port, Provider: w.Provider, Mode: w.Mode,
-		Attributes: w.Attributes, Phase: w.Phase, Healthy: w.Healthy, ExitAddress: w.ExitAddress,
+		Attributes: w.Attributes, Phase: w.Phase, Healthy: w.Healthy, ExitAddress: w.ExitAddress, ObservedCountry: w.ObservedCountry,
 		ActiveLeases: w.ActiveLeases, MaxConcurrentLeases: w.MaxConcurrentLeases, Cordoned: w.Cordoned,
 		Unavailable: w.Unavailable, OpenConnections: w.OpenConnections, Rotating: w.Rotating, Exhausted: w.Exhausted, Failure: w.Failure,
 		FailureReason: w.FailureReason,

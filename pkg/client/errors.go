@@ -147,7 +147,7 @@ type NoMatchError struct {
 	FreeAt time.Time
 	// RetryAfter is the delay from the response's Retry-After header, or 0 if there was none.
 	RetryAfter time.Duration
-	// Hint is the server's explanation when Considered is 0 for a reason other than the selector, such as Schemes or MaxTier.
+	// Hint is the server's explanation when Considered is 0 because of Schemes, MaxTier or the selector's country.
 	Hint string
 }
 

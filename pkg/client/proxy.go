@@ -28,6 +28,9 @@ type Proxy struct {
 	Latency time.Duration
 	// ExitAddress is the IP address that targets see; empty when unknown.
 	ExitAddress string
+	// ObservedCountry is the two-letter code, in lower case, of the country that probes have observed; empty when unknown. A selector
+	// matches it unless Attributes has a country.
+	ObservedCountry string
 	// ActiveLeases counts the leases of all clients on the proxy. MaxConcurrentLeases is the limit, or 0 for no limit.
 	ActiveLeases, MaxConcurrentLeases int
 	// Cordoned is true if the proxy has been cordoned, so that it gets no new leases.

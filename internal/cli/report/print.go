@@ -50,6 +50,7 @@ func PrintStatus(in *factory.Installation, w io.Writer, s *Status) {
 			fmt.Fprintln(w, "  "+output.Printable(line, ""))
 		}
 	}
+	printCountryMismatches(in, w, s.CountryMismatches)
 	if len(s.Problems) > 0 {
 		fmt.Fprintln(w, "\nNeeds attention:")
 	}

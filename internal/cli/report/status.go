@@ -47,6 +47,8 @@ type Status struct {
 	PacedSites []client.PacedTarget `json:"pacedSites"`
 	// ExhaustedAccounts are the rotating proxies whose vendor has no traffic left for them.
 	ExhaustedAccounts []ExhaustedAccount `json:"exhaustedAccounts"`
+	// CountryMismatches are no part of Problems.
+	CountryMismatches []CountryMismatch `json:"countryMismatches,omitempty"`
 	// Budgets are those that the user may see.
 	Budgets []v1alpha1.Budget `json:"budgets"`
 	// Problems has the texts of Items.
@@ -105,6 +107,7 @@ func ReadStatus(ctx context.Context, in *factory.Installation) (*Status, error) 
 		s.Proxies, s.Leases = s.Proxies+1, s.Leases+p.ActiveLeases
 		used[p.Provider]++
 		health.add(p)
+		s.compareCountries(&p)
 		if p.Exhausted != "" {
 			s.ExhaustedAccounts = append(s.ExhaustedAccounts, ExhaustedAccount{p.Namespace, p.Name, p.Exhausted})
 			name := "proxy " + in.DisplayName(p.Namespace, p.Name)

@@ -76,6 +76,10 @@ func (ps *pass) stageVerdict(v fleet.Verdict) {
 			st.ExitAddress, st.ExitObserved = v.Exit, v.Exit != "" || v.ExitVaries
 		}
 	}
+	st.ObservedCountry = ""
+	if ps.p.Spec.Probe().ObserveExit {
+		st.ObservedCountry = v.Country
+	}
 	if !v.At.IsZero() {
 		st.LastHealthCheckTime = ptr.To(metav1.NewTime(v.At).Rfc3339Copy())
 	}

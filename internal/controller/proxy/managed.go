@@ -284,6 +284,7 @@ func (ps *pass) adopt(ctx context.Context) outcome {
 func (ps *pass) clearAddress() {
 	st := &ps.p.Status
 	st.IP, st.Port, st.ExitAddress, st.ExitObserved = "", 0, "", false
+	st.ObservedCountry = ""
 	st.Scheme = ""
 }
 

@@ -98,6 +98,10 @@ type Principal struct {
 	Filter
 }
 
+// Matches reports whether the principal may use proxy. Unlike a client's filter, it ignores the
+// observed country, because a probe's page must not widen anybody's access.
+func (p *Principal) Matches(proxy *Proxy) bool { return p.matches(proxy, "") }
+
 // Contradicts reports whether f asks for another value of a key than the principal is restricted to.
 func (p *Principal) Contradicts(f *Filter) bool {
 	for key, allowed := range p.Selector {
@@ -115,8 +119,11 @@ type Filter struct {
 }
 
 // Matches reports whether f selects p.
-func (f *Filter) Matches(p *Proxy) bool {
-	return policy.Filter(*f).Matches(p.Namespace, p.Attributes, p.Rotating.Selectable())
+func (f *Filter) Matches(p *Proxy) bool { return f.matches(p, p.ObservedCountry) }
+
+func (f *Filter) matches(p *Proxy, observedCountry string) bool {
+	filter := policy.Filter{Namespaces: f.Namespaces, Selector: f.Selector}
+	return filter.Matches(p.Namespace, p.Attributes, p.Rotating.Selectable(), observedCountry)
 }
 
 // Proxy is the state of one proxy.
@@ -127,6 +134,8 @@ type Proxy struct {
 	ID   string `json:"id"`
 	// Group names the pool or the imported source of the proxy, or else the proxy itself. It is unique within the namespace.
 	Group string `json:"group,omitzero"`
+	// ObservedCountry is the country that probes have observed, or "". An older gateway ignores it.
+	ObservedCountry string `json:"observedCountry,omitzero"`
 	// Exits are further owners of cooldowns that apply to the proxy.
 	Exits      []string          `json:"exits,omitempty"`
 	Upstream   proxyspec.Proxy   `json:"upstream"`
@@ -224,6 +233,8 @@ type LeaseResponse struct {
 	Resumed bool   `json:"resumed,omitzero"`
 	// MovedFrom names the proxy that the session has left, if this call has given it another exit. Older operators leave it out.
 	MovedFrom string `json:"movedFrom,omitzero"`
+	// CountryHint is set with NothingMatches if the selector's country is the cause. Older operators leave it out.
+	CountryHint string `json:"countryHint,omitzero"`
 }
 
 // Report is what a gateway sends regularly.

@@ -25,7 +25,7 @@ func TestFilter_MatchesChoicesLikeAttributes(t *testing.T) {
 		{selector{"city": ""}, false},
 		{selector{"asn": "1"}, false},
 	} {
-		if got := (Filter{Selector: tc.selector}).Matches("ns", attributes, choices); got != tc.want {
+		if got := (Filter{Selector: tc.selector}).Matches("ns", attributes, choices, ""); got != tc.want {
 			t.Errorf("%v: got %t", tc.selector, got)
 		}
 	}

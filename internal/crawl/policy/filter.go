@@ -8,15 +8,23 @@ type Filter struct {
 	Namespaces []string
 	// Selector holds attributes that a proxy must all have, with these values.
 	Selector map[string]string
+	// StatedOnly says that an observed country does not satisfy the selector. It is set wherever a
+	// token names the country, because a probe's page must not widen anybody's access.
+	StatedOnly bool
 }
 
 // Matches reports whether f selects a proxy with that namespace, those attributes and those choices.
-func (f Filter) Matches(namespace string, attributes map[string]string, choices Choices) bool {
+// observedCountry counts only if the attributes have no country, and is "" if it is unknown.
+func (f Filter) Matches(namespace string, attributes map[string]string, choices Choices, observedCountry string) bool {
 	if len(f.Namespaces) > 0 && !slices.Contains(f.Namespaces, namespace) {
 		return false
 	}
 	for key, want := range f.Selector {
-		if got, ok := attributes[key]; (!ok || got != want) && !choices.Admits(key, want) {
+		got, ok := attributes[key]
+		if !ok && key == Country && !f.StatedOnly {
+			got, ok = observedCountry, observedCountry != ""
+		}
+		if (!ok || got != want) && !choices.Admits(key, want) {
 			return false
 		}
 	}

@@ -35,7 +35,7 @@ type Bar struct {
 
 // Applies reports whether b keeps a request from a proxy with that namespace, those attributes and that tier.
 func (b *Bar) Applies(namespace string, attributes map[string]string, tier Tier) bool {
-	return b.Tiers.Has(tier) && (b.Namespace == "" || b.Namespace == namespace) && Filter{Selector: b.Selector}.Matches(namespace, attributes, nil)
+	return b.Tiers.Has(tier) && (b.Namespace == "" || b.Namespace == namespace) && Filter{Selector: b.Selector}.Matches(namespace, attributes, nil, "")
 }
 
 // Bars are all that apply to one request. They do not change once they are shared.

@@ -95,6 +95,7 @@ func reported(p *v1alpha1.Proxy, out *Proxy) Verdict {
 	if p.Status.ExitObserved {
 		v.Exit, v.ExitVaries = p.Status.ExitAddress, p.Status.ExitAddress == ""
 	}
+	v.Country = p.Status.ObservedCountry
 	c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionHealthy)
 	if c == nil {
 		return v

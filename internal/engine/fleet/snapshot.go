@@ -104,6 +104,8 @@ type Verdict struct {
 	StandIn string
 	// Exit is the exit address that probes have observed, or "".
 	Exit string
+	// Country is the code of the country that probes have observed, or "".
+	Country string
 }
 
 // Withheld says why a proxy is offered to nobody.
@@ -273,7 +275,8 @@ func (p *Proxy) Serving() bool {
 	return uncordoned.Withheld() == WithheldNot
 }
 
-// Matches reports whether p has every pair of selector as an attribute or among its choices. An empty selector matches all.
+// Matches reports whether p has every pair of selector as an attribute, among its choices or as its FallbackCountry.
+// An empty selector matches all.
 func (p *Proxy) Matches(selector map[string]string) bool {
 	return p.Passes(policy.Filter{Selector: selector})
 }
@@ -285,5 +288,5 @@ func (p *Proxy) Clears(bars policy.Bars) bool {
 
 // Passes reports whether f selects p.
 func (p *Proxy) Passes(f policy.Filter) bool {
-	return f.Matches(p.Key.Namespace, p.Attributes, p.Rotating.Selectable())
+	return f.Matches(p.Key.Namespace, p.Attributes, p.Rotating.Selectable(), p.ObservedCountry())
 }

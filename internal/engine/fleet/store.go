@@ -9,6 +9,8 @@ import (
 
 	"github.com/google/btree"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 )
 
 // Store holds the snapshots. All methods are safe for concurrent use and block only on the store's own lock.
@@ -101,7 +103,7 @@ func (s *Store) SetVerdict(key types.NamespacedName, v Verdict) bool {
 // put swaps old for next (either may be nil), keeps the indices right and tells the watchers. s.mu is held.
 func (s *Store) put(old, next *Proxy) {
 	s.count(old, next)
-	reindex := old == nil || next == nil || !sameAttributes(old.Attributes, next.Attributes) || old.hasChoices() != next.hasChoices()
+	reindex := old == nil || next == nil || !indexedAlike(old, next)
 	if old != nil {
 		if reindex {
 			s.unindex(old)
@@ -134,6 +136,10 @@ func (s *Store) put(old, next *Proxy) {
 
 func (p *Proxy) hasChoices() bool { return len(p.Rotating.Selectable()) > 0 }
 
+func indexedAlike(a, b *Proxy) bool {
+	return sameAttributes(a.Attributes, b.Attributes) && a.hasChoices() == b.hasChoices() && a.FallbackCountry() == b.FallbackCountry()
+}
+
 func (s *Store) index(p *Proxy) {
 	if p.hasChoices() {
 		s.choosing[p.Key] = struct{}{}
@@ -142,12 +148,18 @@ func (s *Store) index(p *Proxy) {
 	for k, v := range p.Attributes {
 		add(s.byAttr, attribute{k, v}, p.Key)
 	}
+	if country := p.FallbackCountry(); country != "" {
+		add(s.byAttr, attribute{policy.Country, country}, p.Key)
+	}
 }
 
 func (s *Store) unindex(p *Proxy) {
 	delete(s.choosing, p.Key)
 	for k, v := range p.Attributes {
 		drop(s.byAttr, attribute{k, v}, p.Key)
+	}
+	if country := p.FallbackCountry(); country != "" {
+		drop(s.byAttr, attribute{policy.Country, country}, p.Key)
 	}
 }
 

@@ -37,7 +37,7 @@ type awaitedFilter struct {
 // Awaited records that a request with the filter f waits for a proxy, until done is called. While no proxy that f selects is available, the
 // failing ones are probed about every second. Neither call blocks.
 func (e *Engine) Awaited(f policy.Filter) (done func()) {
-	text := fmt.Sprintf("%q %q", f.Namespaces, f.Selector)
+	text := fmt.Sprintf("%q %q %t", f.Namespaces, f.Selector, f.StatedOnly)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	filter := e.awaited.byText[text]

@@ -44,8 +44,9 @@ type exchange struct {
 
 // answer is what a successful probe learned.
 type answer struct {
-	status int
-	exit   string
+	status  int
+	exit    string
+	country string
 	// bytes and requests are the traffic, and are set after a failure too.
 	bytes, requests int64
 }
@@ -139,7 +140,7 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 	}
 	var body bytes.Buffer
 	to := io.Discard
-	if x.target.Probe.ObserveExit {
+	if x.target.Probe.ObserveExit || x.target.ObserveCountry {
 		to = &body
 	}
 	if _, err := io.Copy(to, resp.Body); err != nil && !errors.Is(limited.cause(err), errBudget) {
@@ -147,9 +148,21 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 	}
 	got.status = resp.StatusCode
 	if body.Len() > 0 {
-		got.exit = ExitIn(body.Bytes())
+		got.observe(&x.target, body.Bytes())
 	}
 	return got, nil
+}
+
+// observe reads what t asks for from the probe's page.
+func (a *answer) observe(t *Target, page []byte) {
+	exit := ExitIn(page)
+	if t.Probe.ObserveExit {
+		a.exit = exit
+	}
+	// A page without an address is not about its caller, so its country could be any.
+	if t.ObserveCountry && exit != "" {
+		a.country = countryIn(page)
+	}
 }
 
 // readResponse reads the final response, and skips 1xx responses before it.

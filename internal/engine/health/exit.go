@@ -53,11 +53,16 @@ type exitTracker struct {
 
 // observe records one observed address and reports whether it changed v.
 func (t *exitTracker) observe(v *fleet.Verdict, exit string) (changed bool) {
-	if exit != t.last {
+	return t.follow(&v.Exit, &v.ExitVaries, exit)
+}
+
+// follow records one observed value, and reports whether it changed current or varies.
+func (t *exitTracker) follow(current *string, varies *bool, seen string) (changed bool) {
+	if seen != t.last {
 		if t.last != "" {
 			t.changes++
 		}
-		t.last, t.run = exit, 0
+		t.last, t.run = seen, 0
 	}
 	t.run++
 	stable := t.run >= stableExit<<t.relapses
@@ -65,20 +70,20 @@ func (t *exitTracker) observe(v *fleet.Verdict, exit string) (changed bool) {
 		t.changes = 0
 	}
 	switch {
-	case v.ExitVaries && !stable, v.Exit == exit:
+	case *varies && !stable, *current == seen:
 		return false
 	case t.changes >= maxExitChanges:
-		v.Exit, v.ExitVaries = "", true
+		*current, *varies = "", true
 	default:
-		if v.ExitVaries {
+		if *varies {
 			t.relapses++
 		}
-		v.Exit, v.ExitVaries = exit, false
+		*current, *varies = seen, false
 	}
 	return true
 }
 
-// followExit updates the verdict of st with the exit that r observed, and reports whether that needs to be published.
+// followExit updates the verdict of st with the exit and the country that r observed, and reports whether that needs to be published.
 func (e *Engine) followExit(st *state, r Result) (changed bool) {
 	v := &st.judge.verdict
 	if !r.OK {
@@ -89,5 +94,8 @@ func (e *Engine) followExit(st *state, r Result) (changed bool) {
 		e.opts.Clock.Since(v.At) >= e.opts.MinReportInterval {
 		v.Message, v.At, changed = r.Message, e.opts.Clock.Now(), true
 	}
-	return r.Exit != "" && st.exit.observe(v, r.Exit) || changed
+
+	exitChanged := r.Exit != "" && st.exit.observe(v, r.Exit)
+	countryChanged := st.country.observe(v, r.Country)
+	return changed || exitChanged || countryChanged
 }

@@ -18,9 +18,10 @@ const never time.Duration = -1
 // state is what the engine keeps for one probeable Proxy. e.mu guards it.
 type state struct {
 	// proxy is the latest snapshot. A Proxy whose subject changes gets a new state.
-	proxy *fleet.Proxy
-	judge judge
-	exit  exitTracker
+	proxy   *fleet.Proxy
+	judge   judge
+	exit    exitTracker
+	country countryTracker
 	// traffic is what real requests show about the proxy.
 	traffic traffic
 	doubt   doubt

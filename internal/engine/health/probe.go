@@ -46,6 +46,9 @@ type Target struct {
 	// Listed says that the proxy is an entry of an imported list.
 	Listed bool
 	Probe  v1alpha1.Probe
+	// ObserveCountry asks for Result.Country. It can be set without Probe.ObserveExit, because a
+	// provider that reports the address reports no country.
+	ObserveCountry bool
 	// OnResponse, unless it is nil, gets each response of the probe URL, whatever its status. It does not influence the result.
 	OnResponse func(*Response)
 }
@@ -64,6 +67,7 @@ func TargetOf(p *fleet.Proxy) Target {
 	}
 	t.ReadsTunnels = p.Rotating.ReadsTunnels(p.SiteCA, p.Price.PerRequest)
 	t.Probe.ObserveExit = p.Probe.ObserveExit && p.ExitAddress == ""
+	t.ObserveCountry = p.ObservesCountry()
 	return t
 }
 
@@ -82,6 +86,9 @@ type Result struct {
 	Requests int64
 	// Exit is the address that the response named, if Probe.ObserveExit asked for it.
 	Exit string
+	// Country is the code of the country that the response named beside an address, if
+	// Target.ObserveCountry asked for it.
+	Country string
 	// TargetRefused says that the proxy forwarded the request, and the probe URL responded with 401, 403 or 429.
 	// That is a failure, although it says little about the proxy.
 	TargetRefused bool
@@ -141,7 +148,7 @@ var withoutObjectAdvice = strings.NewReplacer(
 // Probe implements Prober. The connection is closed when it returns.
 func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 	got, begin, failed := p.probe(ctx, &t)
-	r := Result{OK: true, Reason: v1alpha1.ReasonProbeSucceeded, Message: answered(got.status), Exit: got.exit}
+	r := Result{OK: true, Reason: v1alpha1.ReasonProbeSucceeded, Message: answered(got.status), Exit: got.exit, Country: got.country}
 	if t.Probe.ObserveExit && got.exit == "" {
 		r.Message += noExit
 	}

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"time"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 )
 
 // Acquire leases the best proxy that matches the request. Pick, check and record are one critical section: no other
@@ -27,11 +25,14 @@ func (l *Ledger) Acquire(ctx context.Context, req Request) (Lease, error) {
 	}
 	a := acquisition{ledger: l}
 	result := a.start(req)
-	if _, refused := errors.AsType[*NoMatchError](result.err); refused {
-		l.o.OnShortage(policy.Filter{Namespaces: req.Namespaces, Selector: req.Selector})
+	if noMatch, refused := errors.AsType[*NoMatchError](result.err); refused {
+		l.o.OnShortage(req.filter())
+		if !noMatch.Temporary() { // The hint goes through the fleet, so it is made outside the ledger's lock.
+			noMatch.CountryHint = l.o.Fleet.CountryHint(req.filter())
+		}
 	}
 	if a.waiter != nil {
-		done := l.o.OnWait(policy.Filter{Namespaces: req.Namespaces, Selector: req.Selector})
+		done := l.o.OnWait(req.filter())
 		result = a.await(ctx)
 		done()
 	}

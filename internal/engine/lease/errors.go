@@ -56,6 +56,9 @@ type NoMatchError struct {
 	Barred bool
 	// OtherScheme says that no proxy matched, but one would with other schemes.
 	OtherScheme bool
+	// CountryHint is set if the selector's country is why no proxy matched. It names the countries
+	// that there are, or says how to get some.
+	CountryHint string
 }
 
 // Temporary reports whether waiting can help.

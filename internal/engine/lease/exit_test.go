@@ -88,6 +88,26 @@ func TestWaiters_AreServedWhenAProxyMovesToAnotherExit(t *testing.T) {
 	}
 }
 
+func TestWaiters_AreServedByAProxyWhoseCountryIsObserved(t *testing.T) {
+	f := newFixture(t)
+	f.put("stated", cordoned)
+	f.put("observed", func(p *fleet.Proxy) { p.Attributes, p.Probe.ObserveExit = nil, true })
+	granted := make(chan Lease, 1)
+	go func() {
+		req := ask("")
+		req.Selector, req.Wait = map[string]string{"country": "de"}, time.Minute
+		l, _ := f.ledger.Acquire(t.Context(), req)
+		granted <- l
+	}()
+	eventually.True(t, "the request waits", func() bool { return f.ledger.Waiting() == 1 })
+
+	f.fleet.SetVerdict(name("observed"), fleet.Verdict{Subject: f.fleet.Get(name("observed")).Subject(), Health: fleet.Healthy, Country: "de"})
+	f.ledger.Live()
+	if got := eventually.Receive(t, "the lease", granted); got.Proxy == nil || got.Proxy.Key.Name != "observed" {
+		t.Errorf("got %+v, want a lease on observed", got)
+	}
+}
+
 // cooldownModel states the rules directly: a report marks the proxy, its exit address, and its endpoint with credentials.
 type cooldownModel map[[2]string]time.Time
 

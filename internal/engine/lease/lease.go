@@ -54,6 +54,8 @@ type Query struct {
 	Namespaces []string
 	// Selector holds attributes that must all be equal; empty for every proxy.
 	Selector map[string]string
+	// StatedOnly says that an observed country does not satisfy Selector.
+	StatedOnly bool
 	// Target is the canonical host name that the lease is for; empty for none in particular. Cooldowns for its parent domains apply too.
 	Target string
 	// Prefer is PreferLatency when empty.
@@ -62,9 +64,13 @@ type Query struct {
 	Schemes Schemes
 }
 
+func (q *Query) filter() policy.Filter {
+	return policy.Filter{Namespaces: q.Namespaces, Selector: q.Selector, StatedOnly: q.StatedOnly}
+}
+
 // class returns q without its target. The result shares the namespaces and the selector with q.
 func (q *Query) class() picker.Class {
-	return picker.Class{Filter: policy.Filter{Namespaces: q.Namespaces, Selector: q.Selector}, Prefer: q.Prefer, Schemes: q.Schemes}
+	return picker.Class{Filter: q.filter(), Prefer: q.Prefer, Schemes: q.Schemes}
 }
 
 // Request asks for a lease.

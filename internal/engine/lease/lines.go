@@ -137,6 +137,9 @@ func (ls *lines) firstFor(s *seat, now time.Time) *waiter {
 	for k, v := range s.proxy.Attributes {
 		consider(pair{k, v})
 	}
+	if country := s.proxy.FallbackCountry(); country != "" {
+		consider(pair{policy.Country, country})
+	}
 	return first
 }
 

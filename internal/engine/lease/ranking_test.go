@@ -116,6 +116,9 @@ func TestRankingsAgreeWithAScanOfAllProxies(t *testing.T) {
 			refusal.Barred = unbarred != nil || refusal.Considered == 0 && without.Considered > 0
 			l, err := f.ledger.Acquire(context.Background(), Request{Query: q, Bars: bars, Principal: "crawler", TTL: time.Duration(rapid.IntRange(1, 90).Draw(t, "ttl")) * time.Second})
 			var refused *NoMatchError
+			if errors.As(err, &refused) {
+				refused.CountryHint = "" // It does not come from the rankings.
+			}
 			switch {
 			case err == nil && want == nil:
 				t.Fatalf("%+v: leased %s, want a refusal", q, l.Proxy.Key)
@@ -123,7 +126,7 @@ func TestRankingsAgreeWithAScanOfAllProxies(t *testing.T) {
 				t.Fatalf("%+v: leased %s, want %s", q, l.Proxy.Key, want.Key)
 			case err == nil:
 				held = append(held, l)
-			case !errors.As(err, &refused) || want != nil || *refused != refusal:
+			case refused == nil || want != nil || *refused != refusal:
 				t.Fatalf("%+v: %v (%+v), want %v or %+v", q, err, refused, want, refusal)
 			}
 		}

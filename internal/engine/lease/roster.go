@@ -91,6 +91,7 @@ func (ro *roster) takeIn(name types.NamespacedName, p *fleet.Proxy, now time.Tim
 // matchAlike reports whether a and b belong to the same classes of the picker.
 func matchAlike(a, b *fleet.Proxy) bool {
 	return maps.Equal(a.Attributes, b.Attributes) && (a.Cap == 0) == (b.Cap == 0) && a.Tier == b.Tier && (a.Price.PerRequest == 0) == (b.Price.PerRequest == 0) &&
+		a.FallbackCountry() == b.FallbackCountry() &&
 		a.Rotating.KeepsSessions() == b.Rotating.KeepsSessions() && maps.EqualFunc(a.Rotating.Selectable(), b.Rotating.Selectable(), slices.Equal)
 }
 

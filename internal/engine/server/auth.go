@@ -34,7 +34,7 @@ const DefaultPrincipal = tokenlist.DefaultPrincipal
 
 // sees reports whether p exists as far as the principal is concerned.
 func (pr *Principal) sees(p *fleet.Proxy) bool {
-	return p.Passes(policy.Filter{Namespaces: pr.Namespaces, Selector: pr.Selector})
+	return p.Passes(policy.Filter{Namespaces: pr.Namespaces, Selector: pr.Selector, StatedOnly: true})
 }
 
 // observed returns the principal whose usage and leases this one may list, or "" for all.
@@ -69,6 +69,7 @@ func (pr *Principal) admits(q *lease.Query) bool {
 		merged[k] = v
 	}
 	q.Selector = merged
+	_, q.StatedOnly = pr.Selector[policy.Country]
 	return true
 }
 

@@ -76,7 +76,7 @@ func (g *gatewayProtocol) answerAcquire(x *exchange, granted lease.Lease, err er
 	case errors.As(err, &refused):
 		g.o.Metrics.NoMatch(causeOf(refused))
 		if outcome, out.Refusal = OutcomeNoMatch, gatewayapi.NothingFree; !refused.Temporary() {
-			out.Refusal = gatewayapi.NothingMatches
+			out.Refusal, out.CountryHint = gatewayapi.NothingMatches, refused.CountryHint
 		}
 	case errors.Is(err, lease.ErrSessionMismatch):
 		out.Refusal = gatewayapi.SessionMismatch

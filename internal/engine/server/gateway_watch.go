@@ -150,7 +150,7 @@ func gatewayProxy(p lease.ProxyState) gatewayapi.Proxy {
 		Namespace: p.Key.Namespace, Name: p.Key.String(), ID: p.LeaseKey().ID(), Attributes: p.Attributes, Capped: p.Cap > 0,
 		Available: !p.Withdrawn && p.Withheld() == fleet.WithheldNot, Serving: !p.Withdrawn && p.Serving(),
 		Unhealthy: p.Verdict.Health == fleet.Unhealthy, Group: p.Group().ID(), Rotating: p.Rotating, Exhausted: p.Exhausted(),
-		Tier: p.Tier, PerGB: p.Price.PerGB, PerRequest: p.Price.PerRequest, SiteCA: p.SiteCA,
+		Tier: p.Tier, PerGB: p.Price.PerGB, PerRequest: p.Price.PerRequest, SiteCA: p.SiteCA, ObservedCountry: p.FallbackCountry(),
 	}
 	if out.Serving {
 		out.Upstream = p.Endpoint.Upstream(p.TLS, p.Credentials, p.Mode == v1alpha1.ModeExternal)

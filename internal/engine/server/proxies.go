@@ -25,7 +25,7 @@ func (s *publicAPI) listProxies(x *exchange, r *http.Request) {
 	if x.principal.admits(&wanted) {
 		page, more = s.o.Fleet.Page(q.after, wanted.Selector, q.limit, func(p *fleet.Proxy) bool {
 			return (len(wanted.Namespaces) == 0 || slices.Contains(wanted.Namespaces, p.Key.Namespace)) &&
-				(q.healthy == nil || healthy(p) == *q.healthy)
+				(q.healthy == nil || healthy(p) == *q.healthy) && x.principal.sees(p)
 		})
 	}
 	next := ""

@@ -53,6 +53,9 @@ func (s *leaseRoutes) noMatch(x *exchange, refused *lease.NoMatchError) {
 		}
 		x.Header().Set("Retry-After", retryAfter(wait))
 	}
+	if refused.CountryHint != "" {
+		body.Message += ": " + refused.CountryHint
+	}
 	if refused.OtherScheme {
 		body.Message = "the proxies that match have a scheme that the request does not list; add it to schemes (https for encrypted proxies), or use the gateway"
 	}

@@ -29,10 +29,11 @@ type proxyView struct {
 	Attributes attributes `json:"attributes"`
 	Phase      string     `json:"phase"`
 	// Healthy: the last verdict speaks of this instance, address and credentials, and is good.
-	Healthy       bool   `json:"healthy"`
-	LatencyMillis *int64 `json:"latencyMillis,omitzero"`
-	ExitAddress   string `json:"exitAddress,omitzero"`
-	ActiveLeases  int    `json:"activeLeases"`
+	Healthy         bool   `json:"healthy"`
+	LatencyMillis   *int64 `json:"latencyMillis,omitzero"`
+	ExitAddress     string `json:"exitAddress,omitzero"`
+	ObservedCountry string `json:"observedCountry,omitzero"`
+	ActiveLeases    int    `json:"activeLeases"`
 	// MaxConcurrentLeases is left out when there is no bound.
 	MaxConcurrentLeases int32 `json:"maxConcurrentLeases,omitzero"`
 	Cordoned            bool  `json:"cordoned"`
@@ -94,7 +95,7 @@ func viewProxy(p *fleet.Proxy, live int) proxyView {
 	v := proxyView{
 		Namespace: p.Key.Namespace, Name: p.Key.Name,
 		Provider: p.Provider, Mode: string(p.Mode), Attributes: p.Attributes, Phase: string(p.CurrentPhase()),
-		Healthy: healthy(p), ExitAddress: p.Exit(),
+		Healthy: healthy(p), ExitAddress: p.Exit(), ObservedCountry: p.ObservedCountry(),
 		ActiveLeases: live, MaxConcurrentLeases: p.Cap, Cordoned: p.Cordoned, Tier: p.Tier, Price: priceView(p.Price),
 	}
 	if p.Endpoint.Host != "" && p.Endpoint.Port != 0 {

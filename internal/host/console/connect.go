@@ -16,6 +16,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -113,6 +114,9 @@ func choicesOf(v *view, proxies []client.Proxy) (choices []choice) {
 	for i := range proxies {
 		for key, value := range proxies[i].Attributes {
 			add(key, value)
+		}
+		for _, country := range diagnosis.Countries(&proxies[i]) {
+			add(policy.Country, country)
 		}
 		for key, values := range selectable(&proxies[i]) {
 			for _, value := range values {

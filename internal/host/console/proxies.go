@@ -100,10 +100,9 @@ func selectable(p *client.Proxy) policy.Choices {
 	return p.Rotating.Choices
 }
 
-// satisfies reports whether the selector key=value matches p, by an attribute or by a choice.
+// satisfies reports whether the selector key=value matches p, by an attribute, a choice or the observed country.
 func satisfies(p *client.Proxy, key, value string) bool {
-	got, has := p.Attributes[key]
-	return has && got == value || selectable(p).Admits(key, value)
+	return policy.Filter{Selector: map[string]string{key: value}}.Matches(p.Namespace, p.Attributes, selectable(p), p.ObservedCountry)
 }
 
 // matches reports whether r fits every term: key=value is an exact attribute, choice, group, namespace or provider, and anything else is part of any name.
@@ -124,7 +123,7 @@ func (r *proxyRow) matches(terms []string) bool {
 				return false
 			}
 		}
-		return !slices.ContainsFunc([]string{r.Key, r.ExitAddress, r.Address(), r.Provider}, contains)
+		return !slices.ContainsFunc([]string{r.Key, r.ExitAddress, r.ObservedCountry, r.Address(), r.Provider}, contains)
 	})
 }
 

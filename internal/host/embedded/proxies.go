@@ -42,8 +42,8 @@ func (e *NoneWorksError) Error() string {
 	return text
 }
 
-// AwaitProxies blocks until enough of the proxies that match selector work for a crawl to begin. Errors: ErrNoProxies, *NoneWorksError,
-// that of ctx, and one that names the spent Budget if no proxy is probed.
+// AwaitProxies blocks until enough of the proxies that match selector work for a crawl to begin. Errors: ErrNoProxies, *NoCountryError,
+// *NoneWorksError, that of ctx, and one that names the spent Budget if no proxy is probed.
 func (in *Instance) AwaitProxies(ctx context.Context, selector map[string]string) error {
 	if !in.o.KeepFailures {
 		defer in.probes.stop()
@@ -51,11 +51,12 @@ func (in *Instance) AwaitProxies(ctx context.Context, selector map[string]string
 	began := time.Now()
 	probedAt := began
 	for tick := time.Tick(proxiesPoll); ; {
-		proxies := in.uncordoned(selector)
-		switch waited := time.Since(began); {
+		waited := time.Since(began)
+		proxies, ready := in.awaited(selector, waited)
+		switch {
 		case len(proxies) == 0:
-			return ErrNoProxies
-		case enough(proxies, waited):
+			return in.noProxies(selector)
+		case ready:
 			return nil
 		case !slices.ContainsFunc(proxies, isProbed):
 			return errors.New(proxies[0].Verdict.Message)

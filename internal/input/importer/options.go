@@ -84,7 +84,7 @@ func (o *options) registerReading(f *pflag.FlagSet) {
 	o.settings.Pricing.Register(f)
 	f.StringVar(&o.settings.ProbeURL, "probe-url", "", "`URL` that health checks fetch through each entry (default "+v1alpha1.DefaultProbeURL+")")
 	f.DurationVar(&o.settings.ProbeInterval, "probe-interval", 0, "time between health checks, from 1s to 24h (default 30s)")
-	f.BoolVar(&o.settings.ObserveExit, "observe-exit", false, "learn each exit address from --probe-url, which must return the caller's address")
+	f.BoolVar(&o.settings.ObserveExit, "observe-exit", false, "learn each exit address and country from --probe-url, which must return the caller's address")
 }
 
 // complete checks the flags and loads what they refer to. parseOnly says that the run will only print the parsed entries.

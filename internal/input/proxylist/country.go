@@ -28,6 +28,25 @@ var countryCodes = sync.OnceValue(func() map[string]string {
 // CountryCode returns the lower-case two-letter code for a country's English name or three-letter code, or "" for other text.
 func CountryCode(name string) string { return countryCodes()[slug(name)] }
 
+// ParseCountry is CountryCode, but also accepts a two-letter code in any case.
+func ParseCountry(text string) string {
+	if len(text) != 2 {
+		return CountryCode(text)
+	}
+	region, err := language.ParseRegion(text)
+	if region = region.Canonicalize(); err != nil || !region.IsCountry() {
+		return ""
+	}
+	return strings.ToLower(region.String())
+}
+
+// StatesOtherCountry reports whether stated names another country than the code observed. A value
+// such as "europe" names none.
+func StatesOtherCountry(stated, observed string) bool {
+	code := ParseCountry(stated)
+	return code != "" && observed != "" && code != observed
+}
+
 // isCountryCode accepts two letters in any case.
 func isCountryCode(text string) bool {
 	if len(text) != 2 {

@@ -35,7 +35,6 @@ type entry struct {
 	*proxylist.Entry
 	// probe is inconclusive until a probe has ended.
 	probe   health.Result
-	country string
 	rotates bool
 	visit   visit
 }
@@ -109,17 +108,13 @@ func (c *checker) probeAll(ctx context.Context, entries []*entry) {
 func (c *checker) probe(ctx context.Context, e *entry) {
 	target := e.target(c.settings)
 	target.Listed = true
-	country := ""
-	if c.settings.ObserveExit {
-		target.OnResponse = func(r *health.Response) { country = countryIn(r.Body.Content) }
-	}
+	target.ObserveCountry = c.settings.ObserveExit
 	result := c.prober.Probe(ctx, target)
 	if ctx.Err() != nil {
 		return
 	}
 	e.probe = result
 	if result.Exit != "" {
-		e.country = country
 		e.rotates = c.hasOtherExit(ctx, target, result.Exit)
 	}
 }

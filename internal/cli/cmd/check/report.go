@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/proxylist"
 )
@@ -34,6 +35,8 @@ type Item struct {
 	ExitAddress   string `json:"exitAddress,omitempty"`
 	Country       string `json:"country,omitempty"`
 	Rotates       bool   `json:"rotates,omitempty"`
+	// StatedCountry is the list's country if it differs from Country.
+	StatedCountry string `json:"statedCountry,omitempty"`
 	// SharedBy counts the entries with this fixed exit if there are several.
 	SharedBy int   `json:"sharedBy,omitempty"`
 	Site     visit `json:"site,omitzero"`
@@ -69,7 +72,7 @@ func newReport(entries []*entry, problems proxylist.Problems, hasExits, hasSite 
 }
 
 func (r *report) itemOf(e *entry) Item {
-	it := Item{Line: e.Number, Address: e.Address(), Scheme: e.Scheme, ExitAddress: e.probe.Exit, Country: e.country, Rotates: e.rotates, Site: e.visit}
+	it := Item{Line: e.Number, Address: e.Address(), Scheme: e.Scheme, ExitAddress: e.probe.Exit, Rotates: e.rotates, Site: e.visit}
 	switch {
 	case e.probe.OK:
 		it.Result = working
@@ -81,6 +84,12 @@ func (r *report) itemOf(e *entry) Item {
 		it.Result = failing
 		it.Reason = e.probe.Reason
 		it.Cause = causeOf(e.probe)
+	}
+	if !e.rotates {
+		it.Country = e.probe.Country
+	}
+	if stated := e.Attributes[policy.Country]; proxylist.StatesOtherCountry(stated, it.Country) {
+		it.StatedCountry = stated
 	}
 	if n := r.fixedExits[e.probe.Exit]; n > 1 && !e.rotates {
 		it.SharedBy = n
@@ -99,7 +108,7 @@ func millis(d time.Duration) int64 { return max(1, d.Milliseconds()) }
 func (r *report) print(s output.Streams) error {
 	header, row := "LINE ADDRESS RESULT LATENCY", func(it Item) []any { return []any{it.Line, it.Address, it.Result, it.latency()} }
 	header, row = output.WithColumns(r.items, header, row, "EXIT COUNTRY KIND", func(it Item) ([]any, bool) {
-		return []any{it.ExitAddress, it.Country, it.exitKind()}, r.hasExits
+		return []any{it.ExitAddress, it.country(), it.exitKind()}, r.hasExits
 	})
 	header, row = output.WithColumns(r.items, header, row, "SITE", func(it Item) ([]any, bool) { return []any{it.Site.Result}, r.hasSite })
 	header, row = output.WithColumns(r.items, header, row, "CAUSE", func(it Item) ([]any, bool) { return []any{cmp.Or(it.Cause, it.Site.Cause)}, true })
@@ -115,6 +124,13 @@ func (it Item) latency() string {
 		return ""
 	}
 	return fmt.Sprint(it.LatencyMillis, "ms")
+}
+
+func (it Item) country() string {
+	if it.StatedCountry == "" {
+		return it.Country
+	}
+	return fmt.Sprintf("%s (listed as %s)", it.Country, it.StatedCountry)
 }
 
 func (it Item) exitKind() string {

@@ -25,6 +25,10 @@ func (r *report) summarize(w io.Writer) {
 	case r.hasExits && len(r.working) > 0:
 		output.Warn(w, "no exit is known, because the page at --probe-url names no IP address")
 	}
+	if differing := slices.DeleteFunc(slices.Clone(r.items), func(it Item) bool { return it.StatedCountry == "" }); len(differing) > 0 {
+		fmt.Fprintf(w, "%s in another country than the list states. Selectors use the list's country.\n",
+			output.Counted(len(differing), "entry is", "entries are"))
+	}
 	if treatments := r.tally(func(it Item) string { return strings.ToLower(string(it.Site.Result)) }); treatments != "" {
 		fmt.Fprintf(w, "At the site: %s.\n", treatments)
 	}

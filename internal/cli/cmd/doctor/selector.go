@@ -16,6 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/objects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -81,6 +82,8 @@ func (d *doctor) selectProxies() (string, error) {
 		switch {
 		case len(d.proxies) > 0:
 			return nil
+		case len(known) == 0 && key == policy.Country:
+			return errors.New("the selector matches no proxy: " + policy.CountryHint(nil))
 		case len(known) == 0:
 			return fmt.Errorf("the selector matches no proxy: none has the attribute %s; epx get proxies shows the attributes", key)
 		}
@@ -100,6 +103,9 @@ func (d *doctor) selectProxies() (string, error) {
 }
 
 func selectableValues(p client.Proxy, key string) []string {
+	if key == policy.Country {
+		return diagnosis.Countries(&p)
+	}
 	if value, ok := p.Attributes[key]; ok {
 		return []string{value}
 	}

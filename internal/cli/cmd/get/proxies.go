@@ -16,6 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -76,16 +78,32 @@ func runProxies(ctx context.Context, o *ProxiesOptions) error {
 		items = append(items, proxyItem{
 			p.Namespace, p.Name, p.Mode, p.Provider, p.Phase, p.Healthy, p.Cordoned, p.IP, p.Port, p.ExitAddress, p.Latency.Milliseconds(),
 			p.ActiveLeases, p.MaxConcurrentLeases, cooling[[2]string{p.Namespace, p.Name}], p.Attributes, p.Rotating, p.Exhausted, p.Tier, p.Price,
-			p.Failure, p.FailureReason,
+			p.Failure, p.FailureReason, p.ObservedCountry,
 		})
 	}
 	header, row := output.WithColumns(items, "NAME STATE PROVIDER ADDRESS EXIT LATENCY LEASES COOLDOWNS ATTRIBUTES", o.proxyRow, priceHeader, func(p proxyItem) ([]any, bool) {
 		return []any{p.Tier, p.Price.PerGB, p.Price.PerHour}, p.Tier != 0 || p.Price != client.Price{}
 	})
 	header, row = output.WithColumns(items, header, row, "PER-REQUEST", func(p proxyItem) ([]any, bool) { return []any{p.Price.PerRequest}, p.Price.PerRequest != "" })
+	header, row = output.WithColumns(items, header, row, "OBSERVED-COUNTRY", func(p proxyItem) ([]any, bool) { return []any{p.ObservedCountry}, p.ObservedCountry != "" })
 	// The cause has blanks, so it comes last.
 	header, row = output.WithColumns(items, header, row, "CAUSE", func(p proxyItem) ([]any, bool) { return []any{p.Failure}, p.Failure != "" })
-	return output.List(o.Streams, items, "No proxy matches. Add proxies with epx create pool, epx create vendor or epx import.", header, row)
+	empty := ""
+	if len(items) == 0 {
+		empty = o.whyEmpty(ctx, c.Client, selector)
+	}
+	return output.List(o.Streams, items, empty, header, row)
+}
+
+// whyEmpty returns the note for a selector that matches no proxy.
+func (o *ProxiesOptions) whyEmpty(ctx context.Context, c *client.Client, selector map[string]string) string {
+	if _, asked := selector[policy.Country]; asked {
+		rest := client.ListOptions{Namespace: o.Namespace(), Selector: policy.WithoutCountry(selector), PageSize: 1000}
+		if others, err := factory.Collect(c.Proxies(ctx, rest)); err == nil && len(others) > 0 {
+			return "No proxy matches: " + output.Printable(diagnosis.CountryHint(others), "") + "."
+		}
+	}
+	return "No proxy matches. Add proxies with epx create pool, epx create vendor or epx import."
 }
 
 // proxyItem is the form of epx get proxies -o json.
@@ -111,6 +129,7 @@ type proxyItem struct {
 	Price               client.Price      `json:"price,omitzero"`
 	Failure             string            `json:"failure,omitempty"`
 	FailureReason       string            `json:"failureReason,omitempty"`
+	ObservedCountry     string            `json:"observedCountry,omitempty"`
 }
 
 func (o *ProxiesOptions) proxyRow(p proxyItem) []any {

@@ -85,7 +85,7 @@ Secrets that exist.`,
 	flags.Int32Var(&o.maxPerHour, "rotate-max-per-hour", 0, "maximum `NUMBER` of replacements per hour (default: the pool's size, and at least 10)")
 	flags.StringVar(&o.probeURL, "probe-url", "", "`URL` that health checks fetch through each proxy (default "+v1alpha1.DefaultProbeURL+")")
 	flags.DurationVar(&o.probeInterval, "probe-interval", 0, "time between health checks (default 30s)")
-	flags.BoolVar(&o.observeExit, "observe-exit", false, "learn each exit address from --probe-url, which must return the caller's address")
+	flags.BoolVar(&o.observeExit, "observe-exit", false, "learn each exit address and country from --probe-url, which must return the caller's address")
 	flags.BoolVar(&o.dryRun, "dry-run", false, "print the objects instead of creating them; epx apply --dry-run checks them")
 	cmd.MarkFlagsMutuallyExclusive("auth-secret", "no-auth")
 	_ = cmd.RegisterFlagCompletionFunc("provider", f.CompleteNames(&v1alpha1.ProviderHealthList{}))

@@ -129,7 +129,10 @@ func (o *Options) startEmbedded(ctx context.Context, hooks egressgateway.Hooks) 
 // explainWait adds the remedy to an error of AwaitProxies.
 func explainWait(err error, r *route.Flags) error {
 	failures, noneWorks := errors.AsType[*embedded.NoneWorksError](err)
+	noCountry, lacksCountry := errors.AsType[*embedded.NoCountryError](err)
 	switch {
+	case lacksCountry:
+		return exit.Usagef("no proxy has the country of --attr: %s", noCountry.Hint)
 	case noneWorks && !failures.MayBeProbeURL:
 		return exit.Unreachablef("%w", err)
 	case noneWorks && failures.Reason == v1alpha1.ReasonTLSFailed:

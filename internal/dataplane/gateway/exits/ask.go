@@ -130,7 +130,7 @@ func (c *chooser) settle(call *leaseCall, resp *gatewayapi.LeaseResponse, err er
 	case resp.Refusal == "":
 		return c.granted(call, resp)
 	case resp.Refusal == gatewayapi.NothingMatches:
-		return c.nothingMatches(call)
+		return c.nothingMatches(call, resp.CountryHint)
 	case resp.Refusal == gatewayapi.NothingFree:
 		return waitFor(call.changed, 0, because(NothingFree))
 	}

@@ -15,6 +15,7 @@ import (
 type Refusal struct {
 	Reason Reason
 	// RetryAfter is set for RateLimited, SiteDown and VendorLimited, Budget for OverBudget, and Detail for AccountExhausted.
+	// NothingMatches has a Detail if the selector's country is the cause.
 	RetryAfter time.Duration
 	Budget     accounting.BudgetStatus
 	Detail     string
@@ -138,7 +139,7 @@ func (c *chooser) awaitBudget(a *accounting.BudgetAccount) choice {
 }
 
 // nothingMatches says what a request does for which the operator has no proxy, not even a busy one.
-func (c *chooser) nothingMatches(call *leaseCall) choice {
+func (c *chooser) nothingMatches(call *leaseCall, countryHint string) choice {
 	switch b := c.costBars(); {
 	case b.budget != nil:
 		return c.awaitBudget(b.budget)
@@ -151,7 +152,7 @@ func (c *chooser) nothingMatches(call *leaseCall) choice {
 	case b.unavailable != nil:
 		return c.awaitBudget(b.unavailable)
 	}
-	return rejectWith(because(NothingMatches))
+	return rejectWith(&Refusal{Reason: NothingMatches, Detail: countryHint})
 }
 
 // alone says what a request does that has found no proxy while the operator is away. It chooses again when changed is closed.

@@ -141,6 +141,11 @@ func OfRefusal(r *exits.Refusal) *message.Failure {
 		return budgetExhausted(r.Budget)
 	case exits.AccountExhausted:
 		return accountExhausted(r.Detail)
+	case exits.NothingMatches:
+		if r.Detail != "" {
+			return of(http.StatusServiceUnavailable, "no_match", "no proxy matches the selector in the user name: "+r.Detail)
+		}
+		return byReason[r.Reason]
 	default:
 		return byReason[r.Reason]
 	}

@@ -36,7 +36,7 @@ func (c *Class) Matches(p *fleet.Proxy) bool {
 
 // Clone returns a copy that shares no memory with c, except for the bars, which never change.
 func (c *Class) Clone() Class {
-	filter := policy.Filter{Namespaces: slices.Clone(c.Namespaces), Selector: maps.Clone(c.Selector)}
+	filter := policy.Filter{Namespaces: slices.Clone(c.Namespaces), Selector: maps.Clone(c.Selector), StatedOnly: c.StatedOnly}
 	return Class{Filter: filter, Prefer: c.Prefer, Schemes: c.Schemes, Uncapped: c.Uncapped, ForSession: c.ForSession, Bars: c.Bars, PerRequest: c.PerRequest}
 }
 
@@ -57,6 +57,9 @@ func (p *Picker[T]) writeName(c *Class, target policy.Target) {
 	}
 	if c.PerRequest {
 		b = append(b, '$')
+	}
+	if c.StatedOnly {
+		b = append(b, '#')
 	}
 	for i := range c.Bars {
 		b = p.appendBar(b, &c.Bars[i])

@@ -1,0 +1,79 @@
+//go:build unix
+
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/servers"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
+)
+
+// exitIn starts a proxy through which every site returns the trace of an exit, and returns its address.
+func exitIn(t *testing.T, country string, number int) string {
+	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, "ip=192.0.2.%d\nloc=%s\n", number, country)
+	}))
+	t.Cleanup(page.Close)
+
+	proxy := servers.Listen(t, servers.AnyPort)
+	servers.Proxy(t, proxy, forwardproxy.Config{Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, page.Listener.Addr().String())
+	}})
+	return proxy.Addr().String()
+}
+
+func TestObservedCountry_SelectsTheExitsOfAListThatNamesNone(t *testing.T) {
+	tier.Standard(t)
+	t.Parallel()
+	r := newJobRig(t, nil)
+	plain := writeFile(t, r.dir, "plain.txt", strings.Join([]string{exitIn(t, "DE", 1), exitIn(t, "NL", 2), exitIn(t, "DE", 3), exitIn(t, "XX", 4)}, "\n"))
+	stated := writeFile(t, r.dir, "stated.csv", fmt.Sprintf("proxy,country\n%s,us\n%s,Germany\n", exitIn(t, "DE", 5), exitIn(t, "DE", 6)))
+	single := writeFile(t, r.dir, "single.csv", fmt.Sprintf("proxy,country\n%s,us\n", exitIn(t, "DE", 7)))
+	const probe, observe = "--probe-url=http://probe.test/", "--observe-exit"
+	run := func(list, script string, flags ...string) []string {
+		return slices.Concat([]string{"run", "--proxies", list, probe}, flags, []string{"--", "sh", "-c", script})
+	}
+	// A run may begin before a slow probe has ended, so the crawl goes on until it has seen two exits.
+	const crawl = `for i in $(seq 1000); do
+		seen=$({ echo "$seen"; curl -sS -H 'Connection: close' 'http://shop.test/[1-12]'; } | grep ip= | sort -u)
+		[ $(echo "$seen" | wc -l) -ge 2 ] && break
+	done; echo "$seen"`
+
+	tests := map[string]func(*testing.T){}
+	for name, c := range map[string]struct {
+		args []string
+		code int
+		want string
+	}{
+		"German exits":    {run(plain, crawl, observe, "--attr=country=de"), 0, `^ip=192.0.2.1\nip=192.0.2.3\n[^=]*$`},
+		"another country": {run(plain, "true", observe, "--attr=country=fr"), 2, `the known countries are de, nl\n`},
+		"not observed":    {run(plain, "true", "--attr=country=de"), 2, `use --observe-exit`},
+		"stated wins":     {run(stated, "true", observe, "--attr=country=de"), 2, `the known countries are germany, us\n`},
+		"status": {
+			run(single, "epx status --check && epx get proxies", observe, "--attr=country=us"), 0,
+			`(?s)1 proxy is in another country than stated: \S+ states us and is observed in de.*OBSERVED-COUNTRY.*country=us\S* +de\n`,
+		},
+		"check": {[]string{"check", stated, probe, observe, "--timeout=1m"}, 0, `(?s)de \(listed as us\).*1 entry is in another country`},
+	} {
+		tests[name] = func(t *testing.T) {
+			cmd := r.epx(t.Context(), c.args...)
+			var notes strings.Builder
+			cmd.Stderr = &notes
+			out, _ := cmd.Output()
+			if got := string(out) + notes.String(); cmd.ProcessState.ExitCode() != c.code || !regexp.MustCompile(c.want).MatchString(got) {
+				t.Errorf("epx has ended with %v and this output, want %d and %s:\n%s", cmd.ProcessState, c.code, c.want, got)
+			}
+		}
+	}
+	together(t, tests)
+}
