@@ -39,6 +39,7 @@ type Flags struct {
 	destinations, siteCAFile string
 	gatewayArgs              []string
 	noLearning               bool
+	via                      viaFlags
 	set                      *pflag.FlagSet
 }
 
@@ -53,12 +54,14 @@ func (in *Flags) Register(cmd *cobra.Command, staysUp bool) {
 	f.BoolVar(&in.noLearning, "no-learning", false, "learn no rate, and pause or ban no exit on suspicion")
 	f.StringVar(&in.destinations, "allow-destinations", "", "comma-separated `CIDRS` of local or private addresses that clients may ask for")
 	f.StringVar(&in.siteCAFile, "site-ca-file", "", "PEM `FILE` with additional CAs for inspected sites and the probe URL")
+	in.via.register(f)
 }
 
-// RegisterSites adds only the flags about sites, for a command that has no gateway and calls ReadWithoutList.
+// RegisterSites adds only the flags about sites and --via, for a command that has no gateway and calls ReadWithoutList.
 func (in *Flags) RegisterSites(f *pflag.FlagSet) {
 	f.StringArrayVarP(&in.Files, "filename", "f", nil, "`FILE` or directory with Sites, whose rules, expected texts and total rate apply to the URL; can be repeated")
 	f.StringVar(&in.siteCAFile, "site-ca-file", "", "PEM `FILE` with certificate authorities that verify the site and the probe URL, besides the system's")
+	in.via.register(f)
 }
 
 // Given reports whether there is a list, a single proxy or a file.
@@ -73,6 +76,9 @@ func (in *Flags) CheckUnused() error {
 	}
 	if !in.Given() && in.destinations+in.siteCAFile != "" {
 		return exit.Usagef("--allow-destinations and --site-ca-file need --proxies, --proxy or -f; otherwise they are flags of the running gateway")
+	}
+	if !in.Given() && in.via.given() {
+		return exit.Usagef("--via and --via-credentials-file need --proxies, --proxy or -f; otherwise give them to epx serve")
 	}
 	if !in.Given() && in.noLearning {
 		return exit.Usagef("--no-learning needs --proxies, --proxy or -f; otherwise give it to epx serve, or set learning: Disabled in a Site")
@@ -108,6 +114,9 @@ func (in *Flags) ReadWithoutList(ctx context.Context, streams output.Streams, na
 	if read.SiteCA, err = in.readSiteCA(streams.In); err != nil {
 		return read, exit.Usagef("--site-ca-file: %w", err)
 	}
+	if read.Via, err = in.via.read(streams.In); err != nil {
+		return read, err
+	}
 	for _, path := range in.Files {
 		source, err := ReadSource(streams.In, path)
 		if err != nil {
@@ -141,13 +150,17 @@ func ReadSource(stdin io.Reader, path string) (embedded.Source, error) {
 		return source, nil
 	}
 	data, err := cmdline.ReadFile(stdin, path, manifest.MaxBytes)
-	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
-		err = pathErr.Err
-	}
 	if err != nil {
-		return embedded.Source{}, exit.Usagef("%s: %w", path, err)
+		return embedded.Source{}, exit.Usagef("%s: %w", path, withoutPath(err))
 	}
 	return embedded.Source{Path: path, Files: []embedded.File{{Path: path, Data: data}}}, nil
+}
+
+func withoutPath(err error) error {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+		return pathErr.Err
+	}
+	return err
 }
 
 // NoManifests says that a directory has no files for -f.

@@ -13,6 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/memory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/memorylimit"
 )
 
@@ -25,6 +26,8 @@ type Embedded struct {
 	Listener net.Listener
 	// SiteRoots take the place of --site-ca-file for a program that stores no files. They can be nil.
 	SiteRoots *x509.CertPool
+	// Via is as in gateway.Options. It is no argument, because the gateway of a cluster must not have it.
+	Via *upstream.Via
 	// Log gets lines of JSON. It can be nil.
 	Log   io.Writer
 	Hooks Hooks
@@ -50,6 +53,7 @@ func (e Embedded) Run(ctx context.Context) error {
 	}
 	o.gateway.Memory = memory.LimitsOf(memorylimit.Read())
 	o.gateway.SiteRoots = e.SiteRoots
+	o.gateway.Via = e.Via
 	o.gateway.ClientStopping = e.Hooks.ClientStopping
 	o.gateway.Run = e.Hooks.Run
 	o.gateway.Applied = e.Hooks.Applied

@@ -106,6 +106,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/tries"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/issuer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 )
 
 const (
@@ -115,7 +116,7 @@ const (
 	maxRecentQueries = 64
 )
 
-// Options configure a Gateway. All but TLS, SiteRoots, Destinations, Memory, CacheSize, Place, Clock, Log, IdleTime, ClientStopping, Run,
+// Options configure a Gateway. All but TLS, SiteRoots, Via, Destinations, Memory, CacheSize, Place, Clock, Log, IdleTime, ClientStopping, Run,
 // Applied and Network are required.
 type Options struct {
 	// API is the operator's URL, Token is GATEWAY_TOKEN, and TLS applies to an https URL.
@@ -123,6 +124,8 @@ type Options struct {
 	TLS        *tls.Config
 	// SiteRoots verify the sites of inspected requests. Nil means the system's.
 	SiteRoots *x509.CertPool
+	// Via is the proxy through which the other proxies are reached.
+	Via *upstream.Via
 	// Destinations has the internal addresses that clients may ask for.
 	Destinations forwardproxy.DestinationPolicy
 	// DialTimeout bounds one try to open a tunnel. A third of it bounds connecting to the proxy, and twice it all tries of a request.
@@ -215,6 +218,7 @@ func New(o Options) *Gateway {
 	g.memory = memory.NewBudget(o.Memory, g.Shared, o.Clock)
 	g.transport = transport.New(transport.Options{
 		SiteRoots: o.SiteRoots, ConnectTimeout: o.DialTimeout / 3, IdleTime: o.IdleTime, Unused: g.usage.AddUnused, Backlog: g.memory.Optional, Clock: o.Clock,
+		Via: o.Via,
 	})
 	g.pacing = pacing.New(pacing.Options{Ask: g.operator.Pace, Sites: &g.sites, Shared: g.Shared, Clock: o.Clock})
 	g.history = ownership.NewHistory()

@@ -37,29 +37,43 @@ type Dialer struct {
 	Resolver *net.Resolver
 	// Now is the time at which certificates must be valid. Nil means the real time.
 	Now func() time.Time
+	// Via, unless it is nil, carries the connections to all proxies but those on loopback.
+	Via *Via
 
 	roots Roots
 }
 
 // Dial connects to p and, for HTTPS, completes the TLS handshake. It blocks until then, the deadline, or the end of ctx. The
-// connection has no deadline. Errors: *PolicyError, *TLSError, and those of net.Dialer.
+// connection has no deadline. Errors: *PolicyError, *TLSError, *ViaError, *BehindViaError, and those of net.Dialer.
 func (d *Dialer) Dial(ctx context.Context, p *proxyspec.Proxy, deadline time.Time) (*wire.Conn, error) {
 	conn, err := d.connect(ctx, p, deadline)
 	if err != nil {
 		return nil, err
 	}
+	return d.secure(ctx, conn, p, deadline)
+}
+
+// secure adds TLS to conn if p needs that. It closes conn if it fails.
+func (d *Dialer) secure(ctx context.Context, conn net.Conn, p *proxyspec.Proxy, deadline time.Time) (*wire.Conn, error) {
 	if p.Scheme != proxyspec.HTTPS {
 		return wire.New(conn), nil
 	}
 	secure, err := d.handshake(ctx, wire.New(conn), p, deadline)
 	if err != nil {
-		_ = conn.Close()
+		wire.New(conn).Cut()
 		return nil, &TLSError{err}
 	}
 	return secure, nil
 }
 
 func (d *Dialer) connect(ctx context.Context, p *proxyspec.Proxy, deadline time.Time) (net.Conn, error) {
+	if d.Via != nil {
+		return d.connectVia(ctx, p, deadline)
+	}
+	return d.connectDirectly(ctx, p, deadline)
+}
+
+func (d *Dialer) connectDirectly(ctx context.Context, p *proxyspec.Proxy, deadline time.Time) (net.Conn, error) {
 	// Callers bound idle time themselves, and keep-alive probes cost four system calls per connection.
 	dialer := net.Dialer{KeepAlive: -1, Resolver: d.Resolver, Deadline: deadline}
 	if p.External && d.Policy != nil {

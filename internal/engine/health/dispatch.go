@@ -37,7 +37,7 @@ func (e *Engine) finishProbe(ctx context.Context, j *job, r Result, rotated bool
 		st.running = nil
 		if r.Inconclusive {
 			e.opts.Logger.V(1).Info("Probe inconclusive", "namespace", j.proxy.Key.Namespace, "proxy", j.proxy.Key.Name, "message", r.Message)
-			e.schedule(st, max(e.now(), st.began+e.delay(st)))
+			e.schedule(st, max(e.now(), st.began+e.delayAfterInconclusive(st, r)))
 		} else if e.rotate(st, j, r, rotated) {
 			if told, latencyOnly = e.record(st, r); rotated {
 				told = append(told, j.proxy.Key) // the status says which credentials the verdict is about

@@ -94,6 +94,8 @@ type Result struct {
 	TargetRefused bool
 	// AtProxy says that the proxy could not be reached or rejected the credentials, which the probe URL cannot be the cause of.
 	AtProxy bool
+	// AtVia says that ProberOptions.Via has failed. The result is then Inconclusive.
+	AtVia bool
 	// Unpaid says that the proxy has asked for payment, or that its vendor has called the account exhausted.
 	Unpaid bool
 	// Symptom is set for each failure of a Managed proxy.
@@ -113,6 +115,8 @@ type ProberOptions struct {
 	DialPolicy func(netip.Addr) error
 	// Resolver resolves the host names of endpoints. nil selects the system's resolver.
 	Resolver *net.Resolver
+	// Via is as in upstream.Dialer.
+	Via *upstream.Via
 	// Clock measures latencies. nil selects the real clock, which timeouts always use.
 	Clock clock.PassiveClock
 }
@@ -134,7 +138,7 @@ func NewProber(o ProberOptions) *TunnelProber {
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}
 	}
-	return &TunnelProber{dialer: upstream.Dialer{Policy: o.DialPolicy, Resolver: o.Resolver, Now: o.Clock.Now}, clock: o.Clock}
+	return &TunnelProber{dialer: upstream.Dialer{Policy: o.DialPolicy, Resolver: o.Resolver, Now: o.Clock.Now, Via: o.Via}, clock: o.Clock}
 }
 
 // withoutObjectAdvice is for the entry of a list, whose user has written no Proxy object.
@@ -158,6 +162,7 @@ func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 			Message:       failed.message,
 			TargetRefused: failed.targetRefused,
 			AtProxy:       failed.atProxy || failed.reason == v1alpha1.ReasonProxyAuthFailed,
+			AtVia:         failed.atVia,
 			Unpaid:        failed.unpaid,
 			Inconclusive:  failed.inconclusive,
 		}

@@ -35,6 +35,8 @@ type failure struct {
 	targetRefused bool
 	atProxy       bool
 	inconclusive  bool
+	// atVia says that the proxy in front of all proxies has failed.
+	atVia bool
 	// everyExit says that the vendor would respond in the same way for any other exit.
 	everyExit bool
 	// proxyForbids says that the proxy itself has responded with 403.
@@ -76,12 +78,19 @@ func dialFailure(parent context.Context, e fleet.Endpoint, err error) *failure {
 	var refused *upstream.PolicyError
 	var handshake *upstream.TLSError
 	var dns *net.DNSError
+	var behindVia *upstream.BehindViaError
 	switch {
 	case parent.Err() != nil:
 		return interrupted()
 	case errors.As(err, &refused):
 		f.reason, f.message = v1alpha1.ReasonProxyRefused, refused.Error()
 		return f
+	case errors.As(err, new(*upstream.ViaError)):
+		return &failure{reason: f.reason, message: err.Error(), atVia: true, inconclusive: true}
+	case errors.As(err, &behindVia) && behindVia.TimedOut:
+		return &failure{reason: v1alpha1.ReasonTimeout, message: err.Error()}
+	case errors.As(err, &behindVia):
+		return &failure{reason: f.reason, message: err.Error()}
 	case errors.As(err, &handshake):
 		return proxyTLSFailure(handshake.Err)
 	case slices.Contains([]syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}, errno.Of(err)):

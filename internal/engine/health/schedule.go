@@ -58,6 +58,16 @@ func (e *Engine) delay(st *state) time.Duration {
 	return d
 }
 
+// delayAfterInconclusive is delay, except for a proxy whose first verdict waits only for
+// ProberOptions.Via. Requests cannot use that proxy yet, and its vendor has not seen the probe.
+func (e *Engine) delayAfterInconclusive(st *state, r Result) time.Duration {
+	d := e.delay(st)
+	if !r.AtVia || st.judge.verdict.Health != fleet.HealthUnknown {
+		return d
+	}
+	return min(d, firstVerdictInterval+e.fraction(time.Duration(len(e.states))*spreadPerProxy))
+}
+
 // schedule makes the next probe of st due at the given time, in place of the one scheduled before.
 func (e *Engine) schedule(st *state, at time.Duration) {
 	st.next = at

@@ -60,6 +60,8 @@ type Inputs struct {
 	Destinations []netip.Prefix
 	// SiteCA has PEM certificates that verify inspected sites and probe URLs, in addition to the system's.
 	SiteCA []byte
+	// Via is nil unless the proxies are reached through another one.
+	Via *upstream.Via
 	// Gateway has the arguments of --gateway-arg.
 	Gateway egressgateway.Tuning
 	// NoLearning turns learning off for every host, whatever the Sites say.
@@ -146,6 +148,9 @@ func (in *Instance) start(ctx context.Context) (err error) {
 	}
 	in.stops = append(in.stops, func() { _ = clients.Close() })
 	in.Gateway = urlOf(in.o.Listen, clients.Addr())
+	if err := in.refuseLoop(ctx, clients.Addr()); err != nil {
+		return err
+	}
 	if err := in.startEngine(ctx); err != nil {
 		return err
 	}
@@ -160,7 +165,7 @@ func (in *Instance) start(ctx context.Context) (err error) {
 
 func (in *Instance) startEngine(ctx context.Context) (err error) {
 	o := &in.o
-	in.probes = newProbeLog(health.NewProber(health.ProberOptions{DialPolicy: upstream.RefuseInternal(loopback)}))
+	in.probes = newProbeLog(health.NewProber(health.ProberOptions{DialPolicy: upstream.RefuseInternal(loopback), Via: o.Via}))
 	proxies := fleet.NewStore()
 	if in.recorder, err = in.newRecorder(proxies); err != nil {
 		return err
@@ -280,6 +285,7 @@ func (in *Instance) startGateway(ctx context.Context, clients net.Listener) (err
 	}
 	gateway := egressgateway.Embedded{
 		Args: append(wiring.Args(), o.Gateway.Args...), Token: o.GatewayToken, Listener: clients, SiteRoots: roots, Log: o.GatewayLog, Hooks: o.Hooks,
+		Via: o.Via,
 	}
 	gateway.Hooks.Applied = in.delivered.record
 	in.stopGateway = in.run(ctx, gateway.Run)

@@ -43,7 +43,7 @@ func (l *probeLog) Probe(ctx context.Context, t health.Target) health.Result {
 	defer l.mu.Unlock()
 	if result.OK {
 		delete(l.failures, t.Key)
-	} else if l.failures != nil {
+	} else if l.failures != nil && !result.AtVia {
 		l.failures[t.Key] = result
 	}
 	return result

@@ -37,13 +37,14 @@ func (e *NoneWorksError) Error() string {
 		text += fmt.Sprintf("; %d of %d failed like this: %s", e.Alike, e.Proxies, e.Message)
 	}
 	if e.InheritsProxy {
-		text += "\nhttps_proxy is set, but epx does not use that variable to reach its proxies, so this host needs a direct route to them"
+		text += "\nhttps_proxy is set, but epx does not use that variable to reach its proxies, so this host needs a direct route to them; to go through that proxy, name it with --via"
 	}
 	return text
 }
 
-// AwaitProxies blocks until enough of the proxies that match selector work for a crawl to begin. Errors: ErrNoProxies, *NoCountryError,
-// *NoneWorksError, that of ctx, and one that names the spent Budget if no proxy is probed.
+// AwaitProxies blocks until enough of the proxies that match selector work for a crawl to begin.
+// Errors: ErrNoProxies, *NoCountryError, *NoneWorksError, *upstream.ViaError, that of ctx, and one
+// that names the spent Budget if no proxy is probed.
 func (in *Instance) AwaitProxies(ctx context.Context, selector map[string]string) error {
 	if !in.o.KeepFailures {
 		defer in.probes.stop()
@@ -61,7 +62,7 @@ func (in *Instance) AwaitProxies(ctx context.Context, selector map[string]string
 		case !slices.ContainsFunc(proxies, isProbed):
 			return errors.New(proxies[0].Verdict.Message)
 		case waited >= giveUpAfter:
-			return &NoneWorksError{Failures: in.probes.failuresOf(proxies), InheritsProxy: os.Getenv("https_proxy")+os.Getenv("HTTPS_PROXY") != ""}
+			return in.noneWorks(proxies)
 		case time.Since(probedAt) >= probeAgainAfter:
 			probedAt = time.Now()
 			for _, p := range proxies {
@@ -74,6 +75,14 @@ func (in *Instance) AwaitProxies(ctx context.Context, selector map[string]string
 		case <-tick:
 		}
 	}
+}
+
+func (in *Instance) noneWorks(proxies []*fleet.Proxy) error {
+	if failure := in.o.Via.Failure(); failure != nil {
+		return failure
+	}
+	inherits := in.o.Via == nil && os.Getenv("https_proxy")+os.Getenv("HTTPS_PROXY") != ""
+	return &NoneWorksError{Failures: in.probes.failuresOf(proxies), InheritsProxy: inherits}
 }
 
 // Failures describes the proxies that match selector and have failed their last probe. It needs Options.KeepFailures.

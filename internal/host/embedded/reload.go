@@ -61,6 +61,7 @@ func (in *Instance) Follow(ctx context.Context, observer Observer) {
 		}
 	}
 	in.run(ctx, func(ctx context.Context) error { return r.watchStored(ctx, given.stored) })
+	in.watchVia(ctx, func(failure string) { observer.Report("via", failure) })
 	if list := in.o.List; list != nil {
 		in.run(ctx, func(ctx context.Context) error {
 			list.Follow(ctx, in.Client, in.o.Notify, func(problem string) { observer.Report(fromList, problem) })

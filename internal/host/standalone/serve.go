@@ -12,6 +12,7 @@ import (
 	"github.com/go-logr/logr/funcr"
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server/tokenfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
@@ -64,7 +65,9 @@ func Serve(ctx context.Context, dir Dir, o Options, read ReadInputs) error {
 
 // awaitProxies blocks until a crawl can begin, or warns that no proxy works.
 func (s *supervisor) awaitProxies(ctx context.Context, instance *embedded.Instance) {
-	if err := instance.AwaitProxies(ctx, nil); err != nil && ctx.Err() == nil {
+	err := instance.AwaitProxies(ctx, nil)
+	isReported := errors.As(err, new(*upstream.ViaError)) // Follow has warned of it.
+	if err != nil && ctx.Err() == nil && !isReported {
 		s.notify(fmt.Sprintf("Warning: %v.\nThe gateway runs anyway, but delivers no page until a proxy is healthy. epx doctor names the cause.", err))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -147,12 +148,17 @@ func run(ctx context.Context, o *Options) error {
 		return err
 	}
 
-	c := newChecker(o)
+	c := newChecker(o, inputs.Via)
 	entries := newEntries(listed)
 	c.probeAll(ctx, entries)
 	c.recheck(ctx, entries)
 	if page != nil {
 		c.visitAll(ctx, entries, page)
+	}
+
+	// A failure of --via would be the cause in every row, so it gets one message and no table.
+	if i := slices.IndexFunc(entries, func(e *entry) bool { return e.probe.AtVia }); i >= 0 {
+		return exit.Unreachablef("%s", entries[i].probe.Message)
 	}
 
 	// An interrupted check still prints what it has found.

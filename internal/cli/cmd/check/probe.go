@@ -69,9 +69,9 @@ type checker struct {
 	notes       io.Writer
 }
 
-func newChecker(o *Options) *checker {
+func newChecker(o *Options, via *upstream.Via) *checker {
 	return &checker{
-		prober:      health.NewProber(health.ProberOptions{DialPolicy: upstream.RefuseInternal(loopback)}),
+		prober:      health.NewProber(health.ProberOptions{DialPolicy: upstream.RefuseInternal(loopback), Via: via}),
 		settings:    o.probe,
 		concurrency: max(1, min(o.concurrency, maxOpenFiles()-reservedFiles)),
 		notes:       o.Notes,

@@ -99,6 +99,9 @@ func (c *checker) visit(ctx context.Context, e *entry, page *sitePage, turns *ra
 	for try := 1; turns.Wait(ctx) == nil; try++ {
 		result := c.prober.Probe(ctx, target)
 		switch {
+		case result.AtVia:
+			e.probe = result
+			return visit{}
 		case result.Inconclusive:
 			return visit{}
 		case response != nil:

@@ -20,6 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/embedded"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
@@ -74,7 +75,9 @@ func (o *Options) crawl(ctx context.Context, d *summary.Document) error {
 	from := source{api: instance.Client, scope: wholeGateway{run}, advice: diagnosis.Installation{Kind: diagnosis.Run}, countProxies: countProxies}
 	stopWatching := w.start(ctx, o, in, from)
 	stopOutages := instance.ReportOutages(ctx, o.route.Attributes)
+	stopVia := instance.ReportVia(ctx)
 	err = l.start(ctx, in)
+	stopVia()
 	stopOutages()
 	stopWatching()
 	if err != nil && !exit.IsSilent(err) { // A silent error is only the command's exit code.
@@ -133,7 +136,7 @@ func explainWait(err error, r *route.Flags) error {
 	switch {
 	case lacksCountry:
 		return exit.Usagef("no proxy has the country of --attr: %s", noCountry.Hint)
-	case noneWorks && !failures.MayBeProbeURL:
+	case noneWorks && !failures.MayBeProbeURL, errors.As(err, new(*upstream.ViaError)):
 		return exit.Unreachablef("%w", err)
 	case noneWorks && failures.Reason == v1alpha1.ReasonTLSFailed:
 		return exit.Unreachablef("%w\nIf the probe URL has a certificate from a private authority, pass --site-ca-file. Otherwise choose another with --probe-url.", err)

@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -16,6 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/factory"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/output"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/route"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/host/through"
 	"github.com/egress-proxies/egress-proxies-operator/internal/input/importer"
 )
@@ -39,8 +41,8 @@ const unusedGateway = "epx: the command ended without using the gateway; if it m
 
 // start finds the gateway, and runs the command.
 func (l launch) start(ctx context.Context, in *factory.Installation) (err error) {
-	// The variable can also be left from the start of epx serve.
-	if err := os.Unsetenv(importer.EnvProxy); err != nil {
+	// The variables can also be left from the start of epx serve.
+	if err := errors.Join(os.Unsetenv(importer.EnvProxy), os.Unsetenv(upstream.EnvViaCredentials)); err != nil {
 		return err
 	}
 	if l.gateway == nil {

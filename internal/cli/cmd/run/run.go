@@ -40,7 +40,7 @@ var flagGroups = []cmdline.FlagGroup{
 	{Title: "Choice of exits", Flags: []string{"pool", "ttl", "strict", "target"}},
 	{Title: "Health checks", Flags: []string{"probe-url", "probe-interval", "observe-exit"}},
 	{Title: "Prices and limits", Flags: []string{"price-per-gb", "price-per-hour", "price-per-request", "tier", "max-concurrent-leases"}},
-	{Title: "Gateway and access", Flags: []string{"allow-destinations", "site-ca-file", "gateway-arg", "metrics-listen", "as", "inspect-allow-http"}},
+	{Title: "Gateway and access", Flags: []string{"via", "via-credentials-file", "allow-destinations", "site-ca-file", "gateway-arg", "metrics-listen", "as", "inspect-allow-http"}},
 	{Title: "Output", Flags: []string{"summary-file", "quiet", "help"}},
 }
 

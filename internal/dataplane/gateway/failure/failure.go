@@ -74,6 +74,7 @@ func IsSites(f *message.Failure) bool {
 // The responses to a request whose last try has failed.
 var (
 	UpstreamFailed  = of(http.StatusBadGateway, "upstream_failed", "the upstream proxy could not be reached or closed the connection")
+	ViaFailed       = of(http.StatusBadGateway, "upstream_failed", "the --via proxy could not be reached or rejected the login")
 	UpstreamRefused = of(http.StatusBadGateway, "upstream_refused", "the upstream proxy rejected its credentials or this destination, or it or the site asked for payment (402)")
 	UpstreamTimeout = of(http.StatusGatewayTimeout, "upstream_timeout", "the upstream proxy did not respond in time")
 	SiteUnreachable = of(http.StatusBadGateway, "destination_unavailable", "the upstream proxy cannot reach the destination")

@@ -40,6 +40,9 @@ type failedTry struct {
 func (t *failedTry) mayBeForged() bool { return t.blame == exits.BlameCertificate && t.SiteHasWorked }
 
 func (s *State) afterFailure(e *Event) Action {
+	if e.failedAtVia() {
+		return s.afterViaFailure(e)
+	}
 	if e.isVendorsLimit() && !e.wasInterrupted() {
 		return afterVendorsLimit(s, e)
 	}

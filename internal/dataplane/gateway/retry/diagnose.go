@@ -36,6 +36,8 @@ func diagnose(t *failedTry, inspected bool) (*message.Failure, exits.Blame) {
 	switch f.Cause {
 	case transport.Explained:
 		return failure.OfVendor(f.Vendor), vendorBlame[f.Vendor.Meaning]
+	case transport.ViaFailed:
+		return failure.ViaFailed, exits.BlameNobody
 	case transport.Unprocessed:
 		return message.Unprocessed, exits.BlameNobody
 	case transport.NeedsHTTP1:

@@ -67,13 +67,26 @@ func (t *failedTry) shouldHaveWorked() bool {
 	return t.JustReached || t.Listed && t.blame == exits.BlameProxy
 }
 
+// failedAtVia reports whether the proxy in front of all proxies has failed the try.
+func (e *Event) failedAtVia() bool {
+	return e.Fault.Cause == transport.ViaFailed && !e.wasInterrupted()
+}
+
+// afterViaFailure ends the round at once and blames nobody, because another exit would fail alike.
+func (s *State) afterViaFailure(e *Event) Action {
+	s.failures.last = failure.ViaFailed
+	a := s.giveUp(e, failure.ViaFailed)
+	a.Cause = failure.ViaFailed
+	return a
+}
+
 // noteOutage follows e before the other rules see it.
 func (s *State) noteOutage(e *Event) {
 	switch e.Kind {
 	case NoExit:
 	case Failed:
 		t := s.assess(e)
-		if t.stoppedAtProxy() && (t.shouldHaveWorked() || s.outage.state != noOutage) {
+		if e.failedAtVia() || t.stoppedAtProxy() && (t.shouldHaveWorked() || s.outage.state != noOutage) {
 			s.failRound()
 		}
 	default:
@@ -107,7 +120,7 @@ func (s *State) outlastsOutage(e *Event) bool {
 	if s.outage.state != roundFailed || isOverBudget || e.ClientLeft || !e.Now.Before(s.Deadline) {
 		return false
 	}
-	if e.Kind == NoExit {
+	if e.Kind == NoExit || e.failedAtVia() {
 		return true
 	}
 	t := s.assess(e)

@@ -137,3 +137,14 @@ func TestProxyOutage_ReadmitsNoVendorThatHasRefusedTheRequest(t *testing.T) {
 		t.Errorf("the next round excludes %+v, want only the vendor", excluded)
 	}
 }
+
+func TestProxyOutage_BlamesNobodyForTheViaProxy(t *testing.T) {
+	viaDown := fault(transport.ViaFailed, transport.Dialing)
+
+	checkStories(t, map[string]story{
+		"a first request waits":    {page, 1, times(2, viaDown), "retry in 250ms (nobody), retry in 500ms (nobody)"},
+		"a session keeps its exit": {bound(page, Session), 4, times(5, viaDown), "... retry in 2s (nobody)"},
+		"the wait is over":         {page, 4, []played{viaDown, viaDown.after(time.Minute)}, "... fail upstream_failed (nobody)"},
+		"a strict session fails":   {bound(page, StrictSession), 4, []played{viaDown}, "fail upstream_failed (nobody)"},
+	})
+}

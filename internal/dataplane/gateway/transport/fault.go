@@ -65,6 +65,8 @@ const (
 	NeedsHTTP1
 	// Withheld is for a request that the gateway has decided not to send. No Transport returns it.
 	Withheld
+	// ViaFailed is for a failure of the proxy in front of all proxies.
+	ViaFailed
 )
 
 // Progress says how far a request has got. Each value includes those before it.
@@ -100,6 +102,7 @@ func (a *Attempt) fault(err error) *Fault {
 	refused, isRefused := errors.AsType[*upstream.RefusedError](err)
 	_, handshake := errors.AsType[*handshakeError](err)
 	_, untrusted := errors.AsType[*sitecert.Error](err)
+	_, isVia := errors.AsType[*upstream.ViaError](err)
 	f.Vendor, _ = errors.AsType[*proxyspec.VendorError](err)
 	switch {
 	case errors.Is(err, message.ErrRequestBody):
@@ -108,6 +111,8 @@ func (a *Attempt) fault(err error) *Fault {
 		f.Cause = NeedsHTTP1
 	case errors.Is(err, http2.ErrRefused):
 		f.Cause = Unprocessed
+	case isVia:
+		f.Cause = ViaFailed
 	case f.Vendor != nil:
 		f.Cause = Explained
 	case a.lacksHTTP2(err):

@@ -40,6 +40,8 @@ var socketClock clock.RealClock
 type Options struct {
 	// SiteRoots verify sites. Nil means the system's.
 	SiteRoots *x509.CertPool
+	// Via is as in upstream.Dialer.
+	Via *upstream.Via
 	// ConnectTimeout bounds connecting to a proxy.
 	ConnectTimeout time.Duration
 	// IdleTime is how long an unused connection is kept. Zero means the default.
@@ -80,6 +82,7 @@ func New(o Options) *Transport {
 	t.fallbacks = newFallbacks(o.Clock)
 	t.versions = newSiteVersions()
 	t.dialer.Policy = func(a netip.Addr) error { return (*t.external.Load())(a) }
+	t.dialer.Via = o.Via
 	t.shared = newSharedConnections(t.idle)
 	t.browsers = &browserLimits{byKey: map[browserKey]*browserLimit{}}
 	t.spares = newSpares(o, &t.dialer)

@@ -116,7 +116,9 @@ func (r *race) finish(t *RoundTrip) {
 	var conclusion exits.Conclusion
 	switch {
 	case failed && t.Fault.Progress == transport.Dialing:
-		conclusion.Blame = exits.BlameProxy
+		if t.Fault.Cause != transport.ViaFailed {
+			conclusion.Blame = exits.BlameProxy
+		}
 		r.addLoss(Loss{Dead: t.Exit})
 	case failed, t.Stopped == Overtaken:
 		found = t.Exit.Report(&exits.Outcome{Kind: exits.Lost, Step: t.Step})

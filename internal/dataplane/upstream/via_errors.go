@@ -1,0 +1,89 @@
+package upstream
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/errno"
+)
+
+// EnvViaCredentials holds user:pass for a Via.
+const EnvViaCredentials = "EGRESS_VIA_CREDENTIALS"
+
+// The errors of this file wrap nothing, so that no caller takes a response of the Via for one of the
+// proxy behind it. Their texts are the same for the same cause.
+
+// ViaError says that a Via opens no tunnel at all, which says nothing about the proxy behind it.
+type ViaError struct{ text string }
+
+func (e *ViaError) Error() string { return e.text }
+
+// BehindViaError says that a Via works, but cannot or will not connect to one proxy.
+type BehindViaError struct {
+	// TimedOut says that the Via was still trying at the deadline.
+	TimedOut bool
+	text     string
+}
+
+func (e *BehindViaError) Error() string { return e.text }
+
+func viaFailed(via *proxyspec.Proxy, err error) error {
+	return &ViaError{fmt.Sprintf("the --via proxy %s %s", via, describeViaFailure(via, err))}
+}
+
+func describeViaFailure(via *proxyspec.Proxy, err error) string {
+	const sources = EnvViaCredentials + " or --via-credentials-file"
+	refused, isRefused := errors.AsType[*RefusedError](err)
+
+	switch {
+	case errors.Is(err, ErrAuth) && via.Username == "":
+		return "requires a login; put user:pass into " + sources
+	case errors.Is(err, ErrAuth):
+		return "rejects the login; check " + sources
+	case isRefused:
+		return fmt.Sprintf("takes no more connections (status %d)", refused.Status)
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return "has a certificate that this host does not trust for that name"
+	case errors.As(err, new(*net.DNSError)):
+		return "cannot be reached: its name cannot be resolved"
+	case wire.IsTimeout(err):
+		return "does not respond in time"
+	case errno.Of(err) != 0:
+		return "cannot be reached: " + errno.Of(err).Error()
+	}
+	return "has closed the connection, or does not speak " + via.Scheme
+}
+
+// tunnelFailed decides whether err, the result of asking via for a tunnel to p, is about via or p.
+func tunnelFailed(via, p *proxyspec.Proxy, err error) error {
+	refused, isRefused := errors.AsType[*RefusedError](err)
+	behind := &BehindViaError{TimedOut: wire.IsTimeout(err)}
+
+	var cause string
+	switch {
+	case isRefused && refused.Status == http.StatusUnauthorized: // Tinyproxy sends it in place of 407.
+		return viaFailed(via, ErrAuth)
+	case isRefused && refused.Busy:
+		return viaFailed(via, err)
+	case isRefused && refused.Reply != "":
+		cause = refused.Reply
+	case isRefused && refused.Status == http.StatusForbidden:
+		cause = fmt.Sprintf("status 403; it must allow CONNECT to port %d, and Squid by default allows only 443", p.Port)
+	case isRefused:
+		cause = fmt.Sprint("status ", refused.Status)
+	case behind.TimedOut:
+		cause = "timed out"
+	case via.Scheme == proxyspec.SOCKS5: // ssh -D sends no reply if it cannot connect.
+		cause = "connection closed"
+	default:
+		return viaFailed(via, err)
+	}
+
+	behind.text = fmt.Sprintf("the --via proxy %s does not connect to %s: %s", via, p.Address(), cause)
+	return behind
+}
