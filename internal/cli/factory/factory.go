@@ -68,7 +68,7 @@ func (f *Factory) Close() {
 func (f *Factory) RegisterFlags(root *cobra.Command) {
 	flags, g := root.PersistentFlags(), &f.flags
 	flags.StringVar(&g.dataDir, "data-dir", "", "data `DIRECTORY` of epx serve or epx up (default $EPX_DATA_DIR or ~/.local/share/epx)")
-	flags.StringVar(&g.apiURL, "api", "", "`URL` of the operator's API, which takes $DISCOVERY_TOKEN (default $EGRESS_API, else a running epx serve or epx up, else the kubeconfig)")
+	flags.StringVar(&g.apiURL, "api", "", "`URL` of the operator's API, which takes $DISCOVERY_TOKEN; without one, epx uses a running epx serve or epx up, or else the kubeconfig (default $EGRESS_API)")
 	flags.StringVar(&g.kubeconfig, "kubeconfig", "", "use the cluster of this kubeconfig `FILE`, even if epx up is running")
 	flags.StringVar(&g.context, "context", "", "use the cluster of this kubeconfig `CONTEXT`, even if epx up is running")
 	flags.StringVarP(&g.namespace, "namespace", "n", "", "`NAMESPACE` of pools and proxies (default: the context's for changes, and all for lists)")
