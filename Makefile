@@ -334,9 +334,13 @@ test-mirror: ## Test mirror with real clients (needs hack/install mirror).
 bench: controlplane ## Measure leases, probes, usage reports and startup.
 	GOGC=100 $(GO) run ./hack/bench
 
-# This needs hack/install bench.
+.PHONY: bench-growth
+bench-growth: ## Measure the gateway with long lists; ROW=a,b selects rows.
+	$(GO) run ./hack/bench/growth -row '$(ROW)' $(GROWTHFLAGS)
+
+# This needs hack/install bench. Without GATEWAYFLAGS, it includes the rows of bench-growth.
 .PHONY: bench-gateway
-bench-gateway: ## Compare CPU time and memory with Squid, HAProxy and mitmproxy.
+bench-gateway: $(if $(GATEWAYFLAGS),,bench-growth) ## Compare CPU time and memory with Squid, HAProxy and mitmproxy.
 	tools=$$(hack/python-env mitmproxy); GOGC=100 $(GO) run ./hack/bench/gateway -mitmdump "$${tools:+$$tools/bin/}mitmdump" $(GATEWAYFLAGS)
 
 # The rows whose names begin with "flaky", and those of the family "crawlers", have their own program, which needs no control plane.

@@ -1,0 +1,54 @@
+// Command growth measures how the CPU time of epx run grows with its proxies, its sites and its
+// waiting requests. It prints each figure as `bench <name> <value>` and exits with 1 if a bound is
+// missed. It needs Linux, and 16,000 open files.
+//
+// This process generates the load, and one listener in it plays every proxy and site. Requests are
+// inspected, and use plain HTTP so that handshakes do not hide the cost of choosing an exit.
+package main
+
+import (
+	"context"
+	"flag"
+	"os"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+)
+
+var (
+	rowNames = flag.String("row", "", "measure only the rows with these `names`, separated by commas")
+	profiles = flag.String("profile", "", "write a CPU profile of each measurement into this `directory`, which distorts the figures")
+)
+
+// row is a part of the benchmark that can run alone.
+type row struct {
+	name    string
+	measure func(context.Context, harness.Figures) error
+	figures []harness.Figure
+}
+
+func main() {
+	if len(os.Args) > 1 && os.Args[1] == "run" {
+		os.Exit(runEpx())
+	}
+	flag.Parse()
+	harness.Main(run)
+}
+
+func run(ctx context.Context) error {
+	all := []row{proxiesRow(), sitesRow(), statedPauseRow(), pacedRow(), pausedRow(), unreachedRateRow(), startRow()}
+	rows, err := harness.SelectRows(all, func(r row) string { return r.name }, "growth", *rowNames)
+	if err != nil {
+		return err
+	}
+
+	f := harness.Figures{}
+	var wanted []harness.Figure
+	for _, r := range rows {
+		harness.Note("row %s", r.name)
+		if err := r.measure(ctx, f); err != nil { // the figures of the row then count as missed
+			harness.Note("row %s has failed: %v", r.name, err)
+		}
+		wanted = append(wanted, r.figures...)
+	}
+	return f.Report(wanted...)
+}
