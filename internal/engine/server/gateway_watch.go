@@ -1,6 +1,7 @@
 package server
 
 import (
+	"io"
 	"net/http"
 	"reflect"
 	"time"
@@ -19,8 +20,8 @@ import (
 )
 
 const (
-	// updateTime is how long a gateway may take to receive one update.
-	updateTime = 10 * time.Second
+	// writeTime is how long a gateway may take to receive one part of an update. A whole snapshot can take longer.
+	writeTime = 10 * time.Second
 	// cutOffWatch is how long a watch lasts while the leader is cut off. The next one goes through the Service, and so finds a successor.
 	cutOffWatch = 15 * time.Second
 )
@@ -39,7 +40,8 @@ func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
 	defer disconnect()
 	queries := g.recent.subscribe(gateway)
 	defer g.recent.unsubscribe(gateway, queries)
-	control, encoder := http.NewResponseController(x), jsontext.NewEncoder(x)
+	control := http.NewResponseController(x)
+	encoder := jsontext.NewEncoder(timedWriter{x, control})
 	_ = control.SetReadDeadline(time.Time{}) // it would end the stream
 	x.isJSON()
 	heartbeat := time.NewTicker(gatewayapi.Heartbeat)
@@ -80,7 +82,6 @@ func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
 			sentBudgets = budgets
 		}
 		update.Reconnect = g.o.isCutOff() && g.o.Clock.Since(began) >= cutOffWatch
-		_ = control.SetWriteDeadline(time.Now().Add(updateTime))
 		if json.MarshalEncode(encoder, update) != nil || control.Flush() != nil || update.Reconnect {
 			return
 		}
@@ -104,6 +105,17 @@ func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
 			return
 		}
 	}
+}
+
+// timedWriter gives each write its own deadline.
+type timedWriter struct {
+	io.Writer
+	control *http.ResponseController
+}
+
+func (w timedWriter) Write(p []byte) (int, error) {
+	_ = w.control.SetWriteDeadline(time.Now().Add(writeTime))
+	return w.Writer.Write(p)
 }
 
 func (g *gatewayProtocol) update(changes lease.Changes) *gatewayapi.Update {

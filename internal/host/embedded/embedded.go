@@ -41,6 +41,8 @@ import (
 const (
 	// startTimeout bounds the loading of the stores and the first contact of the gateway, which are polled at startPoll.
 	startTimeout, startPoll = time.Minute, 2 * time.Millisecond
+	// startTimePerProxy is added to startTimeout. It is about 100 times what an idle machine needs.
+	startTimePerProxy = 5 * time.Millisecond
 	// gcPercent is the default of GOGC. With a long list, Go's 100 would leave as much room for garbage as the fleet takes.
 	gcPercent = 60
 	// The origins of Proxies.
@@ -111,6 +113,7 @@ type Instance struct {
 	Client       *client.Client
 
 	o        Options
+	fleet    *fleet.Store
 	engine   *engine.Engine
 	loader   *engine.Loader
 	probes   *probeLog
@@ -129,7 +132,8 @@ func Start(ctx context.Context, o Options) (*Instance, error) {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(gcPercent)
 	}
-	in := &Instance{o: o, failure: make(chan error, 1)}
+	in := &Instance{o: o, fleet: fleet.NewStore(), failure: make(chan error, 1)}
+	defer reportProgress(in.fleet, o.Notify)()
 	if err := in.start(ctx); err != nil {
 		in.Stop()
 		return nil, err
@@ -166,12 +170,11 @@ func (in *Instance) start(ctx context.Context) (err error) {
 func (in *Instance) startEngine(ctx context.Context) (err error) {
 	o := &in.o
 	in.probes = newProbeLog(health.NewProber(health.ProberOptions{DialPolicy: upstream.RefuseInternal(loopback), Via: o.Via}))
-	proxies := fleet.NewStore()
-	if in.recorder, err = in.newRecorder(proxies); err != nil {
+	if in.recorder, err = in.newRecorder(in.fleet); err != nil {
 		return err
 	}
 	in.engine, err = engine.New(engine.Options{
-		Fleet: proxies, Clock: clock.RealClock{}, Log: o.Log, UsageStore: o.UsageStore,
+		Fleet: in.fleet, Clock: clock.RealClock{}, Log: o.Log, UsageStore: o.UsageStore,
 		Lease: lease.Options{Store: o.LeaseStore, StoreSecret: o.StoreSecret}, Health: health.Options{Prober: in.probes, Metrics: in.recorder},
 	})
 	if err != nil {
@@ -322,7 +325,8 @@ func (in *Instance) run(ctx context.Context, part func(context.Context) error) (
 
 // await polls until ready is true, or a part has failed.
 func (in *Instance) await(ctx context.Context, what string, ready func(context.Context) bool) error {
-	err := wait.PollUntilContextTimeout(ctx, startPoll, startTimeout, true, func(ctx context.Context) (bool, error) {
+	timeout := startTimeout + (time.Duration(in.fleet.Len()) * startTimePerProxy).Truncate(time.Second)
+	err := wait.PollUntilContextTimeout(ctx, startPoll, timeout, true, func(ctx context.Context) (bool, error) {
 		select {
 		case err := <-in.failure:
 			return false, err
@@ -331,7 +335,7 @@ func (in *Instance) await(ctx context.Context, what string, ready func(context.C
 		}
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("%s has taken more than %s", what, startTimeout)
+		return fmt.Errorf("%s has taken more than %s", what, timeout)
 	}
 	return err
 }

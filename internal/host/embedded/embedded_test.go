@@ -29,7 +29,7 @@ func (slowStore) Close() error                             { return nil }
 func TestStart_ProbesWaitForTheSpendingUnlessItsStoreFails(t *testing.T) {
 	for _, failure := range []error{nil, errors.New("the disk has failed")} {
 		synctest.Test(t, func(t *testing.T) {
-			in, loads := &Instance{o: Options{Inputs: Inputs{Objects: &Objects{}}}}, 0
+			in, loads := &Instance{o: Options{Inputs: Inputs{Objects: &Objects{}}}, fleet: fleet.NewStore()}, 0
 			in.o.UsageStore = slowStore{func() error {
 				loads++
 				synctest.Wait()

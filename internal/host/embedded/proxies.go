@@ -18,7 +18,8 @@ const (
 	settleForOne, giveUpAfter = 3 * time.Second, 20 * time.Second
 	// probeAgainAfter repeats the probes while none has passed, because their interval can be longer than the whole wait.
 	probeAgainAfter = 5 * time.Second
-	proxiesPoll     = 10 * time.Millisecond
+	// Each poll goes through all proxies, so a long list is polled less often.
+	proxiesPoll, pollTimePerProxy = 10 * time.Millisecond, 5 * time.Microsecond
 )
 
 // ErrNoProxies says that there is no proxy to wait for.
@@ -51,7 +52,7 @@ func (in *Instance) AwaitProxies(ctx context.Context, selector map[string]string
 	}
 	began := time.Now()
 	probedAt := began
-	for tick := time.Tick(proxiesPoll); ; {
+	for tick := time.Tick(max(proxiesPoll, time.Duration(in.engine.Fleet.Len())*pollTimePerProxy)); ; {
 		waited := time.Since(began)
 		proxies, ready := in.awaited(selector, waited)
 		switch {

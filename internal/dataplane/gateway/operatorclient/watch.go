@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -18,6 +19,9 @@ import (
 const (
 	// watchTimeout is how long a watch may be silent.
 	watchTimeout = 5 * gatewayapi.Heartbeat
+	// maxSnapshotTimeout bounds the silence before the end of a snapshot. That time doubles whenever it
+	// was too short, because a slow operator would otherwise begin its snapshot again and again.
+	maxSnapshotTimeout = 16 * watchTimeout
 	// maxReconnectDelay is short because a new leader acknowledges bans without waiting for gateways that it does not know yet.
 	firstReconnectDelay, maxReconnectDelay = 50 * time.Millisecond, 400 * time.Millisecond
 )
@@ -30,10 +34,10 @@ var (
 // Follow keeps a watch open until ctx ends. It passes each update to apply, and calls lost whenever a watch has ended or could not begin.
 func (c *Client) Follow(ctx context.Context, apply func(u *gatewayapi.Update, snapshot bool), lost func()) {
 	logged := ""
-	wasSilent := false
+	wasSilent, snapshotTimeout := false, watchTimeout
 	epoch := "" // that of the operator to which the gateway is connected
 	for delay := firstReconnectDelay; ; delay = min(2*delay, maxReconnectDelay) {
-		err := c.watch(ctx, wasSilent, func(u *gatewayapi.Update, snapshot bool) {
+		err := c.watch(ctx, wasSilent, snapshotTimeout, func(u *gatewayapi.Update, snapshot bool) {
 			apply(u, snapshot)
 			if snapshot {
 				if u.Epoch != epoch {
@@ -41,12 +45,16 @@ func (c *Client) Follow(ctx context.Context, apply func(u *gatewayapi.Update, sn
 				}
 				epoch = u.Epoch
 				logged = ""
+				snapshotTimeout = watchTimeout
 				delay = firstReconnectDelay
 			}
 		})
 		if errors.Is(err, errReconnect) {
 			c.Close() // the Service may lead to another replica by now
 			continue
+		}
+		if epoch == "" && errors.Is(err, errSilent) {
+			snapshotTimeout = min(2*snapshotTimeout, maxSnapshotTimeout)
 		}
 		epoch = ""
 		lost()
@@ -73,10 +81,10 @@ func (c *Client) Follow(ctx context.Context, apply func(u *gatewayapi.Update, sn
 }
 
 // watch passes updates to apply until the stream fails or ctx ends. wasSilent says that the last watch has timed out.
-func (c *Client) watch(ctx context.Context, wasSilent bool, apply func(u *gatewayapi.Update, snapshot bool)) error {
+func (c *Client) watch(ctx context.Context, wasSilent bool, snapshotTimeout time.Duration, apply func(u *gatewayapi.Update, snapshot bool)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silence := time.AfterFunc(watchTimeout, func() { cancel(errSilent) }) //nolint:forbidigo // a network timeout, like those of the transport
+	silence := time.AfterFunc(snapshotTimeout, func() { cancel(errSilent) }) //nolint:forbidigo // a network timeout, like those of the transport
 	defer silence.Stop()
 	stopLooking := func() {}
 	if wasSilent {
@@ -88,17 +96,33 @@ func (c *Client) watch(ctx context.Context, wasSilent bool, apply func(u *gatewa
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	defer func() { _ = body.Close() }()
-	decoder := jsontext.NewDecoder(body)
+
+	stream := &timedReader{Reader: body, silence: silence, timeout: snapshotTimeout}
+	decoder := jsontext.NewDecoder(stream)
 	for snapshot := true; ; snapshot = false {
 		var u gatewayapi.Update
 		if err := json.UnmarshalDecode(decoder, &u); err != nil || u.Epoch == "" || snapshot && u.Settings == nil {
 			// The decoder's error can quote a password.
 			return errors.Join(errors.New("the stream of updates ended or is not valid"), context.Cause(ctx))
 		}
-		silence.Reset(watchTimeout)
+		stream.timeout = watchTimeout
 		apply(&u, snapshot)
 		if u.Reconnect {
 			return errReconnect
 		}
 	}
+}
+
+// timedReader runs the timer silence only while it waits for data, so that the time to receive and
+// apply a long update does not count.
+type timedReader struct {
+	io.Reader
+	silence *time.Timer
+	timeout time.Duration
+}
+
+func (r *timedReader) Read(p []byte) (int, error) {
+	r.silence.Reset(r.timeout)
+	defer r.silence.Stop()
+	return r.Reader.Read(p)
 }

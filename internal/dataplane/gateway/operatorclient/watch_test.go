@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -52,5 +53,55 @@ func TestFollow_FindsTheSuccessorOfASilentLeaderWithinASecond(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// slowOperator responds to pings at once. Before its snapshot, it sends a space after each of these delays.
+type slowOperator []time.Duration
+
+func (delays slowOperator) RoundTrip(r *http.Request) (*http.Response, error) {
+	var body io.Reader = http.NoBody
+	if r.URL.Path == gatewayapi.WatchPath {
+		body = io.MultiReader(&slowSpaces{r.Context(), delays}, strings.NewReader(`{"epoch":"1","settings":{}}`))
+	}
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(body)}, nil
+}
+
+type slowSpaces struct {
+	ctx    context.Context
+	delays []time.Duration
+}
+
+func (s *slowSpaces) Read(p []byte) (int, error) {
+	if len(s.delays) == 0 {
+		return 0, io.EOF
+	}
+	select {
+	case <-time.After(s.delays[0]):
+		s.delays = s.delays[1:]
+		return copy(p, " "), nil
+	case <-s.ctx.Done():
+		return 0, s.ctx.Err()
+	}
+}
+
+func TestFollow_GetsTheSnapshotOfASlowOperator(t *testing.T) {
+	for name, c := range map[string]struct {
+		delays []time.Duration
+		within time.Duration
+	}{
+		"that keeps sending":    {slices.Repeat([]time.Duration{time.Second}, 100), 101 * time.Second},
+		"that is slow to begin": {[]time.Duration{15 * time.Second}, time.Minute},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), c.within)
+			defer cancel()
+			isConnected := false
+			client := operatorclient.New(operatorclient.Options{API: "http://operator.test", Transport: slowOperator(c.delays), Clock: clock.RealClock{}})
+			client.Follow(ctx, func(*gatewayapi.Update, bool) { isConnected = true }, func() {})
+			if !isConnected {
+				t.Errorf("the gateway has no snapshot of an operator %s", name)
+			}
+		})
 	}
 }
