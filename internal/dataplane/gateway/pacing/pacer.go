@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// askGap is the least time between two rounds, and askPeriod the least between two about the same lines.
+	// askGap is the least time between two rounds, and askPeriod the least between two about a line that lacks turns.
 	askGap, askPeriod = 5 * time.Millisecond, 50 * time.Millisecond
 	// retryTime bounds how long a failed call is repeated. It is half of a tunnel's default wait.
 	retryTime = 5 * time.Second
@@ -237,6 +237,10 @@ func (p *pacer) settle(r *round, turns []gatewayapi.SiteTurns) {
 		for j, ln := range r.lines[i] {
 			q.sites.serve(ln, granted.Lines[j].Turns, granted.Learned, now)
 			if ln.tickets.Len() == 0 {
+				continue
+			}
+			if len(granted.Lines[j].Turns) >= min(r.request.Sites[i].Lines[j].Waiting, gatewayapi.MaxTurns) {
+				soonest = 0 // the operator was not asked about the remaining requests, and may have turns for them
 				continue
 			}
 			next := granted.Lines[j].Next.Duration()

@@ -127,3 +127,37 @@ func TestGatewaysKeepTheRateIfAllCallsFail(t *testing.T) {
 		}
 	}
 }
+
+func TestARateThatIsNotReachedCostsLittleTime(t *testing.T) {
+	const callTime, pageTime, askGap = time.Millisecond, 100 * time.Millisecond, 5 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		var operator pace.Scheduler
+		ask := func(_ context.Context, r *gatewayapi.PaceRequest) ([]gatewayapi.SiteTurns, error) {
+			<-time.After(callTime) // further requests arrive meanwhile
+			return []gatewayapi.SiteTurns{operator.Grant(pace.Caller{}, &r.Sites[0], time.Now())}, nil
+		}
+		q := pacing.New(pacing.Options{Ask: ask, Sites: &site.Holder{}, Shared: func() bool { return false }, Clock: clock.RealClock{}})
+		q.SetConnected(true)
+		go q.Run(t.Context())
+
+		var clients sync.WaitGroup
+		for i := range 30 {
+			clients.Go(func() {
+				for range 20 {
+					<-time.After(pageTime + time.Duration(i)*700*time.Microsecond)
+					began := time.Now()
+					turn := q.Await(t.Context(), &pacing.Request{
+						Host: "shop.test", Rate: site.Rate{Count: 5000, Seconds: 1}, Arrived: began, Deadline: began.Add(time.Minute),
+						Offer: func(int) ([]pacing.Exit, bool) { return []pacing.Exit{{ID: "exit"}}, false },
+					}, func() bool { return false })
+					// A request can arrive during one call, and the turns of the next are spread by the rate.
+					if waited := time.Since(began); turn.Result != pacing.Granted || waited > 2*(askGap+callTime) {
+						t.Errorf("a request got the result %d after %s", turn.Result, waited)
+						return
+					}
+				}
+			})
+		}
+		clients.Wait()
+	})
+}
