@@ -288,14 +288,34 @@ func isAlert(data []byte) bool {
 }
 
 func (c *Conn) peerLeft(hasLeft func(fd uintptr) bool) bool {
-	tcp, ok := c.socket().(*net.TCPConn)
-	if !ok {
-		return false
+	raw := c.raw
+	if raw == nil {
+		tcp, ok := c.socket().(*net.TCPConn)
+		if !ok {
+			return false
+		}
+		raw, _ = tcp.SyscallConn() // it fails only for a nil connection
 	}
-	raw, err := tcp.SyscallConn()
-	closed := false
-	return err != nil || raw.Control(func(fd uintptr) { closed = hasLeft(fd) }) != nil || closed
+
+	test, _ := socketTests.Get().(*socketTest)
+	defer socketTests.Put(test)
+	test.hasLeft = hasLeft
+	return raw.Control(test.run) != nil || test.result
 }
+
+// socketTest is a callback of syscall.RawConn with its result. It is reused, because the client of
+// each waiting request is tested four times a second.
+type socketTest struct {
+	hasLeft func(fd uintptr) bool
+	run     func(fd uintptr)
+	result  bool
+}
+
+var socketTests = sync.Pool{New: func() any {
+	t := &socketTest{}
+	t.run = func(fd uintptr) { t.result = t.hasLeft(fd) }
+	return t
+}}
 
 // Deadline returns the deadline of a socket after d. It is in real time, because the kernel knows no injected clock.
 func Deadline(d time.Duration) time.Time { return time.Now().Add(d) }

@@ -121,7 +121,8 @@ func (t *Try) beginTest() bool {
 	}
 	t.admission.isTrial = standing.Trial
 	if standing.Test || standing.Trial {
-		mayBuy := standing.Trial && e.Replaceable && !t.search.chooser.at(now).takeSurvey(policy.AllTiers).groupLeft
+		c := &t.search.chooser
+		mayBuy := standing.Trial && e.Replaceable && !c.at(now).takeSurvey(policy.AllTiers, c.need.Exclusions).groupLeft
 		m.record(t, blocks.Sending{Exit: e, MayBuy: mayBuy}, now)
 	}
 	return true

@@ -32,6 +32,8 @@ type choice struct {
 	call     *leaseCall
 	// forCheck says that the wait is for a control request.
 	forCheck bool
+	// sleeps says that the request sleeps in a waitQueue, and that changed delivers when it becomes active.
+	sleeps bool
 }
 
 // cause says what the request waits for, if the choice is to wait or to ask.

@@ -18,6 +18,9 @@
 //  3. If the site holds exits back, a survey of them (survey.go) says what to wait for (held_back.go).
 //  4. Otherwise the operator is asked for a lease (ask.go), so that all replicas agree on sessions and caps.
 //
+// Shortlists (shortlists.go) keep a search short where many exits are held back, and only the first
+// requests of a wait queue (wait_queues.go) search at all.
+//
 // A request for a paced site is then queued (turn.go). usable.go puts the same questions for epx and the console.
 //
 // Only the methods of Manager, Search, Try, SecondTries and Check take the mutex. All other types expect it to be held.

@@ -67,6 +67,8 @@ type candidates struct {
 	cooldowns inventory.HostCooldowns
 	// hindered says that the request has met an exit that is held back. Until then, it needs no survey.
 	hindered bool
+	// sharesSurvey says that the last survey of the request also holds for similar requests.
+	sharesSurvey bool
 }
 
 func (c *candidates) setNeed(need *Need) {
@@ -82,6 +84,7 @@ func (c *candidates) setNeed(need *Need) {
 // at must be called each time that the mutex has been taken.
 func (c *candidates) at(now time.Time) *candidates {
 	c.now = now
+	c.sharesSurvey = false
 	c.cooldowns = c.m.view.CooldownsFor(c.client, c.request.Host)
 	return c
 }

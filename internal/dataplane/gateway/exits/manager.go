@@ -58,18 +58,20 @@ type Options struct {
 type Manager struct {
 	o       Options
 	started time.Time
+	poller  *timing.Poller
 
 	mu        sync.Mutex
 	inventory *inventory.Inventory
 	// view is that of the inventory.
-	view     *inventory.View
-	evidence *evidence.Store
-	tries    openTries
-	silent   silentTries
-	waiting  waitingRequests
-	surveys  surveyCache
-	demand   tierDemand
-	acks     acknowledgements
+	view       *inventory.View
+	evidence   *evidence.Store
+	tries      openTries
+	silent     silentTries
+	waiting    waitingRequests
+	surveys    surveyCache
+	shortlists shortlists
+	demand     tierDemand
+	acks       acknowledgements
 	// lastResorts is for the sites that refuse every exit.
 	lastResorts    lastResorts
 	queuedControls queuedControls
@@ -83,6 +85,7 @@ type Manager struct {
 // New returns a Manager that has no exit until it gets a snapshot.
 func New(o Options) *Manager {
 	m := &Manager{o: o, started: o.Clock.Now(), tries: openTries{}, silent: silentTries{}, waiting: newWaitingRequests()}
+	m.poller = timing.NewPoller(o.Clock)
 	m.queuedControls = queuedControls{}
 	m.demand.byKey = map[demandKey]*demand{}
 	m.evidence = evidence.New(evidence.Options{

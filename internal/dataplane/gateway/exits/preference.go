@@ -3,6 +3,7 @@ package exits
 import (
 	"slices"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/inventory"
@@ -16,16 +17,15 @@ func (c *candidates) isSecondChoice(p *inventory.Proxy) bool {
 	return c.isDistrusted(p) || c.isRisky(c.standing(anyExitOf(p))) || isPausedByVendor(c, p)
 }
 
-// isSecondChoiceInQueue is isSecondChoice at a paced site. The exits that have worked may have no turn for long, so the first retries of
+// isRiskyFor is isRisky, but relaxes it at a paced site. The exits that have worked may have no turn for long, so the first retries of
 // a request may also take an untried exit. If the queue lacks exits, a first try may also end a rest early.
-func (c *candidates) isSecondChoiceInQueue(p *inventory.Proxy, lacksExits bool) bool {
-	standing := c.standing(anyExitOf(p))
-	if lacksExits && standing.HasRested && len(c.need.Rejections) == 0 {
+func (c *candidates) isRiskyFor(use searchUse, standing blocks.Availability) bool {
+	if use == forQueueThatLacksExits && standing.HasRested && len(c.need.Rejections) == 0 {
 		standing.Rests = false
 	}
 
-	isWorthATry := standing.Untried && len(c.need.Rejections) < site.DefaultMaxTries-1
-	return c.isDistrusted(p) || c.isRisky(standing) && !isWorthATry
+	isWorthATry := use != forTry && standing.Untried && len(c.need.Rejections) < site.DefaultMaxTries-1
+	return c.isRisky(standing) && !isWorthATry
 }
 
 // isDistrusted reports whether p has forged a certificate, or has been slow or has failed for this request.
@@ -50,7 +50,7 @@ func (c *candidates) isAvoided(p *inventory.Proxy) bool {
 }
 
 // pickIn returns the best proxy of one tier for which suits is true, or nil.
-func (c *candidates) pickIn(proxies *inventory.TierList, suits proxyTest) *inventory.Proxy {
+func (c *candidates) pickIn(tier policy.Tier, proxies *inventory.TierList, suits proxyTest) *inventory.Proxy {
 	passedOver := false
 	preferred := func(p *inventory.Proxy) bool {
 		if !suits(p) {
@@ -60,10 +60,11 @@ func (c *candidates) pickIn(proxies *inventory.TierList, suits proxyTest) *inven
 		passedOver = passedOver || isSecond
 		return !isSecond
 	}
-	p := proxies.Pick(c.request.Host, c.now, preferred)
+	search := c.searchIn(tier, forTry)
+	p := search.pick(proxies, preferred)
 	switch {
 	case p != nil:
-		return c.passOverSlow(c.preferConnected(p, preferred), proxies, preferred)
+		return c.passOverSlow(c.preferConnected(p, preferred), &search, proxies, preferred)
 	case passedOver:
 		return proxies.Pick(c.request.Host, c.now, suits)
 	}
@@ -83,7 +84,7 @@ func (c *candidates) preferConnected(least *inventory.Proxy, suits proxyTest) *i
 }
 
 // passOverSlow returns the least loaded proxy of ordinary speed in place of a slow proxy, unless it is as much busier as it is faster.
-func (c *candidates) passOverSlow(least *inventory.Proxy, proxies *inventory.TierList, suits proxyTest) *inventory.Proxy {
+func (c *candidates) passOverSlow(least *inventory.Proxy, search *tierSearch, proxies *inventory.TierList, suits proxyTest) *inventory.Proxy {
 	if !c.inspected() {
 		return least
 	}
@@ -94,7 +95,7 @@ func (c *candidates) passOverSlow(least *inventory.Proxy, proxies *inventory.Tie
 	chosen := least
 	if slowness := speeds.Slowness(least.Spec.ID, c.now); slowness > 0 {
 		least.GiveWay() // the slow proxies take turns too
-		ordinary := proxies.Pick(c.request.Host, c.now, func(p *inventory.Proxy) bool { return speeds.Slowness(p.Spec.ID, c.now) == 0 && suits(p) })
+		ordinary := search.pick(proxies, func(p *inventory.Proxy) bool { return speeds.Slowness(p.Spec.ID, c.now) == 0 && suits(p) })
 		if ordinary != nil && !c.isAvoided(ordinary) && float64(ordinary.Load()) < slowness*float64(least.Load()+1) {
 			chosen = ordinary
 		}

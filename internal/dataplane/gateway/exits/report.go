@@ -101,6 +101,7 @@ func (m *Manager) Sweep() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.o.Clock.Now()
+	m.shortlists = shortlists{}
 	m.evidence.Sweep(now)
 	m.inventory.Vendor.Sweep(now)
 	m.inventory.Leases.Sweep(now)

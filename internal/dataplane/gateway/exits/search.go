@@ -93,7 +93,7 @@ func (s *Search) choose(ctx context.Context) (*Try, *Refusal) {
 		if next.action == ask {
 			next = s.ask(ctx, next.call)
 		}
-		if next.action == wait && timing.Wait(ctx, s.m.o.Clock, next.changed, c.deadline.Add(next.overtime)) && s.keepsWaiting() {
+		if next.action == wait && s.await(ctx, &next) && s.keepsWaiting() {
 			continue
 		}
 		if r := next.refusal; r != nil && r.Reason == NothingFree && r.Advice == NoAdvice {
@@ -101,6 +101,15 @@ func (s *Search) choose(ctx context.Context) (*Try, *Refusal) {
 		}
 		return next.try, next.refusal
 	}
+}
+
+// await reports whether the request should choose again.
+func (s *Search) await(ctx context.Context, next *choice) bool {
+	until := s.chooser.deadline.Add(next.overtime)
+	if next.sleeps {
+		return s.sleep(ctx, next.changed, until)
+	}
+	return timing.Wait(ctx, s.m.o.Clock, next.changed, until)
 }
 
 func (s *Search) decide() choice {
@@ -116,7 +125,29 @@ func (s *Search) decide() choice {
 	if next.action == wait || next.action == ask && next.call.Request.Wait > 0 {
 		s.m.waiting.add(s, next.cause(), c.now)
 	}
+	s.enqueueLocked(&next)
 	return next
+}
+
+// enqueueLocked keeps the request in the waitQueue that suits next, and lets it sleep if enough
+// others wait for the same change.
+func (s *Search) enqueueLocked(next *choice) {
+	w, entry := &s.m.waiting, &s.waiting.entry
+	if next.action != wait || next.changed != w.changed {
+		w.queues.leave(entry)
+		return
+	}
+	key, isCommon := s.chooser.waitKey(next.cause())
+	if !isCommon {
+		w.queues.leave(entry)
+		return
+	}
+
+	w.queues.join(entry, key)
+	if entry.isSleeping() {
+		next.sleeps = true
+		next.changed = entry.activated
+	}
 }
 
 // countURLLocked tells package breadth of a client's inspected request, once.

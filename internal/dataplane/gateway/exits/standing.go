@@ -54,8 +54,6 @@ func (c *candidates) siteStanding(e inventory.Exit) blocks.Availability {
 	}
 	standing, bestEffort := known.Availability(described, c.now).For(c.client.Principal), c.request.Page.BestEffort
 	hasNoOther := c.inStrictSession() || bestEffort && c.inSession()
-	// A control must show that the site works, and the rejection of a second try would not count.
-	needsWorkingExit := c.request.isControl() || len(c.beside) > 0
 	switch test := c.scopeTest(e, standing); {
 	case hasNoOther && isRefused(standing), bestEffort && standing.Access == blocks.AwaitsControl:
 		return blocks.Availability{}
@@ -67,11 +65,15 @@ func (c *candidates) siteStanding(e inventory.Exit) blocks.Availability {
 		standing.Access = blocks.Excluded
 	case standing.Access == blocks.Open && e.Vendor == nil && !bestEffort && !p.Record.HasRoom(p.Load(), c.now):
 		standing.Access = blocks.AwaitsControl
-	case needsWorkingExit && (standing.Test || standing.Trial || standing.Unusable):
+	case c.needsWorkingExit() && (standing.Test || standing.Trial || standing.Unusable):
 		standing.Access = blocks.Excluded
 	}
 	return standing
 }
+
+// needsWorkingExit is true for a control, which must show that the site works, and for a second
+// try, whose rejection would not count.
+func (c *candidates) needsWorkingExit() bool { return c.request.isControl() || len(c.beside) > 0 }
 
 func isRefused(s blocks.Availability) bool {
 	return s.Access == blocks.Excluded || s.Access == blocks.GroupBlocked

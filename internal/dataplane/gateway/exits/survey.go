@@ -2,6 +2,7 @@ package exits
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
@@ -14,9 +15,11 @@ import (
 )
 
 const (
-	// surveyLifetime is for how long requests share a survey without an open exit. Otherwise each waiting request would go through the
-	// whole fleet again and again, under the mutex that all principals need.
-	surveyLifetime = 100 * time.Millisecond
+	// surveyLifetime is for how long requests share a survey without an open exit. Otherwise each
+	// waiting request would go through the whole fleet again and again, under the mutex that all
+	// principals need. The survey of a long list lasts for timing.Recheck, or for maxSurveyLifetime if
+	// the end of every pause and cooldown is known.
+	surveyLifetime, maxSurveyLifetime = 100 * time.Millisecond, time.Second
 	// maxAvoided bounds the proxies that one request for a lease names.
 	maxAvoided = 1000
 )
@@ -37,6 +40,19 @@ type survey struct {
 	replacing bool
 	// unpaid is a Budget that keeps the request from some exit, or nil. Such exits count for nothing else.
 	unpaid *accounting.BudgetAccount
+	// expires is when the survey must be taken again, which is no later than the first known end of a pause or a cooldown.
+	expires time.Time
+	// decisive names the proxies that have set suspected, cooling, replacing and pause.
+	decisive struct{ suspected, cooling, replacing, pause string }
+}
+
+// expireAt lets s expire no later than at end. An end that is unknown or overdue is looked for
+// again after timing.Recheck.
+func (s *survey) expireAt(end, now time.Time) {
+	if !end.After(now) {
+		end = now.Add(timing.Recheck)
+	}
+	s.expires = timing.Earliest(s.expires, end)
 }
 
 // surveyCache has the recent surveys without an open exit. They are from since or later, and are valid until changed is closed.
@@ -51,20 +67,42 @@ type surveyKey struct {
 	selector, host      string
 	session, bestEffort bool
 	suitsPathTest       bool
+	hasPassed           bool
 	tiers               policy.Tiers
 	classes             scopes.Classes
 	perRequest          PerRequestUse
 }
 
-// surveyKey reports false if no other request would get the same survey.
-func (c *candidates) surveyKey(tiers policy.Tiers) (_ surveyKey, isCommon bool) {
-	r, excluded := c.request, &c.need.Exclusions
-	excludesProxies := len(excluded.Failed)+len(excluded.Passed)+len(r.Barred) > 0
-	hasOwnStanding := c.need.LastResort || c.inStrictSession() || r.isControl() || len(c.beside) > 0
+// surveyKey is equal for requests that get the same survey, unless one hasOwnStanding or excludesProxies.
+func (c *candidates) surveyKey(tiers policy.Tiers) surveyKey {
+	r := c.request
 	return surveyKey{
 		login: c.client.Password, selector: c.client.Selector, host: r.Host, session: c.inSession(), bestEffort: r.Page.BestEffort, tiers: tiers,
 		classes: scopes.Classes{Path: c.surveyClass(), Owner: r.classes.Owner}, perRequest: r.PerRequest, suitsPathTest: c.suitsPathTest(),
-	}, !excludesProxies && !hasOwnStanding
+		hasPassed: len(c.need.Exclusions.Passed) > 0,
+	}
+}
+
+func (c *candidates) hasOwnStanding() bool {
+	return c.need.LastResort || c.inStrictSession() || c.needsWorkingExit() || len(c.request.Barred) > 0
+}
+
+func (c *candidates) excludesProxies() bool {
+	return len(c.need.Exclusions.Failed)+len(c.need.Exclusions.Passed) > 0
+}
+
+// mayShare reports whether s, which has ignored the exclusions of the request, also holds with them.
+// A short list is surveyed again in any case, because that is cheap.
+func (c *candidates) mayShare(s *survey) bool {
+	if !c.excludesProxies() {
+		return true
+	}
+
+	excluded, d := slices.Concat(c.failedProxies(), c.passedProxies()), &s.decisive
+	isDecisive := func(name string) bool {
+		return slices.Contains([]string{d.suspected, d.cooling, d.replacing, d.pause}, name)
+	}
+	return !s.open && len(s.avoid) > longSearch+len(excluded) && !slices.ContainsFunc(excluded, isDecisive)
 }
 
 // surveyClass returns the class of the request if any of its sites keeps a record of that class. All other requests for the host can share
@@ -78,44 +116,70 @@ func (c *candidates) surveyClass() scopes.Class {
 	return scopes.Class{}
 }
 
-// recentSurvey returns the survey that a similar request has just taken, if that has found no open exit, and otherwise nil.
-func (c *candidates) recentSurvey(tiers policy.Tiers) *survey {
+// cachedSurvey returns the survey that a similar request has just taken, if that has found no open exit, and otherwise nil.
+func (c *candidates) cachedSurvey(tiers policy.Tiers) *survey {
 	recent := &c.m.surveys
-	if recent.changed != c.m.waiting.changed || c.now.Sub(recent.since) > surveyLifetime {
+	if recent.changed != c.m.waiting.changed || c.now.Sub(recent.since) >= maxSurveyLifetime {
 		*recent = surveyCache{}
 		return nil
 	}
-	if key, isCommon := c.surveyKey(tiers); isCommon {
-		return recent.byKey[key]
+	if c.hasOwnStanding() {
+		return nil
+	}
+	if s := recent.byKey[c.surveyKey(tiers)]; s != nil && s.expires.After(c.now) {
+		return s
 	}
 	return nil
 }
 
-// survey is takeSurvey, unless there is a recentSurvey.
+// hasRecentSurvey reports whether there is a cachedSurvey that holds for the request.
+func (c *candidates) hasRecentSurvey(tiers policy.Tiers) bool {
+	s := c.cachedSurvey(tiers)
+	return s != nil && c.mayShare(s)
+}
+
+// survey sums up the exits of the request in those tiers, even if the request has left such a tier.
 func (c *candidates) survey(tiers policy.Tiers) *survey {
-	if s := c.recentSurvey(tiers); s != nil {
+	c.sharesSurvey = false
+	if !c.hasOwnStanding() {
+		if s := c.commonSurvey(tiers); c.mayShare(s) {
+			c.sharesSurvey = true
+			return s
+		}
+	}
+	return c.takeSurvey(tiers, c.need.Exclusions)
+}
+
+// commonSurvey returns a survey that ignores the exclusions of the request.
+func (c *candidates) commonSurvey(tiers policy.Tiers) *survey {
+	if s := c.cachedSurvey(tiers); s != nil {
 		return s
 	}
-	s, recent := c.takeSurvey(tiers), &c.m.surveys
-	if key, isCommon := c.surveyKey(tiers); isCommon && !s.open && len(s.avoid) > 0 {
+
+	s, recent := c.takeSurvey(tiers, Exclusions{}), &c.m.surveys
+	isLong := len(s.avoid) > longSearch
+	if !isLong || s.suspected { // an exit that is too busy becomes free unannounced
+		s.expireAt(c.now.Add(surveyLifetime), c.now)
+	}
+	if !s.open && len(s.avoid) > 0 && (isLong || !c.excludesProxies()) {
 		if recent.byKey == nil {
 			*recent = surveyCache{byKey: map[surveyKey]*survey{}, since: c.now, changed: c.m.waiting.changed}
 		}
-		recent.byKey[key] = s
+		recent.byKey[c.surveyKey(tiers)] = s
 	}
 	return s
 }
 
-// takeSurvey sums up the exits of the request in those tiers, even if the request has left such a tier. It takes time in proportion to
-// the number of those exits.
-func (c *candidates) takeSurvey(tiers policy.Tiers) *survey {
-	s, inAnyTier := &survey{}, *c
-	inAnyTier.need = &Need{TunnelTest: c.need.TunnelTest, Exclusions: c.need.Exclusions}
+// takeSurvey takes time in proportion to the number of exits in those tiers.
+func (c *candidates) takeSurvey(tiers policy.Tiers, excluded Exclusions) *survey {
+	s, inAnyTier := &survey{expires: c.now.Add(maxSurveyLifetime)}, *c
+	inAnyTier.need = &Need{TunnelTest: c.need.TunnelTest, Exclusions: excluded}
 	for p := range c.m.view.ClassOf(c.client).Members(tiers) {
 		switch found := inAnyTier.eligible(anyExitOf(p), forMember); found {
 		case unwanted, wrongTier, tooCostly:
 		case unpaid:
 			s.unpaid = cmp.Or(s.unpaid, p.ClosedBudget(c.client.Principal, c.now))
+			s.expireAt(time.Time{}, c.now)
 		default:
 			c.addToSurvey(s, p, found)
 		}
@@ -134,18 +198,30 @@ func (c *candidates) addToSurvey(s *survey, p *inventory.Proxy, found obstacle) 
 	if standing.Access == blocks.GroupBlocked {
 		s.trial = timing.Earliest(s.trial, standing.Until)
 	}
+	if standing.Access != blocks.Open {
+		s.expireAt(standing.Until, c.now)
+	}
 	switch {
 	case found == inCooldown:
+		s.expireAt(c.cooldowns.Of(anyExitOf(p), c.now).Until, c.now)
 		s.cooling = true
-		s.replacing = s.replacing || p.Spec.InPool()
+		s.decisive.cooling = p.Spec.Name
+		if p.Spec.InPool() {
+			s.replacing = true
+			s.decisive.replacing = p.Spec.Name
+		}
 	case found != noObstacle:
 	case standing.Access == blocks.Open, c.inSession() && !isRefused(standing): // a session waits for its exit rather than move
 		s.open = true
 	default:
-		s.suspected = s.suspected || standing.Access == blocks.AwaitsControl
+		if standing.Access == blocks.AwaitsControl {
+			s.suspected = true
+			s.decisive.suspected = p.Spec.Name
+		}
 		worthWaiting := standing.Access == blocks.AwaitsTest && (!standing.Unusable || len(c.need.Exclusions.Passed) == 0)
 		if worthWaiting && (s.pause.until.IsZero() || standing.Until.Before(s.pause.until)) {
 			s.pause = c.pauseOf(p, standing)
+			s.decisive.pause = p.Spec.Name
 		}
 		if len(s.avoid) < maxAvoided {
 			s.avoid = append(s.avoid, p.Spec.Name)

@@ -177,29 +177,63 @@ func (m *Manager) offer(k *ticket, most int) (offered []pacing.Exit, more bool) 
 	return []pacing.Exit{pacedExit(k.keptExit())}, false
 }
 
-// offerAny is offer for a ticket that takes any exit. Proxies that have failed recently or have stopped responding are a last choice.
+// offerAny is offer for a ticket that takes any exit.
 func (k *ticket) offerAny(most int) (offered []pacing.Exit, more bool) {
+	search := k.candidates.searchIn(k.Line.Tier, k.searchUse())
+	var proxies []*inventory.Proxy
+	if search.shortlist != nil {
+		proxies = search.shortlist.Take(most, func(p *inventory.Proxy) bool { return k.suits(p) && !k.isLastChoice(p) }, search.isHeld)
+	}
+	arePreferred := len(proxies) > 0
+	if !arePreferred {
+		proxies, arePreferred = k.searchTier(&search, most)
+	}
+
+	for _, p := range proxies {
+		offered = append(offered, pacedExit(anyExitOf(p)))
+	}
+	return offered, arePreferred && len(proxies) == most
+}
+
+// searchTier returns up to most proxies that suit k. They are either all preferred, or all a last choice.
+func (k *ticket) searchTier(search *tierSearch, most int) (_ []*inventory.Proxy, arePreferred bool) {
 	c := k.candidates
-	var avoided []pacing.Exit
-	var preferred []*inventory.Proxy
+	var preferred, others []*inventory.Proxy
+	seen := 0
 	for p := range c.m.view.ClassOf(c.client).Members(policy.Only(k.Line.Tier)) {
+		seen++
 		switch {
 		case !k.suits(p):
-		case c.isAvoided(p), p.Record.Backlog.IsStalled(c.request.Host, c.now), c.isSecondChoiceInQueue(p, k.lacksExits):
-			avoided = append(avoided, pacedExit(anyExitOf(p)))
+		case k.isLastChoice(p):
+			others = append(others, p)
 		default:
 			preferred = append(preferred, p)
 		}
-		if more = len(preferred) == most; more {
+		if len(preferred) == most {
 			break
 		}
 	}
 	if len(preferred) == 0 {
-		return avoided[:min(len(avoided), most)], more
+		return others[:min(len(others), most)], false
 	}
+
 	for _, p := range preferred {
 		p.GiveWay() // the next offer begins with other proxies
-		offered = append(offered, pacedExit(anyExitOf(p)))
 	}
-	return offered, more
+	search.foundInTier(seen - len(preferred))
+	return preferred, true
+}
+
+// isLastChoice reports whether p has failed recently, has stopped responding, or will probably be rejected.
+func (k *ticket) isLastChoice(p *inventory.Proxy) bool {
+	c := k.candidates
+	isFailing := c.isAvoided(p) || p.Record.Backlog.IsStalled(c.request.Host, c.now)
+	return isFailing || c.isDistrusted(p) || c.isRiskyFor(k.searchUse(), c.standing(anyExitOf(p)))
+}
+
+func (k *ticket) searchUse() searchUse {
+	if k.lacksExits {
+		return forQueueThatLacksExits
+	}
+	return forQueue
 }

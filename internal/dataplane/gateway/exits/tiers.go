@@ -15,7 +15,7 @@ func (c *chooser) lowestTier(matching *inventory.Class, suits proxyTest) choice 
 		var p *inventory.Proxy
 		if !c.knownHeldBack(tier) {
 			if p = c.otherFamily(matching, tier, proxies, suits); p == nil {
-				p = c.pickIn(proxies, suits)
+				p = c.pickIn(tier, proxies, suits)
 			}
 		}
 		if p != nil && !p.Record.Reputation.KeepsFailing(c.request.Host, c.now) {
@@ -41,7 +41,7 @@ func (c *chooser) otherFamily(matching *inventory.Class, tier policy.Tier, proxi
 	if misrouted == nil || matching.CountIf(func(k inventory.Kind) bool { return k.Tier == tier && k.IPv6 != misrouted.UsesIPv6() }) == 0 {
 		return nil
 	}
-	return c.pickIn(proxies, func(p *inventory.Proxy) bool {
+	return c.pickIn(tier, proxies, func(p *inventory.Proxy) bool {
 		return p.Spec.IPv6 != misrouted.UsesIPv6() && suits(p) && !c.isAvoided(p)
 	})
 }
@@ -51,7 +51,7 @@ func (c *chooser) knownHeldBack(tier policy.Tier) bool {
 	if !c.inspected() {
 		return false
 	}
-	if c.recentSurvey(c.need.Tiers.Allowed()) == nil && c.recentSurvey(policy.Only(tier)) == nil {
+	if !c.hasRecentSurvey(c.need.Tiers.Allowed()) && !c.hasRecentSurvey(policy.Only(tier)) {
 		return false
 	}
 	c.hindered = true

@@ -7,7 +7,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
@@ -25,12 +24,15 @@ type waitState struct {
 	since time.Time
 	// dismissed says that a wait was cut short because the client is stopping. The request then gets no further try, which would skip a pause.
 	dismissed bool
+	// entry is guarded by the mutex, because other requests change it.
+	entry waitEntry
 }
 
 // waitingRequests has the requests of clients that wait for an exit or for the end of a pause.
 type waitingRequests struct {
 	all    map[*Search]struct{}
 	byHost fair.Counts
+	queues waitQueues
 	// changed is closed and replaced with each change that a waiting request may care about.
 	changed chan struct{}
 	// pauses counts the calls of Search.Pause.
@@ -38,7 +40,7 @@ type waitingRequests struct {
 }
 
 func newWaitingRequests() waitingRequests {
-	return waitingRequests{all: map[*Search]struct{}{}, changed: make(chan struct{})}
+	return waitingRequests{all: map[*Search]struct{}{}, queues: waitQueues{}, changed: make(chan struct{})}
 }
 
 // wake makes all waiting requests choose again.
@@ -64,6 +66,7 @@ func (w *waitingRequests) add(s *Search, cause gatewayapi.WaitCause, now time.Ti
 func (w *waitingRequests) remove(s *Search) {
 	s.waiting.cause = ""
 	delete(w.all, s)
+	w.queues.leave(&s.waiting.entry)
 	w.byHost.Add(s.request.Host, -1)
 }
 
@@ -108,7 +111,7 @@ func (s *Search) Pause(ctx context.Context, until time.Time, cause gatewayapi.Wa
 	}
 	until = until.Add(s.beginPause(cause))
 	defer s.stopWaiting()
-	for s.keepsWaiting() && timing.Wait(ctx, s.m.o.Clock, nil, until) {
+	for s.keepsWaiting() && s.sleep(ctx, nil, until) {
 	}
 }
 
@@ -126,6 +129,13 @@ func (s *Search) stopWaiting() {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	s.m.waiting.remove(s)
+}
+
+// sleep is timing.Wait for a request that has nothing to look at again until it is woken. It also
+// returns when keepsWaiting has turned false.
+func (s *Search) sleep(ctx context.Context, woken <-chan struct{}, until time.Time) bool {
+	m, peer, received := s.m, s.request.Peer, s.request.Received
+	return m.poller.Wait(ctx, woken, until, func() bool { return peer.Left() || m.delaysStop(received) })
 }
 
 // keepsWaiting is called while the request waits, and reports whether its client still has a use for that.

@@ -34,7 +34,8 @@ type Options struct {
 
 // Queue is safe for concurrent use. Requests get turns only while Run runs.
 type Queue struct {
-	o Options
+	o      Options
+	poller *timing.Poller
 	// due tells Run that a line is new.
 	due timing.Signal
 	// learned has the limits that are not in sites yet.
@@ -52,7 +53,7 @@ type Queue struct {
 
 // New returns an empty queue.
 func New(o Options) *Queue {
-	return &Queue{o: o, due: timing.NewSignal(), learned: make(chan limit, 16*maxLimits), sites: newPacedSites()}
+	return &Queue{o: o, poller: timing.NewPoller(o.Clock), due: timing.NewSignal(), learned: make(chan limit, 16*maxLimits), sites: newPacedSites()}
 }
 
 // Exit is one that a request could use.
@@ -109,6 +110,7 @@ type Request struct {
 	// Offer returns up to most exits that suit the request now, and whether there may be more. It must not call the Queue.
 	Offer func(most int) (exits []Exit, more bool)
 	// GivesUp reports whether the request leaves the queue before its deadline, although its client is still there. It can be nil.
+	// It is called like the function left of Await.
 	GivesUp func() bool
 }
 
@@ -168,11 +170,10 @@ func (q *Queue) LacksExits(key blocks.Key) bool {
 func (q *Queue) Await(ctx context.Context, r *Request, left func() bool) Turn {
 	start, k := q.o.Clock.Now(), q.enqueue(r, left)
 	giveUp := policy.Later(r.Deadline, start).Add(operatorclient.CallTimeout)
+	givesUp := func() bool { return r.GivesUp != nil && r.GivesUp() }
+	leaves := func() bool { return left() || givesUp() }
 	for waiting := true; waiting; {
-		patient := timing.Wait(ctx, q.o.Clock, k.done, giveUp)
-		if r.GivesUp != nil && r.GivesUp() {
-			patient = false
-		}
+		patient := q.poller.Wait(ctx, k.done, giveUp, leaves) && !givesUp()
 		waiting = q.stillQueued(k, patient, left())
 	}
 	for k.turn.Result == Granted && timing.Wait(ctx, q.o.Clock, nil, k.turn.Receipt.at) {

@@ -4,7 +4,7 @@
 // An Inventory has three parts:
 //
 //   - The View (view.go) has the proxies (proxy.go), their cooldowns (cooldowns.go) and the logins. Its index (picker.go) finds the least
-//     loaded proxy of a client in constant time.
+//     loaded proxy of a client in constant time. A Shortlist (shortlist.go) does that where most proxies are held back.
 //   - Leases (leases.go) has the leases of sessions and of connections to capped proxies.
 //   - VendorExits (vendor_exits.go) has the IDs that are in use or idle.
 //

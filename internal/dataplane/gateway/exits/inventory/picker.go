@@ -180,6 +180,8 @@ type Class struct {
 	// census counts all proxies, and exhausted has those whose vendor's account is exhausted.
 	census    map[Kind]int
 	exhausted map[*Proxy]struct{}
+	// version counts the changes to the members.
+	version uint64
 }
 
 func (c *Class) matches(p *Proxy) bool {
@@ -188,6 +190,7 @@ func (c *Class) matches(p *Proxy) bool {
 
 // count adds p to the census if n is 1, and removes it if n is -1.
 func (c *Class) count(p *Proxy, n int) {
+	c.version++
 	k := p.kind()
 	c.census[k] += n
 	if c.census[k] == 0 {

@@ -1,0 +1,95 @@
+package exits
+
+import (
+	"container/list"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+)
+
+// maxActive is how many requests of a waitQueue look for an exit. One would not be enough, because
+// the requests differ in their deadlines and in the exits that they have tried.
+const maxActive = 64
+
+// waitQueues keeps the cost of waiting independent of the number of requests.
+type waitQueues map[waitKey]*waitQueue
+
+// waitKey is equal for the requests that wait for the same exits.
+type waitKey struct {
+	surveyKey
+	session, pin string
+	cause        gatewayapi.WaitCause
+	inspected    bool
+}
+
+// waitQueue has the requests with one waitKey. The first are active: they choose again after each
+// change and each timing.Recheck. The others sleep until an active request has left, or until their
+// deadline. If an exit becomes free, the active requests thus leave, and wake the others in the
+// order of their arrival.
+type waitQueue struct {
+	key waitKey
+	// active counts the active requests.
+	active int
+	// sleeping has a *waitEntry for each other request, the oldest first.
+	sleeping list.List
+}
+
+// waitEntry is the entry of one request in a waitQueue. The zero value is in no queue.
+type waitEntry struct {
+	queue *waitQueue
+	// element is nil for an active request.
+	element *list.Element
+	// activated is sent when a sleeping request becomes active.
+	activated timing.Signal
+}
+
+func (e *waitEntry) isSleeping() bool { return e.element != nil }
+
+// waitKey reports false if the request waits for a reason of its own.
+func (c *chooser) waitKey(cause gatewayapi.WaitCause) (_ waitKey, isCommon bool) {
+	needsOwnSurvey := c.hasOwnStanding() || c.excludesProxies() && !c.sharesSurvey
+	if needsOwnSurvey || c.request.Affinity != nil {
+		return waitKey{}, false
+	}
+	return waitKey{
+		surveyKey: c.surveyKey(c.need.Tiers.Allowed()), session: c.client.Session, pin: c.client.Pin,
+		cause: cause, inspected: c.inspected(),
+	}, true
+}
+
+// join puts e into the queue of key, unless it is there already.
+func (all waitQueues) join(e *waitEntry, key waitKey) {
+	if e.queue != nil && e.queue.key == key {
+		return
+	}
+	all.leave(e)
+	if all[key] == nil {
+		all[key] = &waitQueue{key: key}
+	}
+
+	e.queue = all[key]
+	if e.queue.active < maxActive {
+		e.queue.active++
+		return
+	}
+	e.activated = timing.NewSignal()
+	e.element = e.queue.sleeping.PushBack(e)
+}
+
+// leave takes e out of its queue, if it is in one. The oldest sleeping request replaces an active one.
+func (all waitQueues) leave(e *waitEntry) {
+	switch q := e.queue; {
+	case q == nil:
+	case e.isSleeping():
+		q.sleeping.Remove(e.element)
+	case q.sleeping.Len() > 0:
+		next, _ := q.sleeping.Remove(q.sleeping.Front()).(*waitEntry)
+		next.element = nil
+		next.activated.Send()
+	case q.active > 1:
+		q.active--
+	default:
+		delete(all, q.key)
+	}
+	*e = waitEntry{}
+}
