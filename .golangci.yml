@@ -131,7 +131,7 @@ linters:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing}
         exits: # exits and what it uses know no HTTP and no sockets
-          files: ["**/internal/dataplane/gateway/exits/*.go", "**/internal/dataplane/gateway/exits/*/*.go", "**/internal/dataplane/gateway/blocks/*.go", "**/internal/dataplane/gateway/accounting/*.go", "**/internal/dataplane/gateway/pacing/*.go", "**/internal/dataplane/gateway/requestlog/*.go", "**/internal/dataplane/gateway/quality/*.go", "!$test"]
+          files: ["**/internal/dataplane/gateway/exits/*.go", "**/internal/dataplane/gateway/exits/*/*.go", "**/internal/dataplane/gateway/blocks/**", "**/internal/dataplane/gateway/accounting/*.go", "**/internal/dataplane/gateway/pacing/*.go", "**/internal/dataplane/gateway/requestlog/*.go", "**/internal/dataplane/gateway/quality/*.go", "!$test"]
           deny:
             - {pkg: net$}
             - {pkg: net/http}

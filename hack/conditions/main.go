@@ -38,7 +38,8 @@ dist/conditions.json after a change to the rules or the removal of a test.
 `
 
 var ruleDirs = []string{
-	gatewayDir + "/blocks", gatewayDir + "/retry", gatewayDir + "/exits", gatewayDir + "/exits/evidence", gatewayDir + "/exits/inventory",
+	gatewayDir + "/blocks", gatewayDir + "/blocks/rules",
+	gatewayDir + "/retry", gatewayDir + "/exits", gatewayDir + "/exits/evidence", gatewayDir + "/exits/inventory",
 }
 
 type options struct {

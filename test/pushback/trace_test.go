@@ -73,8 +73,8 @@ func (tr *trace) ofGateway(number int) blocks.Tracer {
 	if tr == nil {
 		return nil
 	}
-	return func(key blocks.Key, sentence string) {
-		tr.add(fmt.Sprint("gateway ", number), "%s: %s", key.Site, sentence)
+	return func(line blocks.Traced) {
+		tr.add(fmt.Sprint("gateway ", number), "%s: %s", line.Site.Site, line.Sentence)
 	}
 }
 

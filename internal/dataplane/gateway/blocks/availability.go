@@ -6,6 +6,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
 // GroupAvailability is where a group stands with a site.
@@ -26,7 +27,7 @@ func (s *Site) Group(name string) GroupAvailability {
 	g := s.groups[name]
 	standing := GroupAvailability{Blocked: g.phase == blocked, Prohibited: g.byVendor, HasWorked: g.hasWorked()}
 	if !standing.HasWorked {
-		standing.Unpromising = g.refusals >= rejectionsToBan
+		standing.Unpromising = g.refusals >= model.RejectionsToBan
 		standing.Unexplored = g.firstTries.inARow < quarantinedToGiveUp
 	}
 	return standing
@@ -144,7 +145,7 @@ func (s *Site) resume(x *exit, g *group, e Exit, now time.Time) time.Time {
 		return at
 	}
 	until := x.until
-	if endTest := policy.Later(x.rejectionRun.last.Add(longestPause), s.history.nextEndTest); endTest.Before(until) {
+	if endTest := policy.Later(x.rejectionRun.last.Add(model.LongestPause), s.history.nextEndTest); endTest.Before(until) {
 		until = endTest
 	}
 	if g.phase == open && !s.isDecisive(&x.rejectionRun, now) {
@@ -161,7 +162,7 @@ func (s *Site) isDecisive(k *rejectionRun, now time.Time) bool {
 
 // lastingAfter returns for how long k must last to be a ban, or 0 if it never is one.
 func (s *Site) lastingAfter(k *rejectionRun, now time.Time) time.Duration {
-	after := traitsOf(k.sign).lastingAfter
+	after := model.TraitsOf(k.sign).LastingAfter
 	if after == 0 {
 		return 0
 	}

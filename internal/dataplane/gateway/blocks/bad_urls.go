@@ -10,8 +10,6 @@ import (
 const (
 	// maxBadURLs bounds the URLs that a site remembers as given back.
 	maxBadURLs = 64
-	// urlsToDoubtRetries is how many URLs must be given back with a sign, without a retry having helped, before the next get fewer tries.
-	urlsToDoubtRetries = 3
 )
 
 // badURLs is what the URLs have shown that kept failing through exits that work.
@@ -66,21 +64,4 @@ func (b *badURLs) served(r *Request) {
 		}
 		return bad.hash == served.hash
 	})
-}
-
-// isClientsRetry reports whether r only repeats a URL that was just given back. The client's retries and the gateway's would multiply, and
-// such a URL would pause one exit after the other. A stated end still binds, and a refusal has its own small number of tries.
-func (j judge) isClientsRetry(r *RejectedTry, x *exit) bool {
-	isError := r.Sign.Outcome == site.Failed || r.Sign.Outcome == site.Limited
-	return isError && !r.Sign.HasRetryAfter && x.served && j.knows(meansBadURL, r.Sign) && j.site.badURLs.has(r)
-}
-
-// retriesAreInVain reports whether the sign of r has lately meant a bad URL, and nothing else.
-func (j judge) retriesAreInVain(r *RejectedTry) bool {
-	hasOtherMeaning := j.knows(meansChance, r.Sign) || j.knows(meansLimit, r.Sign) || j.site.Logins.limitedBy(r)
-	if hasOtherMeaning || r.Sign.HasRetryAfter || !j.knows(meansBadURL, r.Sign) {
-		return false
-	}
-	// A limit that has just begun shows in the number of rejections, before any retry could succeed.
-	return j.site.badURLs.inVain[r.principalSign()] >= urlsToDoubtRetries && j.site.history.rejections.count() < frequentAtSite
 }

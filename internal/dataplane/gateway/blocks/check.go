@@ -1,17 +1,13 @@
 package blocks
 
 import (
+	"path"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-)
-
-const (
-	// rejectionsToBan is how many rejections in a row, a control among them, a ban without waiting needs.
-	rejectionsToBan = 3
-	// urlsWithoutControl is how many different refused URLs in a row show that the exit is the cause. urlsBehindCache is that number if the
-	// control is refused too, but only when it cannot come from a cache.
-	urlsWithoutControl, urlsBehindCache = 10, 3
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
 // Check is a series of control requests through one exit.
@@ -84,7 +80,7 @@ const (
 )
 
 func newCheck(ask question, e Exit, origin Origin, control Control) *Check {
-	random := control.Source != Stated && ask != whyServedElsewhere && ask != isPageUsable
+	random := control.Source != model.Stated && ask != whyServedElsewhere && ask != isPageUsable
 	step := Step{Kind: Urgent, Path: control.Path, Random: random, AsSent: ask == whyServedElsewhere, Fresh: ask == whySilent}
 	step.Had = control.Had
 	step.Precautionary = ask == isPageUsable || ask == isFrontPageUsable
@@ -108,84 +104,15 @@ func (q *Check) sign(x *exit) site.Sign {
 	return x.rejectionRun.sign
 }
 
-// answer is what a control request shows about a rejection.
-type answer uint8
-
-const (
-	// exitWorks blames the URL, the credentials or chance. exitRejected blames the exit.
-	exitWorks answer = iota
-	exitRejected
-	// noAnswer means that the control shows nothing, so that only other requests can.
-	noAnswer
-	// fileWorks excuses a refused file of the same kind. It does not clear the exit, because a cache may have served it.
-	fileWorks
-	// frontPageWorks does not clear the exit, because sites also ban from single sections. frontPageRefused does not blame it, because some
-	// sites refuse that page to everybody.
-	frontPageWorks
-	frontPageRefused
-	// mayBeCached means that the control was refused with a random parameter, and normal without. Either a cache hides a ban, or the site
-	// rejects the parameter, as it does for a signed URL. A limit may also have ended in between.
-	mayBeCached
-	// askAsFetched repeats the control without the parameter, and askAgain as it was.
-	askAsFetched
-	askAgain
-)
-
-// weigh says what c shows about a rejection with that sign. needed is how many rejected controls blame the exit. It changes nothing.
-func (q *Check) weigh(c *ControlResult, sign site.Sign, needed int) answer {
-	if c.Normal() {
-		return q.weighNormal(c, sign)
-	}
-	isRejection := c.Outcome == site.Refused || c.Outcome == site.Limited
-	parameterIsUntested := q.Control.Source == Fetched && q.step.Random && c.Outcome != site.Unreachable
-	// Any URL can confirm a timeout or a limit, even one that the site refuses to everybody.
-	isFirstRefusal := c.Outcome == site.Refused && sign.Outcome != site.Refused
-	switch {
-	case c.Sent.IsZero(), c.Outcome == site.Normal, c.Outcome == site.Unwelcome:
-		// The control has failed for a reason of its own.
-		return noAnswer
-	case q.trusted && !isFirstRefusal:
-		return exitRejected
-	case q.Control.Source == LastChoice && !q.Control.Works:
-		// The link may have been used up.
-		return noAnswer
-	case sign.Outcome == site.Refused && !isRejection:
-		// An error does not confirm a refusal.
-		return noAnswer
-	case c.Outcome == site.Refused && q.Control.Source == FrontPage && !q.Control.Works:
-		return frontPageRefused
-	case parameterIsUntested && c.Outcome == site.Refused, parameterIsUntested && needed > 1:
-		// Until a control has worked with a random parameter, the site may reject only that.
-		return askAsFetched
-	case q.rejected+1 < needed:
-		return askAgain
-	}
-	return exitRejected
+// isForSameKindOfFile reports whether requests wait for q, and all are for files like its control.
+// A refusal does not say what its page would have been, so only the URL can show that.
+func (q *Check) isForSameKindOfFile() bool {
+	kind := extensionOf(q.Control.Path)
+	isOtherKind := func(r *RejectedTry) bool { return extensionOf(r.Path) != kind }
+	return len(q.waiting) > 0 && kind != "" && kind != ".php" && !slices.ContainsFunc(q.waiting, isOtherKind)
 }
 
-// weighNormal is weigh for a control that the site has accepted.
-func (q *Check) weighNormal(c *ControlResult, sign site.Sign) answer {
-	firstAfterRefusal := q.rejected == 0 && sign.Outcome == site.Refused
-	firstAfterLimit := q.rejected == 0 && sign.Outcome == site.Limited
-	switch {
-	case q.trusted:
-	case q.Control.Source == LastChoice && !c.Static:
-	case q.rejected == 0 && q.lacksControl:
-		// Many sites limit only their API, or serve their front page from a cache.
-		return noAnswer
-	case firstAfterRefusal && c.Static:
-		// Many sites serve static files to banned addresses.
-		return noAnswer
-	case firstAfterLimit && c.Static, firstAfterLimit && q.Control.Source == FrontPage:
-		// Limits often leave out static files and the front page.
-		return noAnswer
-	case q.question == whyServedElsewhere:
-		// The other exit has just put the page into any cache.
-		return noAnswer
-	case sign.Outcome == site.Refused && q.Control.Source == Fetched && !q.step.Random:
-		return mayBeCached
-	case firstAfterRefusal && q.Control.Source == FrontPage:
-		return frontPageWorks
-	}
-	return exitWorks
+func extensionOf(url string) string {
+	url, _, _ = strings.Cut(url, "?")
+	return path.Ext(url)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
 const (
@@ -52,7 +53,7 @@ func (m moment) newComparison(fresh *exit, sign site.Sign) comparison {
 func (c *comparison) isUnderWay(now time.Time) bool {
 	if c.pausedAt.IsZero() {
 		// Sessions may send nothing more through the new exit. The next test of each old exit then decides.
-		return now.Sub(c.began) < quietPause
+		return now.Sub(c.began) < model.QuietPause
 	}
 	// The next trial would follow as soon if the new exit had got no page at all.
 	return now.Sub(c.began) < firstInterval
@@ -71,7 +72,7 @@ func (c *comparison) addPage(sent time.Time) {
 
 // addPause takes a member of the group that has just been paused.
 func (c *comparison) addPause(x *exit, now time.Time) {
-	if x.ID == c.newExit && looksAlike(x.rejectionRun.sign, c.sign) {
+	if x.ID == c.newExit && model.LooksAlike(x.rejectionRun.sign, c.sign) {
 		c.pausedAt = cmp.Or(c.pausedAt, now)
 	}
 }
@@ -105,7 +106,7 @@ func (o *observation) compare(x *exit, g *group, sent time.Time, origin Origin) 
 	*c = comparison{}
 	for _, id := range rejected {
 		old := o.site.paused[id]
-		if old != nil && o.move(old, exitEvent{kind: newExitHelped, sent: o.now, now: o.now}, ask) != noEffect {
+		if old != nil && o.move(old, exitEvent{kind: newExitHelped, sent: o.now, now: o.now}) != noEffect {
 			o.scheduleTests(old, o.newTest(old, origin), false)
 		}
 	}

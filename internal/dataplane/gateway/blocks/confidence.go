@@ -5,6 +5,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
 // confidence is how a finding is reported. It changes no decision.
@@ -49,7 +50,7 @@ var needs = map[gatewayapi.Conclusion]func(g grounds) confidence{
 	gatewayapi.Failing: func(g grounds) confidence { return certainIf(g.sign.Outcome != site.Unreachable) },
 	// The sign may be that of exits which never work, or of forbidden URLs. Chance alone can pause one or two exits for seconds.
 	gatewayapi.Recovered: func(g grounds) confidence {
-		return certainIf(g.comebacks > 0 && g.gaveUp == 0 && g.controlsPassed < several && !g.hasOtherLimit)
+		return certainIf(g.comebacks > 0 && g.gaveUp == 0 && g.controlsPassed < model.Several && !g.hasOtherLimit)
 	},
 	gatewayapi.Limits: limitConfidence,
 	gatewayapi.Bans:   banConfidence,
@@ -89,9 +90,9 @@ func banConfidence(g grounds) confidence {
 func limitConfidence(g grounds) confidence {
 	if g.onLogin {
 		controlsPass := g.controlsPassed >= controlsForLogin && g.controlsRejected == 0
-		return certainIf(controlsPass && g.urlsWorked >= several && g.gaveUp == 0 && !g.meansLimit)
+		return certainIf(controlsPass && g.urlsWorked >= model.Several && g.gaveUp == 0 && !g.meansLimit)
 	}
-	if g.sign.Temporary || announcesLimit(g.sign) { // the user or the site has said so
+	if g.sign.Temporary || model.AnnouncesLimit(g.sign) { // the user or the site has said so
 		return certain
 	}
 	// Bans, outages and chance have the same signs. Only a limit ends by itself again and again, and is avoided by a lower rate.
@@ -127,7 +128,7 @@ func groundsOf(s *Site, sign site.Sign, now time.Time) grounds {
 	for key, until := range s.facts {
 		switch {
 		case key.fact != meansLimit, !until.After(now):
-		case looksAlike(key.sign, sign):
+		case model.LooksAlike(key.sign, sign):
 			g.meansLimit = true
 		default:
 			g.hasOtherLimit = true

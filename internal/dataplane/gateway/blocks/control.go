@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
@@ -56,7 +57,7 @@ type Origin struct {
 // Control is a URL for a control request.
 type Control struct {
 	Path   string
-	Source Source
+	Source model.Source
 	// Static and Large describe its response, as in site.Summary.
 	Static, Large bool
 	// Works says that the site has served the FrontPage or a LastChoice to this audience, so that its refusal means something.
@@ -68,24 +69,7 @@ type Control struct {
 }
 
 // frontPage is the control of a site without a known page.
-var frontPage = Control{Path: "/", Source: FrontPage, Large: true}
-
-// Source says how a Control is known.
-type Source uint8
-
-// The sources.
-const (
-	None Source = iota
-	// LastChoice is as in ownership.AsLastChoice.
-	LastChoice
-	// FrontPage has not been fetched by a client. A site may serve it to an exit that it bans from other pages.
-	FrontPage
-	// Fetched has worked for a client. Verified also says that the site accepts a random parameter, with which caches pass a request on.
-	Fetched
-	Verified
-	// Stated is a Site's controlPath, which is sent as it is written.
-	Stated
-)
+var frontPage = Control{Path: "/", Source: model.FrontPage, Large: true}
 
 func hasQuery(path string) bool { return strings.Contains(path, "?") }
 
@@ -219,9 +203,9 @@ func (b *controlBook) worked(q *Check, now time.Time) {
 	switch {
 	case q.Control.Source == Fetched && q.step.Random:
 		b.open(q.Origin.Audience, now).verified = true
-	case q.Control.Source == LastChoice:
+	case q.Control.Source == model.LastChoice:
 		b.open(q.Origin.Audience, now).repeatsLinks = true
-	case q.Control.Source == FrontPage:
+	case q.Control.Source == model.FrontPage:
 		c := b.open(q.Origin.Audience, now)
 		c.frontPage = now
 		c.unfit = 0
@@ -331,7 +315,7 @@ func (b *controlBook) find(origin Origin, e Exit, now time.Time) Control {
 	case origin.NoControls:
 		return Control{}
 	case origin.ControlPath != "":
-		return Control{Path: origin.ControlPath, Source: Stated}
+		return Control{Path: origin.ControlPath, Source: model.Stated}
 	}
 	a := origin.Audience
 	common := cmp.Or(b.byAudience.Get(a), &controlState{})
@@ -349,7 +333,7 @@ func (b *controlBook) find(origin Origin, e Exit, now time.Time) Control {
 	control.Source = Fetched
 	control.OwnExit = a.exit != ""
 	if common.verified && !hasQuery(c.Path) {
-		control.Source = Verified
+		control.Source = model.Verified
 	}
 	return control
 }
@@ -361,7 +345,7 @@ func (m moment) controlFor(r *RejectedTry) Control {
 	control := m.site.controls.find(narrow, r.Exit, m.now)
 	// A URL with a query may work only once, and would then be refused too.
 	mayBeUsedUp := hasQuery(control.Path) && r.Sign.Outcome == site.Refused && m.site.Scope.Section == ""
-	if control.Source > FrontPage && !control.Static && !mayBeUsedUp && MayBeLimit(r.Sign) && r.Sign.Lacks == 0 {
+	if control.Source > model.FrontPage && !control.Static && !mayBeUsedUp && MayBeLimit(r.Sign) && r.Sign.Lacks == 0 {
 		return control
 	}
 	return m.site.controls.findFor(r.Sign, r.Origin, r.Exit, m.now)
@@ -373,7 +357,7 @@ func (b *controlBook) lastChoiceFor(origin *Origin, e Exit, now time.Time) Contr
 	if c == nil || c.Static {
 		return Control{}
 	}
-	return Control{Path: c.Path, Source: LastChoice, Large: c.Large, OwnExit: true, Works: b.open(origin.Audience, now).repeatsLinks}
+	return Control{Path: c.Path, Source: model.LastChoice, Large: c.Large, OwnExit: true, Works: b.open(origin.Audience, now).repeatsLinks}
 }
 
 func (b *controlBook) sweep(now time.Time) {

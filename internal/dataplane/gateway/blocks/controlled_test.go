@@ -142,7 +142,7 @@ func TestAConfirmedRejectionExcusesTheEarlierTriesWithItsSign(t *testing.T) {
 		strikes int
 		verdict blocks.Verdict
 	}{
-		{"an outage", status503, nil, 0, blocks.Paused},
+		{"an outage", status503, nil, 0, blocks.ProbablyOccasional},
 		{"another error before it", status500, nil, 1, blocks.ProbablyOccasional},
 		{"a try that its own control has blamed on the URL", status503, []option{noGuess}, 0, blocks.Occasional},
 	} {

@@ -7,6 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
 // episode is the evidence of one rejection run. It shows something about the rate once the exit works again and the URL is known to work.
@@ -66,7 +67,7 @@ func (i *episode) prove(sign site.Sign) {
 	if i.proven == 0 {
 		i.sign = sign
 	}
-	if sign == i.sign && i.proven < frequentAtSite {
+	if sign == i.sign && i.proven < model.FrequentAtSite {
 		i.proven++
 	}
 }
@@ -83,7 +84,7 @@ func (i *episode) hadLongStatedEnd() bool {
 // limit says what was accepted in the run before i.
 func (i *episode) limit(accepted pageRun) gatewayapi.Limit {
 	// The exit may have been tested long after the site had reopened.
-	rejectedFor := max(i.last.Sub(i.began), shortestPause)
+	rejectedFor := max(i.last.Sub(i.began), model.ShortestPause)
 	closed := min(i.reopened.Sub(i.began), 3*rejectedFor)
 	l := gatewayapi.Limit{
 		Accepted: max(accepted.count, 1), Span: gatewayapi.MillisOf(max(i.began.Sub(cmp.Or(accepted.since, i.began)), 0)), Rejected: i.proven,

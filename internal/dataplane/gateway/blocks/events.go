@@ -84,48 +84,6 @@ type Rejection struct {
 	OldCookies bool
 }
 
-// Diagnosis is what a Rejection has turned out to mean.
-type Diagnosis struct {
-	Verdict Verdict
-	// ExitNotCleared says that the exit may still be the cause. ServedElsewhere must follow if the request succeeds.
-	ExitNotCleared bool
-	// MovedOn says that the request leaves its exit without a control, because its next try shows as much.
-	MovedOn bool
-	// NoSearch says that the request is not worth a search through all exits, because its file is probably missing or its method unsupported.
-	NoSearch bool
-	// Strikes counts the earlier tries with the verdict PausedOnSuspicion or ProbablyOccasional for which the exit has not turned out to be the cause.
-	Strikes int
-	// ExtraTries counts the tries, this one included, that prove little because the site was rejecting many URLs that work.
-	ExtraTries int
-	// OnLogin says that the request's credentials are limited, so that no other tier helps.
-	OnLogin bool
-	// BlamesCookies says that the exit works, and that the request's cookies are a likelier cause than its URL. See Rejection.OldCookies.
-	BlamesCookies bool
-	// Final says that further tries have not helped such requests, so that this one gets none.
-	Final bool
-}
-
-// Verdict says what has caused a Rejection.
-type Verdict uint8
-
-// The verdicts.
-const (
-	// Undecided means that a control request is under way.
-	Undecided Verdict = iota
-	// ExitRefused means that the exit is banned or quarantined, and Paused that the exit or the request's login is paused.
-	ExitRefused
-	Paused
-	// PausedOnSuspicion and ProbablyOccasional come without a control request. With PausedOnSuspicion the exit is paused, and with ProbablyOccasional it stays in use.
-	PausedOnSuspicion
-	ProbablyOccasional
-	// Forbidden means that the site refuses the URL.
-	Forbidden
-	// Occasional means that the URL or chance is to blame, so that a later try may succeed.
-	Occasional
-	// Unknown means that no control could tell.
-	Unknown
-)
-
 // ServedElsewhere says that the request of an unproven Rejection has succeeded through another exit. That request is the control now,
 // unless Control is zero.
 type ServedElsewhere struct {

@@ -5,26 +5,18 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
 
 // pauses follow each other while an exit is rejected. Some servers extend a block of ten seconds with each request, so one is longer.
-var pauses = [...]time.Duration{shortestPause, time.Second, 4 * time.Second, quietPause}
+var pauses = [...]time.Duration{model.ShortestPause, time.Second, 4 * time.Second, model.QuietPause}
 
 const (
-	// shortestPause is the first pause, and so the least time for which a site can be seen to be closed.
-	shortestPause = 250 * time.Millisecond
-	// quietPause outlasts a block of ten seconds.
-	quietPause = 11 * time.Second
-	// longestPause bounds the pauses that the gateway chooses, and longestEnd those that a site asks for.
-	longestPause, longestEnd = 5 * time.Minute, 24 * time.Hour
 	// quarantineTime is how long an exit that was quarantined is left alone while its group is not blocked.
 	quarantineTime = time.Minute
 	// falseEnds is how often a stated end may pass without the exit working before it counts as none.
 	falseEnds = 2
-	// testsToRuleOutLuck is how often an exit must be singled out where the site also turns working exits away.
-	testsToRuleOutLuck = 3
-	// pausesToRuleOutHangs makes a first ban or a trial take four timeouts in a row. Among free proxies, three happen by chance in some crawls.
-	pausesToRuleOutHangs = 2
 )
 
 // phase is where an exit stands with one site. The package's comment draws the transitions.
@@ -56,6 +48,8 @@ type exitState struct {
 	check *Check
 	// episode is that of the rejection run, or nil.
 	episode *episode
+	// banRule and holdBackRule name the rules that the last transition has asked, for the trace.
+	banRule, holdBackRule string
 }
 
 // hasMovedFrom reports whether x is in another phase, pause or rejection run than before. The rejection run counts the pauses.
@@ -74,6 +68,8 @@ type exitEvent struct {
 	sign       site.Sign
 	retryAfter time.Duration
 	sent, now  time.Time
+	// action is set for requestRejected.
+	action rules.Action
 	// until is set for controlSent, retriedElsewhere and excluded.
 	until time.Time
 	// endsPassed is set for testedElsewhere, and is as in rejection run.
@@ -139,8 +135,6 @@ const (
 
 // exitFacts is what a transition needs to know about the exit, its group and its site.
 type exitFacts struct {
-	// approach is how much evidence the rejected request asks for.
-	approach approach
 	// hasWorked is about the exit, and groupHasWorked about any of its group. groupServed says that one was served during the rejection run.
 	hasWorked, groupHasWorked, groupServed bool
 	// groupStopped says that the last of those requests was under way when the rejection run began, and has only overtaken the rejected one.
@@ -183,6 +177,7 @@ const (
 
 // next returns the state after e. It is pure.
 func (x exitState) next(e exitEvent, f exitFacts) (exitState, exitEffect) {
+	x.banRule, x.holdBackRule = "", ""
 	switch e.kind {
 	case requestServed:
 		return x.afterServed(e), noEffect
@@ -239,7 +234,7 @@ func (x exitState) afterRejected(e exitEvent, f exitFacts) (exitState, exitEffec
 	case confirming:
 		return x, noEffect
 	case paused, quarantined, banned:
-		isTestedNow := x.phase == paused && f.approach == insist
+		isTestedNow := x.phase == paused && e.action == rules.InsistOnControl
 		if e.sent.Before(x.until) && !isTestedNow {
 			return x, noEffect
 		}
@@ -260,10 +255,10 @@ func (x exitState) afterRejected(e exitEvent, f exitFacts) (exitState, exitEffec
 	// would only take the few pages that such a limit allows.
 	mayBeBan := wasTest && x.rejectionRun.lasting && !x.rejectionRun.namesEnd() && !f.statesTrueEnds
 	switch {
-	case mayBeBan && f.approach != neverAsk, f.approach == ask, f.approach == insist:
+	case mayBeBan && e.action != rules.PauseWithoutControl, e.action == rules.SendControl, e.action == rules.InsistOnControl:
 		x.phase = confirming
 		return x, sendControl
-	case f.approach == guess, f.approach == moveOn:
+	case e.action == rules.KeepInUse, e.action == rules.TryOtherExit:
 		x.phase = suspected
 		return x, noEffect
 	}
@@ -279,25 +274,38 @@ func (x exitState) afterConfirmed(e exitEvent, f exitFacts) (exitState, exitEffe
 	}
 	x.rejectionRun.add(e, f)
 	x.rejectionRun.confirmed = true
-	t := traitsOf(e.sign)
-	refusal := e.sign.Outcome == site.Refused && !x.rejectionRun.namesEnd()
-	hopeless := refusal || x.rejectionRun.lasting
-	refusedFromStart := refusal && !f.hasWorked && !f.groupServed
-	groupNeverWorked := t.mostlyBans && !x.rejectionRun.namesEnd() && !f.groupHasWorked
-	switch effect := purchase(x.rejectionRun, f, e.now); {
-	case effect != noEffect:
+	if effect := x.askBanRules(f, e.now); effect != noEffect {
 		x.rejectionRun.trial = effect == banAsTrial
 		return x.ban(effect), effect
-	case f.rotating && f.hasWorked && hopeless:
-		// A new ID costs less than a pause.
+	}
+
+	heldBack := rules.HoldBack.Decide(culpritView(x.rejectionRun, f, e.now))
+	x.holdBackRule = heldBack.Rule
+	switch heldBack.Then {
+	case rules.BanExit, rules.BanAsTrial:
 		return x.ban(banExit), banExit
-	case refusedFromStart, groupNeverWorked, f.rotating && hopeless, f.role != noRole && t.mostlyBans:
-		// The site may refuse the whole network, so that neither a pause nor a new address would help.
+	case rules.Quarantine:
 		x.phase = quarantined
 		x.until = e.now.Add(quarantineTime)
 		return x, noEffect
+	case rules.NoBan, rules.PauseExit:
 	}
 	return x.pause(e, f), beginPause
+}
+
+// askBanRules returns banExit, banAsTrial or noEffect, as rules.Ban decides.
+func (x *exitState) askBanRules(f exitFacts, now time.Time) exitEffect {
+	decision := rules.Ban.Decide(culpritView(x.rejectionRun, f, now))
+	x.banRule = decision.Rule
+
+	switch decision.Then {
+	case rules.BanExit:
+		return banExit
+	case rules.BanAsTrial:
+		return banAsTrial
+	default:
+		return noEffect
+	}
 }
 
 // ban ends the episode, and takes back what the exit has been served. effect is banExit or banAsTrial.
@@ -329,7 +337,7 @@ func (x exitState) afterGroupServed(e exitEvent, f exitFacts) (exitState, exitEf
 	if x.phase != quarantined {
 		return x, noEffect
 	}
-	if effect := purchase(x.rejectionRun, f, e.now); effect != noEffect {
+	if effect := x.askBanRules(f, e.now); effect != noEffect {
 		return x.ban(effect), effect
 	}
 	return x.pause(e, f), beginPause
@@ -338,7 +346,7 @@ func (x exitState) afterGroupServed(e exitEvent, f exitFacts) (exitState, exitEf
 // afterNewExitHelped judges the last test again. An exit that is being checked is left to its control.
 func (x exitState) afterNewExitHelped(e exitEvent, f exitFacts) (exitState, exitEffect) {
 	f.othersServed = true
-	if x.phase == paused && purchase(x.rejectionRun, f, e.now) == banExit {
+	if x.phase == paused && x.askBanRules(f, e.now) == banExit {
 		return x.ban(banExit), banExit
 	}
 	return x, noEffect
@@ -354,7 +362,7 @@ func (x exitState) pause(e exitEvent, f exitFacts) exitState {
 	x.phase = paused
 	x.until = e.now.Add(d)
 	if e.retryAfter > 0 {
-		k.end = e.now.Add(min(e.retryAfter, longestEnd))
+		k.end = e.now.Add(min(e.retryAfter, model.LongestEnd))
 		x.until = policy.Later(x.until, k.end)
 		if k.namesEnd() {
 			x.until = k.end

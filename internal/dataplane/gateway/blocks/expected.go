@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
 // withTexts returns the audience of the controls that have had those texts of the Site.
@@ -28,10 +29,10 @@ func (b *controlBook) findFor(sign site.Sign, origin Origin, e Exit, now time.Ti
 	}
 	control := b.find(Origin{Audience: origin.withTexts(sign.Lacks), NoControls: origin.NoControls}, e, now)
 	switch {
-	case control.Source <= FrontPage:
+	case control.Source <= model.FrontPage:
 		return Control{}
 	case origin.ControlPath == control.Path:
-		control.Source = Stated
+		control.Source = model.Stated
 	case origin.ControlPath != "":
 		return Control{}
 	}

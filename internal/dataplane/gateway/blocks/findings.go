@@ -8,6 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
@@ -39,14 +40,8 @@ var outweighedBy = map[gatewayapi.Conclusion][]gatewayapi.Conclusion{
 // repeats reports whether the note about c only repeats another one.
 func (all notes) repeats(c gatewayapi.Conclusion) bool {
 	return slices.ContainsFunc(outweighedBy[c], func(stronger gatewayapi.Conclusion) bool {
-		return looksAlike(all[stronger].sign, all[c].sign)
+		return model.LooksAlike(all[stronger].sign, all[c].sign)
 	})
-}
-
-// looksAlike reports whether a user would take two signs for the same.
-func looksAlike(a, b site.Sign) bool {
-	bothUnreachable := a.Outcome == site.Unreachable && b.Outcome == site.Unreachable
-	return a.Name == b.Name || bothUnreachable
 }
 
 // outOfUse reports whether x, which is paused in s, takes no requests or is about to be tested.
@@ -93,7 +88,7 @@ func sumUp(s *Site, now time.Time) (p pausedExits) {
 
 // isOutdated reports whether k has a distant end that the site has stated before its pages returned. The exit's next test will show more.
 func isOutdated(s *Site, k *rejectionRun, now time.Time) bool {
-	return k.end.Sub(now) > longestPause && s.history.outage.ended.After(k.last)
+	return k.end.Sub(now) > model.LongestPause && s.history.outage.ended.After(k.last)
 }
 
 // rejectsOnlyUnusedExits reports whether the sign of k has hit only exits that have had no page, so that they can have exceeded no rate.
@@ -130,7 +125,7 @@ func findingsOf(s *Site, now time.Time) (all []gatewayapi.Finding) {
 	}
 	limit, down := s.notes[gatewayapi.Limits], s.Overview().DownSince
 	// A limit can close the site to every exit for a while.
-	mayBeLimit := looksAlike(limit.sign, s.history.suspectedOutage.paused) && now.Sub(down) < slowBanAfter
+	mayBeLimit := model.LooksAlike(limit.sign, s.history.suspectedOutage.paused) && now.Sub(down) < model.SlowBanAfter
 	switch {
 	case p.first != nil && limit.sign == p.first.sign, mayBeLimit:
 	case !down.IsZero() && now.Sub(down) >= shownAfter && now.Sub(s.seen) < noteMemory: // nothing has shown that it is back

@@ -5,6 +5,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
 const (
@@ -80,7 +81,7 @@ func (b breaker) next(e groupEvent, quarantineLimit int, now time.Time) breaker 
 		if b.phase == closed && b.paused >= pausesToOpen {
 			b.phase = open
 			b.since = now
-			b.until = now.Add(shortestPause)
+			b.until = now.Add(model.ShortestPause)
 		}
 	case memberQuarantined:
 		b.quarantinedInARow++
@@ -88,7 +89,7 @@ func (b breaker) next(e groupEvent, quarantineLimit int, now time.Time) breaker 
 			return b.block(max(b.interval, firstInterval), now)
 		}
 	case testSent:
-		b.until = now.Add(min(max(now.Sub(b.since)/2, shortestPause), quietPause))
+		b.until = now.Add(min(max(now.Sub(b.since)/2, model.ShortestPause), model.QuietPause))
 	case trialBegun:
 		b.onTrial = true
 	case trialFailed:

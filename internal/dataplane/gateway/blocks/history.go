@@ -9,6 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
 
 const (
@@ -140,7 +142,7 @@ type urlSet []uint64
 
 // add keeps the first few.
 func (set *urlSet) add(r *Request) {
-	if hash := r.hash(); len(*set) < urlsWithoutControl && !slices.Contains(*set, hash) {
+	if hash := r.hash(); len(*set) < rules.URLsWithoutControl && !slices.Contains(*set, hash) {
 		*set = append(*set, hash)
 	}
 }
@@ -172,7 +174,7 @@ type slidingWindow uint32
 
 func (m *slidingWindow) mark(n int) { *m = *m<<n | (1<<n - 1) }
 
-func (m slidingWindow) count() int { return bits.OnesCount32(uint32(m) & (1<<recentTries - 1)) }
+func (m slidingWindow) count() int { return bits.OnesCount32(uint32(m) & (1<<model.RecentTries - 1)) }
 
 // pageRun counts the normal responses since a limit, or since the requests began.
 type pageRun struct {
@@ -210,7 +212,7 @@ func (m *exitMeter) punishment(k rejectionRun, now time.Time) (_ Limit, punished
 	justMetLimit := m.warnedOfLimit && k.since.Sub(m.warnedAt) < time.Minute
 	warned := m.warnedAt.After(m.latest) || justMetLimit
 	l := gatewayapi.Limit{
-		Accepted: m.life.count, Span: gatewayapi.MillisOf(m.latest.Sub(m.life.since)), Pause: gatewayapi.MillisOf(quietPause), Announced: true, Punished: true,
+		Accepted: m.life.count, Span: gatewayapi.MillisOf(m.latest.Sub(m.life.since)), Pause: gatewayapi.MillisOf(model.QuietPause), Announced: true, Punished: true,
 	}
 	return Limit{Limit: l, At: now}, k.sign.Outcome == site.Unreachable && warned && m.life.count > 0
 }

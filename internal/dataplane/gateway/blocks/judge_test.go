@@ -8,6 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
 
 func withOldCookies(f *fetch) { f.OldCookies = true }
@@ -224,7 +225,9 @@ func TestOldCookiesAreBlamedAtOnceUnlessTheExitIsTheCause(t *testing.T) {
 	tell(t, "the control works", func(s *story) {
 		s.warmUp(exitA)
 		got := s.meet(status403, exitA, withOldCookies)
-		wantEqual(s, "the judgement", got.Diagnosis, blocks.Diagnosis{Verdict: blocks.Forbidden, BlamesCookies: true, Final: true})
+		wantEqual(s, "the judgement", got.Diagnosis, blocks.Diagnosis{
+			Ruling: rules.Ruling{Verdict: blocks.Forbidden, BlamesRequest: true, Final: true}, Rule: "AfterControl/exit-works-and-url-is-refused", BlamesCookies: true,
+		})
 	})
 	tell(t, "the control is refused", func(s *story) {
 		s.warmUp(exitA)

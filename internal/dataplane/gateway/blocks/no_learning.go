@@ -3,8 +3,8 @@ package blocks
 import (
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
@@ -30,20 +30,15 @@ func (x *exit) keepEnd(principal string, end time.Time) {
 	x.ends[principal] = policy.Later(x.ends[principal], end)
 }
 
-// takeAtFaceValue judges r by its response alone: a stated end is a limit, and anything else is chance.
-func takeAtFaceValue(o *observation, r *RejectedTry) {
+// takeAtFaceValue records r by its response alone.
+func (o *observation) takeAtFaceValue(r *RejectedTry) {
 	x := o.exit(r.Exit)
 	if len(r.Earlier) == 0 { // the more URLs are rejected, the more tries each gets
 		o.site.history.rejections.mark(1)
 	}
-	if r.RetryAfter <= 0 {
-		o.note(gatewayapi.Errs, r.Sign)
-		o.decide(r, Diagnosis{Verdict: Occasional})
-		return
+	if r.RetryAfter > 0 {
+		x.keepEnd(r.Origin.Principal, o.now.Add(min(r.RetryAfter, model.LongestEnd)))
 	}
-	x.keepEnd(r.Origin.Principal, o.now.Add(min(r.RetryAfter, longestEnd)))
-	o.note(gatewayapi.Limits, r.Sign)
-	o.decide(r, Diagnosis{Verdict: Paused})
 }
 
 // Principal returns the principal of the last request.
@@ -77,10 +72,4 @@ func (s *Site) Unlearn(now time.Time) (lifted []Exit) {
 	s.Logins = Logins{}
 	s.Scopes = scopes.Tracker{}
 	return lifted
-}
-
-// isProbablyMissing reports whether r gets no more than the usual tries, however many other URLs are refused. Its exit has worked, and no
-// retry has helped so far.
-func (j judge) isProbablyMissing(r *RejectedTry) bool {
-	return isBareRefusal(r.Sign) && j.site.HasServed(r.Exit.ID) && !j.knows(retryHelps, r.Sign)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
 // testTime is how long other requests wait for the one that tests an exit, beyond the site's usual delay.
@@ -53,18 +54,10 @@ func (m moment) note(c gatewayapi.Conclusion, sign site.Sign) {
 // observation applies one event to a Site: it feeds the state machines, stores their next states and collects the effects.
 type observation struct {
 	moment
-	judge   judge
 	effects []Effect
 }
 
 func (o *observation) emit(e Effect) { o.effects = append(o.effects, e) }
-
-// decide ends the wait for the judgement of r.
-func (o *observation) decide(r *RejectedTry, j Diagnosis) {
-	r.Diagnosis = o.judge.withEarlierTries(r, j)
-	o.traceVerdict(r)
-	o.emit(Wake{})
-}
 
 func (o *observation) take(event Event) {
 	s := o.site
@@ -76,7 +69,7 @@ func (o *observation) take(event Event) {
 	case ServedElsewhere:
 		o.servedElsewhere(e)
 	case GaveUp:
-		o.judge.gaveUp(e.Rejections)
+		o.gaveUp(e.Rejections)
 		if e.ClientLeft {
 			o.abandoned(e.Rejections)
 		}
@@ -169,7 +162,7 @@ func (o *observation) sending(e Sending) {
 	}
 	if x.phase == paused && x.until.After(o.now) { // the request tests a stated end
 		x.apply(exitEvent{kind: testDue, now: o.now})
-		h.nextEndTest = o.now.Add(longestPause)
+		h.nextEndTest = o.now.Add(model.LongestPause)
 	}
 	// After a first pause on suspicion, the exit most likely works, and other requests need not wait for its test.
 	// That does not hold if most of its group is paused too. All waiting requests would then be rejected at each exit in turn.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
 // statedWaits tells a quota from a penalty, although a site can announce both with the same fields. The reset of a quota is nearer the
@@ -18,7 +19,7 @@ type statedWaits struct {
 
 // add leaves out short waits, which are often equal because they are rounded to seconds.
 func (w *statedWaits) add(wait time.Duration, now time.Time) {
-	if wait < longEnd || now.Before(w.ends) {
+	if wait < model.LongEnd || now.Before(w.ends) {
 		return
 	}
 	*w = statedWaits{first: wait, ends: now.Add(wait), isPenalty: (wait - w.first).Abs() < time.Second}

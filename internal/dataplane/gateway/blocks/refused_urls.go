@@ -1,16 +1,12 @@
 package blocks
 
 import (
-	"path"
-	"slices"
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
-
-// mostMissingInARow is how many refused files in a row a working file excuses. A longer run may be a ban or a limit behind a cache.
-const mostMissingInARow = 20
 
 // refusedURLs is about the runs of URLs that a site refuses without stating an end. They may be forbidden, limited or banned.
 type refusedURLs struct {
@@ -28,10 +24,8 @@ type doubt struct {
 	onLogin           bool
 }
 
-func isBareRefusal(sign site.Sign) bool { return sign.Outcome == site.Refused && !sign.HasRetryAfter }
-
 func (u *refusedURLs) add(r *RejectedTry) {
-	if !isBareRefusal(r.Sign) || len(r.Earlier) > 0 {
+	if !model.IsBareRefusal(r.Sign) || len(r.Earlier) > 0 {
 		return
 	}
 	u.inARow++
@@ -48,7 +42,7 @@ func (u *refusedURLs) endRun() { u.inARow = 0 }
 func (m moment) doubtRefusals(r *RejectedTry, c gatewayapi.Conclusion) {
 	m.note(c, r.Sign)
 	// Other refusals, such as a known block page, do not mean a forbidden URL.
-	if r.Sign.Name == "403" && isBareRefusal(r.Sign) && !m.knows(retryHelps, r.Sign) && m.site.refused.prefix != "" {
+	if r.Sign.Name == "403" && model.IsBareRefusal(r.Sign) && !m.knows(retryHelps, r.Sign) && m.site.refused.prefix != "" {
 		m.site.refused.doubt = doubt{sign: r.Sign, prefix: m.site.refused.prefix, principal: r.Origin.Principal, onLogin: c == gatewayapi.Limits}
 	}
 }
@@ -65,24 +59,4 @@ func (d doubt) qualify(f *gatewayapi.Finding) {
 	f.Unsure = true
 	f.Login = d.onLogin
 	f.ForbiddenPath = d.prefix
-}
-
-// showsMissingFile reports whether the working control c excuses the refused requests of q, although a cache may have served it.
-// Object stores respond to a missing file with 403, which is far more common than a ban behind a cache that ignores queries.
-func (j judge) showsMissingFile(q *Check, c *ControlResult, sign site.Sign) bool {
-	switch {
-	case !c.Normal(), !c.Static, q.rejected > 0, !isBareRefusal(sign), len(q.waiting) == 0:
-		return false
-	case j.knows(retryHelps, sign), j.site.refused.inARow > mostMissingInARow:
-		return false
-	}
-	// A refusal does not say what its page would have been, so only the URL can show that it is of the control's kind.
-	kind := extensionOf(q.Control.Path)
-	isOtherKind := func(r *RejectedTry) bool { return extensionOf(r.Path) != kind }
-	return kind != "" && kind != ".php" && !slices.ContainsFunc(q.waiting, isOtherKind)
-}
-
-func extensionOf(url string) string {
-	url, _, _ = strings.Cut(url, "?")
-	return path.Ext(url)
 }

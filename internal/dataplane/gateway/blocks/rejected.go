@@ -6,24 +6,68 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
 
+// rejected records r, asks rules.Plan what to do with its exit, and gives r a verdict unless it must
+// wait for a control request.
 func (o *observation) rejected(r *RejectedTry) {
-	if o.site.heads.explain(r) {
-		o.decide(r, Diagnosis{Verdict: Occasional, Final: true})
+	if screened := ask(o.moment, rules.Screen, o.rejectionView(r), r.Subject()); screened.Matched() {
+		o.screenedOut(r, screened)
 		return
 	}
-	if r.Origin.NoLearning {
-		takeAtFaceValue(o, r)
+
+	x, g := o.exit(r.Exit), o.group(r.Exit.Group)
+	o.record(r, x)
+	action := ask(o.moment, rules.Plan, o.rejectionView(r), r.Subject()).Then
+	if action == rules.BlameLogin {
+		o.presume(r, x, action, false)
 		return
 	}
-	s, x, g := o.site, o.exit(r.Exit), o.group(r.Exit.Group)
+
+	before := x.exitState
+	e := exitEvent{kind: requestRejected, action: action, sign: r.Sign, retryAfter: r.RetryAfter, sent: r.Sent, now: o.now}
+	wasSentBeforeBlock := g.phase == blocked && x.role == noRole && !x.served && x.phase != confirming
+	if wasSentBeforeBlock && r.Sign.Outcome == site.Refused {
+		e.kind = confirmed
+	}
+	effect := o.move(x, e)
+	o.count(r, x, g, before)
+
+	switch {
+	case effect == sendControl:
+		o.beginCheck(x, r)
+	case x.phase == confirming:
+		x.check.waiting = append(x.check.waiting, r)
+	default:
+		o.presume(r, x, action, effect == beginPause && before.phase != paused)
+	}
+	if effect == beginPause && !r.BestEffort && !r.Corroborated {
+		o.scheduleTests(x, newCheck(whyRejected, r.Exit, r.Origin, o.controlFor(r)), r.Last)
+	}
+}
+
+// screenedOut applies a decision of rules.Screen.
+func (o *observation) screenedOut(r *RejectedTry, screened rules.Decision[rules.Screening]) {
+	if screened.Then.AtFaceValue {
+		o.takeAtFaceValue(r)
+	}
+	if screened.Then.BlamesRequest { // the site has rejected a request, so its records are still in use
+		o.exit(r.Exit)
+		o.group(r.Exit.Group)
+		o.site.table.shareRejection(o.site, o.now)
+	}
+	if finding := screened.Then.Finding; finding != "" {
+		o.note(finding, r.Sign)
+	}
+	o.decide(r, screened.Then.Ruling, screened.Rule)
+}
+
+// record notes what r shows about the site, whatever its cause. x is its exit.
+func (o *observation) record(r *RejectedTry, x *exit) {
+	s := o.site
 	s.table.shareRejection(s, o.now)
-	if o.judge.isClientsRetry(r, x) {
-		r.blamed = true
-		o.decide(r, Diagnosis{Verdict: Occasional, Final: true})
-		return
-	}
 	if r.Sign.Outcome == site.Limited {
 		s.history.toldToWait = o.now
 	}
@@ -37,50 +81,23 @@ func (o *observation) rejected(r *RejectedTry) {
 		s.history.rejections.mark(1)
 	}
 	s.refused.add(r)
-	how := o.judge.approachFor(r, x, g)
 	if r.Login != 0 && !o.knows(meansLimit, r.Sign) {
 		s.Logins.toldEnd(r, o.moment)
-		if x.phase <= working && x.served && s.Logins.explains(r) {
-			o.decide(r, o.judge.blame(r, Diagnosis{Verdict: ProbablyOccasional}))
-			return
-		}
-	}
-	before := x.exitState
-	e := exitEvent{kind: requestRejected, sign: r.Sign, retryAfter: r.RetryAfter, sent: r.Sent, now: o.now}
-	if g.phase == blocked && x.role == noRole && !x.served && x.phase != confirming && r.Sign.Outcome == site.Refused { // it was sent before the block
-		e.kind = confirmed
-	}
-	effect := o.move(x, e, how)
-	o.count(r, x, g, before)
-	switch {
-	case effect == sendControl:
-		o.beginCheck(x, r)
-	case x.phase == confirming:
-		x.check.waiting = append(x.check.waiting, r)
-	case how == moveOn:
-		x.apply(exitEvent{kind: retriedElsewhere, until: o.now.Add(untilRetried + s.history.slowest)})
-		o.decide(r, Diagnosis{Verdict: ProbablyOccasional, MovedOn: true})
-	case x.phase == suspected && !s.history.hasServed():
-		o.decide(r, Diagnosis{Verdict: Occasional})
-	case x.phase == suspected:
-		o.note(gatewayapi.Errs, r.Sign)
-		o.decide(r, Diagnosis{Verdict: ProbablyOccasional})
-	case effect == beginPause && before.phase != paused && g.phase != open:
-		o.decide(r, Diagnosis{Verdict: PausedOnSuspicion})
-	default:
-		o.decide(r, Diagnosis{Verdict: x.verdict()})
-	}
-	if effect == beginPause && !r.BestEffort && !r.Corroborated {
-		o.scheduleTests(x, newCheck(whyRejected, r.Exit, r.Origin, o.controlFor(r)), r.Last)
 	}
 }
 
-// verdict is that for a rejection of which x is the cause.
-func (x *exit) verdict() Verdict {
-	if x.phase == paused {
-		return Paused
+// presume gives r the verdict of rules.Provisional. beganPause is as in its view.
+func (o *observation) presume(r *RejectedTry, x *exit, action rules.Action, beganPause bool) {
+	view := rules.Unchecked{Action: action, Exit: o.exitView(x, r.Sign), Site: o.siteView(x), BeganPause: beganPause}
+	presumed := ask(o.moment, rules.Provisional, view, r.Subject())
+
+	if presumed.Then.MovedOn {
+		x.apply(exitEvent{kind: retriedElsewhere, until: o.now.Add(untilRetried + o.site.history.slowest)})
 	}
-	return ExitRefused
+	if finding := presumed.Then.Finding; finding != "" {
+		o.note(finding, r.Sign)
+	}
+	o.rule(r, presumed.Then.Ruling, presumed.Rule)
 }
 
 // count adds r to the evidence against its exit, whose state was before.
@@ -132,12 +149,12 @@ func (o *observation) beginCheck(x *exit, r *RejectedTry) {
 	q := newCheck(whyRejected, r.Exit, r.Origin, control)
 	q.waiting = []*RejectedTry{r}
 	isCrawlOfSuch := x.hasWorked(o.site.guardsStatic) || o.site.controls.hasOnlyUnfitPages()
-	q.lacksControl = r.LacksControl() && control.Source == FrontPage && isCrawlOfSuch
+	q.lacksControl = r.LacksControl() && control.Source == model.FrontPage && isCrawlOfSuch
 	q.step.Full = r.Sign.Final
 	// A limit that has covered the front page is over once that works. A URL that always gets 429 would otherwise keep the exit paused.
-	q.trusted = control.Source == FrontPage && r.Sign.Outcome == site.Limited && x.episode.frontPage.Outcome == site.Limited
+	q.trusted = control.Source == model.FrontPage && r.Sign.Outcome == site.Limited && x.episode.frontPage.Outcome == site.Limited
 	isUnexplained := r.Sign.Outcome == site.Refused && x.served && !r.OldCookies
-	if isUnexplained && control.Source == FrontPage && o.site.controls.hasOnlyUnfitPages() {
+	if isUnexplained && control.Source == model.FrontPage && o.site.controls.hasOnlyUnfitPages() {
 		o.note(gatewayapi.NoControl, r.Sign)
 	}
 	// A rejection comes sooner than a page. If the control takes much longer, it probably works, and other requests need not wait for it.
@@ -146,27 +163,16 @@ func (o *observation) beginCheck(x *exit, r *RejectedTry) {
 		sent.until = o.now.Add(2*o.now.Sub(r.Sent) + time.Millisecond)
 	}
 	x.apply(sent)
-	if o.sparesGuestQuota(x, r) {
-		o.withoutGuestQuota(x, q)
-		return
-	}
-	if !o.isWorthSending(control, x, r) {
-		q.Control = Control{}
-		o.withoutControl(x, q)
-		return
-	}
-	o.emit(SendControls{q})
-}
 
-// isWorthSending reports whether a control could tell anything about x. The front page cannot if it is refused to the whole group.
-func (o *observation) isWorthSending(control Control, x *exit, r *RejectedTry) bool {
-	if control.Source != FrontPage {
-		return control.Source != None
+	skipped := ask(o.moment, rules.SkipControl, o.newCheckView(x, q, r), r.Subject())
+	if !skipped.Matched() {
+		o.emit(SendControls{q})
+		return
 	}
-	refusedBefore := o.group(x.Group).frontPageRefused && !x.served
-	// A request that goes from exit to exit at a site that has served none has had that answer twice.
-	answered := r.Sign.Outcome == site.Refused && len(r.Earlier) >= 2 && !o.site.history.hasServed()
-	return x.role == noRole && !refusedBefore && !answered
+	if skipped.Then == rules.NoAnswer {
+		q.Control = Control{}
+	}
+	o.conclude(x, q, skipped.Then, nil)
 }
 
 // servedElsewhere suspects an exit again, unless the question has been settled since.
@@ -177,12 +183,12 @@ func (o *observation) servedElsewhere(e ServedElsewhere) {
 		return
 	}
 	q := newCheck(whyServedElsewhere, r.Exit, r.Origin, e.Control)
-	controlAddsNothing := e.Control.Source == None || !x.hasWorked(o.site.guardsStatic)
+	controlAddsNothing := e.Control.Source == model.None || !x.hasWorked(o.site.guardsStatic)
 	switch {
-	case x.episode.rejections >= rejectionsToBan && controlAddsNothing:
-		o.confirm(x, q, exitEvent{sign: x.rejectionRun.sign, sent: o.now})
-	case e.Control.Source != None:
-		o.move(x, exitEvent{kind: urlWorksElsewhere, check: q}, ask)
+	case x.episode.rejections >= model.RejectionsToBan && controlAddsNothing:
+		o.confirm(x, q, exitEvent{sign: x.rejectionRun.sign, sent: o.now}, checkEnd{})
+	case e.Control.Source != model.None:
+		o.move(x, exitEvent{kind: urlWorksElsewhere, check: q})
 		o.emit(SendControls{q})
 	}
 }

@@ -1,6 +1,12 @@
 package blocks
 
-import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+import (
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
+)
 
 // RejectedTry is the record that Site.Judge keeps of one Rejection. Only this package changes it. Callers read its Diagnosis,
 // and pass it back in Request.Earlier, ServedElsewhere and GaveUp.
@@ -11,9 +17,11 @@ type RejectedTry struct {
 
 	// episode is nil if the rejection has not counted against the exit.
 	episode *episode
-	// blamed says that the exit works, so that the URL, the credentials or chance was the cause.
-	blamed    bool
-	frequency frequency
+	// explainedLater says that a later exit of the request was confirmed as the cause of the same
+	// sign, which is then a likelier cause of this rejection than the URL.
+	explainedLater bool
+	// frequency is how often the site was rejecting working URLs at the time of the verdict.
+	frequency rules.Frequency
 }
 
 // Settled returns the case of a rejection whose cause the caller knows already. It is no evidence for any Site.
@@ -22,6 +30,73 @@ func Settled(r Rejection, j Diagnosis) *RejectedTry { return &RejectedTry{Reject
 // IsExplained reports whether the exit has been shown to be the cause of r, or r has not got as far as the site.
 func (r *RejectedTry) IsExplained() bool {
 	wasBannedMeanwhile := r.Verdict == ExitRefused && r.episode == nil
-	isProven := !r.blamed && r.episode.isProven()
+	isProven := !r.BlamesRequest && r.episode.isProven()
 	return isProven || wasBannedMeanwhile || r.Sign == site.NoConnection
+}
+
+// doubts counts the earlier rejections of the request that have got no control request, and that the exit has not turned out to have
+// caused. longEnds counts those among them that have paused their exit for long.
+func (r *RejectedTry) doubts() (all, longEnds int) {
+	for _, earlier := range r.Earlier {
+		if earlier.doubtful() {
+			all++
+			if earlier.RetryAfter >= model.LongEnd {
+				longEnds++
+			}
+		}
+	}
+	return all, longEnds
+}
+
+// doubtful reports whether r has got no control request, and its URL may still be the cause.
+func (r *RejectedTry) doubtful() bool {
+	if !r.isProvisional() {
+		return false
+	}
+	if r.episode == nil {
+		return true
+	}
+	exitNeverWorked := r.episode.unserved && !r.Sign.HasRetryAfter
+	return r.episode.proven == 0 && !exitNeverWorked
+}
+
+// mayBeURL reports whether the exit has been cleared of r, or has not been shown to be its cause.
+func (r *RejectedTry) mayBeURL() bool { return r.BlamesRequest || r.doubtful() }
+
+// isSuspect reports whether the URL of r is a likelier cause than the exit, because the request was rejected in the same way before.
+func (r *RejectedTry) isSuspect() bool {
+	return slices.ContainsFunc(r.Earlier, func(earlier *RejectedTry) bool { return earlier.Sign == r.Sign && earlier.mayBeURL() })
+}
+
+// repeatedDoubts counts the doubtful tries that were repeated through the same working exit, with no page in between. They add no evidence
+// against the URL: a limit may have rejected them all, and have let the control after them pass.
+func (r *RejectedTry) repeatedDoubts() (n int) {
+	next := r
+	for _, earlier := range slices.Backward(r.Earlier) {
+		if i := earlier.episode; i != nil && i == next.episode && !i.unserved && earlier.doubtful() {
+			n++
+		}
+		next = earlier
+	}
+	return n
+}
+
+// isProvisional reports whether r has got its verdict without a control request, and no later control
+// has explained it.
+func (r *RejectedTry) isProvisional() bool { return r.Verdict.IsProvisional() && !r.explainedLater }
+
+// countTries counts r and the earlier tries of its request that prove little.
+func (r *RejectedTry) countTries() (tries rules.Tries, strikes int) {
+	tries.Repeats = r.repeatedDoubts()
+	tries.ByFrequency[r.frequency]++
+	for _, earlier := range r.Earlier {
+		isStrike := earlier.doubtful() && !earlier.Sign.HasRetryAfter
+		if isStrike {
+			strikes++
+		}
+		if isStrike || earlier.Verdict.LeavesURLInDoubt() {
+			tries.ByFrequency[max(earlier.frequency, r.frequency)]++
+		}
+	}
+	return tries, strikes
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
 // rejectionRun is about the rejections of an exit since its last normal response.
@@ -51,7 +52,7 @@ func (k *rejectionRun) add(e exitEvent, f exitFacts) {
 		k.end = time.Time{}
 	}
 	// A test that cannot connect does not extend a block, so it need not follow a quiet time.
-	rested := e.sent.Sub(k.last) >= quietPause || cannotConnect(e.sign)
+	rested := e.sent.Sub(k.last) >= model.QuietPause || model.CannotConnect(e.sign)
 	// Under a limit, the last request may have used up what its control needed, although only its URL was rejected. Many tests rule that out,
 	// unless the site has URLs that always get this sign, because every client may be holding one, or unless a check has found nothing.
 	mayBeURL := k.pauses <= len(pauses) || f.meansBadURL || k.unexplained
@@ -81,12 +82,12 @@ func (k *rejectionRun) nextPause(f exitFacts, now time.Time) time.Duration {
 		return pauses[k.pauses]
 	case f.awaitsComparison && !f.endsByItself:
 		// A ban may be waiting for the next test. Under a known limit, more tests would only take its few pages.
-		return quietPause
+		return model.QuietPause
 	case f.othersServed, k.sign.Outcome == site.Limited:
-		return min(max(quietPause, lasted/3), longestPause)
+		return min(max(model.QuietPause, lasted/3), model.LongestPause)
 	case k.sign.Outcome == site.Refused: // the site may have banned every exit, and its first page ends the pauses of all
-		return min(max(quietPause, lasted/8), slowestRetest)
+		return min(max(model.QuietPause, lasted/8), slowestRetest)
 	}
 	// While no exit works, the group's circuit breaker keeps the tests rare, and they must notice the end of an outage soon.
-	return quietPause
+	return model.QuietPause
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
@@ -18,7 +19,7 @@ const (
 	// peerLag is how far the time of another gateway's event may be off.
 	peerLag = time.Second
 	// sharingTime is for how long after a rejection the events of its site are reported.
-	sharingTime = longestPause
+	sharingTime = model.LongestPause
 )
 
 // sharedFacts names the facts that gateways exchange. A fact does nothing at a gateway that never meets its sign, so a crawl of other
@@ -176,7 +177,7 @@ func takeSharedEvent(o *observation, e SharedEvent) {
 // takeSharedTrial keeps this gateway from asking for a trial of its own. It also keeps sessions from moving to x if the operator declines.
 func takeSharedTrial(o *observation, x *exit, e SharedEvent) {
 	noteTrial(o, Exit{Group: e.Group}, x.rejectionRun.sign)
-	x.shared = e.At.Add(quietPause)
+	x.shared = e.At.Add(model.QuietPause)
 	x.sharedFor = e.Principal
 	x.sharedRefusal = x.rejectionRun.sign.Outcome == site.Refused
 }
@@ -201,7 +202,7 @@ func acceptSharedPage(o *observation, x *exit, e SharedEvent) {
 	h, g := &o.site.history, o.group(e.Group)
 	x.apply(exitEvent{kind: gotPage})
 	switch lasted := e.At.Sub(h.suspectedOutage.since); {
-	case h.suspectedOutage.since.IsZero(), lasted <= shortestPause:
+	case h.suspectedOutage.since.IsZero(), lasted <= model.ShortestPause:
 	case lasted < outageTime:
 		// A gateway that gets few requests would otherwise take the time between two of them for an outage.
 		h.suspectedOutage = suspectedOutage{}
@@ -212,9 +213,9 @@ func acceptSharedPage(o *observation, x *exit, e SharedEvent) {
 	switch k := &x.rejectionRun; {
 	case x.phase == working, x.check != nil:
 	case k.elsewhere && !x.shared.After(o.now) && !e.At.Before(k.since):
-		o.move(x, exitEvent{kind: cleared, sent: e.At, now: o.now}, ask)
+		o.move(x, exitEvent{kind: cleared, sent: e.At, now: o.now})
 	case e.At.After(k.last):
-		o.move(x, exitEvent{kind: requestServed, sent: e.At, now: o.now}, ask)
+		o.move(x, exitEvent{kind: requestServed, sent: e.At, now: o.now})
 	}
 	if !e.At.After(g.served) {
 		return

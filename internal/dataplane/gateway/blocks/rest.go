@@ -5,6 +5,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
 // This file has the rules for a refused exit that no ban would replace, such as an entry of a list. Doing without it costs nothing while
@@ -15,10 +16,6 @@ const (
 	firstRest, longestRest = time.Minute, time.Hour
 	// restIfNeeded is how long an exit rests after each refusal if requests are queued because the other exits have too few turns.
 	restIfNeeded = 30 * time.Second
-	// restsWithoutControl is after how many rests a refusal gets a control again, so that a lasting one ends in a ban.
-	restsWithoutControl = 2
-	// movesWithoutControl is how many exits a refused request may leave before its URL gets a control.
-	movesWithoutControl = 3
 	// untilRetried is how long an exit rests while its refused request is tried elsewhere, beyond the site's usual delay.
 	untilRetried = 2 * time.Second
 )
@@ -42,7 +39,7 @@ func (r rest) next(now time.Time) rest {
 // worked has probably met a limit, and the crawl needs it back soon.
 func (m moment) mayRest(x *exit, sign site.Sign) bool {
 	mayHaveMetLimit := x.served && m.site.facts.haveEnded(sign, m.now)
-	return !x.Replaceable && !x.Rotating && isBareRefusal(sign) && !mayHaveMetLimit
+	return !x.Replaceable && !x.Rotating && model.IsBareRefusal(sign) && !mayHaveMetLimit
 }
 
 // othersServe reports whether another exit than x has just got a page.
@@ -50,22 +47,6 @@ func (m moment) othersServe(x *exit) bool {
 	h := &m.site.history
 	lastIsOther := h.lastExit != x.ID || x.GroupSize > smallGroup
 	return lastIsOther && m.now.Sub(h.last) < justBefore+h.slowest
-}
-
-// needsNoControl reports whether r can go on to another exit of a long list, whose response shows as much as a control. That does not hold
-// if a limit, chance or a forbidden URL is suspected, because the request would then make one working exit after the other rest.
-func (j judge) needsNoControl(r *RejectedTry, x *exit) bool {
-	mayMove := !r.KeepsExit && !r.Last && !r.OldCookies && !r.hasNoGuessLeft() && len(r.Earlier) < movesWithoutControl
-	isInUse := x.phase <= suspected && x.role == noRole && x.rejectionRun.rest.count < restsWithoutControl
-	mayBeURL := x.served && (r.isSuspect() || j.knows(meansBadURL, r.Sign))
-	hasPassedBefore := j.site.facts.haveEnded(r.Sign, j.now) || j.knows(meansChance, r.Sign)
-	switch {
-	case x.GroupSize <= smallGroup, !j.mayRest(x, r.Sign), r.Sign.Final, !j.othersServe(x):
-		return false
-	case mayBeURL, hasPassedBefore:
-		return false
-	}
-	return mayMove && isInUse
 }
 
 // beginRest follows the evidence that x is the cause of its refusals.

@@ -7,6 +7,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
@@ -80,9 +82,9 @@ func (o *observation) handOver(x *exit, part *Site, e *scopes.Separation) {
 		return
 	}
 	if x.check != nil {
-		o.finish(x, x.check, Diagnosis{Verdict: Paused})
+		o.conclude(x, x.check, rules.Separated, nil)
 	}
-	o.move(x, exitEvent{kind: exonerated, sent: o.now, now: o.now}, ask)
+	o.move(x, exitEvent{kind: exonerated, sent: o.now, now: o.now})
 }
 
 // forgetLimit drops what the site was thought to do with that sign.
@@ -108,5 +110,5 @@ func (s *Site) banOnlyHarms(x *exit, sign site.Sign) bool {
 
 // MayBeLimit reports whether servers show a limit on requests or connections by that sign.
 func MayBeLimit(sign site.Sign) bool {
-	return canBeLimit(sign) && !sign.Final && !cannotConnect(sign)
+	return model.CanBeLimit(sign) && !sign.Final && !model.CannotConnect(sign)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
 // One gateway tests a paused exit, and the others leave it alone. So that all of them count the same rejection run, it tells them when that began.
@@ -14,7 +15,7 @@ func isWorthSharing(s *Site, x *exit, now time.Time) bool {
 	switch k := &x.rejectionRun; {
 	case !outOfUse(s, x, now), x.shared.After(now):
 		return false
-	case cannotConnect(k.sign):
+	case model.CannotConnect(k.sign):
 		// Such a test does no harm, and each gateway needs its own to tell a firewall from an outage.
 		return false
 	case k.unexplained && !k.namesEnd() && k.sign.Outcome == site.Limited:

@@ -114,8 +114,7 @@ func (s *Site) Judge(r Rejection, now time.Time) (*RejectedTry, []Effect) {
 }
 
 func (s *Site) observation(now time.Time) observation {
-	m := moment{s, now}
-	return observation{moment: m, judge: judge{m}}
+	return observation{moment: moment{s, now}}
 }
 
 // Overview is what a request needs to know about its site.

@@ -494,17 +494,16 @@ func wantEffects[E blocks.Effect](s *story, n int) []E {
 }
 
 var (
-	verdictNames = []string{"Undecided", "ExitRefused", "Paused", "Presumed", "Guessed", "Forbidden", "Occasional", "Unknown"}
-	accessNames  = []string{"Open", "AwaitsControl", "AwaitsTest", "Excluded", "GroupBlocked"}
+	accessNames = []string{"Open", "AwaitsControl", "AwaitsTest", "Excluded", "GroupBlocked"}
 )
 
 func (s *story) wantVerdict(c *blocks.RejectedTry, want blocks.Verdict) {
 	s.t.Helper()
 	if c == nil {
-		s.t.Fatalf("the request was served, want the verdict %s", verdictNames[want])
+		s.t.Fatalf("the request was served, want the verdict %s", want)
 	}
 	if c.Verdict != want {
-		s.t.Errorf("%s through %s has the verdict %s, want %s", c.Path, c.Exit.ID, verdictNames[c.Verdict], verdictNames[want])
+		s.t.Errorf("%s through %s has the verdict %s, want %s", c.Path, c.Exit.ID, c.Verdict, want)
 	}
 }
 

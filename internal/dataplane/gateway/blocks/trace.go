@@ -7,9 +7,65 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// Tracer gets a sentence for each verdict and each change of state, so that a simulated crawl can be explained. The sentences have
-// whole URLs, so a Tracer must not write to a log. It must not block.
-type Tracer func(key Key, sentence string)
+// Tracer is told of each rule that decides, each verdict and each change of state, so that a simulated
+// crawl can be explained. It gets whole URLs, so it must not write to a log. It must not block.
+// A nil Tracer ignores its methods.
+type Tracer func(Traced)
+
+// Traced is one line of a trace.
+type Traced struct {
+	// Subject has only its Site in a line about a change of state.
+	Subject
+	// Rule is set if the line says that this rule has decided.
+	Rule     string
+	Sentence string
+}
+
+// Subject is the rejection that a rule decides about.
+type Subject struct {
+	Site Key
+	Sign site.Sign
+	// Exit is the name of the exit.
+	Exit string
+	// Path is empty for a decision about the exit alone.
+	Path string
+}
+
+// String describes s without its site.
+func (s Subject) String() string {
+	if s.Path == "" {
+		return fmt.Sprintf("%s through %s", s.Sign.Name, s.Exit)
+	}
+	return fmt.Sprintf("%s for %s through %s", s.Sign.Name, s.Path, s.Exit)
+}
+
+// Subject returns r as a trace names it.
+func (r *Rejection) Subject() Subject {
+	return Subject{Site: r.Origin.Site, Sign: r.Sign, Exit: r.Exit.Name, Path: r.Path}
+}
+
+// subjectOf returns the rejection that q asks about. x is its exit.
+func (m moment) subjectOf(x *exit, q *Check) Subject {
+	if len(q.waiting) > 0 {
+		return q.waiting[0].Subject()
+	}
+	return Subject{Site: m.site.key, Sign: x.rejectionRun.sign, Exit: x.Name}
+}
+
+// Rule traces that the rule with that name has decided. It ignores an empty name.
+func (t Tracer) Rule(name string, about Subject) {
+	if t != nil && name != "" {
+		t(Traced{Subject: about, Rule: name, Sentence: fmt.Sprintf("rule %s decides on %v", name, about)})
+	}
+}
+
+// Verdict traces a diagnosis.
+func (t Tracer) Verdict(d Diagnosis, about Subject) {
+	if t != nil {
+		const format = "verdict on %v: %v, by %s (login: %t, final: %t, extra tries: %d)"
+		t(Traced{Subject: about, Sentence: fmt.Sprintf(format, about, d.Verdict, d.Rule, d.OnLogin, d.Final, d.ExtraTries)})
+	}
+}
 
 var (
 	phaseNames = [...]string{
@@ -21,10 +77,6 @@ var (
 		confirmed: "it was shown to be the cause", unexplained: "no control could tell", groupServed: "another exit was served",
 		exonerated: "its rejections had another cause", urlWorksElsewhere: "another exit got the URL",
 		testedElsewhere: "another gateway tests it", newExitHelped: "a new exit does better",
-	}
-	verdictNames = [...]string{
-		Undecided: "undecided", ExitRefused: "the exit is refused", Paused: "the exit or the login is paused", PausedOnSuspicion: "presumably the exit",
-		ProbablyOccasional: "probably chance", Forbidden: "the URL is forbidden", Occasional: "the URL or chance", Unknown: "unknown",
 	}
 	factNames = [...]string{
 		meansLimit: "means a limit", endsByItself: "ends by itself", statesTrueEnds: "states true ends", limitsMostExits: "limits most exits",
@@ -38,7 +90,7 @@ var (
 func (m moment) isTraced() bool { return m.site.table.Trace != nil }
 
 func (m moment) trace(format string, values ...any) {
-	m.site.table.Trace(m.site.key, fmt.Sprintf(format, values...))
+	m.site.table.Trace(Traced{Subject: Subject{Site: m.site.key}, Sentence: fmt.Sprintf(format, values...)})
 }
 
 // timeUntil returns "" for a time that has passed.
@@ -49,18 +101,18 @@ func (m moment) timeUntil(end time.Time) string {
 	return fmt.Sprintf(" for %v", end.Sub(m.now).Round(time.Millisecond))
 }
 
-func (m moment) traceVerdict(r *RejectedTry) {
-	if m.isTraced() {
-		m.trace("verdict on %s for %s through %s: %s (login: %t, final: %t, excused tries: %d)",
-			r.Sign.Name, r.Path, r.Exit.Name, verdictNames[r.Verdict], r.OnLogin, r.Final, r.ExtraTries)
-	}
-}
-
 func (m moment) traceExit(x *exit, e exitEvent) {
 	if m.isTraced() {
 		m.trace("%s is %s%s, because %s (lasting: %t, trial: %t)",
 			x.Name, phaseNames[x.phase], m.timeUntil(x.until), reasons[e.kind], x.rejectionRun.lasting, x.rejectionRun.trial)
 	}
+}
+
+// traceSanction traces the rules that the last transition of x has asked.
+func (m moment) traceSanction(x *exit) {
+	about := Subject{Site: m.site.key, Sign: x.rejectionRun.sign, Exit: x.Name}
+	m.site.table.Trace.Rule(x.banRule, about)
+	m.site.table.Trace.Rule(x.holdBackRule, about)
 }
 
 func (m moment) traceRest(x *exit) {

@@ -8,8 +8,8 @@ import (
 
 func TestTrace_NamesAFactOnlyWhenItIsNew(t *testing.T) {
 	s, a, learned := newStory(t), pool(1)[0], 0
-	s.table.Trace = func(_ blocks.Key, sentence string) {
-		if sentence == "learned that 502 can be chance" {
+	s.table.Trace = func(line blocks.Traced) {
+		if line.Sentence == "learned that 502 can be chance" {
 			learned++
 		}
 	}

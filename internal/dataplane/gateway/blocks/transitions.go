@@ -7,6 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
 const (
@@ -22,13 +23,13 @@ func (m moment) factsAbout(x *exit, g *group, e exitEvent) exitFacts {
 		k.since = m.now
 	}
 	k.sign = cmp.Or(e.sign, k.sign)
-	poolMayTry := !traitsOf(k.sign).rareTrials || m.now.Sub(s.table.trials[Key{s.key.Namespace, x.Group}]) >= gatewayapi.TrialInterval
+	poolMayTry := !model.TraitsOf(k.sign).RareTrials || m.now.Sub(s.table.trials[Key{s.key.Namespace, x.Group}]) >= gatewayapi.TrialInterval
 	return exitFacts{
 		hasWorked: x.hasWorked(s.guardsStatic), groupHasWorked: g.hasWorked(), groupServed: e.kind == groupServed || g.served.After(k.since),
 		rotating: x.Rotating, role: x.role, lastingAfter: s.lastingAfter(&k, m.now), othersServed: s.history.servedBetween(k.since, e.sent),
 		endsByItself: s.facts.haveEnded(k.sign, m.now), bansByAddress: m.knows(bansByAddress, k.sign),
 		ignoresAddress: m.knows(ignoresAddress, k.sign), statesTrueEnds: m.knows(statesTrueEnds, k.sign),
-		groupStopped: e.kind != groupServed && g.served.Sub(k.since) < min(s.history.slowest+shortestPause, justBefore),
+		groupStopped: e.kind != groupServed && g.served.Sub(k.since) < min(s.history.slowest+model.ShortestPause, justBefore),
 		mayTry:       x.Replaceable && poolMayTry && g.phase != blocked && !g.nextPurchase.After(m.now),
 		buysInVain:   x.Replaceable && s.NeedsNoExit,
 		banOnlyHarms: s.banOnlyHarms(x, k.sign),
@@ -41,11 +42,11 @@ func (m moment) factsAbout(x *exit, g *group, e exitEvent) exitFacts {
 }
 
 // move passes e to the state machine of x, and records what follows for the exit's group and site. Control requests are left to the caller.
-func (o *observation) move(x *exit, e exitEvent, how approach) exitEffect {
+func (o *observation) move(x *exit, e exitEvent) exitEffect {
 	before, f := x.exitState, o.factsAbout(x, o.group(x.Group), e)
-	f.approach = how
 	next, effect := x.next(e, f)
 	x.exitState = next
+	o.traceSanction(x)
 	if !next.hasMovedFrom(before) {
 		return effect
 	}
@@ -108,7 +109,7 @@ func (o *observation) reopen(x *exit, before exitState, e exitEvent) {
 		i.reopened = sent
 		i.together = o.group(x.Group).phase == open
 		i.accepted = x.meter.run
-		if !i.isProven() && i.hadLongStatedEnd() && announcesLimit(before.rejectionRun.sign) {
+		if !i.isProven() && i.hadLongStatedEnd() && model.AnnouncesLimit(before.rejectionRun.sign) {
 			i.prove(before.rejectionRun.sign)
 		}
 		o.learnFrom(i)
@@ -174,7 +175,7 @@ func (o *observation) quarantine(x *exit) {
 
 func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 	g, sign := o.group(x.Group), x.rejectionRun.sign
-	rare := traitsOf(sign).rareTrials
+	rare := model.TraitsOf(sign).RareTrials
 	ban := Ban{Exit: x.Exit, Trial: trial && rare}
 	if trial && !rare {
 		ban.TrialAfter = g.waitedForTrial(o.now)
@@ -216,7 +217,7 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 func noteTrial(o *observation, e Exit, sign site.Sign) {
 	o.group(e.Group).tried = true
 	o.moveGroup(e, trialBought)
-	if traitsOf(sign).rareTrials {
+	if model.TraitsOf(sign).RareTrials {
 		o.site.table.trials[Key{o.site.key.Namespace, e.Group}] = o.now
 	}
 }
@@ -232,7 +233,7 @@ func (m moment) learnOfBan(g *group, sign site.Sign) {
 // no more than a control. q is the check that could do it instead, and last says that the rejected request could not be repeated.
 func (o *observation) scheduleTests(x *exit, q *Check, last bool) {
 	s, k := o.site, &x.rejectionRun
-	usable := q.trusted || q.Control.Source > FrontPage
+	usable := q.trusted || q.Control.Source > model.FrontPage
 	lastingAfter := s.lastingAfter(k, o.now)
 	willEnd := k.namesEnd() || o.knows(statesTrueEnds, k.sign)
 	decisive := lastingAfter > 0 && x.until.Sub(k.since) >= lastingAfter && !willEnd
@@ -240,7 +241,7 @@ func (o *observation) scheduleTests(x *exit, q *Check, last bool) {
 	mayBeCached := k.sign.Outcome == site.Refused && !o.knows(meansLimit, k.sign)
 	requestWillNotDo := decisive || mayBeCached || k.sign == site.Timeout || last
 	running := x.check == q
-	pauseNeedsControl := x.phase == paused && requestWillNotDo && k.end.Sub(o.now) <= longestPause
+	pauseNeedsControl := x.phase == paused && requestWillNotDo && k.end.Sub(o.now) <= model.LongestPause
 	needsControl := x.phase == banned || pauseNeedsControl
 	if !usable || !needsControl || x.Rotating {
 		x.apply(exitEvent{kind: testLeftToRequest})
@@ -255,7 +256,7 @@ func (o *observation) scheduleTests(x *exit, q *Check, last bool) {
 	if x.phase == banned {
 		q.step.AfterBan = true
 		q.step.IfWanted = true
-		q.step.At = o.now.Add(min(banAfter*time.Duration(q.retests+1), slowestRetest))
+		q.step.At = o.now.Add(min(model.BanAfter*time.Duration(q.retests+1), slowestRetest))
 		q.retests++
 	}
 	if !running {
@@ -268,7 +269,7 @@ func (o *observation) skipTest(e TestSkipped) {
 	x := o.site.exits[q.Exit.ID]
 	switch {
 	case e.Later && q.step.AfterBan:
-		q.step.At = o.now.Add(banAfter)
+		q.step.At = o.now.Add(model.BanAfter)
 		return
 	case x != nil && x.check == q:
 		x.apply(exitEvent{kind: testLeftToRequest})

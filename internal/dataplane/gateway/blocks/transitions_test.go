@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
 
 var (
@@ -28,26 +30,28 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 	event := func(kind exitEventKind, sign site.Sign, seconds float64) exitEvent {
 		return exitEvent{kind: kind, sign: sign, sent: at(seconds), now: at(seconds)}
 	}
-	worked := func(how approach) exitFacts {
-		return exitFacts{approach: how, hasWorked: true, groupHasWorked: true, othersServed: true, lastingAfter: banAfter}
+	worked := exitFacts{hasWorked: true, groupHasWorked: true, othersServed: true, lastingAfter: model.BanAfter}
+	rejected := func(sign site.Sign, seconds float64, action rules.Action) exitEvent {
+		e := event(requestRejected, sign, seconds)
+		e.action = action
+		return e
 	}
 	justRejected := func(sign site.Sign) exitState {
 		return exitState{phase: confirming, rejectionRun: rejectionRun{since: epoch, last: at(100), sign: sign, lasting: true}}
 	}
-	limited := worked(ask)
+	limited := worked
 	limited.endsByItself = true
 	withBadURLs := limited
 	withBadURLs.meansBadURL = true
 	oftenTested := justRejected(tooMany)
 	oftenTested.rejectionRun.pauses = 5
-	lastingLimit, limitedTest := justRejected(tooMany), limited
+	lastingLimit := justRejected(tooMany)
 	lastingLimit.phase = paused
-	limitedTest.approach = presume
 	onTrial := in(banned, forbidden)
 	onTrial.rejectionRun.trial = true
 	shownBefore := in(confirming, forbidden)
 	shownBefore.rejectionRun.confirmed = true
-	usedID := exitFacts{rotating: true, hasWorked: true, groupHasWorked: true, lastingAfter: slowBanAfter}
+	usedID := exitFacts{rotating: true, hasWorked: true, groupHasWorked: true, lastingAfter: model.SlowBanAfter}
 	forbiddenTill := site.Sign{Outcome: site.Refused, Name: "403", HasRetryAfter: true}
 	var none site.Sign
 	for _, c := range []struct {
@@ -59,54 +63,54 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 		effect exitEffect
 	}{
 		{"an untried exit is served", exitState{}, event(requestServed, none, 0), exitFacts{}, working, noEffect},
-		{"a rejection may be chance", exitState{phase: working}, event(requestRejected, badGateway, 0), worked(guess), suspected, noEffect},
-		{"a refusal gets a control", exitState{phase: working}, event(requestRejected, forbidden, 0), worked(ask), confirming, sendControl},
-		{"a known limit pauses at once", exitState{phase: working}, event(requestRejected, tooMany, 0), worked(presume), paused, beginPause},
+		{"a rejection may be chance", exitState{phase: working}, rejected(badGateway, 0, rules.KeepInUse), worked, suspected, noEffect},
+		{"a refusal gets a control", exitState{phase: working}, rejected(forbidden, 0, rules.SendControl), worked, confirming, sendControl},
+		{"a known limit pauses at once", exitState{phase: working}, rejected(tooMany, 0, rules.Pause), worked, paused, beginPause},
 		{"a suspected exit is served", in(suspected, badGateway), event(requestServed, none, 1), exitFacts{}, working, noEffect},
 		{"an older success clears no suspicion", in(suspected, badGateway), event(requestServed, none, -1), exitFacts{}, suspected, noEffect},
-		{"a second rejection gets a control", in(suspected, badGateway), event(requestRejected, badGateway, 1), worked(ask), confirming, sendControl},
-		{"the URL works elsewhere", in(suspected, forbidden), event(urlWorksElsewhere, none, 1), worked(ask), confirming, sendControl},
-		{"the URL works elsewhere too late", exitState{phase: working}, event(urlWorksElsewhere, none, 1), worked(ask), working, noEffect},
+		{"a second rejection gets a control", in(suspected, badGateway), rejected(badGateway, 1, rules.SendControl), worked, confirming, sendControl},
+		{"the URL works elsewhere", in(suspected, forbidden), event(urlWorksElsewhere, none, 1), worked, confirming, sendControl},
+		{"the URL works elsewhere too late", exitState{phase: working}, event(urlWorksElsewhere, none, 1), worked, working, noEffect},
 		{"only the control clears", in(confirming, forbidden), event(requestServed, none, 2), exitFacts{}, confirming, noEffect},
-		{"one control is enough for several rejections", in(confirming, forbidden), event(requestRejected, forbidden, 2), worked(ask), confirming, noEffect},
+		{"one control is enough for several rejections", in(confirming, forbidden), rejected(forbidden, 2, rules.SendControl), worked, confirming, noEffect},
 		{"the control works", in(confirming, forbidden), event(cleared, none, 1), exitFacts{}, working, noEffect},
-		{"the control shows nothing", in(confirming, forbidden), event(unexplained, none, 1), worked(ask), suspected, noEffect},
-		{"the control shows nothing about a 429", in(confirming, tooMany), event(unexplained, none, 1), worked(ask), paused, beginPause},
-		{"a late control that shows nothing", exitState{phase: working}, event(unexplained, none, 1), worked(ask), working, noEffect},
-		{"the control is rejected", in(confirming, forbidden), event(confirmed, forbidden, 1), worked(ask), paused, beginPause},
-		{"the control is challenged", in(confirming, challenge), event(confirmed, challenge, 1), worked(ask), banned, banExit},
+		{"the control shows nothing", in(confirming, forbidden), event(unexplained, none, 1), worked, suspected, noEffect},
+		{"the control shows nothing about a 429", in(confirming, tooMany), event(unexplained, none, 1), worked, paused, beginPause},
+		{"a late control that shows nothing", exitState{phase: working}, event(unexplained, none, 1), worked, working, noEffect},
+		{"the control is rejected", in(confirming, forbidden), event(confirmed, forbidden, 1), worked, paused, beginPause},
+		{"the control is challenged", in(confirming, challenge), event(confirmed, challenge, 1), worked, banned, banExit},
 		{"the exit has never worked", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{}, quarantined, noEffect},
 		{"a vendor's ID that has worked", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{rotating: true, hasWorked: true}, banned, banExit},
 		{"a vendor's ID that has not", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{rotating: true, groupHasWorked: true}, quarantined, noEffect},
 		{"a failed trial", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{role: timedTrial, hasWorked: true, groupHasWorked: true}, quarantined, noEffect},
 		{"a success during the pause", in(paused, tooMany), event(requestServed, none, 0.5), exitFacts{}, paused, noEffect},
-		{"a rejection during the pause", in(paused, tooMany), event(requestRejected, tooMany, 0.5), worked(presume), paused, noEffect},
+		{"a rejection during the pause", in(paused, tooMany), rejected(tooMany, 0.5, rules.Pause), worked, paused, noEffect},
 		{"the test is served", in(paused, tooMany), event(requestServed, none, 1), exitFacts{}, working, noEffect},
-		{"the test is rejected", in(paused, forbidden), event(requestRejected, forbidden, 1), worked(presume), paused, beginPause},
-		{"a lasting rejection gets a control", in(paused, forbidden), event(requestRejected, forbidden, 16), worked(presume), confirming, sendControl},
-		{"a best-effort request sends none", in(paused, forbidden), event(requestRejected, forbidden, 16), worked(neverAsk), paused, beginPause},
-		{"a lasting rejection is confirmed", in(confirming, forbidden), event(confirmed, forbidden, 16), worked(ask), banned, banExit},
+		{"the test is rejected", in(paused, forbidden), rejected(forbidden, 1, rules.Pause), worked, paused, beginPause},
+		{"a lasting rejection gets a control", in(paused, forbidden), rejected(forbidden, 16, rules.Pause), worked, confirming, sendControl},
+		{"a best-effort request sends none", in(paused, forbidden), rejected(forbidden, 16, rules.PauseWithoutControl), worked, paused, beginPause},
+		{"a lasting rejection is confirmed", in(confirming, forbidden), event(confirmed, forbidden, 16), worked, banned, banExit},
 		{"a control right after a request, under a limit", justRejected(tooMany), event(confirmed, tooMany, 101), limited, paused, beginPause},
 		{"the same after many tests", oftenTested, event(confirmed, tooMany, 101), limited, banned, banExit},
 		{"the same if some URLs are always rejected", oftenTested, event(confirmed, tooMany, 101), withBadURLs, paused, beginPause},
 		{"a control well after such a URL", oftenTested, event(confirmed, tooMany, 112), withBadURLs, banned, banExit},
 		{"a control well after a request", justRejected(tooMany), event(confirmed, tooMany, 112), limited, banned, banExit},
-		{"a control right after a request, without a limit", justRejected(forbidden), event(confirmed, forbidden, 101), worked(ask), banned, banExit},
+		{"a control right after a request, without a limit", justRejected(forbidden), event(confirmed, forbidden, 101), worked, banned, banExit},
 		{"an exit that was quarantined is served", in(quarantined, forbidden), event(requestServed, none, 0.5), exitFacts{}, working, noEffect},
 		{"its group is served", in(quarantined, forbidden), event(groupServed, none, 2), exitFacts{groupServed: true}, paused, beginPause},
 		{"its group is served after a challenge", in(quarantined, challenge), event(groupServed, none, 2), exitFacts{groupServed: true}, banned, banExit},
 		{"the group of a working exit is served", exitState{phase: working}, event(groupServed, none, 2), exitFacts{}, working, noEffect},
-		{"a banned exit is banned once", in(banned, challenge), event(confirmed, challenge, 2), worked(ask), banned, noEffect},
+		{"a banned exit is banned once", in(banned, challenge), event(confirmed, challenge, 2), worked, banned, noEffect},
 		{"a banned exit passes its test", in(banned, forbidden), event(cleared, none, 0.5), exitFacts{}, working, liftBan},
-		{"a request that needs proof gets a control during a pause", in(paused, tooMany), event(requestRejected, tooMany, 0.5), worked(insist), confirming, sendControl},
-		{"but ends no ban", in(banned, forbidden), event(requestRejected, forbidden, 0.5), worked(insist), banned, noEffect},
-		{"an exit whose control has shown nothing gets none for each further error", in(suspected, unavailable), event(requestRejected, unavailable, 16), worked(guess), suspected, noEffect},
-		{"a lasting limit gets a control also right after another test", lastingLimit, event(requestRejected, tooMany, 101), limitedTest, confirming, sendControl},
-		{"a declined trial goes on with its streak", onTrial, event(requestRejected, forbidden, 20), worked(presume), confirming, sendControl},
-		{"a trial's cooldown ends that streak", onTrial, event(requestRejected, forbidden, 600), worked(presume), paused, beginPause},
-		{"so does the short cooldown of a ban", in(banned, forbidden), event(requestRejected, forbidden, 20), worked(presume), paused, beginPause},
-		{"a stated end is believed however long it lasts", in(paused, tooManyTill), event(requestRejected, tooManyTill, 100), worked(presume), paused, beginPause},
-		{"a control shows nothing about an exit that is known to be refused", shownBefore, event(unexplained, none, 1), worked(ask), paused, beginPause},
+		{"a request that needs proof gets a control during a pause", in(paused, tooMany), rejected(tooMany, 0.5, rules.InsistOnControl), worked, confirming, sendControl},
+		{"but ends no ban", in(banned, forbidden), rejected(forbidden, 0.5, rules.InsistOnControl), worked, banned, noEffect},
+		{"an exit whose control has shown nothing gets none for each further error", in(suspected, unavailable), rejected(unavailable, 16, rules.KeepInUse), worked, suspected, noEffect},
+		{"a lasting limit gets a control also right after another test", lastingLimit, rejected(tooMany, 101, rules.Pause), limited, confirming, sendControl},
+		{"a declined trial goes on with its streak", onTrial, rejected(forbidden, 20, rules.Pause), worked, confirming, sendControl},
+		{"a trial's cooldown ends that streak", onTrial, rejected(forbidden, 600, rules.Pause), worked, paused, beginPause},
+		{"so does the short cooldown of a ban", in(banned, forbidden), rejected(forbidden, 20, rules.Pause), worked, paused, beginPause},
+		{"a stated end is believed however long it lasts", in(paused, tooManyTill), rejected(tooManyTill, 100, rules.Pause), worked, paused, beginPause},
+		{"a control shows nothing about an exit that is known to be refused", shownBefore, event(unexplained, none, 1), worked, paused, beginPause},
 		{"a vendor's ID waits for a limit", in(confirming, tooMany), event(confirmed, tooMany, 20), usedID, paused, beginPause},
 		{"and for the end of a refusal", in(confirming, forbiddenTill), event(confirmed, forbiddenTill, 1), usedID, paused, beginPause},
 		{"but not for a limit that lasts", in(confirming, tooMany), event(confirmed, tooMany, 100), usedID, banned, banExit},
@@ -115,7 +119,7 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 		{"a new exit is refused while its group is served", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{groupHasWorked: true, groupServed: true}, paused, beginPause},
 		{"a new group is told an end", in(confirming, forbiddenTill), event(confirmed, forbiddenTill, 1), exitFacts{}, paused, beginPause},
 		{"a trial meets only a limit", in(confirming, tooMany), event(confirmed, tooMany, 1), exitFacts{role: timedTrial}, paused, beginPause},
-		{"a refusal after the cooldown begins a new streak", in(banned, forbidden), event(requestRejected, forbidden, 600), worked(presume), paused, beginPause},
+		{"a refusal after the cooldown begins a new streak", in(banned, forbidden), rejected(forbidden, 600, rules.Pause), worked, paused, beginPause},
 	} {
 		if got, effect := c.from.next(c.event, c.facts); got.phase != c.phase || effect != c.effect {
 			t.Errorf("%s: phase %d with effect %d, want %d with %d", c.name, got.phase, effect, c.phase, c.effect)
@@ -135,8 +139,8 @@ func TestAnExitsRecordFollowsItsEvents(t *testing.T) {
 	// troubled is an exit that has got a page, and then rejections with a check.
 	troubled := func(p phase) record { return record{p, true, true, running, open} }
 	healthy := record{phase: working, served: true, servedPage: true}
-	others := exitFacts{approach: ask, hasWorked: true, groupHasWorked: true, othersServed: true, lastingAfter: banAfter}
-	alone := exitFacts{hasWorked: true, groupHasWorked: true, mayTry: true, lastingAfter: banAfter}
+	others := exitFacts{hasWorked: true, groupHasWorked: true, othersServed: true, lastingAfter: model.BanAfter}
+	alone := exitFacts{hasWorked: true, groupHasWorked: true, mayTry: true, lastingAfter: model.BanAfter}
 	for _, c := range []struct {
 		name  string
 		from  record
@@ -185,7 +189,7 @@ func TestPausesGrowAndFollowAStatedEndUntilItHasProvedFalse(t *testing.T) {
 	pausesAfter := func(sign site.Sign, retryAfter time.Duration) (all [4]time.Duration, last rejectionRun) {
 		x, now := exitState{phase: working}, epoch
 		for i := range all {
-			x, _ = x.next(exitEvent{kind: requestRejected, sign: sign, retryAfter: retryAfter, sent: now, now: now}, exitFacts{approach: presume, hasWorked: true})
+			x, _ = x.next(exitEvent{kind: requestRejected, action: rules.Pause, sign: sign, retryAfter: retryAfter, sent: now, now: now}, exitFacts{hasWorked: true})
 			all[i] = x.until.Sub(now)
 			now = x.until
 		}
@@ -195,10 +199,10 @@ func TestPausesGrowAndFollowAStatedEndUntilItHasProvedFalse(t *testing.T) {
 		t.Errorf("without an end, the pauses are %v", got)
 	}
 	got, k := pausesAfter(tooManyTill, 2*time.Second)
-	if want := [4]time.Duration{2 * time.Second, 2 * time.Second, 4 * time.Second, quietPause}; got != want || k.namesEnd() {
+	if want := [4]time.Duration{2 * time.Second, 2 * time.Second, 4 * time.Second, model.QuietPause}; got != want || k.namesEnd() {
 		t.Errorf("with a false end, the pauses are %v, want %v; still believed: %t", got, want, k.namesEnd())
 	}
-	if got, _ := pausesAfter(tooManyTill, 1000*time.Hour); got[0] != longestEnd {
+	if got, _ := pausesAfter(tooManyTill, 1000*time.Hour); got[0] != model.LongestEnd {
 		t.Errorf("a far end pauses for %v", got[0])
 	}
 }
@@ -281,7 +285,7 @@ func TestAGroupsCircuitBreakerMovesBetweenItsPhases(t *testing.T) {
 }
 
 func TestWhatAControlRequestShows(t *testing.T) {
-	check := func(source Source, change func(*Check)) *Check {
+	check := func(source model.Source, change func(*Check)) *Check {
 		q := newCheck(whyRejected, Exit{}, Origin{}, Control{Path: "/page", Source: source})
 		if change != nil {
 			change(q)
@@ -303,24 +307,31 @@ func TestWhatAControlRequestShows(t *testing.T) {
 		sign    site.Sign
 		control *ControlResult
 		needed  int
-		want    answer
+		want    rules.Answer
 	}{
-		{"a page is served", check(Verified, nil), forbidden, page, 1, exitWorks},
-		{"an image is served", check(Verified, nil), forbidden, image, 1, noAnswer},
-		{"an image that was refused before is served", check(Verified, func(q *Check) { q.trusted = true }), forbidden, image, 1, exitWorks},
-		{"the front page is served", check(FrontPage, nil), forbidden, page, 1, frontPageWorks},
-		{"the front page is not limited", check(FrontPage, nil), tooMany, page, 1, noAnswer},
-		{"a page that another exit has just fetched", check(Fetched, func(q *Check) { q.question = whyServedElsewhere }), forbidden, page, 1, noAnswer},
-		{"a page is served only without the parameter", check(Fetched, asFetched), forbidden, page, 1, mayBeCached},
-		{"the proxy fails", check(Verified, nil), forbidden, &ControlResult{}, 1, noAnswer},
-		{"the control of a refusal fails", check(Verified, nil), forbidden, result(badGateway, false), 1, noAnswer},
-		{"the front page is refused", check(FrontPage, nil), forbidden, refused, 1, frontPageRefused},
-		{"the parameter may be refused", check(Fetched, nil), forbidden, refused, 1, askAsFetched},
-		{"one of two controls is refused", check(Verified, nil), forbidden, refused, 2, askAgain},
-		{"a page is refused", check(Verified, nil), forbidden, refused, 1, exitRejected},
-		{"a page fails too", check(Stated, nil), unavailable, result(unavailable, false), 1, exitRejected},
+		{"a page is served", check(model.Verified, nil), forbidden, page, 1, rules.ExitWorks},
+		{"an image is served", check(model.Verified, nil), forbidden, image, 1, rules.NoAnswer},
+		{"an image that was refused before is served", check(model.Verified, func(q *Check) { q.trusted = true }), forbidden, image, 1, rules.ExitWorks},
+		{"the front page is served", check(model.FrontPage, nil), forbidden, page, 1, rules.FrontPageWorks},
+		{"the front page is not limited", check(model.FrontPage, nil), tooMany, page, 1, rules.NoAnswer},
+		{"a page that another exit has just fetched", check(Fetched, func(q *Check) { q.question = whyServedElsewhere }), forbidden, page, 1, rules.NoAnswer},
+		{"a page is served only without the parameter", check(Fetched, asFetched), forbidden, page, 1, rules.MayBeCached},
+		{"the proxy fails", check(model.Verified, nil), forbidden, &ControlResult{}, 1, rules.NoAnswer},
+		{"the control of a refusal fails", check(model.Verified, nil), forbidden, result(badGateway, false), 1, rules.NoAnswer},
+		{"the front page is refused", check(model.FrontPage, nil), forbidden, refused, 1, rules.FrontPageRefused},
+		{"the parameter may be refused", check(Fetched, nil), forbidden, refused, 1, rules.AskAsFetched},
+		{"one of two controls is refused", check(model.Verified, nil), forbidden, refused, 2, rules.AskAgain},
+		{"a page is refused", check(model.Verified, nil), forbidden, refused, 1, rules.ExitRejected},
+		{"a page fails too", check(model.Stated, nil), unavailable, result(unavailable, false), 1, rules.ExitRejected},
 	} {
-		if got := c.check.weigh(c.control, c.sign, c.needed); got != c.want {
+		s := newScene(c.sign)
+		s.exit.phase = confirming
+		s.exit.episode = &episode{}
+		s.exit.rejectionRun.sign = c.sign
+		if c.needed > 1 {
+			s.learn(bansByAddress, c.sign)
+		}
+		if got := rules.Control.Decide(s.responseView(s.exit, c.check, c.control)).Then; got != c.want {
 			t.Errorf("%s: answer %d, want %d", c.name, got, c.want)
 		}
 	}

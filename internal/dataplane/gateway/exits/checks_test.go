@@ -9,6 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
@@ -163,7 +164,7 @@ func TestVerdict_OnARefusalThroughANewGroupWaitsForTheOtherTries(t *testing.T) {
 		g.set("a")
 		serveSoon(g, g.page().gets("a"))
 		explanation, _, waited := g.page().gets("a").isRejected(forbidden).verdict()
-		expect(g, "the basis", explanation.Basis, exits.ConcurrentPage)
+		expect(g, "the basis", explanation.Basis, rules.ConcurrentPage)
 		expect(g, "the wait", waited, 3*time.Second)
 	})
 	for name, c := range map[string]struct {
@@ -182,7 +183,7 @@ func TestVerdict_OnARefusalThroughANewGroupWaitsForTheOtherTries(t *testing.T) {
 			c.other(g)
 			explanation, _, waited := g.suspects("a").verdict()
 			expect(g, "the wait", waited, c.want)
-			expect(g, "the basis", explanation.Basis, exits.OwnRejection)
+			expect(g, "the basis", explanation.Basis, rules.OwnRejection)
 		})
 	}
 }
@@ -221,7 +222,7 @@ func TestVerdict_IsNotAwaitedWhileItsControlIsQueued(t *testing.T) {
 		r.try.End(exits.Conclusion{Suspect: &exits.Suspect{Sign: forbidden.Sign}}) // the control never returns
 		explanation, _, waited := r.verdict()
 		expect(g, "the wait", waited, 30*time.Second)
-		expect(g, "the basis", explanation.Basis, exits.IdleExit)
+		expect(g, "the basis", explanation.Basis, rules.IdleExit)
 	})
 }
 
@@ -382,11 +383,11 @@ func TestVerdict_WithoutAControlBlamesAnEarlierExitThatHasBeenBanned(t *testing.
 	for name, c := range map[string]struct {
 		kind   option
 		banned bool
-		want   exits.Basis
+		want   rules.Basis
 	}{
-		"if it has":              {once, true, exits.EarlierExit},
-		"not if it has not":      {once, false, exits.OwnRejection},
-		"not if a control works": {plain, true, exits.OwnRejection},
+		"if it has":              {once, true, rules.EarlierExit},
+		"not if it has not":      {once, false, rules.OwnRejection},
+		"not if a control works": {plain, true, rules.OwnRejection},
 	} {
 		story(t, name, func(g *gateway) {
 			g.set("a b")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits/evidence"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
@@ -26,6 +27,8 @@ type suspicion struct {
 	// overlapping has the tries that shared the exit when the site refused this try, before the site had served the group. The verdict waits
 	// for those tries, because the refusals of a limit on connections arrive sooner than the pages.
 	overlapping []*Try
+	// tracedRule is the last rule of rules.WhileWaiting that the trace has named.
+	tracedRule string
 }
 
 // newRotationCheck returns nil unless a rejection of t with that sign is an occasion to test whether its proxy rotates.
@@ -77,14 +80,29 @@ func (s *suspicion) record(rejection blocks.Rejection, now time.Time) (*blocks.R
 	if t.exit.Vendor != nil {
 		s.recordForID(rejection, now)
 	}
-	switch {
-	case wasBannedMeanwhile(t, now), t.isOutdated():
-		return blocks.Settled(rejection, blocks.Diagnosis{Verdict: blocks.ExitRefused}), evidence.Effects{}
-	case t.earlier.forbiddenBelow && isRefusedAsNewGroup: // the response is no evidence against this group
-		m.inventory.Vendor.GiveUp(t.exit.Vendor)
-		return blocks.Settled(rejection, blocks.Diagnosis{Verdict: blocks.Unknown, ExitNotCleared: true}), evidence.Effects{}
+
+	dismissed := rules.Intake.Decide(rules.Arrival{
+		ExitIsGone:           wasBannedMeanwhile(t, now) || t.isOutdated(),
+		ForbiddenInLowerTier: t.earlier.forbiddenBelow,
+		RefusedAsNewGroup:    isRefusedAsNewGroup,
+	})
+	if dismissed.Matched() {
+		return s.dismiss(rejection, dismissed), evidence.Effects{}
 	}
 	return m.evidence.RecordRejection(&t.subject, rejection, now)
+}
+
+// dismiss applies a decision of rules.Intake.
+func (s *suspicion) dismiss(rejection blocks.Rejection, dismissed rules.Decision[rules.Dismissal]) *blocks.RejectedTry {
+	m := s.t.m
+	if dismissed.Then.DropsID {
+		m.inventory.Vendor.GiveUp(s.t.exit.Vendor)
+	}
+
+	diagnosis := blocks.Diagnosis{Ruling: dismissed.Then.Ruling, Rule: dismissed.Rule}
+	m.o.Trace.Rule(dismissed.Rule, rejection.Subject())
+	m.o.Trace.Verdict(diagnosis, rejection.Subject())
+	return blocks.Settled(rejection, diagnosis)
 }
 
 // recordWithoutLearning keeps the rejection from the evidence about scopes, platforms and rotation. A vendor's next ID costs no time.
@@ -125,7 +143,7 @@ func wasBannedMeanwhile(t *Try, now time.Time) bool {
 // Explanation says what a suspected try has turned out to mean.
 type Explanation struct {
 	blocks.Diagnosis
-	Basis Basis
+	Basis rules.Basis
 	// Rejections has the rejections of the request that still count, ending with that of the try.
 	Rejections []*blocks.RejectedTry
 	// LacksControl is as in blocks.Request.
@@ -133,22 +151,6 @@ type Explanation struct {
 	// MayRotate says that the proxy is the only entry of its list, and that its next connection may have another address.
 	MayRotate bool
 }
-
-// Basis says what a verdict rests on.
-type Basis uint8
-
-// The bases.
-const (
-	// OwnRejection is for a verdict of package blocks on the try itself.
-	OwnRejection Basis = iota
-	// ConcurrentPage means that a try which ran through the same exit at the same time was served. The site probably limits connections.
-	ConcurrentPage
-	// EarlierExit means that an exit which the request has passed has turned out to be the cause. Without a control, a request could otherwise
-	// use up its tries before the other requests have shown that.
-	EarlierExit
-	// IdleExit means that the control is queued behind a rate or late, and that another exit could take the request.
-	IdleExit
-)
 
 // RejectedTry follows End for a suspected try. The caller must only pass the result back, in Need.Rejections or to GiveBack,
 // because its verdict changes under the Manager's mutex.
@@ -172,12 +174,23 @@ func (s *suspicion) readVerdict(need *Need, waits bool) (Explanation, Assessment
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.o.Clock.Now()
-	var found Explanation
-	if waits {
-		found.Diagnosis, found.Basis = s.judgement(need, now)
+
+	found := Explanation{Diagnosis: rejection.Diagnosis}
+	shortcut := rules.WhileWaiting.Decide(s.waitView(need, waits, now))
+	if shortcut.Matched() {
+		found.Diagnosis = blocks.Diagnosis{Ruling: rules.Ruling{Verdict: shortcut.Then.Verdict}, Rule: shortcut.Rule}
+		found.Basis = shortcut.Then.Basis
+	}
+	if shortcut.Rule != s.tracedRule { // a waiting request is woken many times
+		s.tracedRule = shortcut.Rule
+		m.o.Trace.Rule(shortcut.Rule, rejection.Subject())
 	}
 	if waits && found.Verdict == blocks.Undecided {
 		return Explanation{}, Assessment{}, m.waiting.changed
+	}
+
+	if shortcut.Matched() {
+		m.o.Trace.Verdict(found.Diagnosis, rejection.Subject())
 	}
 	found.Rejections = append(slices.Clip(t.earlier.rejections), rejection)
 	found.LacksControl = rejection.LacksControl()
@@ -185,22 +198,23 @@ func (s *suspicion) readVerdict(need *Need, waits bool) (Explanation, Assessment
 	return found, assess(t, need, now), nil
 }
 
-func (s *suspicion) judgement(need *Need, now time.Time) (blocks.Diagnosis, Basis) {
-	m, t, rejection := s.t.m, s.t, s.rejection
-	mayAwaitPages := now.Before(timing.Earliest(t.request().Page.Deadline, t.sent.Add(m.o.Patience)))
-	switch {
-	case t.isOutdated():
-		return blocks.Diagnosis{Verdict: blocks.ExitRefused}, OwnRejection
-	case s.overlapping != nil && m.evidence.Assess(&t.subject).Group.HasWorked:
-		return blocks.Diagnosis{Verdict: blocks.Paused}, ConcurrentPage
-	case mayAwaitPages && slices.ContainsFunc(s.overlapping, m.tries.has):
-		return blocks.Diagnosis{}, OwnRejection
-	case rejection.Verdict == blocks.Unknown && rejection.LacksControl() && t.search.candidatesLocked(need, now).passedExitIsAtFault():
-		return blocks.Diagnosis{Verdict: blocks.Paused}, EarlierExit
-	case rejection.Verdict == blocks.Undecided && isBetterOffElsewhere(t, need, now):
-		return blocks.Diagnosis{Verdict: blocks.Paused}, IdleExit
+// waitView describes the request's wait for its verdict. waits says that it can still wait.
+func (s *suspicion) waitView(need *Need, waits bool, now time.Time) rules.Wait {
+	if !waits {
+		return rules.Wait{IsOver: true}
 	}
-	return rejection.Diagnosis, OwnRejection
+
+	m, t, verdict := s.t.m, s.t, s.rejection.Verdict
+	mayAwaitPages := now.Before(timing.Earliest(t.request().Page.Deadline, t.sent.Add(m.o.Patience)))
+	onlyOtherExitsCanTell := verdict == blocks.Unknown && s.rejection.LacksControl()
+	return rules.Wait{
+		ExitWasReplaced:     t.isOutdated(),
+		RefusedBesideOthers: s.overlapping != nil,
+		GroupHasWorked:      m.evidence.Assess(&t.subject).Group.HasWorked,
+		OthersAreUnderWay:   mayAwaitPages && slices.ContainsFunc(s.overlapping, m.tries.has),
+		EarlierExitWasCause: onlyOtherExitsCanTell && t.search.candidatesLocked(need, now).passedExitIsAtFault(),
+		OtherExitIsFree:     verdict == blocks.Undecided && isBetterOffElsewhere(t, need, now),
+	}
 }
 
 // GiveBack says that the request ends without a page after those rejections. last is its last try.

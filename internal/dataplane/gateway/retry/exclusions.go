@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 )
 
@@ -50,12 +51,12 @@ func (x *exclusions) pass(e *Event, was tryKind) {
 // addVerdict has further tries avoid an exit that is not the cause of its rejection, because that exit has not helped.
 func (x *exclusions) addVerdict(e *Event, was tryKind) {
 	switch e.Basis {
-	case exits.ConcurrentPage, exits.IdleExit:
+	case rules.ConcurrentPage, rules.IdleExit:
 		return
-	case exits.EarlierExit:
+	case rules.EarlierExit:
 		*x = exclusions{exits.Exclusions{Failed: x.Failed}}
 		return
-	case exits.OwnRejection:
+	case rules.OwnRejection:
 	}
 	if e.Verdict == blocks.Paused || e.Verdict == blocks.PausedOnSuspicion {
 		// The request waits from now on, and the exits that it has passed may be the only ones that work.

@@ -10,6 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
@@ -184,7 +185,7 @@ func unproven(e *Event)     { e.ExitNotCleared = true }
 func ofNewSession(e *Event) { e.SessionIsNew, e.SessionHasBetterExit = true, true }
 
 func TestHistory_ExcludesTheExitsThatHaveNotHelped(t *testing.T) {
-	basis := func(b exits.Basis) func(*Event) { return func(e *Event) { e.Basis = b } }
+	basis := func(b rules.Basis) func(*Event) { return func(e *Event) { e.Basis = b } }
 	checkHistories(t, map[string]historyCase{
 		"a dead proxy":                             {aTunnel, []step{fails("a0", deadProxy)}, "not a0, if free"},
 		"a dead vendor":                            {aTunnel, []step{fails("id0", deadProxy)}, "not id0, if free"},
@@ -197,8 +198,8 @@ func TestHistory_ExcludesTheExitsThatHaveNotHelped(t *testing.T) {
 		"chance passes no proxy":                   {aPage, []step{refuses("a0", blocks.Occasional)}, ""},
 		"a list's only entry may rotate":           {aPage, []step{refuses("a0", blocks.Unknown, func(e *Event) { e.MayRotate = true })}, "if free"},
 		"a pause readmits the passed proxies":      {aPage, []step{refuses("a0", blocks.Unknown, unproven), refuses("b0", blocks.Paused)}, "unproven a0"},
-		"but a limit on connections does not":      {aPage, []step{refuses("a0", blocks.Unknown), refuses("b0", blocks.Paused, basis(exits.ConcurrentPage))}, "passed a0"},
-		"an earlier exit turns out to be at fault": {aPage, []step{refuses("a0", blocks.Unknown, unproven), refuses("b0", blocks.Paused, basis(exits.EarlierExit))}, ""},
+		"but a limit on connections does not":      {aPage, []step{refuses("a0", blocks.Unknown), refuses("b0", blocks.Paused, basis(rules.ConcurrentPage))}, "passed a0"},
+		"an earlier exit turns out to be at fault": {aPage, []step{refuses("a0", blocks.Unknown, unproven), refuses("b0", blocks.Paused, basis(rules.EarlierExit))}, ""},
 		"or does so while the request finds none":  {aPage, []step{refuses("a0", blocks.Unknown, unproven), findsNone(exits.WaitAfterAll, 0)}, "unproven a0"},
 		"that wait is for one try":                 {aPage, []step{refuses("a0", blocks.Unknown), findsNone(exits.WaitAfterAll, 0), refuses("b0", blocks.Unknown)}, "passed b0, if free"},
 		"a brief effort passes without a verdict":  {aPage, []step{refuses("a0", blocks.Undecided, inBroadCrawl), happens(Event{Kind: HostStillFails})}, "passed a0, if free"},

@@ -13,6 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/breadth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
@@ -84,7 +85,7 @@ func vendor(m proxyspec.Meaning) played {
 }
 
 func judged(v blocks.Verdict) played {
-	return played{Event: Event{Kind: Judged, Explanation: exits.Explanation{Diagnosis: blocks.Diagnosis{Verdict: v}}}}
+	return played{Event: Event{Kind: Judged, Explanation: exits.Explanation{Diagnosis: blocks.Diagnosis{Ruling: rules.Ruling{Verdict: v}}}}}
 }
 
 func limited(end time.Duration) played {

@@ -5,11 +5,13 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
 
 func TestPurchase_ARequestThatHasOvertakenTheFirstRejectionPreventsNoTrial(t *testing.T) {
 	began, sign := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), site.Sign{Outcome: site.Limited, Name: "429"}
-	now := began.Add(2 * slowBanAfter)
+	now := began.Add(2 * model.SlowBanAfter)
 	for servedAfter, want := range map[time.Duration]exitEffect{5 * time.Millisecond: banAsTrial, time.Minute: noEffect} {
 		s := NewTable(anyPage).Open(Key{}, "shop.test", "team", began)
 		x := &exit{Exit: Exit{Replaceable: true}, exitState: exitState{servedPage: true}}
@@ -34,7 +36,7 @@ func TestPurchase_ALastingRejectionBuysAnExitOnlyIfThatHelps(t *testing.T) {
 	} {
 		c.facts.groupServed = true
 		c.facts.othersServed = true
-		if got := purchase(rejectionRun{since: epoch, sign: site.Timeout, lasting: true, pauses: pausesToRuleOutHangs}, c.facts, at(60)); got != c.want {
+		if got := purchase(rejectionRun{since: epoch, sign: site.Timeout, lasting: true, pauses: rules.PausesToRuleOutHangs}, c.facts, at(60)); got != c.want {
 			t.Errorf("%s: the effect is %d, want %d", name, got, c.want)
 		}
 	}
@@ -42,7 +44,7 @@ func TestPurchase_ALastingRejectionBuysAnExitOnlyIfThatHelps(t *testing.T) {
 
 func TestPurchase_ARefusalWhoseStatedEndsVaryMustLastLonger(t *testing.T) {
 	sign := site.Sign{Outcome: site.Refused, Name: "403", HasRetryAfter: true}
-	for second, want := range map[time.Duration]time.Duration{5 * time.Second: banAfter, 3 * time.Second: time.Minute} {
+	for second, want := range map[time.Duration]time.Duration{5 * time.Second: model.BanAfter, 3 * time.Second: time.Minute} {
 		s := newScene(sign).site
 		s.Judge(Rejection{Request: Request{Exit: Exit{ID: "a"}}, Sign: sign, RetryAfter: 5 * time.Second}, epoch)
 		s.Judge(Rejection{Request: Request{Exit: Exit{ID: "b"}}, Sign: sign, RetryAfter: second}, epoch)
@@ -66,7 +68,7 @@ func TestPurchase_OneUnluckyTestBuysNoExitWhereTheSiteClosesForAll(t *testing.T)
 	sign := site.Sign{Outcome: site.Failed, Name: "503"}
 	for name, f := range map[string]exitFacts{"a limit": {endsByItself: true}, "an outage": {hasWorked: true, reopened: at(30)}} {
 		f.groupServed = true
-		f.lastingAfter = slowBanAfter
+		f.lastingAfter = model.SlowBanAfter
 		k := rejectionRun{since: epoch, last: epoch, sign: sign, pauses: 1}
 		now := epoch
 		for i, step := range []struct {
@@ -92,8 +94,8 @@ func TestPurchase_TheFirstPageOfAnUnluckyExitExcusesTheTestsOfOthers(t *testing.
 		s.exits[lucky.ID].rejectionRun.singledOut = singledOut
 		s.ObserveServed(&Served{Request: Request{Exit: lucky, Sent: at(120)}}, at(120))
 
-		other := rejectionRun{since: epoch, last: at(100), sign: sign, pauses: 1, singledOut: testsToRuleOutLuck - 1}
-		f := exitFacts{endsByItself: true, groupServed: true, othersServed: true, lastingAfter: slowBanAfter, reopened: s.history.reopened}
+		other := rejectionRun{since: epoch, last: at(100), sign: sign, pauses: 1, singledOut: rules.TestsToRuleOutLuck - 1}
+		f := exitFacts{endsByItself: true, groupServed: true, othersServed: true, lastingAfter: model.SlowBanAfter, reopened: s.history.reopened}
 		other.add(exitEvent{kind: confirmed, sign: sign, sent: at(121), now: at(121)}, f)
 		if got := purchase(other, f, at(121)); got != want {
 			t.Errorf("after the page of an exit that was singled out %d times, the effect is %d, want %d", singledOut, got, want)
@@ -110,12 +112,12 @@ func TestPurchase_ATimeoutAndItsControlBuyNoExitUntilTestsFailToo(t *testing.T) 
 		"a further ban":                   {afterBan: true, wantControls: 1},
 		"a further ban, of a flaky proxy": {afterBan: true, flaky: true, wantControls: 2},
 	} {
-		f := exitFacts{hasWorked: true, groupHasWorked: true, groupServed: true, othersServed: true, lastingAfter: banAfter}
+		f := exitFacts{hasWorked: true, groupHasWorked: true, groupServed: true, othersServed: true, lastingAfter: model.BanAfter}
 		f.bansByAddress = c.afterBan
 		f.flaky = c.flaky
 		x := exitState{phase: confirming, rejectionRun: rejectionRun{since: epoch, last: at(12), sign: site.Timeout}}
 		controls := 0
-		for now := at(22); x.phase != banned && controls < 10; now = now.Add(quietPause) {
+		for now := at(22); x.phase != banned && controls < 10; now = now.Add(model.QuietPause) {
 			x, _ = x.next(exitEvent{kind: confirmed, sign: site.Timeout, sent: now.Add(-10 * time.Second), now: now}, f)
 			controls++
 		}
@@ -126,8 +128,8 @@ func TestPurchase_ATimeoutAndItsControlBuyNoExitUntilTestsFailToo(t *testing.T) 
 }
 
 func TestPurchase_AProxyThatHangsGetsTwoTestsBeforeAnyFirstPurchase(t *testing.T) {
-	alone := exitFacts{hasWorked: true, groupHasWorked: true, groupServed: true, othersServed: true, lastingAfter: banAfter}
-	together := exitFacts{hasWorked: true, groupHasWorked: true, mayTry: true, lastingAfter: banAfter}
+	alone := exitFacts{hasWorked: true, groupHasWorked: true, groupServed: true, othersServed: true, lastingAfter: model.BanAfter}
+	together := exitFacts{hasWorked: true, groupHasWorked: true, mayTry: true, lastingAfter: model.BanAfter}
 	afterTimeout := rejectionRun{since: epoch, last: at(12), sign: site.Timeout}
 	afterLimit := rejectionRun{since: epoch, last: at(12), sign: tooMany, pauses: 3}
 	for name, c := range map[string]struct {
@@ -154,7 +156,7 @@ func TestPurchase_AProxyThatHangsGetsTwoTestsBeforeAnyFirstPurchase(t *testing.T
 }
 
 func TestPurchase_AControlThatMeetsALimitRightAfterItsRequestBuysNoExitIfAnEarlierOneWasServed(t *testing.T) {
-	f := exitFacts{hasWorked: true, groupServed: true, othersServed: true, endsByItself: true, lastingAfter: slowBanAfter}
+	f := exitFacts{hasWorked: true, groupServed: true, othersServed: true, endsByItself: true, lastingAfter: model.SlowBanAfter}
 	for wasServed, want := range map[bool]exitEffect{true: beginPause, false: banExit} {
 		x := exitState{phase: confirming, rejectionRun: rejectionRun{since: epoch, last: at(200), sign: tooMany, pauses: 10, confirmed: true, lasting: true}}
 		if wasServed {
@@ -240,4 +242,10 @@ func TestPurchase_WeighsWhatTheOtherExitsAndEarlierBansHaveShown(t *testing.T) {
 			t.Errorf("%s: the effect is %d, want %d", c.crawl, got, c.want)
 		}
 	}
+}
+
+// purchase returns what rules.Ban decides about an exit with the rejections k.
+func purchase(k rejectionRun, f exitFacts, now time.Time) exitEffect {
+	x := exitState{rejectionRun: k}
+	return x.askBanRules(f, now)
 }

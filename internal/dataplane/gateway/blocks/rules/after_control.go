@@ -1,0 +1,232 @@
+package rules
+
+import (
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+)
+
+const (
+	// URLsWithoutControl is how many different refused URLs in a row show that the exit is the
+	// cause. A crawl can easily meet a few forbidden ones in a row.
+	URLsWithoutControl = 10
+	// urlsBehindCache is that number if the control is refused too, but only when it cannot come
+	// from a cache.
+	urlsBehindCache = 3
+)
+
+// EndedCheck is the view of AfterControl.
+type EndedCheck struct {
+	Check
+	Answer Answer
+	// ControlHasQuery says that the control's own URL has a query.
+	ControlHasQuery bool
+	// ControlErred says that a control which usually works has got an error of the site.
+	ControlErred bool
+	// RefusedURLsAtSite is RefusedURLs for all exits together.
+	RefusedURLsAtSite int
+	// WasRefusedBefore says that the first waiting request was refused through an exit that has
+	// worked since, so that it may be forbidden.
+	WasRefusedBefore bool
+	// NewURLsInARow counts the different rejected requests in a row that were not refused before.
+	NewURLsInARow int
+}
+
+// Cause is what a check has found out about its exit.
+type Cause uint8
+
+// The causes. After the last three, Ban and HoldBack decide about the exit, and PerRequest gives
+// the verdicts.
+const (
+	// Unclear leaves the exit in use, unless it was told to slow down or had been confirmed before.
+	// It is paused then.
+	Unclear Cause = iota
+	// NotAsked leaves the exit as it is.
+	NotAsked
+	// NotTheExit clears the exit.
+	NotTheExit
+	// ExitByControl blames the exit, because its control was rejected too.
+	ExitByControl
+	// ExitBehindCache blames the exit, because only a cache seems to serve it.
+	ExitBehindCache
+	// ExitByRequests blames the exit, on the evidence of the clients' requests alone.
+	ExitByRequests
+)
+
+// IsExit reports whether c blames the exit.
+func (c Cause) IsExit() bool { return c >= ExitByControl }
+
+// Conclusion is the result of AfterControl. Its Ruling is for all requests that wait for the check.
+type Conclusion struct {
+	Ruling
+	Cause Cause
+	// MayBeForbiddenURLs says that the operator is told that the URLs may simply be forbidden.
+	MayBeForbiddenURLs bool
+}
+
+// AfterControl ends a check.
+var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
+	{
+		Name: "check-is-obsolete",
+		When: func(v EndedCheck) bool { return v.Answer == Obsolete },
+		Then: Conclusion{Cause: NotAsked, Ruling: Ruling{Verdict: Unknown}},
+	},
+	{
+		// The exit's pause goes on in the record of that section or owner.
+		Name: "limit-of-one-scope",
+		When: func(v EndedCheck) bool { return v.Answer == Separated },
+		Then: Conclusion{Cause: NotAsked, Ruling: Ruling{Verdict: Paused}},
+	},
+	{
+		Name: "control-is-rejected",
+		When: func(v EndedCheck) bool { return v.Answer == ExitRejected },
+		Then: Conclusion{Cause: ExitByControl},
+	},
+	{
+		// Errors and limits often pass, and so do refusals at a site where they have passed before.
+		Name: "exit-works-and-sign-passes",
+		When: func(v EndedCheck) bool {
+			hasPassed := v.Rejected > 0 || v.Known.MeansChance || v.Known.MeansLimit
+			return v.Answer == ExitWorks && (v.Sign.Outcome != site.Refused || hasPassed)
+		},
+		Then: Conclusion{Cause: NotTheExit, Ruling: Ruling{Verdict: Occasional, BlamesRequest: true}},
+	},
+	{
+		Name: "exit-works-and-url-is-refused",
+		When: func(v EndedCheck) bool { return v.Answer == ExitWorks },
+		Then: Conclusion{Cause: NotTheExit, Ruling: Ruling{Verdict: Forbidden, BlamesRequest: true}},
+	},
+	{
+		// No other exit would find the file either.
+		Name: "file-is-missing",
+		When: func(v EndedCheck) bool { return v.Answer == FileWorks && v.Exit.WasServed },
+		Then: Conclusion{Ruling: Ruling{Verdict: Forbidden, BlamesRequest: true, ExitNotCleared: true, NoSearch: true}},
+	},
+	{
+		// The URL is the likelier cause, but a banned exit could have got the same response.
+		Name: "weak-control-works",
+		When: func(v EndedCheck) bool { return v.Answer == FileWorks || v.Answer == FrontPageWorks },
+		Then: Conclusion{Ruling: Ruling{Verdict: Forbidden, BlamesRequest: true, ExitNotCleared: true}},
+	},
+	{
+		// The random parameter may have broken a signature.
+		Name: "control-may-be-signed",
+		When: func(v EndedCheck) bool { return v.Answer == MayBeCached && v.ControlHasQuery },
+		Then: Conclusion{Ruling: Ruling{Verdict: Unknown, ExitNotCleared: true}},
+	},
+	{
+		// Other requests can settle it while this one pauses.
+		Name: "too-early-to-blame-cache",
+		When: func(v EndedCheck) bool {
+			areFew := max(v.RefusedURLs, v.RefusedURLsAtSite) < urlsBehindCache
+			return v.Answer == MayBeCached && areFew && !v.Exit.IsConfirmed && !v.KnownOfLast.BansByAddress
+		},
+		Then: Conclusion{Ruling: Ruling{Verdict: Occasional, ExitNotCleared: true}},
+	},
+	{
+		Name: "cache-hides-ban",
+		When: func(v EndedCheck) bool { return v.Answer == MayBeCached },
+		Then: Conclusion{Cause: ExitBehindCache},
+	},
+	{
+		// The exit has served the login so far, and a few refused URLs do not outweigh that.
+		Name: "refused-while-guests-are-limited",
+		When: func(v EndedCheck) bool {
+			return v.Answer == GuestsAreLimited && v.wasRefused() && v.RefusedURLs < model.RejectionsToBan
+		},
+		Then: Conclusion{Ruling: Ruling{Verdict: Forbidden, BlamesRequest: true, ExitNotCleared: true}},
+	},
+
+	// From here on, no control has shown anything, so only the clients' requests can.
+	{
+		// No request needs a verdict.
+		Name: "test-shows-nothing",
+		When: func(v EndedCheck) bool { return !v.HasWaiting },
+		Then: Conclusion{},
+	},
+	{
+		// Limits and errors often pass.
+		Name: "unexplained-error",
+		When: func(v EndedCheck) bool { return !v.wasRefused() && !v.LacksControl },
+		Then: Conclusion{Ruling: Ruling{Verdict: Occasional}},
+	},
+	{
+		// The same holds for a crawl without controls, but there only its next tries can clear the exit.
+		Name: "few-errors-without-control",
+		When: func(v EndedCheck) bool { return !v.wasRefused() && !v.areTooManyInARow() },
+		Then: Conclusion{Ruling: Ruling{Verdict: Occasional, ExitNotCleared: true}},
+	},
+	{
+		// Any number of pages may never have had the text that the Site expects.
+		Name: "text-may-never-have-been-there",
+		When: func(v EndedCheck) bool { return v.Exit.LastSign.Lacks != 0 && !v.Exit.IsOnTrial },
+		Then: Conclusion{Ruling: Ruling{Verdict: Unknown, ExitNotCleared: true}},
+	},
+	{
+		// So many URLs in a row are rarely all forbidden. The exit has worked, though, so they may be.
+		Name: "many-urls-in-a-row",
+		When: func(v EndedCheck) bool { return v.areTooManyInARow() && v.Exit.WasServed },
+		Then: Conclusion{Cause: ExitByRequests, MayBeForbiddenURLs: true},
+	},
+	{
+		Name: "many-urls-and-no-page",
+		When: EndedCheck.areTooManyInARow,
+		Then: Conclusion{Cause: ExitByRequests},
+	},
+	{
+		// A blocked group needs no more evidence.
+		Name: "trial-is-refused",
+		When: func(v EndedCheck) bool { return v.Exit.IsOnTrial },
+		Then: Conclusion{Cause: ExitByRequests},
+	},
+	{
+		// Such refusals have passed before, as a limit or by chance.
+		Name: "refusals-have-passed",
+		When: func(v EndedCheck) bool {
+			known := v.KnownOfLast
+			byChance := v.WasRefusedBefore && known.MeansChance && v.Site.frequency(known) != Rarely
+			return v.LacksControl && known.MeansLimit || byChance
+		},
+		Then: Conclusion{Ruling: Ruling{Verdict: Occasional}},
+	},
+	{
+		// If the site refused the exit, it would probably have refused the control too. The error
+		// may be a limit that the request got past.
+		Name: "control-got-error",
+		When: func(v EndedCheck) bool { return v.ControlErred && v.Exit.WasServed },
+		Then: Conclusion{Ruling: Ruling{Verdict: Occasional}},
+	},
+	{
+		// The request is not known to be forbidden, so the exit may still be the cause.
+		Name: "new-url-is-refused",
+		When: func(v EndedCheck) bool { return v.NewURLsInARow > 0 && !v.WasRefusedBefore },
+		Then: Conclusion{Ruling: Ruling{Verdict: Unknown, ExitNotCleared: true}},
+	},
+	{
+		// The exit is refused new URLs too, so this refusal says nothing about its URL.
+		Name: "old-url-among-new-ones",
+		When: func(v EndedCheck) bool { return v.NewURLsInARow > 0 },
+		Then: Conclusion{Ruling: Ruling{Verdict: Unknown}},
+	},
+	{
+		// Only a request that was refused before is refused again.
+		Name: "only-old-urls-are-refused",
+		Then: Conclusion{Ruling: Ruling{Verdict: Forbidden, BlamesRequest: true}},
+	},
+})
+
+func (v EndedCheck) wasRefused() bool { return v.Exit.LastSign.Outcome == site.Refused }
+
+// areTooManyInARow reports whether so many different requests were rejected that the exit must be
+// the cause. A crawl without controls needs fewer, because it has no other evidence, but twice as
+// many if the site has recently forbidden single requests.
+func (v EndedCheck) areTooManyInARow() bool {
+	switch {
+	case v.WasRefusedBefore:
+		return false
+	case !v.LacksControl, !v.Exit.HasWorked:
+		return v.NewURLsInARow >= URLsWithoutControl
+	case v.KnownOfLast.MeansBadURL && v.Source != model.LastChoice:
+		return v.NewURLsInARow >= 2*model.RejectionsToBan
+	}
+	return v.NewURLsInARow >= model.RejectionsToBan
+}

@@ -1,0 +1,101 @@
+package rules
+
+import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+
+// Waiter is the view of PerRequest. It is taken after the exit has followed the Conclusion.
+type Waiter struct {
+	Conclusion
+	// Sign is that of this request, and Known what has been learned about it.
+	Sign  site.Sign
+	Known Facts
+	// Checked is the sign that the check has cleared the exit of, or has confirmed, and
+	// KnownOfChecked what has been learned about that.
+	Checked        site.Sign
+	KnownOfChecked Facts
+	Exit           Exit
+	// BeganPause says that the end of the check has paused the exit.
+	BeganPause bool
+}
+
+// PerRequest gives the verdict on each request that has waited for a check. If no rule matches, the
+// request gets the ruling of AfterControl.
+var PerRequest = newTable("PerRequest", []Rule[Waiter, Ruling]{
+	{
+		// The request got past the limit, which only its control has met.
+		Name: "only-control-met-limit",
+		When: func(v Waiter) bool {
+			isLimit := v.Checked.Outcome == site.Limited || v.KnownOfChecked.MeansLimit
+			return v.Cause.IsExit() && isLimit && v.Sign.Name != v.Checked.Name && !v.Known.MeansLimit
+		},
+		Then: Ruling{Verdict: Occasional, BlamesRequest: true},
+	},
+	{
+		Name: "exit-is-paused",
+		When: func(v Waiter) bool { return v.Cause.IsExit() && v.Exit.IsPaused },
+		Then: Ruling{Verdict: Paused},
+	},
+	{
+		// The exit is banned, dropped or quarantined.
+		Name: "exit-is-out-of-use",
+		When: func(v Waiter) bool { return v.Cause.IsExit() },
+		Then: Ruling{Verdict: ExitRefused},
+	},
+	{
+		// No control could tell, but the exit was told to slow down, or had been confirmed before.
+		Name: "exit-is-paused-anyway",
+		When: func(v Waiter) bool { return v.BeganPause },
+		Then: Ruling{Verdict: Paused},
+	},
+	{
+		// The check has shown only that the first request's sign means a forbidden URL.
+		Name: "other-sign-than-checked",
+		When: func(v Waiter) bool { return v.Cause == NotTheExit && v.Verdict == Forbidden && v.Sign != v.Checked },
+		Then: Ruling{Verdict: Occasional, BlamesRequest: true},
+	},
+})
+
+// Blamed is the view of Amend. It is taken after the rejection has counted against its login.
+type Blamed struct {
+	Rejection
+	Ruling Ruling
+	// StopsLogin says that the login is stopped because of such rejections.
+	StopsLogin bool
+}
+
+// Amendment is the result of Amend.
+type Amendment struct {
+	Verdict Verdict
+	// OnLogin says that the login is the cause, so that nothing else of the ruling still holds.
+	OnLogin bool
+}
+
+// Of returns the amended ruling.
+func (a Amendment) Of(r Ruling) Ruling {
+	if a.OnLogin {
+		r = Ruling{BlamesRequest: true, OnLogin: true}
+	}
+	r.Verdict = a.Verdict
+	return r
+}
+
+// Amend follows each ruling of Provisional, AfterControl or PerRequest that blames a request, unless
+// its cookies may be old. If no rule matches, the ruling stands.
+var Amend = newTable("Amend", []Rule[Blamed, Amendment]{
+	{
+		// Several URLs with the same credentials were rejected through exits that work.
+		Name: "login-is-stopped",
+		When: func(v Blamed) bool { return v.StopsLogin },
+		Then: Amendment{Verdict: Paused, OnLogin: true},
+	},
+	{
+		// A URL that seems forbidden may only have met a limit, which its control has got past.
+		Name: "may-have-met-limit",
+		When: func(v Blamed) bool {
+			looksLikeLimit := (v.Sign.HasRetryAfter || v.isFrequent()) && !v.Known.MeansBadURL
+			hadTrueControl := !v.Ruling.ExitNotCleared && !v.Request.LacksControl
+			isPlausible := hadTrueControl || v.Sign.HasRetryAfter || v.Known.MeansLimit || v.Login.IsSent
+			return v.Ruling.Verdict == Forbidden && looksLikeLimit && isPlausible
+		},
+		Then: Amendment{Verdict: Occasional},
+	},
+})

@@ -1,0 +1,259 @@
+package rules
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+)
+
+const (
+	// TestsToRuleOutLuck is how often an exit must be singled out where the site also turns working
+	// exits away.
+	TestsToRuleOutLuck = 3
+	// PausesToRuleOutHangs makes a first ban or a trial take four timeouts in a row. Among free
+	// proxies, three happen by chance in some crawls.
+	PausesToRuleOutHangs = 2
+)
+
+// Culprit is the view of an exit that has been shown to be the cause of its rejections.
+type Culprit struct {
+	// Sign is that of its last rejection. The next fields are about those since its last page.
+	Sign site.Sign
+	// RejectedFor is the time since the first of them.
+	RejectedFor time.Duration
+	// IsLasting says that they have outlasted a pause and the sign's Traits.LastingAfter.
+	IsLasting bool
+	// StatesEnd says that the site has stated an end that is still believed.
+	StatesEnd bool
+	// Pauses counts the pauses for this kind of sign.
+	Pauses int
+	// SingledOut counts the tests that were rejected although another exit had just been served.
+	SingledOut int
+	// OutlastedOutage says that the site has reopened for other exits meanwhile.
+	OutlastedOutage bool
+
+	// HasWorked says that the site has served the exit since its last ban.
+	HasWorked bool
+	// Rotating says that it is an ID of a rotating vendor.
+	Rotating bool
+	// Flaky says that connections through its group often fail by chance.
+	Flaky bool
+	// IsOnTrial says that its try is a trial of a blocked group.
+	IsOnTrial bool
+	// TrialMayBuy says that this is the group's timed trial, and that no other group is left.
+	TrialMayBuy bool
+
+	// OthersServed says that any other exit was served right before the last rejection.
+	OthersServed bool
+	// GroupHasWorked says that the site has ever served the exit's group.
+	GroupHasWorked bool
+	// GroupServed says that it has done so since the rejections began.
+	GroupServed bool
+	// GroupStopped says that the last of those pages was already under way by then.
+	GroupStopped bool
+	// AwaitsComparison says that it is still open whether a new member does better than the old ones.
+	AwaitsComparison bool
+	// PoolMayTry says that the exit's pool may replace one member as a trial now.
+	PoolMayTry bool
+	// BuysInVain says that a ban would buy an exit although the crawl has left the site.
+	BuysInVain bool
+	// BanOnlyHarms says that the exit is rejected only within a section or for one owner, for which
+	// no other address is to be had or would help.
+	BanOnlyHarms bool
+
+	// HasEnded and BansByAddress are as in Facts.
+	HasEnded, BansByAddress bool
+	// IgnoresAddress says that the old exits came back by themselves after a trial.
+	IgnoresAddress bool
+	// StatesTrueEnds says that an exit has worked again after it was told an end.
+	StatesTrueEnds bool
+}
+
+// Sanction is the result of Ban and HoldBack.
+type Sanction uint8
+
+// The sanctions.
+const (
+	// NoBan leaves the exit to HoldBack.
+	NoBan Sanction = iota
+	// BanExit puts the exit into cooldown. A pool replaces it, and a vendor's ID is dropped.
+	BanExit
+	// BanAsTrial does so to find out whether another address helps.
+	BanAsTrial
+	// Quarantine leaves the exit alone until another member of its group is served.
+	Quarantine
+	// PauseExit has the exit tested after growing times.
+	PauseExit
+)
+
+// Ban is the only place where the gateway decides to buy an exit. It is asked each time that an exit
+// is confirmed as the cause, and again when a page shows that another address does better.
+var Ban = newTable("Ban", []Rule[Culprit, Sanction]{
+	{
+		// HoldBack drops such an ID, which costs nothing to replace.
+		Name: "rotating-id",
+		When: func(v Culprit) bool { return v.Rotating },
+		Then: NoBan,
+	},
+	{
+		// No site bans with 500 or 502, and a Site's rule can call any sign a limit.
+		Name: "sign-is-never-a-ban",
+		When: func(v Culprit) bool { return v.traits().LastingAfter == 0 },
+		Then: NoBan,
+	},
+	{
+		// A cooldown would also take the exit from the rest of the site.
+		Name: "only-one-scope",
+		When: func(v Culprit) bool { return v.BanOnlyHarms },
+		Then: NoBan,
+	},
+	{
+		// Among flaky proxies, one that has never answered in time is more likely slow than shut
+		// out. Its health check judges it.
+		Name: "proxy-may-be-slow",
+		When: func(v Culprit) bool { return v.mayBeProxy() && !v.HasWorked },
+		Then: NoBan,
+	},
+	{
+		// The exit stays paused, and is judged again if the crawl returns.
+		Name: "crawl-has-left",
+		When: func(v Culprit) bool { return v.BuysInVain },
+		Then: NoBan,
+	},
+	{
+		// The site refuses the whole group. Its next trial should have a new address.
+		Name: "timed-trial-is-refused",
+		When: func(v Culprit) bool { return v.TrialMayBuy && v.Sign.Outcome == site.Refused },
+		Then: BanAsTrial,
+	},
+	{
+		// Replacing the other members of a blocked group would only cost money.
+		Name: "group-is-blocked",
+		When: func(v Culprit) bool { return v.IsOnTrial },
+		Then: NoBan,
+	},
+	{
+		// Waiting is cheaper than a new exit.
+		Name: "may-still-end",
+		When: func(v Culprit) bool { return !v.needsNoWaiting() && (!v.IsLasting || v.StatesEnd || v.StatesTrueEnds) },
+		Then: NoBan,
+	},
+	{
+		// A few more tests cost less than an exit.
+		Name: "may-be-bad-luck",
+		When: func(v Culprit) bool { return v.mayBeChance() && !v.needsNoWaiting() && !v.isKnownBan() },
+		Then: NoBan,
+	},
+	{
+		// A trial has shown that a new address does no better than waiting.
+		Name: "new-address-has-not-helped",
+		When: func(v Culprit) bool { return v.IgnoresAddress && v.HasEnded && !v.Sign.Final },
+		Then: NoBan,
+	},
+	{
+		Name: "address-is-the-cause",
+		When: Culprit.addressHelps,
+		Then: BanExit,
+	},
+	{
+		// All exits were rejected together. One new exit tells a ban from an outage, or from a limit
+		// on something other than the address.
+		Name: "all-are-rejected",
+		When: func(v Culprit) bool {
+			together := v.traits().MostlyBans || !v.groupGoesOn()
+			isDue := v.IsLasting && v.RejectedFor >= v.traits().TrialAfter
+			return together && isDue && v.PoolMayTry && !v.IgnoresAddress
+		},
+		Then: BanAsTrial,
+	},
+	{
+		// Nothing shows that another address would do better.
+		Name: "no-better-address",
+		Then: NoBan,
+	},
+})
+
+// HoldBack decides about an exit that has just been confirmed as the cause, and that Ban has spared.
+var HoldBack = newTable("HoldBack", []Rule[Culprit, Sanction]{
+	{
+		// A new ID costs less than a pause.
+		Name: "used-id-is-dropped",
+		When: func(v Culprit) bool { return v.Rotating && v.isHopeless() && v.HasWorked },
+		Then: BanExit,
+	},
+	{
+		// The ID is dropped too, and counts towards blocking its vendor.
+		Name: "new-id-is-dropped",
+		When: func(v Culprit) bool { return v.Rotating && v.isHopeless() },
+		Then: Quarantine,
+	},
+	{
+		// The site may refuse the whole network, so that neither a pause nor a new address would help.
+		Name: "refused-from-the-start",
+		When: func(v Culprit) bool { return v.isRefusedWithoutEnd() && !v.HasWorked && !v.GroupServed },
+		Then: Quarantine,
+	},
+	{
+		// The same holds for a firewall.
+		Name: "group-has-never-worked",
+		When: func(v Culprit) bool { return v.traits().MostlyBans && !v.StatesEnd && !v.GroupHasWorked },
+		Then: Quarantine,
+	},
+	{
+		// The group stays blocked.
+		Name: "trial-has-failed",
+		When: func(v Culprit) bool { return v.IsOnTrial && v.traits().MostlyBans },
+		Then: Quarantine,
+	},
+	{
+		Name: "wait-and-test",
+		Then: PauseExit,
+	},
+})
+
+func (v Culprit) traits() model.Traits { return model.TraitsOf(v.Sign) }
+
+func (v Culprit) isRefusedWithoutEnd() bool { return v.Sign.Outcome == site.Refused && !v.StatesEnd }
+
+func (v Culprit) isHopeless() bool { return v.isRefusedWithoutEnd() || v.IsLasting }
+
+func (v Culprit) groupGoesOn() bool { return v.GroupServed && !v.GroupStopped }
+
+// mayBeProxy reports whether proxies like this one often cause the sign by chance.
+func (v Culprit) mayBeProxy() bool { return v.Flaky && v.Sign == site.Timeout }
+
+// isKnownBan reports whether the site has banned another exit with the sign, and whether that has
+// not also ended by itself.
+func (v Culprit) isKnownBan() bool { return v.BansByAddress && !v.HasEnded }
+
+// needsNoWaiting holds for a challenge, for a Site's rule with the result banned, and for the
+// refusal or the firewall with which the site has just banned another exit.
+func (v Culprit) needsNoWaiting() bool {
+	repeatsBan := v.traits().MostlyBans && v.isKnownBan() && !v.mayBeProxy()
+	return v.Sign.Final || repeatsBan
+}
+
+// addressHelps reports whether another address would be served. An exit that has never worked may
+// come from a network that the site refuses, so only its own group can show that.
+func (v Culprit) addressHelps() bool {
+	standsOut := v.needsNoWaiting() || v.OthersServed
+	if v.HasWorked {
+		return standsOut || v.isKnownBan()
+	}
+	return standsOut && v.GroupServed
+}
+
+// mayBeChance reports whether the exit has had too few tests to rule out bad luck.
+func (v Culprit) mayBeChance() bool {
+	// A proxy that hangs looks like a firewall until it is known to be flaky.
+	mayOnlyHang := model.CannotConnect(v.Sign) && v.Pauses < PausesToRuleOutHangs
+
+	// Under a limit on all exits together, an exit can miss every opening for minutes, and its test
+	// can come just after another exit has got the last page.
+	neverHadATurn := v.HasEnded && !v.HasWorked
+	mayBeUnlucky := (v.OutlastedOutage || neverHadATurn) && v.SingledOut < TestsToRuleOutLuck
+	isRejectedAlone := v.addressHelps() || v.groupGoesOn()
+
+	return v.AwaitsComparison || mayOnlyHang || isRejectedAlone && mayBeUnlucky
+}

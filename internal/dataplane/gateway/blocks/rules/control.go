@@ -1,0 +1,311 @@
+package rules
+
+import (
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+)
+
+// Answer is what a control request shows about a rejection.
+type Answer uint8
+
+// The answers.
+const (
+	// ExitWorks blames the URL, the credentials or chance.
+	ExitWorks Answer = iota
+	// ExitRejected blames the exit.
+	ExitRejected
+	// NoAnswer means that the control shows nothing, so that only other requests can.
+	NoAnswer
+	// FileWorks excuses a refused file of the same kind. It does not clear the exit, because a cache
+	// may have served it.
+	FileWorks
+	// FrontPageWorks does not clear the exit, because sites also ban from single sections.
+	FrontPageWorks
+	// FrontPageRefused does not blame the exit, because some sites refuse that page to everybody.
+	FrontPageRefused
+	// MayBeCached means that the control was refused with a random parameter, and normal without.
+	// Either a cache hides a ban, or the site rejects the parameter, as it does for a signed URL.
+	// A limit may also have ended in between.
+	MayBeCached
+	// GuestsAreLimited means that the site limits requests without a login, which controls are.
+	GuestsAreLimited
+	// AskAsFetched repeats the control without the random parameter.
+	AskAsFetched
+	// AskAgain repeats the control as it was.
+	AskAgain
+	// Obsolete means that the exit was unbanned or the site forgotten while the control was under way.
+	Obsolete
+	// Separated means that the rejections have turned out to be the limit of one section or owner.
+	Separated
+)
+
+// Check is what the views of a check have in common. A check is a series of controls through one exit.
+type Check struct {
+	// Sign is that of the rejection which has caused the check, and Known what is known about it.
+	Sign  site.Sign
+	Known Facts
+	Exit  Exit
+	// KnownOfLast is what is known about Exit.LastSign.
+	KnownOfLast Facts
+	Site        Site
+
+	// Source says how the control's URL is known.
+	Source model.Source
+	// Rejected counts the controls of the check that the site has rejected so far.
+	Rejected int
+	// HasWaiting says that requests wait for the check. Otherwise it only tests the exit.
+	HasWaiting bool
+	// HasLogin says that the first of those requests has cookies or credentials.
+	HasLogin bool
+	// LacksControl says that the crawl's requests, such as POSTs, cannot be controls, so that only
+	// the front page or a last choice is left.
+	LacksControl bool
+	// RefusedURLs counts the different requests that the exit was refused since its last page.
+	RefusedURLs int
+}
+
+// NewCheck is the view of SkipControl.
+type NewCheck struct {
+	Check
+	// EarlierTries counts the earlier rejections of the request.
+	EarlierTries int
+	// GuestsAreLimited says that the exit's last control got a 429 whose end has not come.
+	GuestsAreLimited bool
+	// FrontPageWasRefused says that the group was refused that page since it was last served.
+	FrontPageWasRefused bool
+}
+
+// SkipControl picks the controls that are not worth sending, and gives AfterControl their answer.
+var SkipControl = newTable("SkipControl", []Rule[NewCheck, Answer]{
+	{
+		// The control would meet the same quota. Several refused URLs in a row get one again,
+		// because the exit may have been banned.
+		Name: "guests-are-limited",
+		When: func(v NewCheck) bool {
+			return v.GuestsAreLimited && v.HasLogin && v.Sign.Outcome != site.Limited && v.RefusedURLs < model.RejectionsToBan
+		},
+		Then: GuestsAreLimited,
+	},
+	{
+		// The Site allows no control, or no page is known that has had the missing text.
+		Name: "no-url",
+		When: func(v NewCheck) bool { return v.Source == model.None },
+		Then: NoAnswer,
+	},
+	{
+		// The front page can tell nothing if it is refused to the whole group.
+		Name: "group-is-refused-front-page",
+		When: func(v NewCheck) bool {
+			refusedBefore := v.FrontPageWasRefused && !v.Exit.WasServed
+			return v.Source == model.FrontPage && (v.Exit.IsOnTrial || refusedBefore)
+		},
+		Then: NoAnswer,
+	},
+	{
+		// A request that goes from exit to exit at a site that has served none has had that answer
+		// twice.
+		Name: "front-page-was-asked-twice",
+		When: func(v NewCheck) bool {
+			return v.Source == model.FrontPage && v.Sign.Outcome == site.Refused && v.EarlierTries >= 2 && !v.Site.HasServed
+		},
+		Then: NoAnswer,
+	},
+})
+
+// Response is the view of Control.
+type Response struct {
+	Check
+	// Got is the sign of the control's response. It is zero if the response was no rejection.
+	Got site.Sign
+	// WasSent says that the control has got as far as the site, and that its proxy has not failed.
+	WasSent bool
+	// IsNormal says that the site has accepted the control.
+	IsNormal bool
+	// IsStatic says that the response is a file such as an image.
+	IsStatic bool
+
+	// IsRandom says that the control had a random parameter, with which caches pass a request on.
+	IsRandom bool
+	// IsTrusted says that the same control has shown the exit to be the cause before.
+	IsTrusted bool
+	// HasWorkedBefore says that the site has served this front page, or such a last choice.
+	HasWorkedBefore bool
+	// WasJustFetched says that another exit has just fetched the control's URL.
+	WasJustFetched bool
+	// IsSameKindOfFile says that all waiting requests have the control's file extension.
+	IsSameKindOfFile bool
+
+	// RequestsRejected counts the rejections of the exit since its last page, without this check's.
+	RequestsRejected int
+	// RefusedInARow counts the requests that the site has refused since its last page.
+	RefusedInARow int
+	// LimitsClients says that a client's request has recently got a 429.
+	LimitsClients bool
+}
+
+// mostMissingInARow is how many refused files in a row a working file excuses. A longer run may be
+// a ban or a limit behind a cache.
+const mostMissingInARow = 20
+
+// Control says what the response to a control request shows.
+var Control = newTable("Control", []Rule[Response, Answer]{
+	{
+		// Controls carry no credentials, so they use up a quota for guests. Their 429 would then
+		// pause an exit that still serves the login.
+		Name: "only-guests-are-limited",
+		When: func(v Response) bool {
+			servesLogin := v.HasLogin && v.Exit.WasServed && !v.Exit.IsConfirmed && !v.LimitsClients
+			return v.Got.Outcome == site.Limited && servesLogin
+		},
+		Then: GuestsAreLimited,
+	},
+
+	// The rules from here to "served" take every control that the site has accepted.
+	{
+		// Object stores respond to a missing file with 403. That is far more common than a ban
+		// behind a cache that ignores queries.
+		Name: "file-is-missing",
+		When: func(v Response) bool {
+			similarFileWorks := v.IsNormal && v.IsStatic && v.IsSameKindOfFile && v.Rejected == 0
+			mayBeMissing := model.IsBareRefusal(v.Sign) && !v.Known.RetryHelps && v.RefusedInARow <= mostMissingInARow
+			return similarFileWorks && mayBeMissing
+		},
+		Then: FileWorks,
+	},
+	{
+		// The site has rejected this very request before, so its success is no accident.
+		Name: "trusted-control-is-served",
+		When: func(v Response) bool { return v.IsNormal && v.IsTrusted },
+		Then: ExitWorks,
+	},
+	{
+		// A last choice is one of the crawl's own pages, which a ban would cover.
+		Name: "last-choice-is-served",
+		When: func(v Response) bool { return v.IsNormal && v.Source == model.LastChoice && !v.IsStatic },
+		Then: ExitWorks,
+	},
+	{
+		// Many sites limit only their API, or serve their front page from a cache.
+		Name: "served-but-unlike-the-crawl",
+		When: func(v Response) bool { return v.isServedAtOnce() && v.LacksControl },
+		Then: NoAnswer,
+	},
+	{
+		// Many sites serve static files to banned addresses.
+		Name: "static-file-after-refusal",
+		When: func(v Response) bool { return v.isServedAtOnce() && v.Sign.Outcome == site.Refused && v.IsStatic },
+		Then: NoAnswer,
+	},
+	{
+		// Limits often leave out static files and the front page.
+		Name: "served-outside-the-limit",
+		When: func(v Response) bool {
+			return v.isServedAtOnce() && v.Sign.Outcome == site.Limited && (v.IsStatic || v.Source == model.FrontPage)
+		},
+		Then: NoAnswer,
+	},
+	{
+		// The other exit has just put the page into any cache.
+		Name: "served-after-other-exit",
+		When: func(v Response) bool { return v.IsNormal && v.WasJustFetched },
+		Then: NoAnswer,
+	},
+	{
+		// This is the second control, after "parameter-may-be-rejected".
+		Name: "served-only-without-parameter",
+		When: func(v Response) bool {
+			return v.IsNormal && v.Sign.Outcome == site.Refused && v.Source == model.Fetched && !v.IsRandom
+		},
+		Then: MayBeCached,
+	},
+	{
+		// A site may serve that page to an exit that it bans from others.
+		Name: "front-page-is-served",
+		When: func(v Response) bool {
+			return v.isServedAtOnce() && v.Sign.Outcome == site.Refused && v.Source == model.FrontPage
+		},
+		Then: FrontPageWorks,
+	},
+	{
+		Name: "served",
+		When: func(v Response) bool { return v.IsNormal },
+		Then: ExitWorks,
+	},
+
+	{
+		// The control has failed for a reason of its own, such as its proxy.
+		Name: "control-is-broken",
+		When: func(v Response) bool {
+			return !v.WasSent || v.Got.Outcome == site.Normal || v.Got.Outcome == site.Unwelcome
+		},
+		Then: NoAnswer,
+	},
+	{
+		// A first refusal is left out, because any URL can have confirmed a timeout or a limit, even
+		// one that the site refuses to everybody.
+		Name: "trusted-control-is-rejected",
+		When: func(v Response) bool {
+			isFirstRefusal := v.Got.Outcome == site.Refused && v.Sign.Outcome != site.Refused
+			return v.IsTrusted && !isFirstRefusal
+		},
+		Then: ExitRejected,
+	},
+	{
+		// The link may work only once.
+		Name: "last-choice-may-be-used-up",
+		When: func(v Response) bool { return v.Source == model.LastChoice && !v.HasWorkedBefore },
+		Then: NoAnswer,
+	},
+	{
+		// An error does not confirm a refusal.
+		Name: "error-after-refusal",
+		When: func(v Response) bool {
+			return v.Sign.Outcome == site.Refused && v.Got.Outcome != site.Refused && v.Got.Outcome != site.Limited
+		},
+		Then: NoAnswer,
+	},
+	{
+		// Nobody has seen that page work.
+		Name: "front-page-is-refused",
+		When: func(v Response) bool {
+			return v.Got.Outcome == site.Refused && v.Source == model.FrontPage && !v.HasWorkedBefore
+		},
+		Then: FrontPageRefused,
+	},
+	{
+		// Until a control has worked with a random parameter, the site may reject only that.
+		Name: "parameter-may-be-rejected",
+		When: func(v Response) bool {
+			isUntested := v.Source == model.Fetched && v.IsRandom && v.Got.Outcome != site.Unreachable
+			return isUntested && (v.Got.Outcome == site.Refused || v.needsTwoControls())
+		},
+		Then: AskAsFetched,
+	},
+	{
+		Name: "one-rejection-is-not-enough",
+		When: func(v Response) bool { return v.Rejected == 0 && v.needsTwoControls() },
+		Then: AskAgain,
+	},
+	{
+		Name: "rejected",
+		Then: ExitRejected,
+	},
+})
+
+// isServedAtOnce reports whether the site has accepted the control, and rejected none before it.
+func (v Response) isServedAtOnce() bool { return v.IsNormal && v.Rejected == 0 }
+
+// needsTwoControls reports whether one rejected control is too little to blame the exit.
+func (v Response) needsTwoControls() bool {
+	// A second control would add nothing, be slow, or be unwelcome.
+	if v.Exit.IsOnTrial || !v.Exit.IsBeingChecked || v.Got == site.Timeout || model.AnnouncesLimit(v.Got) {
+		return false
+	}
+
+	// If a ban follows at once, a random 403 must not be enough.
+	bansAtOnce := v.Exit.LastSign.Final || v.KnownOfLast.BansByAddress
+	mayBeRandom := bansAtOnce && v.RequestsRejected < model.RejectionsToBan-1
+	// The limit may be on the login, and this control just unlucky.
+	mayBeLogin := v.HasLogin && v.Exit.WasServed && !v.KnownOfLast.MeansLimit
+	return mayBeRandom || mayBeLogin
+}

@@ -1,0 +1,281 @@
+package rules
+
+import (
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+)
+
+// Action is how a rejection is treated until more is known.
+//
+// An action takes effect only if the try was news for its exit. An exit that is being checked stays
+// so, and one that is held back ignores the tries that were sent before its pause had ended.
+type Action uint8
+
+// The actions.
+const (
+	// SendControl asks with a control request whether the exit is the cause.
+	SendControl Action = iota
+	// InsistOnControl sends one even during a pause.
+	InsistOnControl
+	// KeepInUse takes the rejection for chance. If it is the test of a pause that has become lasting,
+	// a control is sent instead, because a ban needs one.
+	KeepInUse
+	// TryOtherExit leaves it to the request's next exit to show the cause.
+	TryOtherExit
+	// Pause pauses the exit on suspicion. A pause that has become lasting gets a control, as above.
+	Pause
+	// PauseWithoutControl sends no control even then.
+	PauseWithoutControl
+	// BlameLogin leaves the exit as it is.
+	BlameLogin
+)
+
+// Plan chooses the cheapest action that is safe. Control requests use up a tight limit, and many
+// are rejected themselves.
+var Plan = newTable("Plan", []Rule[Rejection, Action]{
+	{
+		// The login's limit explains the rejection. While the login is stopped, every fourth try
+		// still gets a control.
+		Name: "login-is-limited",
+		When: func(v Rejection) bool {
+			exitWorks := v.Exit.WasServed && (v.Exit.IsWorking || v.Exit.IsUntried)
+			testsLogin := v.Login.IsStopped && !v.isFourthTry()
+			mayGuess := v.Earlier.Doubts < v.Request.Guesses || testsLogin
+			return v.mayBeLogin() && v.Login.IsLimited && exitWorks && mayGuess
+		},
+		Then: BlameLogin,
+	},
+	{
+		// The request must cause no control, but a limit still binds its exit.
+		Name: "control-not-allowed",
+		When: func(v Rejection) bool { return v.Request.BestEffort || v.Request.NoControls && v.Sign.HasRetryAfter },
+		Then: PauseWithoutControl,
+	},
+	{
+		// The other hosts of the platform have shown as much as a control would.
+		Name: "platform-rejects-exit",
+		When: func(v Rejection) bool { return v.Request.Corroborated },
+		Then: PauseWithoutControl,
+	},
+	{
+		// No page is known that could be the control. A pause would make each URL of a dead host
+		// use up its whole wait.
+		Name: "host-may-be-dead",
+		When: func(v Rejection) bool {
+			isBroken := v.Sign.Outcome == site.Failed && !v.Sign.HasRetryAfter
+			return !v.Site.HasServed && (isBroken || v.Sign.Outcome == site.Unreachable)
+		},
+		Then: KeepInUse,
+	},
+	{
+		// Without a control, the request would be given up although its exit may be the cause.
+		Name: "retry-needs-proof",
+		When: func(v Rejection) bool { return v.Request.NeedsProof && !v.Exit.IsProven },
+		Then: InsistOnControl,
+	},
+	{
+		// In a long list, the next exit's response shows as much as a control, and this exit can
+		// rest meanwhile.
+		Name: "long-list-has-other-exits",
+		When: func(v Rejection) bool { return v.exitCanRest() && v.mayMoveOn() && !v.mayNotBeExit() },
+		Then: TryOtherExit,
+	},
+	{
+		// The exit would be banned, dropped or quarantined without a pause, so no later test could
+		// correct a mistake.
+		Name: "exit-is-at-stake",
+		When: Rejection.losesExitAtOnce,
+		Then: SendControl,
+	},
+	{
+		// The request gets no further try unless the exit is the cause.
+		Name: "cookies-may-be-old",
+		When: func(v Rejection) bool { return v.Request.OldCookies },
+		Then: SendControl,
+	},
+	{
+		// A control has just confirmed such an end.
+		Name: "long-end-was-confirmed",
+		When: func(v Rejection) bool {
+			return v.saysLimit() && v.RetryAfter >= model.LongEnd && v.Site.EndWasConfirmed && !v.mayBeLogin()
+		},
+		Then: Pause,
+	},
+
+	// The next five rules take every rejection through a paused exit. If each client holds a URL
+	// that never works, only a control can clear such an exit.
+	{
+		// The cause of the pause may be over.
+		Name: "test-gets-new-sign",
+		When: func(v Rejection) bool {
+			isNew := v.Sign.Outcome != v.Exit.LastSign.Outcome || v.Sign.Name != v.Exit.LastSign.Name
+			return v.Exit.IsPaused && isNew
+		},
+		Then: SendControl,
+	},
+	{
+		// The URL must be judged before it pauses further exits.
+		Name: "test-url-keeps-failing",
+		When: func(v Rejection) bool {
+			failsAgain := v.Earlier.SuspectURL && v.Earlier.Doubts > 1
+			return v.Exit.IsPaused && (v.keepsGettingEnds() || failsAgain)
+		},
+		Then: SendControl,
+	},
+	{
+		// The site has asked to be left alone.
+		Name: "test-is-told-end",
+		When: func(v Rejection) bool { return v.Exit.IsPaused && v.Sign.HasRetryAfter },
+		Then: Pause,
+	},
+	{
+		// A bad URL would keep the exit paused. The request of a session tests it again and again.
+		Name: "test-url-may-be-bad",
+		When: func(v Rejection) bool {
+			keepsTesting := v.Exit.HadLongPause && v.Earlier.MetSameExit
+			mayBeBad := v.Exit.WasServed && (v.Known.MeansBadURL || keepsTesting)
+			return v.Exit.IsPaused && (v.Earlier.SuspectURL || mayBeBad)
+		},
+		Then: SendControl,
+	},
+	{
+		// The cause of the pause is still there.
+		Name: "test-fails",
+		When: func(v Rejection) bool { return v.Exit.IsPaused },
+		Then: Pause,
+	},
+
+	{
+		// The URL must be judged before it is given up.
+		Name: "no-guess-left",
+		When: Rejection.hasNoGuessLeft,
+		Then: SendControl,
+	},
+	{
+		// A URL that always gets a stated end would pause each exit that it tries.
+		Name: "url-keeps-getting-ends",
+		When: func(v Rejection) bool { return !v.Known.MeansLimit && v.keepsGettingEnds() },
+		Then: SendControl,
+	},
+	{
+		// A vendor has a new ID for each try, so the IDs would get the blame for ever.
+		Name: "url-fails-on-new-ids",
+		When: func(v Rejection) bool {
+			keepsFailing := v.Earlier.WasBlamed || v.Earlier.Count%3 == 2
+			return v.Exit.Rotating && !v.Exit.WasServed && keepsFailing
+		},
+		Then: SendControl,
+	},
+	{
+		// Retries have not helped other URLs, so one control ends the tries.
+		Name: "bad-url-fails-again",
+		When: func(v Rejection) bool { return v.retriesAreInVain() && v.Earlier.SuspectURL },
+		Then: SendControl,
+	},
+	{
+		// The second try gets that control.
+		Name: "sign-of-bad-urls",
+		When: func(v Rejection) bool { return v.retriesAreInVain() && v.oftenPasses() && v.Exit.IsWorking },
+		Then: KeepInUse,
+	},
+	{
+		// Only a control tells a limit on the login from one on the exit.
+		Name: "login-is-often-rejected",
+		When: func(v Rejection) bool { return v.mayBeLogin() && v.Exit.WasServed && v.isFrequent() },
+		Then: SendControl,
+	},
+	{
+		// The URL is the likelier cause, so it must not pause an exit that works.
+		Name: "url-was-rejected-before",
+		When: func(v Rejection) bool {
+			return v.Earlier.SuspectURL && !v.Sign.HasRetryAfter && v.Exit.WasServed && v.oftenPasses()
+		},
+		Then: KeepInUse,
+	},
+	{
+		// A control would most likely meet the limit too.
+		Name: "limit",
+		When: func(v Rejection) bool { return v.Known.MeansLimit || v.saysLimit() && !v.Login.IsSent },
+		Then: Pause,
+	},
+	{
+		// A control would most likely fail like the other exits of the group.
+		Name: "group-is-failing",
+		When: func(v Rejection) bool { return v.Exit.GroupIsFailing },
+		Then: Pause,
+	},
+	{
+		// The next request through the exit shows as much as a control.
+		Name: "first-error",
+		When: func(v Rejection) bool { return model.TraitsOf(v.Sign).OftenChance && !v.Exit.IsSuspected },
+		Then: KeepInUse,
+	},
+	{
+		// This leaves a refusal, a second error in a row, and a 429 for a login.
+		Name: "cause-is-open",
+		Then: SendControl,
+	},
+})
+
+const (
+	// restsWithoutControl is after how many rests a refusal gets a control again, so that a lasting
+	// one ends in a ban.
+	restsWithoutControl = 2
+	// movesWithoutControl is how many exits a refused request may leave before its URL gets a control.
+	movesWithoutControl = 3
+)
+
+func (v Rejection) mayBeLogin() bool { return v.Login.IsSent && !v.Known.MeansLimit }
+
+// oftenPasses reports whether such a rejection is usually over by the next try.
+func (v Rejection) oftenPasses() bool {
+	return v.Known.MeansLimit || v.saysLimit() || model.TraitsOf(v.Sign).OftenChance
+}
+
+// isFourthTry picks the tries that get a control although their cause seems to be known.
+func (v Rejection) isFourthTry() bool { return v.Earlier.Count%4 == 3 }
+
+func (v Rejection) keepsGettingEnds() bool {
+	return v.Sign.HasRetryAfter && (v.Earlier.WasBlamed || v.isFourthTry())
+}
+
+// hasNoGuessLeft reports whether too many rejections of the request have gone without a control.
+// One that has paused an exit for long is enough.
+func (v Rejection) hasNoGuessLeft() bool {
+	repeatsLongEnd := v.Earlier.LongEnds > 0 && v.RetryAfter >= model.LongEnd
+	return v.Earlier.Doubts >= v.Request.Guesses || repeatsLongEnd
+}
+
+func (v Rejection) losesExitAtOnce() bool {
+	if v.Sign.Final || v.Exit.IsOnTrial {
+		return true
+	}
+	if v.Known.MeansLimit {
+		return false
+	}
+
+	knownBan := model.TraitsOf(v.Sign).MostlyBans && v.Known.BansByAddress
+	refusedID := v.Exit.Rotating && v.Sign.Outcome == site.Refused
+	return knownBan || refusedID
+}
+
+// exitCanRest reports whether the crawl can do without the exit for a while.
+func (v Rejection) exitCanRest() bool {
+	x := v.Exit
+	isInUse := (x.IsUntried || x.IsWorking || x.IsSuspected) && !x.IsOnTrial
+	isSpare := x.HasManyPeers && v.Site.ServesOthers
+	return isInUse && isSpare && x.MayRest && x.Rests < restsWithoutControl && !v.Sign.Final
+}
+
+// mayMoveOn reports whether the request can take another exit without a verdict.
+func (v Rejection) mayMoveOn() bool {
+	isBound := v.Request.KeepsExit || v.Request.IsLast || v.Request.OldCookies
+	return !isBound && !v.hasNoGuessLeft() && v.Earlier.Count < movesWithoutControl
+}
+
+// mayNotBeExit reports whether a limit, chance or a forbidden URL is suspected. The request would
+// then make one working exit after the other rest.
+func (v Rejection) mayNotBeExit() bool {
+	mayBeURL := v.Exit.WasServed && (v.Earlier.SuspectURL || v.Known.MeansBadURL)
+	return mayBeURL || v.Known.HasEnded || v.Known.MeansChance
+}

@@ -1,0 +1,64 @@
+package rules
+
+import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+
+// Unchecked is the view of Provisional. It is taken after the exit has followed the Plan.
+type Unchecked struct {
+	Action Action
+	Exit   Exit
+	Site   Site
+	// BeganPause says that this rejection has paused an exit that was in use.
+	BeganPause bool
+}
+
+// Presumption is the result of Provisional.
+type Presumption struct {
+	Ruling
+	// Finding is what the operator is told, if anything.
+	Finding gatewayapi.Conclusion
+}
+
+// Provisional gives the verdict on a rejection that waits for no control request.
+var Provisional = newTable("Provisional", []Rule[Unchecked, Presumption]{
+	{
+		// Amend turns this into a pause if the login is stopped.
+		Name: "login-is-limited",
+		When: func(v Unchecked) bool { return v.Action == BlameLogin },
+		Then: Presumption{Ruling: Ruling{Verdict: ProbablyOccasional, BlamesRequest: true}},
+	},
+	{
+		// The exit rests until the request's next try has shown the cause.
+		Name: "next-exit-will-tell",
+		When: func(v Unchecked) bool { return v.Action == TryOtherExit },
+		Then: Presumption{Ruling: Ruling{Verdict: ProbablyOccasional, MovedOn: true}},
+	},
+	{
+		// No control will ever follow at such a site, so the try counts at once.
+		Name: "site-has-never-served",
+		When: func(v Unchecked) bool { return v.Exit.IsSuspected && !v.Site.HasServed },
+		Then: Presumption{Ruling: Ruling{Verdict: Occasional}},
+	},
+	{
+		// The exit's next response will show whether this was chance.
+		Name: "exit-stays-in-use",
+		When: func(v Unchecked) bool { return v.Exit.IsSuspected },
+		Then: Presumption{Ruling: Ruling{Verdict: ProbablyOccasional}, Finding: gatewayapi.Errs},
+	},
+	{
+		// This request is the only evidence against the exit, so its URL stays in doubt.
+		Name: "request-has-paused-exit",
+		When: func(v Unchecked) bool { return v.BeganPause && !v.Exit.GroupIsFailing },
+		Then: Presumption{Ruling: Ruling{Verdict: PausedOnSuspicion}},
+	},
+	{
+		// Other requests have been rejected through this exit or its group too.
+		Name: "exit-is-paused",
+		When: func(v Unchecked) bool { return v.Exit.IsPaused },
+		Then: Presumption{Ruling: Ruling{Verdict: Paused}},
+	},
+	{
+		// The try was under way when its exit was banned or quarantined, or its group blocked.
+		Name: "exit-is-out-of-use",
+		Then: Presumption{Ruling: Ruling{Verdict: ExitRefused}},
+	},
+})

@@ -1,0 +1,127 @@
+package rules
+
+import (
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+)
+
+// Judged is the view of LastTry and ExtraTries.
+type Judged struct {
+	Rejection
+	Ruling Ruling
+}
+
+// Ending is the result of LastTry.
+type Ending struct {
+	// BlamesCookies is as in Diagnosis.
+	BlamesCookies bool
+}
+
+// LastTry picks the requests that get no further try. If no rule matches, package retry counts the
+// try by its verdict.
+var LastTry = newTable("LastTry", []Rule[Judged, Ending]{
+	{
+		// The exit works, and another one would be refused the same cookies.
+		Name: "old-cookies-are-refused",
+		When: func(v Judged) bool {
+			return v.Request.OldCookies && v.Ruling.Verdict.LeavesURLInDoubt() && v.Ruling.BlamesRequest
+		},
+		Then: Ending{BlamesCookies: true},
+	},
+	{
+		// Such a request is repeated only if the exit is shown to be the cause.
+		Name: "old-cookies-are-unexplained",
+		When: func(v Judged) bool { return v.Request.OldCookies && v.Ruling.Verdict.LeavesURLInDoubt() },
+	},
+	{
+		// The URL has failed twice, and retries have not helped others with this sign.
+		Name: "retries-are-in-vain",
+		When: func(v Judged) bool {
+			return v.Ruling.Verdict == Occasional && v.Ruling.BlamesRequest && v.Earlier.SuspectURL && v.retriesAreInVain()
+		},
+	},
+})
+
+// Allowance is the result of ExtraTries. It says which tries do not count against maxTries.
+type Allowance struct {
+	// ForFrequency is for the tries that were rejected while the site rejected many working URLs.
+	ForFrequency bool
+	// ForRepeats is for the tries that were repeated through one working exit, without a control
+	// and with no page in between.
+	ForRepeats bool
+	// NoSearch is as in Ruling.
+	NoSearch bool
+}
+
+// ExtraTries says whether a request may get more tries than its Site's maxTries.
+var ExtraTries = newTable("ExtraTries", []Rule[Judged, Allowance]{
+	{
+		// Further tries have not helped other URLs.
+		Name: "none-beside-bad-urls",
+		When: func(v Judged) bool {
+			return v.Ruling.Verdict == Unknown && !v.Sign.HasRetryAfter && v.Known.MeansBadURL
+		},
+	},
+	{
+		// The site may not support the method.
+		Name: "none-for-head",
+		When: func(v Judged) bool { return v.URL.HeadIsUnproven },
+		Then: Allowance{NoSearch: true},
+	},
+	{
+		// The exit has worked and no retry has helped so far, so the file is probably missing.
+		Name: "none-without-learning",
+		When: func(v Judged) bool {
+			return v.Request.NoLearning && model.IsBareRefusal(v.Sign) && v.Exit.WasServed && !v.Known.RetryHelps
+		},
+	},
+	{
+		// Repeats add no evidence against the URL. A limit may have rejected them all, and have let
+		// the control after them pass.
+		Name: "may-be-limit",
+		When: func(v Judged) bool { return model.CanBeLimit(v.Sign) && !v.Known.MeansBadURL },
+		Then: Allowance{ForFrequency: true, ForRepeats: true},
+	},
+	{
+		// This gives none while the site rarely rejects a URL that works.
+		Name: "by-frequency",
+		Then: Allowance{ForFrequency: true},
+	},
+})
+
+// So many tries of one request are extra at those frequencies. They are few while the evidence is
+// weak, because repeated refusals can provoke a ban.
+const extraSometimes, extraOften = 3, 16
+
+// Tries counts the rejected tries of one request.
+type Tries struct {
+	// ByFrequency has them by how often the site was rejecting working URLs.
+	ByFrequency [Often + 1]int
+	// Repeats is as in Allowance.
+	Repeats int
+}
+
+// Count returns how many of the tries are extra, if the last one got that sign.
+func (a Allowance) Count(tries Tries, sign site.Sign) (extra int) {
+	most := extraSometimes
+	if sign.Outcome == site.Failed { // repeating an error provokes no ban
+		most *= 2
+	}
+
+	if a.ForFrequency {
+		extra = min(tries.ByFrequency[Sometimes], most) + min(tries.ByFrequency[Often], extraOften)
+	}
+	if a.ForRepeats {
+		extra = max(extra, min(tries.Repeats, extraSometimes))
+	}
+	return extra
+}
+
+// Frequency says how often the site has just rejected such requests although their URLs work.
+func (v Rejection) Frequency() Frequency {
+	frequency := v.Site.frequency(v.Known)
+	if v.Login.IsLimited && v.Known.MeansChance {
+		return max(frequency, Sometimes)
+	}
+	return frequency
+}

@@ -1,0 +1,205 @@
+package rules
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+)
+
+// Rejection is the view of one rejected try.
+type Rejection struct {
+	// Sign is how the site has rejected the try, and Known what has been learned about that sign.
+	Sign  site.Sign
+	Known Facts
+	// RetryAfter is the end that the site has stated, or 0.
+	RetryAfter time.Duration
+
+	Request Request
+	Earlier EarlierTries
+	URL     URL
+	Login   Login
+	Exit    Exit
+	Site    Site
+}
+
+// Facts is what has been learned about one sign of a site. blocks/facts.go says for how long.
+type Facts struct {
+	// MeansLimit says that exits which got the sign have worked again, and have shown a rate.
+	MeansLimit bool
+	// HasEnded says that the sign has ended by itself, as a limit or an outage does.
+	HasEnded bool
+	// MeansChance says that a URL which got the sign has worked later.
+	MeansChance bool
+	// MeansBadURL says that a URL kept getting the sign through exits that work.
+	MeansBadURL bool
+	// RetryHelps says that a refused request has succeeded later.
+	RetryHelps bool
+	// BansByAddress says that an exit which had worked was banned with the sign.
+	BansByAddress bool
+}
+
+// Request is what the client and its Site ask for.
+type Request struct {
+	// BestEffort says that the request must cause neither a control request nor a ban.
+	BestEffort bool
+	// NoControls says that the Site allows only one try.
+	NoControls bool
+	// NoLearning says that the Site has turned learning off.
+	NoLearning bool
+	// NeedsProof says that the request is sent again only if the exit is shown to be the cause.
+	NeedsProof bool
+	// Corroborated says that other hosts of the platform have rejected the exit too.
+	Corroborated bool
+	// OldCookies says that the request's cookies may belong to another address.
+	OldCookies bool
+	// KeepsExit says that the request has a session, or follows another request.
+	KeepsExit bool
+	// LacksControl says that requests like this one, such as POSTs, cannot serve as controls.
+	LacksControl bool
+	// IsLast says that the request will not be sent again.
+	IsLast bool
+	// Guesses is how many of the request's rejections may go without a control request.
+	Guesses int
+}
+
+// EarlierTries is about the earlier rejections of the same request.
+type EarlierTries struct {
+	Count int
+	// Doubts counts those that got no control, and that their exit is not known to have caused.
+	Doubts int
+	// LongEnds counts the doubts that have paused their exit for model.LongEnd or longer.
+	LongEnds int
+	// WasBlamed says that an exit which works has rejected the request.
+	WasBlamed bool
+	// SuspectURL says that the request got the same sign before, and that no exit is known to have
+	// caused that. The URL is then a likelier cause than the exit.
+	SuspectURL bool
+	// MetSameExit says that the last of them belongs to the present run of rejections of this exit.
+	MetSameExit bool
+}
+
+// URL is what the site has done with this URL, and with similar ones.
+type URL struct {
+	// WasGivenUp says that a client has just got this rejection for the same URL.
+	WasGivenUp bool
+	// RetriedInVain counts the URLs that were given up with the sign since a retry last helped.
+	RetriedInVain int
+	// HeadIsUnsupported says that this is a HEAD, and that GET works where HEAD gets the sign.
+	HeadIsUnsupported bool
+	// HeadIsUnproven says that this is a HEAD, and that no HEAD has worked so far.
+	HeadIsUnproven bool
+}
+
+// Login is about the request's cookies and credentials.
+type Login struct {
+	// IsSent says that the request has any. Control requests never do.
+	IsSent bool
+	// IsLimited says that the login is known to be limited with the sign.
+	IsLimited bool
+	// IsStopped says that its requests are paused, apart from one test at a time.
+	IsStopped bool
+}
+
+// Exit is where the exit stands with the site.
+type Exit struct {
+	// IsWorking says that its last try was served.
+	IsWorking bool
+	// IsSuspected says that its last try was rejected, and that it still takes requests.
+	IsSuspected bool
+	// IsUntried says that it has had no try.
+	IsUntried bool
+	// IsBeingChecked says that it takes no request until a control has ended.
+	IsBeingChecked bool
+	// IsPaused says that it takes only tests.
+	IsPaused bool
+
+	// WasServed says that it has had a normal response since its last ban.
+	WasServed bool
+	// HasWorked is the same, but leaves out the static files that banned addresses may get too.
+	HasWorked bool
+	// Rotating says that it is an ID of a rotating vendor, which costs nothing to replace.
+	Rotating bool
+	// IsOnTrial says that its try is a trial of a blocked group.
+	IsOnTrial bool
+	// GroupIsFailing says that the circuit breaker of its group is open.
+	GroupIsFailing bool
+	// HasManyPeers says that its group is a long list or a large pool.
+	HasManyPeers bool
+	// MayRest says that no ban would replace it, and that it has probably not met a limit.
+	MayRest bool
+
+	// LastSign is that of its last rejection. The remaining fields are about the rejections since
+	// its last normal response.
+	LastSign site.Sign
+	// IsConfirmed says that the exit was shown to be their cause.
+	IsConfirmed bool
+	// IsProven says that one of them was for a URL that works.
+	IsProven bool
+	// HadLongPause says that they have outlasted all the short pauses.
+	HadLongPause bool
+	// Rests counts the rests that they have caused.
+	Rests int
+}
+
+// Site is how the site has lately responded through all exits.
+type Site struct {
+	// HasServed says that any gateway has had a normal response.
+	HasServed bool
+	// ServesOthers says that another exit has just got a page.
+	ServesOthers bool
+	// EndWasConfirmed says that a control has just been told a long end too.
+	EndWasConfirmed bool
+	// Rejections counts the rejected requests among the last model.RecentTries.
+	Rejections int
+	// FalseRejections counts those among them whose URL has turned out to work.
+	FalseRejections int
+}
+
+// Frequency is how often a site rejects URLs that work. The more often, the less a few rejections
+// prove.
+type Frequency uint8
+
+// The frequencies.
+const (
+	Rarely Frequency = iota
+	Sometimes
+	Often
+)
+
+// frequency says how often the site has just rejected working URLs with a sign that has those facts.
+func (s Site) frequency(known Facts) Frequency {
+	someWorked := known.MeansChance || known.MeansLimit
+
+	// A limit that has just begun shows before any rejected URL has had the time to succeed.
+	urls := s.Rejections
+	if known.MeansBadURL {
+		urls /= 2
+	}
+
+	switch {
+	case someWorked && max(urls, s.FalseRejections) >= model.FrequentAtExit:
+		return Often
+	case urls >= model.Several, someWorked && s.FalseRejections >= 2, someWorked && !known.MeansBadURL:
+		return Sometimes
+	}
+	return Rarely
+}
+
+func (v Rejection) isFrequent() bool { return v.Site.frequency(v.Known) != Rarely }
+
+func (v Rejection) saysLimit() bool { return v.Sign.Outcome == site.Limited }
+
+// urlsToDoubtRetries is how many URLs must be given up with a sign, without a retry having helped,
+// before further URLs get fewer tries.
+const urlsToDoubtRetries = 3
+
+// retriesAreInVain reports whether the sign has lately meant a bad URL, and nothing else.
+func (v Rejection) retriesAreInVain() bool {
+	hasOtherMeaning := v.Known.MeansChance || v.Known.MeansLimit || v.Login.IsLimited
+	if hasOtherMeaning || v.Sign.HasRetryAfter || !v.Known.MeansBadURL {
+		return false
+	}
+	// A limit that has just begun shows in the number of rejections, before any retry could succeed.
+	return v.URL.RetriedInVain >= urlsToDoubtRetries && v.Site.Rejections < model.FrequentAtSite
+}

@@ -1,0 +1,89 @@
+package rules
+
+// Wait is the view of WhileWaiting.
+type Wait struct {
+	// IsOver says that the request's deadline has passed, or that its client has left.
+	IsOver bool
+	// ExitWasReplaced says that the proxy has changed since the try was sent.
+	ExitWasReplaced bool
+	// RefusedBesideOthers says that the try was refused while others used the same exit, and before
+	// the site had served its group.
+	RefusedBesideOthers bool
+	// GroupHasWorked says that the site has served the group by now.
+	GroupHasWorked bool
+	// OthersAreUnderWay says that some of those tries have not ended, and are worth waiting for.
+	OthersAreUnderWay bool
+
+	// The last two take a look at other exits, so each is set only for the verdict that needs it.
+
+	// EarlierExitWasCause says that the verdict is Unknown, that the crawl has no controls, and that
+	// an exit which the request has left was paused or banned since.
+	EarlierExitWasCause bool
+	// OtherExitIsFree says that the verdict is Undecided, that the control is late or queued behind
+	// a rate, and that another exit could take the request.
+	OtherExitIsFree bool
+}
+
+// Basis says what a verdict rests on.
+type Basis uint8
+
+// The bases.
+const (
+	// OwnRejection is for a verdict on the try itself.
+	OwnRejection Basis = iota
+	// ConcurrentPage is for a page that the same exit has fetched at the same time.
+	ConcurrentPage
+	// EarlierExit is for an exit that the request has left, and that has turned out to be the cause.
+	EarlierExit
+	// IdleExit is for another exit that could take the request.
+	IdleExit
+)
+
+// Shortcut is the result of WhileWaiting. With Undecided, the request waits on if it can.
+type Shortcut struct {
+	Verdict Verdict
+	Basis   Basis
+}
+
+// WhileWaiting is asked each time that a request looks for its verdict. It changes only what this
+// request is told, and nothing about the exit. If no rule matches, the request gets the verdict
+// of the other tables as soon as there is one.
+var WhileWaiting = newTable("WhileWaiting", []Rule[Wait, Shortcut]{
+	{
+		// The client gets the site's response.
+		Name: "wait-is-over",
+		When: func(v Wait) bool { return v.IsOver },
+		Then: Shortcut{Verdict: Undecided},
+	},
+	{
+		// No control can ask about the old exit any more.
+		Name: "exit-was-replaced",
+		When: func(v Wait) bool { return v.ExitWasReplaced },
+		Then: Shortcut{Verdict: ExitRefused},
+	},
+	{
+		// The site probably limits connections.
+		Name: "concurrent-try-was-served",
+		When: func(v Wait) bool { return v.RefusedBesideOthers && v.GroupHasWorked },
+		Then: Shortcut{Verdict: Paused, Basis: ConcurrentPage},
+	},
+	{
+		// The refusals of a limit on connections arrive sooner than the pages.
+		Name: "concurrent-try-is-under-way",
+		When: func(v Wait) bool { return v.OthersAreUnderWay },
+		Then: Shortcut{Verdict: Undecided},
+	},
+	{
+		// Without a control, a request could use up its tries before other requests have shown that
+		// its exits were the cause.
+		Name: "earlier-exit-was-cause",
+		When: func(v Wait) bool { return v.EarlierExitWasCause },
+		Then: Shortcut{Verdict: Paused, Basis: EarlierExit},
+	},
+	{
+		// The control of a silent or paced exit can take minutes.
+		Name: "control-is-late",
+		When: func(v Wait) bool { return v.OtherExitIsFree },
+		Then: Shortcut{Verdict: Paused, Basis: IdleExit},
+	},
+})
