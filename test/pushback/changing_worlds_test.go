@@ -46,7 +46,6 @@ func newChangingWorld(seed int, demand float64) *changingWorld {
 	c.model = func(v *visit) *rejection {
 		began = cmp.Or(began, v.now)
 		if e, _ := c.episodeAt(v.now.Sub(began)); e.model != nil {
-			v.cause = e.name
 			return e.model(v)
 		}
 		return nil

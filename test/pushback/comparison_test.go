@@ -52,6 +52,8 @@ type comparedWorld struct {
 	traits traitNames
 	before []totals
 	after  totals
+	// decidedBefore is that of the first schedule.
+	decidedBefore, decidedAfter decisions
 }
 
 func (w comparedWorld) change(m measure) float64 { return m.of(w.after) - m.of(w.before[0]) }
@@ -69,11 +71,16 @@ func (c *comparison) addFamily(t *testing.T, count int) {
 	all := forEachSeed(t, count, func(t *testing.T, seed int) comparedWorld {
 		w := comparedWorld{family: strings.TrimPrefix(familyOf(t), "TestWorlds_"), seed: seed}
 		for n := range *baseSchedules {
-			w.before = append(w.before, savedOrCrawled(t, process{*baseProgram, *schedule + n}, seed).totals)
+			before := savedOrCrawled(t, process{*baseProgram, *schedule + n}, seed)
+			w.before = append(w.before, before.totals)
+			if n == 0 {
+				w.decidedBefore = before.Decisions
+			}
 		}
 		after := savedOrCrawled(t, process{os.Args[0], *schedule}, seed)
 		w.after = after.totals
 		w.traits = after.Traits
+		w.decidedAfter = after.Decisions
 		if w.before[0].Digest == "" {
 			w.after = w.after.asInOlderCommit()
 		}
@@ -147,12 +154,22 @@ func (c comparison) report(out io.Writer) error {
 	fmt.Fprintln(table)
 	err := table.Flush()
 	changed := slices.DeleteFunc(slices.Clone(c), func(w comparedWorld) bool { return w.after == w.before[0] })
+	c.printDecisions(out)
 	c.printDigests(out, changed)
 	for _, m := range measures {
 		changed.printLargestChanges(out, m)
 		err = errors.Join(err, c.judge(m))
 	}
 	return errors.Join(err, c.reportTraits(out))
+}
+
+func (c comparison) printDecisions(out io.Writer) {
+	before, after := decisions{}, decisions{}
+	for _, w := range c {
+		before.addAll(w.decidedBefore)
+		after.addAll(w.decidedAfter)
+	}
+	after.printChanges(out, before)
 }
 
 // printDigests says whether the crawls are exactly the same.

@@ -25,10 +25,10 @@ func withAllowances(s *setup) (total int) {
 		left[member(i)] = s.between(1, 8)
 		total += left[member(i)]
 	}
-	s.model = when(func(v *visit) bool {
+	s.model = aBan.explains(when(func(v *visit) bool {
 		left[v.address]--
 		return left[v.address] < 0
-	}, forbidden)
+	}, forbidden))
 	return total
 }
 
@@ -92,7 +92,7 @@ func generateForControls(seed int) *controlWorld {
 func (w *controlWorld) banPartOfTheList() {
 	w.members = pick(w.random, 20, 50, 200)
 	banned := w.members * w.between(2, 7) / 10
-	w.model = among(banned, always(forbidden))
+	w.model = aBadExit.explains(among(banned, always(forbidden)))
 	w.trait = "banned addresses"
 	w.about = fmt.Sprintf("%d banned addresses", banned)
 }
@@ -109,7 +109,7 @@ func (w *controlWorld) limitGuests() {
 	quota, period := w.between(2, 20), pick(w.random, time.Minute, time.Hour)
 	w.cookies = true
 	w.sessions = w.random.IntN(2) == 0
-	w.model = either(guestQuota(quota, period), pages(everyFifth, forbidden))
+	w.model = either(aLimit.explains(guestQuota(quota, period)), pages(everyFifth, forbidden))
 	w.unobtainable = w.pages / 5
 	w.trait = "a quota for guests"
 	w.about = fmt.Sprintf("%d requests of guests in %v, and private pages; sessions: %t", quota, period, w.sessions)

@@ -198,6 +198,7 @@ func (s *sites) arrive(address string, req *message.Request) (*visit, *rejection
 	}
 	r := s.judgeLocked(v)
 	s.trace.visit(v, r)
+	decided.visit(v, req.Path, r)
 	s.digest.received(address, req)
 	if r != nil && r.turnsAway() {
 		s.turnedAway = true

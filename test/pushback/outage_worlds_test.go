@@ -47,7 +47,7 @@ func generateOutage(seed int) (*setup, traitNames) {
 	if random.Float64() < 0.25 {
 		perSecond := float64(s.clients)
 		limit := limiter.TokenBucket(perSecond, perSecond)
-		s.model = when(func(v *visit) bool { return limit.Take("", v.allBusy, v.now) > 0 }, status(429))
+		s.model = aLimit.explains(when(func(v *visit) bool { return limit.Take("", v.allBusy, v.now) > 0 }, status(429)))
 		traits = append(traits, "a limit for everybody")
 	}
 	return s, traits

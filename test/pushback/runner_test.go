@@ -51,6 +51,8 @@ type outcome struct {
 	Advice adviceVerdict
 	// FallsShort is decided by the family. NeedlessPurchase and NeedlessVendorPage apply to a world with a pool.
 	FallsShort, NeedlessPurchase, NeedlessVendorPage bool
+	// Decisions is empty in older commits.
+	Decisions decisions
 	// Lines describe the world. They are printed in the order of the seeds.
 	Lines []string
 }
@@ -127,6 +129,7 @@ func afterAllFamilies() error {
 	case *baseProgram != "":
 		return compared.report(os.Stdout)
 	}
+	decidedInAllWorlds.printCounts(os.Stdout)
 	return checkNeedlessSpending()
 }
 
@@ -151,6 +154,7 @@ func inEveryWorld(t *testing.T, count int, crawl func(t *testing.T, seed int) ou
 	}
 	all := forEachSeed(t, count, crawl)
 	for _, o := range all {
+		decidedInAllWorlds.addAll(o.Decisions)
 		for _, line := range o.Lines {
 			fmt.Println(line)
 		}
@@ -175,7 +179,9 @@ func forEachSeed[T any](t *testing.T, count int, run func(t *testing.T, seed int
 
 func writeOutcome(t *testing.T, crawl func(t *testing.T, seed int) outcome) {
 	cryptotest.SetGlobalRandom(t, uint64(*firstSeed))
+	decided = newDecisionLog()
 	o := crawl(t, *firstSeed)
+	o.Decisions = decided.counts
 	o.Lines = append(traced.lines, o.Lines...)
 	encoded, err := json.Marshal(o)
 	if err == nil {

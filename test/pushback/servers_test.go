@@ -26,8 +26,8 @@ type visit struct {
 	// batch and delay are set for a visit that is served. batch is 0 unless the page is that of a cursor.
 	batch int
 	delay time.Duration
-	// cause says why a generated site has rejected the visit. It is only for the trace.
-	cause string
+	// cause says why a generated site has rejected the visit. It is only for the trace and the counts of decisions.
+	cause cause
 }
 
 // member returns the address without the number that a rotating endpoint adds to it.
@@ -119,7 +119,9 @@ func inTotal(m model) model {
 	return func(v *visit) *rejection {
 		all := *v
 		all.address, all.busy = "", v.allBusy
-		return m(&all)
+		r := m(&all)
+		v.cause = all.cause
+		return r
 	}
 }
 
@@ -137,7 +139,9 @@ func connections(n int, r *rejection) model { return limited(limiter.Concurrency
 func always(r *rejection) model { return func(*visit) *rejection { return r } }
 
 // quota bans an address for good after n requests.
-func quota(n int, r *rejection) model { return limited(limiter.SlidingWindow(n, limiter.Forever), r) }
+func quota(n int, r *rejection) model {
+	return aBan.explains(limited(limiter.SlidingWindow(n, limiter.Forever), r))
+}
 
 // jail firewalls an address after so many rejections, as fail2ban does.
 func jail(strikes int, m model) model {
@@ -151,7 +155,7 @@ func escalate(errors int, period time.Duration, m model) model {
 
 // banning counts every rejection as a strike, including those of the ban.
 func banning(ban *limiter.Ban, r *rejection, m model) model {
-	judge := either(when(func(v *visit) bool { return ban.Left(v.address, v.now) > 0 }, r), m)
+	judge := either(aBan.explains(when(func(v *visit) bool { return ban.Left(v.address, v.now) > 0 }, r)), m)
 	return func(v *visit) *rejection {
 		got := judge(v)
 		if got != nil {
@@ -166,12 +170,12 @@ func outage(d time.Duration, r *rejection) model { return outageAfter(40, d, r) 
 
 func outageAfter(requests int, d time.Duration, r *rejection) model {
 	count, began := 0, time.Time{}
-	return when(func(v *visit) bool {
+	return anOutage.explains(when(func(v *visit) bool {
 		if count++; count > requests {
 			began = cmp.Or(began, v.now)
 		}
 		return v.now.Sub(began) < d
-	}, r)
+	}, r))
 }
 
 // overload is an outage that lets one request in four through, whatever the rate.
@@ -184,11 +188,11 @@ func overload(d time.Duration, r *rejection) model {
 }
 
 func byChance(random *rand.Rand, share float64, r *rejection) model {
-	return when(func(*visit) bool { return random.Float64() < share }, r)
+	return chance.explains(when(func(*visit) bool { return random.Float64() < share }, r))
 }
 
 func pages(which func(page int) bool, r *rejection) model {
-	return when(func(v *visit) bool { return v.page() >= 0 && which(v.page()) }, r)
+	return aBadURL.explains(when(func(v *visit) bool { return v.page() >= 0 && which(v.page()) }, r))
 }
 
 func either(first, second model) model {

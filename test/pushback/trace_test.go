@@ -60,7 +60,7 @@ func (tr *trace) visit(v *visit, r *rejection) {
 	if r == nil {
 		tr.served++
 	} else {
-		tr.add("site", "%s%s through %s gets %s (%s)", v.host, v.url, v.address, signOf(r), cmp.Or(v.cause, "the rule of this site"))
+		tr.add("site", "%s%s through %s gets %s (%s)", v.host, v.url, v.address, signOf(r), cmp.Or(v.cause, otherCause))
 	}
 	if since := time.Since(tr.servedAt); tr.served > 0 && since >= time.Second {
 		tr.add("site", "has served %d pages in %.1f s", tr.served, since.Seconds())
@@ -143,7 +143,8 @@ func TestATraceHasEachDecisionBesideWhatTheSiteDid(t *testing.T) {
 	crawlWithGateway(t, *s)
 	all := strings.Join(s.trace.lines, "\n")
 	for _, want := range []string{
-		"gets 429", "gets 403", "has served", "verdict on 429", "is paused for", "is banned", "is replaced", "for each exit (before: 0), because of",
+		"gets 429", "gets 403", "has served", "rule Plan/limit decides on 429", "verdict on 429", "by Provisional/",
+		"rule Ban/address-is-the-cause", "is paused for", "is banned", "is replaced", "for each exit (before: 0), because of",
 	} {
 		if !strings.Contains(all, want) {
 			t.Errorf("the trace has no line with %q", want)

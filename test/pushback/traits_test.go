@@ -102,12 +102,12 @@ func (g *traits) drawLimit(alive int) {
 
 func (g *traits) judge(v *visit) *rejection {
 	if g.dead[v.member()] {
-		v.cause = "the exit never works"
+		v.cause = aBadExit
 		return status(g.deadStatus)
 	}
 	left := g.limit(v)
 	if left > 0 {
-		v.cause = "the limit"
+		v.cause = aLimit
 	}
 	switch {
 	case left > 0 && g.announces == saysTruth:
@@ -120,10 +120,10 @@ func (g *traits) judge(v *visit) *rejection {
 	case left > 0:
 		return status(g.status)
 	case g.bad[v.page()]:
-		v.cause = "the URL never works"
+		v.cause = aBadURL
 		return status(g.badStatus)
 	case g.random.Float64() < g.noise:
-		v.cause = "chance"
+		v.cause = chance
 		return status(g.noiseStatus)
 	}
 	return nil

@@ -190,7 +190,7 @@ func newWorld(t *testing.T, s setup) *world {
 	for i := range s.gateways {
 		g := gateway.New(gateway.Options{
 			API: "http://operator", Token: gatewayToken, DialTimeout: 15 * time.Second, MaxStale: time.Hour, MaxPerPrincipal: 1000, MaxSessions: 1000,
-			MaxConnections: 2000, Run: s.run, Network: gateway.Network{Operator: api, Sites: s.senderTo(w.sites), Seed: s.seedOf(1 + i), Trace: s.trace.ofGateway(1 + i)},
+			MaxConnections: 2000, Run: s.run, Network: gateway.Network{Operator: api, Sites: s.senderTo(w.sites), Seed: s.seedOf(1 + i), Trace: decided.before(s.trace.ofGateway(1 + i))},
 		})
 		w.background(g.Run)
 		w.replica = append(w.replica, g)
