@@ -7,7 +7,7 @@
 // is resumed.
 //
 //	go run ./hack/conditions -sample 60 -seed 1
-//	go run ./hack/conditions -only blocks/login.go -tests '^blocks\.'
+//	go run ./hack/conditions -only blocks/rates.go -tests '^blocks\.'
 package main
 
 import (
@@ -39,6 +39,8 @@ dist/conditions.json after a change to the rules or the removal of a test.
 
 var ruleDirs = []string{
 	gatewayDir + "/blocks", gatewayDir + "/blocks/rules",
+	gatewayDir + "/blocks/internal/controls", gatewayDir + "/blocks/internal/findings",
+	gatewayDir + "/blocks/internal/logins", gatewayDir + "/blocks/internal/urls", gatewayDir + "/blocks/internal/model",
 	gatewayDir + "/retry", gatewayDir + "/exits", gatewayDir + "/exits/evidence", gatewayDir + "/exits/inventory",
 }
 

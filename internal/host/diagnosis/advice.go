@@ -33,7 +33,8 @@ func confidenceOf(f client.SiteFinding) confidence {
 	return certain
 }
 
-// findingWords has the words for the gateways' conclusions. Only a gateway has their evidence, whose table is in blocks/confidence.go.
+// findingWords has the words for the gateways' conclusions. Only a gateway has their evidence, whose table is in
+// blocks/internal/findings/confidence.go.
 var findingWords = map[gatewayapi.Conclusion]wording{
 	gatewayapi.Down: {
 		"has been down for {span}{sign}",

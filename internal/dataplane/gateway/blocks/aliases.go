@@ -1,12 +1,29 @@
 package blocks
 
 import (
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/controls"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/logins"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
 
 // Callers need only this package for the values that its events and results have.
 type (
+	// Key names a site in a namespace.
+	Key = model.Key
+	// Exit describes a proxy, or one ID of a rotating vendor.
+	Exit = model.Exit
+	// Limit is what a site has been shown to accept.
+	Limit = model.Limit
+	// Audience says who may use a control.
+	Audience = controls.Audience
+	// Origin is what a control request takes from the request that causes it.
+	Origin = controls.Origin
+	// Control is a URL for a control request.
+	Control = controls.Control
+	// Turn is when a request with a limited login may go.
+	Turn = logins.Turn
 	// Diagnosis is what a Rejection has turned out to mean.
 	Diagnosis = rules.Diagnosis
 	// Verdict says what has caused a Rejection.
@@ -27,3 +44,12 @@ const (
 
 // Fetched is the Source of a Control that has worked for a client.
 const Fetched = model.Fetched
+
+// IsRobots reports whether path is that of robots.txt, which sites treat unlike their pages.
+func IsRobots(path string) bool { return controls.IsRobots(path) }
+
+// MayBeBan reports whether some sites ban an address with that sign.
+func MayBeBan(sign site.Sign) bool { return model.MayBeBan(sign) }
+
+// MayBeLimit reports whether servers show a limit on requests or connections by that sign.
+func MayBeLimit(sign site.Sign) bool { return model.MayBeRateLimit(sign) }

@@ -11,26 +11,32 @@ import (
 
 // GroupAvailability is where a group stands with a site.
 type GroupAvailability struct {
+	// Blocked says that only trials go through the group.
+	Blocked bool
+	// HasWorked says that the site has served a member.
+	HasWorked bool
 	// Unpromising says that the group has never worked, and has been refused several times in a row.
-	Blocked, HasWorked, Unpromising bool
-	// Unexplored says that it has never worked, but that too few of its exits were tried to give up on the others.
+	Unpromising bool
+	// Unexplored says that the group has never worked, but that too few of its exits were tried to
+	// give up on the others.
 	Unexplored bool
 	// Prohibited says that the group is blocked by its vendor, and not by the site.
 	Prohibited bool
 }
 
-// Group returns the standing of the named group.
+// Group returns the availability of the named group.
 func (s *Site) Group(name string) GroupAvailability {
 	if s == nil || s.groups[name] == nil {
 		return GroupAvailability{}
 	}
+
 	g := s.groups[name]
-	standing := GroupAvailability{Blocked: g.phase == blocked, Prohibited: g.byVendor, HasWorked: g.hasWorked()}
-	if !standing.HasWorked {
-		standing.Unpromising = g.refusals >= model.RejectionsToBan
-		standing.Unexplored = g.firstTries.inARow < quarantinedToGiveUp
+	a := GroupAvailability{Blocked: g.phase == blocked, Prohibited: g.byVendor, HasWorked: g.hasWorked()}
+	if !a.HasWorked {
+		a.Unpromising = g.refusals >= model.RejectionsToBan
+		a.Unexplored = g.firstTries.inARow < quarantinedToGiveUp
 	}
-	return standing
+	return a
 }
 
 // Access says whether an exit may take a request for a site.
@@ -38,9 +44,11 @@ type Access uint8
 
 // The kinds of access.
 const (
+	// Open lets the request through.
 	Open Access = iota
-	// AwaitsControl lasts while a control request is under way, and AwaitsTest until a paused exit is tested again.
+	// AwaitsControl lasts while a control request is under way.
 	AwaitsControl
+	// AwaitsTest lasts until a paused exit is tested again.
 	AwaitsTest
 	// Excluded is for an exit that is not worth waiting for, because the site refuses it for long.
 	Excluded
@@ -51,32 +59,38 @@ const (
 // Availability is where an exit stands with a site at one moment.
 type Availability struct {
 	Access Access
-	// Until is when AwaitsTest or GroupBlocked is expected to end. Stated says that the site has named that time.
-	Until  time.Time
+	// Until is when AwaitsTest or GroupBlocked is expected to end.
+	Until time.Time
+	// Stated says that the site has named that time.
 	Stated bool
-	// Test and Trial say that a request would test a paused exit or a blocked group, so that Sending must come first.
-	Test, Trial bool
-	// Unreliable says that the exit has not worked although others have, or that it keeps failing. Unusable says that it has also been rejected.
-	Unreliable, Unusable bool
+	// Test says that a request would test a paused exit, so that the event Sending must come first.
+	Test bool
+	// Trial says the same for a blocked group.
+	Trial bool
+	// Unreliable says that the exit has not worked although other exits have, or that it keeps failing.
+	Unreliable bool
+	// Unusable says that the exit is paused and has never worked, although its group has.
+	Unusable bool
 	// OnlyRejected says that the exit has had tries, of which none was served.
 	OnlyRejected bool
-	// Untried says that it has had none.
+	// Untried says that the exit has had no try.
 	Untried bool
 	// Rests says that the exit should take a request only if no other can.
 	Rests bool
 	// HasRested says that a resting exit may be tried again by a request that lacks exits.
 	HasRested bool
-	// OnlyFor, unless it is empty, is the only principal that the exit is held back for. Another gateway has paused it.
+	// OnlyFor, unless it is empty, is the only principal that the exit is held back for. Another
+	// gateway has paused it.
 	OnlyFor string
 }
 
-// For returns st as it applies to a principal.
-func (st Availability) For(principal string) Availability {
-	if st.OnlyFor != "" && st.OnlyFor != principal {
-		st.Access = Open
-		st.Until = time.Time{}
+// For returns the availability as it applies to a principal.
+func (a Availability) For(principal string) Availability {
+	if a.OnlyFor != "" && a.OnlyFor != principal {
+		a.Access = Open
+		a.Until = time.Time{}
 	}
-	return st
+	return a
 }
 
 var (
@@ -89,16 +103,18 @@ func (s *Site) Availability(e Exit, now time.Time) Availability {
 	if s == nil {
 		return Availability{}
 	}
+
 	x, g := s.records(e)
 	neverWorked := !x.served && s.history.hasServed()
-	st := Availability{
+	a := Availability{
 		Unreliable:   neverWorked || x.rejectionRun.pauses > 2,
 		Unusable:     !x.served && x.phase == paused && g.hasWorked(),
 		OnlyRejected: !x.served && x.phase != untried,
 		Untried:      x.phase == untried,
 		Rests:        x.rejectionRun.rest.ends.After(now) && moment{s, now}.mayRest(x, x.rejectionRun.sign),
 	}
-	st.HasRested = st.Rests && now.Sub(x.rejectionRun.last) >= restIfNeeded
+	a.HasRested = a.Rests && now.Sub(x.rejectionRun.last) >= restIfNeeded
+
 	resume := s.resume(x, g, e, now)
 	outlivesBlock := x.phase == working && !e.Rotating
 	testedByControl := x.phase == paused && x.check != nil
@@ -106,33 +122,34 @@ func (s *Site) Availability(e Exit, now time.Time) Availability {
 	switch {
 	case x.phase == confirming:
 		if x.until.IsZero() || x.until.After(now) {
-			st.Access = AwaitsControl
+			a.Access = AwaitsControl
 		}
 	case x.phase == banned && x.until.After(now):
-		st.Access = Excluded
+		a.Access = Excluded
 	case g.phase == blocked && !outlivesBlock:
-		st.Trial = g.roleFor(e, x, now) != noRole
-		if !st.Trial {
-			st.Access = GroupBlocked
-			st.Until = policy.Later(g.until, now)
+		a.Trial = g.roleFor(e, x, now) != noRole
+		if !a.Trial {
+			a.Access = GroupBlocked
+			a.Until = policy.Later(g.until, now)
 		}
 	case x.phase == quarantined && x.until.After(now):
-		st.Access = Excluded
+		a.Access = Excluded
 	case !resume.After(now) && !testedByControl:
-		st.Test = x.phase == paused || newIDTestsGroup
+		a.Test = x.phase == paused || newIDTestsGroup
 	case x.rejectionRun.isLastingRefusal(), x.sharedRefusal && x.shared.After(now):
-		st.Access = Excluded
-		st.OnlyFor = x.onlyPausedFor(now)
+		a.Access = Excluded
+		a.OnlyFor = x.onlyPausedFor(now)
 	default:
-		st.Access = AwaitsTest
-		st.Until = policy.Later(policy.Later(resume, x.until), now)
-		st.Stated = x.rejectionRun.end.After(now)
-		st.OnlyFor = x.onlyPausedFor(now)
+		a.Access = AwaitsTest
+		a.Until = policy.Later(policy.Later(resume, x.until), now)
+		a.Stated = x.rejectionRun.end.After(now)
+		a.OnlyFor = x.onlyPausedFor(now)
 	}
-	return st
+	return a
 }
 
-// records returns those of e and its group, which must not be changed.
+// records returns the records of e and its group. They must not be changed, because all unknown
+// exits and groups share theirs.
 func (s *Site) records(e Exit) (*exit, *group) {
 	return cmp.Or(s.exits[e.ID], &unknownExit), cmp.Or(s.groups[e.Group], &unknownGroup)
 }
@@ -144,8 +161,12 @@ func (s *Site) resume(x *exit, g *group, e Exit, now time.Time) time.Time {
 	if x.phase != paused && !isNewID {
 		return at
 	}
+
 	until := x.until
-	if endTest := policy.Later(x.rejectionRun.last.Add(model.LongestPause), s.history.nextEndTest); endTest.Before(until) {
+	// One request for the whole site tests a distant stated end from time to time, because the end
+	// may be false.
+	endTest := policy.Later(x.rejectionRun.last.Add(model.LongestPause), s.history.nextEndTest)
+	if endTest.Before(until) {
 		until = endTest
 	}
 	if g.phase == open && !s.isDecisive(&x.rejectionRun, now) {
@@ -154,21 +175,23 @@ func (s *Site) resume(x *exit, g *group, e Exit, now time.Time) time.Time {
 	return policy.Later(at, until)
 }
 
-// isDecisive reports whether k is old enough for its next test to make it lasting.
-func (s *Site) isDecisive(k *rejectionRun, now time.Time) bool {
-	lastingAfter := s.lastingAfter(k, now)
-	return lastingAfter > 0 && !k.lasting && !k.namesEnd() && now.Sub(k.since) >= lastingAfter
+// isDecisive reports whether the run is old enough for its next test to make it lasting.
+func (s *Site) isDecisive(run *rejectionRun, now time.Time) bool {
+	lastingAfter := s.lastingAfter(run, now)
+	return lastingAfter > 0 && !run.lasting && !run.statesEnd() && now.Sub(run.since) >= lastingAfter
 }
 
-// lastingAfter returns for how long k must last to be a ban, or 0 if it never is one.
-func (s *Site) lastingAfter(k *rejectionRun, now time.Time) time.Duration {
-	after := model.TraitsOf(k.sign).LastingAfter
+// lastingAfter returns for how long the run must last to be a ban, or 0 if its sign never means a ban.
+func (s *Site) lastingAfter(run *rejectionRun, now time.Time) time.Duration {
+	after := model.TraitsOf(run.sign).LastingAfter
 	if after == 0 {
 		return 0
 	}
-	// Under a limit or random failures, a few tests can all be unlucky. Some sites punish a client for a while that has met their limit.
-	unlucky := s.facts.haveEnded(k.sign, now)
-	penalty := k.sign.Outcome == site.Refused && k.since.Sub(s.history.toldToWait) < time.Minute
+
+	// Under a limit or random failures, a few tests can all be unlucky. Some sites also refuse a
+	// client for a while after it has met their limit.
+	unlucky := s.facts.haveEnded(run.sign, now)
+	penalty := run.sign.Outcome == site.Refused && run.since.Sub(s.history.toldToWait) < time.Minute
 	if unlucky || penalty {
 		return max(after, time.Minute)
 	}

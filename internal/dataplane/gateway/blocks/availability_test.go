@@ -58,7 +58,8 @@ func TestStanding_RequestsWaitForAControlUnlessItProbablyWorks(t *testing.T) {
 	s.sendControls()
 	f.giveBack()
 
-	// The site is now known to forbid URLs, and a refused control would come as soon as the refusal did.
+	// The site is now known to forbid URLs, and a refused control would come as soon as the refusal
+	// did.
 	s.get(a, "/admin/2")
 	s.wantAccess(a, blocks.AwaitsControl)
 	s.advanceTo(s.now.Add(time.Second))

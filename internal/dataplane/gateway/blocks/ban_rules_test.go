@@ -118,7 +118,7 @@ func TestPurchase_ATimeoutAndItsControlBuyNoExitUntilTestsFailToo(t *testing.T) 
 		x := exitState{phase: confirming, rejectionRun: rejectionRun{since: epoch, last: at(12), sign: site.Timeout}}
 		controls := 0
 		for now := at(22); x.phase != banned && controls < 10; now = now.Add(model.QuietPause) {
-			x, _ = x.next(exitEvent{kind: confirmed, sign: site.Timeout, sent: now.Add(-10 * time.Second), now: now}, f)
+			x = x.next(exitEvent{kind: confirmed, sign: site.Timeout, sent: now.Add(-10 * time.Second), now: now}, f).exitState
 			controls++
 		}
 		if controls != c.wantControls {
@@ -146,11 +146,11 @@ func TestPurchase_AProxyThatHangsGetsTwoTestsBeforeAnyFirstPurchase(t *testing.T
 		x := exitState{phase: confirming, rejectionRun: c.before}
 		for i, want := range []exitEffect{beginPause, beginPause, c.want} {
 			sent := at(30).Add(time.Duration(i) * time.Minute)
-			var got exitEffect
-			x, got = x.next(exitEvent{kind: confirmed, sign: c.sign, sent: sent, now: sent.Add(40 * time.Second)}, c.facts)
-			if got != want {
-				t.Errorf("%s: the effect of control %d is %d, want %d", name, i+1, got, want)
+			got := x.next(exitEvent{kind: confirmed, sign: c.sign, sent: sent, now: sent.Add(40 * time.Second)}, c.facts)
+			if got.effect != want {
+				t.Errorf("%s: the effect of control %d is %d, want %d", name, i+1, got.effect, want)
 			}
+			x = got.exitState
 		}
 	}
 }
@@ -160,11 +160,11 @@ func TestPurchase_AControlThatMeetsALimitRightAfterItsRequestBuysNoExitIfAnEarli
 	for wasServed, want := range map[bool]exitEffect{true: beginPause, false: banExit} {
 		x := exitState{phase: confirming, rejectionRun: rejectionRun{since: epoch, last: at(200), sign: tooMany, pauses: 10, confirmed: true, lasting: true}}
 		if wasServed {
-			x, _ = x.next(exitEvent{kind: unexplained, now: at(201)}, f)
-			x, _ = x.next(exitEvent{kind: requestRejected, sign: tooMany, sent: at(300), now: at(300)}, f)
+			x = x.next(exitEvent{kind: unexplained, now: at(201)}, f).exitState
+			x = x.next(exitEvent{kind: requestRejected, sign: tooMany, sent: at(300), now: at(300)}, f).exitState
 		}
 		control := x.rejectionRun.last.Add(time.Second)
-		if _, got := x.next(exitEvent{kind: confirmed, sign: tooMany, sent: control, now: control}, f); got != want {
+		if got := x.next(exitEvent{kind: confirmed, sign: tooMany, sent: control, now: control}, f).effect; got != want {
 			t.Errorf("with an earlier control that was served: %t, the effect is %d, want %d", wasServed, got, want)
 		}
 	}
@@ -246,6 +246,6 @@ func TestPurchase_WeighsWhatTheOtherExitsAndEarlierBansHaveShown(t *testing.T) {
 
 // purchase returns what rules.Ban decides about an exit with the rejections k.
 func purchase(k rejectionRun, f exitFacts, now time.Time) exitEffect {
-	x := exitState{rejectionRun: k}
+	x := transition{exitState: exitState{rejectionRun: k}}
 	return x.askBanRules(f, now)
 }

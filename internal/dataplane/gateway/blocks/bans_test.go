@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
-// rejectAll has the site give that response to all exits for that many seconds of a crawl, and returns the bans.
+// rejectAll has the site give that response to all exits for that many seconds of a crawl, and
+// returns the bans.
 func rejectAll(s *story, response site.Summary, seconds int, exits ...blocks.Exit) []blocks.Ban {
 	s.forget()
 	s.reply(response, s.during(time.Duration(seconds)*time.Second))
@@ -276,7 +277,8 @@ func TestAKnownBanEndsOnceAllNewMembersOfItsPoolAreRefused(t *testing.T) {
 	}
 }
 
-// A process starts within a moment, and can use up its allowance before the other exits have had the test that makes their bans lasting.
+// A process starts within a moment, and can use up its allowance before the other exits have had
+// the test that makes their bans lasting.
 func TestAQuickNewExitBringsTheDecisiveTestsOfTheOldOnesForward(t *testing.T) {
 	s := newStory(t)
 	s.warmUp(exitA, exitB)
@@ -289,7 +291,8 @@ func TestAQuickNewExitBringsTheDecisiveTestsOfTheOldOnesForward(t *testing.T) {
 	wantEffects[blocks.Ban](s, 2)
 }
 
-// Under a small limit on all exits together, most exits find the site closed again after each end that it has stated.
+// Under a small limit on all exits together, most exits find the site closed again after each end
+// that it has stated.
 func TestASiteThatStatesTrueEndsGetsNoControlsForABan(t *testing.T) {
 	s, limit := newStory(t), retryAfter(status403, 5*time.Second)
 	s.warmUp(exitA)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/controls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
@@ -17,14 +18,17 @@ type Check struct {
 	Control Control
 
 	question question
-	step     Step
+	// step is the next control request.
+	step Step
 	// rejected counts the control requests that the site has rejected.
 	rejected int
-	// trusted says that the control, in the form in which it is sent, has shown the exit to be the cause. Its success then clears the exit.
+	// trusted says that the control, in the form in which it is sent, has shown the exit to be the
+	// cause. Its success then clears the exit.
 	trusted bool
 	// waiting has the rejections that wait for the answer. The first has caused the check.
 	waiting []*RejectedTry
-	// lacksControl says that the site serves requests like the rejected one, and that none of them can be a control.
+	// lacksControl says that the site serves requests like the rejected one, and that none of them
+	// can be a control.
 	lacksControl bool
 	// erred says that a control which usually works has got an error of the site.
 	erred bool
@@ -34,35 +38,45 @@ type Check struct {
 	retests int
 }
 
+// question is what a Check finds out.
 type question uint8
 
 const (
-	// whyRejected asks whether the exit is the cause of a rejection. Its later tests ask whether it still is.
+	// whyRejected asks whether the exit is the cause of a rejection. Later tests ask whether it
+	// still is.
 	whyRejected question = iota
-	// whyServedElsewhere is the same, with a control that another exit has just fetched.
+	// whyServedElsewhere asks the same, with a control that another exit has just fetched.
 	whyServedElsewhere
 	// whySilent asks on a new connection whether the exit reaches the site at all.
 	whySilent
-	// isPageUsable and isFrontPageUsable ask whether a page could be a control later.
+	// isPageUsable asks whether a page works without its login, and so could be a control later.
 	isPageUsable
+	// isFrontPageUsable asks whether the front page could be a control later.
 	isFrontPageUsable
 )
 
 // Step is a control request that a Check needs. Its result must be passed to Site.Observe.
 type Step struct {
 	Kind StepKind
-	// At is the earliest time for it.
+	// At is the earliest time for the request.
 	At   time.Time
 	Path string
-	// Random asks for a random parameter, with which caches pass the request on. AsSent asks for all fields of the client's request, and Fresh
-	// for a new connection. Full says that the head of the response may not be enough.
-	Random, AsSent, Fresh, Full bool
-	// Had is as in Control.
+	// Random asks for a random parameter, with which caches pass the request on.
+	Random bool
+	// AsSent asks for all header fields of the client's request.
+	AsSent bool
+	// Fresh asks for a new connection.
+	Fresh bool
+	// Full says that the head of the response may not be enough.
+	Full bool
+	// Had is set if the page has had those expected texts, so that their absence is a rejection.
 	Had site.TextsID
 	// Elsewhere asks to send the control through another exit of the same tier first, if one works.
 	Elsewhere bool
-	// IfWanted says that the test is worth sending only while requests wait. AfterBan says that it may lift a ban.
-	IfWanted, AfterBan bool
+	// IfWanted says that the test is worth sending only while requests wait.
+	IfWanted bool
+	// AfterBan says that the test may lift a ban.
+	AfterBan bool
 	// Precautionary says that nothing has gone wrong so far.
 	Precautionary bool
 }
@@ -72,31 +86,38 @@ type StepKind uint8
 
 // The kinds.
 const (
+	// Stop ends the Check.
 	Stop StepKind = iota
-	// Urgent is a control that requests may be waiting for. It follows the client's try under the same lease.
+	// Urgent is a control that requests may be waiting for. It follows the client's try under the
+	// same lease.
 	Urgent
-	// Test is one after a pause or a ban.
+	// Test is a control after a pause or a ban.
 	Test
 )
 
 func newCheck(ask question, e Exit, origin Origin, control Control) *Check {
-	random := control.Source != model.Stated && ask != whyServedElsewhere && ask != isPageUsable
-	step := Step{Kind: Urgent, Path: control.Path, Random: random, AsSent: ask == whyServedElsewhere, Fresh: ask == whySilent}
-	step.Had = control.Had
-	step.Precautionary = ask == isPageUsable || ask == isFrontPageUsable
+	step := Step{
+		Kind:          Urgent,
+		Path:          control.Path,
+		Had:           control.Had,
+		Random:        control.Source != model.Stated && ask != whyServedElsewhere && ask != isPageUsable,
+		AsSent:        ask == whyServedElsewhere,
+		Fresh:         ask == whySilent,
+		Precautionary: ask == isPageUsable || ask == isFrontPageUsable,
+	}
 	return &Check{Exit: e, Origin: origin, Control: control, question: ask, step: step}
 }
 
 // ThroughOtherExit returns a step of q as it is sent through another exit than that of q.
 func (q *Check) ThroughOtherExit(step Step) Step {
 	if q.Control.OwnExit {
-		step.Path = frontPage.Path
+		step.Path = controls.FrontPage().Path
 		step.Had = 0
 	}
 	return step
 }
 
-// sign returns that of the rejection which q asks about. x is the record of its exit.
+// sign returns the sign of the rejection that q asks about. x is the record of its exit.
 func (q *Check) sign(x *exit) site.Sign {
 	if len(q.waiting) > 0 {
 		return q.waiting[0].Sign

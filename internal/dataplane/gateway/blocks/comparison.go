@@ -10,17 +10,20 @@ import (
 )
 
 const (
-	// pagesAfterTests is how many pages show that the site is still open after it has rejected the old exits.
+	// pagesAfterTests is how many pages show that the site is still open after it has rejected the
+	// old exits.
 	pagesAfterTests = 3
-	// shareOfAllowance is the part of the allowance that the new exit must get. It is below 1, because flaky
-	// proxies lose pages, and each gateway sees only its own pages.
+	// shareOfAllowance is the part of the allowance that the new exit must get. It is below 1,
+	// because flaky proxies lose pages, and each gateway sees only its own pages.
 	shareOfAllowance = 0.75
 )
 
-// comparison asks whether a new member of a pool does better than the old ones, which were all rejected together.
-// Its first page does not show that. A limit on all exits reopens with a few pages, and the tests of the old exits
-// fail if the new one has just taken those. The zero value means that no comparison is under way.
+// comparison asks whether a new member of a pool does better than the old ones, which were all
+// rejected together. Its first page does not show that. A limit on all exits reopens with a few
+// pages, and the tests of the old exits fail if the new one has just taken those. The zero value
+// means that no comparison is under way.
 type comparison struct {
+	// newExit is the ID of the new member.
 	newExit string
 	// sign is how the site has rejected the old exits.
 	sign site.Sign
@@ -44,7 +47,7 @@ func (m moment) newComparison(fresh *exit, sign site.Sign) comparison {
 	for _, x := range m.site.paused {
 		if x.Group == fresh.Group && x.served {
 			exits++
-			pages += float64(x.meter.life.count)
+			pages += float64(x.meter.life.Count)
 		}
 	}
 	return comparison{newExit: fresh.ID, sign: sign, allowance: pages / max(exits, 1), began: m.now}
@@ -52,7 +55,8 @@ func (m moment) newComparison(fresh *exit, sign site.Sign) comparison {
 
 func (c *comparison) isUnderWay(now time.Time) bool {
 	if c.pausedAt.IsZero() {
-		// Sessions may send nothing more through the new exit. The next test of each old exit then decides.
+		// Sessions may send nothing more through the new exit. The next test of each old exit then
+		// decides.
 		return now.Sub(c.began) < model.QuietPause
 	}
 	// The next trial would follow as soon if the new exit had got no page at all.
@@ -61,11 +65,12 @@ func (c *comparison) isUnderWay(now time.Time) bool {
 
 // addPage counts a normal response through the new exit.
 func (c *comparison) addPage(sent time.Time) {
-	if !c.pausedAt.IsZero() && sent.After(c.pausedAt) { // waiting has brought this page, and not the address
-		return
+	if !c.pausedAt.IsZero() && sent.After(c.pausedAt) {
+		return // Waiting has brought this page, and not the address.
 	}
+
 	c.pages++
-	if sent.Sub(c.began) >= testTime {
+	if sent.Sub(c.began) >= model.TestTime {
 		c.laterPages++
 	}
 }
@@ -87,21 +92,25 @@ func (c *comparison) addFailedTest(id string, now time.Time) {
 	}
 }
 
-// showsThatAddressHelps also holds for a new exit that has used up a small allowance before the tests were over.
+// showsThatAddressHelps also holds for a new exit that has used up a small allowance before the
+// tests were over.
 func (c *comparison) showsThatAddressHelps() bool {
 	return c.laterPages >= pagesAfterTests || float64(c.pages) >= shareOfAllowance*c.allowance
 }
 
-// compare takes a page through x, which is a member of g. If that settles a comparison, the old exits are judged.
+// compare takes a page through x, which is a member of g. If that settles a comparison, the old
+// exits are judged.
 func (o *observation) compare(x *exit, g *group, sent time.Time, origin Origin) {
 	c := &g.comparison
 	if x.ID != c.newExit || !c.isUnderWay(o.now) {
 		return
 	}
+
 	c.addPage(sent)
 	if !c.showsThatAddressHelps() {
 		return
 	}
+
 	rejected := c.rejected
 	*c = comparison{}
 	for _, id := range rejected {

@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
-// refuseOldExits has the site refuse all exits but the last, after so many pages each, until a pool has had its trial.
-// It returns the last exit, which has had no request.
+// refuseOldExits has the site refuse all exits but the last, after so many pages each, until a pool
+// has had its trial. It returns the last exit, which has had no request.
 func refuseOldExits(s *story, exits []blocks.Exit, pages int) blocks.Exit {
 	old := exits[:len(exits)-1]
 	for range pages {
@@ -198,7 +198,8 @@ func TestComparison_AMemberThatHasNeverWorkedLowersNoAllowance(t *testing.T) {
 	wantEffects[blocks.Ban](s, 0)
 }
 
-// In a large pool under a small limit on all exits, each opening can go to a member that has not worked before.
+// In a large pool under a small limit on all exits, each opening can go to a member that has not
+// worked before.
 func TestComparison_AKnownLimitGetsNoEarlierTests(t *testing.T) {
 	s, exits := newStory(t), pool(4)
 	s.crawl(60, 0, exits[:3]...)

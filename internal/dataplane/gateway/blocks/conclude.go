@@ -11,14 +11,14 @@ import (
 // such as that of a silent exit.
 type checkEnd struct {
 	rules.Decision[rules.Conclusion]
-	// sign is the one that the exit was cleared of, or confirmed with.
+	// sign is the sign that the exit was cleared of, or confirmed with.
 	sign site.Sign
 	// beganPause says that the exit was paused although no control could tell.
 	beganPause bool
 }
 
 // conclude ends q with that answer, and applies what rules.AfterControl makes of it. c is the last
-// control, or nil if the answer has come without one.
+// control, or nil if no control has been sent.
 func (o *observation) conclude(x *exit, q *Check, answer rules.Answer, c *ControlResult) {
 	end := checkEnd{Decision: ask(o.moment, rules.AfterControl, o.endedCheckView(x, q, answer), o.subjectOf(x, q))}
 
@@ -31,7 +31,7 @@ func (o *observation) conclude(x *exit, q *Check, answer rules.Answer, c *Contro
 		o.exitWorks(x, q, c, end)
 	case rules.ExitByControl:
 		q.trusted = true
-		o.site.refused.doubt = doubt{}
+		o.site.findings.ClearDoubt()
 		if q.Control.Source == model.FrontPage {
 			x.episode.frontPage = c.Sign
 		}
@@ -55,7 +55,7 @@ func (o *observation) exitWorks(x *exit, q *Check, c *ControlResult, end checkEn
 	end.sign = q.sign(x)
 	waiting := q.waiting
 	if len(waiting) > 0 && q.rejected == 0 {
-		o.counters(end.sign).controlsPassed++
+		o.counters(end.sign).ControlsPassed++
 	}
 
 	q.waiting = nil
@@ -93,10 +93,12 @@ func (o *observation) confirm(x *exit, q *Check, e exitEvent, end checkEnd) {
 	if e.sign.Outcome == site.Unreachable && x.phase == confirming {
 		o.emit(Probe{x.Exit})
 	}
+
 	o.group(x.Group).comparison.addFailedTest(x.ID, o.now)
 	o.move(x, e)
 
-	// The verdicts that blame the exit come last, because they depend on the logins of all requests.
+	// The requests that are to blame themselves get their verdicts here, so that all changes to the
+	// logins keep the order of the requests. finish gives the other verdicts.
 	end.sign = e.sign
 	last := len(q.waiting) == 0 || q.waiting[0].Last
 	for _, r := range q.waiting {
@@ -106,14 +108,15 @@ func (o *observation) confirm(x *exit, q *Check, e exitEvent, end checkEnd) {
 			o.explainByExit(r)
 		}
 	}
+
 	o.finish(x, q, end)
 	o.scheduleTests(x, q, last && !o.knows(meansLimit, e.sign))
 }
 
-// explainByExit takes back what r and the same rejections of its request have cast on its login and
-// its URL.
+// explainByExit follows the finding that the exit has caused r. Neither r nor the request's earlier
+// rejections with the same sign count against its login or its URL any more.
 func (o *observation) explainByExit(r *RejectedTry) {
-	o.site.Logins.release(r)
+	o.site.logins.Release(r.login(), r.Sign)
 	for _, earlier := range r.Earlier {
 		if earlier.Sign == r.Sign && earlier.doubtful() {
 			earlier.explainedLater = true
@@ -126,7 +129,7 @@ func (o *observation) unexplained(x *exit, q *Check, end checkEnd) {
 	e := exitEvent{kind: unexplained, sent: o.now, now: o.now}
 	for _, r := range q.waiting {
 		if r.Login != 0 && r.Sign.Outcome == site.Limited {
-			o.site.Logins.rejected(r, o.moment)
+			o.countAgainstLogin(r)
 		} else {
 			e.retryAfter = r.RetryAfter
 		}

@@ -6,15 +6,18 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/urls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
 
+// controlled takes the result of a control request.
 func (o *observation) controlled(c *ControlResult) {
 	s, q, x := o.site, c.Check, o.exit(c.Exit)
-	usedFrontPage := c.Exit.ID != q.Exit.ID && q.Control.OwnExit // see Check.ThroughOtherExit
+	usedFrontPage := c.Exit.ID != q.Exit.ID && q.Control.OwnExit // See Check.ThroughOtherExit.
 	if c.Normal() && !usedFrontPage {
-		s.controls.worked(q, o.now)
+		s.controls.Worked(q.Origin.Audience, q.Control, q.step.Random, o.now)
 	}
+
 	switch {
 	case c.Exit.ID != q.Exit.ID:
 		q.step.Elsewhere = false
@@ -22,16 +25,10 @@ func (o *observation) controlled(c *ControlResult) {
 			o.accept(x, exitEvent{kind: requestServed, sent: c.Sent, now: o.now}, q.Origin, c.Static)
 		}
 	case q.question == isPageUsable, q.question == isFrontPageUsable:
-		q.step = Step{}
-		if q.question == isFrontPageUsable && c.Sent.IsZero() {
-			s.controls.open(q.Origin.Audience, o.now).frontPageIsDue = true
-		}
-		if q.question == isPageUsable && c.Normal() && c.Grade == site.Served {
-			s.controls.learnPage(&q.Origin, q.Exit, Control{Path: q.Control.Path, Static: c.Static, Large: c.Large, Had: c.Has}, o.now)
-		}
+		o.precautionEnded(q, c)
 	case q.question == whySilent:
 		o.silenceChecked(x, q, c)
-	case x.check != q: // the exit was unbanned, or the site forgotten
+	case x.check != q: // The exit was unbanned, or the site forgotten.
 		o.conclude(x, q, rules.Obsolete, c)
 	case x.phase == banned && !s.liftsBan(x, c):
 		o.scheduleTests(x, q, false)
@@ -40,7 +37,21 @@ func (o *observation) controlled(c *ControlResult) {
 	}
 }
 
-// liftsBan reports whether c shows that the banned exit x works again. Many sites serve static files to the addresses that they refuse.
+// precautionEnded takes the result of a check that has asked whether its URL could be a control later.
+func (o *observation) precautionEnded(q *Check, c *ControlResult) {
+	q.step = Step{}
+
+	if q.question == isFrontPageUsable && c.Sent.IsZero() {
+		o.site.controls.MissedFrontPage(q.Origin.Audience, o.now)
+	}
+	if q.question == isPageUsable && c.Normal() && c.Grade == site.Served {
+		page := Control{Path: q.Control.Path, Static: c.Static, Large: c.Large, Had: c.Has}
+		o.site.controls.Learn(q.Origin, q.Exit, page, o.now)
+	}
+}
+
+// liftsBan reports whether c shows that the banned exit x works again. Many sites serve static files
+// to the addresses that they refuse.
 func (s *Site) liftsBan(x *exit, c *ControlResult) bool {
 	servedToAnybody := c.Static && !s.guardsStatic && x.rejectionRun.sign.Outcome == site.Refused
 	return c.Normal() && !servedToAnybody
@@ -50,17 +61,21 @@ func (s *Site) liftsBan(x *exit, c *ControlResult) bool {
 func (o *observation) silenceChecked(x *exit, q *Check, c *ControlResult) {
 	h := &o.site.history
 	q.step.Kind = Stop
-	// A request that tests a paused exit shows nothing if a second try overtakes it, so this control takes its place.
+
+	// A request that tests a paused exit shows nothing if a second try overtakes it, so this control
+	// takes its place.
 	endsTest := x.phase == paused && x.check == nil && !c.Sent.Before(x.until)
 	isJudgedOtherwise := x.phase >= confirming && !endsTest
-	if c.Sent.IsZero() || c.Outcome != site.Unreachable || h.first.IsZero() || isJudgedOtherwise || q.Origin.NoLearning {
+	isUnreachable := !c.Sent.IsZero() && c.Outcome == site.Unreachable
+	if !isUnreachable || h.first.IsZero() || isJudgedOtherwise || q.Origin.NoLearning {
 		return
 	}
+
 	h.suspectedOutage.since = cmp.Or(h.suspectedOutage.since, o.now)
 	q.trusted = true
 	since := q.silentSince
-	if x.meter.latest.After(since) || x.meter.warnedAt.After(since) { // the site has responded meanwhile, so that silence had another cause
-		since = o.now
+	if x.meter.latest.After(since) || x.meter.warnedAt.After(since) {
+		since = o.now // The site has responded meanwhile, so the silence had another cause.
 	}
 	o.confirm(x, q, exitEvent{sign: site.Timeout, sent: since, check: q}, checkEnd{})
 }
@@ -72,7 +87,9 @@ const shortestGuestPause = 10 * time.Second
 // answered asks rules.Control what c shows about the rejections of x, and records that. The check
 // then sends another control, or ends.
 func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
-	x.apply(exitEvent{kind: rejectionCounted, episode: &episode{exit: x, began: x.rejectionRun.since}})
+	if x.episode == nil {
+		x.episode = &episode{exit: x, began: x.rejectionRun.since}
+	}
 	answer := ask(o.moment, rules.Control, o.responseView(x, q, c), o.subjectOf(x, q)).Then
 
 	switch answer {
@@ -89,7 +106,7 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 	case rules.GuestsAreLimited:
 		x.guestQuotaEnds = o.now.Add(min(max(c.RetryAfter, shortestGuestPause), model.LongestEnd))
 	case rules.FrontPageWorks, rules.FileWorks:
-		x.episode.urls = nil
+		x.episode.urls = urls.Set{}
 	case rules.FrontPageRefused:
 		o.group(x.Group).frontPageRefused = true
 		x.episode.rejections++
@@ -110,14 +127,14 @@ func (o *observation) countRejectedControl(x *exit, q *Check, c *ControlResult) 
 	q.rejected++
 	x.episode.add(c.Sign, c.RetryAfter, o.now)
 	x.episode.prove(c.Sign)
-	x.apply(exitEvent{kind: controlRejected})
+	x.awaitNextControl()
 
 	if x.served {
-		o.counters(c.Sign).controlsRejected++
+		o.counters(c.Sign).ControlsRejected++
 	}
 	if x.served && x.episode.proven == 1 {
 		o.learn(meansChance, c.Sign)
-		o.site.history.falseRejections.mark(1)
+		o.site.history.falseRejections.AddRejections(1)
 	}
 	if q.Control.Static && c.Outcome == site.Refused {
 		o.site.guardsStatic = true
@@ -128,10 +145,10 @@ func (o *observation) countRejectedControl(x *exit, q *Check, c *ControlResult) 
 // nothing about a run of rejections. Otherwise the run would pause the exit, although its URLs may
 // all be forbidden.
 func (o *observation) turnToLastChoice(x *exit, q *Check) bool {
-	if !q.lacksControl || q.Control.Source != model.FrontPage || len(x.episode.urls) < model.RejectionsToBan {
+	if !q.lacksControl || q.Control.Source != model.FrontPage || x.episode.urls.Len() < model.RejectionsToBan {
 		return false
 	}
-	last := o.site.controls.lastChoiceFor(&q.Origin, q.Exit, o.now)
+	last := o.site.controls.LastChoice(q.Origin, q.Exit, o.now)
 	if last.Source == model.None {
 		return false
 	}

@@ -203,7 +203,8 @@ func TestABanIsLiftedByAControlThatBannedAddressesDoNotGet(t *testing.T) {
 	}
 }
 
-// fallSilent reports that a request through e has had no response for twenty seconds, during which meanwhile runs.
+// fallSilent reports that a request through e has had no response for twenty seconds, during which
+// meanwhile runs.
 func fallSilent(s *story, e blocks.Exit, meanwhile func()) {
 	r := s.request("").Request
 	r.Exit = e
@@ -307,7 +308,7 @@ func TestWithoutAControlOnlyA429CountsAgainstALogin(t *testing.T) {
 			for _, e := range pool(4) {
 				s.meet(response, e)
 			}
-			wantEqual(s, "the login is stopped", s.site.Logins.Limited("team", 1), want)
+			wantEqual(s, "the login is stopped", s.site.LimitsLogin("team", 1), want)
 		}, withLogin(1))
 	}
 }

@@ -6,25 +6,17 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/findings"
 )
 
 // counterMemory is how long the counters of a sign last without a change.
 const counterMemory = time.Hour
 
-// counters count what has followed the rejections with one sign.
+// counters has what has followed the rejections with one sign.
 type counters struct {
-	// rejections counts those of exits that had worked, and of a vendor's IDs. urlsWorked counts the rejected requests that have succeeded
-	// later, and gaveUp those whose URL was blamed for good after a control.
-	rejections, urlsWorked, gaveUp int
-	// controlsPassed and controlsRejected count the controls through exits that had worked.
-	controlsPassed, controlsRejected int
-	// limits counts the limits that neither chance, a single outage nor a new address explains.
-	limits     int
+	findings.Counts
+	// comparison finds out whether lower rates bring fewer such rejections.
 	comparison pace.Comparison
-	// bans counts all bans but trials, and soundBans those of exits that had worked, in groups whose connections are reliable.
-	bans, soundBans int
-	// comebacks counts the outages that were ended by an exit which had worked and then got the sign.
-	comebacks int
 }
 
 type signCounters struct {
@@ -36,10 +28,14 @@ type signCounters struct {
 // countersBySign is bounded, because a sign never contains text of a response.
 type countersBySign []*signCounters
 
+// find returns the index of the counters of sign, or -1 if there are none or they have expired.
 func (all countersBySign) find(sign site.Sign, now time.Time) int {
-	return slices.IndexFunc(all, func(t *signCounters) bool { return t.sign == sign && now.Sub(t.changed) < counterMemory })
+	return slices.IndexFunc(all, func(c *signCounters) bool {
+		return c.sign == sign && now.Sub(c.changed) < counterMemory
+	})
 }
 
+// get returns a copy of the counters of sign.
 func (all countersBySign) get(sign site.Sign, now time.Time) counters {
 	if i := all.find(sign, now); i >= 0 {
 		return all[i].counters
@@ -47,20 +43,16 @@ func (all countersBySign) get(sign site.Sign, now time.Time) counters {
 	return counters{}
 }
 
-// counters returns those of sign, so that the caller can change them.
+// counters returns the counters of sign, so that the caller can change them.
 func (m moment) counters(sign site.Sign) *counters {
 	s := m.site
 	i := s.countersBySign.find(sign, m.now)
 	if i < 0 {
-		s.countersBySign = slices.DeleteFunc(s.countersBySign, func(t *signCounters) bool { return t.sign == sign })
+		s.countersBySign = slices.DeleteFunc(s.countersBySign, func(c *signCounters) bool { return c.sign == sign })
 		i = len(s.countersBySign)
 		s.countersBySign = append(s.countersBySign, &signCounters{sign: sign})
 	}
+
 	s.countersBySign[i].changed = m.now
 	return &s.countersBySign[i].counters
-}
-
-// counts takes the pages that the site has served.
-func (t *counters) counts(served int) pace.Counts {
-	return pace.Counts{Pages: served, Rejections: t.rejections + t.controlsRejected}
 }

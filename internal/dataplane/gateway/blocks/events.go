@@ -1,21 +1,24 @@
 package blocks
 
 import (
-	"hash/maphash"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/urls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 )
 
-// Event is one of the types from here to Disposal. Served has Site.ObserveServed, and Rejection has Site.Judge.
+// Event is what Site.Observe takes: one of the types in this file, except for Request and its parts.
+// Served has Site.ObserveServed instead, and Rejection has Site.Judge.
 type Event any
 
-// Sending says that a request or a control is about to go through an exit whose Availability has Test or Trial.
+// Sending says that a request or a control is about to go through an exit whose Availability has
+// Test or Trial.
 type Sending struct {
 	Exit Exit
-	// MayBuy says that a ban could bring a new address, and that the request has no other group left. It matters only for a trial.
+	// MayBuy says that a ban could bring a new address, and that the request has no other group
+	// left. It matters only for a trial.
 	MayBuy bool
 }
 
@@ -28,67 +31,92 @@ type Request struct {
 	Origin Origin
 	Sent   time.Time
 	Path   string
-	// Use says whether the page may become a control. With OwnExit, it may be one only for the exit that has fetched it.
-	Use     ownership.Refetch
+	// Use says whether the page may become a control.
+	Use ownership.Refetch
+	// OwnExit says that the page may be a control only for the exit that has fetched it.
 	OwnExit bool
-	// ID is 0 if the URL tells the request from others. Otherwise it differs between the tries that count as different requests.
+	// ID is 0 if the URL tells the request from others. Otherwise it differs between the tries that
+	// count as different requests.
 	ID uint64
-	// Login is as in ownership.Traits.
+	// Login identifies the request's cookies and credentials, as in ownership.Traits.
 	Login uint64
-	// BestEffort says that the request must cause neither a control request nor a ban. KeepsExit says that it has a session or follows another.
-	BestEffort, KeepsExit bool
-	IsHead                bool
+	// BestEffort says that the request must cause neither a control request nor a ban.
+	BestEffort bool
+	// KeepsExit says that the request has a session, or follows another request.
+	KeepsExit bool
+	IsHead    bool
 	// Earlier has the last rejections of the same request.
 	Earlier []*RejectedTry
 	Rates   LearnedRates
 }
 
-// LearnedRates are those at which a try was sent, for its site or scope and for its login. Each is 0 if there was none.
-type LearnedRates struct{ Site, Login float64 }
+// LearnedRates has the learned rates at which a try was sent. Each is 0 if there was none.
+type LearnedRates struct {
+	// Site is the rate of the try's site or scope.
+	Site float64
+	// Login is the rate of the try's login.
+	Login float64
+}
 
-var urlSeed = maphash.MakeSeed()
-
-func (r *Request) hash() uint64 { return maphash.String(urlSeed, r.Path) + r.ID }
-
-// LacksControl reports whether requests like r become no ordinary controls, so that a crawl of them must be judged by its own rejections.
+// LacksControl reports whether requests like r become no ordinary controls, so that a crawl of them
+// must be judged by its own rejections.
 func (r *Request) LacksControl() bool { return !r.Use.IsRoutine() }
+
+// url returns r as package urls knows it.
+func (r *Request) url() urls.Request {
+	return urls.Request{
+		Principal: r.Origin.Principal, Host: r.Origin.Host, Path: r.Path,
+		ID: r.ID, Login: r.Login, IsHead: r.IsHead,
+	}
+}
 
 // Served is a try with a normal response.
 type Served struct {
 	Request
-	// Slowest is quality.Site.Slowest. The remaining fields are as in site.Summary.
-	Slowest       time.Duration
-	Grade         site.Grade
-	Static, Large bool
-	Has           site.TextsID
-	// MayBeTied says that the URL may work only through this exit, so that its earlier rejections show no limit.
+	// Slowest is how long the site's slow responses take (quality.Site.Slowest).
+	Slowest time.Duration
+	// MayBeTied says that the URL may work only through this exit, so that its earlier rejections
+	// show no limit.
 	MayBeTied bool
+
+	// The remaining fields are as in site.Summary.
+
+	Grade  site.Grade
+	Static bool
+	Large  bool
+	Has    site.TextsID
 }
 
 // Rejection is a try that was limited or refused, has failed or has found the site unreachable.
 type Rejection struct {
 	Request
-	Sign       site.Sign
+	Sign site.Sign
+	// RetryAfter is the wait that the site has stated, or 0.
 	RetryAfter time.Duration
-	// Guesses is how many of the request's rejections may go without a control request. Last says that the request will not be sent again.
+	// Guesses is how many of the request's rejections may go without a control request.
 	Guesses int
-	Last    bool
+	// Last says that the request will not be sent again.
+	Last bool
 	// NeedsProof says that the request will be sent again only if the exit is shown to be the cause.
 	NeedsProof bool
-	// Corroborated says that other hosts of the platform have rejected the exit too, which shows as much as a control.
+	// Corroborated says that other hosts of the platform have rejected the exit too, which shows as
+	// much as a control.
 	Corroborated bool
-	// FromGuest says that the host of such a rejection has served no page. It may reject everybody, so only its later page shows a rate.
+	// FromGuest says that the host of a corroborated rejection has served no page. That host may
+	// reject everybody, so only a later page from it shows a rate.
 	FromGuest bool
-	// OldCookies says that the cookies of the request may belong to another address. Unless the exit turns out to be the cause, the
-	// verdict is final, and shows nothing about the site.
+	// OldCookies says that the request's cookies may belong to another address. Unless the exit turns
+	// out to be the cause, the verdict is final, and shows nothing about the site.
 	OldCookies bool
 }
 
-// ServedElsewhere says that the request of an unproven Rejection has succeeded through another exit. That request is the control now,
-// unless Control is zero.
+// ServedElsewhere says that a request whose verdict had ExitNotCleared has succeeded through another
+// exit.
 type ServedElsewhere struct {
 	RejectedTry *RejectedTry
-	Control     Control
+	// Control is the request's own URL, which can be the control now. It is zero if the request must
+	// not be repeated.
+	Control Control
 }
 
 // GaveUp says that the client has got a rejection, after those tries.
@@ -98,13 +126,15 @@ type GaveUp struct {
 	ClientLeft bool
 }
 
-// Silence says that a request has got no response for long. A firewall that drops packets looks like a slow page.
+// Silence says that a request has got no response for long. A firewall that drops packets looks like
+// a slow page.
 type Silence struct{ Request }
 
-// ControlResult is the result of a control request of a Check. Exit is not that of the Check after Step.Elsewhere.
+// ControlResult is the result of a control request of a Check.
 type ControlResult struct {
 	Check *Check
-	Exit  Exit
+	// Exit has carried the request. After Step.Elsewhere, it is not the exit of the Check.
+	Exit Exit
 	site.Summary
 	// Sent is zero if the request has not got as far as the site, or the proxy has failed.
 	Sent time.Time
@@ -115,29 +145,33 @@ func (c *ControlResult) Normal() bool {
 	return !c.Sent.IsZero() && c.Outcome == site.Normal && c.Grade != site.Erred
 }
 
-// TestSkipped says that a test which was due has not been sent. Unless Later is set, the Check ends.
+// TestSkipped says that a test which was due has not been sent.
 type TestSkipped struct {
 	Check *Check
+	// Later says that the test of a banned exit may be sent later. Otherwise the Check ends.
 	Later bool
 }
 
 // Prohibition says that the vendor of a group does not allow the site.
 type Prohibition struct{ Group string }
 
-// Unwelcome says that the site refuses the client itself.
+// Unwelcome says that the site refuses the client itself, through any exit.
 type Unwelcome struct{ Sign site.Sign }
 
-// Exclusion says until when a banned exit stays out of use. The gateway keeps it out until the operator's cooldown has arrived.
+// Exclusion says until when a banned exit stays out of use. The gateway keeps the exit out until the
+// operator's cooldown has arrived.
 type Exclusion struct {
 	ID    string
 	Until time.Time
 }
 
-// SharedPause says until when another gateway has an exit paused, and tests it.
+// SharedPause says until when another gateway has an exit paused. That gateway tests the exit.
 type SharedPause struct {
 	ID    string
 	Until time.Time
+
 	// The remaining fields are as in gatewayapi.Pause.
+
 	Principal   string
 	RejectedFor time.Duration
 	Refused     bool
@@ -147,10 +181,11 @@ type SharedPause struct {
 
 // SharedEvent is the gatewayapi.ExitEvent of another gateway.
 type SharedEvent struct {
-	ID               string
-	Kind             gatewayapi.ExitEventKind
-	At               time.Time
-	Group, Principal string
+	ID        string
+	Kind      gatewayapi.ExitEventKind
+	At        time.Time
+	Group     string
+	Principal string
 }
 
 // SharedFacts is the gatewayapi.RejectingSite of another gateway.
@@ -159,46 +194,17 @@ type SharedFacts struct {
 	Facts     []gatewayapi.SiteFact
 }
 
-// Unban clears the exits with those IDs and the groups with those names.
-type Unban struct{ Exits, Groups map[string]bool }
+// Unban clears some exits and groups at a user's request.
+type Unban struct {
+	// Exits has the IDs of the exits.
+	Exits map[string]bool
+	// Groups has the names of the groups.
+	Groups map[string]bool
+}
 
-// Rotation says that each connection of an exit counts as an exit from now on. Its pages are still counted, in case that proves wrong.
+// Rotation says that each connection of a proxy counts as an exit from now on. The proxy's pages are
+// still counted together, in case it turns out not to rotate.
 type Rotation struct{ ID string }
 
 // Disposal says that an exit will never be used again.
 type Disposal struct{ ID string }
-
-// Effect is one of the following types. The caller of Site.Observe must carry out each.
-type Effect any
-
-// SendControls asks for the control requests of a new Check. Site.NextStep says when and how each is sent.
-type SendControls struct{ Check *Check }
-
-// Ban puts an exit into cooldown for the site, which can make its pool buy another. Exclusion must follow. Trial and TrialAfter are as in
-// gatewayapi.Ban.
-type Ban struct {
-	Exit       Exit
-	Trial      bool
-	TrialAfter time.Duration
-}
-
-// Lift ends the cooldown of an exit that works again.
-type Lift struct{ Exit Exit }
-
-// Drop gives up an ID of a rotating vendor.
-type Drop struct{ Exit Exit }
-
-// LearnRate has the site paced, or else the login with the key Login.
-type LearnRate struct {
-	Limit Limit
-	Login Key
-}
-
-// Probe asks for a health check of a proxy that cannot reach the site, because the proxy itself may be frozen.
-type Probe struct{ Exit Exit }
-
-// Wake says that a Rejection has got its verdict, or that an exit or a login has become usable.
-type Wake struct{}
-
-// TellPeers asks for a report at once, because another gateway needs it.
-type TellPeers struct{}

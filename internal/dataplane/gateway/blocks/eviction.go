@@ -19,14 +19,22 @@ const (
 type importance uint8
 
 const (
+	// untroubled is for a site that holds no exit back, and has no findings.
 	untroubled importance = iota
+	// inTrouble is for a site with findings, or with exits that are held back.
 	inTrouble
+	// hasStatedEnd is for a site that has asked an exit or a login to wait.
 	hasStatedEnd
+	// inUse is for the most recently used sites (protectedShare).
 	inUse
 )
 
 // Evictions counts the sites that a full Table has forgotten, by what was known about them.
-type Evictions struct{ Untroubled, Troubled, StatedEnd int64 }
+type Evictions struct {
+	Untroubled int64
+	Troubled   int64
+	StatedEnd  int64
+}
 
 func (e *Evictions) count(i importance) {
 	switch i {
@@ -49,6 +57,7 @@ func (t *Table) evict(principal string, now time.Time) {
 		site *Site
 		rank importance
 	}
+
 	var candidates []candidate
 	held := t.sites.Held(principal)
 	remaining := held
@@ -96,10 +105,8 @@ func (s *Site) ownImportance(now time.Time) importance {
 			found = inTrouble
 		}
 	}
-	for _, l := range s.Logins.byKey.All() {
-		if l.end.After(now) {
-			return hasStatedEnd
-		}
+	if s.logins.HasStatedEnd(now) {
+		return hasStatedEnd
 	}
 	return found
 }

@@ -9,157 +9,154 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
 
-// pauses follow each other while an exit is rejected. Some servers extend a block of ten seconds with each request, so one is longer.
+// pauses follow each other while an exit is rejected. The first are short, because most rejections
+// pass within a moment.
 var pauses = [...]time.Duration{model.ShortestPause, time.Second, 4 * time.Second, model.QuietPause}
 
 const (
-	// quarantineTime is how long an exit that was quarantined is left alone while its group is not blocked.
+	// quarantineTime is how long a quarantined exit is left alone while its group is not blocked.
 	quarantineTime = time.Minute
-	// falseEnds is how often a stated end may pass without the exit working before it counts as none.
+	// falseEnds is how often a stated end may pass without the exit working, before the site's ends
+	// are no longer believed. Until then, they keep the exit from being banned.
 	falseEnds = 2
 )
 
-// phase is where an exit stands with one site. The package's comment draws the transitions.
+// phase is where an exit stands with one site. A normal response leads back to working from each.
+//
+//	untried ─┬─ first rejection ──> suspected ── second rejection ──┐
+//	working ─┤                                                      v
+//	         ├─ refusal ──────────────────────────────────────> confirming ── no answer ──> suspected
+//	         │                                                      │
+//	         │                                             control is rejected
+//	         │                          ┌───────────────────────────┼───────────────────────┐
+//	         │                          v                           v                       v
+//	         └─ known limit ───────> paused <── group is served ── quarantined              banned
+//	                                  │   ^                     (never worked)              ^
+//	                                  ├───┘ test is rejected                                │
+//	                                  └──── lasting, and the address is the cause ──────────┘
 type phase uint8
 
 const (
+	// untried means that the exit has had no try.
 	untried phase = iota
-	// working means that the last try was served, and suspected that it was rejected. Both take requests.
+	// working means that the exit's last try was served.
 	working
+	// suspected means that the exit's last try was rejected. It still takes requests.
 	suspected
 	// confirming lasts while a control request is under way.
 	confirming
 	// paused takes one test at a time, after exitState.until.
 	paused
-	// quarantined is for a refused exit that has never worked. Whether another address would help is not known until its group is served.
+	// quarantined is for a refused exit that has never worked. Whether another address would help is
+	// not known until the site serves the exit's group.
 	quarantined
+	// banned means that the exit is in cooldown for the site.
 	banned
 )
 
-// exitState is the state machine of one exit at one site. Only next changes it.
+// exitState is the state machine of one exit at one site. next has the transitions between its
+// phases, and exit_state.go has the other changes.
 type exitState struct {
 	phase phase
-	// until is when paused, quarantined and banned let the next request through.
+	// until is when an exit that is held back lets the next request through.
 	until        time.Time
 	rejectionRun rejectionRun
-	// served says that the exit has got a normal response since its last ban, and servedPage that one was not static.
-	served, servedPage bool
-	// check is the one that is under way, or nil.
+	// served says that the exit has got a normal response since its last ban.
+	served bool
+	// servedPage says that such a response was not a static file.
+	servedPage bool
+	// check is the check that is under way, or nil.
 	check *Check
-	// episode is that of the rejection run, or nil.
+	// episode has the evidence of the rejection run, or is nil.
 	episode *episode
-	// banRule and holdBackRule name the rules that the last transition has asked, for the trace.
-	banRule, holdBackRule string
 }
 
-// hasMovedFrom reports whether x is in another phase, pause or rejection run than before. The rejection run counts the pauses.
-func (x exitState) hasMovedFrom(before exitState) bool {
+// hasMovedFrom reports whether x is in another phase, pause or rejection run than before. The
+// rejection run counts the pauses.
+func (x *exitState) hasMovedFrom(before exitState) bool {
 	return x.phase != before.phase || x.rejectionRun != before.rejectionRun
 }
 
-// afresh returns an exit in phase p that has no rejection run, no check and no episode, and has been served like x.
-func (x exitState) afresh(p phase) exitState {
+// afresh returns an exit in phase p that has been served like x, and has nothing held against it.
+func (x *exitState) afresh(p phase) exitState {
 	return exitState{phase: p, served: x.served, servedPage: x.servedPage}
 }
 
-// exitEvent is what happens to an exit. sign and retryAfter are set for a rejection.
+// exitEvent is something that can change the phase of an exit.
 type exitEvent struct {
-	kind       exitEventKind
-	sign       site.Sign
+	kind exitEventKind
+	// sign is set for a rejection.
+	sign site.Sign
+	// retryAfter is the wait that a rejection has stated, or 0.
 	retryAfter time.Duration
-	sent, now  time.Time
-	// action is set for requestRejected.
+	// sent is when the request or the control was sent.
+	sent time.Time
+	now  time.Time
+	// action is the result of rules.Plan. It is set for requestRejected.
 	action rules.Action
-	// until is set for controlSent, retriedElsewhere and excluded.
-	until time.Time
-	// endsPassed is set for testedElsewhere, and is as in rejection run.
-	endsPassed int
-	// check is set for urlWorksElsewhere, controlSent and testLeftToCheck, and for confirmed if the check began with a silence.
+	// check is set for urlWorksElsewhere, and for confirmed if the check began with a silence.
 	check *Check
-	// episode is set for rejectionCounted, and for copiedToScope if the rejection run goes on only in the scope.
-	episode *episode
 }
 
 type exitEventKind uint8
 
 const (
-	// requestServed and requestRejected are about a client's request.
+	// requestServed means that a client's request has got a normal response.
 	requestServed exitEventKind = iota
+	// requestRejected means that the site has rejected a client's request.
 	requestRejected
-	// cleared, confirmed and unexplained are the results of a Check: the exit works, it is the cause, or neither could be shown.
+	// cleared means that a check has shown the exit to work.
 	cleared
+	// confirmed means that a check has shown the exit to be the cause.
 	confirmed
+	// unexplained means that a check has shown neither.
 	unexplained
-	// exonerated is like cleared, but a URL or the limit of a scope has caused the rejection run, so its episode shows nothing.
+	// exonerated is like cleared, but a URL or the limit of a scope has caused the rejection run, so
+	// that its episode shows nothing.
 	exonerated
 	// groupServed means that another exit of the group has been served.
 	groupServed
-	// newExitHelped means that a comparison has shown a new member to work where the last test of this exit has failed.
+	// newExitHelped means that a comparison has shown a new member to work where the last test of
+	// this exit has failed.
 	newExitHelped
-	// urlWorksElsewhere means that another exit has fetched the rejected URL, which can be the control now.
+	// urlWorksElsewhere means that another exit has fetched the rejected URL, which can be the
+	// control now.
 	urlWorksElsewhere
-	// record.go has the transitions of the kinds from here to forgotten.
-	//
-	// gotPage and gotStaticFile are normal responses through the exit, whether or not they end a rejection run.
-	gotPage
-	gotStaticFile
-	// rejectionCounted begins an episode, unless the rejection run has one.
-	rejectionCounted
-	// testLeftToCheck and testLeftToRequest say who sends the next test of an exit that is held back.
-	testLeftToCheck
-	testLeftToRequest
-	// copiedToScope is the first event of an exit in a scope that has just been separated from its site.
-	copiedToScope
-	// forgotten drops all that is held against the exit.
-	forgotten
-	// The remaining kinds leave the phase as it is, except that testedElsewhere pauses an exit. schedule.go has their transitions.
-	//
-	// controlSent and controlRejected are about the check of a confirming exit.
-	controlSent
-	controlRejected
-	// trialSent is a request through a blocked group, and testDue ends a pause early.
-	trialSent
-	testDue
-	// restDue begins the next rest, and retriedElsewhere a short one, which lasts until exitEvent.until.
-	restDue
-	retriedElsewhere
-	// excluded says until when a banned exit stays out of use.
-	excluded
-	// outageEnded means that the time so far does not count towards a ban. testedElsewhere means that another gateway tests the exit, and
-	// has found it rejected since exitEvent.sent.
-	outageEnded
-	testedElsewhere
-	// rejectedElsewhere means that the exit has had no rest, because another gateway has used it. Some limits count rejected requests too.
-	rejectedElsewhere
 )
 
-// exitFacts is what a transition needs to know about the exit, its group and its site.
+// exitFacts is what a transition needs to know about the exit, its group and its site. The fields
+// without a comment are as in rules.Culprit.
 type exitFacts struct {
-	// hasWorked is about the exit, and groupHasWorked about any of its group. groupServed says that one was served during the rejection run.
-	hasWorked, groupHasWorked, groupServed bool
-	// groupStopped says that the last of those requests was under way when the rejection run began, and has only overtaken the rejected one.
-	groupStopped bool
-	// disposable is as in Exit. role is that of a try through a blocked group.
-	rotating bool
-	role     role
-	// lastingAfter is as in traits, but longer if the site is known to limit.
-	lastingAfter time.Duration
-	// othersServed says that another exit was served right before this one was rejected.
-	othersServed bool
-	// awaitsComparison says that it is still open whether a new member of the group does better than the old ones.
+	hasWorked bool
+	rotating  bool
+	flaky     bool
+	// role says why the exit has a try under way although its group is blocked.
+	role role
+
+	groupHasWorked   bool
+	groupServed      bool
+	groupStopped     bool
+	othersServed     bool
 	awaitsComparison bool
-	// reopened is as in history.
-	reopened time.Time
-	// These are the site's facts about the sign.
-	endsByItself, statesTrueEnds, bansByAddress, ignoresAddress, meansBadURL bool
+	buysInVain       bool
+	banOnlyHarms     bool
+	// groupIsBlocked says that the site refuses the exit's whole group.
+	groupIsBlocked bool
 	// mayTry says that the exit's pool may have a trial now.
 	mayTry bool
-	// buysInVain says that a ban would buy an exit although the site needs none.
-	buysInVain bool
-	// banOnlyHarms says that the exit is rejected only within a scope, for which no other address is to be had or would help.
-	banOnlyHarms bool
-	// flaky is as in Exit.
-	flaky bool
+
+	// lastingAfter is as in model.Traits, but longer if the site is known to limit.
+	lastingAfter time.Duration
+	// reopened is when an outage last ended by itself, as in history.
+	reopened time.Time
+
+	// The remaining fields say which facts hold for the sign (facts.go).
+
+	endsByItself   bool
+	statesTrueEnds bool
+	bansByAddress  bool
+	ignoresAddress bool
+	meansBadURL    bool
 }
 
 // exitEffect is what must be done after a transition.
@@ -175,128 +172,201 @@ const (
 	liftBan
 )
 
-// next returns the state after e. It is pure.
-func (x exitState) next(e exitEvent, f exitFacts) (exitState, exitEffect) {
-	x.banRule, x.holdBackRule = "", ""
+// transition is the result of an event: the exit's next state, and what led to it and follows from it.
+type transition struct {
+	exitState
+	effect exitEffect
+
+	// The remaining fields name the rules that have decided, for the trace.
+
+	escalateRule string
+	banRule      string
+	holdBackRule string
+}
+
+// next returns the transition that e causes. It changes nothing.
+func (x *exitState) next(e exitEvent, f exitFacts) transition {
+	t := transition{exitState: *x}
 	switch e.kind {
 	case requestServed:
-		return x.afterServed(e), noEffect
+		t.afterServed(e)
 	case requestRejected:
-		return x.afterRejected(e, f)
+		t.afterRejected(e, f)
 	case cleared, exonerated:
-		if x.phase == banned {
-			return x.afresh(working), liftBan
-		}
-		return x.afresh(working), noEffect
+		t.afterCleared()
 	case confirmed:
-		return x.afterConfirmed(e, f)
+		t.afterConfirmed(e, f)
 	case unexplained:
-		return x.afterUnexplained(e, f)
+		t.afterUnexplained(e, f)
 	case groupServed:
-		return x.afterGroupServed(e, f)
+		t.afterGroupServed(e, f)
 	case newExitHelped:
-		return x.afterNewExitHelped(e, f)
+		t.afterNewExitHelped(e, f)
 	case urlWorksElsewhere:
-		if x.phase == suspected {
-			x.phase = confirming
-			x.until = time.Time{}
-			x.check = e.check
-			return x, sendControl
-		}
-	case gotPage, gotStaticFile, rejectionCounted, testLeftToCheck, testLeftToRequest, copiedToScope, forgotten:
-		return x.recorded(e), noEffect
-	default:
-		return x.rescheduled(e), noEffect
+		t.afterURLWorksElsewhere(e)
 	}
-	return x, noEffect
+	return t
 }
 
 // afterServed ignores the response to a request that was sent before the rejection or during the pause.
-func (x exitState) afterServed(e exitEvent) exitState {
-	switch x.phase {
+func (t *transition) afterServed(e exitEvent) {
+	switch t.phase {
 	case confirming:
-		return x
+		return
 	case suspected:
-		if e.sent.Before(x.rejectionRun.since) {
-			return x
+		if e.sent.Before(t.rejectionRun.since) {
+			return
 		}
 	case paused, banned:
-		if e.sent.Before(x.until) {
-			return x
+		if e.sent.Before(t.until) {
+			return
 		}
-	case untried, working, quarantined: // a limit on connections can reject a request before the first one has succeeded
+	case quarantined: // A limit on connections can reject a request before the first has succeeded.
+	case untried, working:
 	}
-	return x.afresh(working)
+	t.exitState = t.afresh(working)
 }
 
-func (x exitState) afterRejected(e exitEvent, f exitFacts) (exitState, exitEffect) {
-	switch x.phase {
+func (t *transition) afterCleared() {
+	if t.phase == banned {
+		t.effect = liftBan
+	}
+	t.exitState = t.afresh(working)
+}
+
+// afterRejected carries out the action of rules.Plan, or the stronger action of rules.Escalate.
+func (t *transition) afterRejected(e exitEvent, f exitFacts) {
+	before := t.exitState
+	isNews := t.addRejection(e, f)
+
+	action := e.action
+	if escalated := rules.Escalate.Decide(plannedView(&before, &t.exitState, isNews, e, f)); escalated.Matched() {
+		action, t.escalateRule = escalated.Then, escalated.Rule
+	}
+
+	switch {
+	case action == rules.BlameExit:
+		t.exitState = before
+		e.kind = confirmed
+		t.afterConfirmed(e, f)
+	case !isNews:
+	case action == rules.SendControl, action == rules.InsistOnControl:
+		t.phase = confirming
+		t.effect = sendControl
+	case action == rules.KeepInUse, action == rules.TryOtherExit:
+		t.phase = suspected
+	default:
+		t.pause(e, f)
+	}
+}
+
+// addRejection adds e to the rejection run, and reports whether e says anything new about the exit.
+// It does not while a control is under way, or if its try was sent while the exit was held back.
+func (t *transition) addRejection(e exitEvent, f exitFacts) (isNews bool) {
+	switch t.phase {
 	case confirming:
-		return x, noEffect
+		return false
 	case paused, quarantined, banned:
-		isTestedNow := x.phase == paused && e.action == rules.InsistOnControl
-		if e.sent.Before(x.until) && !isTestedNow {
-			return x, noEffect
+		isTestedNow := t.phase == paused && e.action == rules.InsistOnControl
+		if e.sent.Before(t.until) && !isTestedNow {
+			return false
 		}
-		// The operator declines a trial if another gateway has just had one. The exit then returns at once, and has not recovered.
-		if x.rejectionRun.trial && e.sent.Sub(x.rejectionRun.last) < quarantineTime {
-			x.phase = paused
+
+		// The operator declines a trial if another gateway has just had one. The exit then returns
+		// at once, and has not recovered.
+		if t.rejectionRun.trial && e.sent.Sub(t.rejectionRun.last) < quarantineTime {
+			t.phase = paused
 		}
-		if x.phase != paused {
-			x.phase = untried
-			x.until = time.Time{}
-			x.rejectionRun = rejectionRun{}
+		if t.phase != paused {
+			t.phase = untried
+			t.until = time.Time{}
+			t.rejectionRun = rejectionRun{}
 		}
 	case untried, working, suspected:
 	}
-	wasTest := x.phase == paused
-	x.rejectionRun.add(e, f)
-	// A ban needs a control, whatever the request asks for. No ban follows where the site states true ends, and controls
-	// would only take the few pages that such a limit allows.
-	mayBeBan := wasTest && x.rejectionRun.lasting && !x.rejectionRun.namesEnd() && !f.statesTrueEnds
-	switch {
-	case mayBeBan && e.action != rules.PauseWithoutControl, e.action == rules.SendControl, e.action == rules.InsistOnControl:
-		x.phase = confirming
-		return x, sendControl
-	case e.action == rules.KeepInUse, e.action == rules.TryOtherExit:
-		x.phase = suspected
-		return x, noEffect
-	}
-	return x.pause(e, f), beginPause
+
+	t.rejectionRun.add(e, f)
+	return true
 }
 
-func (x exitState) afterConfirmed(e exitEvent, f exitFacts) (exitState, exitEffect) {
-	if x.phase == banned {
-		return x, noEffect
-	}
-	if e.check != nil {
-		x.check = e.check
-	}
-	x.rejectionRun.add(e, f)
-	x.rejectionRun.confirmed = true
-	if effect := x.askBanRules(f, e.now); effect != noEffect {
-		x.rejectionRun.trial = effect == banAsTrial
-		return x.ban(effect), effect
+// afterConfirmed carries out what rules.Ban, or else rules.HoldBack, decides.
+func (t *transition) afterConfirmed(e exitEvent, f exitFacts) {
+	if t.phase == banned {
+		return
 	}
 
-	heldBack := rules.HoldBack.Decide(culpritView(x.rejectionRun, f, e.now))
-	x.holdBackRule = heldBack.Rule
+	if e.check != nil {
+		t.check = e.check
+	}
+	t.rejectionRun.add(e, f)
+	t.rejectionRun.confirmed = true
+	if effect := t.askBanRules(f, e.now); effect != noEffect {
+		t.rejectionRun.trial = effect == banAsTrial
+		t.ban(effect)
+		return
+	}
+
+	heldBack := rules.HoldBack.Decide(culpritView(t.rejectionRun, f, e.now))
+	t.holdBackRule = heldBack.Rule
 	switch heldBack.Then {
 	case rules.BanExit, rules.BanAsTrial:
-		return x.ban(banExit), banExit
+		t.ban(banExit)
 	case rules.Quarantine:
-		x.phase = quarantined
-		x.until = e.now.Add(quarantineTime)
-		return x, noEffect
+		t.phase = quarantined
+		t.until = e.now.Add(quarantineTime)
 	case rules.NoBan, rules.PauseExit:
+		t.pause(e, f)
 	}
-	return x.pause(e, f), beginPause
+}
+
+// afterUnexplained ends the check. It still pauses an exit that was told to slow down, or that had been
+// confirmed before.
+func (t *transition) afterUnexplained(e exitEvent, f exitFacts) {
+	t.check = nil
+	if t.phase != confirming {
+		return
+	}
+
+	if t.rejectionRun.confirmed || t.rejectionRun.sign.Outcome == site.Limited {
+		t.rejectionRun.unexplained = true
+		t.pause(e, f)
+		return
+	}
+	t.phase = suspected
+}
+
+func (t *transition) afterGroupServed(e exitEvent, f exitFacts) {
+	if t.phase != quarantined {
+		return
+	}
+
+	if effect := t.askBanRules(f, e.now); effect != noEffect {
+		t.ban(effect)
+		return
+	}
+	t.pause(e, f)
+}
+
+// afterNewExitHelped judges the last test again. An exit that is being checked is left to its control.
+func (t *transition) afterNewExitHelped(e exitEvent, f exitFacts) {
+	f.othersServed = true
+	if t.phase == paused && t.askBanRules(f, e.now) == banExit {
+		t.ban(banExit)
+	}
+}
+
+func (t *transition) afterURLWorksElsewhere(e exitEvent) {
+	if t.phase == suspected {
+		t.phase = confirming
+		t.effect = sendControl
+		t.awaitControl(e.check, time.Time{})
+	}
 }
 
 // askBanRules returns banExit, banAsTrial or noEffect, as rules.Ban decides.
-func (x *exitState) askBanRules(f exitFacts, now time.Time) exitEffect {
-	decision := rules.Ban.Decide(culpritView(x.rejectionRun, f, now))
-	x.banRule = decision.Rule
+func (t *transition) askBanRules(f exitFacts, now time.Time) exitEffect {
+	decision := rules.Ban.Decide(culpritView(t.rejectionRun, f, now))
+	t.banRule = decision.Rule
 
 	switch decision.Then {
 	case rules.BanExit:
@@ -309,65 +379,32 @@ func (x *exitState) askBanRules(f exitFacts, now time.Time) exitEffect {
 }
 
 // ban ends the episode, and takes back what the exit has been served. effect is banExit or banAsTrial.
-func (x exitState) ban(effect exitEffect) exitState {
-	x.phase = banned
-	x.episode = nil
-	if effect != banAsTrial { // the operator may decline a trial
-		x.served = false
-		x.servedPage = false
+func (t *transition) ban(effect exitEffect) {
+	t.phase = banned
+	t.effect = effect
+	t.episode = nil
+	if effect != banAsTrial { // The operator may decline a trial.
+		t.served = false
+		t.servedPage = false
 	}
-	return x
-}
-
-// afterUnexplained ends the check. It still pauses an exit that was told to slow down.
-func (x exitState) afterUnexplained(e exitEvent, f exitFacts) (exitState, exitEffect) {
-	x.check = nil
-	if x.phase != confirming {
-		return x, noEffect
-	}
-	if x.rejectionRun.confirmed || x.rejectionRun.sign.Outcome == site.Limited {
-		x.rejectionRun.unexplained = true
-		return x.pause(e, f), beginPause
-	}
-	x.phase = suspected
-	return x, noEffect
-}
-
-func (x exitState) afterGroupServed(e exitEvent, f exitFacts) (exitState, exitEffect) {
-	if x.phase != quarantined {
-		return x, noEffect
-	}
-	if effect := x.askBanRules(f, e.now); effect != noEffect {
-		return x.ban(effect), effect
-	}
-	return x.pause(e, f), beginPause
-}
-
-// afterNewExitHelped judges the last test again. An exit that is being checked is left to its control.
-func (x exitState) afterNewExitHelped(e exitEvent, f exitFacts) (exitState, exitEffect) {
-	f.othersServed = true
-	if x.phase == paused && x.askBanRules(f, e.now) == banExit {
-		return x.ban(banExit), banExit
-	}
-	return x, noEffect
 }
 
 // pause begins the next pause, which lasts at least until the end that the site has stated.
-func (x exitState) pause(e exitEvent, f exitFacts) exitState {
-	k := &x.rejectionRun
-	if k.pauses == 0 && !f.hasWorked && f.groupHasWorked { // such an exit rarely recovers within a moment
-		k.pauses++
+func (t *transition) pause(e exitEvent, f exitFacts) {
+	run := &t.rejectionRun
+	if run.pauses == 0 && !f.hasWorked && f.groupHasWorked { // Such an exit rarely recovers in a moment.
+		run.pauses++
 	}
-	d := k.nextPause(f, e.now)
-	x.phase = paused
-	x.until = e.now.Add(d)
+
+	t.phase = paused
+	t.effect = beginPause
+	t.until = e.now.Add(run.nextPause(f, e.now))
 	if e.retryAfter > 0 {
-		k.end = e.now.Add(min(e.retryAfter, model.LongestEnd))
-		x.until = policy.Later(x.until, k.end)
-		if k.namesEnd() {
-			x.until = k.end
+		run.end = e.now.Add(min(e.retryAfter, model.LongestEnd))
+		t.until = policy.Later(t.until, run.end)
+		if run.statesEnd() {
+			t.until = run.end
 		}
 	}
-	k.pauses++
-	return x
+	run.pauses++
 }

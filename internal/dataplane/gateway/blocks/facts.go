@@ -12,15 +12,17 @@ import (
 type fact uint8
 
 const (
-	// meansLimit says that exits which got the sign have worked again by themselves. The limit is not only on a login.
+	// meansLimit says that exits which got the sign have worked again by themselves, and have shown a
+	// rate. A limit that is only on a login does not count.
 	meansLimit fact = iota
-	// endsByItself says that an exit which was shown to be the cause of the sign has worked again, as after a limit or an outage. Stated
-	// ends that vary suggest the same.
+	// endsByItself says that an exit which was shown to be the cause of the sign has worked again, as
+	// after a limit or an outage. Stated ends that vary suggest the same.
 	endsByItself
-	// statesTrueEnds says that an exit has worked again after it was told an end. Under a limit on all exits together, the others find
-	// the site closed again by then.
+	// statesTrueEnds says that an exit has worked again after it was told an end. Under a limit on
+	// all exits together, the other exits can find the site closed again by then.
 	statesTrueEnds
-	// limitsMostExits says that most exits in use have met that limit, so that it is not the limit of one exit. It can still be on their total.
+	// limitsMostExits says that most exits in use have met the limit, so that it is not the limit of
+	// one exit. It can still be a limit on their total.
 	limitsMostExits
 	// meansChance says that a URL which got the sign has worked later.
 	meansChance
@@ -30,18 +32,22 @@ const (
 	meansOutage
 	// bansByAddress says that an exit which had worked was banned with the sign.
 	bansByAddress
-	// ignoresAddress says that the old exits came back by themselves after a trial, and that the new one did no better.
+	// ignoresAddress says that the old exits came back by themselves after a trial, and that the new
+	// exit did no better.
 	ignoresAddress
 	// retryHelps says that a refused request has succeeded later, through any exit of the same group.
 	retryHelps
 )
 
 // lifetime is for how long a fact holds after it was last seen.
-func (f fact) lifetime() time.Duration {
-	return cmp.Or(otherLifetimes[f], 10*time.Minute)
-}
+func (f fact) lifetime() time.Duration { return cmp.Or(otherLifetimes[f], model.FactLifetime) }
 
-var otherLifetimes = map[fact]time.Duration{meansChance: time.Minute, bansByAddress: time.Hour, ignoresAddress: time.Hour, retryHelps: time.Hour}
+var otherLifetimes = map[fact]time.Duration{
+	meansChance:    time.Minute,
+	bansByAddress:  time.Hour,
+	ignoresAddress: time.Hour,
+	retryHelps:     time.Hour,
+}
 
 type factKey struct {
 	fact fact
@@ -63,6 +69,3 @@ func (all facts) haveEnded(sign site.Sign, now time.Time) bool {
 }
 
 func (all facts) forget(f fact, sign site.Sign) { delete(all, factKey{fact: f, sign: sign}) }
-
-// MayBeBan reports whether some sites ban an address with that sign.
-func MayBeBan(sign site.Sign) bool { return model.TraitsOf(sign).LastingAfter > 0 }

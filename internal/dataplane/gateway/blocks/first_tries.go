@@ -2,13 +2,16 @@ package blocks
 
 import "math"
 
-// firstTries is about the very first try of each exit of a group. Some sites refuse most of a vendor's addresses and serve the others, so
-// a run of refused IDs says something about the group only if it is unusually long.
+// firstTries is about the very first try of each exit of a group. Some sites refuse most of a
+// vendor's addresses and serve the others, so a run of refused IDs says something about the group
+// only if it is unusually long.
 type firstTries struct {
-	// inARow counts the rejections since one was last served.
+	// inARow counts the rejected first tries since a first try was last served.
 	inARow int
-	// served counts those that were, and afterRejection those among them that have ended a run.
-	served, afterRejection float64
+	// served counts the first tries that were served. Older tries count for less.
+	served float64
+	// afterRejection counts the served first tries that have ended a run of rejections.
+	afterRejection float64
 }
 
 func (f *firstTries) addServed() {
@@ -21,15 +24,23 @@ func (f *firstTries) addServed() {
 	f.inARow = 0
 }
 
-// runIsUsual reports whether chance explains the present run. Each earlier run counts once, and the first not at all, so that
-// an outage does not make long runs usual.
+// runIsUsual reports whether chance explains the present run. Each earlier run counts once, and the
+// first not at all, so that an outage does not make long runs usual.
 func (f *firstTries) runIsUsual() bool {
-	const mostRefused, unlikely = 0.85, 0.01
+	const (
+		// mostRefused bounds the estimated share of refused addresses, so that every run becomes
+		// unusual.
+		mostRefused = 0.85
+		// unlikely is the probability below which chance does not explain a run.
+		unlikely = 0.01
+	)
+
 	refused := min(max(f.afterRejection-1, 0)/max(f.served, 1), mostRefused)
 	return math.Pow(refused, float64(max(f.inARow, 1))) > unlikely
 }
 
-// expectsRejectionOf reports whether x is a new ID that the site has rejected as it does many others.
+// expectsRejectionOf reports whether x is a new ID that the site has rejected as it rejects many
+// other IDs.
 func (g *group) expectsRejectionOf(x *exit) bool {
 	return x.Rotating && !x.served && g.firstTries.runIsUsual()
 }

@@ -9,47 +9,70 @@ import (
 )
 
 const (
-	// pausesToOpen is after how many pauses in a row, without a normal response, a group's circuit breaker opens.
-	// That of a smallGroup never does, because the pauses of its few members keep the tests rare enough.
-	pausesToOpen, smallGroup = 4, 5
-	// A group is blocked when so many of its exits in a row were quarantined, or as many as it has.
-	quarantinedToBlock, quarantinedToBlockWorkingGroup = 3, 10
-	// quarantinedToGiveUp is after how many the untried members of a blocked group get no try any more. A bought list can be mostly unusable.
+	// pausesToOpen is after how many pauses in a row, without a normal response, a group's circuit
+	// breaker opens.
+	pausesToOpen = 4
+	// smallGroup is up to which size a group's circuit breaker never opens. The pauses of its few
+	// members keep the tests rare enough.
+	smallGroup = 5
+	// quarantinedToBlock is how many exits in a row must be quarantined to block their group,
+	// unless the group has fewer.
+	quarantinedToBlock = 3
+	// quarantinedToBlockWorkingGroup is that number for a rotating vendor, and for a group that has
+	// worked before.
+	quarantinedToBlockWorkingGroup = 10
+	// quarantinedToGiveUp is after how many quarantined exits the untried members of a blocked
+	// group get no try any more. A bought list can be mostly unusable.
 	quarantinedToGiveUp = 32
-	// The first trial of a blocked group is after firstInterval, and each further one after twice as long.
-	firstInterval, longestInterval = time.Minute, time.Hour
-	// retrialDelay follows a trial that has shown nothing, for example because the proxy was unreachable.
+	// firstInterval is the time until the first trial of a blocked group. Each further interval is
+	// twice as long, because each trial can cost an exit.
+	firstInterval = time.Minute
+	// longestInterval bounds the time between two trials.
+	longestInterval = time.Hour
+	// retrialDelay follows a trial that has shown nothing, for example because the proxy was
+	// unreachable.
 	retrialDelay = 5 * time.Second
 )
 
-// breakerPhase is that of a group's circuit breaker. No phase holds back an exit that has served its last request.
+// breakerPhase is the phase of a group's circuit breaker. No phase holds back an exit whose last
+// request was served.
 //
-//	closed ── several exits paused in a row ──> open      Paused exits and a vendor's new IDs take turns to test the site.
-//	closed or open ── several exits quarantined ──> blocked  Only newcomers and timed trials go through the group.
+//	closed ── several exits paused in a row ──> open
+//	closed or open ── several exits quarantined ──> blocked
 //	open or blocked ── a normal response ──> closed
 type breakerPhase uint8
 
 const (
+	// closed holds nothing back.
 	closed breakerPhase = iota
+	// open makes paused exits and a vendor's new IDs take turns to test the site.
 	open
+	// blocked lets only newcomers and timed trials through. If a site refuses a whole group,
+	// replacing its exits would only cost money.
 	blocked
 )
 
 // breaker is the state machine of one group at one site.
 type breaker struct {
 	phase breakerPhase
-	// since is when the phase began, and until when the next test or timed trial may go.
-	since, until time.Time
-	// paused and quarantinedInARow count the exits that were paused or quarantined since the last normal response.
-	paused, quarantinedInARow int
+	// since is when the phase began.
+	since time.Time
+	// until is when the next test or timed trial may go.
+	until time.Time
+	// paused counts the exits that were paused since the last normal response.
+	paused int
+	// quarantinedInARow counts the exits that were quarantined since the last normal response.
+	quarantinedInARow int
 	// interval is the time between two trials. It is 0 before the first.
 	interval time.Duration
 	// onTrial says that a timed trial is under way.
 	onTrial bool
 	// byVendor says that the group is blocked because its vendor has prohibited the site.
 	byVendor bool
-	// boughtAt is when an exit was last banned as a trial, and nextPurchase when the next one may be.
-	boughtAt, nextPurchase time.Time
+	// boughtAt is when an exit was last banned as a trial.
+	boughtAt time.Time
+	// nextPurchase is when the next exit may be banned as a trial.
+	nextPurchase time.Time
 }
 
 type groupEvent uint8
@@ -60,18 +83,23 @@ const (
 	memberQuarantined
 	// testSent is for a test while the breaker is open.
 	testSent
-	// A timed trial begins, and then either fails or ends without a result.
+	// trialBegun is for a timed trial of a blocked group.
 	trialBegun
+	// trialFailed means that the site has refused that trial.
 	trialFailed
+	// trialEnded means that the trial is over, perhaps without a result.
 	trialEnded
-	// trialBought means that a member was banned as a trial, and newcomerRefused that its successor is refused too.
+	// trialBought means that a member was banned as a trial.
 	trialBought
+	// newcomerRefused means that the successor of that member is refused too.
 	newcomerRefused
-	// prohibited means that the vendor does not allow the site. That rarely changes, so no request waits for a trial.
+	// prohibited means that the vendor does not allow the site. That rarely changes, so no request
+	// waits for a trial.
 	prohibited
 )
 
-// next returns the state after e. quarantineLimit is how many exits must be quarantined to block the group. It is pure.
+// next returns the state after e. quarantineLimit is how many exits must be quarantined to block
+// the group. It changes nothing.
 func (b breaker) next(e groupEvent, quarantineLimit int, now time.Time) breaker {
 	switch e {
 	case memberServed:
@@ -129,10 +157,11 @@ type role uint8
 
 const (
 	noRole role = iota
-	// newcomer is the one try of a member that has not had any.
+	// newcomer is the single try of a member that has not had any.
 	newcomer
-	// timedTrial is the trial after an interval, and buyingTrial one that bans its exit if it fails.
+	// timedTrial is the trial after an interval.
 	timedTrial
+	// buyingTrial is a timed trial that bans its exit if it fails.
 	buyingTrial
 )
 
@@ -140,16 +169,19 @@ const (
 type group struct {
 	breaker
 	name string
+	// seen is the time of the group's last event.
 	seen time.Time
 	// served is when the last request was sent that has got a normal response, or zero.
 	served time.Time
-	// refusals counts those since then. frontPageRefused says that "/" was among them, so that it is no use as a control.
-	refusals         int
+	// refusals counts the refusals since the last normal response.
+	refusals int
+	// frontPageRefused says that "/" was among those refusals, so that it is no use as a control.
 	frontPageRefused bool
 	firstTries       firstTries
-	// quarantined has the IDs of the exits that were quarantined since then.
+	// quarantined has the IDs of the exits that were quarantined since the last page.
 	quarantined map[string]struct{}
-	// tried says that an exit was banned as a trial, and that it is not known yet whether that has helped.
+	// tried says that an exit was banned as a trial, and that it is not known yet whether that has
+	// helped.
 	tried bool
 	// comparison holds back the purchases that would rest on the first pages of a new member.
 	comparison comparison
@@ -157,22 +189,29 @@ type group struct {
 	limitedIDs int
 }
 
+// forget drops all that is held against g.
+func (g *group) forget() {
+	*g = group{name: g.name, seen: g.seen, served: g.served, quarantined: map[string]struct{}{}}
+}
+
 func (g *group) hasWorked() bool { return !g.served.IsZero() }
 
-// wasRefusedThroughout reports whether the group of e has never worked, and each of its members has been rejected.
+// wasRefusedThroughout reports whether the group of e has never worked, and each of its members has
+// been rejected.
 func (g *group) wasRefusedThroughout(e Exit) bool {
 	return !g.hasWorked() && e.GroupSize > smallGroup && g.firstTries.inARow >= e.GroupSize
 }
 
-// waitedForTrial returns for how long no gateway should have bought a trial, if this one buys another now. One that came before the group's
-// last page does not count, because it may have helped.
+// waitedForTrial returns for how long no gateway should have bought a trial, if this gateway buys
+// another now. A trial before the group's last page does not count, because it may have helped.
 func (g *group) waitedForTrial(now time.Time) time.Duration {
 	return min(max(g.interval, firstInterval), now.Sub(g.served))
 }
 
+// quarantineLimit returns how many exits must be quarantined to block g, of which e is a member.
 func (g *group) quarantineLimit(e Exit) int {
 	switch {
-	case e.Rotating: // another try costs little, and many of a vendor's exits are blocked by chance
+	case e.Rotating: // Another try costs little, and many of a vendor's exits are blocked by chance.
 		return quarantinedToBlockWorkingGroup
 	case g.hasWorked():
 		return min(quarantinedToBlockWorkingGroup, e.GroupSize)

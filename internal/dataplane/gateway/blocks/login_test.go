@@ -24,7 +24,8 @@ func newLoginStory(t *testing.T) loginStory {
 	return s
 }
 
-// rejectURLs has n new URLs of the login rejected in a row, while requests without it would be served. It returns their requests.
+// rejectURLs has n new URLs of the login rejected in a row, while requests without it would be
+// served. It returns their requests.
 func (s loginStory) rejectURLs(n int, response site.Summary) (all []*fetch) {
 	for range n {
 		f := s.request("")
@@ -53,9 +54,9 @@ func (s loginStory) pace(response site.Summary, closed time.Duration) {
 func (s *story) loginOf(at *blocks.Site) string {
 	r := s.request("").Request
 	switch {
-	case !at.Logins.Limited("team", r.Login):
+	case !at.LimitsLogin("team", r.Login):
 		return "free"
-	case at.Logins.Admit(&r, storyStart).Paced: // no test is due at that time, so asking changes nothing
+	case at.AdmitLogin(&r, storyStart).Paced: // no test is due at that time, so asking changes nothing
 		return "paced"
 	}
 	return "stopped"
@@ -230,7 +231,7 @@ func TestLogin_WaitsForAnEndThatOnlyItsTestIsTold(t *testing.T) {
 	f := s.rejectURLs(4, status429)[0]
 	s.rejectAgain(f, retryAfter(status429, time.Minute))
 	next := s.request("").Request
-	if wait := s.site.Logins.Admit(&next, s.now).At.Sub(s.now); wait.Round(time.Second) != time.Minute {
+	if wait := s.site.AdmitLogin(&next, s.now).At.Sub(s.now); wait.Round(time.Second) != time.Minute {
 		t.Errorf("the next test goes in %v", wait)
 	}
 }

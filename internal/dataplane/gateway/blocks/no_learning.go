@@ -4,18 +4,22 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/findings"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/logins"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
-// This file has the rules for a site whose Site has turned learning off. No rejection reaches the state machines there, so no exit is
-// paused or banned, and no rate is learned.
+// This file is about a site whose Site has turned learning off. No rejection reaches the state
+// machines there, so no exit is paused or banned, and no rate is learned.
 
-// statedEnds has the ends that such a site has stated to one exit, by principal. No control shows whether a limit is on the address or on
-// credentials, so an end binds only the principal that was told it.
+// statedEnds has the ends that such a site has stated to one exit, by principal. No control shows
+// whether a limit is on the address or on credentials, so an end binds only the principal that was
+// told it.
 type statedEnds map[string]time.Time
 
-// StatedEnd returns until when a site without learning has told the principal not to use the exit with that ID. It can be zero, or past.
+// StatedEnd returns until when a site without learning has told the principal not to use the exit
+// with that ID. The time can be zero, or past.
 func (s *Site) StatedEnd(principal, id string) time.Time {
 	if s == nil || s.exits[id] == nil {
 		return time.Time{}
@@ -33,8 +37,8 @@ func (x *exit) keepEnd(principal string, end time.Time) {
 // takeAtFaceValue records r by its response alone.
 func (o *observation) takeAtFaceValue(r *RejectedTry) {
 	x := o.exit(r.Exit)
-	if len(r.Earlier) == 0 { // the more URLs are rejected, the more tries each gets
-		o.site.history.rejections.mark(1)
+	if len(r.Earlier) == 0 { // The more URLs are rejected, the more tries each gets.
+		o.site.history.rejections.AddRejections(1)
 	}
 	if r.RetryAfter > 0 {
 		x.keepEnd(r.Origin.Principal, o.now.Add(min(r.RetryAfter, model.LongestEnd)))
@@ -44,8 +48,9 @@ func (o *observation) takeAtFaceValue(r *RejectedTry) {
 // Principal returns the principal of the last request.
 func (s *Site) Principal() string { return s.principal }
 
-// Unlearn drops what s holds against its exits, groups, logins and scopes, except for stated ends. It returns the bans that this lifts.
-// The checks that are under way end with their next control request.
+// Unlearn drops what s holds against its exits, groups, logins and scopes, except for stated ends.
+// It returns the bans that this lifts. The checks that are under way end with their next control
+// request.
 func (s *Site) Unlearn(now time.Time) (lifted []Exit) {
 	for _, x := range s.exits {
 		if x.phase == banned && !x.Rotating {
@@ -54,22 +59,23 @@ func (s *Site) Unlearn(now time.Time) (lifted []Exit) {
 		if x.rejectionRun.end.After(now) {
 			x.keepEnd(x.rejectedFor, x.rejectionRun.end)
 		}
+
 		ends := x.ends
 		x.forget()
 		x.meter = exitMeter{}
 		x.ends = ends
 	}
-	for name, g := range s.groups {
+	for _, g := range s.groups {
 		delete(s.table.blocked, g)
-		*g = group{name: name, seen: g.seen, served: g.served, quarantined: map[string]struct{}{}}
+		g.forget()
 	}
+
 	clear(s.paused)
 	clear(s.facts)
-	clear(s.notes)
 	s.history.suspectedOutage = suspectedOutage{}
-	s.badURLs = badURLs{}
-	s.refused = refusedURLs{}
-	s.Logins = Logins{}
+	s.findings = findings.Log{}
+	s.urls.Unlearn()
+	s.logins = logins.Table{}
 	s.Scopes = scopes.Tracker{}
 	return lifted
 }

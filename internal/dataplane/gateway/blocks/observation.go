@@ -5,11 +5,9 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/logins"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
-
-// testTime is how long other requests wait for the one that tests an exit, beyond the site's usual delay.
-const testTime = time.Second
 
 // fewestToBeMost is how many exits must be paused to count as most of their group. One or two are
 // often paused by chance.
@@ -32,7 +30,8 @@ func (m moment) learn(f fact, sign site.Sign) {
 	m.site.table.shareFact(m.site, key, m.now)
 }
 
-// keyOf keeps a fact about URLs to the principal of the event, because other principals ask for other URLs.
+// keyOf keeps a fact about URLs to the principal of the event, because other principals ask for other
+// URLs.
 func (m moment) keyOf(f fact, sign site.Sign) factKey {
 	key := factKey{fact: f, sign: sign}
 	if f == meansBadURL {
@@ -41,17 +40,7 @@ func (m moment) keyOf(f fact, sign site.Sign) factKey {
 	return key
 }
 
-// note remembers something for the operator.
-func (m moment) note(c gatewayapi.Conclusion, sign site.Sign) {
-	n := m.site.notes[c]
-	if n.first.IsZero() || c == gatewayapi.Recovered {
-		n.first = m.now
-	}
-	m.site.notes[c] = note{sign: sign, first: n.first, last: m.now}
-	m.site.table.troubled[m.site] = struct{}{}
-}
-
-// observation applies one event to a Site: it feeds the state machines, stores their next states and collects the effects.
+// observation applies one event to a Site, and collects the effects.
 type observation struct {
 	moment
 	effects []Effect
@@ -59,6 +48,7 @@ type observation struct {
 
 func (o *observation) emit(e Effect) { o.effects = append(o.effects, e) }
 
+// take passes an event to its handler.
 func (o *observation) take(event Event) {
 	s := o.site
 	switch e := event.(type) {
@@ -74,7 +64,7 @@ func (o *observation) take(event Event) {
 			o.abandoned(e.Rejections)
 		}
 	case Silence:
-		q := newCheck(whySilent, e.Exit, e.Origin, s.controls.find(e.Origin, e.Exit, o.now))
+		q := newCheck(whySilent, e.Exit, e.Origin, s.controls.Find(e.Origin, e.Exit, o.now))
 		q.silentSince = e.Sent
 		o.emit(SendControls{q})
 	case ControlResult:
@@ -88,14 +78,14 @@ func (o *observation) take(event Event) {
 		o.note(gatewayapi.RejectsClient, e.Sign)
 	case Exclusion:
 		if x := s.exits[e.ID]; x != nil {
-			x.apply(exitEvent{kind: excluded, until: e.Until})
+			x.excludeUntil(e.Until)
 		}
 	case SharedPause:
-		o.share(e)
+		o.takeSharedPause(e)
 	case SharedEvent:
-		takeSharedEvent(o, e)
+		o.takeSharedEvent(e)
 	case SharedFacts:
-		takeSharedFacts(o, e)
+		o.takeSharedFacts(e)
 	case Unban:
 		o.unban(e)
 	case Rotation:
@@ -109,36 +99,43 @@ func (o *observation) take(event Event) {
 	}
 }
 
+// exit returns the record of e, and adds it if it is new.
 func (o *observation) exit(e Exit) *exit {
 	x := o.site.exits[e.ID]
 	if x == nil {
 		x = &exit{}
 		o.site.exits[e.ID] = x
 	}
+
 	x.Exit = e
 	x.seen = o.now
 	return x
 }
 
+// group returns the record of the named group, and adds it if it is new.
 func (o *observation) group(name string) *group {
 	g := o.site.groups[name]
 	if g == nil {
 		g = &group{name: name, quarantined: map[string]struct{}{}}
 		o.site.groups[name] = g
 	}
+
 	g.seen = o.now
 	return g
 }
 
+// moveGroup passes an event to the circuit breaker of the group of e.
 func (o *observation) moveGroup(e Exit, event groupEvent) {
 	g := o.group(e.Group)
 	before := g.phase
 	g.breaker = g.next(event, g.quarantineLimit(e), o.now)
-	if g.phase != before {
-		o.traceGroup(g)
+	if g.phase == before {
+		return
 	}
+
+	o.traceGroup(g)
 	switch g.phase {
-	case before, open:
+	case open:
 	case blocked:
 		o.site.table.blocked[g] = o.site
 	case closed:
@@ -147,43 +144,57 @@ func (o *observation) moveGroup(e Exit, event groupEvent) {
 	}
 }
 
+// sending notes that a test or a trial is under way, so that other requests wait for its result.
 func (o *observation) sending(e Sending) {
 	x, g, h := o.exit(e.Exit), o.group(e.Exit.Group), &o.site.history
 	if g.phase == blocked && x.check == nil {
-		x.role = g.roleFor(e.Exit, x, o.now)
-		x.apply(exitEvent{kind: trialSent})
-		if x.role == timedTrial {
-			o.moveGroup(e.Exit, trialBegun)
-		}
-		if x.role == timedTrial && e.MayBuy {
-			x.role = buyingTrial
-		}
+		o.beginTrial(x, g, e.MayBuy)
 		return
 	}
-	if x.phase == paused && x.until.After(o.now) { // the request tests a stated end
-		x.apply(exitEvent{kind: testDue, now: o.now})
+
+	if x.phase == paused && x.until.After(o.now) { // The request tests a stated end.
+		x.endPauseEarly(o.now)
 		h.nextEndTest = o.now.Add(model.LongestPause)
 	}
-	// After a first pause on suspicion, the exit most likely works, and other requests need not wait for its test.
-	// That does not hold if most of its group is paused too. All waiting requests would then be rejected at each exit in turn.
-	// The count includes the paused exits of other groups. If it is too high, requests only wait for one test.
+
+	// After a first pause on suspicion, the exit most likely works, and other requests need not wait
+	// for its test. That does not hold if most of its group is paused too, because all waiting requests
+	// would then be rejected at each exit in turn. The count includes the paused exits of other groups.
+	// If it is too high, requests only wait for one test.
 	mostArePaused := len(o.site.paused) >= fewestToBeMost && 2*len(o.site.paused) > x.GroupSize
-	mayFail := x.rejectionRun.pauses > 1 || x.rejectionRun.confirmed || x.rejectionRun.sign.HasRetryAfter || mostArePaused
+	run := &x.rejectionRun
+	mayFail := run.pauses > 1 || run.confirmed || run.sign.HasRetryAfter || mostArePaused
 	if x.phase == paused && mayFail {
-		x.tested = o.now.Add(testTime + h.slowest)
+		x.tested = o.now.Add(model.TestTime + h.slowest)
 	}
-	// An exit that has never worked shows little about those that have.
+
+	// An exit that has never worked shows little about the members that have.
 	standsForGroup := x.served || x.Rotating || !g.hasWorked()
 	if g.phase == open && standsForGroup {
 		o.moveGroup(e.Exit, testSent)
 	}
 }
 
-// endTrial follows a try through a blocked group, unless a control request continues it.
+// beginTrial precedes a try through x, whose group g is blocked. mayBuy is as in Sending.
+func (o *observation) beginTrial(x *exit, g *group, mayBuy bool) {
+	x.role = g.roleFor(x.Exit, x, o.now)
+	x.admitTrial()
+	if x.role != timedTrial {
+		return
+	}
+
+	o.moveGroup(x.Exit, trialBegun)
+	if mayBuy {
+		x.role = buyingTrial
+	}
+}
+
+// endTrial follows a try through a blocked group, unless a control request continues the trial.
 func (o *observation) endTrial(x *exit) {
 	if x.phase == confirming {
 		return
 	}
+
 	if x.role >= timedTrial {
 		o.moveGroup(x.Exit, trialEnded)
 	}
@@ -196,8 +207,10 @@ func (o *observation) unban(e Unban) {
 	if len(e.Exits) == 0 {
 		return
 	}
+
 	clear(s.facts)
-	s.Logins = Logins{}
+	s.logins = logins.Table{}
+
 	for id, x := range s.exits {
 		if e.Exits[id] && x.phase != confirming {
 			x.forget()
@@ -208,7 +221,7 @@ func (o *observation) unban(e Unban) {
 	for name, g := range s.groups {
 		if e.Groups[name] {
 			o.moveGroup(Exit{Group: name}, memberServed)
-			*g = group{name: name, seen: g.seen, served: g.served, quarantined: map[string]struct{}{}}
+			g.forget()
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/controls"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/urls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
 
@@ -38,7 +40,9 @@ func TestTheCheapestActionIsChosenThatIsSafe(t *testing.T) {
 	longEnd := func(s scene) { s.rejection.RetryAfter = time.Minute }
 	newID := func(s scene) { *s.exit = exit{Exit: Exit{Rotating: true}} }
 	inVain := func(s scene) {
-		s.site.badURLs.inVain = map[principalSign]int{s.rejection.principalSign(): 3}
+		for _, path := range []string{"/a", "/b", "/c"} {
+			s.site.urls.GaveUp(urls.Request{Path: path}, s.rejection.Sign, true)
+		}
 	}
 	metPausedExit := func(s scene) {
 		earlier := Settled(Rejection{Sign: s.rejection.Sign}, Diagnosis{Ruling: rules.Ruling{Verdict: Paused}})
@@ -169,7 +173,7 @@ func TestSilenceDoesNotCountFromBeforeTheLastResponse(t *testing.T) {
 	s := newScene(site.Timeout)
 	e := Exit{ID: "a", Replaceable: true}
 	s.exit.meter.warnedAt = at(40)
-	q := newCheck(whySilent, e, Origin{}, frontPage)
+	q := newCheck(whySilent, e, Origin{}, controls.FrontPage())
 	q.silentSince = epoch
 	s.site.groups[""] = &group{served: at(70)}
 	s.site.Observe(ControlResult{Check: q, Exit: e, Summary: site.Summary{Sign: site.Timeout}, Sent: at(10)}, at(80))

@@ -7,17 +7,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
-// statedWaits tells a quota from a penalty, although a site can announce both with the same fields. The reset of a quota is nearer the
-// later it is used up, while a penalty always has the same length. Only a quota's period says what rate the site allows.
+// statedWaits tells a quota from a penalty, although a site can announce both with the same fields.
+// The reset of a quota is nearer the later it is used up, while a penalty always has the same
+// length. Only a quota's period says what rate the site allows.
 type statedWaits struct {
-	// first is the wait that the first rejection of the last closure has stated. That closure lasts until ends.
+	// first is the wait that the first rejection of the last closure has stated.
 	first time.Duration
-	ends  time.Time
-	// isPenalty says that the closure before it has begun with the same wait.
+	// ends is when that closure ends.
+	ends time.Time
+	// isPenalty says that the closure before that has begun with the same wait.
 	isPenalty bool
 }
 
-// add leaves out short waits, which are often equal because they are rounded to seconds.
+// add takes the wait that a rejection has stated. It leaves out short waits, which are often equal
+// because they are rounded to seconds.
 func (w *statedWaits) add(wait time.Duration, now time.Time) {
 	if wait < model.LongEnd || now.Before(w.ends) {
 		return
@@ -25,5 +28,5 @@ func (w *statedWaits) add(wait time.Duration, now time.Time) {
 	*w = statedWaits{first: wait, ends: now.Add(wait), isPenalty: (wait - w.first).Abs() < time.Second}
 }
 
-// showQuota is gatewayapi.Limit.Quota for a limit with that sign.
+// showQuota returns gatewayapi.Limit.Quota for a limit with that sign.
 func (w *statedWaits) showQuota(sign site.Sign) bool { return sign.Quota && !w.isPenalty }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
 func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
@@ -21,7 +22,7 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 			s.site.history.outage = period{at(began), at(ended)}
 		}
 	}
-	knownLimit := func(recent slidingWindow, paced func(scene, *episode)) func(scene, *episode) {
+	knownLimit := func(recent model.Window, paced func(scene, *episode)) func(scene, *episode) {
 		return func(s scene, i *episode) {
 			s.learn(meansLimit, i.sign)
 			s.site.rates.recent = recent
@@ -48,7 +49,7 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		{"a page that was sent with the first does not end the run", forbidden, 3, func(_ scene, i *episode) { i.addPage(epoch) }, "exit"},
 		{"errors come in clusters", badGateway, 4, unchanged, "none"},
 		{"but not in such long ones", badGateway, 5, unchanged, "exit"},
-		{"frequent ones at one exit", unavailable, 1, func(s scene, _ *episode) { s.exit.meter.recent.mark(5) }, "exit"},
+		{"frequent ones at one exit", unavailable, 1, func(s scene, _ *episode) { s.exit.meter.recent.AddRejections(5) }, "exit"},
 		{"frequent ones at all exits", unavailable, 1, func(s scene, i *episode) { s.site.rates = rates{recent: 0x7f, sign: i.sign} }, "site"},
 		{"the exit is still rejected", tooMany, 3, func(_ scene, i *episode) { i.reopened = time.Time{} }, "none"},
 		{"it was tested too late", tooMany, 3, func(_ scene, i *episode) { i.reopened = at(60) }, "none"},
@@ -63,9 +64,9 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		}, "site"},
 		{"an outage is measured only once", tooMany, 3, func(s scene, i *episode) {
 			outages(1)(s, i)
-			s.site.rates.run = pageRun{since: at(2), afterLimit: true}
+			s.site.rates.run = model.PageRun{Since: at(2), AfterLimit: true}
 		}, "none"},
-		{"no firewall is that strict", site.NoConnection, 3, func(_ scene, i *episode) { i.accepted.count = 2 }, "none"},
+		{"no firewall is that strict", site.NoConnection, 3, func(_ scene, i *episode) { i.accepted.Count = 2 }, "none"},
 		{"a firewall that limits connections", site.NoConnection, 3, unchanged, "exit"},
 		{"three that a Site's rule calls a limit", site.Sign{Outcome: site.Limited, Name: "slow-down", Temporary: true}, 3, unchanged, "exit"},
 		{"one 503 with its cache's Retry-After", site.Sign{Outcome: site.Failed, Name: "503", HasRetryAfter: true}, 1, unchanged, "none"},
@@ -82,7 +83,7 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 			outages(1)(s, i)
 			delete(s.site.exits, "b")
 		}, "exit"},
-		{"one exit is limited after all were", tooMany, 3, func(s scene, _ *episode) { s.site.rates.run = pageRun{since: at(-10), afterLimit: true} }, "exit"},
+		{"one exit is limited after all were", tooMany, 3, func(s scene, _ *episode) { s.site.rates.run = model.PageRun{Since: at(-10), AfterLimit: true} }, "exit"},
 
 		{"each exit of a large pool is told to wait once", tooMany, 1, together, "site"},
 		{"each gets one 503", unavailable, 1, together, "none"},
@@ -101,7 +102,7 @@ func TestARateIsLearnedOnlyFromEvidence(t *testing.T) {
 		{"a further URL works after the limit was learned", tooMany, 4, func(_ scene, i *episode) { i.used = true }, "none"},
 	} {
 		s := newScene(c.sign)
-		i := &episode{exit: s.exit, sign: c.sign, began: epoch, last: at(1), reopened: at(2), proven: c.proven, inARow: c.proven, accepted: pageRun{count: 30, since: at(-10)}}
+		i := &episode{exit: s.exit, sign: c.sign, began: epoch, last: at(1), reopened: at(2), proven: c.proven, inARow: c.proven, accepted: model.PageRun{Count: 30, Since: at(-10)}}
 		c.change(s, i)
 		got, isComplete := "none", i.showsSomething()
 		switch limit, found := (limitFinder{s.moment}).limitIn(i); {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/controls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
@@ -27,12 +28,9 @@ func (o *observation) rejected(r *RejectedTry) {
 	}
 
 	before := x.exitState
-	e := exitEvent{kind: requestRejected, action: action, sign: r.Sign, retryAfter: r.RetryAfter, sent: r.Sent, now: o.now}
-	wasSentBeforeBlock := g.phase == blocked && x.role == noRole && !x.served && x.phase != confirming
-	if wasSentBeforeBlock && r.Sign.Outcome == site.Refused {
-		e.kind = confirmed
-	}
-	effect := o.move(x, e)
+	effect := o.move(x, exitEvent{
+		kind: requestRejected, action: action, sign: r.Sign, retryAfter: r.RetryAfter, sent: r.Sent, now: o.now,
+	})
 	o.count(r, x, g, before)
 
 	switch {
@@ -53,7 +51,7 @@ func (o *observation) screenedOut(r *RejectedTry, screened rules.Decision[rules.
 	if screened.Then.AtFaceValue {
 		o.takeAtFaceValue(r)
 	}
-	if screened.Then.BlamesRequest { // the site has rejected a request, so its records are still in use
+	if screened.Then.BlamesRequest { // The site has rejected a request, so its records are still in use.
 		o.exit(r.Exit)
 		o.group(r.Exit.Group)
 		o.site.table.shareRejection(o.site, o.now)
@@ -61,6 +59,7 @@ func (o *observation) screenedOut(r *RejectedTry, screened rules.Decision[rules.
 	if finding := screened.Then.Finding; finding != "" {
 		o.note(finding, r.Sign)
 	}
+
 	o.decide(r, screened.Then.Ruling, screened.Rule)
 }
 
@@ -68,6 +67,7 @@ func (o *observation) screenedOut(r *RejectedTry, screened rules.Decision[rules.
 func (o *observation) record(r *RejectedTry, x *exit) {
 	s := o.site
 	s.table.shareRejection(s, o.now)
+
 	if r.Sign.Outcome == site.Limited {
 		s.history.toldToWait = o.now
 	}
@@ -78,21 +78,24 @@ func (o *observation) record(r *RejectedTry, x *exit) {
 		o.learn(endsByItself, r.Sign)
 	}
 	if x.phase != paused && !r.isSuspect() && !r.OldCookies {
-		s.history.rejections.mark(1)
+		s.history.rejections.AddRejections(1)
 	}
-	s.refused.add(r)
-	if r.Login != 0 && !o.knows(meansLimit, r.Sign) {
-		s.Logins.toldEnd(r, o.moment)
+
+	if model.IsBareRefusal(r.Sign) && len(r.Earlier) == 0 {
+		s.urls.Refused(r.Path)
+	}
+	if r.Login != 0 && !o.knows(meansLimit, r.Sign) && s.logins.ToldEnd(o.loginRejection(r), o.now) {
+		o.traceLogin(r.login())
 	}
 }
 
-// presume gives r the verdict of rules.Provisional. beganPause is as in its view.
+// presume gives r the verdict of rules.Provisional. beganPause is as in rules.Unchecked.
 func (o *observation) presume(r *RejectedTry, x *exit, action rules.Action, beganPause bool) {
 	view := rules.Unchecked{Action: action, Exit: o.exitView(x, r.Sign), Site: o.siteView(x), BeganPause: beganPause}
 	presumed := ask(o.moment, rules.Provisional, view, r.Subject())
 
 	if presumed.Then.MovedOn {
-		x.apply(exitEvent{kind: retriedElsewhere, until: o.now.Add(untilRetried + o.site.history.slowest)})
+		x.rejectionRun.rest.extend(o.now.Add(untilRetried + o.site.history.slowest))
 	}
 	if finding := presumed.Then.Finding; finding != "" {
 		o.note(finding, r.Sign)
@@ -100,17 +103,14 @@ func (o *observation) presume(r *RejectedTry, x *exit, action rules.Action, bega
 	o.rule(r, presumed.Then.Ruling, presumed.Rule)
 }
 
-// count adds r to the evidence against its exit, whose state was before.
+// count adds r to the evidence against its exit x and its group g. before is the exit's state before r.
 func (o *observation) count(r *RejectedTry, x *exit, g *group, before exitState) {
 	s := o.site
 	if x.phase == banned {
 		return
 	}
-	begun := &episode{exit: x, began: r.Sent, unserved: !x.served, servedBefore: s.rates.served, rate: r.Rates.Site}
-	if before.rejectionRun.elsewhere { // otherwise an old block would count against the present rate
-		begun.began = before.rejectionRun.since
-	}
-	x.apply(exitEvent{kind: rejectionCounted, episode: begun})
+
+	o.addToEpisode(r, x, before)
 	if before.phase == untried {
 		g.firstTries.inARow++
 	}
@@ -118,51 +118,70 @@ func (o *observation) count(r *RejectedTry, x *exit, g *group, before exitState)
 		s.history.suspectedOutage.since = cmp.Or(s.history.suspectedOutage.since, o.now)
 	}
 	if x.served || x.Rotating {
-		o.counters(r.Sign).rejections++
+		o.counters(r.Sign).Rejections++
 	}
+
 	x.events.rejection = o.now
 	x.rejectedFor = r.Origin.Principal
+	if r.Sign.Outcome != site.Unreachable {
+		x.meter.warnedAt = o.now
+		x.meter.warnedOfLimit = o.knows(meansLimit, r.Sign)
+	}
+
+	if s.urls.IsDoubted(r.url()) {
+		return
+	}
+	if r.Sign.Outcome == site.Refused {
+		g.refusals++
+	}
+	if r.Sign.Outcome == site.Refused || r.LacksControl() {
+		x.episode.lacksControl = x.episode.lacksControl || r.LacksControl()
+		x.episode.urls.Add(r.url())
+		s.history.suspectedOutage.urls.Add(r.url())
+	}
+}
+
+// addToEpisode adds r to the episode of x, and begins one if there is none.
+func (o *observation) addToEpisode(r *RejectedTry, x *exit, before exitState) {
+	if x.episode == nil {
+		x.episode = &episode{
+			exit: x, began: r.Sent, unserved: !x.served, servedBefore: o.site.rates.served, rate: r.Rates.Site,
+		}
+		if before.rejectionRun.elsewhere { // Otherwise an old block would count against the present rate.
+			x.episode.began = before.rejectionRun.since
+		}
+	}
 	r.episode = x.episode
 	x.episode.add(r.Sign, r.RetryAfter, o.now)
+
 	cannotAwaitSuccess := r.Last && r.Sign.Outcome == site.Limited
 	isFromMember := r.Corroborated && !r.FromGuest
 	if cannotAwaitSuccess || isFromMember {
 		x.episode.prove(r.Sign)
 	}
-	if r.Sign.Outcome != site.Unreachable {
-		x.meter.warnedAt = o.now
-		x.meter.warnedOfLimit = o.knows(meansLimit, r.Sign)
-	}
-	if r.Sign.Outcome == site.Refused && !s.doubted.has(r) {
-		g.refusals++
-	}
-	if (r.Sign.Outcome == site.Refused || r.LacksControl()) && !s.doubted.has(r) {
-		x.episode.lacksControl = x.episode.lacksControl || r.LacksControl()
-		x.episode.urls.add(&r.Request)
-		s.history.suspectedOutage.urls.add(&r.Request)
-	}
+}
+
+// controlFor returns the URL that can show whether the exit is the cause of r.
+func (m moment) controlFor(r *RejectedTry) Control {
+	rejection := controls.Rejection{Sign: r.Sign, Origin: r.Origin, Exit: r.Exit, InSection: m.site.Scope.Section != ""}
+	return m.site.controls.FindForRejection(rejection, m.now)
 }
 
 // beginCheck begins to find out whether x is the cause of r.
 func (o *observation) beginCheck(x *exit, r *RejectedTry) {
-	control := o.controlFor(r)
-	q := newCheck(whyRejected, r.Exit, r.Origin, control)
-	q.waiting = []*RejectedTry{r}
-	isCrawlOfSuch := x.hasWorked(o.site.guardsStatic) || o.site.controls.hasOnlyUnfitPages()
-	q.lacksControl = r.LacksControl() && control.Source == model.FrontPage && isCrawlOfSuch
-	q.step.Full = r.Sign.Final
-	// A limit that has covered the front page is over once that works. A URL that always gets 429 would otherwise keep the exit paused.
-	q.trusted = control.Source == model.FrontPage && r.Sign.Outcome == site.Limited && x.episode.frontPage.Outcome == site.Limited
+	q := o.checkFor(x, r)
 	isUnexplained := r.Sign.Outcome == site.Refused && x.served && !r.OldCookies
-	if isUnexplained && control.Source == model.FrontPage && o.site.controls.hasOnlyUnfitPages() {
+	if isUnexplained && q.Control.Source == model.FrontPage && o.site.controls.HasOnlyUnfitPages() {
 		o.note(gatewayapi.NoControl, r.Sign)
 	}
-	// A rejection comes sooner than a page. If the control takes much longer, it probably works, and other requests need not wait for it.
-	sent := exitEvent{kind: controlSent, check: q}
+
+	// A rejection comes sooner than a page. If the control takes much longer than r has, it probably
+	// works, and other requests need not wait for it.
+	var reopens time.Time
 	if o.knows(meansBadURL, r.Sign) && !r.Sign.Final {
-		sent.until = o.now.Add(2*o.now.Sub(r.Sent) + time.Millisecond)
+		reopens = o.now.Add(2*o.now.Sub(r.Sent) + time.Millisecond)
 	}
-	x.apply(sent)
+	x.awaitControl(q, reopens)
 
 	skipped := ask(o.moment, rules.SkipControl, o.newCheckView(x, q, r), r.Subject())
 	if !skipped.Matched() {
@@ -175,20 +194,43 @@ func (o *observation) beginCheck(x *exit, r *RejectedTry) {
 	o.conclude(x, q, skipped.Then, nil)
 }
 
-// servedElsewhere suspects an exit again, unless the question has been settled since.
+// checkFor returns a new check of x, for which r waits.
+func (m moment) checkFor(x *exit, r *RejectedTry) *Check {
+	q := newCheck(whyRejected, r.Exit, r.Origin, m.controlFor(r))
+	q.waiting = []*RejectedTry{r}
+	q.step.Full = r.Sign.Final
+
+	usesFrontPage := q.Control.Source == model.FrontPage
+	servesSuchRequests := x.hasWorked(m.site.guardsStatic) || m.site.controls.HasOnlyUnfitPages()
+	q.lacksControl = usesFrontPage && r.LacksControl() && servesSuchRequests
+
+	// A limit that has covered the front page is over once that page works. A URL that always gets 429
+	// would otherwise keep the exit paused.
+	q.trusted = usesFrontPage && r.Sign.Outcome == site.Limited && x.episode.frontPage.Outcome == site.Limited
+	return q
+}
+
+// servedElsewhere asks rules.Recheck about the exit that has rejected the request.
 func (o *observation) servedElsewhere(e ServedElsewhere) {
 	r := e.RejectedTry
 	x := o.exit(r.Exit)
-	if x.phase != suspected || x.episode == nil {
+	if x.phase != suspected || x.episode == nil { // The exit's next response has settled the question.
 		return
 	}
-	q := newCheck(whyServedElsewhere, r.Exit, r.Origin, e.Control)
-	controlAddsNothing := e.Control.Source == model.None || !x.hasWorked(o.site.guardsStatic)
-	switch {
-	case x.episode.rejections >= model.RejectionsToBan && controlAddsNothing:
-		o.confirm(x, q, exitEvent{sign: x.rejectionRun.sign, sent: o.now}, checkEnd{})
-	case e.Control.Source != model.None:
-		o.move(x, exitEvent{kind: urlWorksElsewhere, check: q})
-		o.emit(SendControls{q})
+
+	view := rules.Retried{
+		Exit: o.exitView(x, r.Sign), Rejections: x.episode.rejections, URLMayBeControl: e.Control.Source != model.None,
 	}
+	recheck := ask(o.moment, rules.Recheck, view, r.Subject())
+	if !recheck.Matched() {
+		return
+	}
+
+	q := newCheck(whyServedElsewhere, r.Exit, r.Origin, e.Control)
+	if recheck.Then == rules.BlameExit {
+		o.confirm(x, q, exitEvent{sign: x.rejectionRun.sign, sent: o.now}, checkEnd{})
+		return
+	}
+	o.move(x, exitEvent{kind: urlWorksElsewhere, check: q})
+	o.emit(SendControls{q})
 }

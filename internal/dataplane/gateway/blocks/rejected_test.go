@@ -46,7 +46,7 @@ func TestAStatedEndStopsNoGuests(t *testing.T) {
 	s := newStory(t)
 	s.warmUp(exitA)
 	s.meet(retryAfter(status429, time.Minute), exitA)
-	wantEqual(s, "stopped", s.site.Logins.Limited("team", 0), false)
+	wantEqual(s, "stopped", s.site.LimitsLogin("team", 0), false)
 }
 
 func TestARejectionShowsALimitWithoutARetryOnlyIfNoneCanFollowOrOtherHostsAgree(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
 
-// RejectedTry is the record that Site.Judge keeps of one Rejection. Only this package changes it. Callers read its Diagnosis,
-// and pass it back in Request.Earlier, ServedElsewhere and GaveUp.
+// RejectedTry is the record that Site.Judge keeps of one Rejection. Only this package changes it.
+// Callers read its Diagnosis, and pass it back in Request.Earlier, ServedElsewhere and GaveUp.
 type RejectedTry struct {
 	Rejection
 	// Diagnosis is set either at once or when a control request has ended. The effect Wake follows.
@@ -18,24 +18,31 @@ type RejectedTry struct {
 	// episode is nil if the rejection has not counted against the exit.
 	episode *episode
 	// explainedLater says that a later exit of the request was confirmed as the cause of the same
-	// sign, which is then a likelier cause of this rejection than the URL.
+	// sign. This try's exit is then a likelier cause than the URL too.
 	explainedLater bool
 	// frequency is how often the site was rejecting working URLs at the time of the verdict.
 	frequency rules.Frequency
 }
 
-// Settled returns the case of a rejection whose cause the caller knows already. It is no evidence for any Site.
-func Settled(r Rejection, j Diagnosis) *RejectedTry { return &RejectedTry{Rejection: r, Diagnosis: j} }
+// Settled returns the record of a rejection whose cause the caller knows already. The rejection is no
+// evidence for any Site.
+func Settled(r Rejection, d Diagnosis) *RejectedTry { return &RejectedTry{Rejection: r, Diagnosis: d} }
 
-// IsExplained reports whether the exit has been shown to be the cause of r, or r has not got as far as the site.
+// IsExplained reports whether the exit has been shown to be the cause of r, or r has not got as far
+// as the site.
 func (r *RejectedTry) IsExplained() bool {
 	wasBannedMeanwhile := r.Verdict == ExitRefused && r.episode == nil
 	isProven := !r.BlamesRequest && r.episode.isProven()
 	return isProven || wasBannedMeanwhile || r.Sign == site.NoConnection
 }
 
-// doubts counts the earlier rejections of the request that have got no control request, and that the exit has not turned out to have
-// caused. longEnds counts those among them that have paused their exit for long.
+// wasBlamed reports whether an exit that works has rejected the request before.
+func (r *Request) wasBlamed() bool {
+	return slices.ContainsFunc(r.Earlier, func(earlier *RejectedTry) bool { return earlier.BlamesRequest })
+}
+
+// doubts counts the earlier rejections of the request that are doubtful. longEnds counts the doubtful
+// rejections that have paused their exit for long.
 func (r *RejectedTry) doubts() (all, longEnds int) {
 	for _, earlier := range r.Earlier {
 		if earlier.doubtful() {
@@ -56,6 +63,7 @@ func (r *RejectedTry) doubtful() bool {
 	if r.episode == nil {
 		return true
 	}
+
 	exitNeverWorked := r.episode.unserved && !r.Sign.HasRetryAfter
 	return r.episode.proven == 0 && !exitNeverWorked
 }
@@ -63,13 +71,17 @@ func (r *RejectedTry) doubtful() bool {
 // mayBeURL reports whether the exit has been cleared of r, or has not been shown to be its cause.
 func (r *RejectedTry) mayBeURL() bool { return r.BlamesRequest || r.doubtful() }
 
-// isSuspect reports whether the URL of r is a likelier cause than the exit, because the request was rejected in the same way before.
+// isSuspect reports whether the URL of r is a likelier cause than the exit, because the request was
+// rejected in the same way before.
 func (r *RejectedTry) isSuspect() bool {
-	return slices.ContainsFunc(r.Earlier, func(earlier *RejectedTry) bool { return earlier.Sign == r.Sign && earlier.mayBeURL() })
+	return slices.ContainsFunc(r.Earlier, func(earlier *RejectedTry) bool {
+		return earlier.Sign == r.Sign && earlier.mayBeURL()
+	})
 }
 
-// repeatedDoubts counts the doubtful tries that were repeated through the same working exit, with no page in between. They add no evidence
-// against the URL: a limit may have rejected them all, and have let the control after them pass.
+// repeatedDoubts counts the doubtful tries that were repeated through the same working exit, with no
+// page in between. They add no evidence against the URL: a limit may have rejected them all, and have
+// let the control after them pass.
 func (r *RejectedTry) repeatedDoubts() (n int) {
 	next := r
 	for _, earlier := range slices.Backward(r.Earlier) {
@@ -85,10 +97,12 @@ func (r *RejectedTry) repeatedDoubts() (n int) {
 // has explained it.
 func (r *RejectedTry) isProvisional() bool { return r.Verdict.IsProvisional() && !r.explainedLater }
 
-// countTries counts r and the earlier tries of its request that prove little.
+// countTries counts r and the earlier tries of its request that prove little. strikes is as in
+// Diagnosis.
 func (r *RejectedTry) countTries() (tries rules.Tries, strikes int) {
 	tries.Repeats = r.repeatedDoubts()
 	tries.ByFrequency[r.frequency]++
+
 	for _, earlier := range r.Earlier {
 		isStrike := earlier.doubtful() && !earlier.Sign.HasRetryAfter
 		if isStrike {

@@ -9,19 +9,31 @@ import (
 
 // rejectionRun is about the rejections of an exit since its last normal response.
 type rejectionRun struct {
-	// since is when the first rejection with this kind of sign arrived, and last when the last one did, with sign.
-	since, last time.Time
-	sign        site.Sign
-	// pauses includes the earlierPauses, which followed another kind of sign.
-	pauses, earlierPauses int
-	// end is the last one that the site has stated, and endsPassed counts the ends after which the exit was still rejected.
-	end        time.Time
+	// since is when the first try was sent that got this kind of sign.
+	since time.Time
+	// last is when the last rejection arrived.
+	last time.Time
+	// sign is the sign of the last rejection.
+	sign site.Sign
+
+	// pauses counts the pauses, including the earlierPauses.
+	pauses int
+	// earlierPauses counts the pauses that followed another kind of sign.
+	earlierPauses int
+	// end is the last end that the site has stated.
+	end time.Time
+	// endsPassed counts the stated ends after which the exit was still rejected.
 	endsPassed int
-	// singledOut counts the tests, since the site last reopened, that were rejected although another exit had just been served.
+	// singledOut counts the tests, since the site last reopened, that were rejected although another
+	// exit had just been served.
 	singledOut int
-	// confirmed says that the exit was shown to be the cause, and lasting that waiting has not helped.
-	confirmed, lasting bool
-	// unexplained says that a check has not shown the exit to be the cause, for example because it got / but no page could be a control.
+
+	// confirmed says that the exit was shown to be the cause.
+	confirmed bool
+	// lasting says that waiting has not helped.
+	lasting bool
+	// unexplained says that a check has not shown the exit to be the cause, for example because the
+	// front page worked but no other page could be a control.
 	unexplained bool
 	// elsewhere says that another gateway has sent the last tests.
 	elsewhere bool
@@ -30,64 +42,91 @@ type rejectionRun struct {
 	rest  rest
 }
 
-// namesEnd reports whether the site has stated an end that is still believed.
-func (k *rejectionRun) namesEnd() bool { return k.sign.HasRetryAfter && k.endsPassed < falseEnds }
+// statesEnd reports whether the site has stated an end that is still believed.
+func (run *rejectionRun) statesEnd() bool {
+	return run.sign.HasRetryAfter && run.endsPassed < falseEnds
+}
 
 // isLastingRefusal reports whether the exit is not worth waiting for.
-func (k *rejectionRun) isLastingRefusal() bool {
-	return k.lasting && k.sign.Outcome == site.Refused && !k.namesEnd()
+func (run *rejectionRun) isLastingRefusal() bool {
+	return run.lasting && run.sign.Outcome == site.Refused && !run.statesEnd()
 }
 
-// continuesWith reports whether a rejection belongs to k. A limit can end in a ban, which must last by itself.
-func (k *rejectionRun) continuesWith(sign site.Sign) bool {
-	return !k.since.IsZero() && k.sign.Outcome == sign.Outcome
+// continuesWith reports whether a rejection with that sign belongs to the run. A limit can end in a
+// ban, and the ban must then last long enough by itself.
+func (run *rejectionRun) continuesWith(sign site.Sign) bool {
+	return !run.since.IsZero() && run.sign.Outcome == sign.Outcome
 }
 
-func (k *rejectionRun) add(e exitEvent, f exitFacts) {
-	if !k.continuesWith(e.sign) {
-		*k = rejectionRun{since: e.sent, last: e.sent, pauses: k.pauses, earlierPauses: k.pauses}
+// add takes a rejection.
+func (run *rejectionRun) add(e exitEvent, f exitFacts) {
+	if !run.continuesWith(e.sign) {
+		*run = rejectionRun{since: e.sent, last: e.sent, pauses: run.pauses, earlierPauses: run.pauses}
 	}
-	if !k.end.IsZero() && !e.sent.Before(k.end) {
-		k.endsPassed++
-		k.end = time.Time{}
+	if !run.end.IsZero() && !e.sent.Before(run.end) {
+		run.endsPassed++
+		run.end = time.Time{}
 	}
+
 	// A test that cannot connect does not extend a block, so it need not follow a quiet time.
-	rested := e.sent.Sub(k.last) >= model.QuietPause || model.CannotConnect(e.sign)
-	// Under a limit, the last request may have used up what its control needed, although only its URL was rejected. Many tests rule that out,
-	// unless the site has URLs that always get this sign, because every client may be holding one, or unless a check has found nothing.
-	mayBeURL := k.pauses <= len(pauses) || f.meansBadURL || k.unexplained
-	crowded := e.kind == confirmed && !rested && f.endsByItself && mayBeURL
-	stillLasting := k.lasting && !crowded
-	// A timeout and its control take long by themselves, and a flaky proxy causes both by chance. Only a test after a pause shows that waiting
-	// has not helped.
-	hasWaited := k.pauses > 0 && rested
-	hasLasted := f.lastingAfter > 0 && e.now.Sub(k.since) >= f.lastingAfter && hasWaited
-	k.lasting = stillLasting || hasLasted
-	if f.reopened.After(k.last) {
-		k.singledOut = 0
+	wasQuiet := e.sent.Sub(run.last) >= model.QuietPause || model.CannotConnect(e.sign)
+	run.lasting = run.isLastingAfter(e, f, wasQuiet)
+	if f.reopened.After(run.last) {
+		run.singledOut = 0
 	}
-	if f.othersServed && rested {
-		k.singledOut++
+	if f.othersServed && wasQuiet {
+		run.singledOut++
 	}
-	k.elsewhere = false
-	k.last = e.now
-	k.sign = e.sign
+
+	run.elsewhere = false
+	run.last = e.now
+	run.sign = e.sign
+}
+
+// isLastingAfter reports whether the rejection e shows that waiting has not helped. wasQuiet says that
+// the exit was left alone before e.
+func (run *rejectionRun) isLastingAfter(e exitEvent, f exitFacts, wasQuiet bool) bool {
+	// Under a limit, the last request may have used up what its control needed, although only its URL
+	// was rejected. Many tests rule that out, with two exceptions: a check has found nothing, or some
+	// URLs always get this sign and every client may be holding such a URL.
+	mayBeURL := run.pauses <= len(pauses) || f.meansBadURL || run.unexplained
+	controlWasCrowdedOut := e.kind == confirmed && !wasQuiet && f.endsByItself && mayBeURL
+	if run.lasting && !controlWasCrowdedOut {
+		return true
+	}
+
+	// A timeout and its control take long by themselves, and a flaky proxy causes both by chance. Only
+	// a test after a pause shows that waiting has not helped.
+	hasWaited := run.pauses > 0 && wasQuiet
+	return hasWaited && f.lastingAfter > 0 && e.now.Sub(run.since) >= f.lastingAfter
+}
+
+// restart lets the run count towards a ban only from that time on.
+func (run *rejectionRun) restart(since time.Time) {
+	run.since = since
+	run.endsPassed = 0
+	run.singledOut = 0
+	run.lasting = false
 }
 
 // nextPause returns how long the exit is paused if the site has stated no end.
-func (k *rejectionRun) nextPause(f exitFacts, now time.Time) time.Duration {
-	lasted := now.Sub(k.since)
+func (run *rejectionRun) nextPause(f exitFacts, now time.Time) time.Duration {
+	lasted := now.Sub(run.since)
 	switch {
-	case k.pauses < len(pauses):
-		return pauses[k.pauses]
+	case run.pauses < len(pauses):
+		return pauses[run.pauses]
 	case f.awaitsComparison && !f.endsByItself:
-		// A ban may be waiting for the next test. Under a known limit, more tests would only take its few pages.
+		// A ban may be waiting for the next test. Under a known limit, more tests would only take the
+		// few pages that the limit allows.
 		return model.QuietPause
-	case f.othersServed, k.sign.Outcome == site.Limited:
+	case f.othersServed, run.sign.Outcome == site.Limited:
 		return min(max(model.QuietPause, lasted/3), model.LongestPause)
-	case k.sign.Outcome == site.Refused: // the site may have banned every exit, and its first page ends the pauses of all
+	case run.sign.Outcome == site.Refused:
+		// The site may have banned every exit, and its first page ends the pauses of all.
 		return min(max(model.QuietPause, lasted/8), slowestRetest)
 	}
-	// While no exit works, the group's circuit breaker keeps the tests rare, and they must notice the end of an outage soon.
+
+	// While no exit works, the group's circuit breaker keeps the tests rare, and they must notice the
+	// end of an outage soon.
 	return model.QuietPause
 }

@@ -10,11 +10,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// Each gateway sees only its part of a crawl. While a site rejects any of them, they tell each other which exits it has served or banned,
-// and what its rejections have turned out to mean. They exchange nothing about a healthy site.
+// Each gateway sees only its part of a crawl. While a site rejects any of them, they tell each
+// other which exits it has served or banned, and what its rejections have turned out to mean. They
+// exchange nothing about a healthy site.
 
 const (
-	// eventTime is for how long an event is reported, so that every other gateway finds it in one of its responses.
+	// eventTime is for how long an event is reported, so that every other gateway finds it in one
+	// of its responses.
 	eventTime = 2 * time.Second
 	// peerLag is how far the time of another gateway's event may be off.
 	peerLag = time.Second
@@ -22,23 +24,34 @@ const (
 	sharingTime = model.LongestPause
 )
 
-// sharedFacts names the facts that gateways exchange. A fact does nothing at a gateway that never meets its sign, so a crawl of other
-// paths is not paced because of it.
+// sharedFacts names the facts that gateways exchange. A fact does nothing at a gateway that never
+// meets its sign, so a crawl of other paths is not paced because of it.
 var sharedFacts = map[fact]string{
-	meansLimit: "limit", endsByItself: "ends_by_itself", statesTrueEnds: "true_ends", limitsMostExits: "limits_most_exits",
-	meansChance: "chance", meansBadURL: "bad_url",
+	meansLimit:      "limit",
+	endsByItself:    "ends_by_itself",
+	statesTrueEnds:  "true_ends",
+	limitsMostExits: "limits_most_exits",
+	meansChance:     "chance",
+	meansBadURL:     "bad_url",
 }
 
 // sharing is what a gateway has to tell the others about one site.
 type sharing struct {
-	// rejected is when the site last rejected this gateway, and asked when another one last said the same.
-	rejected, asked time.Time
+	// rejected is when the site last rejected this gateway.
+	rejected time.Time
+	// asked is when another gateway last said that the site rejects it.
+	asked time.Time
 	// learned has when this gateway last found each fact by itself.
 	learned map[factKey]time.Time
 }
 
 // exitEvents has when this gateway last had each kind of gatewayapi.ExitEvent at one exit.
-type exitEvents struct{ page, rejection, ban, trial time.Time }
+type exitEvents struct {
+	page      time.Time
+	rejection time.Time
+	ban       time.Time
+	trial     time.Time
+}
 
 // sharingOf begins to share the events of s, unless that has begun already.
 func (t *Table) sharingOf(s *Site) *sharing {
@@ -76,13 +89,17 @@ func (t *Table) ReportToPeers(r *gatewayapi.Report, shared bool, now time.Time) 
 		facts := state.newFacts(s, now)
 		hasNews := len(facts) > 0 || now.Sub(state.rejected) < eventTime
 		if hasNews && sites.Take(s.principal, gatewayapi.MaxRejectingSites, shared) {
-			r.Rejecting = append(r.Rejecting, gatewayapi.RejectingSite{Namespace: s.key.Namespace, Site: s.key.Site, Principal: s.principal, Facts: facts})
+			r.Rejecting = append(r.Rejecting, gatewayapi.RejectingSite{
+				Namespace: s.key.Namespace, Site: s.key.Site, Principal: s.principal, Facts: facts,
+			})
 		}
+
 		for _, e := range recentEvents(s, now) {
 			if events.Take(s.principal, gatewayapi.MaxExitEvents, shared) {
 				r.ExitEvents = append(r.ExitEvents, e)
 			}
 		}
+
 		if !hasNews && now.Sub(policy.Later(state.rejected, state.asked)) > sharingTime {
 			delete(t.sharing, s)
 		}
@@ -100,15 +117,18 @@ func (state *sharing) newFacts(s *Site, now time.Time) (facts []gatewayapi.SiteF
 	return facts
 }
 
+// recentEvents returns what has just happened to the exits of s, except for a vendor's IDs.
 func recentEvents(s *Site, now time.Time) (events []gatewayapi.ExitEvent) {
 	since := now.Add(-eventTime - s.history.slowest)
 	if s.seen.Before(since) {
 		return nil
 	}
+
 	add := func(x *exit, kind gatewayapi.ExitEventKind, at time.Time) {
 		if at.After(since) && !x.Rotating {
 			events = append(events, gatewayapi.ExitEvent{
-				Namespace: s.key.Namespace, Site: s.key.Site, Exit: x.ID, Group: x.Group, Principal: s.principal, Kind: kind, Age: gatewayapi.MillisOf(now.Sub(at)),
+				Namespace: s.key.Namespace, Site: s.key.Site, Exit: x.ID, Group: x.Group, Principal: s.principal,
+				Kind: kind, Age: gatewayapi.MillisOf(now.Sub(at)),
 			})
 		}
 	}
@@ -122,15 +142,17 @@ func recentEvents(s *Site, now time.Time) (events []gatewayapi.ExitEvent) {
 }
 
 // takeSharedFacts follows the report of a gateway that the site has rejected.
-func takeSharedFacts(o *observation, e SharedFacts) {
+func (o *observation) takeSharedFacts(e SharedFacts) {
 	s := o.site
-	if s.table.sharing[s] == nil && !s.table.isAlone { // a request may be waiting there to learn whether the site serves anybody
+	if s.table.sharing[s] == nil && !s.table.isAlone {
+		// A request may be waiting at that gateway to learn whether the site serves anybody.
 		o.emit(TellPeers{})
 	}
 	s.table.sharingOf(s).asked = o.now
-	if e.Principal != s.principal { // the facts may hold only for that principal's credentials
-		return
+	if e.Principal != s.principal {
+		return // The facts may hold only for that principal's credentials.
 	}
+
 	for _, told := range e.Facts {
 		for f, meaning := range sharedFacts {
 			if meaning == told.Meaning {
@@ -141,22 +163,24 @@ func takeSharedFacts(o *observation, e SharedFacts) {
 }
 
 // takeSharedEvent applies what another gateway has found out about an exit.
-func takeSharedEvent(o *observation, e SharedEvent) {
+func (o *observation) takeSharedEvent(e SharedEvent) {
 	x := o.site.exits[e.ID]
 	switch e.Kind {
 	case gatewayapi.ExitBanned:
-		// Otherwise this gateway would wait for a trial of its own. A single rejection may have had another cause than the ban.
+		// Otherwise this gateway would wait for a trial of its own. A single rejection may have had
+		// another cause than the ban.
 		if x != nil && (x.rejectionRun.pauses > 0 || x.rejectionRun.confirmed) {
 			o.learnOfBan(o.group(x.Group), x.rejectionRun.sign)
 		}
 	case gatewayapi.ExitRejected:
-		// Other principals do not keep to this one's pauses, so the exit would never count as rested.
+		// Other principals do not keep to this principal's pauses, so the exit would never count as
+		// having had a quiet time.
 		if x != nil && e.Principal == o.site.principal {
-			x.apply(exitEvent{kind: rejectedElsewhere, now: e.At})
+			x.noteRejectionElsewhere(e.At)
 		}
 	case gatewayapi.ExitTried:
 		if x != nil && x.phase == paused && e.Principal == o.site.principal {
-			takeSharedTrial(o, x, e)
+			o.takeSharedTrial(x, e)
 		}
 	case gatewayapi.ExitServed:
 		// This sets no time, because rates are measured from the gateway's own pages.
@@ -167,56 +191,65 @@ func takeSharedEvent(o *observation, e SharedEvent) {
 		if x.phase == banned {
 			return
 		}
-		restartRejectionRun(o, x, e.At)
+		o.restartRejectionRun(x, e.At)
 		if e.Principal == o.site.principal {
-			acceptSharedPage(o, x, e)
+			o.acceptSharedPage(x, e)
 		}
 	}
 }
 
-// takeSharedTrial keeps this gateway from asking for a trial of its own. It also keeps sessions from moving to x if the operator declines.
-func takeSharedTrial(o *observation, x *exit, e SharedEvent) {
-	noteTrial(o, Exit{Group: e.Group}, x.rejectionRun.sign)
+// takeSharedTrial keeps this gateway from asking for a trial of its own. It also keeps sessions
+// from moving to x if the operator declines.
+func (o *observation) takeSharedTrial(x *exit, e SharedEvent) {
+	o.noteTrial(Exit{Group: e.Group}, x.rejectionRun.sign)
 	x.shared = e.At.Add(model.QuietPause)
 	x.sharedFor = e.Principal
 	x.sharedRefusal = x.rejectionRun.sign.Outcome == site.Refused
 }
 
 // restartRejectionRun keeps the time before another gateway's page from counting towards a ban of x.
-func restartRejectionRun(o *observation, x *exit, served time.Time) {
-	k := &x.rejectionRun
-	// The age of the event leaves out its way through the network, and a request that was under way can overtake the first rejection.
-	lasted := served.Sub(k.since)
+func (o *observation) restartRejectionRun(x *exit, served time.Time) {
+	run := &x.rejectionRun
+	// The age of the event leaves out its way through the network, and a request that was under way
+	// can overtake the first rejection.
+	lasted := served.Sub(run.since)
 	if x.phase <= working || lasted <= peerLag {
 		return
 	}
-	if lasted >= o.site.lastingAfter(k, o.now) { // waiting has helped after all
-		o.site.facts.forget(bansByAddress, k.sign)
+
+	if lasted >= o.site.lastingAfter(run, o.now) { // Waiting has helped after all.
+		o.site.facts.forget(bansByAddress, run.sign)
 	}
-	x.apply(exitEvent{kind: outageEnded, now: served})
+	run.restart(served)
 }
 
-// acceptSharedPage is observation.accept for a page that another gateway has got. That ends a pause only if it was sent after the pause, and
-// this gateway has not tested the exit since. So a gateway whose own URLs keep being rejected still backs off.
-func acceptSharedPage(o *observation, x *exit, e SharedEvent) {
+// acceptSharedPage is observation.accept for a page that another gateway has got. The page ends a
+// pause only if it was requested after the pause, and this gateway has not tested the exit since.
+// So a gateway whose own URLs keep being rejected still backs off.
+func (o *observation) acceptSharedPage(x *exit, e SharedEvent) {
 	h, g := &o.site.history, o.group(e.Group)
-	x.apply(exitEvent{kind: gotPage})
+	x.noteServed(false)
+
 	switch lasted := e.At.Sub(h.suspectedOutage.since); {
 	case h.suspectedOutage.since.IsZero(), lasted <= model.ShortestPause:
-	case lasted < outageTime:
-		// A gateway that gets few requests would otherwise take the time between two of them for an outage.
+	case lasted < model.OutageTime:
+		// A gateway that gets few requests would otherwise take the time between two of them for an
+		// outage.
 		h.suspectedOutage = suspectedOutage{}
 	case !h.first.IsZero():
-		// Only the gateway's own page ends an outage. A rejection run that ended before it would pass for a limit.
+		// Only the gateway's own page ends an outage. A rejection run that ended before it would
+		// pass for a limit.
 		return
 	}
-	switch k := &x.rejectionRun; {
+
+	switch run := &x.rejectionRun; {
 	case x.phase == working, x.check != nil:
-	case k.elsewhere && !x.shared.After(o.now) && !e.At.Before(k.since):
+	case run.elsewhere && !x.shared.After(o.now) && !e.At.Before(run.since):
 		o.move(x, exitEvent{kind: cleared, sent: e.At, now: o.now})
-	case e.At.After(k.last):
+	case e.At.After(run.last):
 		o.move(x, exitEvent{kind: requestServed, sent: e.At, now: o.now})
 	}
+
 	if !e.At.After(g.served) {
 		return
 	}

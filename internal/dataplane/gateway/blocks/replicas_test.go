@@ -251,7 +251,8 @@ func TestPeers_LeaveAnExitAloneOnlyIfItsURLsCannotBeTheCause(t *testing.T) {
 	}
 }
 
-// A shop tells two gateways to wait at the same exit. If each kept asking the other to leave it alone, neither would test it.
+// A shop tells two gateways to wait at the same exit. If each kept asking the other to leave it
+// alone, neither would test it.
 func TestPeers_AreNotToldOfAPauseWhileOneOfThemTestsTheExit(t *testing.T) {
 	s, a := newStory(t), pool(1)[0]
 	want := func(when string, pauses int) {

@@ -4,39 +4,49 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
-// This file has the rules for a refused exit that no ban would replace, such as an entry of a list. Doing without it costs nothing while
-// other exits work, so it rests instead of being tested: it takes a request only if no other exit can.
+// This file is about a refused exit that no ban would replace, such as an entry of a list. Doing
+// without the exit costs nothing while other exits work, so it rests instead of being tested: it takes
+// a request only if no other exit can.
 
 const (
-	// Each rest is four times as long as the one before. The first is firstRest, and none exceeds longestRest.
-	firstRest, longestRest = time.Minute, time.Hour
-	// restIfNeeded is how long an exit rests after each refusal if requests are queued because the other exits have too few turns.
+	// firstRest is the length of the first rest. Each further rest is four times as long.
+	firstRest = time.Minute
+	// longestRest bounds the rests, so that the end of a ban is noticed.
+	longestRest = time.Hour
+	// restIfNeeded is how long an exit rests after each refusal if requests are queued because the
+	// other exits have too few turns.
 	restIfNeeded = 30 * time.Second
-	// untilRetried is how long an exit rests while its refused request is tried elsewhere, beyond the site's usual delay.
+	// untilRetried is how long an exit rests while its refused request is tried elsewhere, beyond the
+	// site's usual delay.
 	untilRetried = 2 * time.Second
 )
 
-// rest is a part of a rejection run.
+// rest has the rests of one rejection run.
 type rest struct {
 	// count leaves out the short rest before the request has been retried.
 	count int
 	ends  time.Time
 }
 
-// next returns the rest that follows r. It is r itself if that has only just begun.
-func (r rest) next(now time.Time) rest {
+// next returns the rest that follows r. It is r itself if r has only just begun.
+func (r *rest) next(now time.Time) rest {
 	if r.ends.Sub(now) > firstRest/2 {
-		return r
+		return *r
 	}
 	return rest{count: r.count + 1, ends: now.Add(min(firstRest<<(2*min(r.count, 3)), longestRest))}
 }
 
-// mayRest reports whether a rejection of x with that sign may begin a rest. Where such refusals have ended by themselves, an exit that has
-// worked has probably met a limit, and the crawl needs it back soon.
+// extend makes the exit rest at least until that time, without counting a rest.
+func (r *rest) extend(until time.Time) { r.ends = policy.Later(r.ends, until) }
+
+// mayRest reports whether a rejection of x with that sign may begin a rest. Where such refusals have
+// ended by themselves, an exit that has worked has probably met a limit, and the crawl needs it back
+// soon.
 func (m moment) mayRest(x *exit, sign site.Sign) bool {
 	mayHaveMetLimit := x.served && m.site.facts.haveEnded(sign, m.now)
 	return !x.Replaceable && !x.Rotating && model.IsBareRefusal(sign) && !mayHaveMetLimit
@@ -51,7 +61,7 @@ func (m moment) othersServe(x *exit) bool {
 
 // beginRest follows the evidence that x is the cause of its refusals.
 func (o *observation) beginRest(x *exit) {
-	x.apply(exitEvent{kind: restDue, now: o.now})
+	x.rejectionRun.rest = x.rejectionRun.rest.next(o.now)
 	o.traceRest(x)
 	if o.othersServe(x) {
 		o.note(gatewayapi.Bans, x.rejectionRun.sign)
@@ -60,7 +70,7 @@ func (o *observation) beginRest(x *exit) {
 
 // endRest follows a page for an exit that has rested because of that sign, which therefore was no ban.
 func (o *observation) endRest(sign site.Sign) {
-	if o.site.countersBySign.get(sign, o.now).bans == 0 {
-		delete(o.site.notes, gatewayapi.Bans)
+	if o.site.countersBySign.get(sign, o.now).Bans == 0 {
+		o.site.findings.Withdraw(gatewayapi.Bans)
 	}
 }

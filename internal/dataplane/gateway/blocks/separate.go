@@ -2,29 +2,31 @@ package blocks
 
 import (
 	"maps"
-	"math"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/urls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
 )
 
-// Separate gives a scope a record of its own, to which it moves what the scope's limit has left in s. It returns the effects for s.
+// Separate gives a section or an owner a record of its own, because it has its own limit. The
+// pauses and facts which that limit has caused in s move to the new record. Separate returns the
+// effects for s.
 func (s *Site) Separate(e scopes.Separation, now time.Time) []Effect {
 	key := Key{Namespace: s.key.Namespace, Site: e.Key}
 	if outdated := s.table.Get(key); outdated != nil {
 		s.table.remove(outdated)
 	}
+
 	part := s.table.Open(key, e.Host, e.Principal, now)
 	part.Scope = e.Scope
 	part.inherit(s, e.Share)
-	s.Logins.handOver(&part.Logins, &e)
+	part.logins = s.logins.Split(e.Sign, e.Share)
 	if e.Proven {
 		moment{part, now}.note(gatewayapi.Limits, e.Sign)
-		moment{part, now}.counters(e.Sign).limits++
+		moment{part, now}.counters(e.Sign).Limits++
 	}
 
 	o := s.observation(now)
@@ -41,9 +43,10 @@ func (s *Site) inherit(whole *Site, share float64) {
 	s.guardsStatic = whole.guardsStatic
 	s.facts = maps.Clone(whole.facts)
 	s.history = whole.history
-	s.history.suspectedOutage.urls = nil
+	s.history.suspectedOutage.urls = urls.Set{}
 	s.rates = whole.rates
-	s.rates.run = whole.rates.run.part(share)
+	s.rates.run = whole.rates.run.Part(share)
+
 	for name, g := range whole.groups {
 		copied := &group{name: name, seen: g.seen, served: g.served, quarantined: maps.Clone(g.quarantined)}
 		s.groups[name] = copied
@@ -54,29 +57,26 @@ func (s *Site) inherit(whole *Site, share float64) {
 	}
 }
 
-func (r pageRun) part(share float64) pageRun {
-	r.count = int(math.Ceil(share * float64(r.count)))
-	return r
-}
-
-// handOver copies x to part. If the scope's limit has held x back, that goes on only there.
+// handOver copies x to part. If the scope's limit has held x back, x stays held back only in part.
 func (o *observation) handOver(x *exit, part *Site, e *scopes.Separation) {
-	// An exit that has never been served may be unusable for all paths, but only this owner has tried it.
+	// An exit that has never been served may be unusable for all paths. That does not apply to the
+	// scope of an owner, because only this owner has tried the exit.
 	mayBeUnusable := !x.served && e.Dimension == scopes.ByPath
 	isHeldByScope := !mayBeUnusable && x.rejectionRun.sign.Name == e.Sign.Name
 
-	copied := &exit{exitState: x.exitState, Exit: x.Exit, seen: x.seen, rejectedFor: x.rejectedFor, meter: x.meter}
-	copied.meter.run = x.meter.run.part(e.Share)
-	first := exitEvent{kind: copiedToScope, sent: o.now, now: o.now}
-	if isHeldByScope && x.episode != nil {
-		first.episode = x.episode
-		first.episode.exit = copied
+	copied := &exit{
+		exitState: x.copyForScope(o.now), Exit: x.Exit, seen: x.seen, rejectedFor: x.rejectedFor, meter: x.meter,
 	}
-	copied.apply(first)
+	copied.meter.run = x.meter.run.Part(e.Share)
+	if isHeldByScope && x.episode != nil {
+		copied.episode = x.episode
+		copied.episode.exit = copied
+	}
 	part.exits[x.ID] = copied
 	if copied.phase == paused {
 		part.paused[x.ID] = copied
 	}
+
 	x.meter.recent = 0
 	if !isHeldByScope {
 		return
@@ -93,22 +93,19 @@ func (o *observation) forgetLimit(sign site.Sign) {
 	if o.knows(meansLimit, sign) {
 		o.emit(LearnRate{Limit: revocation(o.now)})
 	}
+
 	maps.DeleteFunc(s.facts, func(key factKey, _ time.Time) bool { return key.sign.Name == sign.Name })
-	maps.DeleteFunc(s.notes, func(_ gatewayapi.Conclusion, n note) bool { return n.sign.Name == sign.Name })
+	s.findings.WithdrawSign(sign)
 	s.rates.recent = 0
 	s.history.suspectedOutage = suspectedOutage{}
 	o.emit(Wake{})
 }
 
-// banOnlyHarms reports whether a ban of x for that sign would take the exit from the rest of the site, and gain the scope of s nothing.
+// banOnlyHarms reports whether a ban of x for that sign would take the exit from the rest of the
+// site, and gain the scope of s nothing.
 func (s *Site) banOnlyHarms(x *exit, sign site.Sign) bool {
 	if s.Scope.Dimension == scopes.ByOwner {
 		return sign.Name == s.Scope.Sign
 	}
 	return s.Scope.Dimension == scopes.ByPath && !x.Replaceable
-}
-
-// MayBeLimit reports whether servers show a limit on requests or connections by that sign.
-func MayBeLimit(sign site.Sign) bool {
-	return model.CanBeLimit(sign) && !sign.Final && !model.CannotConnect(sign)
 }

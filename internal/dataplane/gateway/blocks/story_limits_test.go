@@ -60,7 +60,8 @@ func (f *fetch) untilServed(e blocks.Exit) {
 	f.story.t.Fatalf("%s is never served through %s", f.Path, e.ID)
 }
 
-// meetLimit has the site reject e three times in a row, and then serve the rejected request. That is the least which shows a limit.
+// meetLimit has the site reject e three times in a row, and then serve the rejected request. That
+// is the least which shows a limit.
 func (s *story) meetLimit(e blocks.Exit, response site.Summary, options ...option) {
 	s.t.Helper()
 	s.reply(response, through(e), times(3))

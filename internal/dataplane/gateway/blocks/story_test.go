@@ -10,11 +10,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 )
 
-// story plays the gateway's part between a Site and a mock site, on a fake clock. The test chooses the exit of each try. The story sends
-// the control requests that the Site asks for, and collects the effects.
+// story plays the gateway's part between a Site and a mock site, on a fake clock. The test chooses
+// the exit of each try. The story sends the control requests that the Site asks for, and collects
+// the effects.
 //
 //	s, a := newStory(t), pool(2)[0]
 //	s.warmUp(a)
@@ -166,7 +168,8 @@ func (s *story) during(d time.Duration) match {
 	return func(v visit) bool { return v.at.Before(end) }
 }
 
-// reply makes the mock site give that response to the visits that all matches select. The latest rule wins, and without one a page is served.
+// reply makes the mock site give that response to the visits that all matches select. The latest
+// rule wins, and without one a page is served.
 func (s *story) reply(response site.Summary, matches ...match) {
 	s.rules = append(s.rules, rule{response, matches})
 }
@@ -245,7 +248,8 @@ func (s *story) warmUp(exits ...blocks.Exit) {
 	}
 }
 
-// crawl requests n new pages, one in each interval, through those of the exits in turn that are open. No page gets a second try.
+// crawl requests n new pages, one in each interval, through those of the exits in turn that are
+// open. No page gets a second try.
 func (s *story) crawl(n int, interval time.Duration, exits ...blocks.Exit) {
 	for i := range n {
 		if e := exits[i%len(exits)]; s.standing(e).Access == blocks.Open {
@@ -320,7 +324,8 @@ func (f *fetch) record(r blocks.Rejection, response site.Summary) *blocks.Reject
 // giveBack ends the request with its last rejection.
 func (f *fetch) giveBack() { f.story.observe(blocks.GaveUp{Rejections: f.Earlier}) }
 
-// failThrough tries the request through each exit, and then gives it back. It returns the last rejection.
+// failThrough tries the request through each exit, and then gives it back. It returns the last
+// rejection.
 func (f *fetch) failThrough(exits ...blocks.Exit) (last *blocks.RejectedTry) {
 	f.story.t.Helper()
 	for _, e := range exits {
@@ -341,7 +346,8 @@ const (
 	factBadURLs  = "bad_url"
 )
 
-// knows lets the Site know what the sign of a response has meant at another gateway, which is shorter than the story of finding out.
+// knows lets the Site know what the sign of a response has meant at another gateway, which is
+// shorter than the story of finding out.
 func (s *story) knows(response site.Summary, meanings ...string) {
 	for _, meaning := range meanings {
 		s.observe(blocks.SharedFacts{Principal: "team", Facts: []gatewayapi.SiteFact{{Sign: response.Sign, Meaning: meaning}}})
@@ -502,6 +508,9 @@ func (s *story) wantVerdict(c *blocks.RejectedTry, want blocks.Verdict) {
 	if c == nil {
 		s.t.Fatalf("the request was served, want the verdict %s", want)
 	}
+	if want != blocks.Undecided && !slices.Contains(rules.Names(), c.Rule) {
+		s.t.Errorf("the verdict %s has come from %q, which is no rule", c.Verdict, c.Rule)
+	}
 	if c.Verdict != want {
 		s.t.Errorf("%s through %s has the verdict %s, want %s", c.Path, c.Exit.ID, c.Verdict, want)
 	}
@@ -514,7 +523,8 @@ func (s *story) wantAccess(e blocks.Exit, want blocks.Access) {
 	}
 }
 
-// wantControls compares the paths of the control requests. One with a random parameter ends in "?_" or "&_".
+// wantControls compares the paths of the control requests. One with a random parameter ends in "?_"
+// or "&_".
 func (s *story) wantControls(want ...string) {
 	s.t.Helper()
 	var got []string

@@ -6,22 +6,24 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/controls"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 const (
-	// unit is about the bytes of one entry in a map of this package, and maxTableBytes bounds the estimate for a Table.
-	unit, maxTableBytes = 256, 32 << 20
-	// retention is how long something is known without being used. It outlasts the longest time between two trials.
+	// maxTableBytes bounds the estimated size of a Table.
+	maxTableBytes = 32 << 20
+	// retention is how long a record is kept without being used. It outlasts the longest time between
+	// two trials of a blocked group.
 	retention = 2 * longestInterval
-	// maxNewSites is how many newer sites of its principal displace a site that has served only one page, and has done nothing else.
+	// maxNewSites is how many newer sites of its principal displace a site that has served only one
+	// page, and has done nothing else.
 	maxNewSites = 1024
 )
 
-// Key names a site in a namespace. Site is a site.Site.Key.
-type Key struct{ Namespace, Site string }
-
-// Table has the sites that were used recently. When it is full, the principal that has added the most loses some (eviction.go).
+// Table has the sites that were used recently. When it is full, it evicts sites of the principal that
+// has added the most (eviction.go).
 type Table struct {
 	// Trace is nil outside a simulation.
 	Trace Tracer
@@ -29,43 +31,55 @@ type Table struct {
 	sites fair.LRU[Key, *Site]
 	// recent has the sites that were added last.
 	recent fair.LRU[Key, struct{}]
-	// blocked has the groups in that phase, with their sites.
+	// blocked has the blocked groups, with their sites.
 	blocked map[*group]*Site
 	// troubled has the sites that have findings or paused exits.
 	troubled map[*Site]struct{}
 	// sharing has the sites that other gateways are told about. It stays empty while isAlone is set.
 	sharing map[*Site]*sharing
+	// isAlone says that there is no other gateway.
 	isAlone bool
-	// trials has when each pool last replaced an exit to tell a firewall from an outage. The key has its group in place of a site.
-	trials    map[Key]time.Time
+	// trials has when each pool last replaced an exit to tell a firewall from an outage. The key has
+	// the pool's group in place of a site.
+	trials map[Key]time.Time
+	// swept is the time of the last Sweep.
 	swept     time.Time
 	evictions Evictions
 	// mayRefetch is as in NewTable.
 	mayRefetch func(principal, address, path string) bool
 }
 
-// NewTable returns an empty table. mayRefetch reports whether a page that has worked is still fit to be a control. It must not block.
+// NewTable returns an empty table. mayRefetch reports whether a page that has worked is still fit to
+// be a control. It must not block.
 func NewTable(mayRefetch func(principal, address, path string) bool) *Table {
 	return &Table{
-		blocked: map[*group]*Site{}, troubled: map[*Site]struct{}{}, sharing: map[*Site]*sharing{}, trials: map[Key]time.Time{}, mayRefetch: mayRefetch,
+		blocked:    map[*group]*Site{},
+		troubled:   map[*Site]struct{}{},
+		sharing:    map[*Site]*sharing{},
+		trials:     map[Key]time.Time{},
+		mayRefetch: mayRefetch,
 	}
 }
 
 // Get returns the site, or nil. The result is valid until the next call of Open or Sweep.
 func (t *Table) Get(key Key) *Site { return t.sites.Get(key) }
 
-// Open returns the site for a request of principal to host, and adds it if it is new.
+// Open returns the site for a request of principal to host, and adds the site if it is new.
 func (t *Table) Open(key Key, host, principal string, now time.Time) *Site {
 	for t.sites.Size() > maxTableBytes {
 		t.evict(t.sites.Largest(principal), now)
 	}
+
 	s := t.Get(key)
 	if s == nil {
 		key.Site = strings.Clone(key.Site)
-		s = &Site{table: t, key: key, exits: map[string]*exit{}, groups: map[string]*group{}, paused: map[string]*exit{}, facts: facts{}, notes: notes{}}
-		s.controls = &controlBook{mayRefetch: t.mayRefetch}
+		s = &Site{
+			table: t, key: key, controls: controls.NewBook(t.mayRefetch),
+			exits: map[string]*exit{}, groups: map[string]*group{}, paused: map[string]*exit{}, facts: facts{},
+		}
 		t.addRecent(key, principal, now)
 	}
+
 	s.seen = now
 	s.Host = host
 	s.principal = principal
@@ -79,17 +93,23 @@ func (t *Table) addRecent(key Key, principal string, now time.Time) {
 	if t.recent.Held(principal) <= maxNewSites {
 		return
 	}
+
 	oldest := t.Get(t.recent.Oldest(principal))
 	t.recent.Delete(oldest.key)
-	servedOnce := oldest.rates.served == 1 && len(oldest.exits) == 1 && oldest.lastExitWorks() && len(oldest.groups) == 1
+	hasOneExit := len(oldest.exits) == 1 && len(oldest.groups) == 1
+	servedOnce := oldest.rates.served == 1 && hasOneExit && oldest.lastExitWorks()
 	if servedOnce && oldest.importance(now) != hasStatedEnd {
 		t.remove(oldest)
 	}
 }
 
-// estimate includes the first entries, which follow every Open of a new site.
+// estimate returns about how many bytes s takes.
 func (s *Site) estimate() int {
-	return unit*(17+3*len(s.exits)+len(s.groups)+len(s.notes)+len(s.facts)+len(s.badURLs.recent)/4+2*s.Logins.byKey.Size()) + s.controls.byAudience.Size() + s.Scopes.Bytes()
+	// The fixed part includes the first entries, which follow every Open of a new site.
+	const fixed = 17
+	entries := fixed + 3*len(s.exits) + len(s.groups) + len(s.facts)
+	entries += s.findings.Len() + s.urls.BadURLs()/4 + 2*s.logins.Len()
+	return model.EntryBytes*entries + s.controls.Bytes() + s.Scopes.Bytes()
 }
 
 func (t *Table) remove(s *Site) {
@@ -102,16 +122,19 @@ func (t *Table) remove(s *Site) {
 	}
 }
 
-// Sweep forgets what has not been used for a long time. It also forgets the exits that are gone and were last used before the previous
-// sweep, because their last tries still count for their sites' rates. It takes time in proportion to the table.
+// Sweep forgets what has not been used for a long time. It also forgets the exits that are gone, but
+// only if they were last used before the previous sweep, because their last tries still count for
+// their sites' rates. It takes time in proportion to the table.
 func (t *Table) Sweep(now time.Time, isGone func(Exit) bool) {
 	old := now.Add(-retention)
 	maps.DeleteFunc(t.trials, func(_ Key, at time.Time) bool { return at.Before(old) })
+
 	for key, s := range t.All() {
 		if s.seen.Before(old) {
 			t.remove(s)
 			continue
 		}
+
 		maps.DeleteFunc(s.exits, func(_ string, x *exit) bool {
 			if x.role != noRole {
 				return false
@@ -121,7 +144,7 @@ func (t *Table) Sweep(now time.Time, isGone func(Exit) bool) {
 		})
 		maps.DeleteFunc(s.paused, func(id string, _ *exit) bool { return s.exits[id] == nil })
 		maps.DeleteFunc(s.groups, func(_ string, g *group) bool { return g.seen.Before(old) && g.phase != blocked })
-		s.controls.sweep(now)
+		s.controls.Sweep(now)
 		t.sites.Resize(key, s.estimate())
 	}
 	t.swept = now

@@ -55,7 +55,8 @@ func visitOnce(table *blocks.Table, host, principal string, now time.Time) {
 	serve(table.Open(blocks.Key{Site: host}, host, principal, now), blocks.Exit{ID: "a", Group: "own"}, now)
 }
 
-// Each host serves two pages, because those that serve only one are forgotten long before the table is full.
+// Each host serves two pages, because those that serve only one are forgotten long before the table
+// is full.
 func TestTable_ABroadCrawlStaysBoundedAndLeavesTheSitesOfOthers(t *testing.T) {
 	table, now := blocks.NewTable(anyPage), time.Now()
 	visitOnce(table, "shop.test", "modest", now)

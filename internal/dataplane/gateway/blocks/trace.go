@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/logins"
 )
 
 // Tracer is told of each rule that decides, each verdict and each change of state, so that a simulated
@@ -14,10 +15,11 @@ type Tracer func(Traced)
 
 // Traced is one line of a trace.
 type Traced struct {
-	// Subject has only its Site in a line about a change of state.
+	// Subject is the rejection. In a line about a change of state, only its Site is set.
 	Subject
 	// Rule is set if the line says that this rule has decided.
-	Rule     string
+	Rule string
+	// Sentence is the text of the line.
 	Sentence string
 }
 
@@ -63,28 +65,52 @@ func (t Tracer) Rule(name string, about Subject) {
 func (t Tracer) Verdict(d Diagnosis, about Subject) {
 	if t != nil {
 		const format = "verdict on %v: %v, by %s (login: %t, final: %t, extra tries: %d)"
-		t(Traced{Subject: about, Sentence: fmt.Sprintf(format, about, d.Verdict, d.Rule, d.OnLogin, d.Final, d.ExtraTries)})
+		sentence := fmt.Sprintf(format, about, d.Verdict, d.Rule, d.OnLogin, d.Final, d.ExtraTries)
+		t(Traced{Subject: about, Sentence: sentence})
 	}
 }
 
+// The words of a trace.
 var (
 	phaseNames = [...]string{
-		untried: "untried", working: "working", suspected: "suspected", confirming: "being checked", paused: "paused", quarantined: "quarantined",
-		banned: "banned",
+		untried:     "untried",
+		working:     "working",
+		suspected:   "suspected",
+		confirming:  "being checked",
+		paused:      "paused",
+		quarantined: "quarantined",
+		banned:      "banned",
 	}
-	reasons = map[exitEventKind]string{
-		requestServed: "a request was served", requestRejected: "a request was rejected", cleared: "a control was served",
-		confirmed: "it was shown to be the cause", unexplained: "no control could tell", groupServed: "another exit was served",
-		exonerated: "its rejections had another cause", urlWorksElsewhere: "another exit got the URL",
-		testedElsewhere: "another gateway tests it", newExitHelped: "a new exit does better",
+	reasons = [...]string{
+		requestServed:     "a request was served",
+		requestRejected:   "a request was rejected",
+		cleared:           "a control was served",
+		confirmed:         "it was shown to be the cause",
+		unexplained:       "no control could tell",
+		exonerated:        "its rejections had another cause",
+		groupServed:       "another exit was served",
+		newExitHelped:     "a new exit does better",
+		urlWorksElsewhere: "another exit got the URL",
 	}
 	factNames = [...]string{
-		meansLimit: "means a limit", endsByItself: "ends by itself", statesTrueEnds: "states true ends", limitsMostExits: "limits most exits",
-		meansChance: "can be chance", meansBadURL: "can mean a bad URL", meansOutage: "means an outage",
-		bansByAddress: "depends on the address", ignoresAddress: "does not depend on the address", retryHelps: "has passed with a retry",
+		meansLimit:      "means a limit",
+		endsByItself:    "ends by itself",
+		statesTrueEnds:  "states true ends",
+		limitsMostExits: "limits most exits",
+		meansChance:     "can be chance",
+		meansBadURL:     "can mean a bad URL",
+		meansOutage:     "means an outage",
+		bansByAddress:   "depends on the address",
+		ignoresAddress:  "does not depend on the address",
+		retryHelps:      "has passed with a retry",
 	}
 	breakerNames    = [...]string{closed: "closed", open: "open", blocked: "blocked"}
-	loginPhaseNames = [...]string{free: "free", stopped: "stopped", paced: "paced", distrusted: "no longer stopped by rejections"}
+	loginPhaseNames = [...]string{
+		logins.Free:       "free",
+		logins.Stopped:    "stopped",
+		logins.Paced:      "paced",
+		logins.Distrusted: "no longer stopped by rejections",
+	}
 )
 
 func (m moment) isTraced() bool { return m.site.table.Trace != nil }
@@ -108,11 +134,12 @@ func (m moment) traceExit(x *exit, e exitEvent) {
 	}
 }
 
-// traceSanction traces the rules that the last transition of x has asked.
-func (m moment) traceSanction(x *exit) {
+// traceRules traces the rules that have decided the transition t of x.
+func (m moment) traceRules(x *exit, t *transition) {
 	about := Subject{Site: m.site.key, Sign: x.rejectionRun.sign, Exit: x.Name}
-	m.site.table.Trace.Rule(x.banRule, about)
-	m.site.table.Trace.Rule(x.holdBackRule, about)
+	m.site.table.Trace.Rule(t.escalateRule, about)
+	m.site.table.Trace.Rule(t.banRule, about)
+	m.site.table.Trace.Rule(t.holdBackRule, about)
 }
 
 func (m moment) traceRest(x *exit) {
@@ -133,9 +160,10 @@ func (m moment) traceFact(key factKey) {
 	}
 }
 
-func (m moment) traceLogin(l *login) {
+func (m moment) traceLogin(key logins.Key) {
 	if m.isTraced() {
-		m.trace("the login is %s%s", loginPhaseNames[l.phase], m.timeUntil(l.next))
+		status := m.site.logins.Status(key)
+		m.trace("the login is %s%s", loginPhaseNames[status.Phase], m.timeUntil(status.NextTest))
 	}
 }
 

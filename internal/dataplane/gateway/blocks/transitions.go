@@ -10,52 +10,77 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
+// This file carries out what follows from the transition of an exit for its group and its site.
+
 const (
-	// unwantedAfter is from when on a paused exit is tested in the background only while requests wait.
+	// unwantedAfter is after how long a paused exit is tested in the background only while requests
+	// wait. Otherwise the tests would go on after the crawl has ended.
 	unwantedAfter = 25 * time.Second
-	// slowestRetest bounds the time between two tests of a banned exit, which begins at banAfter and grows by as much each time.
+	// slowestRetest bounds the time between two tests of a banned exit. That time begins at
+	// model.BanAfter, and grows by as much with each test.
 	slowestRetest = 2 * time.Minute
 )
 
+// factsAbout collects what the transition of x, whose group is g, needs to know for the event e.
 func (m moment) factsAbout(x *exit, g *group, e exitEvent) exitFacts {
-	s, k := m.site, x.rejectionRun
-	if e.sign != (site.Sign{}) && !k.continuesWith(e.sign) {
-		k.since = m.now
+	s, run := m.site, x.rejectionRun
+	if e.sign != (site.Sign{}) && !run.continuesWith(e.sign) {
+		run.since = m.now
 	}
-	k.sign = cmp.Or(e.sign, k.sign)
-	poolMayTry := !model.TraitsOf(k.sign).RareTrials || m.now.Sub(s.table.trials[Key{s.key.Namespace, x.Group}]) >= gatewayapi.TrialInterval
+	run.sign = cmp.Or(e.sign, run.sign)
+
+	sinceTrial := m.now.Sub(s.table.trials[s.trialKey(x.Group)])
+	poolMayTry := !model.TraitsOf(run.sign).RareTrials || sinceTrial >= gatewayapi.TrialInterval
+	lastPageWasUnderWay := g.served.Sub(run.since) < min(s.history.slowest+model.ShortestPause, justBefore)
+
 	return exitFacts{
-		hasWorked: x.hasWorked(s.guardsStatic), groupHasWorked: g.hasWorked(), groupServed: e.kind == groupServed || g.served.After(k.since),
-		rotating: x.Rotating, role: x.role, lastingAfter: s.lastingAfter(&k, m.now), othersServed: s.history.servedBetween(k.since, e.sent),
-		endsByItself: s.facts.haveEnded(k.sign, m.now), bansByAddress: m.knows(bansByAddress, k.sign),
-		ignoresAddress: m.knows(ignoresAddress, k.sign), statesTrueEnds: m.knows(statesTrueEnds, k.sign),
-		groupStopped: e.kind != groupServed && g.served.Sub(k.since) < min(s.history.slowest+model.ShortestPause, justBefore),
-		mayTry:       x.Replaceable && poolMayTry && g.phase != blocked && !g.nextPurchase.After(m.now),
-		buysInVain:   x.Replaceable && s.NeedsNoExit,
-		banOnlyHarms: s.banOnlyHarms(x, k.sign),
-		meansBadURL:  m.knows(meansBadURL, k.sign),
-		flaky:        x.Flaky,
+		hasWorked: x.hasWorked(s.guardsStatic),
+		rotating:  x.Rotating,
+		flaky:     x.Flaky,
+		role:      x.role,
+
+		groupHasWorked:   g.hasWorked(),
+		groupServed:      e.kind == groupServed || g.served.After(run.since),
+		groupStopped:     e.kind != groupServed && lastPageWasUnderWay,
+		othersServed:     s.history.servedBetween(run.since, e.sent),
+		awaitsComparison: g.comparison.isUnderWay(m.now),
+		buysInVain:       x.Replaceable && s.NeedsNoExit,
+		banOnlyHarms:     s.banOnlyHarms(x, run.sign),
+		groupIsBlocked:   g.phase == blocked,
+		mayTry:           x.Replaceable && poolMayTry && g.phase != blocked && !g.nextPurchase.After(m.now),
+
+		lastingAfter: s.lastingAfter(&run, m.now),
 		reopened:     s.history.reopened,
 
-		awaitsComparison: g.comparison.isUnderWay(m.now),
+		endsByItself:   s.facts.haveEnded(run.sign, m.now),
+		statesTrueEnds: m.knows(statesTrueEnds, run.sign),
+		bansByAddress:  m.knows(bansByAddress, run.sign),
+		ignoresAddress: m.knows(ignoresAddress, run.sign),
+		meansBadURL:    m.knows(meansBadURL, run.sign),
 	}
 }
 
-// move passes e to the state machine of x, and records what follows for the exit's group and site. Control requests are left to the caller.
+// trialKey returns the key of a group in Table.trials.
+func (s *Site) trialKey(group string) Key { return Key{Namespace: s.key.Namespace, Site: group} }
+
+// move passes e to the state machine of x, and records what follows for the exit's group and site.
+// It leaves control requests to the caller.
 func (o *observation) move(x *exit, e exitEvent) exitEffect {
 	before, f := x.exitState, o.factsAbout(x, o.group(x.Group), e)
-	next, effect := x.next(e, f)
-	x.exitState = next
-	o.traceSanction(x)
-	if !next.hasMovedFrom(before) {
-		return effect
+	next := x.next(e, f)
+	x.exitState = next.exitState
+	o.traceRules(x, &next)
+	if !x.hasMovedFrom(before) {
+		return next.effect
 	}
+
 	o.traceExit(x, e)
 	x.tested = time.Time{}
-	if next.phase != confirming { // other gateways must leave the exit alone during its test too
+	if x.phase != confirming { // Other gateways must leave the exit alone during its test too.
 		delete(o.site.paused, x.ID)
 	}
-	switch next.phase {
+
+	switch x.phase {
 	case working:
 		o.reopen(x, before, e)
 	case paused:
@@ -63,73 +88,90 @@ func (o *observation) move(x *exit, e exitEvent) exitEffect {
 	case quarantined:
 		o.quarantine(x)
 	case banned:
-		o.ban(x, f, effect == banAsTrial)
+		o.ban(x, f, next.effect == banAsTrial)
 	case untried, suspected, confirming:
 	}
-	if effect == liftBan {
-		o.site.facts.forget(bansByAddress, before.rejectionRun.sign) // waiting has helped after all
+
+	if next.effect == liftBan {
+		o.site.facts.forget(bansByAddress, before.rejectionRun.sign) // Waiting has helped after all.
 		o.emit(Lift{x.Exit})
 	}
-	return effect
+	return next.effect
 }
 
-// reopen follows the end of a rejection run.
+// reopen follows the end of a rejection run. before is the state of x during the run.
 func (o *observation) reopen(x *exit, before exitState, e exitEvent) {
-	sent := e.sent
 	if before.phase == untried {
 		return
 	}
-	if before.rejectionRun.rest.count > 0 {
-		o.endRest(before.rejectionRun.sign)
+
+	run, h := &before.rejectionRun, &o.site.history
+	if run.rest.count > 0 {
+		o.endRest(run.sign)
 	}
-	if g := o.group(x.Group); g.tried && before.rejectionRun.lasting {
+	if g := o.group(x.Group); g.tried && run.lasting {
 		g.tried = false
-		o.learn(ignoresAddress, before.rejectionRun.sign)
+		o.learn(ignoresAddress, run.sign)
 	}
-	hasPagesSinceBan := x.meter.life.count > 0 // a ban resets the meter
-	if before.rejectionRun.confirmed && before.rejectionRun.pauses > 1 && hasPagesSinceBan {
-		o.learn(endsByItself, before.rejectionRun.sign)
+
+	hasPagesSinceBan := x.meter.life.Count > 0 // A ban resets the meter.
+	if run.confirmed && run.pauses > 1 && hasPagesSinceBan {
+		o.learn(endsByItself, run.sign)
 	}
-	if before.rejectionRun.singledOut > 0 && before.phase != banned && !hasPagesSinceBan { // its tests were unlucky, and so may be those of the others
-		o.site.history.reopened = sent
+	if run.singledOut > 0 && before.phase != banned && !hasPagesSinceBan {
+		h.reopened = e.sent // The exit's tests were unlucky, and so may be those of the other exits.
 	}
-	if before.rejectionRun.end.After(sent) { // the end was false, so the next exit may test its own
-		o.site.history.nextEndTest = time.Time{}
+
+	if run.end.After(e.sent) { // The stated end was false, so the next exit may test its own end.
+		h.nextEndTest = time.Time{}
 	}
-	if before.rejectionRun.sign.HasRetryAfter && before.rejectionRun.pauses > 0 && before.phase != banned {
-		o.learn(statesTrueEnds, before.rejectionRun.sign)
+	if run.sign.HasRetryAfter && run.pauses > 0 && before.phase != banned {
+		o.learn(statesTrueEnds, run.sign)
 	}
-	if i := before.episode; i != nil && e.kind != exonerated {
-		if sent.After(i.last) { // a request that was under way may have arrived before the refusals began
-			o.site.doubted.add(i)
-		}
-		if i.gaveUp != (site.Sign{}) {
-			o.learn(meansBadURL, i.gaveUp)
-		}
-		i.reopened = sent
-		i.together = o.group(x.Group).phase == open
-		i.accepted = x.meter.run
-		if !i.isProven() && i.hadLongStatedEnd() && model.AnnouncesLimit(before.rejectionRun.sign) {
-			i.prove(before.rejectionRun.sign)
-		}
-		o.learnFrom(i)
-		if sent.Sub(i.began) >= pace.LongClosure { // the closure would make the next run look slow
-			x.meter.run = pageRun{since: sent, afterLimit: i.isProven()}
-		}
+
+	if before.episode != nil && e.kind != exonerated {
+		o.endEpisode(x, before.episode, run.sign, e.sent)
 	}
 	o.emit(Wake{})
 }
 
+// endEpisode follows the first page of x after the episode i, whose last rejection had that sign. The
+// page was requested at the time sent.
+func (o *observation) endEpisode(x *exit, i *episode, sign site.Sign, sent time.Time) {
+	// A request that was under way may have reached the site before the refusals began.
+	if i.lacksControl && sent.After(i.last) {
+		o.site.urls.Doubt(i.urls)
+	}
+	if i.gaveUp != (site.Sign{}) {
+		o.learn(meansBadURL, i.gaveUp)
+	}
+
+	i.reopened = sent
+	i.together = o.group(x.Group).phase == open
+	i.accepted = x.meter.run
+	if !i.isProven() && i.hadLongStatedEnd() && model.AnnouncesLimit(sign) {
+		i.prove(sign)
+	}
+	o.learnFrom(i)
+
+	if sent.Sub(i.began) >= pace.LongClosure { // The closure would make the next run of pages look slow.
+		x.meter.run = model.PageRun{Since: sent, AfterLimit: i.isProven()}
+	}
+}
+
+// keepPaused follows each new pause of x.
 func (o *observation) keepPaused(x *exit, f exitFacts) {
-	s, k := o.site, &x.rejectionRun
+	s, run := o.site, &x.rejectionRun
 	s.paused[x.ID] = x
 	s.table.troubled[s] = struct{}{}
-	s.notePause(k.sign, o.now)
+	s.notePause(run.sign, o.now)
 	o.group(x.Group).comparison.addPause(x, o.now)
-	if k.confirmed && o.mayRest(x, k.sign) {
+
+	if run.confirmed && o.mayRest(x, run.sign) {
 		o.beginRest(x)
 	}
-	// An exit that has never worked, unlike its group, says nothing about the others.
+
+	// An exit that has never worked, unlike its group, says nothing about the other members.
 	unusable := !x.served && f.groupHasWorked
 	countsForGroup := !unusable && x.GroupSize > smallGroup
 	if x.Rotating {
@@ -138,19 +180,21 @@ func (o *observation) keepPaused(x *exit, f exitFacts) {
 	if countsForGroup {
 		o.moveGroup(x.Exit, memberPaused)
 	}
-	if x.Rotating && k.confirmed && k.sign.Outcome == site.Unreachable {
+
+	if x.Rotating && run.confirmed && run.sign.Outcome == site.Unreachable {
 		o.emit(Drop{x.Exit})
 	}
 }
 
 // notePause follows a pause with that sign, which may belong to an outage.
 func (s *Site) notePause(sign site.Sign, now time.Time) {
-	if t := &s.history.suspectedOutage; !t.since.IsZero() || !s.lastExitWorks() {
-		t.since = cmp.Or(t.since, now)
-		t.paused = sign
+	if outage := &s.history.suspectedOutage; !outage.since.IsZero() || !s.lastExitWorks() {
+		outage.since = cmp.Or(outage.since, now)
+		outage.paused = sign
 	}
 }
 
+// quarantine counts x, which has just been quarantined, towards blocking its group.
 func (o *observation) quarantine(x *exit) {
 	g := o.group(x.Group)
 	if x.role >= timedTrial {
@@ -159,13 +203,16 @@ func (o *observation) quarantine(x *exit) {
 	if _, again := g.quarantined[x.ID]; !again && !g.expectsRejectionOf(x) {
 		o.moveGroup(x.Exit, memberQuarantined)
 	}
-	// New addresses no longer help. Under a limit on all exits, each ban without waiting would otherwise justify the next.
+
+	// New addresses no longer help. Under a limit on all exits, each ban without waiting would
+	// otherwise justify the next.
 	if x.Replaceable && g.phase == blocked && g.hasWorked() {
 		o.site.facts.forget(bansByAddress, x.rejectionRun.sign)
 	}
 	if x.Joined.After(g.boughtAt) {
 		o.moveGroup(x.Exit, newcomerRefused)
 	}
+
 	if x.Rotating {
 		o.emit(Drop{x.Exit})
 	} else {
@@ -173,6 +220,7 @@ func (o *observation) quarantine(x *exit) {
 	}
 }
 
+// ban takes x, which has just been banned, out of use, and records what the ban shows.
 func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 	g, sign := o.group(x.Group), x.rejectionRun.sign
 	rare := model.TraitsOf(sign).RareTrials
@@ -180,45 +228,54 @@ func (o *observation) ban(x *exit, f exitFacts, trial bool) {
 	if trial && !rare {
 		ban.TrialAfter = g.waitedForTrial(o.now)
 	}
+
 	switch {
 	case x.role >= timedTrial:
 		o.moveGroup(x.Exit, trialFailed)
 	case trial:
 		x.events.trial = o.now
-		noteTrial(o, x.Exit, sign)
+		o.noteTrial(x.Exit, sign)
 	case f.hasWorked && !x.Rotating:
 		x.events.ban = o.now
 		o.learnOfBan(g, sign)
 	}
 	if !trial {
-		o.counters(sign).bans++
+		o.noteBan(sign, f.hasWorked && !f.flaky)
 	}
-	if !trial && f.hasWorked && !f.flaky {
-		o.counters(sign).soundBans++
-	}
-	if !trial && sign.Outcome == site.Unreachable {
-		o.note(gatewayapi.Firewalls, sign)
-	} else if !trial {
-		o.note(gatewayapi.Bans, sign)
-	}
+
 	if limit, punished := x.meter.punishment(x.rejectionRun, o.now); punished {
 		o.emit(LearnRate{Limit: limit})
 	}
 	x.meter = exitMeter{}
+
 	if x.Rotating {
-		x.apply(exitEvent{kind: excluded, until: o.now.Add(quarantineTime)})
+		x.excludeUntil(o.now.Add(quarantineTime))
 		o.emit(Drop{x.Exit})
 	} else {
 		o.emit(ban)
 	}
 }
 
+// noteBan keeps a ban for the findings. isSound is as in findings.Counts.SoundBans.
+func (m moment) noteBan(sign site.Sign, isSound bool) {
+	m.counters(sign).Bans++
+	if isSound {
+		m.counters(sign).SoundBans++
+	}
+
+	if sign.Outcome == site.Unreachable {
+		m.note(gatewayapi.Firewalls, sign)
+	} else {
+		m.note(gatewayapi.Bans, sign)
+	}
+}
+
 // noteTrial follows the ban of e as a trial, by any gateway.
-func noteTrial(o *observation, e Exit, sign site.Sign) {
+func (o *observation) noteTrial(e Exit, sign site.Sign) {
 	o.group(e.Group).tried = true
 	o.moveGroup(e, trialBought)
 	if model.TraitsOf(sign).RareTrials {
-		o.site.table.trials[Key{o.site.key.Namespace, e.Group}] = o.now
+		o.site.table.trials[o.site.trialKey(e.Group)] = o.now
 	}
 }
 
@@ -229,50 +286,56 @@ func (m moment) learnOfBan(g *group, sign site.Sign) {
 	m.site.facts.forget(ignoresAddress, sign)
 }
 
-// scheduleTests decides who tests x, which has just been paused or banned. Usually that is the next request, because a page costs the site
-// no more than a control. q is the check that could do it instead, and last says that the rejected request could not be repeated.
+// scheduleTests decides who tests x, which has just been paused or banned. Usually that is the next
+// request, because a page costs the site no more than a control. q is the check that could test x
+// instead, and last says that the rejected request could not be repeated.
 func (o *observation) scheduleTests(x *exit, q *Check, last bool) {
-	s, k := o.site, &x.rejectionRun
-	usable := q.trusted || q.Control.Source > model.FrontPage
-	lastingAfter := s.lastingAfter(k, o.now)
-	willEnd := k.namesEnd() || o.knows(statesTrueEnds, k.sign)
-	decisive := lastingAfter > 0 && x.until.Sub(k.since) >= lastingAfter && !willEnd
-	// A cache can serve a page to a banned address, and a request that times out would wait too long for its next try.
-	mayBeCached := k.sign.Outcome == site.Refused && !o.knows(meansLimit, k.sign)
-	requestWillNotDo := decisive || mayBeCached || k.sign == site.Timeout || last
-	running := x.check == q
-	pauseNeedsControl := x.phase == paused && requestWillNotDo && k.end.Sub(o.now) <= model.LongestPause
+	run := &x.rejectionRun
+	lastingAfter := o.site.lastingAfter(run, o.now)
+	willEnd := run.statesEnd() || o.knows(statesTrueEnds, run.sign)
+	mayDecideBan := lastingAfter > 0 && x.until.Sub(run.since) >= lastingAfter && !willEnd
+
+	// A cache can serve a page to a banned address, and a request that times out would wait too long
+	// for its next try.
+	mayBeCached := run.sign.Outcome == site.Refused && !o.knows(meansLimit, run.sign)
+	requestWillNotDo := mayDecideBan || mayBeCached || run.sign == site.Timeout || last
+	pauseNeedsControl := x.phase == paused && requestWillNotDo && run.end.Sub(o.now) <= model.LongestPause
 	needsControl := x.phase == banned || pauseNeedsControl
-	if !usable || !needsControl || x.Rotating {
-		x.apply(exitEvent{kind: testLeftToRequest})
+	hasControl := q.trusted || q.Control.Source > model.FrontPage
+	if !hasControl || !needsControl || x.Rotating {
+		x.leaveTestToRequest()
 		q.step.Kind = Stop
 		return
 	}
-	x.apply(exitEvent{kind: testLeftToCheck, check: q})
+
+	isRunning := x.check == q
+	x.leaveTestToCheck(q)
 	q.question = whyRejected
 	q.step.Kind = Test
-	q.step.Elsewhere = decisive && x.phase == paused
-	q.step.IfWanted = o.now.Sub(k.since) >= unwantedAfter || k.rest.ends.After(o.now)
+	q.step.Elsewhere = mayDecideBan && x.phase == paused
+	q.step.IfWanted = o.now.Sub(run.since) >= unwantedAfter || run.rest.ends.After(o.now)
 	if x.phase == banned {
 		q.step.AfterBan = true
 		q.step.IfWanted = true
 		q.step.At = o.now.Add(min(model.BanAfter*time.Duration(q.retests+1), slowestRetest))
 		q.retests++
 	}
-	if !running {
+
+	if !isRunning {
 		o.emit(SendControls{q})
 	}
 }
 
+// skipTest puts off the test of a banned exit. It leaves any other test to the exit's next request.
 func (o *observation) skipTest(e TestSkipped) {
 	q := e.Check
-	x := o.site.exits[q.Exit.ID]
-	switch {
-	case e.Later && q.step.AfterBan:
+	if e.Later && q.step.AfterBan {
 		q.step.At = o.now.Add(model.BanAfter)
 		return
-	case x != nil && x.check == q:
-		x.apply(exitEvent{kind: testLeftToRequest})
+	}
+
+	if x := o.site.exits[q.Exit.ID]; x != nil && x.check == q {
+		x.leaveTestToRequest()
 		o.emit(Wake{})
 	}
 	q.step.Kind = Stop

@@ -121,8 +121,8 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 		{"a trial meets only a limit", in(confirming, tooMany), event(confirmed, tooMany, 1), exitFacts{role: timedTrial}, paused, beginPause},
 		{"a refusal after the cooldown begins a new streak", in(banned, forbidden), rejected(forbidden, 600, rules.Pause), worked, paused, beginPause},
 	} {
-		if got, effect := c.from.next(c.event, c.facts); got.phase != c.phase || effect != c.effect {
-			t.Errorf("%s: phase %d with effect %d, want %d with %d", c.name, got.phase, effect, c.phase, c.effect)
+		if got := c.from.next(c.event, c.facts); got.phase != c.phase || got.effect != c.effect {
+			t.Errorf("%s: phase %d with effect %d, want %d with %d", c.name, got.phase, got.effect, c.phase, c.effect)
 		}
 	}
 }
@@ -135,50 +135,50 @@ func TestAnExitsRecordFollowsItsEvents(t *testing.T) {
 		episode            *episode
 	}
 	running, other := &Check{}, &Check{}
-	open, later := &episode{}, &episode{}
+	open := &episode{}
 	// troubled is an exit that has got a page, and then rejections with a check.
 	troubled := func(p phase) record { return record{p, true, true, running, open} }
 	healthy := record{phase: working, served: true, servedPage: true}
 	others := exitFacts{hasWorked: true, groupHasWorked: true, othersServed: true, lastingAfter: model.BanAfter}
 	alone := exitFacts{hasWorked: true, groupHasWorked: true, mayTry: true, lastingAfter: model.BanAfter}
+	after := func(e exitEvent, f exitFacts) func(*exit) {
+		e.sent, e.now = at(20), at(20)
+		return func(x *exit) { x.exitState = x.next(e, f).exitState }
+	}
 	for _, c := range []struct {
-		name  string
-		from  record
-		event exitEvent
-		facts exitFacts
-		want  record
+		name   string
+		from   record
+		change func(*exit)
+		want   record
 	}{
-		{"a static file is no page", record{}, exitEvent{kind: gotStaticFile}, others, record{served: true}},
-		{"a static file takes no page back", healthy, exitEvent{kind: gotStaticFile}, others, healthy},
-		{"a page counts during a check", record{phase: confirming, check: running}, exitEvent{kind: gotPage}, others, record{confirming, true, true, running, nil}},
-		{"the first rejection begins an incident", record{phase: suspected}, exitEvent{kind: rejectionCounted, episode: open}, others, record{phase: suspected, episode: open}},
-		{"further rejections join it", troubled(paused), exitEvent{kind: rejectionCounted, episode: later}, others, troubled(paused)},
-		{"a control begins a check", record{phase: confirming}, exitEvent{kind: controlSent, check: running}, others, record{phase: confirming, check: running}},
-		{"a URL that works elsewhere begins one", record{phase: suspected}, exitEvent{kind: urlWorksElsewhere, check: running}, others, record{phase: confirming, check: running}},
-		{"but replaces none", troubled(confirming), exitEvent{kind: urlWorksElsewhere, check: other}, others, troubled(confirming)},
-		{"a confirmed silence brings its check", healthy, exitEvent{kind: confirmed, sign: site.Timeout, check: other}, others, record{paused, true, true, other, nil}},
-		{"a confirmed limit keeps its check", troubled(confirming), exitEvent{kind: confirmed, sign: tooMany}, others, troubled(paused)},
-		{"a control that shows nothing ends the check", troubled(confirming), exitEvent{kind: unexplained}, others, record{suspected, true, true, nil, open}},
-		{"so does a test that shows nothing", troubled(paused), exitEvent{kind: unexplained}, others, record{paused, true, true, nil, open}},
-		{"a check takes over the tests", troubled(paused), exitEvent{kind: testLeftToCheck, check: other}, others, record{paused, true, true, other, open}},
-		{"a request takes them over", troubled(paused), exitEvent{kind: testLeftToRequest}, others, record{paused, true, true, nil, open}},
-		{"another gateway takes them over", troubled(paused), exitEvent{kind: testedElsewhere}, others, record{paused, true, true, nil, open}},
-		{"a served test ends the check and the incident", troubled(paused), exitEvent{kind: requestServed}, others, healthy},
-		{"so does a served control", troubled(confirming), exitEvent{kind: cleared}, others, healthy},
-		{"so does another cause", troubled(paused), exitEvent{kind: exonerated}, others, healthy},
-		{"a ban takes the pages back", troubled(confirming), exitEvent{kind: confirmed, sign: forbidden}, others, record{phase: banned, check: running}},
-		{"a trial does not", troubled(confirming), exitEvent{kind: confirmed, sign: forbidden}, alone, record{banned, true, true, running, nil}},
-		{"a new streak after a ban keeps the record", troubled(banned), exitEvent{kind: requestRejected, sign: forbidden}, others, troubled(confirming)},
-		{"a scope gets no check", troubled(confirming), exitEvent{kind: copiedToScope}, others, record{suspected, true, true, nil, nil}},
-		{"a scope gets the incident of its limit", troubled(paused), exitEvent{kind: copiedToScope, episode: open}, others, record{paused, true, true, nil, open}},
-		{"only the pages are not forgotten", troubled(banned), exitEvent{kind: forgotten}, others, record{untried, true, true, nil, nil}},
+		{"a static file is no page", record{}, func(x *exit) { x.noteServed(true) }, record{served: true}},
+		{"a static file takes no page back", healthy, func(x *exit) { x.noteServed(true) }, healthy},
+		{"a page counts during a check", record{phase: confirming, check: running}, func(x *exit) { x.noteServed(false) }, record{confirming, true, true, running, nil}},
+		{"a control begins a check", record{phase: confirming}, func(x *exit) { x.awaitControl(running, time.Time{}) }, record{phase: confirming, check: running}},
+		{"a URL that works elsewhere begins one", record{phase: suspected}, after(exitEvent{kind: urlWorksElsewhere, check: running}, others), record{phase: confirming, check: running}},
+		{"but replaces none", troubled(confirming), after(exitEvent{kind: urlWorksElsewhere, check: other}, others), troubled(confirming)},
+		{"a confirmed silence brings its check", healthy, after(exitEvent{kind: confirmed, sign: site.Timeout, check: other}, others), record{paused, true, true, other, nil}},
+		{"a confirmed limit keeps its check", troubled(confirming), after(exitEvent{kind: confirmed, sign: tooMany}, others), troubled(paused)},
+		{"a control that shows nothing ends the check", troubled(confirming), after(exitEvent{kind: unexplained}, others), record{suspected, true, true, nil, open}},
+		{"so does a test that shows nothing", troubled(paused), after(exitEvent{kind: unexplained}, others), record{paused, true, true, nil, open}},
+		{"a check takes over the tests", troubled(paused), func(x *exit) { x.leaveTestToCheck(other) }, record{paused, true, true, other, open}},
+		{"a request takes them over", troubled(paused), func(x *exit) { x.leaveTestToRequest() }, record{paused, true, true, nil, open}},
+		{"another gateway takes them over", troubled(paused), func(x *exit) { x.joinSharedPause(SharedPause{}, at(20)) }, record{paused, true, true, nil, open}},
+		{"a served test ends the check and the incident", troubled(paused), after(exitEvent{kind: requestServed}, others), healthy},
+		{"so does a served control", troubled(confirming), after(exitEvent{kind: cleared}, others), healthy},
+		{"so does another cause", troubled(paused), after(exitEvent{kind: exonerated}, others), healthy},
+		{"a ban takes the pages back", troubled(confirming), after(exitEvent{kind: confirmed, sign: forbidden}, others), record{phase: banned, check: running}},
+		{"a trial does not", troubled(confirming), after(exitEvent{kind: confirmed, sign: forbidden}, alone), record{banned, true, true, running, nil}},
+		{"a new streak after a ban keeps the record", troubled(banned), after(exitEvent{kind: requestRejected, sign: forbidden}, others), troubled(confirming)},
+		{"a scope gets no check", troubled(confirming), func(x *exit) { x.exitState = x.copyForScope(at(20)) }, record{suspected, true, true, nil, nil}},
+		{"only the pages are not forgotten", troubled(banned), func(x *exit) { x.forget() }, record{untried, true, true, nil, nil}},
 	} {
-		x := exitState{phase: c.from.phase, served: c.from.served, servedPage: c.from.servedPage, check: c.from.check, episode: c.from.episode}
+		var x exit
+		x.exitState = exitState{phase: c.from.phase, served: c.from.served, servedPage: c.from.servedPage, check: c.from.check, episode: c.from.episode}
 		if x.phase > working {
 			x.rejectionRun = rejectionRun{since: epoch, last: epoch, sign: forbidden, pauses: len(pauses)}
 		}
-		c.event.sent, c.event.now = at(20), at(20)
-		x, _ = x.next(c.event, c.facts)
+		c.change(&x)
 		if got := (record{x.phase, x.served, x.servedPage, x.check, x.episode}); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", c.name, got, c.want)
 		}
@@ -189,7 +189,7 @@ func TestPausesGrowAndFollowAStatedEndUntilItHasProvedFalse(t *testing.T) {
 	pausesAfter := func(sign site.Sign, retryAfter time.Duration) (all [4]time.Duration, last rejectionRun) {
 		x, now := exitState{phase: working}, epoch
 		for i := range all {
-			x, _ = x.next(exitEvent{kind: requestRejected, action: rules.Pause, sign: sign, retryAfter: retryAfter, sent: now, now: now}, exitFacts{hasWorked: true})
+			x = x.next(exitEvent{kind: requestRejected, action: rules.Pause, sign: sign, retryAfter: retryAfter, sent: now, now: now}, exitFacts{hasWorked: true}).exitState
 			all[i] = x.until.Sub(now)
 			now = x.until
 		}
@@ -199,8 +199,8 @@ func TestPausesGrowAndFollowAStatedEndUntilItHasProvedFalse(t *testing.T) {
 		t.Errorf("without an end, the pauses are %v", got)
 	}
 	got, k := pausesAfter(tooManyTill, 2*time.Second)
-	if want := [4]time.Duration{2 * time.Second, 2 * time.Second, 4 * time.Second, model.QuietPause}; got != want || k.namesEnd() {
-		t.Errorf("with a false end, the pauses are %v, want %v; still believed: %t", got, want, k.namesEnd())
+	if want := [4]time.Duration{2 * time.Second, 2 * time.Second, 4 * time.Second, model.QuietPause}; got != want || k.statesEnd() {
+		t.Errorf("with a false end, the pauses are %v, want %v; still believed: %t", got, want, k.statesEnd())
 	}
 	if got, _ := pausesAfter(tooManyTill, 1000*time.Hour); got[0] != model.LongestEnd {
 		t.Errorf("a far end pauses for %v", got[0])
@@ -334,65 +334,5 @@ func TestWhatAControlRequestShows(t *testing.T) {
 		if got := rules.Control.Decide(s.responseView(s.exit, c.check, c.control)).Then; got != c.want {
 			t.Errorf("%s: answer %d, want %d", c.name, got, c.want)
 		}
-	}
-}
-
-var untraced = &Site{table: &Table{}}
-
-func TestALoginMovesBetweenItsPhases(t *testing.T) {
-	type step func(*Logins)
-	request := func(seconds float64) Request { return Request{Login: 1, Sent: at(seconds)} }
-	served := func(seconds float64) step {
-		return func(all *Logins) {
-			r := request(seconds)
-			all.served(&r, r.Sent)
-		}
-	}
-	refused := func(urls int, seconds float64) step {
-		return func(all *Logins) {
-			for range urls {
-				all.rejected(&RejectedTry{Rejection: Rejection{Request: request(seconds), Sign: forbidden}}, moment{untraced, at(seconds)})
-			}
-		}
-	}
-	limit := &RejectedTry{Rejection: Rejection{Request: request(1), Sign: tooManyTill, RetryAfter: time.Minute}}
-	toldEnd := func(all *Logins) { all.toldEnd(limit, moment{untraced, limit.Sent}) }
-	for _, c := range []struct {
-		name  string
-		steps []step
-		want  loginPhase
-	}{
-		{"a few URLs are refused", []step{served(0), refused(urlsToPause-1, 1)}, free},
-		{"many are", []step{served(0), refused(urlsToPause, 1)}, stopped},
-		{"the login has never worked", []step{refused(20, 1)}, free},
-		{"an end is stated", []step{toldEnd}, stopped},
-		{"the control is limited too", []step{toldEnd, func(all *Logins) { all.release(limit) }}, free},
-		{"an earlier request is served", []step{toldEnd, served(0.5)}, stopped},
-		{"a test is served", []step{toldEnd, served(61)}, paced},
-		{"fewer URLs stop a paced login", []step{served(0), refused(urlsToPause, 1), served(100), refused(2, 101)}, stopped},
-		{"the rate is forgotten", []step{toldEnd, served(61), served(400)}, free},
-		{"no test is served", []step{served(0), refused(urlsToPause, 1), refused(1, 80)}, distrusted},
-		{"refusals stop no distrusted login", []step{served(0), refused(urlsToPause, 1), refused(1, 80), served(81), refused(20, 82)}, distrusted},
-		{"the distrust ends", []step{served(0), refused(urlsToPause, 1), refused(1, 80), served(700)}, free},
-	} {
-		var all Logins
-		for _, do := range c.steps {
-			do(&all)
-		}
-		if got := all.find(&limit.Request).phase; got != c.want {
-			t.Errorf("%s: phase %d, want %d", c.name, got, c.want)
-		}
-	}
-}
-
-func TestTheLoginsOfOnePrincipalAreBoundedAndLeaveThoseOfOthers(t *testing.T) {
-	var all Logins
-	modest := &RejectedTry{Rejection: Rejection{Request: Request{Login: 1, Origin: Origin{Audience: Audience{Principal: "modest"}}}, Sign: tooManyTill, RetryAfter: time.Minute}}
-	all.toldEnd(modest, moment{untraced, epoch})
-	for n := range uint64(10_000) {
-		all.served(&Request{Login: n + 1}, epoch)
-	}
-	if all.byKey.Size() != maxLogins+1 || !all.Limited("modest", 1) {
-		t.Errorf("%d logins are kept; the other principal's is limited: %t", all.byKey.Size(), all.Limited("modest", 1))
 	}
 }

@@ -22,7 +22,7 @@ func (o *observation) rule(r *RejectedTry, ruling rules.Ruling, name string) {
 		return
 	}
 
-	stopsLogin := r.Login != 0 && model.CanBeLimit(r.Sign) && o.site.Logins.rejected(r, o.moment)
+	stopsLogin := r.Login != 0 && model.CanBeLimit(r.Sign) && o.countAgainstLogin(r)
 	view := rules.Blamed{Rejection: o.rejectionView(r), Ruling: ruling, StopsLogin: stopsLogin}
 	if amended := ask(o.moment, rules.Amend, view, r.Subject()); amended.Matched() {
 		ruling, name = amended.Then.Of(ruling), amended.Rule
@@ -50,7 +50,11 @@ func (o *observation) decide(r *RejectedTry, ruling rules.Ruling, name string) {
 	ruling.Final = ruling.Final || ending.Matched()
 	ruling.NoSearch = ruling.NoSearch || allowance.NoSearch
 	r.Diagnosis = Diagnosis{
-		Ruling: ruling, Rule: name, Strikes: strikes, ExtraTries: allowance.Count(tries, r.Sign), BlamesCookies: ending.Then.BlamesCookies,
+		Ruling:        ruling,
+		Rule:          name,
+		Strikes:       strikes,
+		ExtraTries:    allowance.Count(tries, r.Sign),
+		BlamesCookies: ending.Then.BlamesCookies,
 	}
 
 	o.site.table.Trace.Verdict(r.Diagnosis, r.Subject())

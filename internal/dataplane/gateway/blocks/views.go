@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/logins"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/rules"
 )
 
@@ -53,13 +54,13 @@ func (m moment) siteView(x *exit) rules.Site {
 		HasServed:       h.hasServed(),
 		ServesOthers:    m.othersServe(x),
 		EndWasConfirmed: h.nextEndTest.After(m.now),
-		Rejections:      h.rejections.count(),
-		FalseRejections: h.falseRejections.count(),
+		Rejections:      h.rejections.Rejections(),
+		FalseRejections: h.falseRejections.Rejections(),
 	}
 }
 
 func (m moment) rejectionView(r *RejectedTry) rules.Rejection {
-	s := m.site
+	s, url := m.site, r.url()
 	x, _ := s.records(r.Exit)
 	return rules.Rejection{
 		Sign:       r.Sign,
@@ -68,14 +69,18 @@ func (m moment) rejectionView(r *RejectedTry) rules.Rejection {
 		Request:    r.requestView(),
 		Earlier:    r.earlierView(x),
 		URL: rules.URL{
-			WasGivenUp:        s.badURLs.has(r),
-			RetriedInVain:     s.badURLs.inVain[r.principalSign()],
-			HeadIsUnsupported: s.heads.explain(r),
-			HeadIsUnproven:    s.heads.areDoubtful(r),
+			WasGivenUp:        s.urls.WasGivenUp(url, r.Sign),
+			RetriedInVain:     s.urls.RetriedInVain(url, r.Sign),
+			HeadIsUnsupported: s.urls.HeadIsUnsupported(url, r.Sign),
+			HeadIsUnproven:    s.urls.HeadIsUnproven(url, r.Sign),
 		},
-		Login: rules.Login{IsSent: r.Login != 0, IsLimited: s.Logins.limitedBy(r), IsStopped: s.Logins.isStopped(&r.Request)},
-		Exit:  m.exitView(x, r.Sign),
-		Site:  m.siteView(x),
+		Login: rules.Login{
+			IsSent:    r.Login != 0,
+			IsLimited: s.logins.IsLimitedWith(r.login(), r.Sign),
+			IsStopped: s.logins.Status(r.login()).Phase == logins.Stopped,
+		},
+		Exit: m.exitView(x, r.Sign),
+		Site: m.siteView(x),
 	}
 }
 
@@ -96,7 +101,7 @@ func (r *RejectedTry) requestView() rules.Request {
 
 // earlierView describes the tries before r, whose exit is x.
 func (r *RejectedTry) earlierView(x *exit) rules.EarlierTries {
-	v := rules.EarlierTries{Count: len(r.Earlier), WasBlamed: !r.isFirst(), SuspectURL: r.isSuspect()}
+	v := rules.EarlierTries{Count: len(r.Earlier), WasBlamed: r.wasBlamed(), SuspectURL: r.isSuspect()}
 	v.Doubts, v.LongEnds = r.doubts()
 	v.MetSameExit = len(r.Earlier) > 0 && r.Earlier[len(r.Earlier)-1].episode == x.episode
 	return v
@@ -119,7 +124,7 @@ func (m moment) checkView(x *exit, q *Check) rules.Check {
 		LacksControl: q.lacksControl,
 	}
 	if x.episode != nil {
-		v.RefusedURLs = len(x.episode.urls)
+		v.RefusedURLs = x.episode.urls.Len()
 	}
 	return v
 }
@@ -151,7 +156,7 @@ func (m moment) responseView(x *exit, q *Check, c *ControlResult) rules.Response
 		IsSameKindOfFile: q.isForSameKindOfFile(),
 
 		RequestsRejected: x.episode.rejections - q.rejected,
-		RefusedInARow:    m.site.refused.inARow,
+		RefusedInARow:    m.site.urls.RefusedInARow(),
 		LimitsClients:    m.now.Sub(m.site.history.toldToWait) <= meansLimit.lifetime(),
 	}
 }
@@ -163,19 +168,19 @@ func (m moment) endedCheckView(x *exit, q *Check, answer rules.Answer) rules.End
 	v := rules.EndedCheck{
 		Check:             m.checkView(x, q),
 		Answer:            answer,
-		ControlHasQuery:   hasQuery(q.Control.Path),
+		ControlHasQuery:   q.Control.HasQuery(),
 		ControlErred:      q.erred,
-		RefusedURLsAtSite: len(atSite),
+		RefusedURLsAtSite: atSite.Len(),
 	}
 	if len(q.waiting) == 0 || x.episode == nil {
 		return v
 	}
 
-	v.WasRefusedBefore = s.doubted.has(q.waiting[0])
-	v.NewURLsInARow = min(s.doubted.others(x.episode.urls), x.episode.inARow)
+	v.WasRefusedBefore = s.urls.IsDoubted(q.waiting[0].url())
+	v.NewURLsInARow = min(s.urls.CountUndoubted(x.episode.urls), x.episode.inARow)
 	if _, g := s.records(x.Exit); g.wasRefusedThroughout(x.Exit) {
 		// A long list would otherwise need that many URLs for each of its exits.
-		v.NewURLsInARow = max(v.NewURLsInARow, s.doubted.others(atSite))
+		v.NewURLsInARow = max(v.NewURLsInARow, s.urls.CountUndoubted(atSite))
 	}
 	return v
 }
@@ -193,16 +198,35 @@ func (m moment) waiterView(r *RejectedTry, x *exit, end checkEnd) rules.Waiter {
 	}
 }
 
-// culpritView describes an exit that has been shown to be the cause of the rejections in k.
-func culpritView(k rejectionRun, f exitFacts, now time.Time) rules.Culprit {
+// plannedView describes the rejection e, which has taken its exit from one state to the other.
+// isNews is as in transition.addRejection.
+func plannedView(before, after *exitState, isNews bool, e exitEvent, f exitFacts) rules.Planned {
+	return rules.Planned{
+		Action: e.action,
+		Sign:   e.sign,
+
+		WasServed:      before.served,
+		IsBeingChecked: before.phase == confirming,
+		IsOnTrial:      f.role != noRole,
+		GroupIsBlocked: f.groupIsBlocked,
+
+		WasTest:        isNews && after.phase == paused,
+		IsLasting:      after.rejectionRun.lasting,
+		StatesEnd:      after.rejectionRun.statesEnd(),
+		StatesTrueEnds: f.statesTrueEnds,
+	}
+}
+
+// culpritView describes an exit that has been shown to be the cause of the rejections in that run.
+func culpritView(run rejectionRun, f exitFacts, now time.Time) rules.Culprit {
 	return rules.Culprit{
-		Sign:            k.sign,
-		RejectedFor:     now.Sub(k.since),
-		IsLasting:       k.lasting,
-		StatesEnd:       k.namesEnd(),
-		Pauses:          k.pauses - k.earlierPauses,
-		SingledOut:      k.singledOut,
-		OutlastedOutage: f.reopened.After(k.since),
+		Sign:            run.sign,
+		RejectedFor:     now.Sub(run.since),
+		IsLasting:       run.lasting,
+		StatesEnd:       run.statesEnd(),
+		Pauses:          run.pauses - run.earlierPauses,
+		SingledOut:      run.singledOut,
+		OutlastedOutage: f.reopened.After(run.since),
 
 		HasWorked:   f.hasWorked,
 		Rotating:    f.rotating,

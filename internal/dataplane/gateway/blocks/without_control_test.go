@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
 )
 
-// rejectionsToHold returns after how many new pages with that response e is held back, or 0 if twenty are not enough.
+// rejectionsToHold returns after how many new pages with that response e is held back, or 0 if
+// twenty are not enough.
 func rejectionsToHold(s *story, response site.Summary, e blocks.Exit, options ...option) int {
 	for n := 1; n <= 20; n++ {
 		s.meet(response, e, options...)

@@ -89,7 +89,7 @@ func (c *chooser) admissionOf(e inventory.Exit, known *blocks.Site) (a admission
 		a.testsPlatform = c.platformStanding(e).Test
 		isHeldBack := standing.Test || standing.Trial || a.testsPlatform
 		a.isTest = isHeldBack && !page.BestEffort
-		a.loginLimited = page.Login != 0 && known != nil && known.Logins.Limited(c.client.Principal, page.Login)
+		a.loginLimited = page.Login != 0 && known != nil && known.LimitsLogin(c.client.Principal, page.Login)
 	}
 	test := c.scopeTest(e, standing)
 	if a.loginLimited && c.mayTestPath(e) {

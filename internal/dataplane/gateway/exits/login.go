@@ -50,7 +50,7 @@ func (s *Search) admitLogin(t *Try) loginAdmission {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now, described := m.o.Clock.Now(), t.described()
-	turn := m.evidence.Sites.Open(&t.subject, now).Logins.Admit(&described, now)
+	turn := m.evidence.Sites.Open(&t.subject, now).AdmitLogin(&described, now)
 	return loginAdmission{Turn: turn, queue: described.LoginKey(), changed: m.waiting.changed}
 }
 

@@ -5,14 +5,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
 )
 
-const (
-	// URLsWithoutControl is how many different refused URLs in a row show that the exit is the
-	// cause. A crawl can easily meet a few forbidden ones in a row.
-	URLsWithoutControl = 10
-	// urlsBehindCache is that number if the control is refused too, but only when it cannot come
-	// from a cache.
-	urlsBehindCache = 3
-)
+// urlsBehindCache is how many different refused URLs in a row show that the exit is the cause, if its
+// control is refused too, but only when that cannot come from a cache.
+const urlsBehindCache = 3
 
 // EndedCheck is the view of AfterControl.
 type EndedCheck struct {
@@ -34,8 +29,8 @@ type EndedCheck struct {
 // Cause is what a check has found out about its exit.
 type Cause uint8
 
-// The causes. After the last three, Ban and HoldBack decide about the exit, and PerRequest gives
-// the verdicts.
+// The causes. If the exit is blamed, Ban and HoldBack decide about it, and PerRequest gives the
+// verdicts.
 const (
 	// Unclear leaves the exit in use, unless it was told to slow down or had been confirmed before.
 	// It is paused then.
@@ -66,6 +61,7 @@ type Conclusion struct {
 // AfterControl ends a check.
 var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 	{
+		// The exit was unbanned or the site forgotten, so the control shows nothing any more.
 		Name: "check-is-obsolete",
 		When: func(v EndedCheck) bool { return v.Answer == Obsolete },
 		Then: Conclusion{Cause: NotAsked, Ruling: Ruling{Verdict: Unknown}},
@@ -77,6 +73,7 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Cause: NotAsked, Ruling: Ruling{Verdict: Paused}},
 	},
 	{
+		// The exit is rejected for a URL that works.
 		Name: "control-is-rejected",
 		When: func(v EndedCheck) bool { return v.Answer == ExitRejected },
 		Then: Conclusion{Cause: ExitByControl},
@@ -91,6 +88,7 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Cause: NotTheExit, Ruling: Ruling{Verdict: Occasional, BlamesRequest: true}},
 	},
 	{
+		// The exit works, and no such refusal is known to have passed, so the URL is forbidden.
 		Name: "exit-works-and-url-is-refused",
 		When: func(v EndedCheck) bool { return v.Answer == ExitWorks },
 		Then: Conclusion{Cause: NotTheExit, Ruling: Ruling{Verdict: Forbidden, BlamesRequest: true}},
@@ -123,6 +121,7 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Ruling: Ruling{Verdict: Occasional, ExitNotCleared: true}},
 	},
 	{
+		// Many URLs are refused, and the control works only when a cache can serve it.
 		Name: "cache-hides-ban",
 		When: func(v EndedCheck) bool { return v.Answer == MayBeCached },
 		Then: Conclusion{Cause: ExitBehindCache},
@@ -150,7 +149,8 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Ruling: Ruling{Verdict: Occasional}},
 	},
 	{
-		// The same holds for a crawl without controls, but there only its next tries can clear the exit.
+		// Limits and errors often pass, but in a crawl without controls only later tries can clear
+		// the exit.
 		Name: "few-errors-without-control",
 		When: func(v EndedCheck) bool { return !v.wasRefused() && !v.areTooManyInARow() },
 		Then: Conclusion{Ruling: Ruling{Verdict: Occasional, ExitNotCleared: true}},
@@ -168,6 +168,7 @@ var AfterControl = newTable("AfterControl", []Rule[EndedCheck, Conclusion]{
 		Then: Conclusion{Cause: ExitByRequests, MayBeForbiddenURLs: true},
 	},
 	{
+		// So many URLs in a row are rejected through an exit that has never worked.
 		Name: "many-urls-and-no-page",
 		When: EndedCheck.areTooManyInARow,
 		Then: Conclusion{Cause: ExitByRequests},
@@ -224,7 +225,7 @@ func (v EndedCheck) areTooManyInARow() bool {
 	case v.WasRefusedBefore:
 		return false
 	case !v.LacksControl, !v.Exit.HasWorked:
-		return v.NewURLsInARow >= URLsWithoutControl
+		return v.NewURLsInARow >= model.URLsWithoutControl
 	case v.KnownOfLast.MeansBadURL && v.Source != model.LastChoice:
 		return v.NewURLsInARow >= 2*model.RejectionsToBan
 	}

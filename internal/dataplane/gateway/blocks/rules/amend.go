@@ -5,12 +5,13 @@ import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 // Waiter is the view of PerRequest. It is taken after the exit has followed the Conclusion.
 type Waiter struct {
 	Conclusion
-	// Sign is that of this request, and Known what has been learned about it.
-	Sign  site.Sign
+	// Sign is how the site has rejected this request.
+	Sign site.Sign
+	// Known is what has been learned about Sign.
 	Known Facts
-	// Checked is the sign that the check has cleared the exit of, or has confirmed, and
-	// KnownOfChecked what has been learned about that.
-	Checked        site.Sign
+	// Checked is the sign that the check has cleared the exit of, or has confirmed.
+	Checked site.Sign
+	// KnownOfChecked is what has been learned about Checked.
 	KnownOfChecked Facts
 	Exit           Exit
 	// BeganPause says that the end of the check has paused the exit.
@@ -30,12 +31,13 @@ var PerRequest = newTable("PerRequest", []Rule[Waiter, Ruling]{
 		Then: Ruling{Verdict: Occasional, BlamesRequest: true},
 	},
 	{
+		// The exit is the cause, and HoldBack has paused it.
 		Name: "exit-is-paused",
 		When: func(v Waiter) bool { return v.Cause.IsExit() && v.Exit.IsPaused },
 		Then: Ruling{Verdict: Paused},
 	},
 	{
-		// The exit is banned, dropped or quarantined.
+		// The exit is the cause, and is now banned, dropped or quarantined.
 		Name: "exit-is-out-of-use",
 		When: func(v Waiter) bool { return v.Cause.IsExit() },
 		Then: Ruling{Verdict: ExitRefused},

@@ -18,11 +18,11 @@ const (
 
 // Culprit is the view of an exit that has been shown to be the cause of its rejections.
 type Culprit struct {
-	// Sign is that of its last rejection. The next fields are about those since its last page.
+	// Sign is the sign of the exit's last rejection.
 	Sign site.Sign
-	// RejectedFor is the time since the first of them.
+	// RejectedFor is the time since the first rejection after the exit's last page.
 	RejectedFor time.Duration
-	// IsLasting says that they have outlasted a pause and the sign's Traits.LastingAfter.
+	// IsLasting says that the rejections have outlasted a pause and the sign's Traits.LastingAfter.
 	IsLasting bool
 	// StatesEnd says that the site has stated an end that is still believed.
 	StatesEnd bool
@@ -35,11 +35,11 @@ type Culprit struct {
 
 	// HasWorked says that the site has served the exit since its last ban.
 	HasWorked bool
-	// Rotating says that it is an ID of a rotating vendor.
+	// Rotating says that the exit is an ID of a rotating vendor.
 	Rotating bool
-	// Flaky says that connections through its group often fail by chance.
+	// Flaky says that connections through the exit's group often fail by chance.
 	Flaky bool
-	// IsOnTrial says that its try is a trial of a blocked group.
+	// IsOnTrial says that the exit's try is a trial of a blocked group.
 	IsOnTrial bool
 	// TrialMayBuy says that this is the group's timed trial, and that no other group is left.
 	TrialMayBuy bool
@@ -48,11 +48,12 @@ type Culprit struct {
 	OthersServed bool
 	// GroupHasWorked says that the site has ever served the exit's group.
 	GroupHasWorked bool
-	// GroupServed says that it has done so since the rejections began.
+	// GroupServed says that the site has served the group since the rejections began.
 	GroupServed bool
-	// GroupStopped says that the last of those pages was already under way by then.
+	// GroupStopped says that the group's last page was already under way when the rejections began.
 	GroupStopped bool
-	// AwaitsComparison says that it is still open whether a new member does better than the old ones.
+	// AwaitsComparison says that the exit is still open whether a new member does better than the
+	// old ones.
 	AwaitsComparison bool
 	// PoolMayTry says that the exit's pool may replace one member as a trial now.
 	PoolMayTry bool
@@ -62,8 +63,10 @@ type Culprit struct {
 	// no other address is to be had or would help.
 	BanOnlyHarms bool
 
-	// HasEnded and BansByAddress are as in Facts.
-	HasEnded, BansByAddress bool
+	// HasEnded says that the sign has ended by itself, as a limit or an outage does.
+	HasEnded bool
+	// BansByAddress says that an exit which had worked was banned with the sign.
+	BansByAddress bool
 	// IgnoresAddress says that the old exits came back by themselves after a trial.
 	IgnoresAddress bool
 	// StatesTrueEnds says that an exit has worked again after it was told an end.
@@ -152,6 +155,7 @@ var Ban = newTable("Ban", []Rule[Culprit, Sanction]{
 		Then: NoBan,
 	},
 	{
+		// Other exits are served, or the site is known to ban addresses with this sign.
 		Name: "address-is-the-cause",
 		When: Culprit.addressHelps,
 		Then: BanExit,
@@ -207,6 +211,7 @@ var HoldBack = newTable("HoldBack", []Rule[Culprit, Sanction]{
 		Then: Quarantine,
 	},
 	{
+		// The rejections may still end by themselves.
 		Name: "wait-and-test",
 		Then: PauseExit,
 	},

@@ -41,8 +41,9 @@ const (
 
 // Check is what the views of a check have in common. A check is a series of controls through one exit.
 type Check struct {
-	// Sign is that of the rejection which has caused the check, and Known what is known about it.
-	Sign  site.Sign
+	// Sign is the sign of the rejection that has caused the check.
+	Sign site.Sign
+	// Known is what has been learned about Sign.
 	Known Facts
 	Exit  Exit
 	// KnownOfLast is what is known about Exit.LastSign.
@@ -82,7 +83,8 @@ var SkipControl = newTable("SkipControl", []Rule[NewCheck, Answer]{
 		// because the exit may have been banned.
 		Name: "guests-are-limited",
 		When: func(v NewCheck) bool {
-			return v.GuestsAreLimited && v.HasLogin && v.Sign.Outcome != site.Limited && v.RefusedURLs < model.RejectionsToBan
+			areFew := v.RefusedURLs < model.RejectionsToBan
+			return v.GuestsAreLimited && v.HasLogin && v.Sign.Outcome != site.Limited && areFew
 		},
 		Then: GuestsAreLimited,
 	},
@@ -102,11 +104,12 @@ var SkipControl = newTable("SkipControl", []Rule[NewCheck, Answer]{
 		Then: NoAnswer,
 	},
 	{
-		// A request that goes from exit to exit at a site that has served none has had that answer
-		// twice.
+		// A request that goes from exit to exit at a site that has served none has had two controls
+		// for the front page already.
 		Name: "front-page-was-asked-twice",
 		When: func(v NewCheck) bool {
-			return v.Source == model.FrontPage && v.Sign.Outcome == site.Refused && v.EarlierTries >= 2 && !v.Site.HasServed
+			wasAskedTwice := v.EarlierTries >= 2 && !v.Site.HasServed
+			return v.Source == model.FrontPage && v.Sign.Outcome == site.Refused && wasAskedTwice
 		},
 		Then: NoAnswer,
 	},
@@ -227,6 +230,7 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: FrontPageWorks,
 	},
 	{
+		// The exit works, so the URL, the credentials or chance is the cause.
 		Name: "served",
 		When: func(v Response) bool { return v.IsNormal },
 		Then: ExitWorks,
@@ -282,11 +286,13 @@ var Control = newTable("Control", []Rule[Response, Answer]{
 		Then: AskAsFetched,
 	},
 	{
+		// A ban would follow at once, or the limit may be on the login.
 		Name: "one-rejection-is-not-enough",
 		When: func(v Response) bool { return v.Rejected == 0 && v.needsTwoControls() },
 		Then: AskAgain,
 	},
 	{
+		// The exit is rejected for a URL that should work.
 		Name: "rejected",
 		Then: ExitRejected,
 	},

@@ -7,6 +7,7 @@
 //	Intake        screen.go         Does the rejection count for the site at all?
 //	Screen        screen.go         Is its cause known without a look at the exit?
 //	Plan          plan.go           Send a control request, pause the exit, or keep it in use?
+//	Escalate      escalate.go       Does the exit's history call for more than that?
 //
 // If no control request follows:
 //
@@ -28,7 +29,10 @@
 //	ExtraTries    tries.go          Does it get more tries than its Site's maxTries?
 //	WhileWaiting  waiting.go        Does it go on with another verdict, or without one?
 //
-// Package retry then decides from the Diagnosis (verdict.go) where and when the next try goes.
+// Package retry then decides from the Diagnosis (verdict.go) where and when the next try goes. If
+// that try succeeds through another exit:
+//
+//	Recheck       escalate.go       Is an exit that was not cleared the cause after all?
 //
 // To change a decision, add a row above the one that decides now, and say why in its comment. If the
 // row needs a value that its view lacks, add a field to the view and fill it in blocks/views.go.

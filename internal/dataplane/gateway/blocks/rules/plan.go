@@ -7,8 +7,9 @@ import (
 
 // Action is how a rejection is treated until more is known.
 //
-// An action takes effect only if the try was news for its exit. An exit that is being checked stays
-// so, and one that is held back ignores the tries that were sent before its pause had ended.
+// An action changes the exit only if the try says something new about it. If the exit is being
+// checked already, the request waits for that check. If the exit is held back, the tries that were
+// sent before the end of its pause leave it as it is.
 type Action uint8
 
 // The actions.
@@ -17,17 +18,19 @@ const (
 	SendControl Action = iota
 	// InsistOnControl sends one even during a pause.
 	InsistOnControl
-	// KeepInUse takes the rejection for chance. If it is the test of a pause that has become lasting,
-	// a control is sent instead, because a ban needs one.
+	// KeepInUse takes the rejection for chance.
 	KeepInUse
 	// TryOtherExit leaves it to the request's next exit to show the cause.
 	TryOtherExit
-	// Pause pauses the exit on suspicion. A pause that has become lasting gets a control, as above.
+	// Pause pauses the exit on suspicion.
 	Pause
-	// PauseWithoutControl sends no control even then.
+	// PauseWithoutControl is like Pause, and keeps Escalate from sending a control.
 	PauseWithoutControl
 	// BlameLogin leaves the exit as it is.
 	BlameLogin
+	// BlameExit takes the exit for the cause without a control, so that Ban and HoldBack decide
+	// about it.
+	BlameExit
 )
 
 // Plan chooses the cheapest action that is safe. Control requests use up a tight limit, and many

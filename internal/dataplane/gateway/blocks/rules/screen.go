@@ -62,7 +62,7 @@ var Screen = newTable("Screen", []Rule[Rejection, Screening]{
 		Then: Screening{Ruling: Ruling{Verdict: Paused}, AtFaceValue: true, Finding: gatewayapi.Limits},
 	},
 	{
-		// Anything else is then taken for chance.
+		// Without learning, any other rejection is taken for chance.
 		Name: "no-learning",
 		When: func(v Rejection) bool { return v.Request.NoLearning },
 		Then: Screening{Ruling: Ruling{Verdict: Occasional}, AtFaceValue: true, Finding: gatewayapi.Errs},

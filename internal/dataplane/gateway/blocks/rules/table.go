@@ -4,6 +4,7 @@ import "slices"
 
 // Rule is one row of a Table.
 type Rule[View, Result any] struct {
+	// Name is the name in traces and in a Diagnosis.
 	Name string
 	// When is nil in a last row that decides whatever the others have left.
 	When func(View) bool
@@ -50,8 +51,9 @@ func (t Table[View, Result]) names() (names []string) {
 // Names returns the names of all rules, in the order in which a rejection passes them.
 func Names() []string {
 	return slices.Concat(
-		Intake.names(), Screen.names(), Plan.names(), Provisional.names(),
-		SkipControl.names(), Control.names(), AfterControl.names(), Ban.names(), HoldBack.names(), PerRequest.names(),
-		Amend.names(), LastTry.names(), ExtraTries.names(), WhileWaiting.names(),
+		Intake.names(), Screen.names(), Plan.names(), Escalate.names(), Provisional.names(),
+		SkipControl.names(), Control.names(), AfterControl.names(),
+		Ban.names(), HoldBack.names(), PerRequest.names(),
+		Amend.names(), LastTry.names(), ExtraTries.names(), WhileWaiting.names(), Recheck.names(),
 	)
 }

@@ -13,7 +13,7 @@ type Judged struct {
 
 // Ending is the result of LastTry.
 type Ending struct {
-	// BlamesCookies is as in Diagnosis.
+	// BlamesCookies says that the request's cookies are a likelier cause than its URL.
 	BlamesCookies bool
 }
 
@@ -37,7 +37,8 @@ var LastTry = newTable("LastTry", []Rule[Judged, Ending]{
 		// The URL has failed twice, and retries have not helped others with this sign.
 		Name: "retries-are-in-vain",
 		When: func(v Judged) bool {
-			return v.Ruling.Verdict == Occasional && v.Ruling.BlamesRequest && v.Earlier.SuspectURL && v.retriesAreInVain()
+			hasFailedTwice := v.Ruling.BlamesRequest && v.Earlier.SuspectURL
+			return v.Ruling.Verdict == Occasional && hasFailedTwice && v.retriesAreInVain()
 		},
 	},
 })
@@ -49,7 +50,7 @@ type Allowance struct {
 	// ForRepeats is for the tries that were repeated through one working exit, without a control
 	// and with no page in between.
 	ForRepeats bool
-	// NoSearch is as in Ruling.
+	// NoSearch says that the request is not worth a search through all exits.
 	NoSearch bool
 }
 
@@ -83,28 +84,32 @@ var ExtraTries = newTable("ExtraTries", []Rule[Judged, Allowance]{
 		Then: Allowance{ForFrequency: true, ForRepeats: true},
 	},
 	{
-		// This gives none while the site rarely rejects a URL that works.
+		// This gives no extra try while the site rarely rejects a URL that works.
 		Name: "by-frequency",
 		Then: Allowance{ForFrequency: true},
 	},
 })
 
-// So many tries of one request are extra at those frequencies. They are few while the evidence is
-// weak, because repeated refusals can provoke a ban.
-const extraSometimes, extraOften = 3, 16
+const (
+	// extraSometimes bounds the extra tries of one request while the site sometimes rejects working
+	// URLs. They are few, because the evidence is weak and repeated refusals can provoke a ban.
+	extraSometimes = 3
+	// extraOften bounds the extra tries while the site often rejects working URLs.
+	extraOften = 16
+)
 
 // Tries counts the rejected tries of one request.
 type Tries struct {
-	// ByFrequency has them by how often the site was rejecting working URLs.
+	// ByFrequency counts the tries by how often the site was rejecting working URLs.
 	ByFrequency [Often + 1]int
-	// Repeats is as in Allowance.
+	// Repeats counts the tries that Allowance.ForRepeats describes.
 	Repeats int
 }
 
 // Count returns how many of the tries are extra, if the last one got that sign.
 func (a Allowance) Count(tries Tries, sign site.Sign) (extra int) {
 	most := extraSometimes
-	if sign.Outcome == site.Failed { // repeating an error provokes no ban
+	if sign.Outcome == site.Failed { // Repeating an error provokes no ban.
 		most *= 2
 	}
 

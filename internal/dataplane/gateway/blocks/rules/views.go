@@ -9,10 +9,11 @@ import (
 
 // Rejection is the view of one rejected try.
 type Rejection struct {
-	// Sign is how the site has rejected the try, and Known what has been learned about that sign.
-	Sign  site.Sign
+	// Sign is how the site has rejected the try.
+	Sign site.Sign
+	// Known is what has been learned about that sign.
 	Known Facts
-	// RetryAfter is the end that the site has stated, or 0.
+	// RetryAfter is the wait that the site has stated, or 0.
 	RetryAfter time.Duration
 
 	Request Request
@@ -65,8 +66,10 @@ type Request struct {
 
 // EarlierTries is about the earlier rejections of the same request.
 type EarlierTries struct {
+	// Count counts the earlier rejections.
 	Count int
-	// Doubts counts those that got no control, and that their exit is not known to have caused.
+	// Doubts counts the rejections that got no control, and that their exit is not known to have
+	// caused.
 	Doubts int
 	// LongEnds counts the doubts that have paused their exit for model.LongEnd or longer.
 	LongEnds int
@@ -75,7 +78,7 @@ type EarlierTries struct {
 	// SuspectURL says that the request got the same sign before, and that no exit is known to have
 	// caused that. The URL is then a likelier cause than the exit.
 	SuspectURL bool
-	// MetSameExit says that the last of them belongs to the present run of rejections of this exit.
+	// MetSameExit says that the last rejection belongs to the present run of rejections of this exit.
 	MetSameExit bool
 }
 
@@ -93,52 +96,52 @@ type URL struct {
 
 // Login is about the request's cookies and credentials.
 type Login struct {
-	// IsSent says that the request has any. Control requests never do.
+	// IsSent says that the request has cookies or credentials. Control requests never do.
 	IsSent bool
 	// IsLimited says that the login is known to be limited with the sign.
 	IsLimited bool
-	// IsStopped says that its requests are paused, apart from one test at a time.
+	// IsStopped says that the login's requests are paused, apart from one test at a time.
 	IsStopped bool
 }
 
 // Exit is where the exit stands with the site.
 type Exit struct {
-	// IsWorking says that its last try was served.
+	// IsWorking says that the exit's last try was served.
 	IsWorking bool
-	// IsSuspected says that its last try was rejected, and that it still takes requests.
+	// IsSuspected says that the exit's last try was rejected, and that it still takes requests.
 	IsSuspected bool
-	// IsUntried says that it has had no try.
+	// IsUntried says that the exit has had no try.
 	IsUntried bool
-	// IsBeingChecked says that it takes no request until a control has ended.
+	// IsBeingChecked says that the exit takes no request until a control has ended.
 	IsBeingChecked bool
-	// IsPaused says that it takes only tests.
+	// IsPaused says that the exit takes only tests.
 	IsPaused bool
 
-	// WasServed says that it has had a normal response since its last ban.
+	// WasServed says that the exit has had a normal response since its last ban.
 	WasServed bool
 	// HasWorked is the same, but leaves out the static files that banned addresses may get too.
 	HasWorked bool
-	// Rotating says that it is an ID of a rotating vendor, which costs nothing to replace.
+	// Rotating says that the exit is an ID of a rotating vendor, which costs nothing to replace.
 	Rotating bool
-	// IsOnTrial says that its try is a trial of a blocked group.
+	// IsOnTrial says that the exit's try is a trial of a blocked group.
 	IsOnTrial bool
 	// GroupIsFailing says that the circuit breaker of its group is open.
 	GroupIsFailing bool
-	// HasManyPeers says that its group is a long list or a large pool.
+	// HasManyPeers says that the exit's group is a long list or a large pool.
 	HasManyPeers bool
-	// MayRest says that no ban would replace it, and that it has probably not met a limit.
+	// MayRest says that no ban would replace the exit, and that it has probably not met a limit.
 	MayRest bool
 
-	// LastSign is that of its last rejection. The remaining fields are about the rejections since
-	// its last normal response.
+	// LastSign is the sign of the exit's last rejection.
 	LastSign site.Sign
-	// IsConfirmed says that the exit was shown to be their cause.
+	// IsConfirmed says that the exit was shown to be the cause of its rejections since its last
+	// normal response.
 	IsConfirmed bool
-	// IsProven says that one of them was for a URL that works.
+	// IsProven says that one of those rejections was for a URL that works.
 	IsProven bool
-	// HadLongPause says that they have outlasted all the short pauses.
+	// HadLongPause says that those rejections have outlasted all the short pauses.
 	HadLongPause bool
-	// Rests counts the rests that they have caused.
+	// Rests counts the rests that those rejections have caused.
 	Rests int
 }
 
@@ -152,7 +155,7 @@ type Site struct {
 	EndWasConfirmed bool
 	// Rejections counts the rejected requests among the last model.RecentTries.
 	Rejections int
-	// FalseRejections counts those among them whose URL has turned out to work.
+	// FalseRejections counts the rejections among those tries whose URL has turned out to work.
 	FalseRejections int
 }
 

@@ -14,7 +14,8 @@ type Wait struct {
 	// OthersAreUnderWay says that some of those tries have not ended, and are worth waiting for.
 	OthersAreUnderWay bool
 
-	// The last two take a look at other exits, so each is set only for the verdict that needs it.
+	// The last two fields cost a search through other exits, so each is set only for the verdict
+	// that needs it.
 
 	// EarlierExitWasCause says that the verdict is Unknown, that the crawl has no controls, and that
 	// an exit which the request has left was paused or banned since.

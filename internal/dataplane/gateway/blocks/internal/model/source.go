@@ -1,17 +1,21 @@
 package model
 
-// Source says how the URL of a control request is known.
+// Source says how the URL of a control request is known. A higher Source is better evidence.
 type Source uint8
 
 // The sources.
 const (
+	// None means that there is no URL.
 	None Source = iota
-	// LastChoice is as in ownership.AsLastChoice.
+	// LastChoice is a page of the crawl whose link may work only once (ownership.AsLastChoice).
 	LastChoice
-	// FrontPage has not been fetched by a client. A site may serve it to an exit that it bans from other pages.
+	// FrontPage is "/", which no client has fetched. A site may serve it to an exit that it bans
+	// from other pages.
 	FrontPage
-	// Fetched has worked for a client. Verified also says that the site accepts a random parameter, with which caches pass a request on.
+	// Fetched is a URL that has worked for a client.
 	Fetched
+	// Verified is like Fetched, at a site that is known to accept a random parameter. Caches pass
+	// on a request that has such a parameter.
 	Verified
 	// Stated is a Site's controlPath, which is sent as it is written.
 	Stated

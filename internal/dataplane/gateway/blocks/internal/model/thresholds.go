@@ -10,11 +10,18 @@ const (
 	QuietPause = 11 * time.Second
 	// LongestPause bounds the pauses that the gateway chooses, so that it notices a recovery soon.
 	LongestPause = 5 * time.Minute
-	// LongEnd is a stated end that is worth a control request, because a single URL that always gets
-	// it would keep every exit paused.
+	// LongEnd is from how long on a stated end is worth a control request. A single URL that always
+	// gets such an end would keep every exit paused.
 	LongEnd = 10 * time.Second
 	// LongestEnd bounds the pauses that a site asks for. A daily quota needs all of it.
 	LongestEnd = 24 * time.Hour
+	// TestTime is how long other requests wait for the request that tests an exit or a login.
+	TestTime = time.Second
+	// OutageTime is how long a site must go without a normal response, while exits are paused, to
+	// have had an outage.
+	OutageTime = 3 * time.Second
+	// FactLifetime is how long most of the facts about a site hold after they were last seen.
+	FactLifetime = 10 * time.Minute
 )
 
 // The counts that more than one package needs.
@@ -22,11 +29,19 @@ const (
 	// RejectionsToBan is how many rejections in a row, a control among them, a ban without waiting
 	// needs. Two can be random.
 	RejectionsToBan = 3
+	// URLsWithoutControl is how many different refused URLs in a row show that the exit is the cause.
+	// A crawl can easily meet a few forbidden URLs in a row.
+	URLsWithoutControl = 10
 	// Several is how many rejections are more than chance.
 	Several = 3
-	// A limit is suspected if so many of the RecentTries were rejected although their URLs work.
-	// A pace.Comparison then finds out whether they are chance.
-	FrequentAtSite, FrequentAtExit = 8, 6
 	// RecentTries is how many tries the counts of recent rejections cover.
 	RecentTries = 20
+	// FrequentAtSite is how many of a site's RecentTries must be rejected, although their URLs work,
+	// for a limit to be suspected. A pace.Comparison then finds out whether they are chance.
+	FrequentAtSite = 8
+	// FrequentAtExit is the same for the tries of one exit.
+	FrequentAtExit = 6
 )
+
+// EntryBytes is about the size of one entry in a map, for the estimates that bound the memory.
+const EntryBytes = 256

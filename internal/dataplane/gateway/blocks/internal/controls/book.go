@@ -1,0 +1,180 @@
+package controls
+
+import (
+	"cmp"
+	"hash/maphash"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+)
+
+const (
+	// refreshAfter is the age at which any newer URL replaces a control.
+	refreshAfter = 5 * time.Minute
+	// lifetime is the age at which a control is no longer used, because signed URLs expire.
+	lifetime = 10 * time.Minute
+	// maxBookBytes bounds the controls of one principal for one site.
+	maxBookBytes = 1 << 20
+)
+
+// Book has the controls of one site.
+type Book struct {
+	// byAudience estimates the bytes of each entry as its size.
+	byAudience fair.LRU[Audience, *entry]
+	// mayRefetch is as in NewBook.
+	mayRefetch func(principal, address, path string) bool
+	// classDebt is the number of pages that would pay for the checks of classes so far.
+	classDebt int
+	// offered counts the pages that were served since a page last became a control.
+	offered int
+	// firstPath is the hash of the first URL that was served.
+	firstPath uint64
+	// varied says that the site has served a second URL.
+	varied bool
+}
+
+// entry is what a Book has for one audience.
+type entry struct {
+	Control
+	// learned is when the control last worked. It is zero while there is no control.
+	learned time.Time
+	// seen is when a URL was last offered.
+	seen time.Time
+	// offers counts the private URLs that were offered since the control was last improved.
+	offers uint
+	// verified says that a control has worked with a random parameter.
+	verified bool
+	// repeatsLinks says that a last choice has worked, so that the site's links work more than once.
+	repeatsLinks bool
+	// frontPage is when the front page last worked.
+	frontPage time.Time
+	// unfit counts the pages since then that cannot be a control for every exit.
+	unfit uint
+	// frontPageIsDue says that the last check of the front page was not sent.
+	frontPageIsDue bool
+}
+
+// NewBook returns an empty book. mayRefetch reports whether a page that has worked is still fit to
+// be a control. It must not block.
+func NewBook(mayRefetch func(principal, address, path string) bool) *Book {
+	return &Book{mayRefetch: mayRefetch}
+}
+
+// Bytes estimates the memory that b takes.
+func (b *Book) Bytes() int { return b.byAudience.Size() }
+
+// Sweep forgets the audiences that have had no page for long.
+func (b *Book) Sweep(now time.Time) {
+	for a, c := range b.byAudience.All() {
+		if now.Sub(c.seen) > lifetime {
+			b.byAudience.Delete(a)
+		}
+	}
+}
+
+// Worked notes that a control request has got a normal response. withParameter says that the request
+// had a random parameter.
+func (b *Book) Worked(a Audience, control Control, withParameter bool, now time.Time) {
+	switch {
+	case control.Source == model.Fetched && withParameter:
+		b.open(a, now).verified = true
+	case control.Source == model.LastChoice:
+		b.open(a, now).repeatsLinks = true
+	case control.Source == model.FrontPage:
+		c := b.open(a, now)
+		c.frontPage = now
+		c.unfit = 0
+	}
+}
+
+// Learn takes a page that has got a normal 2xx response through e, without cookies and credentials.
+// The page can become the control of its host, of its expected texts and of its class.
+func (b *Book) Learn(origin Origin, e model.Exit, page Control, now time.Time) {
+	b.learnFor(origin.Audience, e, page, now)
+
+	// A Site with a controlPath allows no other control.
+	isAllowed := origin.ControlPath == "" || origin.ControlPath == page.Path
+	if page.Had != 0 && isAllowed {
+		b.learnFor(origin.withTexts(page.Had), e, page, now)
+	}
+
+	if origin.Class != (scopes.Class{}) {
+		b.learnFor(origin.inClass(), e, page, now)
+	}
+}
+
+func (b *Book) learnFor(a Audience, e model.Exit, page Control, now time.Time) {
+	if !a.allows(page.Path) {
+		return
+	}
+
+	b.offered = 0
+	if best := b.keepBest(a, page, now); best.HasQuery() && !e.Rotating {
+		a.exit = e.ID
+		b.keepBest(a, page, now)
+	}
+}
+
+// keepBest makes page the control of a, unless the present control is better. It returns the entry.
+func (b *Book) keepBest(a Audience, page Control, now time.Time) *entry {
+	c := b.open(a, now)
+	if b.needs(a, c, page, now) {
+		c.offers = 0
+	} else if page.flaws() > c.flaws() {
+		return c
+	}
+
+	if page.Path != c.Path {
+		c.Path = strings.Clone(page.Path)
+	}
+	c.Static = page.Static
+	c.Large = page.Large
+	c.learned = now
+	return b.open(a, now) // The entry's size has changed.
+}
+
+// needs reports whether page should replace c, which is the control of a.
+func (b *Book) needs(a Audience, c *entry, page Control, now time.Time) bool {
+	isOld := now.Sub(c.learned) > refreshAfter
+	return isOld || page.flaws() < c.flaws() || !b.mayRefetch(a.Principal, a.Address, c.Path)
+}
+
+// usable returns the control of a, or nil if a has none that may be sent now.
+func (b *Book) usable(a Audience, now time.Time) *entry {
+	c := b.byAudience.Get(a)
+	if c == nil || now.Sub(c.learned) > lifetime || !b.mayRefetch(a.Principal, a.Address, c.Path) {
+		return nil
+	}
+	return c
+}
+
+// open returns the entry of a, and adds it if it is new.
+func (b *Book) open(a Audience, now time.Time) *entry {
+	c := b.byAudience.Get(a)
+	if c == nil {
+		c = &entry{}
+		a.Host = strings.Clone(a.Host) // The original would keep the request's whole head in memory.
+	}
+	c.seen = now
+
+	size := 2*model.EntryBytes + len(a.Address) + len(a.ServerName) + len(a.Host) + len(c.Path)
+	b.byAudience.Put(a.Principal, a, c, size)
+	b.byAudience.Trim(a.Principal, maxBookBytes)
+	return c
+}
+
+var pathSeed = maphash.MakeSeed()
+
+// noteServed keeps track of whether the crawl has more than one URL.
+func (b *Book) noteServed(path string) {
+	if b.varied || IsRobots(path) {
+		return
+	}
+
+	hash := maphash.String(pathSeed, path)
+	b.firstPath = cmp.Or(b.firstPath, hash)
+	b.varied = hash != b.firstPath
+}

@@ -1,0 +1,114 @@
+// Package controls remembers which URLs of a site can serve as control requests. A control is a
+// request of the gateway's own, for a URL that is expected to work. It is sent without cookies and
+// credentials, and package ownership says which pages may be fetched again at all.
+package controls
+
+import (
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
+)
+
+// maxControlBytes bounds the host and the path of a control together.
+const maxControlBytes = 2 << 10
+
+// Control is a URL for a control request.
+type Control struct {
+	Path   string
+	Source model.Source
+	// Static says that the response is a file such as an image.
+	Static bool
+	// Large is as in site.Summary.
+	Large bool
+	// Works says that the site has served the front page or a last choice to this audience, so that
+	// a refusal of the control means something.
+	Works bool
+	// Had is set if the page has had those expected texts, so that their absence is a rejection.
+	Had site.TextsID
+	// OwnExit says that only the exit which has fetched the page may fetch it again.
+	OwnExit bool
+}
+
+// FrontPage returns the control of a site without a known page.
+func FrontPage() Control { return Control{Path: "/", Source: model.FrontPage, Large: true} }
+
+// HasQuery reports whether the URL has a query, which may be signed or work only once.
+func (c Control) HasQuery() bool { return strings.Contains(c.Path, "?") }
+
+// flaws orders controls, with 0 for the best. A static file cannot clear an exit, and a query may
+// hold something that works only once.
+func (c Control) flaws() (n int) {
+	if c.Static {
+		n += 2
+	}
+	if c.HasQuery() {
+		n++
+	}
+	return n
+}
+
+// IsRobots reports whether path is that of robots.txt, which sites treat unlike their pages.
+func IsRobots(path string) bool { return strings.HasPrefix(path, "/robots.txt") }
+
+// Audience says who may use a control: one principal, for the exits of one group. A control is sent
+// with the header fields of the rejected request, so it must also go to the same server.
+type Audience struct {
+	Principal  string
+	Group      string
+	Address    string
+	ServerName string
+	Host       string
+
+	// exit is set for a control that only this exit may use, because the URL has a query or belongs
+	// to a session or a login.
+	exit string
+	// class is set for a control that belongs to this class of URLs.
+	class scopes.Class
+	// texts is set for a control that has had these expected texts.
+	texts site.TextsID
+	// lastChoice is set for a control with the source model.LastChoice.
+	lastChoice bool
+}
+
+// allows reports whether path can be a control at all.
+func (a *Audience) allows(path string) bool {
+	return strings.HasPrefix(path, "/") && !IsRobots(path) && len(path)+len(a.Host) <= maxControlBytes
+}
+
+// Origin is what a control request takes from the request that causes it.
+type Origin struct {
+	Site model.Key
+	Audience
+	// ControlPath is the Site's controlPath, if it has one.
+	ControlPath string
+	// NoControls says that the Site allows only one try.
+	NoControls bool
+	// NoLearning says that the Site has turned learning off.
+	NoLearning bool
+	// Class is the request's class of URLs if its host has several, and otherwise zero.
+	Class scopes.Class
+}
+
+// inClass returns the audience of the controls that belong to the request's class.
+func (o *Origin) inClass() Audience {
+	a := o.Audience
+	a.class = o.Class
+	return a
+}
+
+// withTexts returns the audience of the controls that have had those expected texts.
+func (o *Origin) withTexts(id site.TextsID) Audience {
+	a := o.Audience
+	a.texts = id
+	return a
+}
+
+// lastChoiceOf returns the audience of the last choice of an exit.
+func (o *Origin) lastChoiceOf(e model.Exit) Audience {
+	a := o.Audience
+	a.exit = e.ID
+	a.lastChoice = true
+	return a
+}

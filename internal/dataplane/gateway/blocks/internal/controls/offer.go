@@ -1,0 +1,129 @@
+package controls
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/ownership"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/scopes"
+)
+
+const (
+	// unfitBeforeCheck is after how many pages that cannot be a control the front page is fetched.
+	// It spares the sites that get only a login or a form.
+	unfitBeforeCheck = 4
+	// pagesPerClassCheck is how many pages pay for checking the page of one class. A site can have
+	// thousands of classes.
+	pagesPerClassCheck = 100
+	// maxClassDebt lets the first few classes have their checks at once.
+	maxClassDebt = 5 * pagesPerClassCheck
+)
+
+// Page is a page that a client has fetched.
+type Page struct {
+	// Control describes the page. With OwnExit, it belongs to a session or a login.
+	Control
+	Origin Origin
+	Exit   model.Exit
+	// Use says whether and how the page may be fetched again.
+	Use ownership.Refetch
+	// BestEffort says that the page must cause no control request.
+	BestEffort bool
+}
+
+// Precaution is a control request that shows whether its URL could be a control later.
+type Precaution struct {
+	Origin Origin
+	// Control is the front page, or a private page that is now fetched without its login.
+	Control Control
+}
+
+// Offer takes a page that was served. It can ask for a precaution. If that is for a private page and
+// the page works without its login, the caller passes it to Learn.
+func (b *Book) Offer(p Page, now time.Time) (_ Precaution, isNeeded bool) {
+	b.offered++
+	b.noteServed(p.Path)
+
+	page := Control{Path: p.Path, Source: model.Fetched, Static: p.Static, Large: p.Large, Had: p.Had}
+	origin := p.Origin
+	if p.OwnExit {
+		origin.exit = p.Exit.ID
+	}
+	switch {
+	case p.Use == ownership.AsLastChoice && origin.allows(p.Path):
+		b.keepBest(origin.lastChoiceOf(p.Exit), page, now)
+	case p.Use == ownership.AsSent:
+		b.Learn(origin, p.Exit, page, now)
+	}
+
+	// A session's images cause no check, because they arrive while its browser uses all the
+	// connections that a site expects.
+	needsFrontPage := !p.Use.IsRoutine() || p.OwnExit && !p.Static
+	// A Site with a controlPath allows no other page, so a check can only show which texts it has.
+	mayCheckPage := origin.ControlPath == "" || origin.ControlPath == p.Path && p.Had != 0
+	switch {
+	case p.BestEffort:
+	case needsFrontPage && origin.ControlPath == "" && b.wantsFrontPage(p.Origin.Audience, now):
+		// Checks are rationed. The front page comes first, because it serves every exit.
+		return Precaution{Origin: p.Origin, Control: FrontPage()}, true
+	case p.Use == ownership.WithoutLogin && mayCheckPage && b.wantsPage(&origin, page, now):
+		return Precaution{Origin: origin, Control: page}, true
+	}
+	return Precaution{}, false
+}
+
+// MissedFrontPage says that a precaution for the front page was not sent. The next page asks again.
+func (b *Book) MissedFrontPage(a Audience, now time.Time) { b.open(a, now).frontPageIsDue = true }
+
+// HasOnlyUnfitPages reports whether the site serves pages, of which none can be a control.
+func (b *Book) HasOnlyUnfitPages() bool { return b.offered >= unfitBeforeCheck }
+
+// wantsPage reports whether the whole host, or else the page's class, needs a check of that page.
+func (b *Book) wantsPage(origin *Origin, page Control, now time.Time) bool {
+	b.classDebt = max(b.classDebt-1, 0)
+	if b.wantsCheck(origin.withTexts(page.Had), page, now) {
+		return true
+	}
+
+	mayCheckClass := origin.Class != (scopes.Class{}) && b.classDebt <= maxClassDebt
+	if !mayCheckClass || !b.wantsCheck(origin.inClass(), page, now) {
+		return false
+	}
+	b.classDebt += pagesPerClassCheck
+	return true
+}
+
+// wantsCheck reports whether a page with cookies or credentials should be fetched once without them.
+// It asks for that ever more rarely while no page passes.
+func (b *Book) wantsCheck(a Audience, page Control, now time.Time) bool {
+	if !a.allows(page.Path) {
+		return false
+	}
+	c := b.open(a, now)
+	if !b.needs(a, c, page, now) {
+		return false
+	}
+
+	c.offers++
+	return isPowerOfTwo(c.offers)
+}
+
+// wantsFrontPage follows a page that cannot be a control for every exit, and reports whether the
+// front page should be fetched. Once the site has banned every exit, it is too late to learn whether
+// the front page works.
+func (b *Book) wantsFrontPage(a Audience, now time.Time) bool {
+	c := b.open(a, now)
+	hasControl := now.Sub(c.learned) < refreshAfter && b.usable(a, now) != nil
+	if hasControl || now.Sub(c.frontPage) < refreshAfter {
+		return false
+	}
+	if c.frontPageIsDue {
+		c.frontPageIsDue = false
+		return true
+	}
+
+	c.unfit++
+	return c.unfit >= unfitBeforeCheck && isPowerOfTwo(c.unfit)
+}
+
+func isPowerOfTwo(n uint) bool { return n&(n-1) == 0 }

@@ -1,0 +1,33 @@
+package urls
+
+import (
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+)
+
+// refusedRun has the requests that a site has refused since its last page, without stating an end.
+// They may be forbidden or limited, or their exits may be banned.
+type refusedRun struct {
+	inARow int
+	// prefix is the site.PlainPrefix that the URLs have in common. It outlasts the run.
+	prefix string
+}
+
+// Refused takes the first try of a request, if the site has refused it without stating an end.
+func (m *Memory) Refused(path string) {
+	run := &m.refused
+	run.inARow++
+
+	prefix := site.PlainPrefix(path)
+	for run.inARow > 1 && !strings.HasPrefix(run.prefix, prefix) {
+		prefix = site.PlainPrefix(strings.TrimSuffix(prefix, "/"))
+	}
+	run.prefix = prefix
+}
+
+// RefusedInARow counts the requests that the site has refused since its last page.
+func (m *Memory) RefusedInARow() int { return m.refused.inARow }
+
+// RefusedPrefix returns what the paths of the last run of refusals have in common, or "".
+func (m *Memory) RefusedPrefix() string { return m.refused.prefix }

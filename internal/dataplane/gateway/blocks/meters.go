@@ -1,0 +1,72 @@
+package blocks
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks/internal/model"
+)
+
+// exitMeter measures what a site accepts through one exit.
+type exitMeter struct {
+	// run counts the pages since the exit's last limit.
+	run model.PageRun
+	// life counts the pages since the exit's last ban. A limit does not restart it.
+	life model.PageRun
+	// recent has the exit's recent rejections of URLs that work.
+	recent model.Window
+	// latest is when the last request was sent that was served.
+	latest time.Time
+	// limitedAt is when the exit last met a limit.
+	limitedAt time.Time
+	// warnedAt is when the exit last got a response that rejected it.
+	warnedAt time.Time
+	// warnedOfLimit says that the sign of that response was known as a limit.
+	warnedOfLimit bool
+}
+
+func (m *exitMeter) limited() bool { return !m.limitedAt.IsZero() }
+
+// punishment follows a ban at the end of the run. If the site rejected requests before its firewall
+// shut the exit out, it bans the addresses that exceed a limit, as fail2ban can. The next exits must
+// then meet that limit as rarely as possible.
+func (m *exitMeter) punishment(run rejectionRun, now time.Time) (_ Limit, punished bool) {
+	justMetLimit := m.warnedOfLimit && run.since.Sub(m.warnedAt) < time.Minute
+	warned := m.warnedAt.After(m.latest) || justMetLimit
+
+	l := gatewayapi.Limit{
+		Accepted:  m.life.Count,
+		Span:      gatewayapi.MillisOf(m.latest.Sub(m.life.Since)),
+		Pause:     gatewayapi.MillisOf(model.QuietPause),
+		Announced: true,
+		Punished:  true,
+	}
+	return Limit{Limit: l, At: now}, run.sign.Outcome == site.Unreachable && warned && m.life.Count > 0
+}
+
+// rates measures what a site accepts through all exits together.
+type rates struct {
+	// run counts the pages since the last limit on all exits.
+	run model.PageRun
+	// recent has the recent rejections of URLs that work.
+	recent model.Window
+	// sign is the sign of the last such rejection.
+	sign site.Sign
+	// served counts all normal responses.
+	served int
+	// activeSince is when the requests began after the last idleGap.
+	activeSince time.Time
+}
+
+// count takes a normal response through the exit that has the meter m.
+func (r *rates) count(m *exitMeter, sent time.Time) {
+	r.run.Add(sent, r.activeSince)
+	r.served++
+	r.recent.AddPage()
+
+	m.run.Add(sent, r.activeSince)
+	m.life.Add(sent, r.activeSince)
+	m.recent.AddPage()
+	m.latest = sent
+}
