@@ -22,6 +22,8 @@ func (x *exchange) connect() next {
 	if x.request.Length != 0 {
 		return x.refuse(badRequest(errConnectContent))
 	}
+
+	wire.GrowStack() // the gateway's stages need that much
 	fields, then, f := x.open(d)
 	if f != nil {
 		return x.refuse(f)

@@ -3,6 +3,8 @@ package http2
 import (
 	"sync"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
 // maxIdleWorkers bounds the goroutines that wait for work, and maxIdleTime how long they wait.
@@ -63,7 +65,7 @@ func (w *Workers) start(job func()) {
 func (w *Workers) work(job func()) {
 	jobs := make(chan func(), 1)
 	for ; job != nil; job = <-jobs {
-		growStack(false) // the garbage collector shrinks the stack of a goroutine that waits
+		wire.GrowStack() // the garbage collector shrinks the stack of a goroutine that waits
 		job()
 		w.park(jobs)
 	}
@@ -82,16 +84,3 @@ func (w *Workers) park(jobs chan func()) {
 		w.expiry = time.AfterFunc(maxIdleTime, w.endIdle)
 	}
 }
-
-// growStack gives a goroutine the stack that it will need in one step. Callers pass false, so that the frame is reserved but not cleared.
-//
-//go:noinline
-func growStack(touch bool) {
-	if touch {
-		var frame [10 << 10]byte
-		keep(frame[:])
-	}
-}
-
-//go:noinline
-func keep([]byte) {}

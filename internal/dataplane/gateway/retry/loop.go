@@ -44,8 +44,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	r := newRun(&s.o, req)
 	event := r.try(ctx)
 	for {
-		var next Action
-		r.state, next = Decide(r.state, event)
+		next := r.decide(&event)
 		conclusion := exits.Conclusion{Suspect: next.Suspect, Blame: next.Blame, Passed: next.PassExit}
 		if next.Suspect != nil {
 			r.last.Attempt.KeepIn = event.Pool
@@ -81,6 +80,15 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 			event = r.tryAgain(ctx, next.NotBefore)
 		}
 	}
+}
+
+// decide has its own stack frame, because its copies of the state would make a dial need a stack of
+// 32 KiB instead of 16. Growing it costs a new tunnel 6% of its CPU time.
+//
+//go:noinline
+func (r *run) decide(event *Event) (next Action) {
+	r.state, next = Decide(r.state, *event)
+	return next
 }
 
 // endTry gives the exit of the last try back, if an event of that kind has left it open. cause explains a failure.

@@ -1,0 +1,18 @@
+package wire
+
+// GrowStack gives the calling goroutine a stack of 16 KiB in one step. The cost of a step depends on
+// the number of frames, so a call near the bottom of the stack is far cheaper than growth on demand.
+func GrowStack() { reserveFrame(false) }
+
+// reserveFrame is only called with false, so that its frame is reserved but not cleared.
+//
+//go:noinline
+func reserveFrame(touch bool) {
+	if touch {
+		var frame [10 << 10]byte
+		keep(frame[:])
+	}
+}
+
+//go:noinline
+func keep([]byte) {}
