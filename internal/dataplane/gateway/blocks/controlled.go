@@ -90,6 +90,8 @@ func (o *observation) answered(x *exit, q *Check, c *ControlResult) {
 	if x.episode == nil {
 		x.episode = &episode{exit: x, began: x.rejectionRun.since}
 	}
+
+	o.traceControl(q, c)
 	answer := ask(o.moment, rules.Control, o.responseView(x, q, c), o.subjectOf(x, q)).Then
 
 	switch answer {

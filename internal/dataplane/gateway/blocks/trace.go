@@ -61,13 +61,31 @@ func (t Tracer) Rule(name string, about Subject) {
 	}
 }
 
-// Verdict traces a diagnosis.
+// Verdict traces a diagnosis, with the names of its fields that are set.
 func (t Tracer) Verdict(d Diagnosis, about Subject) {
-	if t != nil {
-		const format = "verdict on %v: %v, by %s (login: %t, final: %t, extra tries: %d)"
-		sentence := fmt.Sprintf(format, about, d.Verdict, d.Rule, d.OnLogin, d.Final, d.ExtraTries)
-		t(Traced{Subject: about, Sentence: sentence})
+	if t == nil {
+		return
 	}
+
+	sentence := fmt.Sprintf("verdict on %v: %v, by %s", about, d.Verdict, d.Rule)
+	for _, field := range []struct {
+		isSet bool
+		name  string
+	}{
+		{d.BlamesRequest, "BlamesRequest"},
+		{d.BlamesCookies, "BlamesCookies"},
+		{d.ExitNotCleared, "ExitNotCleared"},
+		{d.MovedOn, "MovedOn"},
+		{d.NoSearch, "NoSearch"},
+		{d.OnLogin, "OnLogin"},
+		{d.Final, "Final"},
+		{d.ExtraTries > 0, fmt.Sprint("ExtraTries: ", d.ExtraTries)},
+	} {
+		if field.isSet {
+			sentence += ", " + field.name
+		}
+	}
+	t(Traced{Subject: about, Sentence: sentence})
 }
 
 // The words of a trace.
@@ -86,7 +104,7 @@ var (
 		requestRejected:   "a request was rejected",
 		cleared:           "a control was served",
 		confirmed:         "it was shown to be the cause",
-		unexplained:       "no control could tell",
+		unexplained:       "no control has cleared or blamed it",
 		exonerated:        "its rejections had another cause",
 		groupServed:       "another exit was served",
 		newExitHelped:     "a new exit does better",
@@ -132,6 +150,24 @@ func (m moment) traceExit(x *exit, e exitEvent) {
 		m.trace("%s is %s%s, because %s (lasting: %t, trial: %t)",
 			x.Name, phaseNames[x.phase], m.timeUntil(x.until), reasons[e.kind], x.rejectionRun.lasting, x.rejectionRun.trial)
 	}
+}
+
+// traceControl traces the result c of a control request of q.
+func (m moment) traceControl(q *Check, c *ControlResult) {
+	if !m.isTraced() {
+		return
+	}
+
+	result := "gets " + c.Sign.Name
+	switch {
+	case c.Sent.IsZero():
+		result = "has not reached the site"
+	case c.Normal():
+		result = "is served"
+	case c.Outcome == site.Normal:
+		result = "gets an error page"
+	}
+	m.trace("the control %s through %s %s", q.step.Path, c.Exit.Name, result)
 }
 
 // traceRules traces the rules that have decided the transition t of x.

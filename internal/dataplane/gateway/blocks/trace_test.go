@@ -1,6 +1,7 @@
 package blocks_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
@@ -19,5 +20,26 @@ func TestTrace_NamesAFactOnlyWhenItIsNew(t *testing.T) {
 	}
 	if learned != 1 {
 		t.Errorf("the trace names the fact %d times", learned)
+	}
+}
+
+func TestTrace_ExplainsAVerdictByItsControlAndItsRules(t *testing.T) {
+	s := newStory(t)
+	s.get(exitA, "/known")
+	var got []string
+	s.table.Trace = func(line blocks.Traced) { got = append(got, line.Sentence) }
+
+	s.request("/secret").meet(status403, exitA)
+	for _, want := range []string{
+		"rule Plan/cause-is-open decides on 403 for /secret through pool-0",
+		"the control /known through pool-0 is served",
+		"rule Control/served decides on 403 for /secret through pool-0",
+		"verdict on 403 for /secret through pool-0: Forbidden, by AfterControl/exit-works-and-url-is-refused, BlamesRequest",
+	} {
+		i := slices.Index(got, want)
+		if i < 0 {
+			t.Fatalf("%q is missing in the rest of the trace, which is %q", want, got)
+		}
+		got = got[i:]
 	}
 }
