@@ -233,7 +233,8 @@ func (v Culprit) mayBeProxy() bool { return v.Flaky && v.Sign == site.Timeout }
 func (v Culprit) isKnownBan() bool { return v.BansByAddress && !v.HasEnded }
 
 // needsNoWaiting holds for a challenge, for a Site's rule with the result banned, and for the
-// refusal or the firewall with which the site has just banned another exit.
+// refusal or the firewall with which the site has just banned another exit. At a site that bans each
+// address after some pages, waiting would cost every exit the same pauses and rejected tests again.
 func (v Culprit) needsNoWaiting() bool {
 	repeatsBan := v.traits().MostlyBans && v.isKnownBan() && !v.mayBeProxy()
 	return v.Sign.Final || repeatsBan
