@@ -1,6 +1,7 @@
 package blocks_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -302,4 +303,30 @@ func TestASiteThatStatesTrueEndsGetsNoControlsForABan(t *testing.T) {
 	s.forget()
 	s.crawl(90, time.Second, exitA)
 	s.wantControls()
+}
+
+func TestAfterANeedlessTrialARefusalThatEndsByItselfBuysNoExit(t *testing.T) {
+	s := newStory(t)
+	s.warmUp(exitA, exitB, exitC)
+	s.reply(status403, s.during(25*time.Second))
+	s.crawl(60, time.Second, exitA, exitB, exitC)
+	banned := wantEffects[blocks.Ban](s, 1)[0].Exit
+	left := slices.DeleteFunc(pool(3), func(e blocks.Exit) bool { return e.ID == banned.ID })
+
+	s.forget()
+	s.reply(status403, through(left[0]))
+	s.crawl(180, time.Second, left...)
+	wantEffects[blocks.Ban](s, 0)
+}
+
+func TestARefusedNewIDIsDroppedAlsoWhileItsVendorIsServed(t *testing.T) {
+	s, ids := newStory(t, controlPath("/health")), vendorIDs(2)
+	s.holdsControls = true
+	s.reply(status403, through(ids[0]))
+	refused := s.get(ids[0], "")
+	s.warmUp(ids[1])
+
+	s.sendControls()
+	s.wantVerdict(refused, blocks.ExitRefused)
+	wantEffects[blocks.Drop](s, 1)
 }

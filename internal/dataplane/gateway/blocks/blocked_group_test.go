@@ -129,3 +129,42 @@ func TestAChallengedExitIsBannedOnceItsGroupIsServedEvenForAnOlderRequest(t *tes
 	arrive()
 	wantEffects[blocks.Ban](s, 1)
 }
+
+func TestAChallengedTrialBansNoExitThatHasWorkedWhileAnotherGroupIsLeft(t *testing.T) {
+	s := newStory(t, controlPath("/health"))
+	s.warmUp(exitA)
+	s.meet(status502, exitA)
+	s.observe(blocks.Prohibition{Group: "pool"})
+	s.wait(time.Hour)
+
+	s.reply(captcha)
+	s.wantVerdict(s.get(exitA, ""), blocks.ExitRefused)
+	wantEffects[blocks.Ban](s, 0)
+}
+
+func TestAControlThatShowsNothingDoesNotFailATrialThatIsUnderWay(t *testing.T) {
+	s := newStory(t)
+	s.reply(status403, times(2))
+	refused := s.get(exitA, "/item")
+	s.observe(blocks.Prohibition{Group: "pool"})
+	s.wait(time.Hour)
+	s.request("").send(exitA)
+
+	s.forget()
+	s.observe(blocks.ServedElsewhere{RejectedTry: refused, Control: blocks.Control{Path: "/item", Source: blocks.Fetched}})
+	s.sendControls()
+	s.wantControls("/item")
+	if wait := s.standing(exitB).Until.Sub(s.now); wait > time.Minute {
+		t.Errorf("the next trial is in %v, as after a refusal", wait)
+	}
+}
+
+func TestAnExitIsQuarantinedIfAFirewallHasNeverLetItsGroupThrough(t *testing.T) {
+	s := newStory(t, controlPath("/health"))
+	s.warmUp(list(1)...)
+	s.reply(noConnect, through(exitA))
+
+	s.wantVerdict(s.get(exitA, "", noGuess), blocks.ExitRefused)
+	s.wantAccess(exitA, blocks.Excluded)
+	wantEffects[blocks.Ban](s, 0)
+}

@@ -305,3 +305,14 @@ func TestAURLIsReportedAsCertainlyForbiddenOnlyAfterATrueControl(t *testing.T) {
 		})
 	}
 }
+
+func TestOldCookiesGetNoFurtherTryIfTheirControlShowsNothing(t *testing.T) {
+	s := newStory(t)
+	s.warmUp(exitA)
+	s.reply(proxyFails, toControls)
+
+	got := s.meet(status403, exitA, withOldCookies)
+	s.wantVerdict(got, blocks.Unknown)
+	wantEqual(s, "final", got.Final, true)
+	wantEqual(s, "the cookies are blamed", got.BlamesCookies, false)
+}

@@ -3,6 +3,7 @@ package blocks_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
@@ -48,4 +49,21 @@ func TestTurningLearningOffLiftsOnlyTheBansThatHaveACooldown(t *testing.T) {
 		t.Errorf("the lifted bans are %v, want that of %s", lifted, exitA.ID)
 	}
 	s.wantAccess(exitA, blocks.Open)
+}
+
+func TestWithoutLearningAStatedEndBindsItsExitAndCostsNoTry(t *testing.T) {
+	s := newStory(t, withoutLearning)
+	s.wantVerdict(s.meet(retryAfter(status429, time.Minute), exitA), blocks.Paused)
+	wantEqual(s, "the wait", s.site.StatedEnd("team", exitA.ID).Sub(s.now), time.Minute)
+}
+
+func TestTurningLearningOffLeavesTheCauseOfAWaitingRequestUnknown(t *testing.T) {
+	s := newStory(t)
+	s.warmUp(exitA)
+	s.holdsControls = true
+	waiting := s.meet(status403, exitA)
+
+	s.site.Unlearn(s.now)
+	s.sendControls()
+	s.wantVerdict(waiting, blocks.Unknown)
 }

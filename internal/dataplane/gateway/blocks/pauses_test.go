@@ -383,3 +383,12 @@ func TestAStatedEndThatVariesComesFromALimiter(t *testing.T) {
 		})
 	}
 }
+
+func TestAnExitThatAPlatformRejectsIsPausedWithoutAControl(t *testing.T) {
+	s := newStory(t)
+	s.warmUp(exitA)
+
+	s.meet(status403, exitA, onPlatform)
+	s.wantControls()
+	s.wantAccess(exitA, blocks.AwaitsTest)
+}

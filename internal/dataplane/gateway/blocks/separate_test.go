@@ -119,3 +119,13 @@ func TestSeparate_ASectionBansOnlyAnExitThatWouldBeReplaced(t *testing.T) {
 		})
 	}
 }
+
+func TestSeparate_ARequestThatWaitsForAControlHasMetTheScopesLimit(t *testing.T) {
+	s := newStory(t)
+	s.warmUp(exitA)
+	s.holdsControls = true
+	waiting := s.request("/search").meet(status403, exitA)
+
+	s.carryOut(s.site.Separate(scopes.Separation{Scope: searchSection, Sign: status403.Sign, Share: 0.5}, s.now))
+	s.wantVerdict(waiting, blocks.Paused)
+}

@@ -240,6 +240,7 @@ func TestVerdict(t *testing.T) {
 		r := g.suspects("a")
 		explanation, _ := r.try.AwaitVerdict(g.Context(), &r.need, time.Now().Add(time.Second))
 		expect(g, "the verdict", explanation.Verdict, blocks.Undecided)
+		expect(g, "its rule", explanation.Rule, "WhileWaiting/wait-is-over")
 	})
 	story(t, "is that of its control, although another exit is idle", func(g *gateway) {
 		g.set("a b")
