@@ -159,13 +159,22 @@ func (l *decisionLog) visit(v *visit, path string, r *rejection) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
+	exit := proxyOf(v)
 	if r == nil {
-		delete(l.last, exitAndPath{v.member(), path})
+		delete(l.last, exitAndPath{exit, path})
 		return
 	}
 	why := cmp.Or(v.cause, otherCause)
-	l.last[exitAndPath{v.member(), path}] = why
-	l.last[exitAndPath{v.member(), ""}] = why
+	l.last[exitAndPath{exit, path}] = why
+	l.last[exitAndPath{exit, ""}] = why
+}
+
+// proxyOf returns the name by which a gateway knows the proxy of v. All IDs of the vendor share one.
+func proxyOf(v *visit) string {
+	if strings.HasPrefix(v.address, vendorName) {
+		return "ns/" + vendorName
+	}
+	return "ns/" + v.member()
 }
 
 // before returns a tracer that counts the decisions, and passes each line on to next. next can be nil.
@@ -189,7 +198,7 @@ func TestDecisionsAreCountedByTheTrueCauseOfTheirRejection(t *testing.T) {
 	const rule = "Plan/limit"
 	log := newDecisionLog()
 	decide := func(path string) {
-		log.before(nil)(blocks.Traced{Rule: rule, Subject: blocks.Subject{Exit: "a", Path: path}})
+		log.before(nil)(blocks.Traced{Rule: rule, Subject: blocks.Subject{Exit: "ns/a", Path: path}})
 	}
 
 	log.visit(&visit{address: "a#1", cause: aLimit}, "/limited", forbidden)
@@ -209,5 +218,18 @@ func TestDecisionsAreCountedByTheTrueCauseOfTheirRejection(t *testing.T) {
 		if !strings.Contains(printed.String(), want) {
 			t.Errorf("%q is missing in\n%s", want, &printed)
 		}
+	}
+}
+
+func TestTheDecisionsOfACrawlAreMatchedWithTheRejectionsOfItsSite(t *testing.T) {
+	s := newSetup(0)
+	s.decided = newDecisionLog()
+	s.pages = 30
+	s.model = pages(everyFifth, forbidden)
+	crawlWithGateway(t, *s)
+
+	counts := s.decided.counts["AfterControl/exit-works-and-url-is-refused"]
+	if len(counts) != 1 || counts[aBadURL] == 0 {
+		t.Errorf("the URLs were found forbidden for these causes: %v, want only %q", counts, aBadURL)
 	}
 }

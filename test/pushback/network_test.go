@@ -31,6 +31,7 @@ type sites struct {
 	pageFields func(v *visit) []message.Field
 	log        audit.Log
 	trace      *trace
+	decided    *decisionLog
 	digest     *digest
 
 	mu sync.Mutex
@@ -50,7 +51,7 @@ type sites struct {
 func newSites(s *setup) *sites {
 	return &sites{
 		model: s.model, robotsModel: s.robotsModel, robots: s.robots, roundTrip: s.roundTrip, pageTime: s.pageTime, jitter: s.jitter, delay: s.delay,
-		pageFields: s.pageFields, busy: map[string]int{}, batches: map[string]int{}, trace: s.trace, digest: newDigest(),
+		pageFields: s.pageFields, busy: map[string]int{}, batches: map[string]int{}, trace: s.trace, decided: s.decided, digest: newDigest(),
 		random: rand.New(rand.NewPCG(uint64(s.seed), 7)),
 	}
 }
@@ -198,7 +199,7 @@ func (s *sites) arrive(address string, req *message.Request) (*visit, *rejection
 	}
 	r := s.judgeLocked(v)
 	s.trace.visit(v, r)
-	decided.visit(v, req.Path, r)
+	s.decided.visit(v, req.Path, r)
 	s.digest.received(address, req)
 	if r != nil && r.turnsAway() {
 		s.turnedAway = true

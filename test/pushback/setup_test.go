@@ -96,6 +96,8 @@ type setup struct {
 	run *runs.Run
 	// trace is nil unless the crawl is traced.
 	trace *trace
+	// decided is nil unless the decisions of the gateways are counted.
+	decided *decisionLog
 }
 
 // seedOf returns the seed of the operator, which is the part 0, or of a gateway. Seeds that are far apart give them different IDs of a vendor.

@@ -168,6 +168,7 @@ func (w *world) stop() {
 
 func newWorld(t *testing.T, s setup) *world {
 	s.trace = traceOf(&s)
+	s.decided = cmp.Or(s.decided, decided)
 	s.trace.begin(s.gateways)
 	w := &world{T: t, setup: s, fleet: fleet.NewStore(), result: result{setup: s, failures: map[string]int{}, deliveredAt: map[int]time.Duration{}}}
 	w.lastBatch = map[int]int{}
@@ -190,7 +191,7 @@ func newWorld(t *testing.T, s setup) *world {
 	for i := range s.gateways {
 		g := gateway.New(gateway.Options{
 			API: "http://operator", Token: gatewayToken, DialTimeout: 15 * time.Second, MaxStale: time.Hour, MaxPerPrincipal: 1000, MaxSessions: 1000,
-			MaxConnections: 2000, Run: s.run, Network: gateway.Network{Operator: api, Sites: s.senderTo(w.sites), Seed: s.seedOf(1 + i), Trace: decided.before(s.trace.ofGateway(1 + i))},
+			MaxConnections: 2000, Run: s.run, Network: gateway.Network{Operator: api, Sites: s.senderTo(w.sites), Seed: s.seedOf(1 + i), Trace: s.decided.before(s.trace.ofGateway(1 + i))},
 		})
 		w.background(g.Run)
 		w.replica = append(w.replica, g)
