@@ -42,9 +42,11 @@ type Metrics interface {
 	gc.Recorder
 }
 
-// Environment is what the core depends on. The operator passes a cluster and real backends; test suites pass simulations.
+// Environment is what the core depends on. The operator passes a cluster and real backends; test
+// suites pass simulations.
 type Environment struct {
-	// Client may read from a cache. Live reads from the API server. CloudInit and Auth read the Secrets with those labels.
+	// Client may read from a cache. Live reads from the API server. CloudInit and Auth read the
+	// Secrets with those labels.
 	Client                client.Client
 	Live, CloudInit, Auth client.Reader
 
@@ -58,13 +60,14 @@ type Environment struct {
 
 	Metrics Metrics
 	Log     logr.Logger
-	// Leadership is nil without an election.
+	// Leadership says what this replica may do. It is nil if there is no leader election.
 	Leadership Leadership
 	// FleetIsStale and SecretsAreStale are those of proxy.Reconciler.
 	FleetIsStale, SecretsAreStale func() bool
-	// Overlap says when to leave a Proxy to another installation.
+	// Overlap says when to leave a Proxy to another installation of the operator.
 	Overlap *overlap.Guard
-	// WatchesBudgets says that the caller sets Core.Budgets. Otherwise there are none.
+	// WatchesBudgets says that the caller supplies the Budgets through Core.Budgets. Otherwise the
+	// core runs without any Budget.
 	WatchesBudgets bool
 	// Prober and Fetch replace the probes through proxies and the request to --judge-url.
 	Prober health.Prober
@@ -75,7 +78,8 @@ type Environment struct {
 	ProbeRand *rand.Rand
 }
 
-// Core is the part of the operator that manages the fleet: everything except servers, the election and configuration reloads.
+// Core is the part of the operator that manages the fleet: everything except servers, the election
+// and configuration reloads.
 type Core struct {
 	*engine.Engine
 	Reconciler *proxy.Reconciler
@@ -83,7 +87,7 @@ type Core struct {
 	Collector  *gc.Collector
 	Requeuer   *proxy.Requeuer
 	Triggers   *proxy.Triggers
-	// Pools asks for the reconcile of a ProxyPool.
+	// Pools triggers the reconcile of a ProxyPool.
 	Pools pool.Waker
 
 	leadership Leadership
@@ -96,39 +100,53 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("--max-replacing: %w", err)
 	}
+
 	if env.Prober == nil {
 		if env.Prober, err = o.prober(); err != nil {
 			return nil, err
 		}
 	}
+
 	if env.Leadership == nil {
 		env.Leadership = soleReplica{}
 	}
 	c = &Core{Triggers: proxy.NewTriggers(), leadership: env.Leadership, workers: o.workers}
-	c.Requeuer = proxy.NewRequeuer(proxy.RequeuerOptions{Store: env.Store, Clock: env.Clock, Wake: c.Triggers.Wake, Random: env.Random})
+	c.Requeuer = proxy.NewRequeuer(proxy.RequeuerOptions{
+		Store:  env.Store,
+		Clock:  env.Clock,
+		Wake:   c.Triggers.Wake,
+		Random: env.Random,
+	})
+
 	newStores, err := o.leaseStore.build()
 	if err != nil {
 		return nil, err
 	}
+
 	stores := newStores(env.Owner.Installation)
 	c.Engine, err = engine.New(engine.Options{
 		Fleet: env.Store, Clock: env.Clock, Log: env.Log, UsageStore: stores.usage,
 		Leading: env.Leadership.Serves, InTerm: env.Leadership.InTerm, CutOffSince: env.Leadership.CutOffSince,
 		Lease: lease.Options{
-			Store: stores.leases, SharedStore: stores.shared, StoreSecret: env.Owner.Cluster, MaxLive: o.maxLeases, MaxCooldowns: o.maxCooldowns,
-			CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife, MaxCooldown: o.maxCooldown, StartupHold: o.startupHold,
+			Store: stores.leases, SharedStore: stores.shared, StoreSecret: env.Owner.Cluster,
+			MaxLive: o.maxLeases, MaxCooldowns: o.maxCooldowns,
+			CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife,
+			MaxCooldown: o.maxCooldown, StartupHold: o.startupHold,
 			GatewayGrace: o.gatewayGrace(), OnDemand: c.Pools.Wake,
 			// Each waiting request holds a connection, and the other requests need some too.
 			MaxWaiting: max(1, o.maxConnections/2),
 		},
 		Health: health.Options{
-			Prober: env.Prober, Rand: env.ProbeRand, Workers: o.healthWorkers, Tick: o.healthTick, MinReportInterval: o.minReportInterval,
-			Metrics: env.Metrics, OnTransition: c.Triggers.Wake, OnLatency: c.Triggers.WakeLast, JudgeURL: o.judgeURL, Fetch: env.Fetch,
+			Prober: env.Prober, Rand: env.ProbeRand, Workers: o.healthWorkers,
+			Tick: o.healthTick, MinReportInterval: o.minReportInterval,
+			Metrics: env.Metrics, OnTransition: c.Triggers.Wake,
+			OnLatency: c.Triggers.WakeLast, JudgeURL: o.judgeURL, Fetch: env.Fetch,
 		},
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	if !env.WatchesBudgets {
 		c.Budgets.SetBudgets(nil)
 	}
@@ -136,6 +154,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 		Providers: env.Providers, Store: env.Store, Clock: env.Clock, Interval: o.driftPoll, CallTimeout: o.callTimeout,
 		Wake: c.Triggers.Wake, Metrics: env.Metrics,
 	})
+
 	c.Collector, err = gc.New(gc.Options{
 		Providers: env.Providers, Live: env.Live, Clock: env.Clock, Owner: env.Owner,
 		Interval: o.gcInterval, MinAge: o.gcMinAge, CallTimeout: o.callTimeout, DryRun: o.gcDryRun,
@@ -145,16 +164,19 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c.Reconciler = &proxy.Reconciler{
 		Client: env.Client, Live: env.Live, CloudInit: env.CloudInit, Auth: env.Auth,
-		Providers: env.Providers, Health: c.Health, AwaitsProbe: c.Health.AwaitsProbe, Observations: c.Observer, Fleet: env.Store, Leases: c.Ledger, MaxReplacing: share,
+		Providers: env.Providers, Health: c.Health, AwaitsProbe: c.Health.AwaitsProbe,
+		Observations: c.Observer, Fleet: env.Store, Leases: c.Ledger, MaxReplacing: share,
 		Events: env.Events, Metrics: env.Metrics, Clock: env.Clock, CallTimeout: o.callTimeout, Random: env.Random,
 		AllowTenantTrust: o.inspection.allowTenantTrust,
 		Installation:     env.Owner.Installation,
 		Leading:          env.Leadership.MayAct, WithinTerm: env.Leadership.WithinTerm,
 		FleetIsStale: env.FleetIsStale, SecretsAreStale: env.SecretsAreStale, Overlap: env.Overlap,
 		Intervals: proxy.Intervals{
-			ProvisioningPoll: o.provisioningPoll, DeletionPoll: o.deletionPoll, DriftPoll: o.driftPoll, QuotaRetry: o.quotaRetry,
+			ProvisioningPoll: o.provisioningPoll, DeletionPoll: o.deletionPoll,
+			DriftPoll: o.driftPoll, QuotaRetry: o.quotaRetry,
 			Provisioning: o.provisioningTimeout, Drain: o.drainTimeout,
 		},
 	}
@@ -166,6 +188,7 @@ func (o *Options) prober() (health.Prober, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var p health.Prober = health.NewProber(health.ProberOptions{DialPolicy: upstream.RefuseInternal(external)})
 	if o.traceProbes {
 		p = health.Traced(p)
@@ -173,7 +196,8 @@ func (o *Options) prober() (health.Prober, error) {
 	return p, nil
 }
 
-// gatewayGrace is how long gateways get to reconnect to a new leader. They try at least once a second.
+// gatewayGrace returns how long gateways get to reconnect to a new leader. Gateways try to
+// reconnect at least once a second.
 func (o *Options) gatewayGrace() time.Duration {
 	if o.gatewayToken == "" {
 		return 0
@@ -181,26 +205,43 @@ func (o *Options) gatewayGrace() time.Duration {
 	return 5 * time.Second
 }
 
-// AddTo registers the components and the two Secret caches with mgr. The channel is closed once the fleet has been read.
-func (c *Core) AddTo(ctx context.Context, mgr manager.Manager, cloudInit, auth cache.Cache) (synced <-chan struct{}, err error) {
+// AddTo registers the components and the two Secret caches with mgr. The channel is closed once the
+// fleet has been read.
+func (c *Core) AddTo(
+	ctx context.Context, mgr manager.Manager, cloudInit, auth cache.Cache,
+) (synced <-chan struct{}, err error) {
 	if err := proxy.AddIndices(ctx, mgr.GetFieldIndexer()); err != nil {
 		return nil, err
 	}
+
 	feed := informers.NewFeed(c.Fleet, mgr.GetCache(), auth, proxy.IndexAuthSecret)
 	feed.AllowTenantTrust = c.Reconciler.AllowTenantTrust
 	synced = feed.Synced()
 	first := &headStart{loaded: c.Ledger.Loaded(), over: make(chan struct{})}
-	if err := c.Reconciler.SetupWithManager(mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: c.Triggers, Fleet: c.Fleet, Synced: first.over}, c.workers); err != nil {
+	if err := c.Reconciler.SetupWithManager(mgr,
+		proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: c.Triggers, Fleet: c.Fleet, Synced: first.over},
+		c.workers); err != nil {
 		return nil, err
 	}
-	// The health engine adopts the stored verdicts of the Proxies that it finds at its start, so the fleet must be read first.
-	return synced, add(mgr, early{cloudInit}, early{auth}, &afterSecrets{cloudInit, feed}, c.Ledger, c.Keeper, fenced(c.leadership, c.Collector),
+
+	// The health engine starts from the health verdicts that are stored in the Proxies that it
+	// finds at its start, so the fleet must be read first.
+	return synced, add(mgr, early{cloudInit}, early{auth}, &afterSecrets{cloudInit, feed},
+		c.Ledger, c.Keeper, fenced(c.leadership, c.Collector),
 		&after{synced, c.Health}, &after{synced, first}, &after{first.over, c.Observer}, &after{synced, c.Requeuer},
 		&after{synced, c.Meter})
 }
 
-// Decorate wraps a provider in the metrics, tracing and circuit breaker that every configured provider gets.
-func Decorate(name string, p provider.Provider, c clock.PassiveClock, r instrument.RequestRecorder, opts ...instrument.GuardOption) provider.Provider {
-	// The breaker is outermost, so a call that it rejects is neither counted nor traced. The span encloses the metrics.
+// Decorate wraps a provider in the metrics, tracing and circuit breaker that every configured
+// provider gets.
+func Decorate(
+	name string,
+	p provider.Provider,
+	c clock.PassiveClock,
+	r instrument.RequestRecorder,
+	opts ...instrument.GuardOption,
+) provider.Provider {
+	// The circuit breaker is outermost, so a call that it rejects is neither counted nor traced.
+	// The tracing wrapper encloses the metrics wrapper.
 	return instrument.WithGuard(instrument.WithTracing(instrument.WithMetrics(p, name, c, r), name), name, c, opts...)
 }

@@ -15,10 +15,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// destroyTries is how many rounds in a row may fail before a provider is given up.
+// destroyTries is how many rounds of listing and deleting may fail in a row before the destroyer
+// gives up on a provider.
 const destroyTries = 3
 
-// recordInstallation notes for epx down --destroy under which identity this process creates instances.
+// recordInstallation writes the identity under which this process creates instances to the
+// installations file, so that epx down --destroy can find the instances.
 func recordInstallation(o *Options, who provider.Owner) error {
 	if o.installationsFile == "" {
 		return nil
@@ -30,7 +32,9 @@ func recordInstallation(o *Options, who provider.Owner) error {
 	return nil
 }
 
-// destroyInstallations implements installations.DestroyCommand. It writes what may be left to stderr, and returns the exit code.
+// destroyInstallations implements installations.DestroyCommand, which deletes the instances of all
+// recorded installations. It reports instances that may be left to stderr, and returns the exit
+// code.
 func destroyInstallations(ctx context.Context, limit string, env func(string) (string, bool), stderr io.Writer) int {
 	path, _ := env(installations.Variable)
 	timeout, err := time.ParseDuration(limit)
@@ -38,13 +42,21 @@ func destroyInstallations(ctx context.Context, limit string, env func(string) (s
 		fmt.Fprintf(stderr, "operator: %s is only for epx down --destroy\n", installations.DestroyCommand)
 		return 2
 	}
+
 	all, err := installations.Read(path)
 	o, badFlags := ParseFlags()
 	if err := errors.Join(err, badFlags); err != nil {
 		fmt.Fprintln(stderr, err)
 		return 1
 	}
-	d := destroyer{clock: clock.RealClock{}, callTimeout: o.callTimeout, poll: time.Second, deadline: time.Now().Add(timeout)}
+
+	d := destroyer{
+		clock:       clock.RealClock{},
+		callTimeout: o.callTimeout,
+		poll:        time.Second,
+		deadline:    time.Now().Add(timeout),
+	}
+
 	code := 0
 	for _, i := range all {
 		if err := d.installation(ctx, i, o.factories()); err != nil {
@@ -62,11 +74,14 @@ type destroyer struct {
 	deadline          time.Time
 }
 
-func (d destroyer) installation(ctx context.Context, i installations.Installation, factories map[string]registry.Factory) error {
+func (d destroyer) installation(
+	ctx context.Context, i installations.Installation, factories map[string]registry.Factory,
+) error {
 	file, err := readProviders(i.Providers, registry.Types(factories))
 	if err != nil {
 		return err
 	}
+
 	providers, err := registry.Build(ctx, file.entries, factories, registry.BuildOptions{
 		Owner:  provider.Owner{Installation: i.ID, Cluster: i.Cluster},
 		Window: provider.Window{Clock: d.clock, CallTimeout: d.callTimeout},
@@ -75,6 +90,7 @@ func (d destroyer) installation(ctx context.Context, i installations.Installatio
 		return err
 	}
 	defer providers.Close() //nolint:errcheck // every call has ended
+
 	var errs []error
 	for _, h := range providers.All() {
 		if err := d.empty(ctx, h.Provider); err != nil {
@@ -84,23 +100,27 @@ func (d destroyer) installation(ctx context.Context, i installations.Installatio
 	return errors.Join(errs...)
 }
 
-// empty deletes until a complete list shows no instance. Otherwise its error names what is left.
+// empty deletes the provider's instances until a complete list shows none. If it gives up before
+// that, its error names the instances that are left.
 func (d destroyer) empty(ctx context.Context, p provider.Provider) error {
 	for failures, round := 0, 0; ; round++ {
 		left, err := d.deleteListed(ctx, p)
 		if len(left) == 0 && err == nil {
 			return nil
 		}
+
 		failures++
 		if err == nil {
 			failures = 0
 		}
+
 		if ctx.Err() != nil || failures == destroyTries || round > 0 && d.clock.Now().After(d.deadline) {
 			if len(left) > 0 {
 				err = errors.Join(fmt.Errorf("these instances were not deleted: %s", strings.Join(left, ", ")), err)
 			}
 			return err
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-d.clock.After(min(d.poll*time.Duration(round), 10*d.poll)):
@@ -108,7 +128,8 @@ func (d destroyer) empty(ctx context.Context, p provider.Provider) error {
 	}
 }
 
-// deleteListed lists the instances and asks for their deletion. It returns their IDs and the first failure.
+// deleteListed lists the instances and asks for their deletion. It returns their IDs and the first
+// failure.
 func (d destroyer) deleteListed(ctx context.Context, p provider.Provider) (ids []string, failure error) {
 	call, cancel := context.WithTimeout(ctx, d.callTimeout)
 	listing, err := p.ListByTag(call)
@@ -119,16 +140,24 @@ func (d destroyer) deleteListed(ctx context.Context, p provider.Provider) (ids [
 	if len(listing.Unread) > 0 {
 		failure = fmt.Errorf("the instances in %s could not be listed", strings.Join(listing.Unread, ", "))
 	}
+
 	for _, inst := range listing.Instances {
 		if !provider.NamedFor(inst.ID, inst.Marks.UID) {
 			continue // The user has copied an instance with its labels.
 		}
+
 		ids = append(ids, inst.ID)
 		if inst.State == provider.StateDeleting {
 			continue
 		}
+
 		call, cancel := context.WithTimeout(ctx, d.callTimeout)
-		err := p.Delete(call, provider.Ref{ID: inst.ID, UID: inst.Marks.UID, Attempt: inst.Marks.Attempt, Identity: inst.Identity})
+		err := p.Delete(call, provider.Ref{
+			ID:       inst.ID,
+			UID:      inst.Marks.UID,
+			Attempt:  inst.Marks.Attempt,
+			Identity: inst.Identity,
+		})
 		cancel()
 		if failure == nil {
 			failure = err

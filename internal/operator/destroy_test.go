@@ -24,6 +24,7 @@ func TestDestroyer_SucceedsOnlyIfACompleteListIsEmpty(t *testing.T) {
 			})
 		}
 	}
+
 	name := provider.NameFromUID("mine")
 	for _, tc := range []struct {
 		name     string
@@ -35,30 +36,45 @@ func TestDestroyer_SucceedsOnlyIfACompleteListIsEmpty(t *testing.T) {
 		{"the deletion takes too long", time.Hour, func(*providertest.Backend) {}, name},
 		{"the deletion is rejected", 0, failing(providertest.OpDelete), name},
 		{"the list fails", 0, failing(providertest.OpList), "could not be listed"},
-		{"a zone cannot be read", 0, func(b *providertest.Backend) { b.SetUnread("zone-a", true) }, "zone-a could not be listed"},
+		{
+			"a zone cannot be read", 0, func(b *providertest.Backend) { b.SetUnread("zone-a", true) },
+			"zone-a could not be listed",
+		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				backend := providertest.NewBackend(providertest.KindGCP, clock.RealClock{}, providertest.BackendOptions{DeleteDelay: tc.deleting})
+				backend := providertest.NewBackend(providertest.KindGCP, clock.RealClock{},
+					providertest.BackendOptions{DeleteDelay: tc.deleting})
 				create := func(cluster string) provider.Provider {
-					p := backend.Provider("cloud", provider.Owner{Installation: "same", Cluster: cluster}, provider.Window{Clock: clock.RealClock{}, CallTimeout: time.Minute})
-					req := provider.CreateRequest{Name: provider.NameFromUID(cluster), UID: cluster, Namespace: "ns", ProxyName: "p", Port: 3128, Spec: "v2-0"}
+					p := backend.Provider("cloud", provider.Owner{Installation: "same", Cluster: cluster},
+						provider.Window{Clock: clock.RealClock{}, CallTimeout: time.Minute})
+					req := provider.CreateRequest{
+						Name: provider.NameFromUID(cluster), UID: cluster,
+						Namespace: "ns", ProxyName: "p", Port: 3128, Spec: "v2-0",
+					}
 					id, err := p.Plan(t.Context(), req)
-					if err := errors.Join(err, p.Create(t.Context(), req, provider.Ref{ID: id, UID: cluster, Attempt: 1, RequestedAt: time.Now()})); err != nil {
+					if err := errors.Join(err, p.Create(t.Context(), req, provider.Ref{
+						ID: id, UID: cluster, Attempt: 1, RequestedAt: time.Now(),
+					})); err != nil {
 						t.Fatal(err)
 					}
 					return p
 				}
+
 				create("other")
 				mine := create("mine")
 				tc.fault(backend)
-				d := destroyer{clock: clock.RealClock{}, callTimeout: time.Minute, poll: time.Second, deadline: time.Now().Add(time.Minute)}
+				d := destroyer{
+					clock: clock.RealClock{}, callTimeout: time.Minute,
+					poll: time.Second, deadline: time.Now().Add(time.Minute),
+				}
 				err := d.empty(t.Context(), mine)
 				if tc.want != "" {
 					if err == nil || !strings.Contains(err.Error(), tc.want) {
 						t.Errorf("the error is %v, want one with %q", err, tc.want)
 					}
-				} else if left := backend.Instances(); err != nil || len(left) != 1 || strings.HasSuffix(left[0].ID, name) {
+				} else if left := backend.Instances(); err != nil || len(left) != 1 ||
+					strings.HasSuffix(left[0].ID, name) {
 					t.Errorf("the error is %v and %v are left, want only the other cluster's instance", err, left)
 				}
 			})

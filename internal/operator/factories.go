@@ -5,7 +5,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers"
 )
 
-// factories are the provider types that this binary knows.
+// factories returns the factories of the provider types that this binary knows.
 func (o *Options) factories() map[string]registry.Factory {
 	return providers.Factories(providers.Settings{LogGCPPayloads: o.gcpPayloads})
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/server"
 )
 
-// files holds what the operator has loaded from the files that its flags name. They are loaded before
-// it waits for the API server, so that a wrong flag ends it at once.
+// files holds what the operator has loaded from the files that its flags name. The files are loaded
+// before the operator waits for the API server, so that a wrong flag makes it exit at once.
 type files struct {
 	principals principals
 	inspection server.InspectionOptions
@@ -19,6 +19,7 @@ func (a *app) loadFiles() (f files, err error) {
 	if f.principals, err = a.principals(); err != nil {
 		return f, err
 	}
+
 	access := server.Options{
 		Token: a.o.discoveryToken, Tokens: f.principals.tokens(), RequireAuth: a.o.requireAuth,
 		Gateway: server.GatewayOptions{Token: a.o.gatewayToken, PreviousToken: a.o.previousToken},
@@ -32,6 +33,7 @@ func (a *app) loadFiles() (f files, err error) {
 	if f.discoveryTLS, err = a.discoveryTLS(); err != nil {
 		return f, err
 	}
+
 	if f.gatewayTLS, err = a.gatewayTLS(); err != nil {
 		return f, err
 	}

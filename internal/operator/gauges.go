@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 )
 
-// gauges registers what is looked up when metrics are scraped.
+// gauges registers the metrics whose values are computed at each scrape.
 func (a *app) gauges(engine *health.Engine, api *server.API, discovery *listener.Listener, p principals) error {
 	r := ctrlmetrics.Registry
 	serves := func() bool { return isClosed(a.mgr.Elected()) && a.leadership.Serves() }
@@ -30,10 +30,12 @@ func (a *app) gauges(engine *health.Engine, api *server.API, discovery *listener
 		}),
 		metrics.RegisterBudgets(r, &a.core.Budgets, a.clock, serves),
 		metrics.RegisterSpans(r, a.spans),
-		metrics.RegisterProcess(r, metrics.Build{Version: version.Text(), Revision: version.Commit()}, a.managesInstances),
+		metrics.RegisterProcess(r,
+			metrics.Build{Version: version.Text(), Revision: version.Commit()}, a.managesInstances),
 		metrics.RegisterCutOff(r, a.leadership.CutOffSince),
 		metrics.RegisterUnreadable(r, a.caches.unreadableSince),
 	}
+
 	if a.o.leaderElect {
 		errs = append(errs, metrics.RegisterElection(r, a.o.leaderID, leads))
 	}
@@ -46,7 +48,8 @@ func (a *app) gauges(engine *health.Engine, api *server.API, discovery *listener
 	return errors.Join(errs...)
 }
 
-// managed reports whether the operator looks after Proxies of that namespace at that provider. It does not block.
+// managed reports whether the operator manages the Proxies of the given namespace and provider. It
+// does not block.
 func (a *app) managed(namespace, provider string) bool {
 	h, ok := a.providers.Lookup(provider)
 	return ok && h.Allowed(namespace)

@@ -14,8 +14,10 @@ import (
 // namespaceFile holds the operator's own namespace inside a Pod.
 const namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 
-// ownNamespace returns the operator's namespace: the election's if set, else that of its Pod, else "default". Nothing else
-// may come in: the derived installation ID follows from it, and another ID makes every instance foreign.
+// ownNamespace returns the operator's namespace: --leader-election-namespace if it is set, else the
+// namespace of the operator's Pod, else "default". No other setting may affect the result, because
+// the default installation ID is derived from it, and with a different ID the operator would own
+// none of its instances.
 func ownNamespace(o *Options) string {
 	if o.leaderNS != "" {
 		return o.leaderNS
@@ -26,8 +28,9 @@ func ownNamespace(o *Options) string {
 	return "default"
 }
 
-// podNamespace returns where the Pod is that --pod-name names: what --pod-namespace says, else what file says, which the
-// kubelet wrote for the Pod itself, else the operator's namespace. The election may be elsewhere.
+// podNamespace returns the namespace of the Pod that --pod-name names. That is --pod-namespace if
+// it is set, else the content of file, which the kubelet wrote for the Pod, else the operator's
+// namespace. The election Lease may be in another namespace.
 func podNamespace(o *Options, file string) string {
 	if o.podNS != "" {
 		return o.podNS
@@ -38,7 +41,8 @@ func podNamespace(o *Options, file string) string {
 	return ownNamespace(o)
 }
 
-// namespaceIn returns what stands in a file like namespaceFile, "" when there is none.
+// namespaceIn returns the namespace that is stored in a file such as namespaceFile, or "" if the
+// file cannot be read.
 func namespaceIn(file string) string {
 	data, err := os.ReadFile(file)
 	if err != nil {
@@ -47,8 +51,9 @@ func namespaceIn(file string) string {
 	return strings.TrimSpace(string(data))
 }
 
-// owner derives the marks of this installation. The cluster's identity is the UID of kube-system, which nobody can set:
-// a cluster cloned with its UIDs cannot be told apart from its original.
+// owner derives the values of this installation's ownership labels. A cluster is identified by the
+// UID of its kube-system namespace, which users cannot set. A cluster that was cloned with its UIDs
+// cannot be told apart from the original.
 func owner(system *corev1.Namespace, o *Options) (provider.Owner, error) {
 	out := provider.Owner{Cluster: digest("cluster", string(system.UID)), Installation: o.installationID}
 	if out.Installation == "" {

@@ -24,6 +24,7 @@ func TestPodNamespaceComesFromTheFlagThenTheServiceAccountThenTheElection(t *tes
 		return path
 	}
 	own, empty, none := file("namespace", "egress\n"), file("empty", "\n"), filepath.Join(dir, "none")
+
 	for name, c := range map[string]struct {
 		o    Options
 		file string
@@ -39,18 +40,22 @@ func TestPodNamespaceComesFromTheFlagThenTheServiceAccountThenTheElection(t *tes
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
-	// The installation ID follows from the operator's namespace: naming the Pod's must not make the fleet foreign.
+
+	// The installation ID is derived from the operator's namespace, so setting the Pod's namespace
+	// must not change the ID and disown the instances.
 	if a, b := ownNamespace(&Options{}), ownNamespace(&Options{podNS: "named"}); a != b {
 		t.Errorf("--pod-namespace changes the operator's namespace from %q to %q", a, b)
 	}
 }
 
-// If the derived IDs changed, an upgraded operator would take all of its instances for another installation's.
+// If the derived IDs changed, an upgraded operator would take all of its instances for another
+// installation's.
 func TestOwner_IsDerivedAsReleased(t *testing.T) {
 	var stored struct {
 		KubeSystemUID types.UID
 		Owner         provider.Owner
 	}
+
 	data, err := os.ReadFile("../../test/compat/testdata/stored/c9625f6/installation.yaml")
 	fatal(t, err)
 	fatal(t, yaml.UnmarshalStrict(data, &stored))

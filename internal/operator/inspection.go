@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/certfile"
 )
 
-// inspectionOptions are the CA for inspection, and the port on which gateways get their intermediates if the API is plain HTTP.
+// inspectionOptions configure the CA for HTTPS inspection, and the HTTPS port on which gateways get
+// their intermediate certificates if the main API uses plain HTTP.
 type inspectionOptions struct {
 	caCert, caKey        string
 	allowHTTP            bool
@@ -21,15 +22,20 @@ type inspectionOptions struct {
 }
 
 func (o *inspectionOptions) register(f *flag.FlagSet) {
-	f.StringVar(&o.caCert, "inspect-ca-cert-file", "", "The `file` with the CA that lets gateways inspect HTTPS. It may hold several certificates: "+
-		"all are published, and the one that matches the key signs. It is reloaded when it changes.")
+	f.StringVar(&o.caCert, "inspect-ca-cert-file", "",
+		"The `file` with the CA that lets gateways inspect HTTPS. It may hold several certificates: "+
+			"all are published, and the one that matches the key signs. It is reloaded when it changes.")
 	f.StringVar(&o.caKey, "inspect-ca-key-file", "", "The `file` with the private key for --inspect-ca-cert-file.")
-	f.BoolVar(&o.allowHTTP, "inspect-allow-http", false, "Sign the intermediates of gateways on other hosts over plain HTTP. "+
-		"Anyone who can read that traffic can then impersonate any site to crawlers.")
-	f.BoolVar(&o.allowTenantTrust, "inspect-allow-tenant-trust", false, "Let a Site's insecureSkipVerify and a Proxy's siteCA take effect. "+
-		"Anyone who can write those can then read and forge the inspected traffic through the proxies of their namespace.")
-	f.StringVar(&o.apiAddress, "gateway-api-bind-address", "0", "A second `address` of the API, with HTTPS, for gateways while crawlers use plain HTTP. 0 disables it.")
-	f.StringVar(&o.apiCerts, "gateway-api-cert-dir", "", "The `directory` with tls.crt and tls.key for --gateway-api-bind-address, reloaded when they change.")
+	f.BoolVar(&o.allowHTTP, "inspect-allow-http", false,
+		"Sign the intermediates of gateways on other hosts over plain HTTP. "+
+			"Anyone who can read that traffic can then impersonate any site to crawlers.")
+	f.BoolVar(&o.allowTenantTrust, "inspect-allow-tenant-trust", false,
+		"Let a Site's insecureSkipVerify and a Proxy's siteCA take effect. "+
+			"Anyone who can write those can then read and forge the inspected traffic through the proxies of their namespace.")
+	f.StringVar(&o.apiAddress, "gateway-api-bind-address", "0",
+		"A second `address` of the API, with HTTPS, for gateways while crawlers use plain HTTP. 0 disables it.")
+	f.StringVar(&o.apiCerts, "gateway-api-cert-dir", "",
+		"The `directory` with tls.crt and tls.key for --gateway-api-bind-address, reloaded when they change.")
 }
 
 func (o *inspectionOptions) validate() error {
@@ -43,27 +49,33 @@ func (o *inspectionOptions) validate() error {
 	return errors.Join(errs...)
 }
 
-// inspection loads the CA, if there is one, and has it reloaded and shown in metrics.
+// inspection loads the CA for HTTPS inspection, if one is configured, and registers it for
+// reloading and for the certificate metrics.
 func (a *app) inspection() (server.InspectionOptions, error) {
 	o := a.o.inspection
 	if o.caCert == "" {
 		return server.InspectionOptions{}, nil
 	}
-	ca, err := certfile.LoadFiles(o.caCert, o.caKey, authority.Parse, a.clock, a.mgr.GetLogger().WithName("certificates"))
+
+	ca, err := certfile.LoadFiles(o.caCert, o.caKey, authority.Parse, a.clock,
+		a.mgr.GetLogger().WithName("certificates"))
 	if err != nil {
-		return server.InspectionOptions{}, fmt.Errorf("--inspect-ca-cert-file=%s, --inspect-ca-key-file=%s: %w", o.caCert, o.caKey, err)
+		return server.InspectionOptions{}, fmt.Errorf("--inspect-ca-cert-file=%s, --inspect-ca-key-file=%s: %w",
+			o.caCert, o.caKey, err)
 	}
 	a.certificates["inspection"] = ca
 	return server.InspectionOptions{Authority: ca.Current, AllowHTTP: o.allowHTTP}, a.mgr.Add(ca)
 }
 
-// gatewayTLS returns the TLS of the API's second address, or nil if there is none.
+// gatewayTLS returns the TLS configuration for --gateway-api-bind-address, or nil if that address
+// is disabled.
 func (a *app) gatewayTLS() (*tls.Config, error) {
 	dir := a.o.inspection.apiCerts
 	if dir == "" {
 		return nil, nil //nolint:nilnil // no second address is no error
 	}
-	secure, err := a.follow("gateway-api", filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key"))
+
+	secure, err := a.reloadingTLS("gateway-api", filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key"))
 	if err != nil {
 		return nil, fmt.Errorf("--gateway-api-cert-dir=%s: %w", dir, err)
 	}

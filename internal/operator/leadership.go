@@ -16,8 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/election"
 )
 
-// Leadership says what this replica may do now. election.Elector documents the methods, of which
-// only EachTerm blocks.
+// Leadership says what this replica may do now. The methods are documented at election.Elector.
+// Only EachTerm blocks.
 type Leadership interface {
 	Serves() bool
 	InTerm() bool
@@ -56,12 +56,14 @@ func newElector(mgr manager.Manager, o *Options, caches election.Caches, afterOu
 		return nil, err
 	}
 
-	// The election shares its connection with the watches, so it notices when that has died. It has
-	// its own client, because the timeout would end every watch.
+	// The election shares its connection to the API server with the watches, so it notices when
+	// that connection has died. It needs its own client, because its request timeout would end
+	// every watch.
 	agent := rest.DefaultKubernetesUserAgent() + "/leader-election"
 	client, err := coordinationv1.NewForConfigAndClient(mgr.GetConfig(), &http.Client{
 		Transport: transport.NewUserAgentRoundTripper(agent, mgr.GetHTTPClient().Transport),
-		Timeout:   election.RequestTimeout(o.leaseDuration), // It also makes the API server give up a request.
+		// The timeout also makes the API server give up the request.
+		Timeout: election.RequestTimeout(o.leaseDuration),
 	})
 	if err != nil {
 		return nil, err
@@ -94,7 +96,8 @@ func (m electedManager) Add(r manager.Runnable) error {
 	return m.Manager.Add(r)
 }
 
-// isForLeader follows controller-runtime, where a runnable is the leader's unless it says otherwise.
+// isForLeader reports whether r runs only on the leader. As in controller-runtime, that is the case
+// unless the runnable says otherwise.
 func isForLeader(r manager.Runnable) bool {
 	choice, ok := r.(manager.LeaderElectionRunnable)
 	return !ok || choice.NeedLeaderElection()
@@ -106,8 +109,10 @@ func isForLeader(r manager.Runnable) bool {
 func (m electedManager) Start(ctx context.Context) error {
 	managing, stopManaging := context.WithCancel(ctx)
 	defer stopManaging()
+
 	electing, stopElecting := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopElecting()
+
 	lost := make(chan error, 1)
 	go func() {
 		defer close(lost)
@@ -118,6 +123,7 @@ func (m electedManager) Start(ctx context.Context) error {
 		case <-electing.Done():
 		}
 	}()
+
 	err := m.Manager.Start(managing)
 	stopElecting()
 	return errors.Join(<-lost, err)

@@ -18,15 +18,19 @@ const memoryStore = "memory"
 // leaseStoreOptions are the settings of --lease-store.
 type leaseStoreOptions struct {
 	url, passwordFile, caFile string
-	password                  string // from LEASE_STORE_PASSWORD alone
+	// password has no flag. It comes from LEASE_STORE_PASSWORD.
+	password string
 }
 
-// stores are those of one installation. Both are nil for memory.
+// stores holds the persistent stores of one installation. Both stores are nil with
+// --lease-store=memory.
 type stores struct {
 	leases store.Store
-	// usage also has the accounts of Budgets. It is separate, so that it does not delay the first lease of a new leader.
+	// usage stores the usage and also the spending accounts of Budgets. It is separate from leases,
+	// so that loading it does not delay the first lease of a new leader.
 	usage store.Store
-	// shared says that several replicas can reach the stores. A file is locked by one process.
+	// shared says that several replicas can reach the stores. It is false for files, because one
+	// process locks them.
 	shared bool
 }
 
@@ -35,14 +39,17 @@ func (o *leaseStoreOptions) build() (func(installation string) stores, error) {
 	path, isFile := strings.CutPrefix(o.url, "file://")
 	switch {
 	case (o.url == memoryStore || isFile) && o.passwordFile+o.caFile != "":
-		return nil, errors.New("--lease-store-password-file and --lease-store-ca-file require a Valkey URL in --lease-store")
+		return nil,
+			errors.New("--lease-store-password-file and --lease-store-ca-file require a Valkey URL in --lease-store")
 	case o.url == memoryStore:
 		return func(string) stores { return stores{} }, nil
 	case isFile && (!filepath.IsAbs(path) || strings.HasSuffix(path, "/")):
-		return nil, errors.New("--lease-store: a file needs an absolute path, as in file:///var/lib/egress-proxies/leases.db")
+		return nil,
+			errors.New("--lease-store: a file needs an absolute path, as in file:///var/lib/egress-proxies/leases.db")
 	case isFile:
 		return func(string) stores { return stores{leases: file.New(path), usage: file.New(path + ".usage")} }, nil
 	}
+
 	c, err := valkey.ParseURL(o.url)
 	if err != nil {
 		return nil, fmt.Errorf("--lease-store: %w", err)
@@ -50,6 +57,7 @@ func (o *leaseStoreOptions) build() (func(installation string) stores, error) {
 	if o.password != "" && o.passwordFile != "" {
 		return nil, errors.New("set only one of LEASE_STORE_PASSWORD and --lease-store-password-file")
 	}
+
 	c.Password = o.readPassword
 	if _, err := c.Password(); err != nil {
 		return nil, err
@@ -57,6 +65,7 @@ func (o *leaseStoreOptions) build() (func(installation string) stores, error) {
 	if c.Roots, err = o.roots(c.TLS); err != nil {
 		return nil, fmt.Errorf("--lease-store-ca-file: %w", err)
 	}
+
 	return func(installation string) stores {
 		return stores{leases: valkey.New(c, installation), usage: valkey.New(c, installation+":usage"), shared: true}
 	}, nil
@@ -80,10 +89,12 @@ func (o *leaseStoreOptions) roots(useTLS bool) (*x509.CertPool, error) {
 	if !useTLS {
 		return nil, errors.New("it requires the scheme valkeys")
 	}
+
 	data, err := os.ReadFile(o.caFile)
 	if err != nil {
 		return nil, err
 	}
+
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(data) {
 		return nil, errors.New("the file contains no PEM certificate")

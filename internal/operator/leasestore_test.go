@@ -13,6 +13,7 @@ func TestLeaseStore_BadSettingsNameTheFlagAndNoPassword(t *testing.T) {
 	if err := os.WriteFile(text, []byte("hunter2"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for args, want := range map[string]string{
 		"--lease-store=hunter2":                                   "--lease-store: must be memory",
 		"--lease-store=file://leases.db":                          "absolute path",
@@ -23,7 +24,8 @@ func TestLeaseStore_BadSettingsNameTheFlagAndNoPassword(t *testing.T) {
 		"--lease-store=valkeys://a --lease-store-ca-file=" + text: "no PEM certificate",
 		"--max-leases=0": "--max-leases",
 	} {
-		if _, err := ParseFlags(strings.Fields(args)...); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+		if _, err := ParseFlags(strings.Fields(args)...); err == nil ||
+			!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got the error %v, want one with %q", args, err, want)
 		}
 	}

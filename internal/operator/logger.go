@@ -19,14 +19,15 @@ func newLogger(o *Options) (*zap.Logger, error) {
 	return c.Build(zap.WrapCore(func(core zapcore.Core) zapcore.Core { return &lazyCore{Core: core} }))
 }
 
-// encodeLevel calls every V(n) debug: zap would write Level(-2), which nobody who collects logs takes for a level. The key v
-// has the number.
+// encodeLevel writes the level "debug" for every V(n) line. zap would write Level(-2), which log
+// collectors do not recognize as a level. The key v holds the verbosity.
 func encodeLevel(l zapcore.Level, e zapcore.PrimitiveArrayEncoder) {
 	zapcore.LowercaseLevelEncoder(max(l, zapcore.DebugLevel), e)
 }
 
-// lazyCore encodes the fields of a logger when a line is written. Every pass derives several loggers and most write nothing; zap
-// spends a KiB on each, and its own lazy core does so as soon as another is derived from it.
+// lazyCore delays encoding the fields of a logger until a line is written. Every reconcile derives
+// several loggers, and most of them write nothing. zap allocates a KiB for each derived logger, and
+// zap's own lazy core does so as soon as another logger is derived from it.
 type lazyCore struct {
 	zapcore.Core
 	fields []zapcore.Field

@@ -11,12 +11,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// monitor checks the providers and shows how they are. problem says why an entry is not what the file says.
+// monitor returns the component that checks the providers and publishes their health. problem says
+// why a provider's active configuration differs from the providers file.
 func (a *app) monitor(problem func(entry string) string) (*providerhealth.Monitor, error) {
 	recorder, err := metrics.NewProviderHealth(ctrlmetrics.Registry)
 	if err != nil {
 		return nil, err
 	}
+
 	return providerhealth.New(providerhealth.Options{
 		Providers: a.providers, Live: a.mgr.GetAPIReader(), Client: a.mgr.GetClient(), Clock: a.clock, Owner: a.owner,
 		Interval: a.o.checkInterval, ReportInterval: a.o.reportInterval,

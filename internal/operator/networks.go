@@ -11,6 +11,7 @@ func (o *Options) externalNetworks() ([]netip.Prefix, error) {
 	if o.externalAllow == "" {
 		return nil, nil
 	}
+
 	var out []netip.Prefix
 	for _, text := range strings.Split(o.externalAllow, ",") {
 		p, err := netip.ParsePrefix(strings.TrimSpace(text))

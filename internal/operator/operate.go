@@ -45,24 +45,30 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing/export"
 )
 
-// stopTimeout bounds an orderly stop: passes in flight, probes and requests end within it.
+// stopTimeout bounds a graceful shutdown. Running reconciles, probes and requests end within it.
 const stopTimeout = 25 * time.Second
 
 // operate wires everything together and runs until ctx ends.
 func operate(ctx context.Context, o *Options, spans *export.Counts) error {
-	// The configuration is read before anything is dialled: what is wrong in it should be the first thing said.
+	// The configuration is read before any connection is made, so that its errors are reported
+	// first.
 	file, err := readProviders(o.providersConfig, registry.Types(o.factories()))
 	if err != nil {
 		return err
 	}
+
 	cfg, err := ctrl.GetConfig()
 	if err != nil {
-		if clientcmd.IsEmptyConfig(err) { // its text recommends a variable that is not read here
+		// client-go's message for this case recommends a variable that the operator does not read.
+		if clientcmd.IsEmptyConfig(err) {
 			err = errors.New("no kubeconfig was found")
 		}
 		return fmt.Errorf("finding the cluster: %w; set KUBECONFIG or run the operator in a Pod, or use `epx up` to run without a cluster", err)
 	}
-	cfg.Wrap(tracing.Transport) // spans below those of passes and the like; watches and elections have none
+
+	// API requests get spans below those of reconciles and similar operations. Watches and the
+	// election have no spans.
+	cfg.Wrap(tracing.Transport)
 	cfg.Wrap(freshness.Transport)
 	a := &app{
 		o: o, leadership: soleReplica{}, clock: clock.RealClock{}, store: fleet.NewStore(),
@@ -74,6 +80,7 @@ func operate(ctx context.Context, o *Options, spans *export.Counts) error {
 	if a.files, err = a.loadFiles(); err != nil {
 		return err
 	}
+
 	first, err := awaitAPIServer(ctx, a.mgr, o)
 	if err != nil {
 		if ctx.Err() != nil {
@@ -81,14 +88,18 @@ func operate(ctx context.Context, o *Options, spans *export.Counts) error {
 		}
 		return err
 	}
-	started := a.mgr.Elected() // Without an election of its own, the manager closes this after its start.
+
+	// The manager runs no election of its own, so it closes this channel once it has started.
+	started := a.mgr.Elected()
 	if err := a.join(first); err != nil {
 		return err
 	}
 	if err := a.assemble(ctx, file); err != nil {
 		return err
 	}
-	ctrl.LoggerFrom(ctx).Info("starting", "version", version.Text(), "installation", a.owner.Installation, "cluster", a.owner.Cluster, "providers", a.providers.Names())
+
+	ctrl.LoggerFrom(ctx).Info("starting", "version", version.Text(), "installation",
+		a.owner.Installation, "cluster", a.owner.Cluster, "providers", a.providers.Names())
 	return errors.Join(a.run(ctx, started), a.providers.Close())
 }
 
@@ -97,6 +108,7 @@ func (a *app) join(first firstContact) (err error) {
 	if a.owner, err = owner(first.system, a.o); err != nil {
 		return err
 	}
+
 	if a.o.leaderElect {
 		elector, err := newElector(a.mgr, a.o, &a.caches, first.afterOutage)
 		if err != nil {
@@ -113,17 +125,22 @@ func newManager(cfg *rest.Config, o *Options, informers *caches) (ctrl.Manager, 
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
 		return nil, err
 	}
+
 	opts := ctrl.Options{
 		Scheme: scheme,
-		// Metrics and probes have servers of our own, whose bounds strangers cannot wear out.
+		// The operator serves metrics and probes with its own servers, whose limits keep
+		// unauthenticated clients from exhausting its resources.
 		Metrics:                 metricsserver.Options{BindAddress: "0"},
 		HealthProbeBindAddress:  "0",
 		PprofBindAddress:        o.pprofAddress,
 		GracefulShutdownTimeout: ptr.To(stopTimeout),
-		// The manager's client never caches Secrets: those with the operator's labels have caches of their own.
+		// The manager's client never caches Secrets: those with the operator's labels have caches
+		// of their own.
 		Client: client.Options{Cache: &client.CacheOptions{DisableFor: []client.Object{&corev1.Secret{}}}},
 	}
-	// The controllers wait for their caches, because an exit would only add the kubelet's backoff.
+
+	// The controllers wait for their caches without a timeout, because exiting would only add the
+	// kubelet's restart backoff to the wait.
 	opts.Controller.CacheSyncTimeout = math.MaxInt64
 	opts.Cache.DefaultTransform = fleet.Compact()
 	opts.Cache.NewInformer = informers.NewInformer
@@ -133,7 +150,7 @@ func newManager(cfg *rest.Config, o *Options, informers *caches) (ctrl.Manager, 
 	return ctrl.NewManager(cfg, opts)
 }
 
-// app holds what the parts share.
+// app holds the state that the operator's components share.
 type app struct {
 	o          *Options
 	mgr        ctrl.Manager
@@ -145,65 +162,80 @@ type app struct {
 	store      *fleet.Store
 	core       *Core
 	providers  *registry.Registry
-	events     *eventlimit.Recorder // of all parts: they share its limits
-	// certificates are those that are followed, by what they are for.
+	// events records the Events of all components, which therefore share its limits.
+	events *eventlimit.Recorder
+	// certificates holds the certificates that are reloaded from files, keyed by their use, such as
+	// "metrics".
 	certificates map[string]metrics.Certificate
 	spans        *export.Counts
 	// synced is closed once the Proxies and their Secrets have been read. assemble sets it.
 	synced <-chan struct{}
-	// paced tells the controller of Sites that a gateway has asked for turns.
+	// paced notifies the Site controller that a gateway has asked for turns, which are permissions
+	// to send requests to a rate-limited site.
 	paced sites.Signal
 }
 
 func (a *app) assemble(ctx context.Context, file providersFile) error {
-	// The metrics and the providers are needed to build the core, and use it only once it runs.
+	// The core can be built only after the metrics and the providers. Their callbacks refer to
+	// a.core, but are not called before the core runs.
 	m, err := metrics.New(ctrlmetrics.Registry, a.store, func() lease.Stats { return a.core.Ledger.Stats() })
 	if err != nil {
 		return err
 	}
-	a.events = eventlimit.New(a.mgr.GetEventRecorder("egress-proxies-operator"), eventlimit.Options{Clock: a.clock, Metrics: m})
+
+	a.events = eventlimit.New(a.mgr.GetEventRecorder("egress-proxies-operator"),
+		eventlimit.Options{Clock: a.clock, Metrics: m})
 	var refresh func()
-	if err := a.build(ctx, file, m, &refresh); err != nil {
+	if err := a.buildProviders(ctx, file, m, &refresh); err != nil {
 		return err
 	}
 	if a.synced, err = a.addCore(ctx, m); err != nil {
 		return err
 	}
+
 	reloading, err := a.reloader(file, m)
 	if err != nil {
 		return err
 	}
+
 	monitor, err := a.monitor(reloading.Problem)
 	if err != nil {
 		return err
 	}
+
 	reloading.refresh, refresh = monitor.Refresh, monitor.Refresh
 	if err := a.serveAPI(m); err != nil {
 		return err
 	}
-	if err := errors.Join(a.serveMetrics(ctx, m.Handler(ctrlmetrics.Registry)), a.serveProbes(ctx, a.synced)); err != nil {
+	if err := errors.Join(a.serveMetrics(ctx, m.Handler(ctrlmetrics.Registry)),
+		a.serveProbes(ctx, a.synced)); err != nil {
 		return err
 	}
+
 	runnables := []manager.Runnable{fenced(a.leadership, monitor), reloading}
 	if o := a.o; o.podName != "" {
 		runnables = append(runnables, &leaderlabel.Labeler{
-			Reader: a.mgr.GetAPIReader(), Writer: a.mgr.GetClient(), Namespace: podNamespace(o, namespaceFile), Pod: o.podName, ID: o.leaderID, Clock: a.clock,
+			Reader: a.mgr.GetAPIReader(), Writer: a.mgr.GetClient(),
+			Namespace: podNamespace(o, namespaceFile), Pod: o.podName, ID: o.leaderID, Clock: a.clock,
 			Leading: a.leadership.InTerm,
 		})
 	}
 	return add(a.mgr, runnables...)
 }
 
-// addCore builds the core on the cluster and registers it. The channel is closed once the fleet has been read.
+// addCore builds the core with the cluster's clients and registers it with the manager. The
+// returned channel is closed once the fleet has been read.
 func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan struct{}, err error) {
 	cloudInit, err := a.secrets(v1alpha1.LabelCloudInit)
 	if err != nil {
 		return nil, err
 	}
+
 	auth, err := a.secrets(v1alpha1.LabelProxyAuth)
 	if err != nil {
 		return nil, err
 	}
+
 	guard := overlap.NewGuard(a.clock, a.mgr.GetLogger().WithName("overlap"), a.o.namespace != "")
 	a.core, err = NewCore(a.o, Environment{
 		Client: a.mgr.GetClient(), Live: a.mgr.GetAPIReader(), CloudInit: cloudInit, Auth: auth,
@@ -217,29 +249,40 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 	if synced, err = a.core.AddTo(ctx, a.mgr, cloudInit, auth); err != nil {
 		return nil, err
 	}
+
 	sweeper := &expiry.Sweeper{Client: a.mgr.GetClient(), Clock: a.clock, Log: a.mgr.GetLogger().WithName("expiry")}
 	if err := a.mgr.Add(fenced(a.leadership, sweeper)); err != nil {
 		return nil, err
 	}
+
 	a.paced = sites.NewSignal()
 	supportChanged := sites.NewSignal()
 	a.core.SiteSupport.Changed = supportChanged.Notify
 	err = add(a.mgr, &sites.Controller{
-		Manager: a.mgr, Namespace: a.o.namespace, Holder: &a.core.Sites, Pace: &a.core.Pace, Paced: a.paced, Clock: a.clock,
+		Manager: a.mgr, Namespace: a.o.namespace, Holder: &a.core.Sites,
+		Pace: &a.core.Pace, Paced: a.paced, Clock: a.clock,
 		Leading: a.leadership.MayAct, Informers: &a.caches, Overlap: guard,
 		Support: &a.core.SiteSupport, SupportChanged: supportChanged, AllowTenantTrust: a.o.inspection.allowTenantTrust,
 	}, &budgets.Controller{
-		Manager: a.mgr, Namespace: a.o.namespace, Book: &a.core.Budgets, Keeper: a.core.Keeper, Fleet: a.store, Synced: synced,
+		Manager: a.mgr, Namespace: a.o.namespace, Book: &a.core.Budgets,
+		Keeper: a.core.Keeper, Fleet: a.store, Synced: synced,
 		Events: a.events, Clock: a.clock, Leading: a.leadership.MayAct, Informers: &a.caches, Overlap: guard,
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	pools := &pool.Reconciler{
-		Settings: pool.Settings{ProvisioningTimeout: a.o.provisioningTimeout, CooldownWindow: a.o.cooldownWindow, Installation: a.owner.Installation},
-		Ledger:   a.core.Ledger, Events: a.events, Metrics: m, Clock: a.clock, HasProvider: a.managed, Overlap: guard,
-		Leading: func() bool { return a.managesInstances() && a.core.Ledger.Ready() }, WithinTerm: a.leadership.WithinTerm,
+		Settings: pool.Settings{
+			ProvisioningTimeout: a.o.provisioningTimeout,
+			CooldownWindow:      a.o.cooldownWindow,
+			Installation:        a.owner.Installation,
+		},
+		Ledger: a.core.Ledger, Events: a.events, Metrics: m, Clock: a.clock, HasProvider: a.managed, Overlap: guard,
+		Leading:    func() bool { return a.managesInstances() && a.core.Ledger.Ready() },
+		WithinTerm: a.leadership.WithinTerm,
 	}
+
 	return synced, pools.SetupWithManager(ctx, a.mgr, pool.Watch{
 		Namespace: a.o.namespace, Waker: &a.core.Pools, Synced: synced, Informers: &a.caches,
 	})
@@ -250,16 +293,23 @@ func (a *app) managesInstances() bool {
 	return isClosed(a.mgr.Elected()) && isClosed(a.synced) && a.leadership.MayAct() && !a.caches.fleetIsStale()
 }
 
-// serveAPI registers the HTTP API, its token file and the gauges that read from them.
+// serveAPI registers the HTTP API, the reloader of its token file, and the gauges that read from
+// both.
 func (a *app) serveAPI(m *metrics.Metrics) error {
 	o, principals := a.o, a.files.principals
 	external, err := o.externalNetworks()
 	if err != nil {
 		return err
 	}
+
 	api, err := a.core.API(server.Options{
 		Inspection: a.files.inspection,
-		Gateway:    server.GatewayOptions{Token: o.gatewayToken, PreviousToken: o.previousToken, URL: o.gatewayURL, ExternalAllow: external},
+		Gateway: server.GatewayOptions{
+			Token:         o.gatewayToken,
+			PreviousToken: o.previousToken,
+			URL:           o.gatewayURL,
+			ExternalAllow: external,
+		},
 		OnPace:     a.paced.Notify,
 		Unreadable: a.caches.unreadable,
 		Providers:  &preflight.Runner{Lookup: a.providers.Lookup},
@@ -271,11 +321,13 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 	if err != nil {
 		return err
 	}
+
 	if secure := a.files.gatewayTLS; secure != nil {
 		if err := a.mgr.Add(api.Listener(o.inspection.apiAddress, secure)); err != nil {
 			return err
 		}
 	}
+
 	if principals.file != nil {
 		if err := a.mgr.Add(principals.file); err != nil {
 			return err
@@ -285,14 +337,16 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 	return errors.Join(a.gauges(a.core.Health, api, discovery, principals), a.mgr.Add(discovery))
 }
 
-// principals are those of the token file, if there is one.
+// principals holds the API's clients as the token file lists them. file is nil without
+// --token-file.
 type principals struct{ file *tokenfile.Tokens }
 
 func (a *app) principals() (p principals, err error) {
 	if a.o.tokenFile == "" {
 		return p, nil
 	}
-	if p.file, err = tokenfile.Load(a.o.tokenFile, a.o.discoveryToken, a.clock, a.mgr.GetLogger().WithName("tokens")); err != nil {
+	if p.file, err = tokenfile.Load(a.o.tokenFile, a.o.discoveryToken, a.clock,
+		a.mgr.GetLogger().WithName("tokens")); err != nil {
 		return p, fmt.Errorf("--token-file: %w", err)
 	}
 	return p, nil
@@ -300,7 +354,8 @@ func (a *app) principals() (p principals, err error) {
 
 func (p principals) tokens() server.Tokens {
 	if p.file == nil {
-		return nil // not a nil *tokenfile.Tokens, which would be there
+		// Return an untyped nil, because an interface that holds a nil *tokenfile.Tokens is not nil.
+		return nil
 	}
 	return p.file
 }

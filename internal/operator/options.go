@@ -19,12 +19,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/installations"
 )
 
-// Options are the operator's settings. Each is a flag and an environment variable EPX_<FLAG>; the flag wins.
+// Options are the operator's settings. Each is a flag and an environment variable EPX_<FLAG>; the
+// flag wins.
 type Options struct {
 	providersConfig string
 	namespace       string
 	installationID  string
-	// installationsFile comes from installations.Variable alone, which epx up sets.
+	// installationsFile has no flag. It comes from the environment variable installations.Variable,
+	// which epx up sets.
 	installationsFile string
 
 	leaderElect    bool
@@ -74,9 +76,9 @@ type Options struct {
 	podName          string
 	podNS            string
 	gatewayURL       string
-	gatewayToken     string // from GATEWAY_TOKEN alone
-	previousToken    string // from GATEWAY_TOKEN_PREVIOUS alone
-	discoveryToken   string // from DISCOVERY_TOKEN alone: flags show in process lists
+	gatewayToken     string // set only by GATEWAY_TOKEN
+	previousToken    string // set only by GATEWAY_TOKEN_PREVIOUS
+	discoveryToken   string // set only by DISCOVERY_TOKEN, because flags show in process lists
 	requireAuth      bool
 	maxConnections   int
 	defaultLeaseTTL  time.Duration
@@ -98,7 +100,8 @@ type Options struct {
 // envPrefix starts the name of every setting's environment variable.
 const envPrefix = "EPX_"
 
-// parse reads flags and environment. Errors name the flag and the value; help goes to out.
+// parse reads the options from the flags and the environment. Its errors name the flag and the
+// value. It writes the help text to out.
 func parse(args []string, env func(string) (string, bool), out io.Writer) (*Options, error) {
 	o := &Options{}
 	f := o.flags()
@@ -111,6 +114,7 @@ func parse(args []string, env func(string) (string, bool), out io.Writer) (*Opti
 			}
 		}
 	})
+
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
@@ -123,6 +127,7 @@ func parse(args []string, env func(string) (string, bool), out io.Writer) (*Opti
 	if f.NArg() > 0 {
 		return nil, fmt.Errorf("unexpected argument %q", f.Arg(0))
 	}
+
 	o.discoveryToken, _ = env("DISCOVERY_TOKEN")
 	o.installationsFile, _ = env(installations.Variable)
 	o.gatewayToken, _ = env("GATEWAY_TOKEN")
@@ -228,7 +233,8 @@ func (o *Options) validate() error {
 	duration("health-tick", o.healthTick, 100*time.Millisecond, time.Minute)
 	if o.judgeURL != "" {
 		if err := health.CheckJudgeURL(o.judgeURL); err != nil {
-			errs = append(errs, fmt.Errorf("--judge-url: %w", err)) // it may hold a token
+			// The error omits the URL, which may hold a token.
+			errs = append(errs, fmt.Errorf("--judge-url: %w", err))
 		}
 	}
 	duration("min-report-interval", o.minReportInterval, time.Second, time.Hour)
@@ -248,8 +254,10 @@ func (o *Options) validate() error {
 	duration("cooldown-window", o.cooldownWindow, time.Second, 24*time.Hour)
 	duration("max-cooldown", o.maxCooldown, time.Second, 720*time.Hour)
 	if u, err := url.Parse(o.gatewayURL); o.gatewayURL != "" &&
-		(err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Port() == "" || o.gatewayURL != u.Scheme+"://"+u.Host) {
-		errs = append(errs, errors.New("--gateway-url must be http://host:port or https://host:port, without credentials or a path"))
+		(err != nil || (u.Scheme != "http" && u.Scheme != "https") ||
+			u.Port() == "" || o.gatewayURL != u.Scheme+"://"+u.Host) {
+		errs = append(errs,
+			errors.New("--gateway-url must be http://host:port or https://host:port, without credentials or a path"))
 	}
 	if _, err := o.leaseStore.build(); err != nil {
 		errs = append(errs, err)

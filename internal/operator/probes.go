@@ -27,12 +27,14 @@ func probes(notReady func() error) http.Handler {
 	return mux
 }
 
-// serveProbes responds to the kubelet. A replica is ready once it could lead, because a rollout must
-// not end a leader for a replica that cannot read the fleet. It stays ready while it is cut off.
+// serveProbes serves the kubelet's liveness and readiness probes. A replica is ready once it could
+// lead, because a rollout must not replace a leader with a replica that cannot read the fleet. A
+// replica stays ready while it is cut off from the API server.
 func (a *app) serveProbes(ctx context.Context, synced <-chan struct{}) error {
 	if a.o.probesAddress == "0" {
 		return nil
 	}
+
 	return servePort(ctx, a.mgr, probesFlag, a.o.probesAddress, nil, probes(func() error {
 		var unread string
 		switch {
@@ -49,17 +51,21 @@ func (a *app) serveProbes(ctx context.Context, synced <-chan struct{}) error {
 	}))
 }
 
-// serveProbesWhileWaiting responds to the kubelet before the manager can start. stop frees the port.
+// serveProbesWhileWaiting serves the kubelet's probes until the manager can start. Calling stop
+// frees the port.
 func serveProbesWhileWaiting(ctx context.Context, log logr.Logger, address string) (stop func(), _ error) {
 	if address == "0" {
 		return func() {}, nil
 	}
-	s, err := listenOn(ctx, log, probesFlag, address, nil, probes(func() error { return errors.New("waiting for the API server") }))
+
+	s, err := listenOn(ctx, log, probesFlag, address, nil,
+		probes(func() error { return errors.New("waiting for the API server") }))
 	if err != nil {
 		return nil, err
 	}
+
 	var serving sync.WaitGroup
-	serving.Go(func() { _ = s.Server.Serve(s.Listener) }) // It ends only when it is closed.
+	serving.Go(func() { _ = s.Server.Serve(s.Listener) }) // Serve returns only when the server is closed.
 	return func() {
 		_ = s.Server.Close()
 		serving.Wait()

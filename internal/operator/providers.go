@@ -17,7 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// providersFile is the providers' configuration as it was at the start.
+// providersFile is the content of the providers file when the operator started.
 type providersFile struct {
 	data    []byte
 	entries []registry.Entry
@@ -36,17 +36,22 @@ func readProviders(path string, types []string) (f providersFile, err error) {
 	return f, nil
 }
 
-// build constructs the providers of the file. *turned is called when a call shuts a gate, or one opens: what is shown of the
-// provider is old then. It is set before anything runs.
-func (a *app) build(ctx context.Context, file providersFile, m *metrics.Metrics, turned *func()) (err error) {
-	opened := instrument.OnOpen(func(name, _ string) { a.core.Requeuer.Requeue(name); (*turned)() })
-	shut := instrument.OnShut(func(string) { (*turned)() })
+// buildProviders constructs the providers that the file configures. *breakerChanged is called when
+// a provider's circuit breaker opens or closes, because the provider's published health is then out
+// of date. The caller sets *breakerChanged before any component runs.
+func (a *app) buildProviders(
+	ctx context.Context, file providersFile, m *metrics.Metrics, breakerChanged *func(),
+) (err error) {
+	opened := instrument.OnOpen(func(name, _ string) { a.core.Requeuer.Requeue(name); (*breakerChanged)() })
+	shut := instrument.OnShut(func(string) { (*breakerChanged)() })
 	refused := instrument.OnRefusal(m)
 	a.providers, err = registry.Build(ctx, file.entries, a.o.factories(), registry.BuildOptions{
 		Owner:  a.owner,
 		Window: provider.Window{Clock: a.clock, CallTimeout: a.o.callTimeout, Skew: a.o.skewAllowance},
 		Timers: a.clock,
-		Gone:   m.ProviderGone, // once more: a pass that was under way has counted what came of it
+		// Remove a removed provider's metrics a second time, because a reconcile that was still
+		// running may have counted its result since the reload.
+		Gone: m.ProviderGone,
 		Decorate: func(name string, p provider.Provider) provider.Provider {
 			return Decorate(name, p, a.clock, m, opened, shut, refused)
 		},
@@ -57,25 +62,29 @@ func (a *app) build(ctx context.Context, file providersFile, m *metrics.Metrics,
 	return nil
 }
 
-// reloading keeps the providers what the file says.
-type reloading struct {
+// providerReloader keeps the running providers in line with the providers file.
+type providerReloader struct {
 	*reload.Reloader
-	// refresh has the health of providers shown anew. It is set before the start.
+	// refresh publishes the health of the providers again. It is set before the reloader starts.
 	refresh func()
 }
 
-func (a *app) reloader(file providersFile, m *metrics.Metrics) (*reloading, error) {
+func (a *app) reloader(file providersFile, m *metrics.Metrics) (*providerReloader, error) {
 	recorder, err := metrics.NewReloads(ctrlmetrics.Registry, a.clock.Now())
 	if err != nil {
 		return nil, err
 	}
+
 	use := reload.InUse{Live: a.mgr.GetAPIReader(), Namespace: a.o.namespace, Timeout: a.o.callTimeout}
-	r := &reloading{}
+	r := &providerReloader{}
 	r.Reloader = reload.New(reload.Options{
-		Path: a.o.providersConfig, Known: file.data, Types: registry.Types(a.o.factories()), Registry: a.providers, InUse: use.IDs,
+		Path: a.o.providersConfig, Known: file.data, Types: registry.Types(a.o.factories()),
+		Registry: a.providers, InUse: use.IDs,
 		Clock: a.clock, Log: a.mgr.GetLogger().WithName("providers"), Metrics: recorder,
 		OnReload: func(c reload.Changes) {
-			a.core.Observer.Nudge() // before anything is woken: it shows the rebuilt ones' instances
+			// Nudge the observer before any Proxy is requeued, because the observer reports the
+			// instances of the rebuilt providers.
+			a.core.Observer.Nudge()
 			for _, name := range slices.Concat(c.Added, c.Changed, c.Removed) {
 				a.core.Requeuer.Requeue(name)
 			}

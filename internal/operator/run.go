@@ -25,11 +25,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing/export"
 )
 
-// gcPercent is the default of GOGC. The fleet makes the heap large and long-lived, so with Go's 100 the room for garbage would be the
-// largest part of the process.
+// gcPercent is the operator's default for GOGC. The fleet makes the heap large and long-lived, so
+// with Go's default of 100 the headroom for garbage would be the largest part of the process's
+// memory.
 const gcPercent = 45
 
-// Run is the operator command. It blocks until ctx ends and returns the exit code. It sets the loggers of the whole process.
+// Run is the operator command. It blocks until ctx ends and returns the exit code. It sets the
+// loggers of the whole process.
 func Run(ctx context.Context, args []string, env func(string) (string, bool), stdout, stderr io.Writer) int {
 	if len(args) == 2 && args[0] == installations.DestroyCommand {
 		ctrl.SetLogger(logr.Discard())
@@ -39,6 +41,7 @@ func Run(ctx context.Context, args []string, env func(string) (string, bool), st
 		ctrl.SetLogger(logr.Discard())
 		return setUpProvider(ctx, os.Stdin, stdout, stderr)
 	}
+
 	o, err := parse(args, env, stderr)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
@@ -50,34 +53,42 @@ func Run(ctx context.Context, args []string, env func(string) (string, bool), st
 		fmt.Fprintln(stdout, version.Line("operator"))
 		return 0
 	}
+
 	if o.pprofAddress == "0" {
-		runtime.MemProfileRate = 0 // samples that nobody can read take a MiB
+		// Without pprof, the memory profile cannot be read, and its samples would take a MiB.
+		runtime.MemProfileRate = 0
 	}
 	if _, set := env("GOGC"); !set {
 		debug.SetGCPercent(gcPercent)
 	}
+
 	z, err := newLogger(o)
 	if err != nil {
 		fmt.Fprintln(stderr, "operator:", err)
 		return 1
 	}
+
 	log := zapr.NewLoggerWithOptions(z, zapr.LogInfoLevel("v"))
-	// What libraries say through the standard logger: strangers can make HTTP servers say something any time.
+	// Log the output of the standard logger, which libraries use, at debug level, because any
+	// client can make an HTTP server write to it at any time.
 	restore, err := zap.RedirectStdLogAt(z.With(zap.Int("v", 1)), zapcore.DebugLevel)
 	if err != nil {
 		fmt.Fprintln(stderr, "operator:", err)
 		return 1
 	}
 	defer restore()
+
 	ctrl.SetLogger(log)
 	klog.SetLogger(log)
 	defer ownTemporaryFiles(log)()
+
 	finish, spans, err := startTracing(ctx, log, env, stdout)
 	if err != nil {
 		fmt.Fprintln(stderr, "operator:", err)
 		return 1
 	}
 	defer finish()
+
 	if err := operate(ctrl.LoggerInto(ctx, log), o, spans); err != nil {
 		fmt.Fprintln(stderr, "operator:", err)
 		return 1
@@ -85,18 +96,22 @@ func Run(ctx context.Context, args []string, env func(string) (string, bool), st
 	return 0
 }
 
-// startTracing sends spans to where OpenTelemetry's variables say, and returns what sends the last of them, and what tells what
-// becomes of them.
-func startTracing(ctx context.Context, log logr.Logger, env func(string) (string, bool), out io.Writer) (finish func(), spans *export.Counts, err error) {
+// startTracing exports spans to the destination that OpenTelemetry's environment variables name.
+// finish flushes the remaining spans, and spans counts the results of the export.
+func startTracing(
+	ctx context.Context, log logr.Logger, env func(string) (string, bool), out io.Writer,
+) (finish func(), spans *export.Counts, err error) {
 	spans = &export.Counts{}
 	finish, err = export.Start(ctx, export.Read(env), export.Options{
-		Service: "egress-proxies-operator", Version: version.Text(), Out: out, Log: log.WithName("tracing"), Counts: spans,
+		Service: "egress-proxies-operator", Version: version.Text(), Out: out,
+		Log: log.WithName("tracing"), Counts: spans,
 	})
 	return finish, spans, err
 }
 
-// ownTemporaryFiles gives the process a folder of its own for temporary files, and returns what removes it. Not every provider
-// needs one, so that there can be none is said and no more.
+// ownTemporaryFiles gives the process its own directory for temporary files, and returns a function
+// that removes the directory. Not every provider needs temporary files, so a failure is only
+// logged.
 func ownTemporaryFiles(log logr.Logger) (remove func()) {
 	folder, err := scratch.New(os.TempDir())
 	if folder != nil {
@@ -105,9 +120,10 @@ func ownTemporaryFiles(log logr.Logger) (remove func()) {
 	if err != nil {
 		log.Info("WARNING: temporary files", "error", err.Error())
 	}
+
 	return func() {
 		if folder != nil {
-			_ = folder.Close() // the next process removes what stays
+			_ = folder.Close() // The next process removes any files that are left.
 		}
 	}
 }

@@ -23,19 +23,19 @@ func add(mgr manager.Manager, runnables ...manager.Runnable) error {
 // early is a cache that the manager starts before everything else, on every replica.
 type early struct{ cache.Cache }
 
-// GetCache is how the manager tells a cache from other parts.
+// GetCache returns the cache. The manager uses this method to tell a cache from other runnables.
 func (e early) GetCache() cache.Cache { return e.Cache }
 
 // NeedLeaderElection is false, because a standby must know the fleet too.
 func (early) NeedLeaderElection() bool { return false }
 
-// after starts a part once something is ready.
+// after is a runnable that starts another runnable once the channel ready is closed.
 type after struct {
 	ready <-chan struct{}
 	then  manager.Runnable
 }
 
-// Start waits and then runs the part.
+// Start waits until ready is closed, and then runs the wrapped runnable.
 func (a *after) Start(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -45,17 +45,18 @@ func (a *after) Start(ctx context.Context) error {
 	return a.then.Start(ctx)
 }
 
-// NeedLeaderElection is the part's own answer.
+// NeedLeaderElection reports whether the wrapped runnable runs only on the leader.
 func (a *after) NeedLeaderElection() bool { return isForLeader(a.then) }
 
-// afterSecrets starts a part once a cache has read its Secrets. A standby thereby reads the Secrets
-// that only a leader uses, which it may no longer be able to list when it takes over.
+// afterSecrets starts a runnable once a cache has read its Secrets. This makes a standby read even
+// the Secrets that only a leader uses, because it may no longer be able to list them when it takes
+// over.
 type afterSecrets struct {
 	secrets cache.Cache
 	then    manager.Runnable
 }
 
-// Start waits and then runs the part.
+// Start waits until the Secrets have been read, and then runs the wrapped runnable.
 func (a *afterSecrets) Start(ctx context.Context) error {
 	if _, err := a.secrets.GetInformer(ctx, &corev1.Secret{}); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("watching Secrets: %w", err)
@@ -63,14 +64,16 @@ func (a *afterSecrets) Start(ctx context.Context) error {
 	return a.then.Start(ctx)
 }
 
-// NeedLeaderElection is the part's own answer.
+// NeedLeaderElection reports whether the wrapped runnable runs only on the leader.
 func (a *afterSecrets) NeedLeaderElection() bool { return isForLeader(a.then) }
 
-// maxHeadStart keeps a slow lease store from delaying repairs for long.
+// maxHeadStart is the longest time for which a new leader delays its reconciles while the lease
+// store loads, so that a slow store does not delay repairs for long.
 const maxHeadStart = 10 * time.Second
 
-// headStart lets a new leader load its lease store before it reconciles and lists the whole fleet. No lease is granted until the load
-// is done, and beside that work it takes several times as long.
+// headStart lets a new leader load its lease store before it reconciles and lists the whole fleet.
+// No lease is granted until the load is done, and the load takes several times as long if it
+// competes with that work.
 type headStart struct {
 	loaded <-chan struct{}
 	over   chan struct{}

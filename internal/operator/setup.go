@@ -25,15 +25,17 @@ func setUpProvider(ctx context.Context, stdin io.Reader, stdout, stderr io.Write
 		fmt.Fprintf(stderr, "operator: %s is only for epx create provider\n", providersetup.Command)
 		return 2
 	}
+
 	resp, err := setupStep(ctx, req)
 	if problem, ok := errors.AsType[*registry.Problem](err); ok {
 		if problem.Entry == fmt.Sprintf("provider %q", req.Name) {
-			problem.Line = 0 // It counts lines that are not in the file yet.
+			problem.Line = 0 // The number would refer to lines that are not in the file yet.
 		}
 		resp = providersetup.Response{Error: message.Clean(problem.Error()), Invalid: true}
 	} else if err != nil {
 		resp = providersetup.Response{Error: message.Clean(provider.Cause(err))}
 	}
+
 	if err := json.NewEncoder(stdout).Encode(resp); err != nil {
 		fmt.Fprintln(stderr, "operator:", err)
 		return 1
@@ -46,10 +48,12 @@ func setupStep(ctx context.Context, req providersetup.Request) (resp providerset
 	if err != nil {
 		return resp, err
 	}
+
 	entries, err := registry.Parse(req.File, registry.Types(o.factories()))
 	if err != nil {
 		return resp, err
 	}
+
 	i := slices.IndexFunc(entries, func(e registry.Entry) bool { return e.Name == req.Name })
 	if i < 0 {
 		return resp, errors.New("the file lacks the provider")
@@ -63,8 +67,11 @@ func setupStep(ctx context.Context, req providersetup.Request) (resp providerset
 	return resp, nil
 }
 
-// checkEntry builds one provider under an identity that owns no instance, and runs its health check, which only reads.
-func checkEntry(ctx context.Context, o *Options, e registry.Entry, onlyBuild bool) (resp providersetup.Response, err error) {
+// checkEntry builds one provider under an identity that owns no instance, and runs its health
+// check, which only reads.
+func checkEntry(
+	ctx context.Context, o *Options, e registry.Entry, onlyBuild bool,
+) (resp providersetup.Response, err error) {
 	built, err := registry.Build(ctx, []registry.Entry{e}, o.factories(), registry.BuildOptions{
 		Owner:  provider.Owner{Installation: providersetup.Command, Cluster: providersetup.Command},
 		Window: provider.Window{Clock: clock.RealClock{}, CallTimeout: o.callTimeout},
@@ -73,10 +80,12 @@ func checkEntry(ctx context.Context, o *Options, e registry.Entry, onlyBuild boo
 		return resp, err
 	}
 	defer built.Close() //nolint:errcheck // every call has ended
+
 	checker, ok := built.All()[0].Provider.(provider.Checker)
 	if onlyBuild || !ok {
 		return resp, nil
 	}
+
 	for _, s := range checker.Check(ctx) {
 		if !s.Ready {
 			return resp, fmt.Errorf("%s: %s", s.Reason, s.Message)

@@ -14,20 +14,21 @@ const (
 	kindSecret = "Secret"
 )
 
-// caches are the operator's informers. Its methods say which work depends on which kind of object,
-// and none blocks.
+// caches tracks whether the operator's informers are up to date. Its methods say which work depends
+// on which kind of object. None of them blocks.
 type caches struct{ freshness.Tracker }
 
 // ProxiesAreStale implements election.Caches.
 func (c *caches) ProxiesAreStale() bool { return c.IsStale(kindProxy) }
 
-// fleetIsStale reports whether the leader must leave all instances alone.
+// fleetIsStale reports whether the cached Proxies or ProxyPools are stale, in which case the leader
+// must not change any instance.
 func (c *caches) fleetIsStale() bool { return c.IsStale(kindProxy, v1alpha1.KindProxyPool) }
 
 // secretsAreStale reports whether the leader must not apply Secrets to existing instances.
 func (c *caches) secretsAreStale() bool { return c.IsStale(kindSecret) }
 
-// effect says what does not happen while a kind cannot be read.
+// effect describes which work the operator suspends while it cannot read the objects of a kind.
 func (c *caches) effect(kind string) string {
 	switch {
 	case kind == kindSecret:
@@ -38,18 +39,31 @@ func (c *caches) effect(kind string) string {
 	return "changes to them have no effect"
 }
 
-// unreadable describes the kinds that cannot be read, for the API.
+// unreadable describes the kinds of objects that the operator cannot read, in the format of the
+// HTTP API.
 func (c *caches) unreadable() []server.UnreadableKind {
 	var kinds []server.UnreadableKind
 	for _, p := range c.Problems() {
-		kinds = append(kinds, server.UnreadableKind{Kind: p.Kind, Since: p.Since, Effect: c.effect(p.Kind), Error: message.Clean(p.Cause.Error())})
+		kinds = append(kinds, server.UnreadableKind{
+			Kind:   p.Kind,
+			Since:  p.Since,
+			Effect: c.effect(p.Kind),
+			Error:  message.Clean(p.Cause.Error()),
+		})
 	}
 	return kinds
 }
 
-// unreadableSince says for each kind since when it cannot be read, or has the zero time.
+// unreadableSince returns, for each kind of object, the time since which the operator cannot read
+// it. A readable kind has the zero time.
 func (c *caches) unreadableSince() map[string]time.Time {
-	since := map[string]time.Time{kindProxy: {}, kindSecret: {}, v1alpha1.KindProxyPool: {}, v1alpha1.KindSite: {}, v1alpha1.KindBudget: {}}
+	since := map[string]time.Time{
+		kindProxy:              {},
+		kindSecret:             {},
+		v1alpha1.KindProxyPool: {},
+		v1alpha1.KindSite:      {},
+		v1alpha1.KindBudget:    {},
+	}
 	for _, p := range c.Problems() {
 		since[p.Kind] = p.Since
 	}

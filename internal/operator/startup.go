@@ -19,7 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// What the manifests have to grant.
+// The operator needs this RBAC permission to read the cluster's identity.
 //
 // +kubebuilder:rbac:groups="",resources=namespaces,resourceNames=kube-system,verbs=get
 
@@ -27,7 +27,8 @@ const (
 	// firstTimeout bounds the first request, so that the kubelet's probes get a response soon.
 	// laterTimeout bounds the others, and lets the operator start with a slow API server.
 	firstTimeout, laterTimeout = 5 * time.Second, 30 * time.Second
-	// startRetry is the pause between two tries. An exit would bring the kubelet's backoff of minutes.
+	// startRetry is the pause between two attempts to reach the API server. Exiting instead would
+	// incur the kubelet's restart backoff, which takes minutes.
 	startRetry = time.Second
 	// waitReminder is how often the log repeats why the operator waits.
 	waitReminder = time.Minute
@@ -36,7 +37,7 @@ const (
 // firstContact is what the operator learns from the API server before it starts.
 type firstContact struct {
 	system *corev1.Namespace
-	// afterOutage says that the operator has had to wait.
+	// afterOutage says that the operator has had to wait for the API server.
 	afterOutage bool
 }
 
@@ -47,17 +48,20 @@ func awaitAPIServer(ctx context.Context, mgr manager.Manager, o *Options) (first
 	if err == nil || isMisconfigured(err) {
 		return firstContact{system: system}, err
 	}
+
 	stopProbes, probesErr := serveProbesWhileWaiting(ctx, mgr.GetLogger(), o.probesAddress)
 	if probesErr != nil {
 		return firstContact{}, probesErr
 	}
 	defer stopProbes()
+
 	var logged time.Time
 	for err != nil && !isMisconfigured(err) && ctx.Err() == nil {
 		if time.Since(logged) >= waitReminder {
 			logged = time.Now()
 			mgr.GetLogger().Error(err, "waiting for the API server", "server", mgr.GetConfig().Host)
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(startRetry):
@@ -67,22 +71,28 @@ func awaitAPIServer(ctx context.Context, mgr manager.Manager, o *Options) (first
 	return firstContact{system: system, afterOutage: true}, err
 }
 
-// contact reads the namespace kube-system, and has the manager discover the kinds that it needs at
-// once. The rest of the start then makes no request that could fail.
+// contact reads the namespace kube-system, and has the manager discover the kinds of objects that
+// it needs right away. The rest of the startup then makes no request that could fail.
 func contact(ctx context.Context, mgr manager.Manager, timeout time.Duration) (*corev1.Namespace, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	// The manager's own reader would begin with a discovery, which has no timeout.
+
+	// Use a plain client, because the manager's own reader would begin with API discovery, which
+	// has no timeout.
 	core, err := corev1client.NewForConfigAndClient(mgr.GetConfig(), mgr.GetHTTPClient())
 	if err != nil {
 		return nil, err
 	}
+
 	system, err := core.Namespaces().Get(ctx, "kube-system", metav1.GetOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("reading the namespace kube-system for the cluster's identity: %w; "+
 			"check that the cluster is reachable and that the operator may get this namespace", err)
 	}
-	for _, kind := range []schema.GroupVersionKind{corev1.SchemeGroupVersion.WithKind("Secret"), v1alpha1.GroupVersion().WithKind("Proxy")} {
+
+	for _, kind := range []schema.GroupVersionKind{
+		corev1.SchemeGroupVersion.WithKind("Secret"), v1alpha1.GroupVersion().WithKind("Proxy"),
+	} {
 		if _, err := mgr.GetRESTMapper().RESTMapping(kind.GroupKind(), kind.Version); err != nil {
 			return nil, fmt.Errorf("discovering the kind %s: %w", kind.Kind, err)
 		}
@@ -97,8 +107,9 @@ func isMisconfigured(err error) bool {
 	return untrusted || apierrors.IsUnauthorized(err) || apierrors.IsForbidden(err) || meta.IsNoMatchError(err)
 }
 
-// run runs the manager until ctx ends or this replica is deposed. started is closed once the manager
-// has read the Proxies, before which it runs only the servers for probes and metrics.
+// run runs the manager until ctx ends or this replica loses the leadership for good. started is
+// closed once the manager has read the Proxies. Until then the manager runs only the servers for
+// probes and metrics.
 func (a *app) run(ctx context.Context, started <-chan struct{}) error {
 	var reporting sync.WaitGroup
 	defer reporting.Wait()

@@ -11,7 +11,8 @@ import (
 type record struct {
 	exists bool
 	holder string
-	// renewed is the holder's clock in microseconds, so only the holder can compare it with a time.
+	// renewed is the time of the last renewal in microseconds. It comes from the holder's clock, so
+	// other replicas must not compare it with their own time.
 	renewed int64
 	term    time.Duration
 }
@@ -20,6 +21,7 @@ func recordOf(lease *coordinationv1.Lease) record {
 	if lease == nil {
 		return record{}
 	}
+
 	r := record{
 		exists: true,
 		holder: ptr.Deref(lease.Spec.HolderIdentity, ""),
@@ -43,10 +45,11 @@ const (
 
 // candidate decides when a standby may take the Lease.
 //
-// An outage that has kept the standby from the API server has probably kept the holder from renewing
-// too. The holder has the ledger, so it gets a grace period of one more term once writes work again.
-// Only time with a working API server uses up that period, and further failures do not extend it, so
-// that a dead holder is replaced even if the API server comes and goes.
+// An outage that has kept the standby from the API server has probably kept the holder from
+// renewing too. The holder has the ledger of proxy leases, so it gets a grace period of one more
+// term once writes work again. Only time with a working API server uses up that period, and further
+// failures do not extend it, so that a dead holder is replaced even if the API server comes and
+// goes.
 type candidate struct {
 	// seen is the Lease as it was last read, and termEnd is when its holder's term is surely over.
 	seen    record
@@ -63,15 +66,18 @@ type candidate struct {
 type grace int
 
 const (
-	// noGrace means that no request has failed since the holder was last seen to renew.
+	// noGrace means that none of the standby's requests has failed since it last saw the holder
+	// renew the Lease.
 	noGrace grace = iota
-	// graceOwed means that a request has failed, and no write has worked since.
+	// graceOwed means that a request of the standby has failed, and no write has worked since, so
+	// the holder's grace period has yet to start.
 	graceOwed
-	// graceRunning means that a write has worked after the failure.
+	// graceRunning means that a write has worked after a failed request, which has started the
+	// holder's grace period.
 	graceRunning
 )
 
-// failed notes a request that has failed.
+// failed records that a request to the API server has failed.
 func (c *candidate) failed(now time.Time) {
 	c.lastRequest = now
 	c.lastFailed = true
@@ -80,27 +86,30 @@ func (c *candidate) failed(now time.Time) {
 	}
 }
 
-// writesWork starts the grace period.
+// writesWork records that a test write has succeeded, which starts the holder's grace period.
 func (c *candidate) writesWork(now time.Time) {
 	c.lastRequest = now
 	c.grace = graceRunning
 	c.graceLeft = c.seen.term
 }
 
-// read notes the Lease, and returns what the replica self does next.
+// read records the Lease that was just read, and returns the next move of the replica whose
+// identity is self.
 func (c *candidate) read(r record, self string, now time.Time, t timing) move {
 	c.observe(r, now, t)
 	switch {
-	case !r.exists: // nobody has a right to a missing Lease once the last term is over
+	// Any replica may take a missing Lease once the last term is over.
+	case !r.exists:
 	case r.holder == "":
-		return take // its holder has stopped
+		return take // The holder has stopped and released the Lease.
 	case r.holder == self:
-		return take // a write that seemed to fail has taken effect
+		return take // This replica's write seemed to fail, but has taken effect.
 	case c.grace == graceOwed:
 		return testWrites
 	case c.grace == graceRunning && c.graceLeft > 0:
 		return wait
 	}
+
 	if now.Before(c.termEnd) {
 		return wait
 	}
@@ -110,9 +119,11 @@ func (c *candidate) read(r record, self string, now time.Time, t timing) move {
 func (c *candidate) observe(r record, now time.Time, t timing) {
 	switch {
 	case !r.exists && c.seen.exists:
-		c.termEnd = now.Add(c.seen.term) // its holder may have renewed it just before its deletion
+		// The holder may have renewed the Lease just before it was deleted.
+		c.termEnd = now.Add(c.seen.term)
 	case !r.exists && c.lastFailed && c.termEnd.IsZero():
-		c.termEnd = now.Add(t.term) // the API server may have been restored under a leader
+		// The API server may have been restored from a backup while another replica was leading.
+		c.termEnd = now.Add(t.term)
 	case r == c.seen:
 		c.graceLeft -= now.Sub(c.lastRequest)
 	case c.lastFailed:
@@ -123,6 +134,7 @@ func (c *candidate) observe(r record, now time.Time, t timing) {
 		c.termEnd = now.Add(r.term)
 		c.grace = noGrace
 	}
+
 	c.seen = r
 	c.lastRequest = now
 	c.lastFailed = false

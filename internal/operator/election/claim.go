@@ -6,29 +6,33 @@ import "time"
 type State string
 
 const (
-	// Standby has never held the Lease.
+	// Standby is the state of a replica that has never held the Lease.
 	Standby State = "Standby"
-	// Leading holds the Lease, so no other replica leads.
+	// Leading is the state of the replica that holds the Lease. No other replica leads.
 	Leading State = "Leading"
-	// Unconfirmed follows a term until a renewal succeeds or fails. A process that wakes from a
-	// freeze is in this state, and has probably been replaced.
+	// Unconfirmed is the state of a leader whose term has ended, until a renewal succeeds or fails.
+	// A process that wakes from a freeze is in this state, and has probably been replaced.
 	Unconfirmed State = "Unconfirmed"
-	// CutOff cannot renew the Lease, and knows of no other holder.
+	// CutOff is the state of a leader that cannot renew the Lease, and knows of no other holder.
 	CutOff State = "CutOff"
-	// Deposed is final, because the ledger lacks whatever another leader has granted.
+	// Deposed is the state of a replica that can never lead again. It is final, because the
+	// replica's ledger lacks the proxy leases that another leader has granted.
 	Deposed State = "Deposed"
 )
 
-// maxCutOff bounds how long a leader serves from objects that it cannot refresh.
+// maxCutOff bounds how long a leader that is cut off from the API server goes on serving from its
+// cached objects.
 const maxCutOff = time.Hour
 
 // claim is what a replica knows about its own hold on the Lease.
 type claim struct {
-	// termEnd is when the last term ends or has ended. It is zero for a standby.
+	// termEnd is when this replica's latest term as leader ends or has ended. It is zero for a
+	// standby.
 	termEnd time.Time
-	// failure says why the Lease could not be renewed since then. It can be nil.
+	// failure says why the Lease could not be renewed since the latest term began. It can be nil.
 	failure error
-	// awakeUntil is when the election must have made its next step, unless the process has frozen.
+	// awakeUntil is the time by which a running process makes the election's next request. If it
+	// has passed, the process has been frozen.
 	awakeUntil time.Time
 	// deposed says why this replica can never lead again. It can be nil.
 	deposed error
@@ -58,8 +62,8 @@ func (c claim) requesting(now time.Time, t timing) claim {
 	return c
 }
 
-// failed returns the claim after a request has failed. awakeUntil stays, so a request that has timed
-// out only because the process froze does not cut the leader off.
+// failed returns the claim after a request has failed. It does not extend awakeUntil, so a request
+// that has timed out only because the process froze does not put the leader in the state CutOff.
 func (c claim) failed(err error) claim {
 	c.failure = err
 	return c

@@ -54,6 +54,7 @@ func (c *cluster) holder() string {
 func (c *cluster) store(lease *coordinationv1.Lease) (*coordinationv1.Lease, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	stored := ""
 	if c.lease != nil {
 		stored = c.lease.ResourceVersion
@@ -61,6 +62,7 @@ func (c *cluster) store(lease *coordinationv1.Lease) (*coordinationv1.Lease, err
 	if lease.ResourceVersion != stored {
 		return nil, apierrors.NewConflict(coordinationv1.Resource("leases"), lease.Name, errors.New("it has changed"))
 	}
+
 	c.version++
 	c.lease = lease.DeepCopy()
 	c.lease.ResourceVersion = strconv.Itoa(c.version)
@@ -111,15 +113,21 @@ func (c *connection) Get(ctx context.Context, _ string, _ metav1.GetOptions) (*c
 	return c.send(ctx, http.MethodGet, c.cluster.load)
 }
 
-func (c *connection) Create(ctx context.Context, l *coordinationv1.Lease, _ metav1.CreateOptions) (*coordinationv1.Lease, error) {
+func (c *connection) Create(
+	ctx context.Context, l *coordinationv1.Lease, _ metav1.CreateOptions,
+) (*coordinationv1.Lease, error) {
 	return c.send(ctx, http.MethodPost, func() (*coordinationv1.Lease, error) { return c.cluster.store(l) })
 }
 
-func (c *connection) Update(ctx context.Context, l *coordinationv1.Lease, _ metav1.UpdateOptions) (*coordinationv1.Lease, error) {
+func (c *connection) Update(
+	ctx context.Context, l *coordinationv1.Lease, _ metav1.UpdateOptions,
+) (*coordinationv1.Lease, error) {
 	return c.send(ctx, http.MethodPut, func() (*coordinationv1.Lease, error) { return c.cluster.store(l) })
 }
 
-func (c *connection) send(ctx context.Context, method string, serve func() (*coordinationv1.Lease, error)) (*coordinationv1.Lease, error) {
+func (c *connection) send(
+	ctx context.Context, method string, serve func() (*coordinationv1.Lease, error),
+) (*coordinationv1.Lease, error) {
 	leases := coordinationv1.Resource("leases")
 	switch fault(c.fault.Load()) {
 	case works:
@@ -184,15 +192,18 @@ func (c *cluster) start(afterOutage bool) *replica {
 	c.started++
 	r := &replica{connection: c.connect(), ended: make(chan error, 1)}
 	r.Elector = New(Options{
-		Leases: r.connection, Identity: fmt.Sprint("replica-", c.started), Takeover: c.takeover, AfterOutage: afterOutage,
+		Leases: r.connection, Identity: fmt.Sprint("replica-", c.started),
+		Takeover: c.takeover, AfterOutage: afterOutage,
 		Caches: r, Log: funcr.New(r.log, funcr.Options{}),
 	})
+
 	var ctx context.Context
 	ctx, r.cancel = context.WithCancel(c.t.Context())
 	go func() {
 		defer close(r.ended)
 		r.ended <- r.Run(ctx)
 	}()
+
 	c.t.Cleanup(r.stop)
 	synctest.Wait()
 	return r

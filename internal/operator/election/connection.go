@@ -25,7 +25,8 @@ func closeOnTimeout(ctx context.Context, timeout time.Duration) (_ context.Conte
 
 	return ctx, func() {
 		cancel()
-		// This asks the clock and not the context, because the client has timers of the same length.
+		// Check the clock and not the context, because the client has its own timeouts of the same
+		// length, which may fire first.
 		if conn := used.Load(); conn != nil && !time.Now().Before(deadline) {
 			closeAtOnce(*conn)
 		}

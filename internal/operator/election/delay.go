@@ -2,14 +2,15 @@ package election
 
 import "time"
 
-// maxTakeoverDelay bounds how long stale Proxies keep a standby from the Lease, because a list that
-// never succeeds must not leave the cluster without a leader.
+// maxTakeoverDelay bounds how long a standby puts off taking the Lease because its cached Proxies
+// are stale. A list that never succeeds must not leave the cluster without a leader.
 const maxTakeoverDelay = time.Minute
 
 // takeoverDelay keeps a standby from leading with stale Proxies. A new leader serves at once, and
 // gateways would replace their proxies with those from before the standby's outage.
 type takeoverDelay struct {
-	// since is when the standby could first have taken the Lease, and otherwise the zero time.
+	// since is when the standby could first have taken the Lease. It is zero while no takeover is
+	// being delayed.
 	since time.Time
 }
 

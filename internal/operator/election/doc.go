@@ -1,6 +1,6 @@
 // Package election decides which replica leads, by holding a Lease. Unlike client-go's elector, it
-// does not end when the Lease cannot be renewed. Crawlers need the ledger and the proxies, and
-// neither is in the API server, so a leader that is cut off goes on serving them.
+// does not end when the Lease cannot be renewed. Crawlers need the ledger of proxy leases and the
+// proxies, and neither is in the API server, so a leader that is cut off goes on serving them.
 //
 //	Standby ──takes the Lease──► Leading ◄───────────renews───────────┐
 //	                                │ the term ends                   │

@@ -23,7 +23,8 @@ type Options struct {
 	Leases Leases
 	// Name is that of the Lease, and Identity is unique to this process.
 	Name, Identity string
-	// Takeover is the most time from a leader's last renewal until a standby leads. It is 5 s or more.
+	// Takeover is the longest time from a leader's last renewal until a standby leads. It is 5 s or
+	// more.
 	Takeover time.Duration
 	// AfterOutage says that this process has had to wait for the API server.
 	AfterOutage bool
@@ -37,7 +38,8 @@ type Elector struct {
 	o       Options
 	timing  timing
 	elected chan struct{}
-	// claim is replaced as a whole, because every request of a crawler reads it.
+	// claim is replaced atomically instead of being locked, because every request of a crawler
+	// reads it.
 	claim  atomic.Pointer[claim]
 	report reporter
 
@@ -51,7 +53,7 @@ type Elector struct {
 func New(o Options) *Elector {
 	t := timingWithin(o.Takeover)
 	e := &Elector{
-		mandate: mandate{begun: make(chan struct{})},
+		mandate: mandate{started: make(chan struct{})},
 		o:       o, timing: t, elected: make(chan struct{}),
 		lease:  leaseObject{leases: o.Leases, name: o.Name, self: o.Identity, timing: t},
 		report: reporter{log: o.Log},
@@ -63,8 +65,8 @@ func New(o Options) *Elector {
 	return e
 }
 
-// LeadingFor returns an Elector whose term has just begun, so that a benchmark can include the cost
-// of asking it.
+// LeadingFor returns an Elector whose term as leader has just begun, so that a benchmark can
+// include the cost of checking the leadership.
 func LeadingFor(term time.Duration) *Elector {
 	e := &Elector{}
 	e.claim.Store(&claim{termEnd: time.Now().Add(term)})
@@ -86,7 +88,8 @@ func (e *Elector) Serves() bool {
 	return state == Leading || state == CutOff
 }
 
-// CutOffSince returns the end of the last term while the state is CutOff, and otherwise the zero time.
+// CutOffSince returns the end of the last term while the state is CutOff, and otherwise the zero
+// time.
 func (e *Elector) CutOffSince() time.Time {
 	if c := e.claim.Load(); c.state(time.Now()) == CutOff {
 		return c.termEnd
@@ -104,9 +107,11 @@ func (e *Elector) Run(ctx context.Context) error {
 		} else {
 			e.renew(ctx)
 		}
+
 		if reason := e.claim.Load().deposed; reason != nil {
 			return fmt.Errorf("leader election lost: %w", reason)
 		}
+
 		select {
 		case <-ctx.Done():
 			e.resign(context.WithoutCancel(ctx))
@@ -116,12 +121,13 @@ func (e *Elector) Run(ctx context.Context) error {
 	}
 }
 
-// campaign is one step of a standby.
+// campaign performs one election step of a standby: it reads the Lease, and takes it if it may.
 func (e *Elector) campaign(ctx context.Context) {
 	found, err := e.read(ctx)
 	if err != nil {
 		return
 	}
+
 	now := time.Now()
 	next := e.candidate.read(found, e.o.Identity, now, e.timing)
 	switch e.delay.apply(next, e.o.Caches.ProxiesAreStale(), now) {
@@ -140,14 +146,17 @@ func (e *Elector) campaign(ctx context.Context) {
 	}
 }
 
-// renew is one step of a replica that has been elected.
+// renew performs one election step of an elected replica: it renews the Lease, or deposes the
+// replica if the Lease is lost.
 func (e *Elector) renew(ctx context.Context) {
 	if c := e.claim.Load(); c.state(time.Now()) == Leading && c.failure == nil {
-		// The Lease is usually as this replica left it, which saves the read.
+		// The Lease is usually as this replica left it, so try to renew it without reading it
+		// first.
 		if err := e.hold(ctx); !isOutdated(err) {
 			return
 		}
 	}
+
 	found, err := e.read(ctx)
 	switch {
 	case err != nil:
@@ -158,6 +167,7 @@ func (e *Elector) renew(ctx context.Context) {
 	default:
 		err = e.hold(ctx)
 	}
+
 	if since := e.CutOffSince(); !since.IsZero() && time.Since(since) >= maxCutOff {
 		e.depose(fmt.Errorf("the Lease could not be renewed for %s: %w", maxCutOff, err))
 	}
@@ -169,20 +179,24 @@ func (e *Elector) hold(ctx context.Context) error {
 	if err := e.request(ctx, e.lease.hold); err != nil {
 		return err
 	}
+
 	e.change(func(c claim) claim { return c.renewed(start, e.timing) })
-	if begun := e.extend(ctx, start.Add(e.timing.term)); begun != nil {
-		context.AfterFunc(begun.ctx, func() { e.report.observe(e.claim.Load) }) // a request can hang past their end
+	if started := e.extend(ctx, start.Add(e.timing.term)); started != nil {
+		// Report the end of the terms when it happens, because a request can hang past it.
+		context.AfterFunc(started.ctx, func() { e.report.observe(e.claim.Load) })
 	}
 	return nil
 }
 
-// resign ends the term before a standby can know of it, and releases the Lease if it is still held.
+// resign ends this replica's term, and only then releases the Lease if it still holds it, so that a
+// standby cannot take over during the term.
 func (e *Elector) resign(ctx context.Context) {
 	wasStandby := e.State() == Standby
 	e.depose(errors.New("the operator is stopping"))
 	if wasStandby {
 		return
 	}
+
 	found, err := e.lease.read(ctx)
 	if err == nil && found.holder == e.o.Identity {
 		err = e.lease.release(ctx)
@@ -200,7 +214,8 @@ func (e *Elector) depose(reason error) {
 	e.revoke()
 }
 
-// read reads the Lease, and has all objects read again if the API server has lost changes.
+// read reads the Lease. If the Lease shows that the API server has lost changes, read makes the
+// caches list all objects again.
 func (e *Elector) read(ctx context.Context) (found record, err error) {
 	before := e.lease.known
 	err = e.request(ctx, func(ctx context.Context) error {

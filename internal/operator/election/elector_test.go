@@ -16,11 +16,17 @@ import (
 )
 
 // outages are the ways in which an API server can fail.
-var outages = map[string]fault{"refuses": refuses, "is silent": isSilent, "is slow": isSlow, "denies writes": deniesWrites, "responds with 404": notFound}
+var outages = map[string]fault{
+	"refuses": refuses, "is silent": isSilent, "is slow": isSlow,
+	"denies writes": deniesWrites, "responds with 404": notFound,
+}
 
 func TestAStandbyTakesOverInTimeButOnlyAfterTheLeaderStopsActing(t *testing.T) {
 	t.Parallel()
-	for _, takeover := range []time.Duration{5 * time.Second, 6 * time.Second, 7400 * time.Millisecond, 15 * time.Second, 30 * time.Second, 5 * time.Minute} {
+	for _, takeover := range []time.Duration{
+		5 * time.Second, 6 * time.Second, 7400 * time.Millisecond, 15 * time.Second,
+		30 * time.Second, 5 * time.Minute,
+	} {
 		for at := 3 * time.Second; at < 4*time.Second; at += 67 * time.Millisecond {
 			synctest.Test(t, func(t *testing.T) {
 				c := &cluster{t: t, takeover: takeover}
@@ -29,8 +35,10 @@ func TestAStandbyTakesOverInTimeButOnlyAfterTheLeaderStopsActing(t *testing.T) {
 				first.set(refuses)
 				began := time.Now()
 				<-second.Elected()
-				if took := time.Since(began); took > takeover-takeover/20 || first.MayAct() || first.State() != CutOff || !second.MayAct() {
-					t.Errorf("with %s and a cut after %s, the standby followed %s later, and the first is %s", takeover, at, took, first.State())
+				if took := time.Since(began); took > takeover-takeover/20 ||
+					first.MayAct() || first.State() != CutOff || !second.MayAct() {
+					t.Errorf("with %s and a cut after %s, the standby followed %s later, and the first is %s",
+						takeover, at, took, first.State())
 				}
 			})
 		}
@@ -51,16 +59,19 @@ func TestTheLeaderOutlastsAnOutageForAllReplicas(t *testing.T) {
 						t.Fatalf("when the API server %s, the leader is %s", name, first.State())
 					}
 				})
+
 				if first.MayAct() || first.CutOffSince().IsZero() {
 					t.Fatalf("after the API server %s for %s, the leader is %s", name, length, first.State())
 				}
+
 				// The standby is the first to get through again.
 				second.set(works)
 				pass(6 * time.Second)
 				first.set(works)
 				pass(time.Minute)
 				if !first.MayAct() || second.State() != Standby || first.relists.Load()+second.relists.Load() != 0 {
-					t.Errorf("after the API server %s for %s, the replicas are %s and %s, with %d relists", name, length, first.State(), second.State(), first.relists.Load())
+					t.Errorf("after the API server %s for %s, the replicas are %s and %s, with %d relists",
+						name, length, first.State(), second.State(), first.relists.Load())
 				}
 			})
 		}
@@ -79,12 +90,16 @@ func TestALeadersWorkEndsWithItsTermAndResumesWithTheNext(t *testing.T) {
 			<-ctx.Done()
 			return nil
 		})
+
 		want := func(when string, state State, wantRuns, wantRunning int32) {
 			t.Helper()
-			if first.State() != state || runs.Load() != wantRuns || running.Load() != wantRunning || first.MayAct() != (wantRunning == 1) {
-				t.Fatalf("%s, it is %s with %d runs, of which %d go on", when, first.State(), runs.Load(), running.Load())
+			if first.State() != state || runs.Load() != wantRuns ||
+				running.Load() != wantRunning || first.MayAct() != (wantRunning == 1) {
+				t.Fatalf("%s, it is %s with %d runs, of which %d go on",
+					when, first.State(), runs.Load(), running.Load())
 			}
 		}
+
 		pass(time.Minute)
 		want("after many renewals", Leading, 1, 1)
 		first.set(refuses)
@@ -135,7 +150,8 @@ func TestOnlyARestoreMakesTheReplicasListAgain(t *testing.T) {
 
 			pass(time.Minute)
 			if !first.MayAct() || first.relists.Load() != c.wantRelists || second.relists.Load() != c.wantRelists {
-				t.Errorf("after %s, the leader is %s, and the replicas have listed %d and %d times", name, first.State(), first.relists.Load(), second.relists.Load())
+				t.Errorf("after %s, the leader is %s, and the replicas have listed %d and %d times",
+					name, first.State(), first.relists.Load(), second.relists.Load())
 			}
 		})
 	}
@@ -179,14 +195,18 @@ func TestTwoReplicasNeverActAtOnce(t *testing.T) {
 				case random.IntN(15) == 0:
 					c.deleteLease()
 				default:
-					replicas[i].set([]fault{works, works, works, refuses, isSilent, isSlow, deniesWrites, freezes}[random.IntN(8)])
+					replicas[i].set([]fault{
+						works, works, works, refuses, isSilent, isSlow, deniesWrites, freezes,
+					}[random.IntN(8)])
 				}
+
 				during(time.Duration(random.IntN(9000))*time.Millisecond, func() {
 					if acting(replicas) > 1 {
 						t.Fatalf("seed %d: two replicas act", seed)
 					}
 				})
 			}
+
 			for _, r := range replicas {
 				r.set(works)
 			}
@@ -222,6 +242,7 @@ func TestAFrozenLeaderServesNothingUntilANewRenewalHasEnded(t *testing.T) {
 					t.Fatalf("after a freeze %s, it is %s", name, first.State())
 				}
 			})
+
 			if pass(2 * time.Second); first.State() != CutOff {
 				t.Errorf("after a freeze %s and a failed renewal, it is %s", name, first.State())
 			}
@@ -229,7 +250,8 @@ func TestAFrozenLeaderServesNothingUntilANewRenewalHasEnded(t *testing.T) {
 	}
 }
 
-// Its ledger lacks what was granted in between, and its --lease-startup-hold is over.
+// The replica's ledger lacks the leases that were granted in between, and its --lease-startup-hold
+// is over.
 func TestALeaderIsDeposedIfAnotherMayHaveLed(t *testing.T) {
 	t.Parallel()
 	for reason, meanwhile := range map[string]func(*cluster, *replica){
@@ -317,11 +339,18 @@ func TestAnEarlierReleaseTakesPartInTheSameElection(t *testing.T) {
 		first := c.leader()
 		ctx, stopEarlier := context.WithCancel(logr.NewContext(t.Context(), logr.Discard()))
 		defer stopEarlier()
+
 		go leaderelection.RunOrDie(ctx, leaderelection.LeaderElectionConfig{
-			Lock:          &resourcelock.LeaseLock{Client: c.connect(), LockConfig: resourcelock.ResourceLockConfig{Identity: "earlier"}},
-			LeaseDuration: 12 * time.Second, RenewDeadline: 10 * time.Second, RetryPeriod: time.Second / 2, ReleaseOnCancel: true,
-			Callbacks: leaderelection.LeaderCallbacks{OnStartedLeading: func(context.Context) {}, OnStoppedLeading: func() {}},
+			Lock: &resourcelock.LeaseLock{
+				Client: c.connect(), LockConfig: resourcelock.ResourceLockConfig{Identity: "earlier"},
+			},
+			LeaseDuration: 12 * time.Second, RenewDeadline: 10 * time.Second,
+			RetryPeriod: time.Second / 2, ReleaseOnCancel: true,
+			Callbacks: leaderelection.LeaderCallbacks{
+				OnStartedLeading: func(context.Context) {}, OnStoppedLeading: func() {},
+			},
 		})
+
 		wantHolder := func(after time.Duration, want string) {
 			t.Helper()
 			if pass(after); c.holder() != want {
@@ -331,6 +360,7 @@ func TestAnEarlierReleaseTakesPartInTheSameElection(t *testing.T) {
 		wantHolder(time.Minute, first.o.Identity)
 		first.stop()
 		wantHolder(2*time.Second, "earlier")
+
 		second := c.start(true)
 		wantHolder(time.Minute, "earlier")
 		stopEarlier()
@@ -348,10 +378,12 @@ func TestAnOutageIsLoggedOnceForEachChange(t *testing.T) {
 			first.set(works)
 			pass(time.Minute)
 		}
+
 		want := []string{
 			"elected", "cannot be read or written", "can be used again",
 			"cannot be read or written", `"since"="2000-01-01T00:01:15Z"`, "leading again",
 		}
+
 		got := first.lines()
 		for i := range max(len(got), len(want)) {
 			if len(got) != len(want) || !strings.Contains(got[i], want[i]) {

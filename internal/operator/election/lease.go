@@ -11,13 +11,14 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// These are the permissions in the operator's own namespace. RBAC cannot limit a creation to a name.
-// The name in the other rule is the default of --leader-election-id.
+// These are the permissions in the operator's own namespace. RBAC cannot limit a creation to a
+// name. The resource name in the second rule is the default of --leader-election-id.
 //
 // +kubebuilder:rbac:groups=coordination.k8s.io,resources=leases,verbs=create,namespace=egress-proxies-system
 // +kubebuilder:rbac:groups=coordination.k8s.io,resources=leases,resourceNames=egress-proxies-operator,verbs=get;update,namespace=egress-proxies-system
 
-// annotationWriteTest is what a standby writes to find out whether the holder could renew.
+// annotationWriteTest is the annotation that a standby writes to the Lease, to find out whether the
+// API server would accept the holder's renewals.
 const annotationWriteTest = "crawl.example.com/write-test"
 
 // Leases is the part of client-go's client for the Leases of one namespace that an election uses.
@@ -33,7 +34,7 @@ type leaseObject struct {
 	leases     Leases
 	name, self string
 	timing     timing
-	// known is that version, or nil if the Lease is missing.
+	// known is the Lease as it was last read or written, or nil if the Lease is missing.
 	known *coordinationv1.Lease
 }
 
@@ -45,7 +46,9 @@ func (l *leaseObject) read(ctx context.Context) (record, error) {
 	switch {
 	case err == nil:
 		l.known = lease
-	case apierrors.IsNotFound(err) && !apierrors.IsUnexpectedServerError(err): // not a load balancer's 404
+	// A 404 means that the Lease is missing only if it comes from the API server, and not from a
+	// load balancer.
+	case apierrors.IsNotFound(err) && !apierrors.IsUnexpectedServerError(err):
 		l.known = nil
 	default:
 		return record{}, err
@@ -75,7 +78,8 @@ func (l *leaseObject) release(ctx context.Context) error {
 	})
 }
 
-// annotate is a real write that leaves the holder alone. A dry run would succeed while etcd is full.
+// annotate tests whether writes work, by setting an annotation on the Lease without changing its
+// holder. It is a real write, because a dry run would succeed while etcd is full.
 func (l *leaseObject) annotate(ctx context.Context) error {
 	return l.write(ctx, func(lease *coordinationv1.Lease) {
 		metav1.SetMetaDataAnnotation(&lease.ObjectMeta, annotationWriteTest, time.Now().UTC().Format(time.RFC3339Nano))
@@ -104,14 +108,15 @@ func (l *leaseObject) write(ctx context.Context, change func(*coordinationv1.Lea
 // isOutdated reports whether a write was rejected only because the Lease has changed since it was read.
 func isOutdated(err error) bool { return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) }
 
-// wasSetBack reports whether after cannot have followed before, which means that the API server was
-// restored from a backup. Nil stands for a missing Lease.
+// wasSetBack reports whether the Lease after cannot be a later version of the Lease before, which
+// means that the API server was restored from a backup. Nil stands for a missing Lease.
 func wasSetBack(before, after *coordinationv1.Lease) bool {
 	if before == nil || after == nil {
 		return before != nil
 	}
 
-	// A replica may have written to the restored Lease already, so either sign can be missing.
+	// Check both the resource version and the renewal time. A replica may have written to the
+	// restored Lease already, so only one of the two may have gone backwards.
 	order, err := resourceversion.CompareResourceVersion(after.ResourceVersion, before.ResourceVersion)
 	if err == nil && order < 0 {
 		return true

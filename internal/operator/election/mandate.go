@@ -10,47 +10,51 @@ import (
 // renewed before it ends.
 type mandate struct {
 	mu sync.Mutex
-	// terms is the current run of unbroken terms, or nil before the first.
+	// terms is the current sequence of terms without a gap, or nil before the first term.
 	terms *terms
-	// begun is closed and replaced whenever a mandate begins.
-	begun chan struct{}
+	// started is closed and replaced whenever a new sequence of terms begins.
+	started chan struct{}
 }
 
-// terms is a run of terms without a gap.
+// terms is a sequence of a leader's terms, each of which was renewed before it ended.
 type terms struct {
-	// ctx is cancelled by timer at end, which is the end of the last term.
+	// ctx is cancelled by timer when the last term ends, at the time end.
 	ctx    context.Context //nolint:containedctx // it is the lifetime of the terms, and belongs to no call
 	cancel context.CancelFunc
 	timer  *time.Timer
 	end    time.Time
 }
 
-// running does not rely on the timer, which fires late in a process that wakes from a freeze.
+// running reports whether the last term has not ended yet. It does not rely on the timer, which
+// fires late in a process that wakes from a freeze.
 func (t *terms) running() bool {
 	return t != nil && t.ctx.Err() == nil && before(time.Now(), t.end)
 }
 
-// extend moves the end of the current terms. If those are over, it begins new ones and returns them.
-func (m *mandate) extend(ctx context.Context, end time.Time) (begun *terms) {
+// extend moves the end of the current sequence of terms to end, and returns nil. If that sequence
+// is already over, extend begins a new sequence and returns it.
+func (m *mandate) extend(ctx context.Context, end time.Time) (started *terms) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if m.terms.running() && m.terms.timer.Reset(time.Until(end)) {
 		m.terms.end = end
 		return nil
 	}
+
 	if m.terms != nil {
 		m.terms.cancel()
 	}
-	begun = &terms{end: end}
-	begun.ctx, begun.cancel = context.WithCancel(ctx)
-	begun.timer = time.AfterFunc(time.Until(end), begun.cancel)
-	m.terms = begun
-	close(m.begun)
-	m.begun = make(chan struct{})
-	return begun
+	started = &terms{end: end}
+	started.ctx, started.cancel = context.WithCancel(ctx)
+	started.timer = time.AfterFunc(time.Until(end), started.cancel)
+	m.terms = started
+	close(m.started)
+	m.started = make(chan struct{})
+	return started
 }
 
-// revoke ends the current terms at once.
+// revoke ends the leader's current term at once.
 func (m *mandate) revoke() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -61,14 +65,14 @@ func (m *mandate) revoke() {
 }
 
 // current returns a context that ends with the mandate, or nil if there is no mandate. next is
-// closed when the next one begins.
+// closed when the next mandate begins.
 func (m *mandate) current() (ctx context.Context, next <-chan struct{}) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.terms.running() {
-		return m.terms.ctx, m.begun
+		return m.terms.ctx, m.started
 	}
-	return nil, m.begun
+	return nil, m.started
 }
 
 // MayAct reports whether this replica may change instances and objects now. It does not block.
@@ -85,6 +89,7 @@ func (m *mandate) WithinTerm(ctx context.Context) (context.Context, context.Canc
 		cancel()
 		return ctx, cancel
 	}
+
 	stop := context.AfterFunc(term, cancel)
 	return ctx, func() {
 		stop()
@@ -105,6 +110,7 @@ func (m *mandate) EachTerm(ctx context.Context, run func(context.Context) error)
 				return err
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil

@@ -7,7 +7,8 @@ import (
 	"github.com/go-logr/logr"
 )
 
-// reporter logs the changes of a claim, with one line for each instead of one for each request.
+// reporter logs the changes of this replica's state in the election. It writes one line for each
+// change instead of one for each request.
 type reporter struct {
 	log logr.Logger
 
@@ -18,17 +19,20 @@ type reporter struct {
 	failing, cutOff bool
 }
 
-// observe reads the claim under the lock, so that the lines come in the order of the changes.
+// observe logs the state of the claim if it has changed. It reads the claim under the lock, so that
+// the log lines come in the order of the changes.
 func (r *reporter) observe(current func() *claim) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	c := current()
 	state := c.state(time.Now())
 	switch {
 	case state == Deposed, state == Unconfirmed:
 	case state == CutOff && !r.cutOff:
 		r.failing, r.cutOff = true, true
-		r.log.Error(c.failure, "cut off from the API server; serving uncapped proxies from the last state, and changing no instance",
+		r.log.Error(c.failure,
+			"cut off from the API server; serving uncapped proxies from the last state, and changing no instance",
 			"since", c.termEnd.UTC().Format(time.RFC3339))
 	case c.failure != nil && !r.failing:
 		r.failing = true

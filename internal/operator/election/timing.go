@@ -7,7 +7,7 @@ type timing struct {
 	// term is how long one renewal lets the leader act. A Lease holds only whole seconds.
 	term time.Duration
 	// retry is the pause between two renewals, and between two reads of a standby. A standby can
-	// lose one pause until it sees the last renewal, and another until it sees the end of the term.
+	// see the last renewal one pause late, and the end of the term another pause late.
 	retry time.Duration
 	// timeout bounds one request. It is below half a term, so one hung request does not end a term.
 	timeout time.Duration
@@ -26,11 +26,12 @@ func timingWithin(takeover time.Duration) timing {
 // RequestTimeout returns how long a request of an election with that Options.Takeover may take.
 func RequestTimeout(takeover time.Duration) time.Duration { return timingWithin(takeover).timeout }
 
-// longestStep is the most time that can pass between two requests of a process that is running.
+// longestStep returns the longest time that can pass between two election requests of a process
+// that is not frozen.
 func (t timing) longestStep() time.Duration { return t.timeout * 3 / 2 }
 
-// before asks both clocks, because the monotonic one stands still while a machine is suspended, and
-// the wall clock can be set back.
+// before reports whether now is before deadline on both the monotonic clock and the wall clock. The
+// monotonic clock stands still while a machine is suspended, and the wall clock can be set back.
 func before(now, deadline time.Time) bool {
 	return now.Before(deadline) && now.Round(0).Before(deadline.Round(0))
 }

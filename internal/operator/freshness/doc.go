@@ -1,8 +1,9 @@
-// Package freshness knows whether the operator's caches follow the API server, and why not.
+// Package freshness tracks whether the operator's caches are up to date with the API server, and
+// records the cause if they are not.
 //
-// An informer keeps its objects when its list or watch fails, and tells nobody. The Tracker
-// therefore creates the informers and sees their requests. Each kind of object is judged by itself,
-// so that one failing list stops only the work that depends on it.
+// An informer keeps its objects when its list or watch fails, and does not report the failure. The
+// Tracker therefore creates the informers and sees their requests. Each kind of object is judged by
+// itself, so that one failing list stops only the work that depends on it.
 //
 //	lag.go      decides when a cache is stale, without I/O
 //	source.go   passes on the requests of one informer, and notes what becomes of them

@@ -11,7 +11,8 @@ const (
 	reconnectTime = 3 * time.Second
 )
 
-// lag says how one cache stands with the API server. The zero value is current.
+// lag records whether one cache is behind the API server, since when, and why. The zero value means
+// that the cache is current.
 //
 //	current ──the watch ends──► reconnecting ──an error, or reconnectTime──► stale
 //	   ▲                             │                                         │
@@ -19,9 +20,9 @@ const (
 type lag struct {
 	// since is when the cache was last known to be current. It is zero while the cache is current.
 	since time.Time
-	// cause is the last error since then. It can be nil.
+	// cause is the last error since the cache was last current. It can be nil.
 	cause error
-	// watchedFrom is when the open watch began to deliver changes. It is zero if there is none.
+	// watchedFrom is when the open watch began to deliver changes. It is zero if no watch is open.
 	watchedFrom time.Time
 }
 

@@ -15,8 +15,9 @@ const (
 	reminder = time.Minute
 )
 
-// Report logs each kind that stays stale, and its recovery, until ctx ends. effect says what the
-// operator does not do while a kind is stale. A denied kind is logged by its own watcher.
+// Report logs each kind of object whose cache stays stale, and its recovery, until ctx ends. effect
+// describes the work that the operator suspends while a kind is stale. A kind that the operator may
+// not read is logged by its own watcher instead.
 func (t *Tracker) Report(ctx context.Context, log logr.Logger, effect func(kind string) string) {
 	poll := time.NewTicker(reportPoll)
 	defer poll.Stop()

@@ -20,8 +20,8 @@ const (
 	// minRetry and maxRetry bound the pause before a request is repeated, without its jitter.
 	minRetry = time.Second
 	maxRetry = 30 * time.Second
-	// maxStartupRefusals is how many refusals in a row are taken for those of an API server that has
-	// started, but has not read its roles and CRDs yet.
+	// maxStartupRefusals is how many 401, 403 or 404 responses in a row are retried, on the
+	// assumption that the API server has just started and has not read its roles and CRDs yet.
 	maxStartupRefusals = 8
 )
 
@@ -29,7 +29,12 @@ var errNoResponse = errors.New("the API server has not responded")
 
 // send makes one request, and cancels it if it gets no response within timeout. A watch outlasts the
 // call, so its context can have no deadline.
-func send[T any](ctx context.Context, cancel context.CancelCauseFunc, timeout time.Duration, request func(context.Context) (T, error)) (T, error) {
+func send[T any](
+	ctx context.Context,
+	cancel context.CancelCauseFunc,
+	timeout time.Duration,
+	request func(context.Context) (T, error),
+) (T, error) {
 	timer := time.AfterFunc(timeout, func() { cancel(errNoResponse) })
 	result, err := request(context.WithValue(ctx, repeatedByCaller{}, true))
 	if !timer.Stop() && err != nil {
@@ -38,8 +43,9 @@ func send[T any](ctx context.Context, cancel context.CancelCauseFunc, timeout ti
 	return result, err
 }
 
-// repeat makes a request until the API server is there to take it, or until ctx ends. The informer
-// would repeat it too, but with a backoff that grows to a minute while the API server comes and goes.
+// repeat retries a request until the API server is available to handle it, or until ctx ends. The
+// informer would retry too, but with a backoff that grows to a minute while the API server is
+// intermittently down.
 func repeat[T any](ctx context.Context, request func() (T, error)) (T, error) {
 	for refusals := 0; ; {
 		result, err := request()
@@ -62,8 +68,8 @@ func repeat[T any](ctx context.Context, request func() (T, error)) (T, error) {
 	}
 }
 
-// isUnavailable reports whether the API server has done no work for a request, so that repeating it
-// soon adds little load.
+// isUnavailable reports whether err means that the API server has done no work for the request, so
+// that repeating the request soon adds little load.
 func isUnavailable(err error) bool {
 	if _, unreachable := errors.AsType[*url.Error](err); unreachable || errors.Is(err, errNoResponse) {
 		return true
@@ -81,8 +87,8 @@ func isRefusal(err error) bool {
 	return apierrors.IsUnauthorized(err) || apierrors.IsForbidden(err) || apierrors.IsNotFound(err)
 }
 
-// isBrokenStream reports whether the client has made up the error of a watch, because it could not
-// read the next event.
+// isBrokenStream reports whether a watch's error comes from the client and not from the server,
+// because the client could not read the next event.
 func isBrokenStream(err error) bool { return apierrors.HasStatusCause(err, "ClientWatchDecoding") }
 
 // repeatedByCaller is the key that marks the context of an informer's request.

@@ -15,7 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// source passes the requests of one informer to the API server, and notes what becomes of them. The
+// source passes the requests of one informer to the API server, and records their results. The
 // informer makes one request at a time.
 type source struct {
 	kind     string
@@ -28,14 +28,15 @@ type source struct {
 	interrupt context.CancelCauseFunc
 	// mustList says that the API server was restored, and that no list has arrived since.
 	mustList bool
-	// unstored is the last list until the informer has stored it, and then nil.
+	// unstored describes the latest list response until the informer has stored its objects. It is
+	// nil afterwards.
 	unstored *listing
 }
 
-// listing is a list that has arrived.
+// listing describes a list response that has arrived from the API server.
 type listing struct {
 	version string
-	// storeBefore is the version of the informer's store at the list's arrival.
+	// storeBefore is the resource version of the informer's store when the list arrived.
 	storeBefore string
 }
 
@@ -54,7 +55,9 @@ func (s *source) currentLag(now time.Time) lag {
 	return s.lag
 }
 
-// advance needs the lock. It does not order versions, because a restore sets them back.
+// advance updates the cache's lag, unless the informer has yet to store the latest list. It
+// compares resource versions only for equality, because a restore sets them back. The caller must
+// hold s.mu.
 func (s *source) advance(now time.Time) {
 	if list := s.unstored; list != nil {
 		stored := s.informer.GetStore().LastStoreSyncResourceVersion()
@@ -75,7 +78,8 @@ func (s *source) relist() {
 	s.interruptLag(errRestored)
 }
 
-// broken notes an error of the watch with the context ctx, unless the informer has left that watch.
+// broken records an error of the watch whose context is ctx, unless the informer has already
+// abandoned that watch.
 func (s *source) broken(ctx context.Context, cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,8 +90,9 @@ func (s *source) broken(ctx context.Context, cause error) {
 	s.interruptLag(cause)
 }
 
-// fallsBackToPlainList reports whether the informer sends a plain list after this error of a
-// streaming one. Many servers lack streaming lists, so only the result of the plain list counts.
+// fallsBackToPlainList reports whether the informer sends a plain list request after a streaming
+// list has failed with err. Many servers lack streaming lists, so only the result of the plain list
+// counts.
 func fallsBackToPlainList(err error) bool { return !isUnavailable(err) }
 
 // interrupted notes that the watch has ended or a request has failed. cause can be nil.
@@ -97,7 +102,7 @@ func (s *source) interrupted(cause error) {
 	s.interruptLag(cause)
 }
 
-// interruptLag needs the lock.
+// interruptLag records in the cache's lag that no watch is open. The caller must hold s.mu.
 func (s *source) interruptLag(cause error) {
 	now := time.Now()
 	s.advance(now)
@@ -105,7 +110,9 @@ func (s *source) interruptLag(cause error) {
 }
 
 // begin starts a request. mustList says that only a new, consistent list may be requested.
-func (s *source) begin(informerCtx context.Context) (ctx context.Context, cancel context.CancelCauseFunc, mustList bool) {
+func (s *source) begin(
+	informerCtx context.Context,
+) (ctx context.Context, cancel context.CancelCauseFunc, mustList bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.interrupt(nil) // The previous request has ended, and this releases its context.
@@ -145,7 +152,9 @@ func (s *source) listOnce(informerCtx context.Context, opts metav1.ListOptions) 
 		opts = metav1.ListOptions{} // This asks for a consistent read in one page.
 	}
 
-	list, err := send(ctx, cancel, listTimeout, func(ctx context.Context) (runtime.Object, error) { return s.api.ListWithContext(ctx, opts) })
+	list, err := send(ctx, cancel, listTimeout, func(ctx context.Context) (runtime.Object, error) {
+		return s.api.ListWithContext(ctx, opts)
+	})
 	if err != nil {
 		return nil, s.failed(ctx, err)
 	}
@@ -158,7 +167,8 @@ func (s *source) listOnce(informerCtx context.Context, opts metav1.ListOptions) 
 	return list, nil
 }
 
-// watch also serves a streaming list, which is a watch that begins with all objects.
+// watch opens a watch, with retries. It also serves a streaming list, which is a watch that begins
+// with all objects.
 func (s *source) watch(informerCtx context.Context, opts metav1.ListOptions) (watch.Interface, error) {
 	return repeat(informerCtx, func() (watch.Interface, error) { return s.watchOnce(informerCtx, opts) })
 }
@@ -173,7 +183,9 @@ func (s *source) watchOnce(informerCtx context.Context, opts metav1.ListOptions)
 		opts.ResourceVersion = "" // This asks for a consistent read.
 	}
 
-	events, err := send(ctx, cancel, watchTimeout, func(ctx context.Context) (watch.Interface, error) { return s.api.WatchWithContext(ctx, opts) })
+	events, err := send(ctx, cancel, watchTimeout, func(ctx context.Context) (watch.Interface, error) {
+		return s.api.WatchWithContext(ctx, opts)
+	})
 	if err != nil {
 		if isList && ctx.Err() == nil && fallsBackToPlainList(err) {
 			return nil, err
@@ -184,8 +196,11 @@ func (s *source) watchOnce(informerCtx context.Context, opts metav1.ListOptions)
 		s.watching(ctx)
 	}
 
-	// The API server ends a watch in time, but that does not arrive through a dead connection.
-	overdue := time.AfterFunc(time.Duration(ptr.Deref(opts.TimeoutSeconds, 0))*time.Second+watchTimeout, func() { cancel(nil) })
+	// The API server ends a watch after its timeout, but a dead connection would never deliver that
+	// end, so cancel a watch that is overdue.
+	overdue := time.AfterFunc(time.Duration(ptr.Deref(opts.TimeoutSeconds, 0))*time.Second+watchTimeout, func() {
+		cancel(nil)
+	})
 	context.AfterFunc(ctx, events.Stop)
 	return &endingWatch{
 		Interface: watch.Filter(events, func(e watch.Event) (watch.Event, bool) { return e, s.observe(ctx, e) }),

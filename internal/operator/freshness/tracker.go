@@ -12,8 +12,8 @@ import (
 	toolscache "k8s.io/client-go/tools/cache"
 )
 
-// reportAfter is how long a cache must have been stale before that is a problem. A new list after an
-// expired watch takes a few seconds.
+// reportAfter is how long a cache must have been stale before it is reported as a Problem. A new
+// list after an expired watch takes a few seconds.
 const reportAfter = 10 * time.Second
 
 // Problem says that the objects of a kind cannot be read.
@@ -31,13 +31,22 @@ type Problem struct {
 type Tracker struct {
 	mu      sync.Mutex
 	sources []*source
-	// denied has the kinds that have no informer, because the operator may not read them.
+	// denied holds the kinds of objects that have no informer, because the operator may not read
+	// them.
 	denied map[string]Problem
 }
 
-// NewInformer creates an informer. It fits the option of controller-runtime's caches.
-func (t *Tracker) NewInformer(lw toolscache.ListerWatcher, object runtime.Object, resync time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
-	s := &source{kind: kindOf(object), api: toolscache.ToListerWatcherWithContext(lw), interrupt: func(error) {}, lag: lag{since: time.Now()}}
+// NewInformer creates an informer that t tracks. Its signature fits the option NewInformer of
+// controller-runtime's caches.
+func (t *Tracker) NewInformer(
+	lw toolscache.ListerWatcher, object runtime.Object, resync time.Duration, indexers toolscache.Indexers,
+) toolscache.SharedIndexInformer {
+	s := &source{
+		kind:      kindOf(object),
+		api:       toolscache.ToListerWatcherWithContext(lw),
+		interrupt: func(error) {},
+		lag:       lag{since: time.Now()},
+	}
 	requests := &toolscache.ListWatch{ListWithContextFunc: s.list, WatchFuncWithContext: s.watch}
 	s.informer = toolscache.NewSharedIndexInformer(requests, object, resync, indexers)
 
@@ -49,7 +58,8 @@ func (t *Tracker) NewInformer(lw toolscache.ListerWatcher, object runtime.Object
 
 func kindOf(object runtime.Object) string { return reflect.TypeOf(object).Elem().Name() }
 
-// SetDenied notes why the operator may not read the kind of object. A nil error ends that.
+// SetDenied records why the operator may not read objects of the same kind as object. A nil error
+// clears the record.
 func (t *Tracker) SetDenied(object runtime.Object, err error) {
 	kind := kindOf(object)
 	since := cmp.Or(t.lastinglyStale()[kind].Since, time.Now())
@@ -80,8 +90,8 @@ func (t *Tracker) Relist() {
 	}
 }
 
-// IsStale reports whether an informer for one of the kinds is stale. A kind without an informer is
-// not, because the operator does without it.
+// IsStale reports whether an informer for one of the kinds is stale. A kind without an informer
+// does not count as stale, because the operator runs without that kind.
 func (t *Tracker) IsStale(kinds ...string) bool {
 	now := time.Now()
 	return slices.ContainsFunc(t.running(), func(s *source) bool {
@@ -108,7 +118,8 @@ func (t *Tracker) Problems() []Problem {
 	return problems
 }
 
-// lastinglyStale has the oldest problem of a kind with several informers.
+// lastinglyStale returns a Problem for each kind that has been stale for at least reportAfter. If a
+// kind has several informers, it returns the oldest Problem.
 func (t *Tracker) lastinglyStale() map[string]Problem {
 	now := time.Now()
 	byKind := map[string]Problem{}

@@ -87,7 +87,9 @@ func (s *server) list(ctx context.Context, opts metav1.ListOptions) (runtime.Obj
 		return nil, err
 	}
 	s.countList()
-	return &corev1.SecretList{ListMeta: metav1.ListMeta{ResourceVersion: secret.ResourceVersion}, Items: []corev1.Secret{*secret}}, nil
+	return &corev1.SecretList{
+		ListMeta: metav1.ListMeta{ResourceVersion: secret.ResourceVersion}, Items: []corev1.Secret{*secret},
+	}, nil
 }
 
 func (s *server) watch(ctx context.Context, opts metav1.ListOptions) (watch.Interface, error) {
@@ -95,16 +97,21 @@ func (s *server) watch(ctx context.Context, opts metav1.ListOptions) (watch.Inte
 	if err != nil {
 		return nil, err
 	}
+
 	w := watch.NewRaceFreeFake()
 	if opts.SendInitialEvents != nil {
 		if !s.streams {
 			return nil, apierrors.NewInvalid(schema.GroupKind{Kind: "ListOptions"}, "", nil)
 		}
+
 		s.countList()
 		w.Add(secret)
 		end := map[string]string{metav1.InitialEventsAnnotationKey: "true"}
-		w.Action(watch.Bookmark, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{ResourceVersion: secret.ResourceVersion, Annotations: end}})
+		w.Action(watch.Bookmark, &corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{ResourceVersion: secret.ResourceVersion, Annotations: end},
+		})
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.watches = append(s.watches, w)
@@ -128,6 +135,7 @@ func (s *server) counts() (requests, lists int) {
 func (s *server) endWatches(err *apierrors.StatusError, fault func(context.Context) error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.fault = fault
 	for _, w := range s.watches {
 		if err != nil {
@@ -138,7 +146,8 @@ func (s *server) endWatches(err *apierrors.StatusError, fault func(context.Conte
 }
 
 func brokenStream() *apierrors.StatusError {
-	status := apierrors.NewClientErrorReporter(500, "GET", "ClientWatchDecoding").AsObject(errors.New("connection lost"))
+	status := apierrors.NewClientErrorReporter(500, "GET",
+		"ClientWatchDecoding").AsObject(errors.New("connection lost"))
 	return &apierrors.StatusError{ErrStatus: *status.(*metav1.Status)}
 }
 
@@ -152,7 +161,8 @@ type rig struct {
 
 func newRig(t *testing.T, streams bool) *rig {
 	r := &rig{server: &server{streams: streams, name: "old", version: "100"}}
-	r.informer = r.NewInformer(&toolscache.ListWatch{ListWithContextFunc: r.list, WatchFuncWithContext: r.watch}, &corev1.Secret{}, 0, nil)
+	r.informer = r.NewInformer(&toolscache.ListWatch{ListWithContextFunc: r.list, WatchFuncWithContext: r.watch},
+		&corev1.Secret{}, 0, nil)
 	r.informer.SetWatchErrorHandler(func(*toolscache.Reflector, error) {})
 	var ctx context.Context
 	ctx, r.stop = context.WithCancel(t.Context())
@@ -180,7 +190,9 @@ func (r *rig) isCurrentWithin(limit time.Duration) bool {
 }
 
 func TestAfterARelistACacheIsStaleUntilItHoldsTheRestoredObjects(t *testing.T) {
-	for name, fault := range map[string]func(context.Context) error{"a silent watch": nil, "refused requests": isDown, "a hung request": hang} {
+	for name, fault := range map[string]func(context.Context) error{
+		"a silent watch": nil, "refused requests": isDown, "a hung request": hang,
+	} {
 		for _, version := range []string{"7", "200"} {
 			for _, streams := range []bool{false, true} {
 				synctest.Test(t, func(t *testing.T) {
@@ -192,7 +204,8 @@ func TestAfterARelistACacheIsStaleUntilItHoldsTheRestoredObjects(t *testing.T) {
 					r.Relist()
 					current := r.isCurrentWithin(10 * time.Second)
 					if keys := r.informer.GetStore().ListKeys(); !current || !slices.Equal(keys, []string{"new"}) {
-						t.Errorf("after %s, with the version %s and streams=%t, it has %v and is current: %t", name, version, streams, keys, current)
+						t.Errorf("after %s, with the version %s and streams=%t, it has %v and is current: %t",
+							name, version, streams, keys, current)
 					}
 				})
 			}
@@ -224,7 +237,8 @@ func TestAWatchResumesSoonAndWithoutAListAfterTheAPIServerHasComeAndGone(t *test
 
 				current := r.isCurrentWithin(c.limit)
 				if _, lists := r.counts(); !current || lists != 1 {
-					t.Errorf("after %d times that the API server %s, there were %d lists, and the cache is current: %t", outages, name, lists, current)
+					t.Errorf("after %d times that the API server %s, there were %d lists, and the cache is current: %t",
+						outages, name, lists, current)
 				}
 			})
 		}
@@ -269,19 +283,24 @@ func TestAnExpiredWatchIsStaleUntilANewListHasArrived(t *testing.T) {
 }
 
 func TestAFailingListIsReportedWithItsReasonAndRepeatedRarely(t *testing.T) {
-	for name, fault := range map[string]func(context.Context) error{"an error": cannotDecrypt, "a stated delay": isInitializing} {
+	for name, fault := range map[string]func(context.Context) error{
+		"an error": cannotDecrypt, "a stated delay": isInitializing,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			r, began := newRig(t, true), time.Now()
 			lines := make(chan string, 100)
-			go r.Report(t.Context(), funcr.New(func(_, line string) { lines <- line }, funcr.Options{}), func(string) string { return "the effect" })
+			go r.Report(t.Context(), funcr.New(func(_, line string) { lines <- line }, funcr.Options{}),
+				func(string) string { return "the effect" })
 			r.set("old", "100", fault)
-			if pass(9 * time.Second); !r.IsStale("Site", "Secret") || r.IsStale("Site") || len(r.Problems())+len(lines) > 0 {
+			if pass(9 * time.Second); !r.IsStale("Site", "Secret") ||
+				r.IsStale("Site") || len(r.Problems())+len(lines) > 0 {
 				t.Errorf("%s: after nine seconds, the problems are %v, with %d lines", name, r.Problems(), len(lines))
 			}
 
 			pass(5 * time.Minute)
 			problems := r.Problems()
-			if len(problems) != 1 || problems[0].Kind != "Secret" || !problems[0].Since.Equal(began) || !strings.Contains(problems[0].Cause.Error(), "no key") {
+			if len(problems) != 1 || problems[0].Kind != "Secret" || !problems[0].Since.Equal(began) ||
+				!strings.Contains(problems[0].Cause.Error(), "no key") {
 				t.Errorf("%s: the problems are %v", name, problems)
 			}
 			if requests, _ := r.counts(); requests > 62 || len(lines) != 5 {
@@ -310,7 +329,8 @@ func TestADeniedKindStaysAProblemButIsNotStale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, began := newRig(t, true), time.Now()
 		lines := make(chan string, 100)
-		go r.Report(t.Context(), funcr.New(func(_, line string) { lines <- line }, funcr.Options{}), func(string) string { return "" })
+		go r.Report(t.Context(), funcr.New(func(_, line string) { lines <- line }, funcr.Options{}),
+			func(string) string { return "" })
 		r.set("old", "100", denies)
 		pass(20 * time.Second)
 
@@ -318,8 +338,10 @@ func TestADeniedKindStaysAProblemButIsNotStale(t *testing.T) {
 		r.stop()
 		pass(time.Minute)
 		r.SetDenied(&corev1.Secret{}, errors.New("second"))
-		if p := r.Problems(); r.IsStale("Secret") || len(p) != 1 || !p[0].Since.Equal(began) || p[0].Cause.Error() != "second" || len(lines) != 1 {
-			t.Errorf("the problems are %v, with %d lines, and the kind is stale: %t", p, len(lines), r.IsStale("Secret"))
+		if p := r.Problems(); r.IsStale("Secret") || len(p) != 1 ||
+			!p[0].Since.Equal(began) || p[0].Cause.Error() != "second" || len(lines) != 1 {
+			t.Errorf("the problems are %v, with %d lines, and the kind is stale: %t",
+				p, len(lines), r.IsStale("Secret"))
 		}
 
 		r.SetDenied(&corev1.Secret{}, nil)

@@ -1,5 +1,6 @@
-// Package leaderlabel marks the Pod of the leader, so that a Service can select it alone: only the leader grants leases,
-// and a rollout whose standbys were not ready would never end.
+// Package leaderlabel labels the leader's Pod, so that a Service can select only that Pod. Only the
+// leader grants leases, but the standbys must be ready too, because a rollout would otherwise never
+// end.
 package leaderlabel
 
 import (
@@ -17,41 +18,45 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Label is the key; its value is the leader-election ID, so that two installations in one namespace keep apart.
+// Label is the key of the label on the leader's Pod. Its value is the leader-election ID, which
+// distinguishes two installations in one namespace.
 const Label = "crawl.example.com/leader"
 
 const (
-	// interval is how often the labels are looked at; somebody may have changed them, or the Pod of a leader that was
-	// paused may have come back with its label.
+	// interval is how often the leader checks the labels. A user may have changed them, or the Pod
+	// of a paused former leader may have come back with its label.
 	interval = 5 * time.Second
 	// retry is the wait after a failure, callTimeout bounds one look.
 	retry, callTimeout = 2 * time.Second, 10 * time.Second
-	// soon is the wait while this process does not surely lead: the manager starts the leader's parts a moment before it
-	// says so, and until the label is there the Service reaches nobody.
+	// soon is the wait between checks while this process is not certain to be the leader. It is
+	// short, because the manager starts the leader's runnables a moment before Leading returns
+	// true, and the Service has no endpoint until the label is set.
 	soon = 100 * time.Millisecond
 )
 
-// What the manifests have to grant, in the operator's own namespace.
+// The Labeler needs these RBAC permissions in the operator's own namespace.
 //
 // +kubebuilder:rbac:groups="",resources=pods,verbs=list;patch,namespace=egress-proxies-system
 
-// Labeler keeps the label on the leader's own Pod and off all others. It needs to list and patch Pods in Namespace.
+// Labeler keeps the label on the leader's own Pod and off all others. It needs to list and patch
+// Pods in Namespace.
 type Labeler struct {
 	// Reader reads from the API server, Writer writes to it.
 	Reader client.Reader
 	Writer client.Writer
-	// Leading says whether this process is surely the leader: one that was paused must not take the label from its
-	// successor. It must not block.
+	// Leading reports whether this process is certain to be the leader. A leader that was paused
+	// must not take the label from its successor. Leading must not block.
 	Leading func() bool
 	// Namespace and Pod name the Pod that this process runs in, ID is the leader-election ID.
 	Namespace, Pod, ID string
 	Clock              clock.Clock
 }
 
-// NeedLeaderElection lets only the leader label.
+// NeedLeaderElection is true, so that only the leader sets labels.
 func (l *Labeler) NeedLeaderElection() bool { return true }
 
-// Start labels until ctx ends, then takes the own label off and returns nil. Failures are logged and tried again.
+// Start maintains the label until ctx ends, then removes it from this process's Pod and returns
+// nil. Failures are logged and retried.
 func (l *Labeler) Start(ctx context.Context) error {
 	log := ctrl.LoggerFrom(ctx).WithName("leader-label")
 	failed := ""
@@ -63,15 +68,19 @@ func (l *Labeler) Start(ctx context.Context) error {
 			failed = ""
 		} else if ctx.Err() == nil {
 			if next = retry; err.Error() != failed {
-				log.Error(err, "labelling the leader's Pod failed; the Service may reach no leader until it succeeds", "pod", l.Pod)
+				log.Error(err,
+					"labelling the leader's Pod failed; the Service may reach no leader until it succeeds",
+					"pod", l.Pod)
 			}
 			failed = err.Error()
 		}
+
 		timer := l.Clock.NewTimer(next)
 		select {
 		case <-ctx.Done():
 			timer.Stop()
-			// The next leader would do it, too; now clients are sent elsewhere at once.
+			// The next leader would remove the label too, but removing it now sends clients
+			// elsewhere at once.
 			if err := l.set(context.WithoutCancel(ctx), l.Pod, false); err != nil {
 				log.V(1).Info("taking the label off failed", "pod", l.Pod, "error", err.Error())
 			}
@@ -81,15 +90,19 @@ func (l *Labeler) Start(ctx context.Context) error {
 	}
 }
 
-// settle takes the label off every other Pod and then puts it on the own one: never are two selected for good.
+// settle removes the label from every other Pod and then sets it on this process's Pod, so that the
+// Service never keeps selecting two Pods.
 func (l *Labeler) settle(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	list := &metav1.PartialObjectMetadataList{}
 	list.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("PodList"))
-	if err := l.Reader.List(ctx, list, client.InNamespace(l.Namespace), client.MatchingLabels{Label: l.ID}); err != nil {
+	if err := l.Reader.List(ctx, list, client.InNamespace(l.Namespace),
+		client.MatchingLabels{Label: l.ID}); err != nil {
 		return fmt.Errorf("listing the labelled Pods in %s: %w", l.Namespace, err)
 	}
+
 	var errs []error
 	labelled := false
 	for i := range list.Items {
@@ -99,6 +112,7 @@ func (l *Labeler) settle(ctx context.Context) error {
 			labelled = true
 		}
 	}
+
 	if !labelled && l.Leading() {
 		errs = append(errs, l.set(ctx, l.Pod, true))
 	}
@@ -109,10 +123,12 @@ func (l *Labeler) settle(ctx context.Context) error {
 func (l *Labeler) set(ctx context.Context, pod string, on bool) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	value := "null"
 	if on {
 		value = fmt.Sprintf("%q", l.ID)
 	}
+
 	target := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: pod}}
 	target.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Pod"))
 	patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"metadata":{"labels":{%q:%s}}}`, Label, value))

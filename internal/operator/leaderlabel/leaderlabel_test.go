@@ -56,7 +56,9 @@ func TestTheLeaderAloneIsLabelled(t *testing.T) {
 	clk := clocktesting.NewFakeClock(time.Now())
 	var leading atomic.Bool
 	leading.Store(true)
-	l := &leaderlabel.Labeler{Reader: c, Writer: c, Namespace: ns.Name, Pod: "own", ID: "mine", Clock: clk, Leading: leading.Load}
+	l := &leaderlabel.Labeler{
+		Reader: c, Writer: c, Namespace: ns.Name, Pod: "own", ID: "mine", Clock: clk, Leading: leading.Load,
+	}
 	if !l.NeedLeaderElection() {
 		t.Error("standbys label, too")
 	}
@@ -69,16 +71,18 @@ func TestTheLeaderAloneIsLabelled(t *testing.T) {
 	eventually.True(t, "the own Pod alone labelled", settled)
 
 	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: ns.Name, Name: "former"}}
-	must(t, c.Patch(t.Context(), p, client.RawPatch("application/merge-patch+json", []byte(`{"metadata":{"labels":{"`+leaderlabel.Label+`":"mine"}}}`))))
+	must(t, c.Patch(t.Context(), p, client.RawPatch("application/merge-patch+json",
+		[]byte(`{"metadata":{"labels":{"`+leaderlabel.Label+`":"mine"}}}`))))
 	eventually.True(t, "a wait", clk.HasWaiters)
 	clk.Step(time.Minute)
 	eventually.True(t, "mended after somebody changed it", settled)
 
-	// Another one leads by now and has the label; this process has been asleep.
+	// Another replica leads by now and has the label, because this process was paused.
 	leading.Store(false)
 	for name, value := range map[string]string{"own": "null", "former": `"mine"`} {
 		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: ns.Name, Name: name}}
-		must(t, c.Patch(t.Context(), p, client.RawPatch("application/merge-patch+json", []byte(`{"metadata":{"labels":{"`+leaderlabel.Label+`":`+value+`}}}`))))
+		must(t, c.Patch(t.Context(), p, client.RawPatch("application/merge-patch+json",
+			[]byte(`{"metadata":{"labels":{"`+leaderlabel.Label+`":`+value+`}}}`))))
 	}
 	for range 3 {
 		eventually.True(t, "a wait", clk.HasWaiters)
@@ -123,12 +127,17 @@ func (s setting) label() string {
 	return p.Labels[leaderlabel.Label]
 }
 
-// The manager starts the leader's parts before it says that it leads; until the label is there no client is served.
+// The manager starts the leader's runnables before it reports that it leads. No client is served
+// until the label is set.
 func TestALeaderIsLabelledAsSoonAsItSurelyLeads(t *testing.T) {
 	s := newSetting(t)
 	clk := clocktesting.NewFakeClock(time.Now())
 	var leading atomic.Bool
-	l := &leaderlabel.Labeler{Reader: s.c, Writer: s.c, Namespace: s.namespace, Pod: "own", ID: "mine", Clock: clk, Leading: leading.Load}
+	l := &leaderlabel.Labeler{
+		Reader: s.c, Writer: s.c, Namespace: s.namespace, Pod: "own", ID: "mine",
+		Clock: clk, Leading: leading.Load,
+	}
+
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- l.Start(ctx) }()
@@ -145,13 +154,17 @@ func TestTheLabelerNeedsOnlyPermissionToListAndPatchPods(t *testing.T) {
 	s := newSetting(t)
 	must(t, s.c.Create(t.Context(), &rbacv1.Role{
 		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "labeller"},
-		Rules:      []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"list", "patch"}}},
+		Rules: []rbacv1.PolicyRule{
+			{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"list", "patch"}},
+		},
 	}))
+
 	must(t, s.c.Create(t.Context(), &rbacv1.RoleBinding{
 		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "labeller"},
 		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: "labeller"},
 		Subjects:   []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: rbacv1.UserKind, Name: "operator"}},
 	}))
+
 	as := rest.CopyConfig(controlplane.Config(t))
 	as.Impersonate.UserName = "operator"
 	c, err := client.New(as, client.Options{})
@@ -159,11 +172,17 @@ func TestTheLabelerNeedsOnlyPermissionToListAndPatchPods(t *testing.T) {
 	eventually.True(t, "the rights in force", func() bool {
 		return c.List(t.Context(), &corev1.PodList{}, client.InNamespace(s.namespace)) == nil
 	})
-	if err := c.Get(t.Context(), client.ObjectKey{Namespace: s.namespace, Name: "own"}, &corev1.Pod{}); !apierrors.IsForbidden(err) {
+	if err := c.Get(t.Context(), client.ObjectKey{Namespace: s.namespace, Name: "own"},
+		&corev1.Pod{}); !apierrors.IsForbidden(err) {
 		t.Fatalf("it has more rights than meant: %v", err)
 	}
+
 	clk := clocktesting.NewFakeClock(time.Now())
-	l := &leaderlabel.Labeler{Reader: c, Writer: c, Namespace: s.namespace, Pod: "own", ID: "mine", Clock: clk, Leading: func() bool { return true }}
+	l := &leaderlabel.Labeler{
+		Reader: c, Writer: c, Namespace: s.namespace, Pod: "own", ID: "mine",
+		Clock: clk, Leading: func() bool { return true },
+	}
+
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- l.Start(ctx) }()
@@ -175,14 +194,18 @@ func TestTheLabelerNeedsOnlyPermissionToListAndPatchPods(t *testing.T) {
 	}
 }
 
-// Without the right to patch Pods the operator works on, and says so.
+// Without permission to patch Pods, the operator keeps working and logs the failure.
 func TestAFailureIsTriedAgain(t *testing.T) {
 	c, err := client.New(controlplane.Config(t), client.Options{})
 	must(t, err)
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "label-"}}
 	must(t, c.Create(t.Context(), ns))
 	clk := clocktesting.NewFakeClock(time.Now())
-	l := &leaderlabel.Labeler{Reader: c, Writer: c, Namespace: ns.Name, Pod: "own", ID: "mine", Clock: clk, Leading: func() bool { return true }}
+	l := &leaderlabel.Labeler{
+		Reader: c, Writer: c, Namespace: ns.Name, Pod: "own", ID: "mine",
+		Clock: clk, Leading: func() bool { return true },
+	}
+
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- l.Start(ctx) }()
@@ -197,6 +220,7 @@ func TestAFailureIsTriedAgain(t *testing.T) {
 		must(t, c.Get(t.Context(), client.ObjectKeyFromObject(p), p))
 		return p.Labels[leaderlabel.Label] == "mine"
 	})
+
 	stop()
 	must(t, <-ended)
 }

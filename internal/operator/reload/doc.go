@@ -1,5 +1,8 @@
-// Package reload keeps the configured providers what their file says, while the operator runs.
+// Package reload keeps the configured providers in line with the providers file while the operator
+// runs.
 //
-// It runs on every replica: a standby has to know the providers when it takes over. What a file says is taken over whole or,
-// where it is wrong, not at all; a single entry whose change would disown instances in use stays as it was, and is tried again.
+// The reloader runs on every replica, because a standby has to know the providers when it takes
+// over. A valid file is applied as a whole, and an invalid file is not applied at all. If the
+// change of one provider would disown instances that are in use, that provider keeps its old
+// configuration, and the change is retried.
 package reload

@@ -11,30 +11,33 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// pageSize bounds what one page of Proxies takes in memory.
+// pageSize is the number of Proxies in one page of a list, which bounds the memory that a page
+// takes.
 const pageSize = 500
 
 // fieldProvider is one of the Proxy's selectable fields.
 const fieldProvider = "spec.provider"
 
-// InUse asks the API server which IDs the Proxies of an entry have on record.
+// InUse asks the API server which instance IDs the Proxies of a provider have in their status.
 type InUse struct {
 	// Live reads from the API server, never from a cache.
 	Live client.Reader
-	// Namespace restricts the operator; all when empty.
+	// Namespace is the only namespace that the operator watches. Empty means all namespaces.
 	Namespace string
-	// Timeout bounds one page.
+	// Timeout bounds the request for one page of Proxies.
 	Timeout time.Duration
 }
 
-// IDs implements registry.InUse. It fails rather than to return a part of them, and blocks for as long as the pages take.
-// Nothing but the ID is decoded: what this version does not understand otherwise is in use, too.
+// IDs implements registry.InUse. It blocks until it has read all pages, and fails rather than
+// return only some of the IDs. It decodes only the ID of each Proxy, so that a Proxy whose other
+// fields this version does not understand still counts as in use.
 func (u InUse) IDs(ctx context.Context, name string) (ids []string, err error) {
 	for token := ""; ; {
 		page, err := u.page(ctx, name, token)
 		if err != nil {
 			return nil, err
 		}
+
 		for i := range page.Items {
 			p := &page.Items[i]
 			id, _, err := unstructured.NestedString(p.Object, "status", "providerID")
@@ -45,6 +48,7 @@ func (u InUse) IDs(ctx context.Context, name string) (ids []string, err error) {
 				ids = append(ids, id)
 			}
 		}
+
 		if token = page.GetContinue(); token != "" {
 			continue
 		}
@@ -58,9 +62,12 @@ func (u InUse) IDs(ctx context.Context, name string) (ids []string, err error) {
 func (u InUse) page(ctx context.Context, name, token string) (*unstructured.UnstructuredList, error) {
 	ctx, cancel := context.WithTimeout(ctx, u.Timeout)
 	defer cancel()
+
 	page := &unstructured.UnstructuredList{}
 	page.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("ProxyList"))
-	opts := []client.ListOption{client.Limit(pageSize), client.Continue(token), client.MatchingFields{fieldProvider: name}}
+	opts := []client.ListOption{
+		client.Limit(pageSize), client.Continue(token), client.MatchingFields{fieldProvider: name},
+	}
 	if u.Namespace != "" {
 		opts = append(opts, client.InNamespace(u.Namespace))
 	}

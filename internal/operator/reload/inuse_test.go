@@ -36,17 +36,20 @@ func item(status map[string]any) unstructured.Unstructured {
 func TestInUseReadsEveryPage(t *testing.T) {
 	t.Parallel()
 	var asked []string
-	u := reload.InUse{Namespace: "ns", Timeout: time.Second, Live: pages{list: func(page *unstructured.UnstructuredList, o *client.ListOptions) error {
-		asked = append(asked, o.Namespace+" "+o.FieldSelector.String()+" "+o.Continue)
-		switch o.Continue {
-		case "":
-			page.Items = append(page.Items, item(map[string]any{"providerID": "x/1"}), item(nil))
-			page.SetContinue("more")
-		default:
-			page.Items = append(page.Items, item(map[string]any{"providerID": "x/2", "phase": map[string]any{"of": "a later version"}}))
-		}
-		return nil
-	}}}
+	u := reload.InUse{Namespace: "ns", Timeout: time.Second,
+		Live: pages{list: func(page *unstructured.UnstructuredList, o *client.ListOptions) error {
+			asked = append(asked, o.Namespace+" "+o.FieldSelector.String()+" "+o.Continue)
+			switch o.Continue {
+			case "":
+				page.Items = append(page.Items, item(map[string]any{"providerID": "x/1"}), item(nil))
+				page.SetContinue("more")
+			default:
+				page.Items = append(page.Items,
+					item(map[string]any{"providerID": "x/2", "phase": map[string]any{"of": "a later version"}}))
+			}
+			return nil
+		}}}
+
 	got, err := u.IDs(t.Context(), "exits")
 	if err != nil || !reflect.DeepEqual(got, []string{"x/1", "x/2"}) {
 		t.Errorf("IDs = %v, %v", got, err)
@@ -77,7 +80,8 @@ func TestInUseFailsRatherThanReturnAPartialList(t *testing.T) {
 			return nil
 		},
 	} {
-		if got, err := (reload.InUse{Timeout: time.Second, Live: pages{list: list}}).IDs(t.Context(), "a"); err == nil || got != nil {
+		if got, err := (reload.InUse{Timeout: time.Second, Live: pages{list: list}}).IDs(t.Context(),
+			"a"); err == nil || got != nil {
 			t.Errorf("%s: %v, %v", reason, got, err)
 		}
 	}

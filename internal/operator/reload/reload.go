@@ -15,45 +15,48 @@ import (
 )
 
 const (
-	// DefaultRetry is after how long refused entries are tried again.
+	// DefaultRetry is the default delay before a refused change of a provider is retried.
 	DefaultRetry = 30 * time.Second
-	// DefaultSettle is for how long the file has to stay as it is before it is taken over.
+	// DefaultSettle is the default time for which the file must stay unchanged before it is
+	// applied.
 	DefaultSettle = time.Second
 )
 
-// Results of a reload, as Recorder gets them.
+// These are the results of a reload that a Recorder receives.
 const (
-	// Success: the file's content is in force.
+	// Success means that the whole file has been applied.
 	Success = "success"
-	// Refused: it is, but for some entries.
+	// Refused means that the file has been applied, except for the changes of some providers.
 	Refused = "refused"
-	// Invalid: it cannot be used.
+	// Invalid means that the file's content cannot be used.
 	Invalid = "invalid"
-	// Unreadable: there is none.
+	// Unreadable means that the file is missing or cannot be read.
 	Unreadable = "unreadable"
 )
 
-// Registry is where the providers are.
+// Registry holds the running providers.
 type Registry interface {
-	// Reload makes entries the ones in force; see registry.Registry.
+	// Reload makes entries the active configuration of the providers. See registry.Registry.
 	Reload(ctx context.Context, entries []registry.Entry, inUse registry.InUse) registry.Result
 }
 
-// Recorder takes in what is measured. Its methods do not block.
+// Recorder records the metrics of reloads. Its methods do not block.
 type Recorder interface {
-	// Reloaded counts one reload by its result, with the entries that are refused now.
+	// Reloaded counts one reload by its result. refused is the number of providers whose changes
+	// are currently refused.
 	Reloaded(result string, refused int, at time.Time)
 }
 
-// Changes are the entries that a reload has changed, by name, sorted.
+// Changes lists the sorted names of the providers that a reload has added, changed and removed.
 type Changes struct{ Added, Changed, Removed []string }
 
 // Empty reports whether nothing has changed.
 func (c Changes) Empty() bool { return len(c.Added)+len(c.Changed)+len(c.Removed) == 0 }
 
-// Options are what a Reloader needs; all but Retry and Settle are required.
+// Options configure a Reloader. All fields except Retry and Settle are required.
 type Options struct {
-	// Path of the file, Known its content that is in force already.
+	// Path is the path of the providers file, and Known is the content of that file that is already
+	// active.
 	Path  string
 	Known []byte
 	// Types are the known types of providers.
@@ -63,21 +66,23 @@ type Options struct {
 	Clock    clock.WithTicker
 	Log      logr.Logger
 	Metrics  Recorder
-	// Retry is after how long refused entries are tried again, Settle for how long the file has to stay as it is; the
-	// defaults when 0.
+	// Retry is after how long refused entries are tried again, Settle for how long the file has to
+	// stay as it is; the defaults when 0.
 	Retry, Settle time.Duration
-	// OnReload is called after each reload, whatever came of it, with what has changed; Problem tells of this one by then. It
-	// must not block.
+	// OnReload is called with the changes after each reload, whether or not it succeeded. By then,
+	// Problem reflects that reload. OnReload must not block.
 	OnReload func(Changes)
 }
 
-// Reloader follows the file.
+// Reloader watches the providers file and applies its changes.
 type Reloader struct {
 	o Options
 
-	mu      sync.Mutex
-	problem string            // of the file as a whole
-	refused map[string]string // by entry
+	mu sync.Mutex
+	// problem says why the file as a whole cannot be used.
+	problem string
+	// refused says, by provider name, why that provider's change was refused.
+	refused map[string]string
 }
 
 // New returns a reloader; it does nothing before Start.
@@ -91,7 +96,7 @@ func New(o Options) *Reloader {
 	return &Reloader{o: o}
 }
 
-// NeedLeaderElection lets standbys follow the file, too.
+// NeedLeaderElection is false, so that standbys reload the file too.
 func (r *Reloader) NeedLeaderElection() bool { return false }
 
 // content is what the file held at one time, or why it could not be read.
@@ -100,13 +105,17 @@ type content struct {
 	err  error
 }
 
-// Start follows the file until ctx ends. It blocks, and errors when the file's folder cannot be watched.
+// Start watches the file and applies its changes until ctx ends. It blocks, and returns an error if
+// the file's directory cannot be watched.
 func (r *Reloader) Start(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(logr.NewContext(ctx, r.o.Log))
 	defer cancel()
+
 	var both sync.WaitGroup
 	defer both.Wait()
-	// The newest content alone counts, and a reload takes its time.
+
+	// A reload can be slow, and only the newest content of the file matters, so newer content
+	// replaces content that is still waiting in the channel.
 	news := make(chan content, 1)
 	both.Go(func() { r.follow(ctx, news) })
 	w := filewatch.Watcher{
@@ -116,17 +125,19 @@ func (r *Reloader) Start(ctx context.Context) error {
 			case <-news:
 			default:
 			}
-			news <- content{data, err} // one goroutine sends
+			news <- content{data, err} // This cannot block, because only one goroutine sends.
 		},
 	}
+
 	err := w.Run(ctx)
 	cancel()
 	return err
 }
 
-// follow takes over what comes, and tries refused entries again.
+// follow applies each new content of the file, and retries the changes that were refused.
 func (r *Reloader) follow(ctx context.Context, news <-chan content) {
-	var pending []registry.Entry // the content in force, while entries of it are refused
+	// pending holds the file's entries while some of them wait for a retry.
+	var pending []registry.Entry
 	var again <-chan time.Time
 	for {
 		select {
@@ -137,6 +148,7 @@ func (r *Reloader) follow(ctx context.Context, news <-chan content) {
 		case <-again:
 			pending = r.apply(ctx, pending, true)
 		}
+
 		again = nil
 		if pending != nil {
 			again = r.o.Clock.After(r.o.Retry)
@@ -144,12 +156,14 @@ func (r *Reloader) follow(ctx context.Context, news <-chan content) {
 	}
 }
 
-// take takes over a content. It returns the entries that are to be tried again.
+// take parses and applies one content of the file. It returns the entries to retry, if there are
+// any.
 func (r *Reloader) take(ctx context.Context, c content) []registry.Entry {
 	if c.err != nil {
 		r.failed(Unreadable, c.err)
 		return nil
 	}
+
 	entries, err := registry.Parse(c.data, r.o.Types)
 	if err != nil {
 		r.failed(Invalid, err)
@@ -158,19 +172,22 @@ func (r *Reloader) take(ctx context.Context, c content) []registry.Entry {
 	return r.apply(ctx, entries, false)
 }
 
-// apply puts entries in force as far as possible. It returns them if some are to be tried again.
+// apply activates as many of the providers' entries as possible. It returns all entries if some of
+// them must be retried, and otherwise nil.
 func (r *Reloader) apply(ctx context.Context, entries []registry.Entry, again bool) []registry.Entry {
 	result := r.o.Registry.Reload(ctx, entries, r.o.InUse)
 	switch {
 	case ctx.Err() != nil && result.Err == nil && len(result.Refused) > 0:
-		return nil // stopping is why
+		return nil // The changes were refused only because the operator is stopping.
 	case result.Err != nil:
-		// What an entry is built from may be about to come: a kubeconfig's Secret, a folder that is mounted late.
+		// Retry, because something that a provider needs may appear soon, such as the Secret with a
+		// kubeconfig, or a directory that is mounted late.
 		if !again || r.Problem("") != problemOf(Invalid, result.Err) {
 			r.failed(Invalid, result.Err)
 		}
 		return entries
 	}
+
 	r.applied(result, again)
 	if len(result.Refused) > 0 {
 		return entries
@@ -182,28 +199,33 @@ func (r *Reloader) apply(ctx context.Context, entries []registry.Entry, again bo
 func (r *Reloader) failed(result string, err error) {
 	text := problemOf(result, err)
 	r.set(text, nil)
-	r.o.Log.Error(errors.New(text), "the providers' configuration cannot be used; the one before stays in force", "file", r.o.Path)
+	r.o.Log.Error(errors.New(text),
+		"the providers' configuration cannot be used; the one before stays in force", "file", r.o.Path)
 	r.o.Metrics.Reloaded(result, 0, r.o.Clock.Now())
 	r.o.OnReload(Changes{})
 }
 
-// applied notes what has come of the file's content. Of another try that came to the same nothing is said.
+// applied records and logs the result of applying the file. It reports nothing for a retry that had
+// the same result as before.
 func (r *Reloader) applied(result registry.Result, again bool) {
 	refused := make(map[string]string, len(result.Refused))
 	for _, one := range result.Refused {
 		refused[one.Name] = refusalText(one)
 	}
+
 	news, differs := r.set("", refused)
 	changes := Changes{Added: result.Added, Changed: result.Changed, Removed: result.Removed}
 	if again && !differs && changes.Empty() {
 		return
 	}
+
 	for _, one := range result.Refused {
 		if slices.Contains(news, one.Name) {
 			r.o.Log.Error(errors.New(refused[one.Name]), "a provider entry stays as it was; its change is tried again",
 				"provider", one.Name, "reason", string(one.Why))
 		}
 	}
+
 	outcome := Success
 	if len(refused) > 0 {
 		outcome = Refused

@@ -19,7 +19,9 @@ func TestAChangedProvidersFileIsReloaded(t *testing.T) {
 	x := following(t, registry.Result{Added: []string{"b"}, Changed: []string{"a"}, Removed: []string{"c"}})
 	x.problem("a", "")
 	x.write(start + "- {name: b, type: gcp}\n")
-	if got, want := x.next(), (reload.Changes{Added: []string{"b"}, Changed: []string{"a"}, Removed: []string{"c"}}); !reflect.DeepEqual(got, want) {
+	if got, want := x.next(), (reload.Changes{
+		Added: []string{"b"}, Changed: []string{"a"}, Removed: []string{"c"},
+	}); !reflect.DeepEqual(got, want) {
 		t.Errorf("changes %+v, want %+v", got, want)
 	}
 	if x.entries[0] != "a b" || x.recorded() != "success" {
@@ -36,15 +38,27 @@ func TestAnInvalidOrUnreadableFileIsReportedAndChangesNothing(t *testing.T) {
 		change func() error
 		want   string
 	}{
-		{"invalid YAML", func() error { x.write("providers: ["); return nil }, "InvalidConfiguration: the providers file is invalid: line 1: "},
-		{"nothing", func() error { x.write(""); return nil }, "InvalidConfiguration: the providers file is invalid: the configuration is empty"},
+		{
+			"invalid YAML", func() error { x.write("providers: ["); return nil },
+			"InvalidConfiguration: the providers file is invalid: line 1: ",
+		},
+		{
+			"nothing", func() error { x.write(""); return nil },
+			"InvalidConfiguration: the providers file is invalid: the configuration is empty",
+		},
 		{"two faults", func() error {
 			x.write("providers:\n- {name: a, type: x}\n- {name: b, type: local, y: 1}\n")
 			return nil
 		},
 			`InvalidConfiguration: the providers file is invalid: line 2: provider "a": type: "x" is not known; known types: gcp, local; line 3: provider "b": y: unknown key`},
-		{"gone", func() error { return os.Remove(x.path) }, "Unreadable: the providers file cannot be read: open " + x.path},
-		{"a directory", func() error { return os.Mkdir(x.path, 0o700) }, "Unreadable: the providers file cannot be read: " + x.path + " is not a regular file"},
+		{
+			"gone", func() error { return os.Remove(x.path) },
+			"Unreadable: the providers file cannot be read: open " + x.path,
+		},
+		{
+			"a directory", func() error { return os.Mkdir(x.path, 0o700) },
+			"Unreadable: the providers file cannot be read: " + x.path + " is not a regular file",
+		},
 		{"too large", func() error {
 			err := os.Remove(x.path)
 			x.write("providers: []\n" + strings.Repeat("#", registry.MaxFileSize))
@@ -54,23 +68,28 @@ func TestAnInvalidOrUnreadableFileIsReportedAndChangesNothing(t *testing.T) {
 		if err := tc.change(); err != nil {
 			t.Fatal(err)
 		}
+
 		for !strings.HasPrefix(x.r.Problem("any"), tc.want) { // a folder's place is empty in between
 			if c := x.next(); !c.Empty() {
 				t.Errorf("%s: changes %+v", tc.reason, c)
 			}
 		}
+
 		x.problem("any", tc.want)
 		if n := strings.Count(x.logged(), "cannot be used"); n <= i {
 			t.Errorf("%s: %d lines in the log", tc.reason, n)
 		}
 	}
+
 	if x.reloads() > 0 {
 		t.Errorf("the registry was asked for %q", x.entries)
 	}
+
 	x.write(start) // as it was
 	x.next()
 	x.problem("any", "")
-	if !strings.HasSuffix(x.recorded(), "unreadable success") || !strings.HasPrefix(x.recorded(), "invalid invalid invalid unreadable") {
+	if !strings.HasSuffix(x.recorded(), "unreadable success") ||
+		!strings.HasPrefix(x.recorded(), "invalid invalid invalid unreadable") {
 		t.Errorf("recorded %q", x.recorded())
 	}
 }
@@ -86,18 +105,21 @@ func TestAProviderThatCannotBeBuiltMakesTheFileInvalid(t *testing.T) {
 	}
 }
 
-// What an entry is built from may come after the file, and a failure in between ends no retry of what was refused.
+// Something that a provider needs may appear after the file has changed. A failure in between must
+// not end the retries of a refused change.
 func TestAProviderThatCannotBeBuiltIsRetried(t *testing.T) {
 	t.Parallel()
 	refused := registry.Result{Refused: []registry.Refusal{{Name: "a", Why: registry.Busy, Text: "calls hang"}}}
 	broken := registry.Result{Err: errors.New(`line 2: provider "a": kubernetes.kubeconfig: no such file`)}
 	x := following(t, refused, broken, broken, registry.Result{Changed: []string{"a"}})
 	x.write(start + "- {name: b, type: gcp}\n")
+
 	for {
 		if got := x.next(); slices.Contains(got.Changed, "a") {
 			break
 		}
 	}
+
 	x.problem("a", "")
 	if n := strings.Count(x.logged(), "no such file"); n != 1 {
 		t.Errorf("the failure was said %d times:\n%s", n, x.logged())
@@ -114,11 +136,13 @@ func TestRejectedProviderChangesAreRetried(t *testing.T) {
 	if got := x.next(); !reflect.DeepEqual(got.Added, []string{"b"}) {
 		t.Errorf("changes %+v", got)
 	}
+
 	x.problem("a", "InUse: x is in use")
 	x.problem("b", "")
 	if got := x.next(); !reflect.DeepEqual(got.Changed, []string{"a"}) {
 		t.Errorf("changes %+v", got)
 	}
+
 	x.problem("a", "")
 	if got := x.entries; !reflect.DeepEqual(got, []string{"a b", "a b", "a b", "a b"}) {
 		t.Errorf("reloads of %q", got)
@@ -126,6 +150,7 @@ func TestRejectedProviderChangesAreRetried(t *testing.T) {
 	if x.recorded() != "refused! success" || strings.Count(x.logged(), "its change is tried again") != 1 {
 		t.Errorf("recorded %q, logged\n%s", x.recorded(), x.logged())
 	}
+
 	n := x.reloads()
 	<-time.After(300 * time.Millisecond) // three times what a retry takes
 	if x.reloads() != n {
@@ -138,8 +163,11 @@ func TestANewFileEndsTheRetriesOfThePreviousFile(t *testing.T) {
 	t.Parallel()
 	var refused []registry.Result
 	for range 1000 {
-		refused = append(refused, registry.Result{Refused: []registry.Refusal{{Name: "a", Why: registry.Busy, Text: "busy"}}})
+		refused = append(refused, registry.Result{
+			Refused: []registry.Refusal{{Name: "a", Why: registry.Busy, Text: "busy"}},
+		})
 	}
+
 	x := following(t, refused...)
 	x.write(start + "- {name: b, type: gcp}\n")
 	x.next()
@@ -147,6 +175,7 @@ func TestANewFileEndsTheRetriesOfThePreviousFile(t *testing.T) {
 	x.write("providers: [")
 	x.next()
 	x.problem("a", "InvalidConfiguration: ")
+
 	n := x.reloads()
 	<-time.After(300 * time.Millisecond)
 	if x.reloads() != n {
@@ -159,16 +188,21 @@ func TestTheTextsHideSecretsAndStayTheSame(t *testing.T) {
 	key := "-----BEGIN PRIVATE KEY-----\\nMIIEvQIBADANBgkqhkiG9w0BAQEFAASCBKcwggSjAgEAAoIBAQC7\\n"
 	token := "ya29Aa0sentinelARrdaM8kq3pWqzXv7"
 	for _, secret := range []string{key, token, "Bearer " + token} {
-		x := following(t, registry.Result{Err: fmt.Errorf("line 2: provider \"a\": gcp.credentialsFile: %q: want an absolute path", secret)})
+		x := following(t, registry.Result{
+			Err: fmt.Errorf("line 2: provider \"a\": gcp.credentialsFile: %q: want an absolute path", secret),
+		})
 		x.write("providers:\n- {name: a, type: gcp}\n")
 		x.next()
-		x.problem("a", `InvalidConfiguration: the providers file is invalid: line 2: provider "a": gcp.credentialsFile: "`)
+		x.problem("a",
+			`InvalidConfiguration: the providers file is invalid: line 2: provider "a": gcp.credentialsFile: "`)
+
 		for _, text := range []string{x.r.Problem("a"), x.logged()} {
 			if strings.Contains(text, "MIIE") || strings.Contains(text, "sentinel") {
 				t.Errorf("a secret is in %q", text)
 			}
 		}
 	}
+
 	long := "a-name-of-sixty-three-characters-that-is-all-in-lower-case-abc1"
 	x := following(t, registry.Result{Err: fmt.Errorf("line 2: provider %q: %s", long, strings.Repeat("ä", 1000))})
 	x.write("providers: []\n")

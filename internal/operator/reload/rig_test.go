@@ -38,6 +38,7 @@ type rig struct {
 func (x *rig) Reload(_ context.Context, entries []registry.Entry, _ registry.InUse) registry.Result {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	var names []string
 	for _, e := range entries {
 		names = append(names, e.Name)
@@ -46,6 +47,7 @@ func (x *rig) Reload(_ context.Context, entries []registry.Entry, _ registry.InU
 	if len(x.answers) == 0 {
 		return registry.Result{}
 	}
+
 	answer := x.answers[0]
 	x.answers = x.answers[1:]
 	return answer
@@ -54,6 +56,7 @@ func (x *rig) Reload(_ context.Context, entries []registry.Entry, _ registry.InU
 func (x *rig) Reloaded(result string, refused int, at time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	if refused > 0 {
 		result += "!"
 	}
@@ -66,10 +69,14 @@ func (x *rig) Reloaded(result string, refused int, at time.Time) {
 // following starts a reloader with the answers that the registry is to give.
 func following(t *testing.T, answers ...registry.Result) *rig {
 	t.Helper()
-	x := &rig{t: t, path: filepath.Join(t.TempDir(), "providers.yaml"), answers: answers, reloaded: make(chan reload.Changes, 100)}
+	x := &rig{
+		t: t, path: filepath.Join(t.TempDir(), "providers.yaml"), answers: answers,
+		reloaded: make(chan reload.Changes, 100),
+	}
 	x.write(start)
 	x.r = reload.New(reload.Options{
-		Path: x.path, Known: []byte(start), Types: []string{"local", "gcp"}, Registry: x, Clock: clock.RealClock{}, Metrics: x,
+		Path: x.path, Known: []byte(start), Types: []string{"local", "gcp"},
+		Registry: x, Clock: clock.RealClock{}, Metrics: x,
 		Log: funcr.New(func(_, line string) {
 			x.mu.Lock()
 			defer x.mu.Unlock()
@@ -78,6 +85,7 @@ func following(t *testing.T, answers ...registry.Result) *rig {
 		Retry: 100 * time.Millisecond, Settle: 20 * time.Millisecond,
 		OnReload: func(c reload.Changes) { x.reloaded <- c },
 	})
+
 	ended := make(chan error, 1)
 	go func() { ended <- x.r.Start(t.Context()) }()
 	t.Cleanup(func() { // the test's context has ended
