@@ -59,7 +59,7 @@ type Draft struct {
 	path      string
 }
 
-// NewDraft writes data to a temporary file with that mode, in the directory of path.
+// NewDraft writes data to a temporary file with the given mode, in the directory of path.
 func NewDraft(path string, data []byte, mode fs.FileMode) (Draft, error) {
 	dir := filepath.Dir(path)
 	f, err := os.CreateTemp(dir, ".epx-*"+partialSuffix)

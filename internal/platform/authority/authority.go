@@ -1,4 +1,5 @@
-// Package authority is the CA of an installation. It signs the short-lived intermediates with which gateways inspect HTTPS.
+// Package authority implements the CA of an installation. The CA signs the short-lived intermediate
+// certificates with which gateways inspect HTTPS.
 package authority
 
 import (
@@ -19,21 +20,24 @@ import (
 )
 
 const (
-	// IntermediateLifetime is how long an intermediate lasts, unless the CA expires first.
+	// IntermediateLifetime is how long an intermediate certificate is valid, unless the CA expires
+	// first.
 	IntermediateLifetime = 48 * time.Hour
 	caLifetime           = 10 * 365 * 24 * time.Hour
-	// backdating allows for clocks that differ from the operator's by as much as a wrong time zone can cause.
+	// backdating is how far in the past a certificate's validity begins. It allows for clocks that
+	// differ from the operator's by as much as a wrong time zone can cause.
 	backdating = 26 * time.Hour
-	// earlyUse is how long before its beginning a CA signs.
+	// earlyUse is how long before the start of its validity a CA may already sign.
 	earlyUse = time.Hour
 	// namePrefix begins the name of each generated CA.
 	namePrefix = "egress-proxies inspection CA "
 )
 
-// knownPast is a time that no correct clock shows any more.
+// knownPast is a fixed time in the past. A clock that shows an earlier time is wrong.
 var knownPast = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 
-// validity returns that of a generated CA. Clients keep the CA, so it must stay valid when a wrong clock is corrected.
+// validity returns the validity period of a CA that is generated at now. Clients keep the CA, so it
+// must stay valid when a wrong clock is corrected.
 func validity(now time.Time) (notBefore, notAfter time.Time) {
 	if now.Before(knownPast) {
 		return now.Add(-backdating), knownPast.Add(caLifetime)
@@ -41,7 +45,7 @@ func validity(now time.Time) (notBefore, notAfter time.Time) {
 	return knownPast.Add(-backdating), now.Add(caLifetime)
 }
 
-// ErrPublicKey is the error of Sign for a key that it does not certify.
+// ErrPublicKey is the error that Sign returns for a public key of an unsupported type or format.
 var ErrPublicKey = errors.New("must be an ECDSA P-256 key in PKIX DER form")
 
 // Authority is a CA with its key, and the other CAs that are published with it. It is immutable.
@@ -58,8 +62,9 @@ func Generate(now time.Time) (certPEM, keyPEM []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	template := &x509.Certificate{
-		// Clients look up issuers by name, so two CAs in one bundle must not share it.
+		// Clients look up issuers by name, so two CAs in one bundle must not have the same name.
 		Subject:               pkix.Name{CommonName: namePrefix + rand.Text()[:12]},
 		KeyUsage:              x509.KeyUsageCertSign,
 		BasicConstraintsValid: true,
@@ -67,10 +72,12 @@ func Generate(now time.Time) (certPEM, keyPEM []byte, err error) {
 		MaxPathLen:            1,
 	}
 	template.NotBefore, template.NotAfter = validity(now)
+
 	certDER, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, nil, err
@@ -78,23 +85,26 @@ func Generate(now time.Time) (certPEM, keyPEM []byte, err error) {
 	return encode(certDER), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), nil
 }
 
-// Parse reads one or more CA certificates and a key. The certificate that matches the key signs; if several do, it is the one that
-// expires last. No error quotes the input.
+// Parse reads one or more CA certificates and a key. The certificate that matches the key signs; if
+// several match, the one that expires last signs. No error quotes the input.
 func Parse(certPEM, keyPEM []byte) (*Authority, error) {
 	certificates, err := ParseCertificates(certPEM)
 	if err != nil {
 		return nil, fmt.Errorf("the certificate file %w", err)
 	}
+
 	key, err := parseKey(keyPEM)
 	if err != nil {
 		return nil, fmt.Errorf("the key file %w", err)
 	}
+
 	a := &Authority{key: key, published: Encode(certificates)}
 	for _, c := range certificates {
 		if matches(c, key) && (a.signer == nil || c.NotAfter.After(a.signer.NotAfter)) {
 			a.signer = c
 		}
 	}
+
 	switch {
 	case a.signer == nil:
 		return nil, errors.New("the key matches none of the certificates")
@@ -103,6 +113,7 @@ func Parse(certPEM, keyPEM []byte) (*Authority, error) {
 	case a.signer.KeyUsage != 0 && a.signer.KeyUsage&x509.KeyUsageCertSign == 0:
 		return nil, errors.New("the CA's key usage lacks keyCertSign")
 	}
+
 	a.id = digest(a.signer.Raw)
 	return a, nil
 }
@@ -117,28 +128,34 @@ func digest(der []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// ID is the SHA-256 fingerprint of the certificate that signs. It does not depend on the other published certificates.
+// ID is the SHA-256 fingerprint of the certificate that signs. It does not depend on the other
+// published certificates.
 func (a *Authority) ID() string { return a.id }
 
-// PEM returns all certificates, and nothing else that their file contains.
+// PEM returns all published CA certificates, without anything else that their file contains.
 func (a *Authority) PEM() []byte { return bytes.Clone(a.published) }
 
 // NotAfter is when the certificate that signs expires.
 func (a *Authority) NotAfter() time.Time { return a.signer.NotAfter }
 
-// Redate returns a certificate with the same name and key that is valid now, if the CA is a generated one that is not. Otherwise it
-// returns nil. Clients that have the old certificate accept the same chains whenever that is valid.
+// Redate reissues a CA that Generate made and that is not valid now. The new certificate has the
+// same name and key, and is valid now. For any other CA, Redate returns nil. Clients that still
+// have the old certificate accept the same chains whenever the old certificate is valid.
 func (a *Authority) Redate(now time.Time) (certPEM []byte, err error) {
 	valid := !now.Before(a.signer.NotBefore) && now.Before(a.signer.NotAfter)
-	if valid || !strings.HasPrefix(a.signer.Subject.CommonName, namePrefix) || !bytes.Equal(a.published, encode(a.signer.Raw)) {
+	if valid || !strings.HasPrefix(a.signer.Subject.CommonName, namePrefix) ||
+		!bytes.Equal(a.published, encode(a.signer.Raw)) {
 		return nil, nil
 	}
+
 	template := *a.signer
 	template.SerialNumber = nil
 	template.NotBefore, template.NotAfter = validity(now)
-	if a.signer.NotAfter.After(template.NotAfter) { // it may be the present clock that is wrong
+	// Never shorten the validity, because the current clock may be the wrong one.
+	if a.signer.NotAfter.After(template.NotAfter) {
 		template.NotAfter = a.signer.NotAfter
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, &template, &template, a.key.Public(), a.key)
 	if err != nil {
 		return nil, err
@@ -146,18 +163,23 @@ func (a *Authority) Redate(now time.Time) (certPEM []byte, err error) {
 	return encode(der), nil
 }
 
-// Sign certifies a key as an intermediate that can sign only server certificates. It returns the intermediate and then the CA, in DER
-// form. It fails with ErrPublicKey for a bad key, and with another error if the CA is not valid now.
+// Sign certifies a key as an intermediate that can sign only server certificates. It returns the
+// intermediate and then the CA, in DER form. It fails with ErrPublicKey for a bad key, and with
+// another error if the CA is not valid now.
 func (a *Authority) Sign(publicKeyDER []byte, now time.Time) (chain [][]byte, err error) {
 	parsed, err := x509.ParsePKIXPublicKey(publicKeyDER)
 	public, ok := parsed.(*ecdsa.PublicKey)
 	if err != nil || !ok || public.Curve != elliptic.P256() {
 		return nil, ErrPublicKey
 	}
-	// A CA from a tool that does not backdate must work at once, also if that tool's clock is ahead.
+
+	// Allow for earlyUse, because a CA from a tool that does not backdate certificates must work at
+	// once, even if that tool's clock is ahead.
 	if now.Add(earlyUse).Before(a.signer.NotBefore) || !now.Before(a.signer.NotAfter) {
-		return nil, fmt.Errorf("the CA is valid only from %s to %s", a.signer.NotBefore.Format(time.RFC3339), a.signer.NotAfter.Format(time.RFC3339))
+		return nil, fmt.Errorf("the CA is valid only from %s to %s",
+			a.signer.NotBefore.Format(time.RFC3339), a.signer.NotAfter.Format(time.RFC3339))
 	}
+
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: "egress-proxies gateway " + digest(publicKeyDER)[:12]},
 		NotBefore:             now.Add(-backdating),
@@ -168,6 +190,7 @@ func (a *Authority) Sign(publicKeyDER []byte, now time.Time) (chain [][]byte, er
 		IsCA:                  true,
 		MaxPathLenZero:        true,
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, a.signer, public, a.key)
 	if err != nil {
 		return nil, fmt.Errorf("signing the intermediate: %w", err)

@@ -43,9 +43,14 @@ func publicKey(curve elliptic.Curve) []byte {
 
 // selfSigned returns a CA for key that change has modified.
 func selfSigned(key crypto.Signer, change func(*x509.Certificate)) []byte {
-	c := &x509.Certificate{Subject: pkix.Name{CommonName: "own"}, NotBefore: now, NotAfter: now.AddDate(1, 0, 0), IsCA: true, BasicConstraintsValid: true}
+	c := &x509.Certificate{
+		Subject: pkix.Name{CommonName: "own"}, NotBefore: now,
+		NotAfter: now.AddDate(1, 0, 0), IsCA: true, BasicConstraintsValid: true,
+	}
 	change(c)
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: must(x509.CreateCertificate(rand.Reader, c, c, key.Public(), key))})
+	return pem.EncodeToMemory(&pem.Block{
+		Type: "CERTIFICATE", Bytes: must(x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)),
+	})
 }
 
 func ownKey() (*ecdsa.PrivateKey, []byte) {
@@ -72,7 +77,8 @@ func TestSign_LimitsTheIntermediate(t *testing.T) {
 		t.Errorf("the intermediate expires at %s, and the CA at %s", last.NotAfter, ca.NotAfter)
 	}
 	for _, when := range []time.Time{ca.NotAfter, ca.NotBefore.AddDate(0, 0, -1)} {
-		if _, err := a.Sign(publicKey(elliptic.P256()), when); err == nil || !strings.Contains(err.Error(), "valid only from") {
+		if _, err := a.Sign(publicKey(elliptic.P256()), when); err == nil ||
+			!strings.Contains(err.Error(), "valid only from") {
 			t.Errorf("signing at %s: %v", when, err)
 		}
 	}
@@ -81,7 +87,9 @@ func TestSign_LimitsTheIntermediate(t *testing.T) {
 func TestSign_RejectsOtherKeys(t *testing.T) {
 	a := must(authority.Parse(generate(t)))
 	edwards, _, _ := ed25519.GenerateKey(rand.Reader)
-	for _, key := range [][]byte{nil, []byte("text"), publicKey(elliptic.P224()), must(x509.MarshalPKIXPublicKey(edwards))} {
+	for _, key := range [][]byte{
+		nil, []byte("text"), publicKey(elliptic.P224()), must(x509.MarshalPKIXPublicKey(edwards)),
+	} {
 		if _, err := a.Sign(key, now); !errors.Is(err, authority.ErrPublicKey) {
 			t.Errorf("key %x: %v", key, err)
 		}
@@ -96,6 +104,7 @@ func TestParse_PublishesAllCertificatesAndSignsWithTheMatchingOne(t *testing.T) 
 		if !bytes.Equal(a.PEM(), slices.Concat(oldCert, newCert)) {
 			t.Errorf("published:\n%s", a.PEM())
 		}
+
 		signer, _ := pem.Decode(pair[0])
 		if chain := must(a.Sign(publicKey(elliptic.P256()), now)); !bytes.Equal(chain[1], signer.Bytes) {
 			t.Error("the other certificate has signed")
@@ -104,6 +113,7 @@ func TestParse_PublishesAllCertificatesAndSignsWithTheMatchingOne(t *testing.T) 
 			t.Error("the ID depends on a certificate that does not sign")
 		}
 	}
+
 	if must(authority.Parse(oldCert, oldKey)).ID() == must(authority.Parse(newCert, newKey)).ID() {
 		t.Error("two CAs have one ID")
 	}
@@ -112,7 +122,9 @@ func TestParse_PublishesAllCertificatesAndSignsWithTheMatchingOne(t *testing.T) 
 func TestParse_PrefersTheRenewedCertificateOfAKey(t *testing.T) {
 	key, keyPEM := ownKey()
 	later := now.AddDate(5, 0, 0)
-	first, renewed := selfSigned(key, func(*x509.Certificate) {}), selfSigned(key, func(c *x509.Certificate) { c.NotAfter = later })
+	first, renewed := selfSigned(key, func(*x509.Certificate) {}), selfSigned(key, func(c *x509.Certificate) {
+		c.NotAfter = later
+	})
 	for _, file := range [][]byte{slices.Concat(first, renewed), slices.Concat(renewed, first)} {
 		if got := must(authority.Parse(file, keyPEM)).NotAfter(); !got.Equal(later) {
 			t.Errorf("the signer expires at %s", got)
@@ -125,16 +137,22 @@ func TestParse_NamesWhatIsWrong(t *testing.T) {
 	other, _ := generate(t)
 	own, ownPEM := ownKey()
 	for want, files := range map[string][2][]byte{
-		"no PEM certificate":     {key, key},
-		"no PEM private key":     {cert, key[:len(key)/2]},
-		"matches none":           {other, key},
-		"incomplete or damaged":  {slices.Concat(cert, other[:len(other)/2]), key},
-		"invalid certificate":    {pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte("text")}), key},
-		"more than 16":           {bytes.Repeat(cert, 17), key},
-		"encrypted":              {cert, pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: []byte("text")})},
-		"not a CA at position 2": {slices.Concat(cert, selfSigned(own, func(c *x509.Certificate) { c.IsCA = false })), key},
-		"path length 0":          {selfSigned(own, func(c *x509.Certificate) { c.MaxPathLenZero = true }), ownPEM},
-		"lacks keyCertSign":      {selfSigned(own, func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageDigitalSignature }), ownPEM},
+		"no PEM certificate":    {key, key},
+		"no PEM private key":    {cert, key[:len(key)/2]},
+		"matches none":          {other, key},
+		"incomplete or damaged": {slices.Concat(cert, other[:len(other)/2]), key},
+		"invalid certificate":   {pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte("text")}), key},
+		"more than 16":          {bytes.Repeat(cert, 17), key},
+		"encrypted": {
+			cert, pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: []byte("text")}),
+		},
+		"not a CA at position 2": {
+			slices.Concat(cert, selfSigned(own, func(c *x509.Certificate) { c.IsCA = false })), key,
+		},
+		"path length 0": {selfSigned(own, func(c *x509.Certificate) { c.MaxPathLenZero = true }), ownPEM},
+		"lacks keyCertSign": {
+			selfSigned(own, func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageDigitalSignature }), ownPEM,
+		},
 	} {
 		if _, err := authority.Parse(files[0], files[1]); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
@@ -151,7 +169,8 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again, err := authority.Parse(a.PEM(), key); err != nil || again.ID() != a.ID() || bytes.Contains(a.PEM(), []byte("PRIVATE KEY")) {
+		if again, err := authority.Parse(a.PEM(), key); err != nil ||
+			again.ID() != a.ID() || bytes.Contains(a.PEM(), []byte("PRIVATE KEY")) {
 			t.Errorf("published %q, which parses with %v", a.PEM(), err)
 		}
 	})

@@ -13,18 +13,21 @@ import (
 // MaxCertificates bounds the certificates that are published together.
 const MaxCertificates = 16
 
-// ParseCertificates returns the certificates in PEM text, which must all be CAs. It skips other blocks, such as a key. An error reads
-// as a predicate, as in "has no PEM certificate".
+// ParseCertificates returns the certificates in PEM text, which must all be CAs. It skips other
+// blocks, such as a key. An error's text has no subject, as in "has no PEM certificate", so the
+// caller puts the name of the input before it.
 func ParseCertificates(text []byte) ([]*x509.Certificate, error) {
 	var certificates []*x509.Certificate
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {
 			continue
 		}
+
 		position := len(certificates) + 1
 		if position > MaxCertificates {
 			return nil, fmt.Errorf("has more than %d certificates", MaxCertificates)
 		}
+
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
 			return nil, fmt.Errorf("has an invalid certificate at position %d", position)
@@ -34,6 +37,7 @@ func ParseCertificates(text []byte) ([]*x509.Certificate, error) {
 		}
 		certificates = append(certificates, c)
 	}
+
 	// pem.Decode skips a damaged block, which would silently withdraw a CA.
 	if bytes.Count(text, []byte("-----BEGIN CERTIFICATE-----")) > len(certificates) {
 		return nil, errors.New("has an incomplete or damaged certificate")
@@ -62,11 +66,13 @@ func parseKey(text []byte) (crypto.Signer, error) {
 		if !strings.HasSuffix(block.Type, "PRIVATE KEY") {
 			continue
 		}
+
 		if key, err := x509.ParsePKCS8PrivateKey(block.Bytes); err == nil {
 			if signer, ok := key.(crypto.Signer); ok {
 				return signer, nil
 			}
 		}
+
 		if key, err := x509.ParseECPrivateKey(block.Bytes); err == nil {
 			return key, nil
 		}

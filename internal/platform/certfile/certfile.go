@@ -1,7 +1,9 @@
-// Package certfile reads certificates and their key from two files, and again when they change.
+// Package certfile reads certificates and their key from two files, and reloads them when the files
+// change.
 //
-// It is here, not controller-runtime's certwatcher, because that one takes a chain for unchanged while its leaf is: an issuer that
-// was missing would never be shown.
+// It replaces controller-runtime's certwatcher, which treats a chain as unchanged as long as its
+// leaf is unchanged. With certwatcher, a missing issuer that is added to the file later would never
+// be served.
 package certfile
 
 import (
@@ -18,11 +20,14 @@ import (
 )
 
 const (
-	// maxBytes of either file is what a Secret holds.
+	// maxBytes is the largest size of the certificate file and of the key file. It is as much as a
+	// Secret can hold.
 	maxBytes = 1 << 20
-	// settle is how long a content has to stay before it counts: a chain that is cut off behind its leaf is a valid one.
+	// settle is how long a file's content must stay unchanged before it is used, because a
+	// half-written chain that ends after its leaf is still valid.
 	settle = time.Second
-	// interval is how often the files are read without a notice, of which there is none where a link leads into another folder.
+	// interval is how often the files are read even without a file system event. No event arrives
+	// if a file is a symbolic link into another directory.
 	interval = 10 * time.Second
 )
 
@@ -31,20 +36,33 @@ type Certificate interface {
 	NotAfter() time.Time
 }
 
-// Files holds the last valid content of a certificate file and its key file. It is safe for concurrent use.
+// Files holds the last valid content of a certificate file and its key file. It is safe for
+// concurrent use.
 type Files[T Certificate] struct {
 	chain, key filewatch.Watcher
 	parse      func(chain, key []byte) (T, error)
 	log        logr.Logger
-	reading    sync.Mutex // or what was read earlier could be stored later
-	now        atomic.Pointer[T]
-	refused    atomic.Bool
+	// reading serializes reloads, so that older content cannot overwrite newer content.
+	reading sync.Mutex
+	now     atomic.Pointer[T]
+	refused atomic.Bool
 }
 
-// LoadFiles reads two files of at most 1 MiB each, and parses them. The errors of parse are logged, so they must not show the key.
-func LoadFiles[T Certificate](chainPath, keyPath string, parse func(chain, key []byte) (T, error), c clock.WithTicker, log logr.Logger) (*Files[T], error) {
+// LoadFiles reads two files of at most 1 MiB each, and parses them. The errors of parse are logged,
+// so they must not show the key.
+func LoadFiles[T Certificate](
+	chainPath, keyPath string, parse func(chain, key []byte) (T, error), c clock.WithTicker, log logr.Logger,
+) (*Files[T], error) {
 	p := &Files[T]{parse: parse, log: log.WithValues("file", chainPath)}
-	p.chain = filewatch.Watcher{Path: chainPath, Limit: maxBytes, Clock: c, Interval: interval, Settle: settle, Changed: p.changed}
+	p.chain = filewatch.Watcher{
+		Path:     chainPath,
+		Limit:    maxBytes,
+		Clock:    c,
+		Interval: interval,
+		Settle:   settle,
+		Changed:  p.changed,
+	}
+
 	p.key = p.chain
 	p.key.Path = keyPath
 	var err error
@@ -54,7 +72,8 @@ func LoadFiles[T Certificate](chainPath, keyPath string, parse func(chain, key [
 	return p, nil
 }
 
-// read puts what the files say into force, and returns it.
+// read reads and parses both files, makes the result the current certificate, and returns the
+// files' contents.
 func (p *Files[T]) read() (chain, key []byte, err error) {
 	if chain, err = filewatch.Read(p.chain.Path, maxBytes); err != nil {
 		return nil, nil, err
@@ -62,6 +81,7 @@ func (p *Files[T]) read() (chain, key []byte, err error) {
 	if key, err = filewatch.Read(p.key.Path, maxBytes); err != nil {
 		return nil, nil, err
 	}
+
 	pair, err := p.parse(chain, key)
 	if err != nil {
 		return nil, nil, err
@@ -70,10 +90,12 @@ func (p *Files[T]) read() (chain, key []byte, err error) {
 	return chain, key, nil
 }
 
-// changed reads both files whichever has changed: those of a Secret change together, and are told of one after the other.
+// changed reloads both files when either has changed. The files of a Secret change together, but
+// the watchers report them one after the other.
 func (p *Files[T]) changed([]byte, error) {
 	p.reading.Lock()
 	defer p.reading.Unlock()
+
 	_, _, err := p.read()
 	p.refused.Store(err != nil)
 	if err != nil {
@@ -83,16 +105,17 @@ func (p *Files[T]) changed([]byte, error) {
 	p.log.Info("the certificate was reloaded")
 }
 
-// Current returns what the files said when they were last valid. It does not block.
+// Current returns the last valid content of the files. It does not block.
 func (p *Files[T]) Current() T { return *p.now.Load() }
 
 // NotAfter returns when the current certificate expires. It does not block.
 func (p *Files[T]) NotAfter() time.Time { return p.Current().NotAfter() }
 
-// Accepted reports whether what the files had last could be used. It does not block.
+// Accepted reports whether the latest content of the files was valid. It does not block.
 func (p *Files[T]) Accepted() bool { return !p.refused.Load() }
 
-// Start takes over changes of the files until ctx ends. A content that is wrong changes nothing but the log and Accepted.
+// Start reloads the files when they change, until ctx ends. Invalid content is logged and makes
+// Accepted false, but the current certificate stays in use.
 func (p *Files[T]) Start(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return p.chain.Run(ctx) })
@@ -100,5 +123,5 @@ func (p *Files[T]) Start(ctx context.Context) error {
 	return g.Wait()
 }
 
-// NeedLeaderElection lets standbys show the certificate too.
+// NeedLeaderElection is false, so that standbys reload the certificate too.
 func (p *Files[T]) NeedLeaderElection() bool { return false }

@@ -52,8 +52,10 @@ func follow(t *testing.T, chain, key []byte) *rig {
 	x.write("tls.crt", chain)
 	x.write("tls.key", key)
 	var err error
-	x.pair, err = certfile.Load(filepath.Join(x.dir, "tls.crt"), filepath.Join(x.dir, "tls.key"), clock.RealClock{}, testr.New(t))
+	x.pair, err = certfile.Load(filepath.Join(x.dir, "tls.crt"),
+		filepath.Join(x.dir, "tls.key"), clock.RealClock{}, testr.New(t))
 	must(t, err)
+
 	ended := make(chan error, 1)
 	go func() { ended <- x.pair.Start(t.Context()) }()
 	t.Cleanup(func() { must(t, <-ended) })
@@ -73,7 +75,8 @@ func (x *rig) comesTo(what string, chain, key []byte, accepted bool) {
 	eventually.True(x.t, what, func() bool {
 		got, err := x.pair.GetCertificate(nil)
 		must(x.t, err)
-		return reflect.DeepEqual(got.Certificate, want.Certificate) && x.pair.NotAfter().Equal(want.Leaf.NotAfter) && x.pair.Accepted() == accepted
+		return reflect.DeepEqual(got.Certificate, want.Certificate) &&
+			x.pair.NotAfter().Equal(want.Leaf.NotAfter) && x.pair.Accepted() == accepted
 	})
 }
 

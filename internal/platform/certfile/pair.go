@@ -13,7 +13,8 @@ type Pair struct{ *Files[serverCertificate] }
 
 type serverCertificate struct{ *tls.Certificate }
 
-// NotAfter is zero with GODEBUG=x509keypairleaf=0.
+// NotAfter returns when the leaf certificate expires. It returns the zero time with
+// GODEBUG=x509keypairleaf=0.
 func (c serverCertificate) NotAfter() time.Time {
 	if c.Leaf == nil {
 		return time.Time{}
@@ -21,7 +22,8 @@ func (c serverCertificate) NotAfter() time.Time {
 	return c.Leaf.NotAfter
 }
 
-// Load reads the files, which must be PEM of at most 1 MiB and belong together; the chain begins with its leaf. No error shows the key.
+// Load reads a certificate chain and its key. Both files must be PEM of at most 1 MiB, the key must
+// match, and the chain must begin with its leaf. No error shows the key.
 func Load(chainPath, keyPath string, c clock.WithTicker, log logr.Logger) (*Pair, error) {
 	files, err := LoadFiles(chainPath, keyPath, func(chain, key []byte) (serverCertificate, error) {
 		pair, err := tls.X509KeyPair(chain, key)
@@ -33,7 +35,8 @@ func Load(chainPath, keyPath string, c clock.WithTicker, log logr.Logger) (*Pair
 	return &Pair{files}, nil
 }
 
-// GetCertificate is that of a tls.Config. It neither blocks nor fails.
+// GetCertificate returns the current certificate, for use as tls.Config.GetCertificate. It neither
+// blocks nor fails.
 func (p *Pair) GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return p.Current().Certificate, nil
 }

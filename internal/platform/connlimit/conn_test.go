@@ -30,7 +30,8 @@ func TestHeaderLinesAreCountedToTheEndOfTheHeader(t *testing.T) {
 	}
 }
 
-// The first byte of a pipelined request may arrive before During is called, while the previous request is still being read.
+// The first byte of a pipelined request may arrive before During is called, while the previous
+// request is still being read.
 func TestAByteThatCameBeforeTheWaitEndsIt(t *testing.T) {
 	_, come, next := newLobby(t, 2)
 	client := come()
@@ -42,6 +43,7 @@ func TestAByteThatCameBeforeTheWaitEndsIt(t *testing.T) {
 			t.Fatal(n, err)
 		}
 	}
+
 	ended := 0
 	during := func() (stop func()) { return p.During(func() { ended++ }) }
 	read("a request", 4096)
@@ -49,15 +51,18 @@ func TestAByteThatCameBeforeTheWaitEndsIt(t *testing.T) {
 	if ended != 0 {
 		t.Error("nothing came behind it")
 	}
+
 	read("G", 1)
 	if ended != 1 {
 		t.Errorf("ended %d times by a byte", ended)
 	}
+
 	stop()
 	read("ET", 4096)
 	if ended != 1 {
 		t.Error("ended after it was over")
 	}
+
 	read("P", 1)
 	during()
 	if ended != 2 {

@@ -1,6 +1,7 @@
-// Package connlimit limits the connections of an HTTP server, so that unauthenticated clients cannot lock other clients out. It limits
-// the total number of connections, the number of connections that have not authenticated yet (called "unproven" in the code), and the
-// number of header lines that an unauthenticated connection may send.
+// Package connlimit limits the connections of an HTTP server, so that unauthenticated clients
+// cannot lock other clients out. It limits the total number of connections, the number of
+// connections that have not authenticated yet (called "unproven" in the code), and the number of
+// header lines that an unauthenticated connection may send.
 //
 // A server uses it with
 //

@@ -14,22 +14,26 @@ import (
 const (
 	// MaxUnproven is the maximum number of open connections on which no request has authenticated yet.
 	MaxUnproven = 256
-	// provingTime is how long an unauthenticated connection is protected from eviction. The protection extends to at most twice that
-	// time while other connections have authenticated within the last provingPause. That is enough for a legitimate client to send its
-	// token, even in a burst of connections. With 100 ms, some of 2,000 simultaneous clients were too slow.
+	// provingTime is how long an unauthenticated connection is protected from eviction. The
+	// protection extends to at most twice that time while other connections have authenticated
+	// within the last provingPause. That is enough for a legitimate client to send its token, even
+	// in a burst of connections. With 100 ms, some of 2,000 simultaneous clients were too slow.
 	provingTime  = 500 * time.Millisecond
 	provingPause = 100 * time.Millisecond
 )
 
-// Listener limits the number of open connections, and how many of them are unproven. A connection is unproven from when it is accepted
-// until Conn.Prove reports that one of its requests has authenticated. If there is no slot for a new connection, the Listener evicts
+// Listener limits the number of open connections, and how many of them are unproven. A connection
+// is unproven from when it is accepted until Conn.Prove reports that one of its requests has
+// authenticated. If there is no slot for a new connection, the Listener evicts
 //
 //  1. the oldest unproven connection, once its grace period (provingTime) is over;
-//  2. otherwise, if only the total limit is reached, the authenticated connection that has been idle longest.
+//  2. otherwise, if only the total limit is reached, the authenticated connection that has been
+//     idle longest.
 //
-// So neither clients without a token nor clients that hold idle connections can lock others out permanently. While no connection can be
-// evicted, new connections wait in the kernel's accept queue. A flood of more than MaxUnproven connections per provingTime, about 500 a
-// second, therefore delays all new connections.
+// So neither clients without a token nor clients that hold idle connections can lock others out
+// permanently. While no connection can be evicted, new connections wait in the kernel's accept
+// queue. A flood of more than MaxUnproven connections per provingTime, about 500 a second,
+// therefore delays all new connections.
 type Listener struct {
 	net.Listener
 	o                  Options
@@ -40,7 +44,8 @@ type Listener struct {
 	once   sync.Once
 
 	mu sync.Mutex
-	// held counts all open connections, and active counts the connections on which a request is being served.
+	// held counts all open connections, and active counts the connections on which a request is
+	// being served.
 	held, active int
 	lastProven   time.Time
 	unproven     list.List // unauthenticated *Conn values, oldest first
@@ -49,14 +54,15 @@ type Listener struct {
 
 // Options configure a Listener. The zero value allows one connection at a time, without TLS.
 type Options struct {
-	// Most is the maximum number of open connections, at least 1. Half of them, up to MaxUnproven, may be unauthenticated.
+	// Most is the maximum number of open connections, at least 1. Half of them, up to MaxUnproven,
+	// may be unauthenticated.
 	Most int
 	// ProvingTime, if not 0, replaces the grace period of an unauthenticated connection.
 	ProvingTime time.Duration
 	// TLS, if not nil, enables TLS 1.2 or later on every connection. Only HTTP/1.1 is offered.
 	TLS *tls.Config
-	// HandshakeFailed, if not nil, is called for each failed TLS handshake, with one of HandshakeReasons and an error that contains no
-	// secrets. It must not block.
+	// HandshakeFailed, if not nil, is called for each failed TLS handshake, with one of
+	// HandshakeReasons and an error that contains no secrets. It must not block.
 	HandshakeFailed func(client net.Addr, reason string, err error)
 }
 
@@ -75,7 +81,8 @@ func (c *Listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Conn{Conn: conn, among: c}
+
+	p := &Conn{Conn: conn, listener: c}
 	for {
 		ok, goes, wait := c.place(p)
 		switch {
@@ -96,11 +103,12 @@ func (c *Listener) Close() error {
 	return c.Listener.Close()
 }
 
-// place gives p a slot if one is free. Otherwise it returns the connection to evict, or how long to wait until a connection may be
-// evicted. A wait of 0 means that this time is unknown.
+// place gives p a slot if one is free. Otherwise it returns the connection to evict, or how long to
+// wait until a connection may be evicted. A wait of 0 means that this time is unknown.
 func (c *Listener) place(p *Conn) (ok bool, goes *Conn, wait time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	room := c.unproven.Len() < c.mostUnproven
 	if room && c.held < c.most {
 		c.held++
@@ -108,6 +116,7 @@ func (c *Listener) place(p *Conn) (ok bool, goes *Conn, wait time.Duration) {
 		p.move(&c.unproven)
 		return true, nil, 0
 	}
+
 	if first := c.unproven.Front(); first != nil {
 		oldest, _ := first.Value.(*Conn)
 		if wait = time.Until(c.overFor(oldest)); wait <= 0 {
@@ -115,6 +124,7 @@ func (c *Listener) place(p *Conn) (ok bool, goes *Conn, wait time.Duration) {
 			return false, oldest, 0
 		}
 	}
+
 	if first := c.idle.Front(); first != nil && room {
 		idlest, _ := first.Value.(*Conn)
 		idlest.move(nil)
@@ -123,8 +133,8 @@ func (c *Listener) place(p *Conn) (ok bool, goes *Conn, wait time.Duration) {
 	return false, nil, wait
 }
 
-// overFor returns when the grace period of the unauthenticated connection p ends, after which p may be evicted. The caller must hold
-// c.mu.
+// overFor returns when the grace period of the unauthenticated connection p ends, after which p may
+// be evicted. The caller must hold c.mu.
 func (c *Listener) overFor(p *Conn) time.Time {
 	grace := cmp.Or(c.o.ProvingTime, provingTime)
 	over, latest := p.since.Add(grace), p.since.Add(2*grace)
@@ -137,7 +147,8 @@ func (c *Listener) overFor(p *Conn) time.Time {
 	return over
 }
 
-// pause blocks until a slot may be free, or for at most wait if wait is positive. It returns false if the listener has been closed.
+// pause blocks until a slot may be free, or for at most wait if wait is positive. It returns false
+// if the listener has been closed.
 func (c *Listener) pause(wait time.Duration) bool {
 	var passed <-chan time.Time
 	if wait > 0 {
@@ -145,6 +156,7 @@ func (c *Listener) pause(wait time.Duration) bool {
 		defer timer.Stop()
 		passed = timer.C
 	}
+
 	select {
 	case <-c.wake:
 	case <-passed:
@@ -167,6 +179,7 @@ func (c *Listener) State(conn net.Conn, s http.ConnState) {
 	if !ok {
 		return
 	}
+
 	c.mu.Lock()
 	if active := s == http.StateActive; active != p.active {
 		p.active = active
@@ -176,9 +189,12 @@ func (c *Listener) State(conn net.Conn, s http.ConnState) {
 			c.active--
 		}
 	}
+
 	switch {
 	case p.in == &c.unproven:
-		if s == http.StateIdle { // a request such as /healthz ended without authenticating, so count the next header from zero
+		if s == http.StateIdle {
+			// a request such as /healthz ended without authenticating, so count the next header
+			// from zero
 			p.header = headerLines{}
 		}
 	case s == http.StateIdle && !p.left:
@@ -209,13 +225,14 @@ func (c *Listener) Busy() int {
 // connKey is the context key under which a request's connection is stored.
 type connKey struct{}
 
-// Context lets Of find the connection of a request: it is for http.Server.ConnContext.
+// Context stores the connection in the context, so that Of can find the connection of a request.
+// Use it as http.Server.ConnContext.
 func (c *Listener) Context(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, conn)
 }
 
-// Of returns the connection of a request, or nil if the request did not arrive through a Listener. Prove, During and Encrypted are safe
-// to call on nil.
+// Of returns the connection of a request, or nil if the request did not arrive through a Listener.
+// Prove, During and Encrypted are safe to call on nil.
 func Of(r *http.Request) *Conn {
 	p, _ := r.Context().Value(connKey{}).(*Conn)
 	return p

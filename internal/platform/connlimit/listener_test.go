@@ -30,8 +30,8 @@ func (l lobby) Accept() (net.Conn, error) {
 func (l lobby) Close() error   { l.end(); return nil }
 func (l lobby) Addr() net.Addr { return nil }
 
-// newLobby returns a Listener with a limit of most connections, and accepts from it in the background. come opens a client connection,
-// and next returns the next accepted connection.
+// newLobby returns a Listener with a limit of most connections, and accepts from it in the
+// background. come opens a client connection, and next returns the next accepted connection.
 func newLobby(t *testing.T, most int) (c *Listener, come func() (client net.Conn), next func() *Conn) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -45,12 +45,14 @@ func newLobby(t *testing.T, most int) (c *Listener, come func() (client net.Conn
 			got <- conn.(*Conn)
 		}
 	}()
+
 	come = func() net.Conn {
 		client, server := net.Pipe()
 		t.Cleanup(func() { client.Close(); server.Close() })
 		l.come <- server
 		return client
 	}
+
 	next = func() *Conn {
 		t.Helper()
 		select {
@@ -70,10 +72,10 @@ func newLobby(t *testing.T, most int) (c *Listener, come func() (client net.Conn
 
 // aged sets the age of p. A negative age keeps p within its grace period, so that it is not evicted.
 func (p *Conn) aged(age time.Duration) {
-	p.among.mu.Lock()
+	p.listener.mu.Lock()
 	p.since = time.Now().Add(-age)
-	p.among.mu.Unlock()
-	p.among.signal()
+	p.listener.mu.Unlock()
+	p.listener.signal()
 }
 
 func cut(client net.Conn) bool {
@@ -110,7 +112,7 @@ func TestCloseEndsTheWaitForAPlace(t *testing.T) {
 	}
 }
 
-func TestWhoGoesForANewConnection(t *testing.T) {
+func TestEvictionOrderForANewConnection(t *testing.T) {
 	c, come, next := newLobby(t, 4) // at most two of the four may be unauthenticated
 	arrive := func() (*Conn, net.Conn) {
 		client := come()
@@ -129,9 +131,9 @@ func TestWhoGoesForANewConnection(t *testing.T) {
 	old, oldClient := arrive()
 	second, secondClient := arrive()
 
-	// The limit on unauthenticated connections is reached. Evicting an idle connection would not help, so the new connection must wait
-	// until the grace period of an unauthenticated connection is over.
-	if ok, goes, wait := c.place(&Conn{among: c}); ok || goes != nil || wait < provingTime {
+	// The limit on unauthenticated connections is reached. Evicting an idle connection would not help,
+	// so the new connection must wait until the grace period of an unauthenticated connection is over.
+	if ok, goes, wait := c.place(&Conn{listener: c}); ok || goes != nil || wait < provingTime {
 		t.Errorf("%v, %v, %s", ok, goes, wait)
 	}
 	old.aged(2 * provingTime)
@@ -139,7 +141,8 @@ func TestWhoGoesForANewConnection(t *testing.T) {
 	if !cut(oldClient) {
 		t.Error("the oldest unproven one is still there")
 	}
-	// Only the total limit is reached, and no grace period is over, so the connection that has been idle longest is evicted.
+	// Only the total limit is reached, and no grace period is over, so the connection that has been
+	// idle longest is evicted.
 	second.Prove()
 	c.State(second, http.StateActive)
 	fourth, _ := arrive()
@@ -165,7 +168,7 @@ func TestWhoGoesForANewConnection(t *testing.T) {
 }
 
 // While other connections keep authenticating, a slow client gets up to twice the grace period.
-func TestTimeToProveOneself(t *testing.T) {
+func TestASlowClientGetsTimeToAuthenticate(t *testing.T) {
 	now := time.Now()
 	for _, tc := range []struct {
 		reason     string
@@ -184,8 +187,9 @@ func TestTimeToProveOneself(t *testing.T) {
 			t.Errorf("%s: %s left, want %s", tc.reason, got.Sub(now), tc.left)
 		}
 	}
+
 	c := New(nil, Options{Most: 2})
-	p := &Conn{among: c}
+	p := &Conn{listener: c}
 	if p.Prove(); c.lastProven.Before(now) {
 		t.Error("nobody notes that somebody has been proven")
 	}

@@ -12,11 +12,14 @@ import (
 const (
 	// HandshakeNotTLS means that the client sent something other than TLS, usually plain HTTP.
 	HandshakeNotTLS = "not_tls"
-	// HandshakeRejected means that the client aborted the handshake with an alert, usually because it does not trust the certificate.
+	// HandshakeRejected means that the client aborted the handshake with an alert, usually because
+	// it does not trust the certificate.
 	HandshakeRejected = "rejected_by_client"
-	// HandshakeTimeout means that the handshake did not finish within the server's timeout for reading a request header.
+	// HandshakeTimeout means that the handshake did not finish within the server's timeout for
+	// reading a request header.
 	HandshakeTimeout = "timeout"
-	// HandshakeOther: no common version or cipher, garbage, or a connection that broke.
+	// HandshakeOther covers all other failures, such as no common version or cipher, invalid data,
+	// or a broken connection.
 	HandshakeOther = "other"
 )
 
@@ -28,9 +31,10 @@ func HandshakeReasons() []string {
 // plainAnswer is the response to a client that sends plain HTTP to a TLS listener.
 const plainAnswer = "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis server speaks HTTPS only.\n"
 
-// secure wraps l in a TLS listener, unless config is nil. TLS sits below Conn, so that Conn counts header lines in the decrypted bytes.
-// The handshake runs during the first read of a request, under that read's deadline. HTTP/2 is not offered, because it would multiplex
-// many requests on one connection, and the limits count connections.
+// secure wraps l in a TLS listener, unless config is nil. TLS sits below Conn, so that Conn counts
+// header lines in the decrypted bytes. The handshake runs during the first read of a request, under
+// that read's deadline. HTTP/2 is not offered, because it would multiplex many requests on one
+// connection, and the limits count connections.
 func secure(l net.Listener, config *tls.Config) net.Listener {
 	if config == nil {
 		return l
@@ -41,7 +45,8 @@ func secure(l net.Listener, config *tls.Config) net.Listener {
 	return tls.NewListener(l, config)
 }
 
-// Encrypted reports whether p speaks TLS. http.Request.TLS does not tell, because net/http sees only the wrapper.
+// Encrypted reports whether the connection uses TLS. http.Request.TLS does not show that, because
+// net/http sees only the Conn that wraps the TLS connection.
 func (p *Conn) Encrypted() bool {
 	if p == nil {
 		return false
@@ -50,7 +55,8 @@ func (p *Conn) Encrypted() bool {
 	return ok
 }
 
-// cut closes p without sending a TLS close_notify alert, which could block for 5 s if the peer is not reading.
+// cut closes p without sending a TLS close_notify alert, which could block for 5 s if the peer is
+// not reading.
 func (p *Conn) cut() error {
 	if secured, ok := p.Conn.(*tls.Conn); ok {
 		_ = secured.NetConn().Close()
@@ -58,13 +64,15 @@ func (p *Conn) cut() error {
 	return p.Close()
 }
 
-// handshakeFailed reports a TLS handshake that failed with err, at most once per connection. It ignores a client that disconnects
-// without sending anything, as a load balancer's port check does, and a connection that the Listener itself has evicted.
+// handshakeFailed reports a TLS handshake that failed with err, at most once per connection. It
+// ignores a client that disconnects without sending anything, as a load balancer's port check does,
+// and a connection that the Listener itself has evicted.
 func (p *Conn) handshakeFailed(err error) {
 	secured, ok := p.Conn.(*tls.Conn)
 	if !ok || p.served.Load() || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || p.told.Swap(true) {
 		return
 	}
+
 	reason := HandshakeOther
 	var header tls.RecordHeaderError
 	var op *net.OpError
@@ -79,7 +87,8 @@ func (p *Conn) handshakeFailed(err error) {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		reason = HandshakeTimeout
 	}
-	if p.among.o.HandshakeFailed != nil {
-		p.among.o.HandshakeFailed(secured.RemoteAddr(), reason, err)
+
+	if p.listener.o.HandshakeFailed != nil {
+		p.listener.o.HandshakeFailed(secured.RemoteAddr(), reason, err)
 	}
 }

@@ -1,5 +1,5 @@
-// Package errno gives the errors of sockets the same names on every system. Constants such as syscall.ECONNREFUSED compile on Windows too,
-// but no call returns them there.
+// Package errno gives the errors of sockets the same names on every system. Constants such as
+// syscall.ECONNREFUSED compile on Windows too, but no call returns them there.
 package errno
 
 import (

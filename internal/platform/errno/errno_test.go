@@ -31,7 +31,9 @@ func TestOf_NamesWhatRealSocketsReturn(t *testing.T) {
 	listener.Close()
 	_, refused := net.Dial("tcp", address)
 
-	for err, want := range map[error]syscall.Errno{reset: syscall.ECONNRESET, refused: syscall.ECONNREFUSED, io.EOF: 0, nil: 0} {
+	for err, want := range map[error]syscall.Errno{
+		reset: syscall.ECONNRESET, refused: syscall.ECONNREFUSED, io.EOF: 0, nil: 0,
+	} {
 		if got := errno.Of(err); got != want {
 			t.Errorf("%v is called %q, want %q", err, got, want)
 		}

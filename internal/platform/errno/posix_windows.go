@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// codes has those of Winsock, and those with which an overlapped call such as ConnectEx ends.
+// codes maps Windows error codes to POSIX codes. It covers Winsock's codes, and the codes with
+// which an overlapped call such as ConnectEx ends.
 var codes = map[syscall.Errno]syscall.Errno{
 	windows.WSAEACCES:                 syscall.EACCES,
 	windows.WSAEADDRINUSE:             syscall.EADDRINUSE,

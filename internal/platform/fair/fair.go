@@ -1,10 +1,12 @@
-// Package fair divides a limit among principals, so that none can use it up for the others.
+// Package fair divides a limit among principals, which are the authenticated clients, so that no
+// principal can use up the limit at the expense of the others.
 package fair
 
-// weight is how many times the remaining room a principal may hold.
+// weight limits a principal's share: it may take more only while it holds less than weight times
+// the amount that is still free.
 const weight = 3
 
-// Share describes a limit and one principal's part in it.
+// Share describes a limit and how much of it one principal holds.
 type Share struct {
 	// Limit bounds Used, which counts the entries of all principals. Held counts those of this one.
 	Limit, Used, Held int
@@ -12,15 +14,18 @@ type Share struct {
 	Shared bool
 }
 
-// HasRoom reports whether the principal may take one more entry. A principal that is alone may use the whole limit. Otherwise it must hold
-// less than three times what is free: the first to ask gets up to three quarters, the next three quarters of the rest, and so on. As
-// entries end and are asked for again, all who want more approach equal parts.
+// HasRoom reports whether the principal may take one more entry. The only principal may use the
+// whole limit. If there are several, each must hold less than three times what is free: the first
+// to ask gets up to three quarters of the limit, the second gets three quarters of the rest, and so
+// on. As entries are released and requested again, all principals that want more approach equal
+// shares.
 func (s Share) HasRoom() bool {
 	free := s.Limit - s.Used
 	return free > 0 && (!s.Shared || s.Held < weight*free)
 }
 
-// Counts has the entries that each principal holds. The zero value is empty. It is not safe for concurrent use.
+// Counts counts the entries that each principal holds. The zero value is empty. It is not safe for
+// concurrent use.
 type Counts struct {
 	total int
 	held  map[string]int
@@ -44,12 +49,12 @@ func (c *Counts) Held(principal string) int { return c.held[principal] }
 // Total returns the count of all principals.
 func (c *Counts) Total() int { return c.total }
 
-// HasRoom is Share.HasRoom for principal.
+// HasRoom reports whether principal may take one more entry, by the rule of Share.HasRoom.
 func (c *Counts) HasRoom(principal string, limit int, shared bool) bool {
 	return Share{Limit: limit, Used: c.total, Held: c.held[principal], Shared: shared}.HasRoom()
 }
 
-// Take adds one to the count of principal if it has room, and reports whether it had.
+// Take adds one to the count of principal if HasRoom allows it, and reports whether it did.
 func (c *Counts) Take(principal string, limit int, shared bool) bool {
 	hasRoom := c.HasRoom(principal, limit, shared)
 	if hasRoom {
@@ -58,8 +63,9 @@ func (c *Counts) Take(principal string, limit int, shared bool) bool {
 	return hasRoom
 }
 
-// Largest returns the principal whose holdings have the largest size. In a tie, it returns asking if that is among them, so that nobody
-// loses an entry to a principal that holds as much. It returns asking if there are no holdings.
+// Largest returns the principal whose holdings have the largest size. asking is the principal that
+// needs room. If asking ties for the largest size, Largest returns asking, so that no principal
+// loses an entry to another that holds as much. It also returns asking if there are no holdings.
 func Largest[T any](holdings map[string]T, size func(T) int, asking string) string {
 	largest, most := asking, 0
 	for principal, held := range holdings {

@@ -16,6 +16,7 @@ func TestHasRoom_KeepsRoomOnlyIfThereAreOthers(t *testing.T) {
 	if got := fill(&Counts{}, "only", 1000, false); got != 1000 {
 		t.Errorf("the only principal got %d of 1000", got)
 	}
+
 	var c Counts
 	for i, want := range []int{750, 188, 47, 12, 3, 0} {
 		if got := fill(&c, fmt.Sprint(i), 1000, true); got != want {
@@ -32,6 +33,7 @@ func TestHasRoom_LeadsToEqualPartsAsEntriesEnd(t *testing.T) {
 		c.Add("early", -1)
 		fill(&c, "early", 700, true)
 	}
+
 	if early, late := c.held["early"], c.held["late"]; max(early-late, late-early) > weight {
 		t.Errorf("the early principal holds %d and the late one %d", early, late)
 	}
@@ -40,7 +42,8 @@ func TestHasRoom_LeadsToEqualPartsAsEntriesEnd(t *testing.T) {
 func TestLargest_PrefersTheAskerInATie(t *testing.T) {
 	holdings := map[string]int{"a": 2, "b": 2, "c": 1}
 	size := func(n int) int { return n }
-	if Largest(holdings, size, "a") != "a" || Largest(holdings, size, "b") != "b" || Largest(holdings, size, "c") == "c" {
+	if Largest(holdings, size, "a") != "a" || Largest(holdings, size, "b") != "b" ||
+		Largest(holdings, size, "c") == "c" {
 		t.Error("an entry must come from a largest holder, and from the asker if that is one")
 	}
 }

@@ -5,13 +5,15 @@ import (
 	"iter"
 )
 
-// LRU is a map whose entries have a size and belong to the principal that has added them. It keeps each principal's entries in the order
-// of their last use, and leaves it to its caller to delete some. The zero value is empty. It is not safe for concurrent use.
+// LRU is a map whose entries have a size and belong to the principal that has added them. It keeps
+// each principal's entries in the order of their last use, but evicts nothing unless the caller
+// asks. The zero value is empty. It is not safe for concurrent use.
 type LRU[K comparable, V any] struct {
 	entries  map[K]*entry[K, V]
 	holdings map[string]*holding
 	size     int
-	// last is the entry that was put last, or nil. Callers ask for it again and again, and comparing a key is cheaper than hashing it.
+	// last is the entry of the latest Put, or nil. It is a shortcut, because callers look up the
+	// same entry repeatedly, and comparing a key is cheaper than hashing it.
 	last *entry[K, V]
 }
 
@@ -37,7 +39,7 @@ func (c *LRU[K, V]) find(key K) *entry[K, V] {
 	return c.entries[key]
 }
 
-// Get returns the value of key, or the zero value. That does not count as a use.
+// Get returns the value of key, or the zero value. It does not change the order of last use.
 func (c *LRU[K, V]) Get(key K) (value V) {
 	if e := c.find(key); e != nil {
 		return e.value
@@ -45,7 +47,8 @@ func (c *LRU[K, V]) Get(key K) (value V) {
 	return value
 }
 
-// Put adds or replaces an entry, and counts a use of it. An entry that exists keeps its principal.
+// Put adds or replaces an entry, and makes it the most recently used. An existing entry keeps its
+// principal.
 func (c *LRU[K, V]) Put(principal string, key K, value V, size int) {
 	e := c.find(key)
 	if e == nil {
@@ -62,6 +65,7 @@ func (c *LRU[K, V]) add(principal string, key K) *entry[K, V] {
 		c.entries = map[K]*entry[K, V]{}
 		c.holdings = map[string]*holding{}
 	}
+
 	if c.holdings[principal] == nil {
 		c.holdings[principal] = &holding{principal: principal}
 	}
@@ -84,7 +88,8 @@ func (c *LRU[K, V]) Use(key K) {
 	}
 }
 
-// Resize changes the size of the entry of key, if there is one. That does not count as a use.
+// Resize changes the size of the entry of key, if there is one. It does not change the order of
+// last use.
 func (c *LRU[K, V]) Resize(key K, size int) {
 	if e := c.find(key); e != nil {
 		c.resize(e, size)
@@ -97,6 +102,7 @@ func (c *LRU[K, V]) Delete(key K) {
 	if e == nil {
 		return
 	}
+
 	c.resize(e, 0)
 	delete(c.entries, key)
 	c.last = nil
@@ -106,7 +112,7 @@ func (c *LRU[K, V]) Delete(key K) {
 	}
 }
 
-// Size returns the sum of all sizes.
+// Size returns the sum of the sizes of all entries.
 func (c *LRU[K, V]) Size() int { return c.size }
 
 // Held returns the sum of the sizes of the entries of principal.
@@ -117,14 +123,16 @@ func (c *LRU[K, V]) Held(principal string) int {
 	return 0
 }
 
-// Oldest returns the key of the least recently used entry of principal, which must have one.
+// Oldest returns the key of the least recently used entry of principal, which must have at least
+// one entry.
 func (c *LRU[K, V]) Oldest(principal string) K {
 	e, _ := c.holdings[principal].entries.Front().Value.(*entry[K, V])
 	return e.key
 }
 
-// OldestFirst yields the values of principal, which must have one, with their sizes. It begins with
-// the least recently used. No entry may be used or deleted meanwhile.
+// OldestFirst yields the values and sizes of the entries of principal, beginning with the least
+// recently used. The principal must have at least one entry. No entry may be used or deleted during
+// the iteration.
 func (c *LRU[K, V]) OldestFirst(principal string) iter.Seq2[V, int] {
 	return func(yield func(V, int) bool) {
 		for at := c.holdings[principal].entries.Front(); at != nil; at = at.Next() {
@@ -135,7 +143,8 @@ func (c *LRU[K, V]) OldestFirst(principal string) iter.Seq2[V, int] {
 	}
 }
 
-// Largest is the function of that name for the principals of c.
+// Largest returns the principal whose entries have the largest total size. It breaks ties as the
+// function Largest does.
 func (c *LRU[K, V]) Largest(asking string) string {
 	return Largest(c.holdings, func(h *holding) int { return h.size }, asking)
 }
@@ -147,14 +156,16 @@ func (c *LRU[K, V]) Trim(principal string, limit int) {
 	}
 }
 
-// TrimLargest deletes the least recently used entries of the largest principals until all together hold at most limit. asking is as in Largest.
+// TrimLargest repeatedly deletes the least recently used entry of the principal that holds the
+// most, until the total size is at most limit. The principal asking loses ties, as in Largest.
 func (c *LRU[K, V]) TrimLargest(asking string, limit int) {
 	for c.size > limit {
 		c.Delete(c.Oldest(c.Largest(asking)))
 	}
 }
 
-// All yields the entries in no order. They may be resized or deleted meanwhile.
+// All yields the entries in no particular order. Entries may be resized or deleted during the
+// iteration.
 func (c *LRU[K, V]) All() iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		for key, e := range c.entries {

@@ -12,6 +12,7 @@ func TestLRU_AgreesWithAPlainListOnRandomOperations(t *testing.T) {
 		principal        string
 		key, value, size int
 	}
+
 	var model []item // the least recently used first
 	var c LRU[int, int]
 	random, principals := rand.New(rand.NewPCG(1, 2)), []string{"a", "b", "c"}
@@ -23,6 +24,7 @@ func TestLRU_AgreesWithAPlainListOnRandomOperations(t *testing.T) {
 		}
 		return size
 	}
+
 	oldest := func(principal string) int {
 		return slices.IndexFunc(model, func(it item) bool { return it.principal == principal })
 	}
@@ -62,11 +64,13 @@ func TestLRU_AgreesWithAPlainListOnRandomOperations(t *testing.T) {
 		for _, it := range model {
 			want[it.key] = it.value
 		}
-		if got := maps.Collect(c.All()); !maps.Equal(got, want) || c.Get(next.key) != want[next.key] || c.Size() != held("a")+held("b")+held("c") {
+		if got := maps.Collect(c.All()); !maps.Equal(got, want) ||
+			c.Get(next.key) != want[next.key] || c.Size() != held("a")+held("b")+held("c") {
 			t.Fatalf("step %d: the entries are %v with size %d, want %v", step, got, c.Size(), model)
 		}
 		for _, p := range principals {
-			if c.Held(p) != held(p) || held(p) > held(c.Largest("a")) || held(p) > 0 && c.Oldest(p) != model[oldest(p)].key {
+			if c.Held(p) != held(p) || held(p) > held(c.Largest("a")) ||
+				held(p) > 0 && c.Oldest(p) != model[oldest(p)].key {
 				t.Fatalf("step %d: the size, the rank or the oldest entry of %s does not fit %v", step, p, model)
 			}
 		}

@@ -7,7 +7,8 @@ type Quota struct {
 	Limit int
 	// Shared reports whether there are several principals.
 	Shared func() bool
-	// Allows, unless it is nil, is a further condition for taking n. It may call Used.
+	// Allows, unless it is nil, is a further check that must pass before principal may take the
+	// amount n. It may call Used.
 	Allows func(principal string, n int) bool
 
 	mu    sync.Mutex
@@ -23,21 +24,24 @@ type Account struct {
 // Of returns the account of principal.
 func (q *Quota) Of(principal string) Account { return Account{q, principal} }
 
-// Used returns what all principals have taken.
+// Used returns the total amount that all principals have taken.
 func (q *Quota) Used() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.taken.total
 }
 
-// Take takes n, and reports false if there is no room for all of it.
+// Take takes the amount n from the quota. If there is no room for all of n, it takes nothing and
+// returns false.
 func (a Account) Take(n int) bool {
 	q := a.quota
 	if q.Allows != nil && !q.Allows(a.principal, n) {
 		return false
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	fits := q.taken.HasRoom(a.principal, q.Limit-n+1, q.Shared())
 	if fits {
 		q.taken.Add(a.principal, n)
@@ -45,8 +49,8 @@ func (a Account) Take(n int) bool {
 	return fits
 }
 
-// TakeUpTo is Take for a user that can do with less than n, and returns what it has taken. That is at most a quarter of what is free, so
-// that later users get something too.
+// TakeUpTo is like Take for a caller that can work with less than n, and returns the amount taken.
+// It takes at most a quarter of the free amount, so that later callers get something too.
 func (a Account) TakeUpTo(n int) int {
 	n = min(n, (a.quota.Limit-a.quota.Used())/4)
 	if !a.Take(n) {
@@ -55,7 +59,7 @@ func (a Account) TakeUpTo(n int) int {
 	return n
 }
 
-// Release gives back n.
+// Release returns the amount n to the quota.
 func (a Account) Release(n int) {
 	if n == 0 {
 		return

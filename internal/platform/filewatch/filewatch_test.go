@@ -42,6 +42,7 @@ func watch(t *testing.T, dir, known string, change ...func(*filewatch.Watcher)) 
 	if known != "" {
 		x.write(known)
 	}
+
 	w := &filewatch.Watcher{
 		Path: x.path, Limit: limit, Clock: clock.RealClock{}, Interval: 50 * time.Millisecond, Known: []byte(known),
 		Changed: func(data []byte, err error) { x.told <- told{string(data), err} },
@@ -49,6 +50,7 @@ func watch(t *testing.T, dir, known string, change ...func(*filewatch.Watcher)) 
 	for _, f := range change {
 		f(w)
 	}
+
 	ended := make(chan error, 1)
 	go func() { ended <- w.Run(t.Context()) }()
 	t.Cleanup(func() { // the test's context has ended
@@ -77,7 +79,8 @@ func (x *rig) next() told {
 	}
 }
 
-// wants expects that text is told next. Written in place a file is empty for a moment, which may be seen.
+// wants expects text to be reported next. A file that is written in place is empty for a moment,
+// which may be reported first.
 func (x *rig) wants(text string) {
 	x.t.Helper()
 	got := x.next()
@@ -116,8 +119,9 @@ func TestWrittenInPlaceAndReplaced(t *testing.T) {
 	x.wants("c")
 }
 
-// TestTheKubeletsDance: the file is a symlink through a symlink to a folder, and the latter is exchanged.
-func TestTheKubeletsDance(t *testing.T) {
+// The file is a symlink through a symlink to a directory, and that second symlink is swapped, as
+// the kubelet does.
+func TestTheKubeletsSymlinkSwapIsReported(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	publish := func(version, text string) {
@@ -134,10 +138,12 @@ func TestTheKubeletsDance(t *testing.T) {
 			}
 		}
 	}
+
 	publish("1", "a")
 	if err := os.Symlink("..data/file", filepath.Join(dir, "file")); err != nil {
 		t.Fatal(err)
 	}
+
 	x := watch(t, dir, "", rare, func(w *filewatch.Watcher) { w.Known = []byte("a") })
 	publish("2", "b")
 	x.must(os.RemoveAll(filepath.Join(dir, "..2026_1")))
@@ -160,6 +166,7 @@ func TestAFileThatCannotBeReadIsToldOnceAndItsReturnToo(t *testing.T) {
 	x.fails(func(err error) bool { return strings.Contains(err.Error(), "not a regular file") })
 	x.must(os.Remove(x.path))
 	x.fails(func(err error) bool { return errors.Is(err, fs.ErrNotExist) })
+
 	next := x.path + ".new"
 	x.must(os.WriteFile(next, []byte(strings.Repeat("x", limit+1)), 0o600))
 	x.must(os.Rename(next, x.path))
@@ -171,11 +178,13 @@ func TestAFileThatCannotBeReadIsToldOnceAndItsReturnToo(t *testing.T) {
 
 func TestWithoutNoticesItLooksAtEveryInterval(t *testing.T) {
 	t.Parallel()
-	// The file is a symlink into another folder, of which nothing is told.
+	// The file is a symlink into another directory, for which no events arrive.
 	dir, other := t.TempDir(), filepath.Join(t.TempDir(), "target")
-	if err := errors.Join(os.WriteFile(other, []byte("a"), 0o600), os.Symlink(other, filepath.Join(dir, "file"))); err != nil {
+	if err := errors.Join(os.WriteFile(other, []byte("a"), 0o600),
+		os.Symlink(other, filepath.Join(dir, "file"))); err != nil {
 		t.Fatal(err)
 	}
+
 	x := watch(t, dir, "", func(w *filewatch.Watcher) { w.Known = []byte("a") })
 	x.write("b")
 	x.wants("b")
@@ -187,6 +196,7 @@ func TestAFolderMayComeLaterAndGo(t *testing.T) {
 	x := watch(t, dir, "")
 	missing := func(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 	x.fails(missing)
+
 	for i := range 3 {
 		x.must(os.Mkdir(dir, 0o700))
 		x.write(fmt.Sprint("a", i))
@@ -196,7 +206,7 @@ func TestAFolderMayComeLaterAndGo(t *testing.T) {
 	}
 }
 
-// TestNoticesComeFromAFolderThatCameLater: after the look that finds it, no more is needed.
+// Once a poll has found the directory, events arrive and no further poll is needed.
 func TestNoticesComeFromAFolderThatCameLater(t *testing.T) {
 	t.Parallel()
 	dir, c := filepath.Join(t.TempDir(), "folder"), clocktesting.NewFakeClock(time.Unix(1000, 0))
@@ -211,7 +221,7 @@ func TestNoticesComeFromAFolderThatCameLater(t *testing.T) {
 	x.wants("b")
 }
 
-func TestWhatHasSettledIsTold(t *testing.T) {
+func TestOnlySettledContentIsReported(t *testing.T) {
 	t.Parallel()
 	x := watch(t, t.TempDir(), "a", rare, func(w *filewatch.Watcher) { w.Settle = 100 * time.Millisecond })
 	x.write("b")

@@ -5,34 +5,37 @@ import (
 	"time"
 )
 
-// sight is what one look at a file showed: a content, or why there is none.
-type sight struct {
+// reading is the result of reading the file once: the hash of its content, or the error.
+type reading struct {
 	hash   [sha256.Size]byte
 	failed string
 }
 
-func sightOf(data []byte, err error) sight {
+func readingOf(data []byte, err error) reading {
 	if err != nil {
-		return sight{failed: err.Error()}
+		return reading{failed: err.Error()}
 	}
-	return sight{hash: sha256.Sum256(data)}
+	return reading{hash: sha256.Sum256(data)}
 }
 
-// look decides which sights are told.
-type look struct {
+// debouncer decides which readings of the file are reported as changes.
+type debouncer struct {
 	settle time.Duration
-	told   sight
-	// last is what was seen last and when it was seen first, if it differs from what was told.
-	last  sight
+	told   reading
+	// last is the latest reading that differs from the reported one, and since is when it was first
+	// seen.
+	last  reading
 	since time.Time
 }
 
-// at takes in what was seen at a time. wait is after how long to look again, 0 for no sooner than something happens.
-func (l *look) at(s sight, now time.Time) (wait time.Duration, tell bool) {
+// observe records the reading s at the time now. tell says whether to report the reading. wait is
+// the delay until the file should be read again, or 0 if the next event or poll is soon enough.
+func (l *debouncer) observe(s reading, now time.Time) (wait time.Duration, tell bool) {
 	if s == l.told {
 		l.since = time.Time{}
 		return 0, false
 	}
+
 	if s != l.last || l.since.IsZero() {
 		l.last, l.since = s, now
 	}

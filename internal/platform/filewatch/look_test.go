@@ -9,7 +9,7 @@ import (
 func TestNothingIsToldBeforeItSettles(t *testing.T) {
 	t.Parallel()
 	var now time.Time
-	l := look{settle: time.Second, told: sightOf([]byte("known"), nil)}
+	l := debouncer{settle: time.Second, told: readingOf([]byte("known"), nil)}
 	for i, step := range []struct {
 		reason  string
 		after   time.Duration
@@ -34,7 +34,8 @@ func TestNothingIsToldBeforeItSettles(t *testing.T) {
 		{"which is news", time.Second, "one two", nil, 0, true},
 	} {
 		now = now.Add(step.after)
-		if wait, tell := l.at(sightOf([]byte(step.content), step.err), now); wait != step.wait || tell != step.tell {
+		if wait, tell := l.observe(readingOf([]byte(step.content), step.err), now); wait != step.wait ||
+			tell != step.tell {
 			t.Errorf("step %d, %s: wait %s, tell %v; want %s, %v", i, step.reason, wait, tell, step.wait, step.tell)
 		}
 	}

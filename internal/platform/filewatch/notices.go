@@ -2,7 +2,8 @@ package filewatch
 
 import "github.com/fsnotify/fsnotify"
 
-// notices are what the system tells of a folder. Without any the channels are nil.
+// notices holds the watch for the file system events of a directory. Its channels are nil while
+// there is no watch.
 type notices struct {
 	folder string
 	from   *fsnotify.Watcher
@@ -10,8 +11,9 @@ type notices struct {
 	errors chan error
 }
 
-// want asks for notices. A folder that was replaced has taken its watch with it, so it is worth asking again.
-func (n *notices) want() {
+// subscribe starts or renews the watch on the directory. Calling it repeatedly is useful, because
+// the watch is lost when the directory is replaced.
+func (n *notices) subscribe() {
 	if n.from == nil {
 		from, err := fsnotify.NewWatcher()
 		if err != nil {
@@ -19,6 +21,7 @@ func (n *notices) want() {
 		}
 		n.from, n.events, n.errors = from, from.Events, from.Errors
 	}
+
 	if n.from.Add(n.folder) != nil {
 		n.close()
 	}

@@ -6,8 +6,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Reserve binds a socket and does not listen. Linux skips such a port when it picks one, and lets a listener have it. The socket is
-// bound to every address: Squid listens on all of them, and would collide with the same port on any other loopback address.
+// Reserve reserves a port by binding a socket without listening on it. Linux skips such a port when
+// it picks a free one, but still lets a listener bind to it. The socket is bound to every address,
+// because Squid listens on all addresses, and would collide with the same port on any other
+// loopback address.
 func Reserve() (port int, release func(), err error) {
 	var anyAddress unix.Sockaddr = &unix.SockaddrInet6{}
 	fd, err := unix.Socket(unix.AF_INET6, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
@@ -15,9 +17,11 @@ func Reserve() (port int, release func(), err error) {
 		anyAddress = &unix.SockaddrInet4{}
 		fd, err = unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	}
+
 	if err != nil {
 		return 0, nil, err
 	}
+
 	release = func() { _ = unix.Close(fd) }
 	if port, err = bind(fd, anyAddress); err != nil {
 		release()
@@ -33,6 +37,7 @@ func bind(fd int, address unix.Sockaddr) (port int, err error) {
 	if err := unix.Bind(fd, address); err != nil {
 		return 0, err
 	}
+
 	name, err := unix.Getsockname(fd)
 	switch at := name.(type) {
 	case *unix.SockaddrInet4:

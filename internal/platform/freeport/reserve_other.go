@@ -8,7 +8,8 @@ import (
 	"net/netip"
 )
 
-// Reserve holds nothing: here a bound socket would keep the listener away, too.
+// Reserve finds a free port but does not hold it, because on systems other than Linux a bound
+// socket would keep the child process from listening too.
 func Reserve() (port int, release func(), err error) {
 	l, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", "127.0.0.1:0")
 	if err != nil {

@@ -1,5 +1,6 @@
-// Package installations is the file in which the operator of epx up records each identity that it has run under. Flags of epx up
-// apply to one run, so epx down --destroy could otherwise not find the instances of earlier runs.
+// Package installations reads and writes the file in which the operator that epx up starts records
+// each identity that it has run under. The flags of epx up apply to only one run, so without this
+// file epx down --destroy could not find the instances of earlier runs.
 package installations
 
 import (
@@ -14,12 +15,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/atomicfile"
 )
 
-// What epx and the operator, which are released together, agree on.
+// These constants are the interface between epx and the operator, which are released together.
 const (
-	// Variable is the environment variable with the path of the file. Without it, the operator records nothing.
+	// Variable is the environment variable with the path of the file. Without it, the operator
+	// records nothing.
 	Variable = "EPX_UP_INSTALLATIONS"
-	// DestroyCommand is the first argument that makes the operator delete the instances of every recorded installation and exit. The
-	// second is the time limit. No operator of these installations may be running.
+	// DestroyCommand, as the operator's first argument, makes it delete the instances of every
+	// recorded installation and exit. The second argument is the time limit. No operator of these
+	// installations may be running.
 	DestroyCommand = "destroy-installations"
 )
 
@@ -27,7 +30,8 @@ const (
 type Installation struct {
 	ID      string `json:"installation"`
 	Cluster string `json:"cluster"`
-	// Providers is the path of the providers file. A relative one starts at the data directory.
+	// Providers is the path of the providers file. A relative path is resolved against the data
+	// directory.
 	Providers string `json:"providers"`
 }
 
@@ -39,12 +43,14 @@ func Read(path string) (all []Installation, err error) {
 	} else if err != nil {
 		return nil, err
 	}
+
 	number := 0
 	for line := range bytes.Lines(data) {
 		number++
 		if len(bytes.TrimSpace(line)) == 0 {
 			continue
 		}
+
 		var i Installation
 		if json.Unmarshal(line, &i) != nil || i.ID == "" || i.Cluster == "" || i.Providers == "" {
 			return nil, fmt.Errorf("line %d of %s is damaged; correct or remove it", number, path)
@@ -54,7 +60,8 @@ func Read(path string) (all []Installation, err error) {
 	return all, nil
 }
 
-// Record adds an installation to the file, atomically and durably, unless it is there.
+// Record adds an installation to the file, atomically and durably, unless the file already lists
+// it.
 func Record(path string, i Installation) error {
 	all, err := Read(path)
 	if err != nil || slices.Contains(all, i) {

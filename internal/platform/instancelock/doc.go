@@ -1,4 +1,5 @@
-// Package instancelock is how a process and its state file prove each other.
+// Package instancelock ties a process to its state file with a lock, so that each can be verified
+// from the other.
 //
 // Every instance of the local provider has a state file. The process that is
 // the instance holds a POSIX record lock (fcntl F_SETLK, whole file) on it for

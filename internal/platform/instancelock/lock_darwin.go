@@ -8,12 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Darwin's lock of the deleter is a POSIX one; the package documentation says
-// what that asks of the caller.
+// takeCmd is the fcntl command with which TryTake locks a state file. On Darwin it takes an
+// ordinary POSIX lock, and the package documentation says what that requires of the caller.
 const takeCmd = unix.F_SETLK
 
-// StartTime identifies one life of a pid: the process's start in microseconds
-// since the epoch, an opaque string to compare for equality. A pid without a
+// StartTime returns when the process started, in microseconds since the epoch, which distinguishes
+// processes that reuse a pid. Treat it as an opaque string to compare for equality. A pid without a
 // process gives an error that matches [io/fs.ErrNotExist].
 func StartTime(pid int) (string, error) {
 	info, err := unix.SysctlKinfoProc("kern.proc.pid", pid)

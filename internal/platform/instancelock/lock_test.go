@@ -37,6 +37,7 @@ func holdUntilStdinCloses(path string) int {
 	if err == nil {
 		err = instancelock.Hold(f, path)
 	}
+
 	switch {
 	case errors.Is(err, instancelock.ErrHeld):
 		fmt.Println("held")
@@ -45,6 +46,7 @@ func holdUntilStdinCloses(path string) int {
 		fmt.Println(err)
 		return 1
 	}
+
 	fmt.Println("ok")
 	_, _ = io.Copy(io.Discard, os.Stdin)
 	runtime.KeepAlive(f)
@@ -65,6 +67,7 @@ func startHolder(t *testing.T, path string) *holder {
 	cmd.Env = append(os.Environ(), helperPath+"="+path)
 	stdin, err := cmd.StdinPipe()
 	must(t, err)
+
 	stdout, err := cmd.StdoutPipe()
 	must(t, err)
 	must(t, cmd.Start())
@@ -87,10 +90,12 @@ func TestHolderNamesTheProcessAndForgetsItWhenKilled(t *testing.T) {
 	if _, held, err := instancelock.Holder(f); held || err != nil {
 		t.Fatalf("before anyone holds it: held=%t err=%v", held, err)
 	}
+
 	h := startHolder(t, path)
 	if h.first != "ok" {
 		t.Fatalf("helper said %q", h.first)
 	}
+
 	pid, held, err := instancelock.Holder(f)
 	must(t, err)
 	if !held || pid != h.cmd.Process.Pid {
@@ -105,6 +110,7 @@ func TestHolderNamesTheProcessAndForgetsItWhenKilled(t *testing.T) {
 	if err := instancelock.Hold(f, path); !errors.Is(err, instancelock.ErrHeld) {
 		t.Fatalf("Hold against a live process: %v", err)
 	}
+
 	h.kill()
 	if _, held, err := instancelock.Holder(f); held || err != nil {
 		t.Fatalf("after kill: held=%t err=%v", held, err)
@@ -118,6 +124,7 @@ func TestDeleterKeepsAStartingProcessOut(t *testing.T) {
 	if h := startHolder(t, path); h.first != "held" {
 		t.Fatalf("helper said %q while a deleter had the lock", h.first)
 	}
+
 	must(t, release())
 	if h := startHolder(t, path); h.first != "ok" {
 		t.Fatalf("helper said %q after the release", h.first)
@@ -128,6 +135,7 @@ func TestDeleterOnLinuxSurvivesOtherDescriptors(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("needs open-file-description locks")
 	}
+
 	path, f := stateFile(t)
 	release, err := instancelock.TryTake(f)
 	must(t, err)
@@ -139,6 +147,7 @@ func TestDeleterOnLinuxSurvivesOtherDescriptors(t *testing.T) {
 	if pid, held, err := instancelock.Holder(other); pid != -1 || !held || err != nil {
 		t.Errorf("Holder of a deletion: pid %d held %t err %v", pid, held, err)
 	}
+
 	must(t, other.Close())
 	if h := startHolder(t, path); h.first != "held" {
 		t.Errorf("closing another descriptor dropped the deleter's lock: helper said %q", h.first)
@@ -166,6 +175,7 @@ func TestHoldRefusesAFileThatIsNoLongerThePath(t *testing.T) {
 			must(t, os.WriteFile(filepath.Dir(path), nil, 0o600))
 		}},
 	}
+
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
 			path, f := stateFile(t)
@@ -196,12 +206,14 @@ func TestStartTime(t *testing.T) {
 	if own == "" || own != again {
 		t.Fatalf("own start time changed: %q, %q", own, again)
 	}
+
 	path, _ := stateFile(t)
 	h := startHolder(t, path)
 	pid := h.cmd.Process.Pid
 	if other, err := instancelock.StartTime(pid); err != nil || other == "" {
 		t.Fatalf("child: %q, %v", other, err)
 	}
+
 	h.kill()
 	if _, err := instancelock.StartTime(pid); !errors.Is(err, fs.ErrNotExist) {
 		t.Fatalf("after its end: %v", err)

@@ -15,15 +15,14 @@ import (
 var (
 	// ErrHeld says that another process holds the lock.
 	ErrHeld = errors.New("state file is locked by another process")
-	// ErrReplaced says that the path no longer leads to the locked file: the
-	// record was deleted, or another one took its place.
+	// ErrReplaced says that the path no longer leads to the locked state file, because that file
+	// was deleted or another file took its place.
 	ErrReplaced = errors.New("state file was removed or replaced")
 )
 
-// Hold takes the lock on f for the rest of the process's life and then checks
-// that path still leads to f, so that a process which opened the file just
-// before a deleter unlinked it does not live without a record. f must be open
-// for writing. It never blocks on the lock.
+// Hold takes the lock on f for the rest of the process's life, and then checks that path still
+// leads to f. Without the check, a process that opened the file just before another process deleted
+// it would run without a state file. f must be open for writing. Hold never blocks on the lock.
 //
 // Errors: [ErrHeld], [ErrReplaced] (the lock is then given back), or the
 // system's error. After success f must stay open and reachable, and the process
@@ -38,15 +37,15 @@ func Hold(f *os.File, path string) error {
 	return nil
 }
 
-// Verify checks by Stat alone, so that it is safe while the lock is held, that
-// path leads to f. It answers [ErrReplaced] when the path is absent or is
-// another file, and any other error when the path could not be looked at, which
-// proves nothing.
+// Verify checks that path leads to f. It uses only Stat, so it is safe while the lock is held. It
+// returns [ErrReplaced] if the path is absent or is another file. Any other error means that the
+// path could not be examined, and proves nothing.
 func Verify(f *os.File, path string) error {
 	held, err := f.Stat()
 	if err != nil {
 		return fmt.Errorf("stat the open state file: %w", err)
 	}
+
 	found, err := os.Stat(path)
 	switch {
 	// A parent that turned into a file (ENOTDIR) is as absent as a missing one.
@@ -60,11 +59,10 @@ func Verify(f *os.File, path string) error {
 	return nil
 }
 
-// Holder reports who holds the lock on f, which may be open for reading only.
-// pid is positive for a process of the caller's pid namespace, 0 for one outside
-// of it, and -1 for a deleter's lock on Linux. The caller's own POSIX lock is
-// reported as not held. The answer is of the moment: to act on it, take the lock
-// with [TryTake]. It never blocks.
+// Holder reports who holds the lock on f, which may be open for reading only. pid is positive for a
+// process of the caller's pid namespace, 0 for one outside of it, and -1 for a lock from [TryTake]
+// on Linux. The caller's own POSIX lock is reported as not held. The result can be out of date at
+// once, so to act on it, take the lock with [TryTake]. It never blocks.
 func Holder(f *os.File) (pid int, held bool, err error) {
 	lk := wholeFile(unix.F_WRLCK)
 	if err := control(f, unix.F_GETLK, &lk); err != nil {
@@ -76,11 +74,10 @@ func Holder(f *os.File) (pid int, held bool, err error) {
 	return int(lk.Pid), true, nil
 }
 
-// TryTake takes the lock for a deleter, without waiting: while it is taken, a
-// process that is about to start fails its [Hold]. f must be open for writing.
-// The deleter unlinks the file first and calls release (or closes f) after, so
-// that a late Hold finds the path gone. It answers [ErrHeld] when a process or
-// another deleter has the lock.
+// TryTake takes the lock, without waiting, for a process that wants to delete the state file. While
+// the lock is taken, [Hold] fails in a process that is about to start. f must be open for writing.
+// The caller unlinks the file first, and then calls release or closes f, so that a late Hold finds
+// the path gone. TryTake returns [ErrHeld] if a running process or another deleter has the lock.
 func TryTake(f *os.File) (release func() error, err error) {
 	if err := set(f, takeCmd, unix.F_WRLCK); err != nil {
 		return nil, err
@@ -94,7 +91,7 @@ func set(f *os.File, cmd int, kind int16) error {
 	switch {
 	case err == nil:
 		return nil
-	// POSIX lets a system answer a conflict with either.
+	// POSIX lets a system report a conflicting lock with either of these errors.
 	case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.EACCES):
 		return fmt.Errorf("%w: %s", ErrHeld, f.Name())
 	default:
@@ -102,8 +99,8 @@ func set(f *os.File, cmd int, kind int16) error {
 	}
 }
 
-// wholeFile covers every byte, present and future: Len 0 means "to the end
-// wherever that is". Pid stays 0, which open-file-description locks require.
+// wholeFile returns a lock that covers every present and future byte of a file, which is what a Len
+// of 0 means. Pid stays 0, which open-file-description locks require.
 func wholeFile(kind int16) unix.Flock_t {
 	return unix.Flock_t{Type: kind, Whence: io.SeekStart}
 }
@@ -115,6 +112,7 @@ func control(f *os.File, cmd int, lk *unix.Flock_t) error {
 	if err != nil {
 		return err
 	}
+
 	var result error
 	if err := raw.Control(func(fd uintptr) {
 		for {

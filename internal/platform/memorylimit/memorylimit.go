@@ -12,9 +12,9 @@ import (
 	"strings"
 )
 
-// Limits are in bytes. Each is 0 if it is not set.
+// Limits holds the memory limits of the process in bytes. A limit that is not set is 0.
 type Limits struct {
-	// Go is GOMEMLIMIT.
+	// Go is the Go runtime's limit, as set by GOMEMLIMIT.
 	Go int
 	// Cgroup is the lowest limit of the process's cgroup and of its parents.
 	Cgroup int
@@ -25,7 +25,7 @@ func Read() Limits {
 	return Limits{Go: limitOf(debug.SetMemoryLimit(-1)), Cgroup: cgroupLimit(os.DirFS("/"))}
 }
 
-// Lowest returns the limit that binds, or 0 if there is none.
+// Lowest returns the lower of the limits that are set, or 0 if neither is set.
 func (l Limits) Lowest() int { return lower(l.Go, l.Cgroup) }
 
 func lower(a, b int) int {
@@ -35,7 +35,8 @@ func lower(a, b int) int {
 	return min(a, b)
 }
 
-// limitOf returns 0 for the huge numbers with which Go and cgroup v1 say that there is no limit.
+// limitOf converts a limit to an int. It returns 0 for the huge numbers with which Go and cgroup v1
+// say that there is no limit.
 func limitOf(bytes int64) int {
 	if bytes <= 0 || bytes > math.MaxInt/2 {
 		return 0
@@ -43,7 +44,8 @@ func limitOf(bytes int64) int {
 	return int(bytes)
 }
 
-// cgroupLimit returns 0 on a system without cgroups.
+// cgroupLimit returns the lowest memory limit of the process's cgroups and their parents. It
+// returns 0 on a system without cgroups.
 func cgroupLimit(root fs.FS) (limit int) {
 	memberships, _ := fs.ReadFile(root, "proc/self/cgroup")
 	for line := range strings.Lines(string(memberships)) {
@@ -58,7 +60,8 @@ func cgroupLimit(root fs.FS) (limit int) {
 	return limit
 }
 
-// lowestAbove reads file in a cgroup and in each of its parents. A container may have only its own cgroup, at the top of mount.
+// lowestAbove returns the lowest limit that file sets in a cgroup or in any of its parents. A
+// container may see only its own cgroup, at the top of mount.
 func lowestAbove(root fs.FS, mount, cgroup, file string) (limit int) {
 	for dir := path.Clean("/" + cgroup); ; dir = path.Dir(dir) {
 		text, _ := fs.ReadFile(root, path.Join(mount, dir, file))

@@ -16,10 +16,17 @@ func TestCgroupLimit_IsTheLowestOfTheCgroupAndItsParents(t *testing.T) {
 		"no cgroups":     {},
 		"a v2 container": {map[string]string{own: "0::/\n", "sys/fs/cgroup/memory.max": "500\n"}, 500},
 		"no v2 limit":    {map[string]string{own: "0::/\n", "sys/fs/cgroup/memory.max": "max\n"}, 0},
-		"a v2 parent":    {map[string]string{own: "0::/a/b\n", "sys/fs/cgroup/a/b/memory.max": "900\n", "sys/fs/cgroup/a/memory.max": "700\n"}, 700},
-		"a v1 container": {map[string]string{own: "4:memory:/docker/a\n0::/\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "500\n"}, 500},
-		"no v1 limit":    {map[string]string{own: "4:memory:/\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n"}, 0},
-		"garbled files":  {map[string]string{own: "x\n0::../..\n", "sys/fs/cgroup/memory.max": "-1\n"}, 0},
+		"a v2 parent": {map[string]string{
+			own: "0::/a/b\n", "sys/fs/cgroup/a/b/memory.max": "900\n", "sys/fs/cgroup/a/memory.max": "700\n",
+		}, 700},
+		"a v1 container": {
+			map[string]string{own: "4:memory:/docker/a\n0::/\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "500\n"},
+			500,
+		},
+		"no v1 limit": {map[string]string{
+			own: "4:memory:/\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
+		}, 0},
+		"garbled files": {map[string]string{own: "x\n0::../..\n", "sys/fs/cgroup/memory.max": "-1\n"}, 0},
 	} {
 		root := fstest.MapFS{}
 		for path, text := range c.files {

@@ -1,18 +1,22 @@
-// Package providersetup is the protocol between epx create provider and the operator's program, which has the clouds' SDKs. Both
-// come from one release, so it can change freely.
+// Package providersetup is the protocol between epx create provider and the operator's program,
+// which has the clouds' SDKs. Both programs come from one release, so the protocol can change
+// freely.
 package providersetup
 
-// Command is the only argument of an operator that reads a Request from standard input, writes a Response and exits. Both are JSON.
+// Command, as the operator's only argument, makes it read a Request from standard input, write a
+// Response and exit. Both messages are JSON.
 const Command = "setup-provider"
 
 // Step is what a Request asks for.
 type Step string
 
-// The steps.
+// These are the steps that a Request can ask for.
 const (
-	// Discover asks the cloud for the keys of the provider's block that identify the account.
+	// Discover asks the cloud for the values that identify the account in the provider's block of
+	// the providers file.
 	Discover Step = "discover"
-	// Check validates the block and, except in a dry run, runs the provider's health check.
+	// Check validates the provider's block of the providers file and, except in a dry run, runs the
+	// provider's health check.
 	Check Step = "check"
 )
 
@@ -22,12 +26,14 @@ type Credentials struct{ KeyID, Secret, Token string }
 // String hides the credentials from formatting.
 func (Credentials) String() string { return "Credentials{hidden}" }
 
-// Request concerns the provider Name in File, which is a whole providers file.
+// Request asks for one setup step for the provider called Name. File is the content of a whole
+// providers file that includes this provider.
 type Request struct {
 	Step Step
 	File []byte
 	Name string
-	// Credentials, or else the AWS profile, replace the credentials that the block names. Only Discover uses them.
+	// Credentials, or else the AWS profile in Profile, replace the credentials that the provider's
+	// configuration names. Only Discover uses them.
 	Credentials Credentials
 	Profile     string
 	// Subnets are the IDs of the AWS subnets to use instead of the default ones.
@@ -38,13 +44,16 @@ type Request struct {
 
 // Response is the result of a step.
 type Response struct {
-	// Keys are to be set in the provider's block. The values are strings, or lists or maps of strings.
+	// Keys holds the settings to write into the provider's block of the providers file. The values
+	// are strings, or lists or maps of strings.
 	Keys map[string]any
-	// Credentials are those of Request.Profile, unless they expire.
+	// Credentials holds the credentials of the AWS profile Request.Profile, unless they are of a
+	// kind that expires.
 	Credentials Credentials
 	// Notes are sentences for the user.
 	Notes []string
-	// Error says why the step failed, without secrets. Invalid is set if the cause is in the file or the request.
+	// Error says why the step failed, without secrets. Invalid is set if the cause is in the file
+	// or the request.
 	Error   string
 	Invalid bool
 }

@@ -1,5 +1,6 @@
-// Package scratch gives a process a folder of its own for temporary files. What a process has left that was killed, which may
-// be secrets, the next one removes: in a Pod the folder for temporary files outlives the container.
+// Package scratch gives a process its own directory for temporary files. If a process is killed,
+// the next process removes the files that it left, which may contain secrets. That is needed
+// because a Pod's temporary directory outlives the container.
 package scratch
 
 import (
@@ -12,20 +13,23 @@ import (
 
 const (
 	prefix = "egress-proxies-operator-"
-	// lockName is held by the process as long as it lives, however it ends.
+	// lockName is the name of the lock file in each directory. The owning process holds the lock
+	// for as long as it lives, and loses it however it ends.
 	lockName = "lock"
 )
 
-// Folder is one process's.
+// Folder is the temporary directory of one process.
 type Folder struct {
 	Path string
 	lock *os.File
 }
 
-// tries is how often a folder is made anew that somebody has taken for left behind before it was locked.
+// tries is how many times New tries to create its directory. Another process can mistake a new
+// directory for an abandoned one, and remove it before it is locked.
 const tries = 3
 
-// New makes a folder below parent, readable for nobody else, and removes those of processes that are gone. It does not block.
+// New creates a directory below parent that only its owner can read, and removes the directories of
+// processes that have ended. It does not block.
 func New(parent string) (f *Folder, err error) {
 	for range tries {
 		if f, err = locked(parent); err == nil {
@@ -40,6 +44,7 @@ func locked(parent string) (*Folder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("creating a temporary directory: %w", err)
 	}
+
 	lock, err := take(path, os.O_CREATE)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("locking %s: %w", path, err), os.RemoveAll(path))
@@ -47,13 +52,13 @@ func locked(parent string) (*Folder, error) {
 	return &Folder{path, lock}, nil
 }
 
-// Close removes the folder with all that is in it.
+// Close removes the directory and everything in it.
 func (f *Folder) Close() error {
-	// The lock is given up last: nobody else removes it meanwhile.
+	// Release the lock last, so that no other process removes the directory at the same time.
 	return errors.Join(os.RemoveAll(f.Path), f.lock.Close())
 }
 
-// take locks a folder, without waiting.
+// take locks the lock file in the directory path, without waiting.
 func take(path string, flag int) (*os.File, error) {
 	lock, err := os.OpenFile(filepath.Join(path, lockName), os.O_RDWR|syscall.O_NOFOLLOW|flag, 0o600)
 	if err != nil {
@@ -65,17 +70,18 @@ func take(path string, flag int) (*os.File, error) {
 	return lock, nil
 }
 
-// sweep removes the folders that nobody holds. One without a lock is being made right now, or was left in that moment with
-// nothing in it, and stays.
+// sweep removes the directories whose lock no process holds. It keeps a directory without a lock
+// file, which is either being created right now, or was abandoned at that moment and is empty.
 func sweep(parent string) error {
 	all, err := filepath.Glob(filepath.Join(parent, prefix+"*"))
 	if err != nil {
 		return err
 	}
+
 	for _, path := range all {
 		lock, err := take(path, 0)
 		if err != nil {
-			continue // somebody's, or not ours to read
+			continue // The directory is in use, or this process may not read it.
 		}
 		err = errors.Join(os.RemoveAll(path), lock.Close())
 		if err != nil {

@@ -20,6 +20,7 @@ func TestMain(m *testing.M) {
 	if parent == "" {
 		os.Exit(m.Run())
 	}
+
 	f, err := scratch.New(parent)
 	if err == nil {
 		err = os.WriteFile(filepath.Join(f.Path, "seed"), []byte("secret"), 0o600)
@@ -36,7 +37,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-func TestWhatAKilledProcessLeaves(t *testing.T) {
+func TestFilesOfAKilledProcessAreRemoved(t *testing.T) {
 	tier.Standard(t)
 	parent := t.TempDir()
 	stranger := filepath.Join(parent, "egress-proxies-operator-notes")

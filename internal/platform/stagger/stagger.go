@@ -1,5 +1,5 @@
-// Package stagger keeps calls that fall due together from having their answers in memory together, without letting one that
-// hangs hold up the rest.
+// Package stagger spreads out calls that are due at the same time, so that their responses are not
+// all in memory at once. A call that hangs does not block the others.
 package stagger
 
 import (
@@ -8,33 +8,36 @@ import (
 	"time"
 )
 
-// Lead is how long a call has to itself: about what it takes to read and decode a list of some hundred instances on a busy
-// core. It passes in real time, as that work does.
+// Lead is the longest time for which a call runs alone before the next call may begin. It is about
+// as long as reading and decoding a list of a few hundred instances takes on a busy core. It is
+// measured in real time, because that work takes real time.
 const Lead = 200 * time.Millisecond
 
-// rest is how long the line pauses after a call, as a multiple of the call's duration. What is allocated during a garbage collection
-// counts as live, so calls without a pause would raise the heap's next goal.
-const rest = 3
+// pauseFactor is how long a Line pauses after a call, as a multiple of the call's duration. Memory
+// that is allocated during a garbage collection counts as live, so calls without a pause would
+// raise the next heap goal.
+const pauseFactor = 3
 
-// Line lets a call begin when the one before has ended and the line has paused, but at the latest one Lead after that one began. It is
-// safe for concurrent use.
+// Line is a queue of calls. A call begins when the previous call has ended and a pause has passed,
+// but at the latest one Lead after the previous call began. A Line is safe for concurrent use.
 type Line struct{ turn chan struct{} }
 
-// New returns a line in which nobody waits.
+// New returns an empty Line.
 func New() *Line { return &Line{turn: make(chan struct{}, 1)} }
 
-// Wait blocks until it is the caller's turn, at most one Lead for each who came earlier, or until ctx ends. The caller calls
-// done when its call has ended.
+// Wait blocks until it is the caller's turn, which takes at most one Lead for each earlier caller,
+// or until ctx ends. The caller calls done when its call has ended.
 func (l *Line) Wait(ctx context.Context) (done func()) {
 	select {
 	case l.turn <- struct{}{}:
 	case <-ctx.Done():
 		return func() {}
 	}
+
 	next := sync.OnceFunc(func() { <-l.turn })
 	began, timer := time.Now(), time.AfterFunc(Lead, next)
 	return func() {
 		took := time.Since(began)
-		timer.Reset(min(rest*took, Lead-took))
+		timer.Reset(min(pauseFactor*took, Lead-took))
 	}
 }

@@ -25,7 +25,7 @@ func TestTurns(t *testing.T) {
 		hanging := wait(t.Context(), "a call that leaves no time for its whole pause", stagger.Lead)
 		wait(t.Context(), "a call that hangs", stagger.Lead)
 
-		// Neither of these may end the turn of another.
+		// Neither of these calls may end the turn of another caller.
 		hanging()
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()

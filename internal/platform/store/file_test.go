@@ -30,20 +30,24 @@ func TestFile_ADamagedFileIsSetAsideOrStillComplete(t *testing.T) {
 	must(t, s.Close())
 	good, err := os.ReadFile(path)
 	must(t, err)
+
 	used := len(bytes.TrimRight(good, "\x00"))
 	rapid.Check(t, func(rt *rapid.T) {
 		at, damaged := rapid.IntRange(0, used-1).Draw(rt, "offset"), bytes.Clone(good)
 		if rapid.Bool().Draw(rt, "truncate") {
 			damaged = damaged[:at]
 		} else {
-			// The first two pages are bbolt's headers. With the newer one damaged, it falls back to the older transaction.
+			// The first two pages are bbolt's headers. With the newer one damaged, it falls back to
+			// the older transaction.
 			at = max(at, 2*os.Getpagesize())
 			damaged[at] ^= 0xff
 		}
+
 		path := filepath.Join(t.TempDir(), "leases.db")
 		must(t, os.WriteFile(path, damaged, 0o600))
 		s := file.New(path)
 		defer s.Close()
+
 		got, loaded, err := tryLoad(rt.Context(), s)
 		if err != nil {
 			rt.Fatal(err)
@@ -57,6 +61,7 @@ func TestFile_ADamagedFileIsSetAsideOrStillComplete(t *testing.T) {
 		if kept, err := os.ReadFile(loaded.SetAside); err != nil || !bytes.Equal(kept, damaged) || loaded.Epoch != "" {
 			rt.Fatalf("the file was not kept as it was: %+v, %v", loaded, err)
 		}
+
 		if err := s.Write(rt.Context(), batch("new", content{"a": "1"})); err != nil {
 			rt.Fatal(err)
 		}
@@ -81,10 +86,13 @@ func TestFile_DoesNotGrowWithExpiredEntries(t *testing.T) {
 	for round := range 100 {
 		var b store.Batch
 		for i := range 100 {
-			b.Entries = append(b.Entries, store.Entry{Key: fmt.Sprint(i, "/", round), Value: make([]byte, 1000), TTL: -time.Second})
+			b.Entries = append(b.Entries, store.Entry{
+				Key: fmt.Sprint(i, "/", round), Value: make([]byte, 1000), TTL: -time.Second,
+			})
 		}
 		must(t, s.Write(t.Context(), b))
 	}
+
 	info, err := os.Stat(path)
 	if must(t, err); info.Size() > 2<<20 {
 		t.Errorf("the file has %d bytes after 10 MB of expired entries", info.Size())

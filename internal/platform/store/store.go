@@ -1,5 +1,6 @@
-// Package store is the contract of the stores that keep the ledger's state across restarts. A store holds opaque entries that expire,
-// and an epoch. The leader loads them once and then only writes.
+// Package store is the contract of the stores that keep the lease ledger's state across restarts. A
+// store holds opaque entries that expire, and an epoch, whose presence shows that the content is
+// complete. The leader loads both once and then only writes.
 package store
 
 import (
@@ -9,7 +10,7 @@ import (
 	"time"
 )
 
-// Format is the version of what stores hold, including the encoding of the entries.
+// Format is the version of the stored data's format, which includes the encoding of the entries.
 const Format = "1"
 
 // Entry is one value under a key. In a Batch, a nil Value deletes the key.
@@ -20,10 +21,11 @@ type Entry struct {
 	TTL time.Duration
 }
 
-// Batch is written completely or not at all.
+// Batch is a set of changes that a store writes completely or not at all.
 type Batch struct {
 	Entries []Entry
-	// Epoch, if set, is stored too, and says that Entries has everything that the writer knows.
+	// Epoch, if it is set, is stored with the entries, and says that Entries holds the writer's
+	// complete state.
 	Epoch string
 }
 
@@ -33,32 +35,39 @@ type Loaded struct {
 	Epoch string
 	// SetAside is where damaged content has been moved, or empty.
 	SetAside string
-	// EvictionPolicy is the server's setting that lets it drop entries when it is full. It is empty if the server drops none, or does not say.
+	// EvictionPolicy is the server's setting that lets it drop entries when it is full. It is empty
+	// if the server drops none, or does not say.
 	EvictionPolicy string
 }
 
-// Store is used by one goroutine at a time.
+// Store keeps the lease ledger's state across restarts. Only one goroutine at a time may use it.
 type Store interface {
-	// Load makes the caller the only writer, and passes every entry that has not expired to each, in portions and in no order. An entry
-	// can be passed twice. It fails with a *FormatError if another version wrote the store, with ErrInUse if it cannot
-	// displace the present writer, and with ErrClusterMode. After any other error it can be repeated.
+	// Load makes the caller the only writer, and passes every entry that has not expired to each,
+	// in portions and in no order. An entry can be passed twice. It fails with a *FormatError if
+	// another version wrote the store, with ErrInUse if it cannot displace the present writer, and
+	// with ErrClusterMode. After any other error, Load can be called again.
 	Load(ctx context.Context, each func([]Entry)) (Loaded, error)
-	// Write returns nil once the store has the batch. An empty batch only checks the store.
+	// Write returns nil once the store has saved the batch. An empty batch only checks that the
+	// store is usable.
 	//
-	// It fails with ErrFenced or ErrLost and writes nothing. After any other error the batch may or may not have been written, but it
-	// never takes effect after a later one.
+	// If Write fails with ErrFenced or ErrLost, it has written nothing. After any other error the
+	// batch may or may not have been written, but it never takes effect after a later batch.
 	Write(ctx context.Context, b Batch) error
 	Close() error
 }
 
 var (
-	// ErrFenced says that another process has loaded the store since.
+	// ErrFenced says that another process has loaded the store since this process did, and is now
+	// its only writer.
 	ErrFenced = errors.New("another operator has taken over the lease store")
-	// ErrInUse says that another process has the store open, and that this kind of store cannot be taken over.
+	// ErrInUse says that another process has the store open, and that this kind of store cannot be
+	// taken over.
 	ErrInUse = errors.New("another process is using the lease store, and only one replica can use a file")
-	// ErrClusterMode says that the server splits its keys over slots, so that it cannot write a batch atomically.
+	// ErrClusterMode says that the server splits its keys over slots, so that it cannot write a
+	// batch atomically.
 	ErrClusterMode = errors.New("the server of --lease-store runs in cluster mode, which is not supported; use a standalone server or Sentinel")
-	// ErrLost says that the store lacks its epoch or an acknowledged batch. It accepts only a batch with an epoch.
+	// ErrLost says that the store lacks its epoch or an acknowledged batch. The store then accepts
+	// only a batch with an epoch.
 	ErrLost = errors.New("the lease store has lost data")
 )
 
@@ -67,5 +76,6 @@ type FormatError struct{ Found string }
 
 // Error implements error.
 func (e *FormatError) Error() string {
-	return fmt.Sprintf("the lease store has format version %.16q, and this operator reads only version %s; use the release that wrote it, or an empty store", e.Found, Format)
+	return fmt.Sprintf("the lease store has format version %.16q, and this operator reads only version %s; use the release that wrote it, or an empty store",
+		e.Found, Format)
 }

@@ -34,7 +34,9 @@ func fileBackend(t *testing.T) backend {
 		setFormat: func(format string) {
 			db, err := bolt.Open(path, 0, nil)
 			must(t, err)
-			must(t, db.Update(func(tx *bolt.Tx) error { return tx.Bucket([]byte("meta")).Put([]byte("format"), []byte(format)) }))
+			must(t, db.Update(func(tx *bolt.Tx) error {
+				return tx.Bucket([]byte("meta")).Put([]byte("format"), []byte(format))
+			}))
 			must(t, db.Close())
 		},
 	}
@@ -82,7 +84,8 @@ func wantContent(t *testing.T, s store.Store, epoch string, want content) store.
 	t.Helper()
 	got, loaded, err := tryLoad(t.Context(), s)
 	if err != nil || loaded != (store.Loaded{Epoch: epoch}) || !maps.Equal(got, want) {
-		t.Fatalf("loaded %+v with %d entries and the error %v; want the epoch %q and %d entries", loaded, len(got), err, epoch, len(want))
+		t.Fatalf("loaded %+v with %d entries and the error %v; want the epoch %q and %d entries",
+			loaded, len(got), err, epoch, len(want))
 	}
 	return s
 }
@@ -119,7 +122,8 @@ func TestConformance(t *testing.T) {
 	t.Parallel()
 	rules := map[string]func(*testing.T, backend, store.Store){
 		"the next process loads what was written, in order": func(t *testing.T, b backend, s store.Store) {
-			must(t, s.Write(t.Context(), batch("", content{"a": "", "b": "2", "odd *?[\x00\n": "\xff\x00", "absent": ""})))
+			must(t,
+				s.Write(t.Context(), batch("", content{"a": "", "b": "2", "odd *?[\x00\n": "\xff\x00", "absent": ""})))
 			must(t, s.Write(t.Context(), batch("", content{"b": "3"})))
 			must(t, s.Write(t.Context(), store.Batch{}))
 			must(t, s.Close())
@@ -132,7 +136,9 @@ func TestConformance(t *testing.T) {
 			wantContent(t, s, "epoch", all)
 		},
 		"entries expire and the epoch does not": func(t *testing.T, _ backend, s store.Store) {
-			must(t, s.Write(t.Context(), store.Batch{Entries: []store.Entry{{Key: "a", Value: []byte("2"), TTL: time.Microsecond}}}))
+			must(t, s.Write(t.Context(), store.Batch{
+				Entries: []store.Entry{{Key: "a", Value: []byte("2"), TTL: time.Microsecond}},
+			}))
 			eventually.True(t, "the entry expires", func() bool {
 				got, loaded, err := tryLoad(t.Context(), s)
 				return err == nil && len(got) == 0 && loaded.Epoch == "epoch"
@@ -145,7 +151,12 @@ func TestConformance(t *testing.T) {
 				must(t, s.Write(t.Context(), batch("", content{"a": "still the first"})))
 				return
 			}
-			for _, late := range []store.Batch{{}, batch("", content{"a": "late"}), batch("another", content{"a": "late"})} {
+
+			for _, late := range []store.Batch{
+				{},
+				batch("", content{"a": "late"}),
+				batch("another", content{"a": "late"}),
+			} {
 				wantIs(t, s.Write(t.Context(), late), store.ErrFenced)
 			}
 			wantContent(t, second, "epoch", content{"a": "1"})
@@ -162,13 +173,15 @@ func TestConformance(t *testing.T) {
 			must(t, s.Close())
 			b.setFormat("2")
 			var format *store.FormatError
-			if got, _, err := tryLoad(t.Context(), b.open()); !errors.As(err, &format) || format.Found != "2" || len(got) > 0 {
+			if got, _, err := tryLoad(t.Context(), b.open()); !errors.As(err, &format) ||
+				format.Found != "2" || len(got) > 0 {
 				t.Fatalf("loaded %v with the error %v", got, err)
 			}
 			b.setFormat(store.Format)
 			wantContent(t, b.open(), "epoch", content{"a": "1"})
 		},
 	}
+
 	for kind, newBackend := range map[string]func(*testing.T) backend{"file": fileBackend, "valkey": valkeyBackend} {
 		for rule, check := range rules {
 			t.Run(kind+"/"+rule, func(t *testing.T) {

@@ -27,17 +27,24 @@ import (
 func TestValkey_ParseURL(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]valkey.Config{
-		"valkey://cache":                         {Addresses: []string{"cache:6379"}},
-		"rediss://operator@[::1]:7000/3":         {Addresses: []string{"[::1]:7000"}, Username: "operator", Database: 3, TLS: true},
-		"valkeys://a,b:1,[::1]/?sentinel=leases": {Addresses: []string{"a:26379", "b:1", "[::1]:26379"}, Sentinel: "leases", TLS: true},
+		"valkey://cache": {Addresses: []string{"cache:6379"}},
+		"rediss://operator@[::1]:7000/3": {
+			Addresses: []string{"[::1]:7000"}, Username: "operator", Database: 3, TLS: true,
+		},
+		"valkeys://a,b:1,[::1]/?sentinel=leases": {
+			Addresses: []string{"a:26379", "b:1", "[::1]:26379"}, Sentinel: "leases", TLS: true,
+		},
 	} {
 		if got, err := valkey.ParseURL(text); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, %v", text, got, err)
 		}
 	}
+
 	for _, text := range []string{
-		"", "secret", "http://secret", "valkey://", "valkey://:secret@a", "valkey://u:sec/ret?@a", "valkey://a:secret", "valkey://a:0", "valkey://a:70000",
-		"valkey://a/secret", "valkey://a/-1", "valkey://a?password=secret", "valkey://a?sentinel=", "valkey://a,b", "valkey://::1", "valkey://a b", "valkey://a#secret",
+		"", "secret", "http://secret", "valkey://", "valkey://:secret@a",
+		"valkey://u:sec/ret?@a", "valkey://a:secret", "valkey://a:0", "valkey://a:70000",
+		"valkey://a/secret", "valkey://a/-1", "valkey://a?password=secret", "valkey://a?sentinel=",
+		"valkey://a,b", "valkey://::1", "valkey://a b", "valkey://a#secret",
 	} {
 		if _, err := valkey.ParseURL(text); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%q: got the error %v", text, err)
@@ -97,11 +104,13 @@ func TestValkey_AFullServerCanBeLoadedButWritesNothing(t *testing.T) {
 	s := started(t, openValkey(t, server.Address))
 	server.Do(t, "CONFIG", "SET", "maxmemory", "1")
 	wantContent(t, s, "epoch", content{"a": "1"})
+
 	for _, b := range []store.Batch{{}, batch("", content{"a": "", "b": "2"})} {
 		if err := s.Write(t.Context(), b); err == nil || !strings.Contains(err.Error(), "OOM") {
 			t.Fatalf("got the error %v", err)
 		}
 	}
+
 	server.Do(t, "CONFIG", "SET", "maxmemory", "0")
 	must(t, s.Write(t.Context(), store.Batch{}))
 	wantContent(t, s, "epoch", content{"a": "1"})
@@ -131,6 +140,7 @@ func TestValkey_AWriteToAStoppedServerEndsWithItsContext(t *testing.T) {
 		defer cancel()
 		return s.Write(ctx, batch("", content{"a": "late"})) != nil
 	})
+
 	must(t, server.Process.Signal(syscall.SIGCONT))
 	must(t, s.Write(t.Context(), batch("", content{"a": "2"})))
 	wantContent(t, s, "epoch", content{"a": "2"})
@@ -143,19 +153,30 @@ func TestValkey_UsesTLSAndThePassword(t *testing.T) {
 	key, err := x509.MarshalPKCS8PrivateKey(donor.TLS.Certificates[0].PrivateKey)
 	must(t, err)
 	pair, port := filepath.Join(t.TempDir(), "pair.pem"), ports.Reserve(t)
-	must(t, os.WriteFile(pair, append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: donor.Certificate().Raw}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...), 0o600))
-	valkeytest.New(t, fmt.Sprintf("tls-port %d\ntls-cert-file %q\ntls-key-file %[2]q\ntls-auth-clients no\nrequirepass other\n"+
-		"user operator on >right ~egress-proxies:* +eval +evalsha +hmget +hget +hset +hdel +set +del +scan +mget +select", port, pair))
+	must(t, os.WriteFile(pair, append(pem.EncodeToMemory(&pem.Block{
+		Type: "CERTIFICATE", Bytes: donor.Certificate().Raw,
+	}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...), 0o600))
+	valkeytest.New(t,
+		fmt.Sprintf("tls-port %d\ntls-cert-file %q\ntls-key-file %[2]q\ntls-auth-clients no\nrequirepass other\n"+
+			"user operator on >right ~egress-proxies:* +eval +evalsha +hmget +hget +hset +hdel +set +del +scan +mget +select", port, pair))
+
 	roots := x509.NewCertPool()
 	roots.AddCert(donor.Certificate())
 	open := func(roots *x509.CertPool, password string) store.Store {
-		c := valkey.Config{Addresses: []string{fmt.Sprint("127.0.0.1:", port)}, Username: "operator", Database: 2, TLS: true, Roots: roots}
+		c := valkey.Config{
+			Addresses: []string{fmt.Sprint("127.0.0.1:", port)},
+			Username:  "operator", Database: 2, TLS: true, Roots: roots,
+		}
 		c.Password = func() (string, error) { return password, nil }
 		return closed(t, valkey.New(c, "test"))
 	}
 	wantContent(t, started(t, open(roots, "right")), "epoch", content{"a": "1"})
-	for want, s := range map[string]store.Store{"certificate": open(x509.NewCertPool(), "right"), "WRONGPASS": open(roots, "hunter2")} {
-		if _, _, err := tryLoad(t.Context(), s); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+
+	for want, s := range map[string]store.Store{
+		"certificate": open(x509.NewCertPool(), "right"), "WRONGPASS": open(roots, "hunter2"),
+	} {
+		if _, _, err := tryLoad(t.Context(), s); err == nil ||
+			!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("got the error %v, want one about %s", err, want)
 		}
 	}
@@ -170,12 +191,20 @@ func TestValkey_FollowsASentinelFailover(t *testing.T) {
 	eventually.True(t, "the replica is in sync", func() bool {
 		return strings.Contains(fmt.Sprint(replica.Do(t, "INFO", "replication")), "master_link_status:up")
 	})
-	sentinel := valkeytest.New(t, fmt.Sprintf("sentinel monitor leases %s %s 1\nsentinel down-after-milliseconds leases 3000", host, port), "--sentinel")
-	config := valkey.Config{Addresses: []string{ports.Address(t), sentinel.Address}, Sentinel: "leases", Password: func() (string, error) { return "unused", nil }}
+
+	sentinel := valkeytest.New(t,
+		fmt.Sprintf("sentinel monitor leases %s %s 1\nsentinel down-after-milliseconds leases 3000", host, port),
+		"--sentinel")
+	config := valkey.Config{
+		Addresses: []string{ports.Address(t), sentinel.Address}, Sentinel: "leases",
+		Password: func() (string, error) { return "unused", nil },
+	}
 	s := started(t, closed(t, valkey.New(config, "test")))
 	eventually.True(t, "the replica has the entry, and the Sentinel knows the replica", func() bool {
-		return replica.Client.DBSize(t.Context()).Val() == 2 && strings.Contains(fmt.Sprint(sentinel.Do(t, "SENTINEL", "REPLICAS", "leases")), "master-link-status:ok")
+		return replica.Client.DBSize(t.Context()).Val() == 2 &&
+			strings.Contains(fmt.Sprint(sentinel.Do(t, "SENTINEL", "REPLICAS", "leases")), "master-link-status:ok")
 	})
+
 	primary.Kill()
 	eventually.Succeeds(t, "a write to the new primary", func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)

@@ -7,13 +7,13 @@ import (
 	"runtime/debug"
 )
 
-// version, revision and date (of the commit, RFC 3339) are set by the linker in releases and never changed. Without them a
-// program says what Go knows.
+// version, revision and date are set by the linker in releases, and never change. date is the
+// commit's date in RFC 3339 format. Without them, a program reports Go's build information.
 var version, revision, date string
 
 const unknown = "unknown"
 
-// Text is the version alone.
+// Text returns the program's version, without its commit or date.
 func Text() string {
 	if version != "" {
 		return version
@@ -24,19 +24,22 @@ func Text() string {
 	return unknown
 }
 
-// Commit is the one that the program was built from.
+// Commit returns the commit that the program was built from.
 func Commit() string { return linked(revision, "vcs.revision") }
 
-// Line is what --version of the program prints.
+// Line returns the line that the program prints for --version.
 func Line(program string) string {
-	return fmt.Sprintf("%s %s, commit %s of %s, %s %s/%s", program, Text(), Commit(), linked(date, "vcs.time"), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return fmt.Sprintf("%s %s, commit %s of %s, %s %s/%s",
+		program, Text(), Commit(), linked(date, "vcs.time"), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
-// linked is what the linker was told, else what Go has recorded.
+// linked returns value if the linker has set it, and otherwise the setting key of Go's build
+// information.
 func linked(value, key string) string {
 	if value != "" {
 		return value
 	}
+
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range info.Settings {
 			if s.Key == key {

@@ -1,4 +1,5 @@
-// Package file keeps the ledger's state in a bbolt file. The file's lock admits one process at a time, so it needs no term.
+// Package file keeps the lease ledger's state in a bbolt file. The file's lock admits one process
+// at a time, so this store needs no term number to fence off an earlier writer.
 package file
 
 import (
@@ -26,9 +27,11 @@ import (
 const (
 	metaBucket, entryBucket = "meta", "entries"
 	formatKey, epochKey     = "format", "epoch"
-	// A stored value starts with a checksum of the rest and with the expiry in Unix milliseconds. bbolt checks only its own header.
+	// headerSize is the size of the header of a stored value: a checksum of the rest of the value,
+	// and the expiry in Unix milliseconds. The checksum is needed because bbolt checks only its own
+	// header.
 	headerSize = 4 + 8
-	// portion is how many entries Load passes at once.
+	// portion is how many entries Load passes to its callback at once.
 	portion = 4096
 	// lockWait is how long Load waits for a process that still has the file open.
 	lockWait = 3 * time.Second
@@ -42,9 +45,10 @@ type Store struct {
 	db   *bolt.DB
 	// opened identifies the open file, and has the size that it had after the last write.
 	opened fs.FileInfo
-	// complete says that the file has an epoch.
+	// complete says that the file has an epoch, which means that it has received all of the
+	// writer's state.
 	complete bool
-	// sweepFrom is the key at which the next write goes on deleting expired entries.
+	// sweepFrom is the key at which the next write resumes deleting expired entries.
 	sweepFrom []byte
 }
 
@@ -59,6 +63,7 @@ func (s *Store) Load(_ context.Context, each func([]store.Entry)) (loaded store.
 	if loaded.Epoch, err = s.read(each); err == nil {
 		err = s.open()
 	}
+
 	if errors.Is(err, errDamaged) {
 		loaded.Epoch = ""
 		if loaded.SetAside, err = s.setAside(); err == nil {
@@ -69,8 +74,8 @@ func (s *Store) Load(_ context.Context, each func([]store.Entry)) (loaded store.
 	return loaded, err
 }
 
-// guarded calls do and turns a panic into errDamaged. bbolt panics on a page that makes no sense, and reading the memory map
-// beyond the end of a truncated file is a fault.
+// guarded calls do and turns a panic into errDamaged. bbolt panics on a page that makes no sense,
+// and reading the memory map beyond the end of a truncated file is a fault.
 func guarded(do func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -81,7 +86,8 @@ func guarded(do func() error) (err error) {
 	return do()
 }
 
-// read checks the whole file without writing to it. A damaged file may still yield some entries.
+// read checks the whole file without writing to it, and passes its entries to each. A damaged file
+// may still yield some entries.
 func (s *Store) read(each func([]store.Entry)) (epoch string, _ error) {
 	info, err := os.Stat(s.path)
 	switch {
@@ -94,12 +100,14 @@ func (s *Store) read(each func([]store.Entry)) (epoch string, _ error) {
 	case info.Size() == 0:
 		return "", errDamaged
 	}
+
 	err = guarded(func() error {
 		db, err := s.openDB(true)
 		if err != nil {
 			return err
 		}
-		defer db.Close() //nolint:errcheck // it was only read
+		defer db.Close() //nolint:errcheck // The file was only read.
+
 		return db.View(func(tx *bolt.Tx) error {
 			if info, err := os.Stat(s.path); err == nil && info.Size() < tx.Size() {
 				return errDamaged
@@ -114,7 +122,7 @@ func (s *Store) read(each func([]store.Entry)) (epoch string, _ error) {
 func readAll(tx *bolt.Tx, each func([]store.Entry)) (epoch string, _ error) {
 	meta, entries := tx.Bucket([]byte(metaBucket)), tx.Bucket([]byte(entryBucket))
 	if first, _ := tx.Cursor().First(); first == nil {
-		return "", nil // it was created, and nothing was written
+		return "", nil // The file was created, but nothing was written to it.
 	}
 	if meta == nil {
 		return "", errDamaged
@@ -122,20 +130,26 @@ func readAll(tx *bolt.Tx, each func([]store.Entry)) (epoch string, _ error) {
 	if format := string(meta.Get([]byte(formatKey))); format != store.Format {
 		return "", &store.FormatError{Found: format}
 	}
+
 	var some []store.Entry
 	now := time.Now()
 	err := entries.ForEach(func(k, v []byte) error {
 		if len(v) < headerSize || binary.BigEndian.Uint32(v) != checksum(k, v[4:]) {
 			return errDamaged
 		}
+
 		if !expired(v, now) {
-			if some = append(some, store.Entry{Key: string(k), Value: bytes.Clone(v[headerSize:])}); len(some) == portion {
+			if some = append(some, store.Entry{
+				Key:   string(k),
+				Value: bytes.Clone(v[headerSize:]),
+			}); len(some) == portion {
 				each(some)
 				some = nil
 			}
 		}
 		return nil
 	})
+
 	each(some)
 	return string(meta.Get([]byte(epochKey))), err
 }
@@ -149,7 +163,12 @@ func expired(value []byte, now time.Time) bool {
 }
 
 func (s *Store) openDB(readOnly bool) (*bolt.DB, error) {
-	db, err := bolt.Open(s.path, 0o600, &bolt.Options{ReadOnly: readOnly, Timeout: lockWait, FreelistType: bolt.FreelistMapType})
+	db, err := bolt.Open(s.path, 0o600, &bolt.Options{
+		ReadOnly:     readOnly,
+		Timeout:      lockWait,
+		FreelistType: bolt.FreelistMapType,
+	})
+
 	var system syscall.Errno
 	switch {
 	case errors.Is(err, bolterrors.ErrTimeout):
@@ -164,6 +183,7 @@ func (s *Store) open() error {
 	if err := os.MkdirAll(filepath.Dir(s.path), 0o700); err != nil {
 		return err
 	}
+
 	_, err := os.Stat(s.path)
 	isNew := errors.Is(err, fs.ErrNotExist)
 	err = guarded(func() (err error) {
@@ -173,7 +193,8 @@ func (s *Store) open() error {
 		return err
 	})
 	if isNew && errors.Is(err, syscall.ENOSPC) {
-		_ = os.Remove(s.path) // the next try would take the incomplete file for a damaged one
+		// Remove the incomplete file, because the next attempt would mistake it for a damaged one.
+		_ = os.Remove(s.path)
 	}
 	return err
 }
@@ -188,12 +209,14 @@ func (s *Store) Write(_ context.Context, b store.Batch) error {
 	if err := s.checkFile(); err != nil {
 		return err
 	}
+
 	switch {
 	case b.Epoch == "" && !s.complete:
 		return store.ErrLost
 	case b.Epoch == "" && len(b.Entries) == 0:
 		return nil
 	}
+
 	err := guarded(func() error { return s.db.Update(func(tx *bolt.Tx) error { return s.write(tx, b) }) })
 	if errors.Is(err, errDamaged) {
 		return s.startOver()
@@ -204,6 +227,7 @@ func (s *Store) Write(_ context.Context, b store.Batch) error {
 	if info, err := os.Stat(s.path); err == nil && os.SameFile(info, s.opened) {
 		s.opened = info
 	}
+
 	s.complete = true
 	return nil
 }
@@ -220,7 +244,8 @@ func (s *Store) checkFile() error {
 	return s.startOver()
 }
 
-// startOver returns store.ErrLost if it succeeds.
+// startOver moves the damaged file aside, if it exists, and opens a new one. If that succeeds, it
+// returns store.ErrLost, because the content is gone.
 func (s *Store) startOver() error {
 	if db := s.db; db != nil {
 		go db.Close() //nolint:errcheck // after a panic, it can block on a lock that bbolt still holds
@@ -244,26 +269,33 @@ func (s *Store) write(tx *bolt.Tx, b store.Batch) error {
 	if err != nil {
 		return err
 	}
+
 	if b.Epoch != "" {
 		meta, err := tx.CreateBucketIfNotExists([]byte(metaBucket))
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(meta.Put([]byte(formatKey), []byte(store.Format)), meta.Put([]byte(epochKey), []byte(b.Epoch))); err != nil {
+		if err := errors.Join(meta.Put([]byte(formatKey), []byte(store.Format)),
+			meta.Put([]byte(epochKey), []byte(b.Epoch))); err != nil {
 			return err
 		}
 	}
+
 	now := time.Now()
 	// bbolt inserts into a page's slice, which takes quadratic time unless the keys are sorted.
-	for _, e := range slices.SortedFunc(slices.Values(b.Entries), func(a, b store.Entry) int { return strings.Compare(a.Key, b.Key) }) {
+	for _, e := range slices.SortedFunc(slices.Values(b.Entries), func(a, b store.Entry) int {
+		return strings.Compare(a.Key, b.Key)
+	}) {
 		if key := []byte(e.Key); e.Value == nil {
 			err = entries.Delete(key)
 		} else {
-			value := binary.BigEndian.AppendUint64(make([]byte, 4, headerSize+len(e.Value)), uint64(now.Add(e.TTL).UnixMilli()))
+			value := binary.BigEndian.AppendUint64(make([]byte, 4, headerSize+len(e.Value)),
+				uint64(now.Add(e.TTL).UnixMilli()))
 			value = append(value, e.Value...)
 			binary.BigEndian.PutUint32(value, checksum(key, value[4:]))
 			err = entries.Put(key, value)
 		}
+
 		if err != nil {
 			return err
 		}
@@ -271,8 +303,8 @@ func (s *Store) write(tx *bolt.Tx, b store.Batch) error {
 	return s.sweep(entries, 2*len(b.Entries), now)
 }
 
-// sweep looks at the next n entries and deletes those that have expired. With n twice the number written, the file stays within about
-// twice its live content.
+// sweep looks at the next n entries and deletes those that have expired. If n is twice the number
+// of entries just written, the file stays within about twice its live content.
 func (s *Store) sweep(entries *bolt.Bucket, n int, now time.Time) error {
 	var due [][]byte
 	c := entries.Cursor()
@@ -282,6 +314,7 @@ func (s *Store) sweep(entries *bolt.Bucket, n int, now time.Time) error {
 			due = append(due, bytes.Clone(k))
 		}
 	}
+
 	s.sweepFrom = bytes.Clone(k)
 	for _, key := range due {
 		if err := entries.Delete(key); err != nil {

@@ -19,7 +19,8 @@ import (
 
 // Config says how to reach a server.
 type Config struct {
-	// Addresses has the server, or the Sentinels if Sentinel is set.
+	// Addresses holds the address of the server, or the addresses of the Sentinels if Sentinel is
+	// set.
 	Addresses []string
 	// Sentinel is the name under which the Sentinels know the primary.
 	Sentinel string
@@ -27,33 +28,38 @@ type Config struct {
 	Username string
 	TLS      bool
 
-	// Roots verify the server's certificate. Nil stands for the system's.
+	// Roots are the CAs that verify the server's certificate. Nil stands for the system's roots.
 	Roots *x509.CertPool
-	// Password is called for each new connection. It can be nil.
+	// Password returns the password, and is called for each new connection. It can be nil.
 	Password func() (string, error)
 }
 
-// ParseURL reads valkey://[user@]host[:port][,host[:port]…][/database][?sentinel=name]. The scheme valkeys selects TLS, and redis and
-// rediss are synonyms. Its errors do not repeat the text, which may contain a password.
+// ParseURL reads valkey://[user@]host[:port][,host[:port]…][/database][?sentinel=name]. The scheme
+// valkeys selects TLS, and redis and rediss are synonyms. Its errors do not repeat the text, which
+// may contain a password.
 func ParseURL(text string) (c Config, _ error) {
 	scheme, rest, _ := strings.Cut(text, "://")
 	if c.TLS = scheme == "valkeys" || scheme == "rediss"; !c.TLS && scheme != "valkey" && scheme != "redis" {
 		return c, errors.New("must be memory, file:///path, valkey://host:port or valkeys://host:port")
 	}
+
 	if at := strings.LastIndex(rest, "@"); at >= 0 {
 		if c.Username, rest = rest[:at], rest[at+1:]; strings.Contains(c.Username, ":") {
 			return c, errors.New("must not contain a password; use LEASE_STORE_PASSWORD or --lease-store-password-file")
 		}
 	}
+
 	rest, rawQuery, _ := strings.Cut(rest, "?")
 	query, err := url.ParseQuery(rawQuery)
 	if c.Sentinel = query.Get("sentinel"); err != nil || rawQuery != "" && (len(query) > 1 || c.Sentinel == "") {
 		return c, errors.New("the only parameter is sentinel=NAME")
 	}
+
 	hosts, database, _ := strings.Cut(rest, "/")
 	if c.Database, err = strconv.Atoi(cmp.Or(database, "0")); err != nil || c.Database < 0 {
 		return c, errors.New("the path must be a database number")
 	}
+
 	for host := range strings.SplitSeq(hosts, ",") {
 		address, ok := withPort(host, c.Sentinel != "")
 		if !ok {
@@ -61,6 +67,7 @@ func ParseURL(text string) (c Config, _ error) {
 		}
 		c.Addresses = append(c.Addresses, address)
 	}
+
 	if len(c.Addresses) > 1 && c.Sentinel == "" {
 		return c, errors.New("several addresses require ?sentinel=NAME; cluster mode is not supported")
 	}
@@ -69,30 +76,36 @@ func ParseURL(text string) (c Config, _ error) {
 
 func withPort(host string, sentinel bool) (address string, ok bool) {
 	u, err := url.Parse("//" + host)
-	if err != nil || u.Host != host || u.Hostname() == "" || strings.Contains(u.Hostname(), ":") != strings.HasPrefix(host, "[") {
+	if err != nil || u.Host != host || u.Hostname() == "" ||
+		strings.Contains(u.Hostname(), ":") != strings.HasPrefix(host, "[") {
 		return "", false
 	}
+
 	port := "6379"
 	if sentinel {
 		port = "26379"
 	}
+
 	port = cmp.Or(u.Port(), port)
 	n, err := strconv.ParseUint(port, 10, 16)
 	return net.JoinHostPort(u.Hostname(), port), err == nil && n > 0
 }
 
-// The client would write lines of its own to standard error, and the ledger logs every failure.
+// Disable the client library's logging. It would write its own lines to standard error, and the
+// lease ledger already logs every failure.
 func init() { logging.Disable() } //nolint:gochecknoinits // the logger is a global of the library, which reads it without a lock
 
-// requestTimeout bounds a request whose context has no earlier deadline, such as each of the many of Load.
+// requestTimeout bounds a request whose context has no earlier deadline, such as each of the many
+// requests that Load makes.
 const requestTimeout = 10 * time.Second
 
-// client returns a client that does not retry, because the ledger does.
+// client returns a Valkey client that does not retry, because the lease ledger retries by itself.
 func (c Config) client() *redis.Client {
 	var secure *tls.Config
 	if c.TLS {
 		secure = &tls.Config{RootCAs: c.Roots, MinVersion: tls.VersionTLS12}
 	}
+
 	credentials := func(context.Context) (username, password string, err error) {
 		if c.Password != nil {
 			password, err = c.Password()
@@ -102,14 +115,19 @@ func (c Config) client() *redis.Client {
 	if c.Sentinel == "" {
 		return redis.NewClient(&redis.Options{
 			Addr: c.Addresses[0], DB: c.Database, CredentialsProviderContext: credentials, TLSConfig: secure,
-			MaxRetries: -1, DialerRetries: 1, ReadTimeout: requestTimeout, ContextTimeoutEnabled: true, PoolSize: 2, DisableIdentity: true,
+			MaxRetries: -1, DialerRetries: 1, ReadTimeout: requestTimeout,
+			ContextTimeoutEnabled: true, PoolSize: 2, DisableIdentity: true,
 			MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 		})
 	}
-	// A Sentinel without a password ignores one. If the file cannot be read, the connection to the primary reports it.
+
+	// A Sentinel that requires no password ignores the one that is sent. If the password file
+	// cannot be read, the connection to the primary reports that error.
 	_, password, _ := credentials(context.Background())
 	return redis.NewFailoverClient(&redis.FailoverOptions{
-		MasterName: c.Sentinel, SentinelAddrs: c.Addresses, SentinelPassword: password, DB: c.Database, CredentialsProviderContext: credentials, TLSConfig: secure,
-		MaxRetries: -1, DialerRetries: 1, ReadTimeout: requestTimeout, ContextTimeoutEnabled: true, PoolSize: 2, DisableIdentity: true,
+		MasterName: c.Sentinel, SentinelAddrs: c.Addresses, SentinelPassword: password,
+		DB: c.Database, CredentialsProviderContext: credentials, TLSConfig: secure,
+		MaxRetries: -1, DialerRetries: 1, ReadTimeout: requestTimeout,
+		ContextTimeoutEnabled: true, PoolSize: 2, DisableIdentity: true,
 	})
 }

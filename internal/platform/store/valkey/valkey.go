@@ -1,7 +1,8 @@
 // Package valkey keeps the ledger's state in Valkey or Redis, standalone or behind Sentinel.
 //
-// Each entry is a string key that expires. One hash, which does not expire, has the format, the epoch, the term of the last process
-// that loaded the store, and the number of that process's last batch. Scripts check and write them atomically.
+// Each entry is a string key that expires. One hash, which does not expire, has the format, the
+// epoch, the term of the last process that loaded the store, and the number of that process's last
+// batch. Scripts check and write them atomically.
 package valkey
 
 import (
@@ -21,9 +22,11 @@ import (
 // scanCount is about how many keys Load reads at once.
 const scanCount = 4096
 
-// takeOver returns the format, the new term and the epoch. A term is at least the caller's time, so that it still exceeds those of earlier
-// leaders when the store has been flushed. The HDEL changes nothing, but a full server lets a script go on after its first write, and
-// a new leader must be able to load a full store.
+// takeOver is the script that makes the caller the only writer. It returns the format, the new term
+// and the epoch. A term is at least the caller's current time, so that it still exceeds the terms
+// of earlier leaders after the store has been flushed. The HDEL changes nothing. It is there
+// because a server that is out of memory lets a script go on after its first write, and a new
+// leader must be able to load a full store.
 const takeOver = `
 local format, term, epoch = unpack(redis.call('HMGET', KEYS[1], 'format', 'term', 'epoch'))
 if format and format ~= ARGV[1] then return {format, '', ''} end
@@ -32,8 +35,10 @@ term = string.format('%.0f', math.max((tonumber(term) or 0) + 1, tonumber(ARGV[2
 redis.call('HSET', KEYS[1], 'format', ARGV[1], 'term', term, 'batch', 0)
 return {ARGV[1], term, epoch or ''}`
 
-// write takes the format, term, batch number, last acknowledged batch number and epoch, and then a TTL and a value for each further key.
-// Its first write is one that a full server rejects. After that, the server lets a script finish.
+// write is the script that stores a batch. Its arguments are the format, term, batch number, last
+// acknowledged batch number and epoch, and then a TTL and a value for each key after the first. It
+// begins with a write that a server rejects if it is out of memory. Once that write has passed, the
+// server lets the script finish.
 const write = `
 local term, batch, epoch = unpack(redis.call('HMGET', KEYS[1], 'term', 'batch', 'epoch'))
 term, batch = tonumber(term) or 0, tonumber(batch) or 0
@@ -56,14 +61,21 @@ type Store struct {
 	meta, prefix    string
 
 	term string
-	// sent is the number of the last batch, and acknowledged that of the last one that the server has confirmed.
+	// sent is the number of the last batch, and acknowledged that of the last one that the server
+	// has confirmed.
 	sent, acknowledged int64
 }
 
 // New returns a store for one installation. It does not connect.
 func New(c Config, installation string) *Store {
 	base := "egress-proxies:" + installation + ":"
-	return &Store{client: c.client(), takeOver: redis.NewScript(takeOver), write: redis.NewScript(write), meta: base + "meta", prefix: base + "entry:"}
+	return &Store{
+		client:   c.client(),
+		takeOver: redis.NewScript(takeOver),
+		write:    redis.NewScript(write),
+		meta:     base + "meta",
+		prefix:   base + "entry:",
+	}
 }
 
 // Load implements store.Store.
@@ -71,6 +83,7 @@ func (s *Store) Load(ctx context.Context, each func([]store.Entry)) (store.Loade
 	if err := s.checkMode(ctx); err != nil {
 		return store.Loaded{}, err
 	}
+
 	policy := s.evictionPolicy(ctx)
 	reply, err := s.takeOver.Run(ctx, s.client, []string{s.meta}, store.Format, time.Now().UnixMilli()).StringSlice()
 	switch {
@@ -81,6 +94,7 @@ func (s *Store) Load(ctx context.Context, each func([]store.Entry)) (store.Loade
 	case reply[0] != store.Format:
 		return store.Loaded{}, &store.FormatError{Found: reply[0]}
 	}
+
 	s.term, s.sent, s.acknowledged = reply[1], 0, 0
 	// The next entries are fetched while the caller decodes the previous ones, which takes longer.
 	batches := make(chan []store.Entry, 1)
@@ -89,33 +103,40 @@ func (s *Store) Load(ctx context.Context, each func([]store.Entry)) (store.Loade
 		defer close(batches)
 		scanErr = s.scan(ctx, func(entries []store.Entry) { batches <- entries })
 	}()
+
 	for entries := range batches {
 		each(entries)
 	}
 	if scanErr != nil {
 		return store.Loaded{}, scanErr
 	}
-	// A flush or failover during the scan has left it incomplete.
+
+	// If the term has changed, a flush or failover happened during the scan, so the scan is
+	// incomplete.
 	if term, err := s.client.HGet(ctx, s.meta, "term").Result(); err != nil || term != s.term {
 		return store.Loaded{}, errors.Join(errors.New("the store changed while it was loaded"), err)
 	}
 	return store.Loaded{Epoch: reply[2], EvictionPolicy: policy}, nil
 }
 
-// policyLine finds the policy in the reply to INFO. Its bounds keep any other text of the server out of logs and terminals.
+// policyLine finds the eviction policy in the reply to INFO. It matches only a short word, so that
+// no other text from the server reaches logs and terminals.
 var policyLine = regexp.MustCompile(`(?m)^maxmemory_policy:([a-z-]{1,32})\r?$`)
 
-// evictionPolicy returns store.Loaded.EvictionPolicy. It uses INFO, because managed services restrict CONFIG.
+// evictionPolicy returns the value for store.Loaded.EvictionPolicy. It uses INFO, because managed
+// services restrict CONFIG.
 func (s *Store) evictionPolicy(ctx context.Context) string {
-	info, _ := s.client.Info(ctx, "memory").Result() // an ACL need not allow INFO, and any other error recurs with the next command
+	// Ignore the error, because an ACL need not allow INFO, and any other error recurs with the
+	// next command.
+	info, _ := s.client.Info(ctx, "memory").Result()
 	if found := policyLine.FindStringSubmatch(info); found != nil && found[1] != "noeviction" {
 		return found[1]
 	}
 	return ""
 }
 
-// checkMode reads two keys of different hash slots, which only a server in cluster mode rejects. Asking with INFO or CLUSTER
-// would need another ACL permission.
+// checkMode reads two keys of different hash slots, which only a server in cluster mode rejects.
+// Asking with INFO or CLUSTER would need another ACL permission.
 func (s *Store) checkMode(ctx context.Context) error {
 	err := s.client.MGet(ctx, s.meta+"{a}", s.meta+"{b}").Err()
 	for _, prefix := range []string{"CROSSSLOT", "CLUSTERDOWN", "MOVED", "SELECT is not allowed in cluster mode"} {
@@ -142,13 +163,15 @@ func (s *Store) scan(ctx context.Context, each func([]store.Entry)) error {
 
 func (s *Store) read(ctx context.Context, keys []string, each func([]store.Entry)) error {
 	if len(keys) == 0 {
-		each(nil) // a database with many other keys is making progress too
+		// Report progress even without entries, because the database may hold many other keys.
+		each(nil)
 		return nil
 	}
+
 	values, err := s.client.MGet(ctx, keys...).Result()
 	entries := make([]store.Entry, 0, len(values))
 	for i, v := range values[:min(len(values), len(keys))] {
-		if text, ok := v.(string); ok { // otherwise it has just expired
+		if text, ok := v.(string); ok { // A key without a value has just expired.
 			entries = append(entries, store.Entry{Key: strings.TrimPrefix(keys[i], s.prefix), Value: []byte(text)})
 		}
 	}
@@ -168,6 +191,7 @@ func (s *Store) Write(ctx context.Context, b store.Batch) error {
 		}
 		keys, args = append(keys, s.prefix+e.Key), append(args, ttl, e.Value)
 	}
+
 	switch reply, err := s.write.Run(ctx, s.client, keys, args...).Text(); {
 	case err != nil:
 		return err
@@ -178,6 +202,7 @@ func (s *Store) Write(ctx context.Context, b store.Batch) error {
 	case reply != "ok":
 		return fmt.Errorf("the server did not apply the batch: %.16q", reply)
 	}
+
 	s.acknowledged = s.sent
 	return nil
 }
