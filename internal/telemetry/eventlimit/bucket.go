@@ -2,48 +2,55 @@ package eventlimit
 
 import "time"
 
-// Rate is how much gets through: Burst at once, and one more for each Every.
+// Rate configures a token bucket: it allows Burst events at once, and one more event per interval
+// Every.
 type Rate struct {
 	Burst int
 	Every time.Duration
 }
 
-// buckets are token buckets of one rate. Of each is kept when it will be full again, which is exact in integers. One that is
-// full needs no place: what is kept is what was taken from within the time that it takes to fill up, so their number is
-// bounded by the rate of whatever bounds all. Times are durations since the beginning.
+// buckets is a set of token buckets with the same rate. It stores for each bucket only the time at
+// which the bucket will be full again, which is exact in integers. A full bucket needs no entry.
+// Only buckets that were used within the time of one refill are stored, so the global rate limit
+// bounds their number. Times are durations since a common start.
 type buckets[K comparable] struct {
 	rate    Rate
 	fullAt  map[K]time.Duration
 	sweepAt int
 }
 
-// leastSweep is how many buckets are not worth looking through.
+// leastSweep is the number of buckets below which full buckets are not worth searching for and
+// deleting.
 const leastSweep = 256
 
 func newBuckets[K comparable](rate Rate) *buckets[K] {
 	return &buckets[K]{rate: rate, fullAt: map[K]time.Duration{}, sweepAt: leastSweep}
 }
 
-// have reports whether a bucket holds n tokens.
+// have reports whether the bucket of key holds at least n tokens.
 func (b *buckets[K]) have(key K, n int, now time.Duration) bool {
 	return b.fullAt[key]-now <= time.Duration(b.rate.Burst-n)*b.rate.Every
 }
 
-// take takes a token that is there.
+// take removes one token from the bucket of key. The caller must have checked that the bucket has
+// one.
 func (b *buckets[K]) take(key K, now time.Duration) {
 	b.fullAt[key] = max(now, b.fullAt[key]) + b.rate.Every
 	if len(b.fullAt) < b.sweepAt {
 		return
 	}
+
 	for k, at := range b.fullAt {
 		if at <= now {
 			delete(b.fullAt, k)
 		}
 	}
-	b.sweepAt = max(leastSweep, 2*len(b.fullAt)) // so that looking through them adds little to each take
+	// Sweep again only when the map has doubled, so that sweeps add little to the cost of each take.
+	b.sweepAt = max(leastSweep, 2*len(b.fullAt))
 }
 
-// stopwatch tells how long something has been going on, by a clock that may be set back, which it takes for no time.
+// stopwatch measures elapsed time with a clock that may be set back. A step backwards counts as no
+// time.
 type stopwatch struct {
 	last    time.Time
 	elapsed time.Duration

@@ -1,13 +1,17 @@
-// Package eventlimit bounds what is published as Kubernetes Events, so that neither one object that flaps nor a fleet that
-// fails at once floods the API server.
+// Package eventlimit limits the rate of Kubernetes Events, so that neither one flapping object nor
+// a fleet that fails at once floods the API server.
 //
-// The recorder of client-go folds Events that differ in nothing but their note into a series of two requests, but it makes
-// them known to the server without any bound, one request for each object and reason at the same instant. Here an Event needs
-// a token of three buckets, and takes one of each or of none:
+// client-go's recorder folds Events that differ only in their note into a series, which takes two
+// requests. But it has no overall limit, and sends one request for each object and reason at the
+// same instant. Here an Event needs a token from each of three buckets, and takes either all three
+// tokens or none:
 //
-//	its object's, for its reason: one that flaps is told now and then, and no reason takes another one's place
-//	its reason's, over all objects of a kind: a thousand Proxies that are NotReady leave room for the provider that is the cause
-//	the one for everything, of which a part is kept for Warnings
+//   - The bucket for its object and reason. A flapping object is reported now and then, and one
+//     reason cannot crowd out another.
+//   - The bucket for its reason, shared by all objects of a kind. A thousand Proxies that are
+//     NotReady leave room for an Event about the provider that is the cause.
+//   - The global bucket, of which a part is reserved for Warnings.
 //
-// What gets no token is dropped and counted. It is not lost: every caller writes a log line beside its Event.
+// An Event that gets no tokens is dropped and counted. Its information is not lost, because every
+// caller also writes a log line.
 package eventlimit

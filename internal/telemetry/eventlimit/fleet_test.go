@@ -28,8 +28,8 @@ func (s *server) limited() *rig {
 	return &rig{eventlimit.New(s.recorder, eventlimit.Options{Clock: c, Metrics: out}), out, c}
 }
 
-// TestAThousandProxiesFailAtTheSameTime: each has its condition, and the API server a bounded number of Events. With them come
-// a Warning about the cause and one for another reason.
+// Each Proxy gets its condition, and the API server gets a bounded number of Events. They include a
+// Warning about the cause and a Warning with another reason.
 func TestAThousandProxiesFailAtTheSameTime(t *testing.T) {
 	tier.Full(t, "it writes a thousand Proxies")
 	t.Parallel()
@@ -89,27 +89,31 @@ func failed(p *v1alpha1.Proxy) bool {
 	return c != nil && c.Reason == v1alpha1.ReasonProviderNotConfigured
 }
 
-// TestOneProxyThatFlaps is a thousand turns of Ready: two Events, which client-go makes a series of each, and hardly a request
-// more.
-func TestOneProxyThatFlaps(t *testing.T) {
+// A thousand changes of Ready give two Events, each of which client-go turns into a series, and
+// hardly any more requests.
+func TestAFlappingProxyCausesFewRequests(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	r := s.limited()
 	p, err := s.create(t.Context(), "flapping")
 	must(t, err)
+
 	for range 1000 {
 		r.tell(p, warning, "NotReady")
 		r.tell(p, normal, "Ready")
 		r.pass(time.Second)
 	}
+
 	const through = 10 + 999/60
 	if r.suppressed[warning] != 1000-through || r.suppressed[normal] != 1000-through {
 		t.Errorf("suppressed: %v, want %d of each", r.suppressed, 1000-through)
 	}
+
 	eventually.True(s.t, "both as series", func() bool {
 		all := s.events()["flapping"]
 		return len(all) == 2 && all[0].Series != nil && all[1].Series != nil
 	})
+
 	if got := s.requests.Load(); got > 8 { // a series may need a second try while its first Event is on its way
 		t.Errorf("%d requests", got)
 	}
@@ -132,25 +136,32 @@ func TestEventsFollowTheWrite(t *testing.T) {
 			return c.SubResource(sub).Patch(ctx, obj, patch, opts...)
 		},
 	})
+
 	reconcile := func(name string) error {
 		_, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: s.ns, Name: name}})
 		return err
 	}
+
 	for _, name := range []string{"held", "refused", "plain"} {
 		_, err := s.create(t.Context(), name)
 		must(t, err)
 	}
+
 	done := make(chan error, 1)
 	go func() { done <- reconcile("held") }()
 	<-reached
 	if reconcile("refused") == nil {
 		t.Error("the refused write went unnoticed")
 	}
+
 	must(t, reconcile("plain"))
-	eventually.True(s.t, "the Event of the one whose status is written", func() bool { return len(s.events()["plain"]) == 1 })
+	eventually.True(s.t, "the Event of the one whose status is written", func() bool {
+		return len(s.events()["plain"]) == 1
+	})
 	if got := s.events(); len(got["held"]) > 0 || len(got["refused"]) > 0 {
 		t.Errorf("Events before the write: %v", got)
 	}
+
 	close(written)
 	must(t, <-done)
 	eventually.True(s.t, "the Event after the write", func() bool { return len(s.events()["held"]) == 1 })

@@ -12,22 +12,25 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Metrics counts what is not published. It must not block.
+// Metrics counts the Events that are dropped. It must not block.
 type Metrics interface {
 	// Suppressed is called for each Event that is dropped; kind is Normal or Warning.
 	Suppressed(kind string)
 }
 
-// Limits are how many Events get through.
+// Limits are the rates at which Events may be published.
 type Limits struct {
-	// Object is for one reason of one object, Reason for one reason of all objects of a kind, Global for everything.
+	// Object is for one reason of one object, Reason for one reason of all objects of a kind,
+	// Global for everything.
 	Object, Reason, Global Rate
-	// Reserve is how many tokens of Global are kept for Warnings; 0 to Global.Burst.
+	// Reserve is how many tokens of the Global bucket only Warning Events may use. It is between 0
+	// and Global.Burst.
 	Reserve int
 }
 
-// Defaults are the operator's own limits. A thousand Proxies that fail at once are a hundred Events and then five a second;
-// ten a second, or twice as many requests, is the most that an API server sees for long.
+// Defaults returns the operator's limits. If a thousand Proxies fail at once, they publish a
+// hundred Events and then five a second. The highest sustained rate that an API server sees is ten
+// Events a second, or twice as many requests.
 func Defaults() Limits {
 	return Limits{
 		Object:  Rate{Burst: 10, Every: time.Minute},
@@ -37,7 +40,7 @@ func Defaults() Limits {
 	}
 }
 
-// Options of a Recorder. Clock is required.
+// Options configure a Recorder. Clock is required.
 type Options struct {
 	Clock clock.PassiveClock
 	// Limits is Defaults() when zero. Every burst and every interval in it has to be positive.
@@ -46,8 +49,9 @@ type Options struct {
 	Metrics Metrics
 }
 
-// Recorder is an events.EventRecorder that passes on to another one what the limits let through. It is safe for concurrent
-// use, needs no goroutine, and blocks for no longer than the other one does.
+// Recorder is an events.EventRecorder that forwards the Events within its limits to another
+// recorder. It is safe for concurrent use, needs no goroutine, and blocks no longer than the other
+// recorder does.
 type Recorder struct {
 	next events.EventRecorder
 	o    Options
@@ -59,17 +63,18 @@ type Recorder struct {
 	global  *buckets[struct{}]
 }
 
-// class is what Events of a kind of objects have in common.
+// class identifies the Events that have the same kind of object (of), event type (kind) and reason.
 type class struct{ of, kind, reason string }
 
-// subject is a class of one object.
+// subject identifies the Events of one class that concern one object.
 type subject struct {
 	class
 	namespace, name string
 	uid             types.UID
 }
 
-// New returns a Recorder in front of next. All who publish are to share one, or the limits are each one's own.
+// New returns a Recorder that forwards to next. All publishers of Events should share one Recorder,
+// because each Recorder applies the limits separately.
 func New(next events.EventRecorder, o Options) *Recorder {
 	if o.Limits == (Limits{}) {
 		o.Limits = Defaults()
@@ -80,7 +85,8 @@ func New(next events.EventRecorder, o Options) *Recorder {
 	}
 }
 
-// Eventf implements events.EventRecorder. What is over a limit is dropped without a trace but in Metrics.
+// Eventf implements events.EventRecorder. An Event that exceeds a limit is dropped, and is only
+// counted in Metrics.
 func (r *Recorder) Eventf(regarding, related runtime.Object, eventtype, reason, action, note string, args ...any) {
 	if r.admits(subjectOf(regarding, eventtype, reason)) {
 		r.next.Eventf(regarding, related, eventtype, reason, action, note, args...)
@@ -89,16 +95,20 @@ func (r *Recorder) Eventf(regarding, related runtime.Object, eventtype, reason, 
 	if r.o.Metrics == nil {
 		return
 	}
+
 	if eventtype != corev1.EventTypeWarning {
-		eventtype = corev1.EventTypeNormal // nothing else becomes a label
+		// Only Normal and Warning may become values of the metric's label.
+		eventtype = corev1.EventTypeNormal
 	}
 	r.o.Metrics.Suppressed(eventtype)
 }
 
-// admits takes a token of each bucket if none is empty.
+// admits reports whether an Event may be published. If all three of its buckets have a token for
+// it, admits takes one from each.
 func (r *Recorder) admits(s subject) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	now := r.time.at(r.o.Clock.Now())
 	least := 1
 	if s.kind != corev1.EventTypeWarning {
@@ -107,6 +117,7 @@ func (r *Recorder) admits(s subject) bool {
 	if !r.objects.have(s, 1, now) || !r.reasons.have(s.class, 1, now) || !r.global.have(struct{}{}, least, now) {
 		return false
 	}
+
 	r.objects.take(s, now)
 	r.reasons.take(s.class, now)
 	r.global.take(struct{}{}, now)
@@ -118,6 +129,7 @@ func subjectOf(regarding runtime.Object, eventtype, reason string) subject {
 	if regarding == nil {
 		return s
 	}
+
 	s.of = regarding.GetObjectKind().GroupVersionKind().Kind
 	if about, err := meta.Accessor(regarding); err == nil {
 		s.namespace, s.name, s.uid = about.GetNamespace(), about.GetName(), about.GetUID()

@@ -62,7 +62,9 @@ func (r *rig) tell(about runtime.Object, eventtype, reason string) {
 }
 
 func proxyNamed(i int) *v1alpha1.Proxy {
-	p := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: fmt.Sprintf("p%d", i), UID: types.UID(fmt.Sprint("uid-", i))}}
+	p := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{
+		Namespace: "ns", Name: fmt.Sprintf("p%d", i), UID: types.UID(fmt.Sprint("uid-", i)),
+	}}
 	p.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("Proxy"))
 	return p
 }
@@ -92,11 +94,15 @@ func TestAThousandThatFailAtOnceAreAHundredEvents(t *testing.T) {
 	if r.suppressed[warning] != 900 {
 		t.Errorf("%v suppressed", r.suppressed)
 	}
-	// What explains it gets through, although its reason's name may be the same.
+
+	// The Event that explains the failures gets through, although its reason may have the same
+	// name.
 	r.tell(health("cloud"), warning, "NotReady")
 	r.tell(health("cloud"), warning, "OrphanBreakerOpen")
 	r.tell(proxyNamed(7), warning, "PermanentError")
-	r.expect(t, "after it", map[string]int{"Warning NotReady": 101, "Warning OrphanBreakerOpen": 1, "Warning PermanentError": 1})
+	r.expect(t, "after it", map[string]int{
+		"Warning NotReady": 101, "Warning OrphanBreakerOpen": 1, "Warning PermanentError": 1,
+	})
 	r.pass(10 * time.Second)
 	for i := range 1000 {
 		r.tell(proxyNamed(i), warning, "NotReady")
@@ -112,35 +118,41 @@ func TestAnObjectThatFlapsIsToldNowAndThen(t *testing.T) {
 		r.tell(proxyNamed(1), normal, "Ready")
 		r.pass(time.Second)
 	}
+
 	r.expect(t, "an hour of flapping", map[string]int{"Warning NotReady": 10 + 59, "Normal Ready": 10 + 59})
 	r.tell(proxyNamed(1), warning, "QuotaExceeded")
 	r.tell(proxyNamed(2), warning, "NotReady")
-	r.expect(t, "another reason, and another object", map[string]int{"Warning QuotaExceeded": 1, "Warning NotReady": 10 + 59 + 1})
+	r.expect(t, "another reason, and another object", map[string]int{
+		"Warning QuotaExceeded": 1, "Warning NotReady": 10 + 59 + 1,
+	})
 }
 
-// Whose name is used again is another object.
+// An object that reuses a name counts as another object.
 func TestANewObjectStartsAnew(t *testing.T) {
 	t.Parallel()
 	r := newRig(eventlimit.Limits{})
 	for range 20 {
 		r.tell(proxyNamed(1), warning, "NotReady")
 	}
+
 	again := proxyNamed(1)
 	again.UID = "another"
 	r.tell(again, warning, "NotReady")
 	r.expect(t, "with another UID", map[string]int{"Warning NotReady": 11})
 }
 
-func TestNormalGoesBeforeWarning(t *testing.T) {
+func TestNormalEventsAreDroppedBeforeWarnings(t *testing.T) {
 	t.Parallel()
 	l := eventlimit.Limits{
-		Object: eventlimit.Rate{Burst: 100, Every: time.Second}, Reason: eventlimit.Rate{Burst: 100, Every: time.Second},
+		Object: eventlimit.Rate{Burst: 100, Every: time.Second},
+		Reason: eventlimit.Rate{Burst: 100, Every: time.Second},
 		Global: eventlimit.Rate{Burst: 10, Every: time.Second}, Reserve: 6,
 	}
 	r := newRig(l)
 	for i := range 50 {
 		r.tell(proxyNamed(i), normal, "Created")
 	}
+
 	for i := range 50 {
 		r.tell(proxyNamed(i), warning, "NotReady")
 	}
@@ -148,6 +160,7 @@ func TestNormalGoesBeforeWarning(t *testing.T) {
 	if r.suppressed[normal] != 46 || r.suppressed[warning] != 44 {
 		t.Errorf("suppressed: %v", r.suppressed)
 	}
+
 	r.pass(6 * time.Second)
 	r.tell(proxyNamed(1), normal, "Created")
 	r.expect(t, "with just the reserve", map[string]int{"Normal Created": 4})
@@ -156,9 +169,9 @@ func TestNormalGoesBeforeWarning(t *testing.T) {
 	r.expect(t, "with one more", map[string]int{"Normal Created": 5})
 }
 
-// What is dropped for want of one token takes none of the others: once there is room again an object's first word is not its
-// last.
-func TestWhatIsDroppedTakesNothing(t *testing.T) {
+// An Event that is dropped because one bucket is empty takes no token from the others, so the
+// object can still publish once there is room again.
+func TestADroppedEventTakesNoToken(t *testing.T) {
 	t.Parallel()
 	l := eventlimit.Defaults()
 	l.Object = eventlimit.Rate{Burst: 1, Every: time.Hour}
@@ -168,6 +181,7 @@ func TestWhatIsDroppedTakesNothing(t *testing.T) {
 	for range 500 {
 		r.tell(proxyNamed(2), warning, "NotReady")
 	}
+
 	r.expect(t, "no room", map[string]int{"Warning NotReady": 1})
 	r.pass(time.Second)
 	r.tell(proxyNamed(2), warning, "NotReady")
@@ -183,7 +197,9 @@ func TestMemoryIsBounded(t *testing.T) {
 		r.pass(20 * time.Millisecond)
 		most = max(most, r.Kept())
 	}
-	// An object's bucket that one token was taken from is full after a minute, in which 600 Events get through.
+
+	// An object's bucket that one token was taken from is full after a minute, in which 600 Events
+	// get through.
 	if l := 2*(600+300) + 100; most > l {
 		t.Errorf("%d buckets are kept, want at most %d", most, l)
 	}
@@ -206,7 +222,7 @@ func TestAClockSetBackSilencesNobodyForLong(t *testing.T) {
 	r.expect(t, "a minute on", map[string]int{"Warning NotReady": 11})
 }
 
-func TestManyAtTheSameTime(t *testing.T) {
+func TestConcurrentEventsKeepToTheLimits(t *testing.T) {
 	t.Parallel()
 	r := newRig(eventlimit.Limits{})
 	var group sync.WaitGroup
@@ -218,6 +234,7 @@ func TestManyAtTheSameTime(t *testing.T) {
 			}
 		})
 	}
+
 	group.Wait()
 	r.expect(t, "side by side", map[string]int{"Warning NotReady": 100, " ": 10})
 	if r.all+r.lost != 16*200*2 || r.suppressed[normal] != 16*200-10 {
@@ -225,20 +242,26 @@ func TestManyAtTheSameTime(t *testing.T) {
 	}
 }
 
-// Whatever happens when: no more gets through than the limits say, and nobody's first word is dropped while there is room.
+// For any sequence of Events, no more get through than the limits allow, and no object's first
+// Event is dropped while there is room.
 func TestNoMoreThanTheLimits(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		rate := func(name string) eventlimit.Rate {
-			return eventlimit.Rate{Burst: rapid.IntRange(1, 5).Draw(rt, name), Every: time.Duration(rapid.IntRange(1, 5).Draw(rt, name)) * time.Second}
+			return eventlimit.Rate{
+				Burst: rapid.IntRange(1, 5).Draw(rt, name),
+				Every: time.Duration(rapid.IntRange(1, 5).Draw(rt, name)) * time.Second,
+			}
 		}
 		l := eventlimit.Limits{Object: rate("object"), Reason: rate("reason"), Global: rate("global")}
 		l.Reserve = rapid.IntRange(0, l.Global.Burst).Draw(rt, "reserve")
+
 		r := newRig(l)
 		began, byObject := r.clock.Now(), map[string]int{}
 		for range rapid.IntRange(1, 60).Draw(rt, "events") {
 			r.pass(time.Duration(rapid.IntRange(0, 2000).Draw(rt, "ms")) * time.Millisecond)
-			object, reason := rapid.IntRange(0, 2).Draw(rt, "object"), rapid.SampledFrom([]string{"A", "B"}).Draw(rt, "reason")
+			object, reason := rapid.IntRange(0, 2).Draw(rt,
+				"object"), rapid.SampledFrom([]string{"A", "B"}).Draw(rt, "reason")
 			kind := rapid.SampledFrom([]string{normal, warning}).Draw(rt, "kind")
 			key, before := fmt.Sprint(object, reason, kind), r.all
 			r.tell(proxyNamed(object), kind, reason)
@@ -246,9 +269,12 @@ func TestNoMoreThanTheLimits(t *testing.T) {
 			if byObject[key] == 0 && kind == warning && r.all == 0 {
 				rt.Fatal("the first Warning of all is dropped")
 			}
+
 			most := func(rate eventlimit.Rate) int { return rate.Burst + int(r.clock.Since(began)/rate.Every) }
-			if r.all > most(l.Global) || r.published[kind+" "+reason] > most(l.Reason) || byObject[key] > most(l.Object) {
-				rt.Fatalf("%d in all, %d of the reason, %d of the object; limits %+v after %s", r.all, r.published[kind+" "+reason], byObject[key], l, r.clock.Since(began))
+			if r.all > most(l.Global) || r.published[kind+" "+reason] > most(l.Reason) ||
+				byObject[key] > most(l.Object) {
+				rt.Fatalf("%d in all, %d of the reason, %d of the object; limits %+v after %s",
+					r.all, r.published[kind+" "+reason], byObject[key], l, r.clock.Since(began))
 			}
 		}
 	})

@@ -39,7 +39,8 @@ func TestMain(m *testing.M) {
 	controlplane.Main(m)
 }
 
-// bare is what a reconciler asks of the rest of the operator where there is no provider, no verdict and no lease.
+// bare is what a reconciler asks of the rest of the operator where there is no provider, no verdict
+// and no lease.
 type bare struct{}
 
 func (bare) Lookup(string) (registry.Handle, bool)                   { return registry.Handle{}, false }
@@ -85,11 +86,15 @@ func newServer(t *testing.T) *server {
 	must(t, err)
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "events-"}}
 	must(t, c.Create(t.Context(), ns))
+
 	s := &server{t: t, c: c, ns: ns.Name}
 	cfg := rest.CopyConfig(controlplane.Config(t))
-	cfg.Wrap(transport.WrapperFunc(func(next http.RoundTripper) http.RoundTripper { return counting{next, &s.requests} }))
+	cfg.Wrap(transport.WrapperFunc(func(next http.RoundTripper) http.RoundTripper {
+		return counting{next, &s.requests}
+	}))
 	mgr, err := ctrl.NewManager(cfg, ctrl.Options{Scheme: scheme, Metrics: metricsserver.Options{BindAddress: "0"}})
 	must(t, err)
+
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()
@@ -107,8 +112,10 @@ func (s *server) reconciler(recorder events.EventRecorder, hooks interceptor.Fun
 	share, err := proxy.ParseShare("10%")
 	must(s.t, err)
 	return &proxy.Reconciler{
-		Client: interceptor.NewClient(s.c, hooks), Live: s.c, CloudInit: s.c, Auth: s.c, Providers: bare{}, Health: bare{}, Observations: bare{}, Fleet: bare{},
-		Leases: bare{}, MaxReplacing: share, Events: recorder, Clock: clock.RealClock{}, CallTimeout: 10 * time.Second, Random: jitter.For(s.t),
+		Client: interceptor.NewClient(s.c, hooks), Live: s.c, CloudInit: s.c, Auth: s.c,
+		Providers: bare{}, Health: bare{}, Observations: bare{}, Fleet: bare{},
+		Leases: bare{}, MaxReplacing: share, Events: recorder, Clock: clock.RealClock{},
+		CallTimeout: 10 * time.Second, Random: jitter.For(s.t),
 		Intervals: proxy.Intervals{
 			ProvisioningPoll: time.Second, DeletionPoll: time.Second, DriftPoll: time.Second, QuotaRetry: time.Second,
 			Provisioning: time.Minute, Drain: time.Second,

@@ -1,7 +1,9 @@
-// Package scrapeauth lets those through to an HTTP handler whom the cluster lets get its path: the bearer token is reviewed by the
-// API server (TokenReview), and so is whether its user may do that (SubjectAccessReview).
+// Package scrapeauth admits only those clients to an HTTP handler that have RBAC permission to get
+// its path. The API server checks the bearer token with a TokenReview, and the user's permission
+// with a SubjectAccessReview.
 //
-// Strangers who guess tokens cost the API server no more than UnknownPerSecond reviews, and keep nobody out who was let in within
-// the last hour. It is here, not k8s.io/apiserver's delegation, for that bound, for an honest 401, and because that package
+// Clients that guess tokens cost the API server at most UnknownPerSecond reviews a second, and
+// cannot lock out a client that was admitted within the last hour. The package replaces the
+// delegation in k8s.io/apiserver to get that bound and an accurate 401, and because that package
 // made the operator's binary a seventh larger.
 package scrapeauth

@@ -20,27 +20,31 @@ import (
 )
 
 const (
-	// UnknownPerSecond bounds the reviews of tokens that nobody was let in with of late, unknownBurst how many of them may
-	// come at once.
+	// UnknownPerSecond limits the rate of reviews for tokens that have not been admitted recently.
+	// unknownBurst is how many such reviews may happen at once.
 	UnknownPerSecond = 5
 	unknownBurst     = 10
-	// allowedFor and refusedFor are for how long an answer is taken for still true. The former is what a scraper keeps that has
-	// lost its rights; kube-apiserver's own delegation has 5 minutes.
+	// allowedFor is how long a positive review is cached, and so how long a scraper keeps access
+	// after it has lost its permission. kube-apiserver's own delegation uses 5 minutes. refusedFor
+	// is how long a negative review is cached.
 	allowedFor = time.Minute
 	refusedFor = 10 * time.Second
-	// knownFor is for how long a token that was let in is reviewed again whatever strangers do. It also passes for that long while
-	// the API server cannot review it, because the metrics are needed most during such an outage.
+	// knownFor is how long a token that was admitted stays exempt from the rate limit on reviews.
+	// For the same time, the token is admitted while the API server cannot review it, because the
+	// metrics are needed most during such an outage.
 	knownFor = time.Hour
 	// answers and known bound the memory: of the latter only those who were let in take some.
 	answers, known = 1024, 256
 	reviewTimeout  = 10 * time.Second
-	// knownTimeout bounds the review of a token that can pass without one. It is well below the 10 s for which Prometheus waits.
+	// knownTimeout bounds the review of a recently admitted token, which is admitted again if the
+	// review fails. It is well below the 10 s for which Prometheus waits.
 	knownTimeout = 3 * time.Second
-	// maxToken bounds what is sent to the API server; service account tokens have about 1 KiB.
+	// maxToken is the size of the largest token that is sent to the API server. Service account
+	// tokens have about 1 KiB.
 	maxToken = 8 << 10
 )
 
-// Options are what a Gate needs.
+// Options configure a Gate.
 type Options struct {
 	Authentication authenticationv1.AuthenticationV1Interface
 	Authorization  authorizationv1.AuthorizationV1Interface
@@ -48,28 +52,34 @@ type Options struct {
 	Log            logr.Logger
 }
 
-// Gate remembers who may pass. It is safe for concurrent use.
+// Gate authorizes HTTP requests with the API server, and caches the results. It is safe for
+// concurrent use.
 type Gate struct {
-	o        Options
-	answered *cache.LRUExpireCache // a status by question
-	letIn    *cache.LRUExpireCache // questions that were answered with yes
-	unknown  *rate.Limiter
-	flights  singleflight.Group
+	o Options
+	// answered caches the HTTP status that resulted from each review.
+	answered *cache.LRUExpireCache
+	// letIn holds the questions that the API server has allowed within knownFor.
+	letIn   *cache.LRUExpireCache
+	unknown *rate.Limiter
+	flights singleflight.Group
 }
 
-// New returns a Gate that remembers nobody.
+// New returns a Gate with empty caches.
 func New(o Options) *Gate {
 	return &Gate{
-		o: o, answered: cache.NewLRUExpireCacheWithClock(answers, o.Clock), letIn: cache.NewLRUExpireCacheWithClock(known, o.Clock),
+		o: o, answered: cache.NewLRUExpireCacheWithClock(answers, o.Clock),
+		letIn:   cache.NewLRUExpireCacheWithClock(known, o.Clock),
 		unknown: rate.NewLimiter(UnknownPerSecond, unknownBurst),
 	}
 }
 
-// errBusy says that too many unknown tokens have come.
+// errBusy says that the rate limit on reviews of unknown tokens has been reached.
 var errBusy = errors.New("too many unknown tokens")
 
-// Wrap returns next behind the gate: 401 without a token that the cluster knows, 403 where its user may not, 429 while too many
-// unknown tokens come, 503 where the API server does not say and has not let the token in during the last hour. A request waits for up to 10 s.
+// Wrap returns a handler that passes only authorized requests to next. It responds with 401 if
+// there is no token that the cluster knows, with 403 if the token's user lacks permission, and with
+// 429 while too many unknown tokens arrive. It responds with 503 if the API server cannot review a
+// token that was not admitted during the last hour. A request waits for up to 10 s.
 func (g *Gate) Wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch status, err := g.status(r); {
@@ -77,8 +87,10 @@ func (g *Gate) Wrap(next http.Handler) http.Handler {
 			w.Header().Set("Retry-After", "1")
 			refuse(w, http.StatusTooManyRequests)
 		case err != nil:
-			// Whoever reaches the port can have this happen while the API server does not answer.
-			g.o.Log.V(1).Info("cannot authorize a metrics request because the API server review failed", "error", err.Error())
+			// Log at debug level, because any client that reaches the port can cause this error
+			// while the API server does not respond.
+			g.o.Log.V(1).Info("cannot authorize a metrics request because the API server review failed",
+				"error", err.Error())
 			refuse(w, http.StatusServiceUnavailable)
 		case status == http.StatusOK:
 			connlimit.Of(r).Prove()
@@ -94,7 +106,7 @@ func (g *Gate) Wrap(next http.Handler) http.Handler {
 
 func refuse(w http.ResponseWriter, status int) { http.Error(w, http.StatusText(status), status) }
 
-// question is what the API server is asked; of the token no more than a hash is kept.
+// question is the cache key of one review by the API server. It holds only a hash of the token.
 type question struct {
 	token      [sha256.Size]byte
 	verb, path string
@@ -105,25 +117,32 @@ func (g *Gate) status(r *http.Request) (int, error) {
 	if !ok {
 		return http.StatusUnauthorized, nil
 	}
+
 	q := question{sha256.Sum256([]byte(token)), strings.ToLower(r.Method), r.URL.Path}
 	if status, ok := g.answered.Get(q); ok {
 		return status.(int), nil //nolint:forcetypeassert // nothing else is put there
 	}
+
 	_, isKnown := g.letIn.Get(q)
 	if !isKnown && !g.unknown.AllowN(g.o.Clock.Now(), 1) {
 		return 0, errBusy
 	}
+
 	status, err, _ := g.flights.Do(string(q.token[:])+q.verb+q.path, func() (any, error) {
 		if status, ok := g.answered.Get(q); ok {
-			return status, nil // by a flight that ended just now
+			return status, nil // A concurrent review has just stored its result.
 		}
+
 		timeout := reviewTimeout
 		if isKnown {
 			timeout = knownTimeout
 		}
-		// Of several who ask the same the first may be gone.
+
+		// Concurrent requests share this review, so it must go on even if the first of them is
+		// cancelled.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), timeout)
 		defer cancel()
+
 		status, err := g.review(ctx, token, q.verb, q.path)
 		switch {
 		case err != nil && isKnown:

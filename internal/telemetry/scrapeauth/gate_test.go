@@ -22,7 +22,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/scrapeauth"
 )
 
-// cluster reviews tokens: scraper may get /metrics, crawler is known and may not, nobody else is known. It counts the reviews.
+// cluster reviews tokens: scraper may get /metrics, crawler is known and may not, nobody else is
+// known. It counts the reviews.
 type cluster struct {
 	t       *testing.T
 	clock   *testingclock.FakePassiveClock
@@ -31,7 +32,7 @@ type cluster struct {
 	rights  atomic.Int64
 	broken  atomic.Bool
 	revoked atomic.Bool
-	// hold is what reviews wait for unless it is nil; first tells that one does.
+	// Reviews wait for hold unless it is nil. first signals that a review is waiting.
 	hold, first chan struct{}
 
 	mu  sync.Mutex
@@ -48,18 +49,23 @@ func newCluster(t *testing.T) *cluster {
 			c.first <- struct{}{}
 			<-c.hold
 		}
+
 		if c.broken.Load() {
 			return true, nil, errors.New("connection refused")
 		}
+
 		review, _ := a.(ktesting.CreateAction).GetObject().(*authenticationv1.TokenReview)
 		out := review.DeepCopy()
 		if user, ok := strings.CutPrefix(review.Spec.Token, "token of "); ok {
-			out.Status.Authenticated, out.Status.User.Username, out.Status.User.Groups = true, user, []string{"system:authenticated"}
+			out.Status.Authenticated, out.Status.User.Username, out.Status.User.Groups = true, user, []string{
+				"system:authenticated",
+			}
 		} else {
 			out.Status.Error = "invalid bearer token" // as kube-apiserver answers
 		}
 		return true, out, nil
 	})
+
 	client.PrependReactor("create", "subjectaccessreviews", func(a ktesting.Action) (bool, runtime.Object, error) {
 		c.rights.Add(1)
 		review, _ := a.(ktesting.CreateAction).GetObject().(*authorizationv1.SubjectAccessReview)
@@ -68,6 +74,7 @@ func newCluster(t *testing.T) *cluster {
 			len(review.Spec.Groups) == 1 && !c.revoked.Load()
 		return true, out, nil
 	})
+
 	log := funcr.New(func(prefix, args string) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -99,21 +106,25 @@ func (c *cluster) want(reason string, status int, authorization ...string) {
 
 func (c *cluster) after(d time.Duration) { c.clock.SetTime(c.clock.Now().Add(d)) }
 
-func TestWhoIsLetThrough(t *testing.T) {
+func TestOnlyAuthorizedTokensAreAdmitted(t *testing.T) {
 	c := newCluster(t)
 	c.want("a scraper", http.StatusTeapot, "Bearer token of scraper")
 	c.want("a scraper, in other letters", http.StatusTeapot, "bearer  token of scraper")
 	c.want("a user without the right", http.StatusForbidden, "Bearer token of crawler")
+
 	for reason, authorization := range map[string][]string{
-		"nobody": nil, "an unknown token": {"Bearer x"}, "no token": {"Bearer "}, "a password": {"Basic token of scraper"},
-		"no scheme": {"token of scraper"}, "two headers": {"Bearer token of scraper", "Bearer token of scraper"},
+		"nobody": nil, "an unknown token": {"Bearer x"}, "no token": {"Bearer "},
+		"a password": {"Basic token of scraper"},
+		"no scheme":  {"token of scraper"}, "two headers": {"Bearer token of scraper", "Bearer token of scraper"},
 		"more than a token": {"Bearer token of scraper" + strings.Repeat("x", 9<<10)},
 	} {
 		c.want(reason, http.StatusUnauthorized, authorization...)
 	}
+
 	if got := c.ask(http.MethodGet, "/metrics").Header.Get("WWW-Authenticate"); got != "Bearer" {
 		t.Errorf("WWW-Authenticate: %q", got)
 	}
+
 	for _, other := range [][2]string{{http.MethodPost, "/metrics"}, {http.MethodGet, "/metrics/more"}} {
 		if got := c.ask(other[0], other[1], "Bearer token of scraper").StatusCode; got != http.StatusForbidden {
 			t.Errorf("%v: %d", other, got)
@@ -121,8 +132,8 @@ func TestWhoIsLetThrough(t *testing.T) {
 	}
 }
 
-// TestAnswersAreTakenForTrueForAWhile: rights that end do so within a minute, and those that begin within ten seconds.
-func TestAnswersAreTakenForTrueForAWhile(t *testing.T) {
+// A revoked permission takes effect within a minute, and a granted one within ten seconds.
+func TestReviewsAreCachedForALimitedTime(t *testing.T) {
 	c := newCluster(t)
 	c.revoked.Store(true)
 	c.want("not yet", http.StatusForbidden, "Bearer token of scraper")
@@ -140,8 +151,8 @@ func TestAnswersAreTakenForTrueForAWhile(t *testing.T) {
 	}
 }
 
-// TestStrangersKeepNobodyOut: they cost a bounded number of reviews, and whoever was let in lately is reviewed all the same.
-func TestStrangersKeepNobodyOut(t *testing.T) {
+// Unknown tokens cost a bounded number of reviews, and a recently admitted token is still reviewed.
+func TestUnknownTokensDoNotLockOutAKnownScraper(t *testing.T) {
 	c := newCluster(t)
 	c.want("a scraper", http.StatusTeapot, "Bearer token of scraper")
 	flood := func() (busy int) {
@@ -160,6 +171,7 @@ func TestStrangersKeepNobodyOut(t *testing.T) {
 		}
 		return busy
 	}
+
 	before := c.tokens.Load()
 	busy := flood()
 	reviews := c.tokens.Load() - before
@@ -167,15 +179,18 @@ func TestStrangersKeepNobodyOut(t *testing.T) {
 	if reviews > 10 || busy < 990 {
 		t.Errorf("%d reviews, want at most 10", reviews)
 	}
+
 	before = c.tokens.Load()
 	for range 60 {
 		c.after(time.Second)
 		flood()
 		c.want("the scraper", http.StatusTeapot, "Bearer token of scraper")
 	}
+
 	if n := c.tokens.Load() - before; n > 60*scrapeauth.UnknownPerSecond+2 {
 		t.Errorf("%d reviews in a minute, want at most %d a second", n, scrapeauth.UnknownPerSecond)
 	}
+
 	c.revoked.Store(true)
 	c.after(time.Minute)
 	flood()
@@ -185,8 +200,8 @@ func TestStrangersKeepNobodyOut(t *testing.T) {
 	c.want("is a stranger", http.StatusTooManyRequests, "Bearer token of scraper")
 }
 
-// TestOneReviewForAllWhoAskTheSame at one time.
-func TestOneReviewForAllWhoAskTheSame(t *testing.T) {
+// Concurrent requests with the same token share one review.
+func TestConcurrentRequestsShareOneReview(t *testing.T) {
 	c := newCluster(t)
 	c.hold, c.first = make(chan struct{}), make(chan struct{}, 5)
 	var all sync.WaitGroup
@@ -198,6 +213,7 @@ func TestOneReviewForAllWhoAskTheSame(t *testing.T) {
 			}
 		})
 	}
+
 	<-c.first
 	close(c.hold)
 	all.Wait()
@@ -206,7 +222,7 @@ func TestOneReviewForAllWhoAskTheSame(t *testing.T) {
 	}
 }
 
-// TestAnAPIServerThatDoesNotAnswer is no verdict and is not remembered; nothing of the token is said.
+// A failed review is not a verdict and is not cached, and the token is not revealed.
 func TestAnAPIServerThatDoesNotAnswer(t *testing.T) {
 	c := newCluster(t)
 	c.broken.Store(true)

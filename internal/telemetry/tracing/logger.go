@@ -8,28 +8,34 @@ import (
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 )
 
-// The keys of log lines. They are written as controller-runtime writes reconcileID, not as trace_id.
+// These are the keys of the IDs in log lines. They are in camel case like controller-runtime's
+// reconcileID, and not in the style of trace_id.
 const (
 	keyTraceID = "traceID"
 	keySpanID  = "spanID"
 )
 
-// withIDs returns ctx with its logger made to name the span.
+// withIDs returns a context whose logger adds the span's trace ID and span ID to every line.
 func withIDs(ctx context.Context, sc trace.SpanContext) context.Context {
 	log := logf.FromContext(ctx)
 	sink := log.GetSink()
 	if sink == nil {
-		return ctx // it discards everything
+		return ctx // This logger discards everything.
 	}
-	t := &traced{LogSink: deeper(sink, 1), ids: []any{keyTraceID, sc.TraceID().String(), keySpanID, sc.SpanID().String()}}
+
+	t := &traced{
+		LogSink: deeper(sink, 1),
+		ids:     []any{keyTraceID, sc.TraceID().String(), keySpanID, sc.SpanID().String()},
+	}
 	if above, ok := sink.(*traced); ok {
 		t.LogSink = above.LogSink
 	}
 	return logf.IntoContext(ctx, log.WithSink(t))
 }
 
-// Beneath returns ctx with wrap around the sink of its logger, below the IDs of a span: those that start spans later find them
-// where they are. It does nothing to a logger that discards everything.
+// Beneath returns a context in which wrap has been applied to the logger's sink. The wrapper goes
+// below the sink that adds a span's IDs, so that later spans still find that sink on top and can
+// replace the IDs. Beneath does not change a logger that discards everything.
 func Beneath(ctx context.Context, wrap func(logr.LogSink) logr.LogSink) context.Context {
 	log := logf.FromContext(ctx)
 	sink := log.GetSink()
@@ -42,15 +48,16 @@ func Beneath(ctx context.Context, wrap func(logr.LogSink) logr.LogSink) context.
 	return logf.IntoContext(ctx, log.WithSink(wrap(sink)))
 }
 
-// traced adds a span's IDs to every line of the sink below. Given to that sink with WithValues, they could not be taken
-// back: zap writes a key twice that a nested span adds once more, and to start again from the logger before the first span
-// would lose the names and values that it was given since.
+// traced is a log sink that adds a span's IDs to every line of the sink that it wraps. WithValues
+// would not do, because its values cannot be replaced: zap would write each key twice in a nested
+// span. Starting again from the logger before the first span would lose the names and values that
+// were added since.
 type traced struct {
 	logr.LogSink
 	ids []any
 }
 
-// Init does nothing: the sink below has long been in use.
+// Init does nothing, because the wrapped sink is already initialized.
 func (*traced) Init(logr.RuntimeInfo) {}
 
 func (t *traced) Info(level int, msg string, keysAndValues ...any) {
@@ -61,7 +68,8 @@ func (t *traced) Error(err error, msg string, keysAndValues ...any) {
 	t.LogSink.Error(err, msg, t.with(keysAndValues)...)
 }
 
-// with returns the IDs and a line's values, in a slice that is nobody else's. A value that is missing stays the last one.
+// with returns the span's IDs followed by a line's keys and values, without changing t.ids. The IDs
+// come first, so that a key whose value is missing stays in the last position.
 func (t *traced) with(keysAndValues []any) []any {
 	return append(t.ids[:len(t.ids):len(t.ids)], keysAndValues...)
 }
@@ -74,12 +82,13 @@ func (t *traced) WithName(name string) logr.LogSink {
 	return &traced{t.LogSink.WithName(name), t.ids}
 }
 
-// WithCallDepth lets lines name their own caller.
+// WithCallDepth forwards the call depth to the wrapped sink, so that log lines name their real
+// caller.
 func (t *traced) WithCallDepth(depth int) logr.LogSink {
 	return &traced{deeper(t.LogSink, depth), t.ids}
 }
 
-// deeper tells a sink how many frames there are between it and whoever logs.
+// deeper tells a sink to skip that many more stack frames to find the caller that logs.
 func deeper(sink logr.LogSink, frames int) logr.LogSink {
 	if s, ok := sink.(logr.CallDepthLogSink); ok {
 		return s.WithCallDepth(frames)

@@ -36,7 +36,8 @@ func TestLinesNameTheInnermostSpanOnce(t *testing.T) {
 
 	got := out.all(t)
 	for i, want := range []trace.Span{third, second, first} {
-		if got[i]["traceID"] != root.SpanContext().TraceID().String() || got[i]["spanID"] != want.SpanContext().SpanID().String() {
+		if got[i]["traceID"] != root.SpanContext().TraceID().String() ||
+			got[i]["spanID"] != want.SpanContext().SpanID().String() {
 			t.Errorf("line %v, want the IDs of %v", got[i], want.SpanContext().SpanID())
 		}
 		if caller, _ := got[i]["caller"].(string); !strings.HasPrefix(caller, "tracing/logger_test.go:") {
@@ -64,6 +65,7 @@ func TestTheLevelOfALoggerIsKept(t *testing.T) {
 	ctx = logf.IntoContext(ctx, out.logger().V(1))
 	ctx, span := tracing.Start(ctx, "span")
 	defer span.End()
+
 	logf.FromContext(ctx).Info("written")
 	logf.FromContext(ctx).V(1).Info("too much")
 	if got := out.all(t); len(got) != 1 || got[0]["level"] != "debug" {
@@ -89,6 +91,7 @@ func TestLogsAreUnchangedUnlessASpanIsRecorded(t *testing.T) {
 			var out lines
 			ctx, root := tc.tp.Tracer("test").Start(logf.IntoContext(t.Context(), out.logger()), "pass")
 			defer root.End()
+
 			ctx, span := tracing.Start(ctx, "span")
 			defer span.End()
 			write(ctx)
@@ -125,12 +128,17 @@ func TestWhatIsPutBeneathKeepsTheIDsOnce(t *testing.T) {
 	ctx = logf.IntoContext(ctx, out.logger())
 	outer, first := tracing.Start(ctx, "outer")
 	defer first.End()
+
 	wrapped := tracing.Beneath(outer, func(sink logr.LogSink) logr.LogSink { return shouting{sink} })
 	inner, second := tracing.Start(wrapped, "inner")
 	defer second.End()
+
 	logf.FromContext(inner).Info("deep")
 	logf.FromContext(wrapped).Info("flat")
-	logf.FromContext(tracing.Beneath(logf.IntoContext(t.Context(), out.logger()), func(sink logr.LogSink) logr.LogSink { return shouting{sink} })).Info("bare")
+	logf.FromContext(tracing.Beneath(logf.IntoContext(t.Context(), out.logger()), func(sink logr.LogSink) logr.LogSink {
+		return shouting{sink}
+	})).Info("bare")
+
 	got := out.all(t) // reading them fails where a key stands twice
 	for i, want := range []struct{ msg, span string }{
 		{"DEEP", second.SpanContext().SpanID().String()}, {"FLAT", first.SpanContext().SpanID().String()}, {"BARE", ""},
@@ -139,6 +147,7 @@ func TestWhatIsPutBeneathKeepsTheIDsOnce(t *testing.T) {
 			t.Errorf("line %v, want %s of span %q", got[i], want.msg, want.span)
 		}
 	}
+
 	nothing := logf.IntoContext(t.Context(), logr.Discard())
 	if tracing.Beneath(nothing, func(logr.LogSink) logr.LogSink { t.Error("wrapped"); return nil }) != nothing {
 		t.Error("a logger that discards everything was changed")

@@ -63,7 +63,8 @@ func attributesOf(s sdktrace.ReadOnlySpan) map[string]string {
 type lines struct{ buf bytes.Buffer }
 
 func (l *lines) logger() logr.Logger {
-	return ctrlzap.New(ctrlzap.WriteTo(&l.buf), ctrlzap.JSONEncoder(), ctrlzap.Level(zap.DebugLevel), ctrlzap.RawZapOpts(zap.AddCaller()))
+	return ctrlzap.New(ctrlzap.WriteTo(&l.buf), ctrlzap.JSONEncoder(),
+		ctrlzap.Level(zap.DebugLevel), ctrlzap.RawZapOpts(zap.AddCaller()))
 }
 
 // text is what was written, without times.
@@ -81,7 +82,8 @@ func (l *lines) text(t *testing.T) string {
 	return out
 }
 
-// all parses the lines, and fails if one has a key twice: to a map the second would look like the only one.
+// all parses the lines, and fails if one has a key twice: to a map the second would look like the
+// only one.
 func (l *lines) all(t *testing.T) (out []map[string]any) {
 	t.Helper()
 	for line := range strings.Lines(l.buf.String()) {
@@ -90,11 +92,13 @@ func (l *lines) all(t *testing.T) (out []map[string]any) {
 		if _, err := d.Token(); err != nil {
 			t.Fatal(err)
 		}
+
 		for d.More() {
 			key, err := d.Token()
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			var value any
 			if err := d.Decode(&value); err != nil {
 				t.Fatal(err)

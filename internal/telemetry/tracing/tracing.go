@@ -1,7 +1,8 @@
 // Package tracing starts spans, and ties log lines and HTTP requests to them.
 //
-// Everything here follows the tracer provider of the span in the context, and otel's global one where there is none. As
-// long as nobody has installed one, spans are no-ops and loggers stay as they are.
+// All functions use the tracer provider of the span in the context, or otel's global provider if
+// the context has no span. Until a provider is installed, spans are no-ops and loggers are
+// unchanged.
 //
 // Secrets (credentials, cloud-init, tokens) must reach no name, attribute, event or status of a span.
 package tracing
@@ -14,13 +15,15 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// scope names what made a span.
+// scope is the instrumentation scope, which names the library that created a span.
 const scope = "github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 
-// uninstalled is otel's global provider as long as nobody has installed one.
+// uninstalled is otel's default global provider, which is in use until a real provider is
+// installed.
 var uninstalled = otel.GetTracerProvider()
 
-// Off reports whether no span that is started with ctx can be recorded, so that a hot path need not prepare one.
+// Off reports whether tracing is off for ctx, so that no span that is started with ctx can be
+// recorded. A hot path can then skip preparing a span.
 func Off(ctx context.Context) bool {
 	return otel.GetTracerProvider() == uninstalled && !trace.SpanContextFromContext(ctx).IsValid()
 }
@@ -30,11 +33,12 @@ func Start(ctx context.Context, name string, attrs ...attribute.KeyValue) (conte
 	return StartSpan(ctx, name, trace.WithAttributes(attrs...))
 }
 
-// StartSpan starts a span below the one in ctx, or a trace of its own where there is none. The caller ends the span. It
-// does not block.
+// StartSpan starts a child of the span in ctx, or a new trace if ctx has no span. The caller ends
+// the span. StartSpan does not block.
 //
-// The context returned carries the span and, if the span is recorded, ctx's logger with the keys traceID and spanID on
-// every line; those of a span further up are replaced. What is not recorded cannot be looked up, so it gets no keys.
+// The returned context carries the span. If the span is recorded, the context's logger also adds
+// the keys traceID and spanID to every line, replacing the IDs of any parent span. A span that is
+// not recorded cannot be looked up, so it adds no keys.
 func StartSpan(ctx context.Context, name string, opts ...trace.SpanStartOption) (context.Context, trace.Span) {
 	if Off(ctx) {
 		return ctx, trace.SpanFromContext(ctx)
@@ -46,8 +50,8 @@ func StartSpan(ctx context.Context, name string, opts ...trace.SpanStartOption) 
 	return ctx, span
 }
 
-// tracerOf returns the tracer that the span in ctx was made with. One that came in from another process, or none, was made
-// with no tracer of ours.
+// tracerOf returns the tracer that created the span in ctx. If ctx has no span, or a span from
+// another process, it returns a tracer of the global provider.
 func tracerOf(ctx context.Context) trace.Tracer {
 	parent := trace.SpanFromContext(ctx)
 	if sc := parent.SpanContext(); sc.IsValid() && !sc.IsRemote() {

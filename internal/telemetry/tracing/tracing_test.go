@@ -23,10 +23,12 @@ func TestASpanIsAChildOfTheOneInTheContext(t *testing.T) {
 		t.Fatalf("%d spans ended, want 2", len(ended))
 	}
 	in, out := ended[0], ended[1]
-	if in.Name() != "inner" || in.SpanKind() != trace.SpanKindClient || in.Parent().SpanID() != outer.SpanContext().SpanID() {
+	if in.Name() != "inner" || in.SpanKind() != trace.SpanKindClient ||
+		in.Parent().SpanID() != outer.SpanContext().SpanID() {
 		t.Errorf("inner is %q, %v, below %v", in.Name(), in.SpanKind(), in.Parent().SpanID())
 	}
-	if out.Name() != "outer" || out.SpanKind() != trace.SpanKindInternal || out.Parent().SpanID() != parent.SpanContext().SpanID() {
+	if out.Name() != "outer" || out.SpanKind() != trace.SpanKindInternal ||
+		out.Parent().SpanID() != parent.SpanContext().SpanID() {
 		t.Errorf("outer is %q, %v, below %v", out.Name(), out.SpanKind(), out.Parent().SpanID())
 	}
 	if attributesOf(out)["key"] != "value" {

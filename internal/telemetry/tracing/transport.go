@@ -14,20 +14,22 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// Transport returns next with a client span "HTTP <method>" around each request, from before the first byte until the
-// answer's body has been read or closed.
+// Transport wraps next so that each request gets a client span "HTTP <method>". The span lasts from
+// before the first byte is sent until the response's body has been read or closed.
 //
-//   - A request whose context has no recorded span passes as if Transport was not there, so that watches, renewals of tokens
-//     and the like do not become traces of their own.
-//   - URLs are shown without user, query and fragment, which can hold signatures. Of a request without an answer only the
-//     kind of failure is shown: its text is for those who can tell what in it is secret. next gets the request whole, and
-//     the caller the error.
-//   - Requests are sent as they are, without a traceparent: the API server starts a trace of its own whatever it says, and
-//     nobody else is told about ours.
+//   - A request whose context has no recorded span is passed on untraced, so that watches, token
+//     renewals and similar requests do not become traces of their own.
+//   - Spans show URLs without the user, query and fragment, which can hold signatures. For a
+//     request without a response, the span shows only the kind of failure, because only the caller
+//     can tell which parts of the error's text are secret. next gets the complete request, and the
+//     caller gets the original error.
+//   - Requests are sent without a traceparent header. The API server starts its own trace whatever
+//     that header says, and other servers should not learn about this process's traces.
 func Transport(next http.RoundTripper) http.RoundTripper {
-	return &transport{next: next, traced: otelhttp.NewTransport(unveiled{next},
+	return &transport{next: next, traced: otelhttp.NewTransport(restoringTransport{next},
 		otelhttp.WithPropagators(propagation.NewCompositeTextMapPropagator()),
-		otelhttp.WithMeterProvider(metricnoop.NewMeterProvider()), // requests are counted by whoever knows what they are for
+		// Record no metrics here. The callers count their requests, because they know their purpose.
+		otelhttp.WithMeterProvider(metricnoop.NewMeterProvider()),
 	)}
 }
 
@@ -36,11 +38,13 @@ type transport struct {
 	traced http.RoundTripper
 }
 
-// RoundTrip hides from the instrumentation what it would write into the span, and undoes that for the caller.
+// RoundTrip hides the secret parts of the URL and the text of errors from the instrumentation,
+// which would write them into the span. The caller still gets the original error.
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !trace.SpanFromContext(r.Context()).IsRecording() || r.URL == nil {
 		return t.next.RoundTrip(r)
 	}
+
 	x := &exchange{url: r.URL}
 	shown := r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x))
 	shown.URL = &url.URL{Scheme: r.URL.Scheme, Host: r.URL.Host, Path: r.URL.Path, RawPath: r.URL.RawPath}
@@ -51,16 +55,18 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// WrappedRoundTripper returns what client-go looks for behind wrappers.
+// WrappedRoundTripper returns the wrapped transport, which client-go looks for behind wrappers.
 func (t *transport) WrappedRoundTripper() http.RoundTripper { return t.next }
 
-// CloseIdleConnections closes those of the transport below, also behind client-go's wrappers, which do not pass it on.
+// CloseIdleConnections closes the idle connections of the wrapped transport. It also looks behind
+// client-go's wrappers, which do not forward the call.
 func (t *transport) CloseIdleConnections() {
 	for rt := t.next; rt != nil; {
 		if c, ok := rt.(interface{ CloseIdleConnections() }); ok {
 			c.CloseIdleConnections()
 			return
 		}
+
 		w, ok := rt.(interface{ WrappedRoundTripper() http.RoundTripper })
 		if !ok {
 			return
@@ -69,7 +75,8 @@ func (t *transport) CloseIdleConnections() {
 	}
 }
 
-// exchange is what the two sides of the instrumentation have to tell each other about one request.
+// exchange carries the full URL and the original error of one request past the instrumentation,
+// which must see neither.
 type exchange struct {
 	url *url.URL
 	err error
@@ -77,28 +84,31 @@ type exchange struct {
 
 type exchangeKey struct{}
 
-// unveiled is the far side: it sends the request as the caller meant it.
-type unveiled struct{ next http.RoundTripper }
+// restoringTransport sits below the instrumentation. It restores the request's full URL before it
+// sends the request.
+type restoringTransport struct{ next http.RoundTripper }
 
-func (u unveiled) RoundTrip(r *http.Request) (*http.Response, error) {
+func (u restoringTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	x, ok := r.Context().Value(exchangeKey{}).(*exchange)
 	if !ok {
 		return u.next.RoundTrip(r)
 	}
+
 	whole := r.WithContext(r.Context())
 	whole.URL = x.url
 	resp, err := u.next.RoundTrip(whole)
 	if err != nil {
 		x.err = err
-		return nil, veiled{err}
+		return nil, redactedError{err}
 	}
 	return resp, nil
 }
 
-// veiled is an error of which the kind can be told, and not the text.
-type veiled struct{ err error }
+// redactedError wraps an error so that it shows only the kind of failure, and not the original
+// text.
+type redactedError struct{ err error }
 
-func (v veiled) Error() string {
+func (v redactedError) Error() string {
 	if errors.Is(v.err, context.Canceled) {
 		return "canceled"
 	}
@@ -108,8 +118,9 @@ func (v veiled) Error() string {
 	return "no answer"
 }
 
-// ErrorType is the attribute error.type: which step of a connection failed, or else the type of the innermost cause.
-func (v veiled) ErrorType() string {
+// ErrorType returns the value of the span attribute error.type. That is the step of the connection
+// that failed, or else the type of the innermost cause.
+func (v redactedError) ErrorType() string {
 	if op, ok := errors.AsType[*net.OpError](v.err); ok {
 		return "net." + op.Op
 	}

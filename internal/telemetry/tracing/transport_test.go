@@ -51,6 +51,7 @@ func send(ctx context.Context, t *testing.T, rt http.RoundTripper, method, targe
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r.Header.Set("Authorization", "Bearer sentinel-token")
 	before := r.Clone(ctx)
 	resp, err := rt.RoundTrip(r)
@@ -61,6 +62,7 @@ func send(ctx context.Context, t *testing.T, rt http.RoundTripper, method, targe
 		return "", err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
 		t.Fatal(err)
@@ -89,9 +91,11 @@ func TestARequestIsAChildOfTheSpanInItsContext(t *testing.T) {
 			if err != nil || body != "sentinel-answer" {
 				t.Fatalf("got %q, %v", body, err)
 			}
-			if got.uri != "/path/of/object?token=sentinel-query" || got.body != "sentinel-body" || got.header.Get("Authorization") != "Bearer sentinel-token" {
+			if got.uri != "/path/of/object?token=sentinel-query" || got.body != "sentinel-body" ||
+				got.header.Get("Authorization") != "Bearer sentinel-token" {
 				t.Errorf("the server got %+v, want all of it", got)
 			}
+
 			s := only(t, rec)
 			if s.Name() != "HTTP "+tc.method || s.SpanKind() != trace.SpanKindClient || s.Status().Code != tc.want {
 				t.Errorf("span %s, %v, %v", s.Name(), s.SpanKind(), s.Status())
@@ -99,8 +103,10 @@ func TestARequestIsAChildOfTheSpanInItsContext(t *testing.T) {
 			if s.Parent().SpanID() != parent.SpanContext().SpanID() {
 				t.Errorf("below %v, want %v", s.Parent().SpanID(), parent.SpanContext().SpanID())
 			}
+
 			a := attributesOf(s)
-			if a["http.request.method"] != tc.method || a["http.response.status_code"] != fmt.Sprint(tc.status) || a["url.full"] != base+"/path/of/object" {
+			if a["http.request.method"] != tc.method || a["http.response.status_code"] != fmt.Sprint(tc.status) ||
+				a["url.full"] != base+"/path/of/object" {
 				t.Errorf("attributes %v", a)
 			}
 			if strings.Contains(everything(s), "sentinel") {
@@ -119,7 +125,8 @@ func only(t *testing.T, rec *tracetest.SpanRecorder) sdktrace.ReadOnlySpan {
 	return ended[0]
 }
 
-// Whatever runs in the background would be a trace of its own each time. That needs a provider which would take it.
+// Background requests would each become a trace of their own. The test needs a provider that would
+// record them.
 func TestWithoutAParentThereIsNoSpan(t *testing.T) {
 	base, got := server(t, http.StatusOK)
 	tp, rec := recording(t)
@@ -128,7 +135,10 @@ func TestWithoutAParentThereIsNoSpan(t *testing.T) {
 	span.End()
 	remote := trace.ContextWithRemoteSpanContext(t.Context(), span.SpanContext().WithRemote(true))
 	before := len(rec.Started())
-	for reason, ctx := range map[string]context.Context{"no span": t.Context(), "one that has ended": ended, "one of another process": remote} {
+
+	for reason, ctx := range map[string]context.Context{
+		"no span": t.Context(), "one that has ended": ended, "one of another process": remote,
+	} {
 		*got = seen{}
 		body, err := send(ctx, t, tracing.Transport(http.DefaultTransport), http.MethodGet, base+"/x?y=z")
 		if err != nil || body != "sentinel-answer" || got.uri != "/x?y=z" {
@@ -140,16 +150,19 @@ func TestWithoutAParentThereIsNoSpan(t *testing.T) {
 	}
 }
 
-func TestNobodyIsToldOfOurTraces(t *testing.T) {
+func TestNoTraceContextIsSent(t *testing.T) {
 	before := otel.GetTextMapPropagator()
-	otel.SetTextMapPropagator(propagation.NewCompositeTextMapPropagator(propagation.TraceContext{}, propagation.Baggage{}))
+	otel.SetTextMapPropagator(propagation.NewCompositeTextMapPropagator(propagation.TraceContext{},
+		propagation.Baggage{}))
 	t.Cleanup(func() { otel.SetTextMapPropagator(before) })
+
 	base, got := server(t, http.StatusOK)
 	tp, _ := recording(t)
 	ctx, _ := pass(t, tp)
 	if _, err := send(ctx, t, tracing.Transport(http.DefaultTransport), http.MethodGet, base); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, name := range []string{"Traceparent", "Tracestate", "Baggage"} {
 		if v := got.header.Get(name); v != "" {
 			t.Errorf("the server got %s: %s", name, v)
@@ -157,10 +170,11 @@ func TestNobodyIsToldOfOurTraces(t *testing.T) {
 	}
 }
 
-func TestOfAFailureTheKindIsShown(t *testing.T) {
+func TestASpanShowsOnlyTheKindOfAFailure(t *testing.T) {
 	tp, rec := recording(t)
 	deadline, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()
+
 	for _, tc := range []struct {
 		err            error
 		status, typeOf string
@@ -168,16 +182,23 @@ func TestOfAFailureTheKindIsShown(t *testing.T) {
 		{errors.New("sentinel"), "no answer", "*errors.errorString"},
 		{fmt.Errorf("sentinel: %w", context.Canceled), "canceled", "*errors.errorString"},
 		{fmt.Errorf("sentinel: %w", deadline.Err()), "timed out", "context.deadlineExceededError"},
-		{&url.Error{Op: "Get", URL: "http://sentinel", Err: &net.OpError{Op: "dial", Err: errors.New("sentinel")}}, "no answer", "net.dial"},
+		{
+			&url.Error{Op: "Get", URL: "http://sentinel", Err: &net.OpError{Op: "dial", Err: errors.New("sentinel")}},
+			"no answer", "net.dial",
+		},
 	} {
 		rec.Reset()
 		ctx, _ := pass(t, tp)
-		_, err := send(ctx, t, tracing.Transport(roundTrip(func(*http.Request) (*http.Response, error) { return nil, tc.err })), http.MethodGet, "http://host/")
+		_, err := send(ctx, t,
+			tracing.Transport(roundTrip(func(*http.Request) (*http.Response, error) { return nil, tc.err })),
+			http.MethodGet, "http://host/")
 		if err != tc.err {
 			t.Errorf("the caller got %v, want the error as it was", err)
 		}
+
 		s := only(t, rec)
-		if s.Status().Code != codes.Error || s.Status().Description != tc.status || attributesOf(s)["error.type"] != tc.typeOf {
+		if s.Status().Code != codes.Error || s.Status().Description != tc.status ||
+			attributesOf(s)["error.type"] != tc.typeOf {
 			t.Errorf("%v: %v, %v", tc.err, s.Status(), s.Attributes())
 		}
 		if strings.Contains(everything(s), "sentinel") {
@@ -186,7 +207,8 @@ func TestOfAFailureTheKindIsShown(t *testing.T) {
 	}
 }
 
-// closing is a transport with connections, behind a wrapper that does not pass on the wish to close them.
+// closing is a transport with connections, behind a wrapper that does not pass on the wish to close
+// them.
 type closing struct {
 	roundTrip
 	closed bool
@@ -206,6 +228,6 @@ func TestIdleConnectionsCanBeClosed(t *testing.T) {
 	if !c.closed {
 		t.Error("the transport was not told")
 	}
-	// There is nothing to be told where nothing has connections.
+	// Closing idle connections does nothing if no wrapped transport has connections.
 	(&http.Client{Transport: tracing.Transport(c.roundTrip)}).CloseIdleConnections()
 }

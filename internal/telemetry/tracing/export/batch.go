@@ -7,7 +7,8 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 )
 
-// Batch is how spans wait until they are sent. The SDK would take its variables as they stand, and panic with some.
+// Batch configures how spans are queued until they are sent. This package checks the values itself,
+// because the SDK would use its environment variables unchecked, and panics on some values.
 type Batch struct {
 	// Queue is how many spans wait at most, Size how many are sent at one time.
 	Queue, Size int
@@ -21,12 +22,12 @@ const (
 	varDelay        = "OTEL_BSP_SCHEDULE_DELAY"
 	varBatchTimeout = "OTEL_BSP_EXPORT_TIMEOUT"
 
-	// maxQueue spans are about 100 MB.
+	// maxQueue is the largest allowed queue size. That many spans take about 100 MB.
 	maxQueue = 1 << 16
 	hour     = int(time.Hour / time.Millisecond)
 )
 
-// batch reads the variables; the defaults are OpenTelemetry's.
+// batch reads the environment variables of the batch processor. The defaults are OpenTelemetry's.
 func (r *reader) batch() Batch {
 	b := Batch{Queue: r.number(varQueue, sdktrace.DefaultMaxQueueSize, maxQueue)}
 	b.Size = min(r.number(varBatch, sdktrace.DefaultMaxExportBatchSize, maxQueue), b.Queue)
@@ -35,11 +36,13 @@ func (r *reader) batch() Batch {
 	return b
 }
 
-// queue has spans wait to be sent by e. full is called with each that there is no room for; it must not block.
+// queue returns a processor that queues spans and sends them through e. It calls full for each span
+// that does not fit in the queue. full must not block.
 func (b Batch) queue(e sdktrace.SpanExporter, c *Counts, full func()) sdktrace.SpanProcessor {
 	q := &queue{size: int64(b.Queue), c: c, full: full}
 	q.SpanProcessor = sdktrace.NewBatchSpanProcessor(counted{e, c, q}, sdktrace.WithMaxQueueSize(b.Queue),
-		sdktrace.WithMaxExportBatchSize(b.Size), sdktrace.WithBatchTimeout(b.Delay), sdktrace.WithExportTimeout(b.Timeout))
+		sdktrace.WithMaxExportBatchSize(b.Size), sdktrace.WithBatchTimeout(b.Delay),
+		sdktrace.WithExportTimeout(b.Timeout))
 	return q
 }
 
@@ -49,6 +52,7 @@ func (r *reader) number(name string, byDefault, most int) int {
 	if v == "" {
 		return byDefault
 	}
+
 	n, err := strconv.Atoi(v)
 	if err != nil || n < 1 || n > most {
 		r.warn(name, "must be a number from 1 to %d; using %d", most, byDefault)

@@ -7,23 +7,27 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 )
 
-// Counts tell what became of spans. The zero value is ready for use; reading it does not block.
+// Counts counts the spans that were sent, refused and dropped. The zero value is ready for use, and
+// reading it does not block.
 type Counts struct{ sent, refused, dropped atomic.Uint64 }
 
-// Sent returns how many spans a collector has taken.
+// Sent returns how many spans a collector has accepted.
 func (c *Counts) Sent() uint64 { return c.sent.Load() }
 
-// Refused returns how many were in batches that could not be sent, or that no collector has taken.
+// Refused returns how many spans were in batches that could not be sent, or that no collector has
+// accepted.
 func (c *Counts) Refused() uint64 { return c.refused.Load() }
 
-// Dropped returns how many there was no room for, because they came faster than they could be sent.
+// Dropped returns how many spans did not fit in the queue, because they were produced faster than
+// they could be sent.
 func (c *Counts) Dropped() uint64 { return c.dropped.Load() }
 
 // counted is an exporter whose spans are counted.
 type counted struct {
 	sdktrace.SpanExporter
 	c *Counts
-	q *queue // of what is handed in, nil where nothing waits
+	// q is the queue that the exported spans come from. It is nil if spans are not queued.
+	q *queue
 }
 
 // ExportSpans implements sdktrace.SpanExporter.
@@ -40,8 +44,8 @@ func (e counted) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan)
 	return err
 }
 
-// queue is a batch processor that does not drop in silence: it takes no more than the SDK's queue holds, so that it is here that
-// a span is dropped, and counted.
+// queue is a batch processor that counts the spans that it drops. It accepts no more spans than the
+// SDK's queue holds, so that the SDK never drops a span silently.
 type queue struct {
 	sdktrace.SpanProcessor
 	size    int64
@@ -55,6 +59,7 @@ func (q *queue) OnEnd(s sdktrace.ReadOnlySpan) {
 	if !s.SpanContext().IsSampled() {
 		return
 	}
+
 	if q.waiting.Add(1) > q.size {
 		q.waiting.Add(-1)
 		q.c.dropped.Add(1)

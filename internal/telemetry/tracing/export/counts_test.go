@@ -14,7 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// TestEverySpanIsAccountedFor: it is sent, refused or dropped, and why is said once, in no words of the collector's.
+// Each span is counted as sent, refused or dropped. The cause is logged once, without quoting the
+// collector.
 func TestEverySpanIsAccountedFor(t *testing.T) {
 	tier.Standard(t)
 	const batches, each = 50, 2 // a span and one below
@@ -25,12 +26,15 @@ func TestEverySpanIsAccountedFor(t *testing.T) {
 		t.Cleanup(s.Close)
 		return s.Listener.Addr().String()
 	}
+
 	nobody := ports.Address(t)
 	secure := httptest.NewTLSServer(http.NotFoundHandler())
 	t.Cleanup(secure.Close)
+
 	stuck := make(chan struct{})
 	hanging := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-stuck }))
 	t.Cleanup(func() { close(stuck); hanging.Close() })
+
 	r := otlptest.New(t)
 	for reason, tc := range map[string]struct {
 		endpoint, queue   string
@@ -39,27 +43,42 @@ func TestEverySpanIsAccountedFor(t *testing.T) {
 		says              string
 		protocol, timeout string
 	}{
-		"taken":       {endpoint: "http://" + r.HTTP, sent: batches * each},
-		"bad request": {endpoint: "http://" + answer(http.StatusBadRequest), refused: batches * each, says: `"reason"="HTTP 400"`},
-		"no rights":   {endpoint: "http://" + answer(http.StatusForbidden), refused: batches * each, says: `"reason"="HTTP 403"`},
-		"nobody":      {endpoint: "http://" + nobody, refused: batches * each, says: `"reason"="connection refused"`},
-		"nobody, by gRPC": {
-			endpoint: "http://" + nobody, refused: batches * each, says: `"reason"="gRPC `, protocol: export.GRPC, timeout: "500",
+		"taken": {endpoint: "http://" + r.HTTP, sent: batches * each},
+		"bad request": {
+			endpoint: "http://" + answer(http.StatusBadRequest),
+			refused:  batches * each, says: `"reason"="HTTP 400"`,
 		},
-		"not trusted": {endpoint: "https://" + secure.Listener.Addr().String(), refused: batches * each, says: `"reason"="the collector's certificate is not trusted"`},
-		"slow":        {endpoint: "http://" + hanging.Listener.Addr().String(), queue: "10", dropped: true, says: "come faster"},
+		"no rights": {
+			endpoint: "http://" + answer(http.StatusForbidden),
+			refused:  batches * each, says: `"reason"="HTTP 403"`,
+		},
+		"nobody": {endpoint: "http://" + nobody, refused: batches * each, says: `"reason"="connection refused"`},
+		"nobody, by gRPC": {
+			endpoint: "http://" + nobody, refused: batches * each,
+			says: `"reason"="gRPC `, protocol: export.GRPC, timeout: "500",
+		},
+		"not trusted": {
+			endpoint: "https://" + secure.Listener.Addr().String(), refused: batches * each,
+			says: `"reason"="the collector's certificate is not trusted"`,
+		},
+		"slow": {
+			endpoint: "http://" + hanging.Listener.Addr().String(), queue: "10",
+			dropped: true, says: "come faster",
+		},
 	} {
 		t.Run(reason, func(t *testing.T) {
 			var counts export.Counts
 			l := &lines{}
 			v := map[string]string{
-				"OTEL_EXPORTER_OTLP_ENDPOINT": tc.endpoint, "OTEL_BSP_MAX_QUEUE_SIZE": tc.queue, "OTEL_BSP_SCHEDULE_DELAY": "50",
+				"OTEL_EXPORTER_OTLP_ENDPOINT": tc.endpoint,
+				"OTEL_BSP_MAX_QUEUE_SIZE":     tc.queue, "OTEL_BSP_SCHEDULE_DELAY": "50",
 				"OTEL_EXPORTER_OTLP_PROTOCOL": tc.protocol, "OTEL_EXPORTER_OTLP_TIMEOUT": tc.timeout,
 			}
 			stop := startCounted(t, l, &bytes.Buffer{}, v, &counts)
 			for range batches {
 				span(t, "work")
 			}
+
 			stop()
 			sent, refused, dropped := counts.Sent(), counts.Refused(), counts.Dropped()
 			t.Logf("%d sent, %d refused, %d dropped", sent, refused, dropped)
@@ -69,10 +88,13 @@ func TestEverySpanIsAccountedFor(t *testing.T) {
 					t.Errorf("%d sent, %d dropped", sent, dropped)
 				}
 			} else if sent != tc.sent || refused != tc.refused || dropped != 0 {
-				t.Errorf("%d sent, %d refused, %d dropped, want %d and %d and none", sent, refused, dropped, tc.sent, tc.refused)
+				t.Errorf("%d sent, %d refused, %d dropped, want %d and %d and none",
+					sent, refused, dropped, tc.sent, tc.refused)
 			}
+
 			log := l.String()
-			if n := strings.Count(log, "tracing: spans are"); tc.says == "" && n > 0 || tc.says != "" && (n < 1 || !strings.Contains(log, tc.says)) {
+			if n := strings.Count(log, "tracing: spans are"); tc.says == "" && n > 0 ||
+				tc.says != "" && (n < 1 || !strings.Contains(log, tc.says)) {
 				t.Errorf("log, want %q:\n%s", tc.says, log)
 			}
 			if strings.Contains(log, "s3cret") {
@@ -82,16 +104,19 @@ func TestEverySpanIsAccountedFor(t *testing.T) {
 	}
 }
 
-// TestRoomInTheQueueComesBack: what was dropped takes none for ever.
+// A dropped span must not keep a slot in the queue.
 func TestRoomInTheQueueComesBack(t *testing.T) {
 	r := otlptest.New(t)
 	var counts export.Counts
 	l := &lines{}
 	stop := startCounted(t, l, &bytes.Buffer{}, map[string]string{
-		"OTEL_EXPORTER_OTLP_ENDPOINT": "http://" + r.HTTP, "OTEL_BSP_MAX_QUEUE_SIZE": "4", "OTEL_BSP_SCHEDULE_DELAY": "10",
+		"OTEL_EXPORTER_OTLP_ENDPOINT": "http://" + r.HTTP,
+		"OTEL_BSP_MAX_QUEUE_SIZE":     "4", "OTEL_BSP_SCHEDULE_DELAY": "10",
 	}, &counts)
+
 	if !eventually.Holds(func() bool { span(t, "work"); return counts.Sent() >= 100 }) {
-		t.Errorf("%d sent, %d dropped, %d refused: the queue of 4 stays full", counts.Sent(), counts.Dropped(), counts.Refused())
+		t.Errorf("%d sent, %d dropped, %d refused: the queue of 4 stays full",
+			counts.Sent(), counts.Dropped(), counts.Refused())
 	}
 	stop()
 }

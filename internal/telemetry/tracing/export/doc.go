@@ -1,8 +1,10 @@
-// Package export sends spans to where the standard variables of OpenTelemetry say.
+// Package export sends spans to the destination that OpenTelemetry's standard environment variables
+// name.
 //
-// Nothing is installed unless they ask for it: spans cost nothing then, log lines have no trace keys, and no connection is
-// made. A value that makes no sense is named once in the log, and what holds without it holds. A collector that does not answer
-// loses spans, never the work they are about, and delays the end of the process by 5 s at most.
+// Unless the variables enable tracing, nothing is installed: spans cost nothing, log lines have no
+// trace keys, and no connection is made. An invalid value is logged once, and is then treated as
+// unset. If a collector does not respond, spans are lost, but the traced work is not affected, and
+// the process's exit is delayed by at most 5 s.
 //
-// Read says what the variables ask for, Start does it.
+// Read parses the variables, and Start applies the resulting settings.
 package export

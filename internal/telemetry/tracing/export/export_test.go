@@ -1,6 +1,6 @@
 package export
 
-// NewFailures is what tells of spans that do not arrive.
+// NewFailures returns the handler that logs spans that do not arrive.
 var NewFailures = newFailures
 
 // Finish flushes and stops a tracer provider.

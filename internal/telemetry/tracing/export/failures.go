@@ -17,41 +17,43 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// quiet is for how long nothing more is said of a kind of failure after it was told.
+// quiet is how long further failures of the same kind are not logged after one has been logged.
 const quiet = time.Minute
 
-// failures tells now and then that spans do not arrive.
+// failures logs, at a limited rate, that spans do not reach the collector.
 type failures struct {
 	log   logr.Logger
 	clock clock.PassiveClock
 
 	mu       sync.Mutex
-	refusals spell
-	drops    spell
+	refusals logThrottle
+	drops    logThrottle
 }
 
-// spell is what has been said of one kind of failure.
-type spell struct {
+// logThrottle limits the log lines about one kind of failure. It holds the time until which they
+// are suppressed, and the number of suppressed lines.
+type logThrottle struct {
 	until  time.Time
 	untold int
 }
 
 func newFailures(log logr.Logger) *failures { return &failures{log: log, clock: clock.RealClock{}} }
 
-// Handle implements otel.ErrorHandler. The error's text is not shown: it quotes the endpoint, which may hold a password, and
-// what the collector answers.
+// Handle implements otel.ErrorHandler. It does not log the error's text, which quotes the
+// collector's response and the endpoint. The endpoint may hold a password.
 func (f *failures) Handle(err error) {
 	f.say(&f.refusals, "tracing: spans are not taken by the collector", "reason", classOf(err))
 }
 
-// full tells that a span was dropped.
+// full logs that a span was dropped because the queue is full.
 func (f *failures) full() {
 	f.say(&f.drops, "tracing: spans are dropped, for they come faster than they can be sent")
 }
 
-func (f *failures) say(s *spell, message string, keys ...any) {
+func (f *failures) say(s *logThrottle, message string, keys ...any) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	now := f.clock.Now()
 	if now.Before(s.until) {
 		s.untold++
@@ -61,10 +63,12 @@ func (f *failures) say(s *spell, message string, keys ...any) {
 	s.until, s.untold = now.Add(quiet), 0
 }
 
-// httpStatus finds the status of an answer in what otlptracehttp says of it; all but the digits is the collector's own text.
+// httpStatus extracts the HTTP status code from an error message of otlptracehttp. Only the digits
+// are used, because the rest of the status is text from the collector.
 var httpStatus = regexp.MustCompile(`failed to send to .*?: ([1-5][0-9]{2}) `)
 
-// classOf says why spans did not arrive, in words of our own.
+// classOf says why spans did not reach the collector, with a fixed text that does not quote the
+// error.
 func classOf(err error) string {
 	var unknown x509.UnknownAuthorityError
 	var host x509.HostnameError
@@ -73,6 +77,7 @@ func classOf(err error) string {
 	if s, ok := status.FromError(err); ok && s.Code() != codes.OK && s.Code() != codes.Unknown {
 		return "gRPC " + s.Code().String()
 	}
+
 	switch {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return "timeout"
@@ -83,6 +88,7 @@ func classOf(err error) string {
 	case errors.As(err, &name):
 		return "the collector's host name cannot be resolved"
 	}
+
 	if m := httpStatus.FindStringSubmatch(err.Error()); m != nil {
 		return "HTTP " + m[1]
 	}

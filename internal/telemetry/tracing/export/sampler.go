@@ -10,9 +10,9 @@ import (
 
 // Sampler decides which traces are recorded.
 type Sampler struct {
-	// Name is one of OTEL_TRACES_SAMPLER's.
+	// Name is one of the values of OTEL_TRACES_SAMPLER.
 	Name string
-	// Ratio is that of the samplers by ratio, 0 to 1.
+	// Ratio is the share of traces, from 0 to 1, that a ratio-based sampler records.
 	Ratio float64
 }
 
@@ -23,7 +23,8 @@ const (
 	parentOn      = "parentbased_always_on"
 	parentOff     = "parentbased_always_off"
 	parentRatio   = "parentbased_traceidratio"
-	samplersKnown = alwaysOn + ", " + alwaysOff + ", " + ratio + ", " + parentOn + ", " + parentOff + " or " + parentRatio
+	samplersKnown = alwaysOn + ", " + alwaysOff + ", " + ratio + ", " + parentOn +
+		", " + parentOff + " or " + parentRatio
 )
 
 func (r *reader) sampler() Sampler {
@@ -45,6 +46,7 @@ func (r *reader) ratio() float64 {
 	if v == "" {
 		return 1
 	}
+
 	f, err := strconv.ParseFloat(v, 64)
 	if err != nil || math.IsNaN(f) || f < 0 || f > 1 {
 		r.warn(varArgument, "%q is not a number from 0 to 1; every trace is sampled", v)

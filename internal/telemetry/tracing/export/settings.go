@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// What spans are sent by.
+// These are the names of the span exporters.
 const (
 	OTLP    = "otlp"
 	Console = "console"
@@ -21,13 +21,15 @@ const (
 	JSON     = "http/json"
 )
 
-// Settings are what the environment asks for.
+// Settings are the tracing settings that the environment variables specify.
 type Settings struct {
-	// Exporters are OTLP and Console, each at most once; none means that spans are not sent, and nothing else counts.
+	// Exporters lists OTLP and Console, each at most once. If it is empty, no spans are sent, and
+	// the other settings have no effect.
 	Exporters []string
-	// Protocol of OTLP: GRPC, Protobuf or JSON.
+	// Protocol is the protocol of the OTLP exporter: GRPC, Protobuf or JSON.
 	Protocol string
-	// Endpoint of OTLP: http or https, with a path for those by HTTP. Nil is the protocol's default on this host.
+	// Endpoint is the http or https URL of the OTLP exporter. It includes a path if the protocol is
+	// based on HTTP. Nil stands for the protocol's default endpoint on this host.
 	Endpoint *url.URL
 	Sampler  Sampler
 	Batch    Batch
@@ -38,7 +40,8 @@ type Settings struct {
 // Env looks up a variable, as os.LookupEnv does.
 type Env func(name string) (value string, ok bool)
 
-// reader reads variables. One that is empty or blank counts as not set, as OpenTelemetry has it.
+// reader reads environment variables and collects warnings. As OpenTelemetry specifies, a variable
+// that is empty or blank counts as unset.
 type reader struct {
 	env      Env
 	warnings []string
@@ -76,7 +79,8 @@ const (
 	varArgument  = "OTEL_TRACES_SAMPLER_ARG"
 )
 
-// Read reads the variables. Spans are sent when OTEL_TRACES_EXPORTER says so, or when an endpoint is given.
+// Read reads the variables. Spans are sent when OTEL_TRACES_EXPORTER says so, or when an endpoint
+// is given.
 func Read(env Env) Settings {
 	r := &reader{env: env}
 	switch v := r.get(varDisabled); strings.ToLower(v) {
@@ -86,18 +90,21 @@ func Read(env Env) Settings {
 	default:
 		r.warn(varDisabled, "%q is not true or false; using false", v)
 	}
+
 	var s Settings
 	s.Protocol = r.protocol()
 	var usable bool
 	s.Endpoint, usable = r.endpoint(s.Protocol)
 	s.Exporters = r.exporters(s.Endpoint != nil)
 	if !usable {
-		// Another place than the one that was meant would get what is not meant for it.
+		// Disable OTLP if the endpoint is invalid, because the default endpoint would receive spans
+		// that are not meant for it.
 		s.Exporters = slices.DeleteFunc(s.Exporters, func(e string) bool { return e == OTLP })
 	}
+
 	if len(s.Exporters) > 0 {
 		s.Sampler, s.Batch = r.sampler(), r.batch()
-		r.others()
+		r.checkSDKVariables()
 	}
 	s.Warnings = r.warnings
 	return s
@@ -111,6 +118,7 @@ func (r *reader) exporters(endpoint bool) (out []string) {
 		}
 		return nil
 	}
+
 	unknown := false
 	for part := range strings.SplitSeq(v, ",") {
 		switch e := strings.ToLower(strings.TrimSpace(part)); e {
@@ -124,6 +132,7 @@ func (r *reader) exporters(endpoint bool) (out []string) {
 			r.warn(varExporter, "unknown exporter %q: use otlp, console or none", part)
 		}
 	}
+
 	if unknown && len(out) == 0 && endpoint {
 		return []string{OTLP}
 	}
@@ -144,23 +153,27 @@ func (r *reader) protocol() string {
 	return Protobuf
 }
 
-// tracesPath is where OTLP by HTTP takes spans below a general endpoint.
+// tracesPath is the path for spans that OTLP over HTTP appends to an endpoint for all signals.
 const tracesPath = "v1/traces"
 
-// endpoint returns nil where none is given. usable is false if one is given that cannot be meant.
+// endpoint returns the OTLP endpoint, or nil if none is set. usable is false if an endpoint is set
+// but invalid.
 func (r *reader) endpoint(protocol string) (u *url.URL, usable bool) {
 	name, v := r.first(varTEndpoint, varEndpoint)
 	if v == "" {
 		return nil, true
 	}
+
 	if !strings.Contains(v, "://") {
 		scheme := r.scheme(protocol, v)
 		r.warn(name, "the endpoint has no scheme; assuming %s", scheme)
 		v = scheme + v
 	}
+
 	u, err := url.Parse(v)
 	switch {
-	case err != nil: // what url says quotes it, with the password that may be in it
+	// Do not show the error, because it quotes the URL, which may contain a password.
+	case err != nil:
 		r.warn(name, "the endpoint is not a valid URL; no spans are sent")
 		return nil, false
 	case u.Scheme != "http" && u.Scheme != "https":
@@ -170,15 +183,16 @@ func (r *reader) endpoint(protocol string) (u *url.URL, usable bool) {
 		r.warn(name, "the endpoint has no host; no spans are sent")
 		return nil, false
 	}
+
 	if protocol != GRPC && name == varEndpoint {
 		u = u.JoinPath(tracesPath)
 	}
 	return u, true
 }
 
-// scheme chooses the scheme of an endpoint that has none. The OTLP specification defaults to TLS for gRPC, but installations
-// rely on plain text for endpoints such as collector:4317. Only port 443, which gRPC also dials when no port is given, therefore
-// defaults to TLS.
+// scheme chooses the scheme of an endpoint that has none. The OTLP specification defaults to TLS
+// for gRPC, but installations rely on plain text for endpoints such as collector:4317. Only port
+// 443, which gRPC also dials when no port is given, therefore defaults to TLS.
 func (r *reader) scheme(protocol, endpoint string) string {
 	_, insecure := r.first(varTInsecure, varInsecure)
 	u, err := url.Parse("//" + endpoint)

@@ -64,6 +64,7 @@ func startCounted(t *testing.T, l *lines, out *bytes.Buffer, v map[string]string
 			t.Setenv(name, "")
 		}
 	}
+
 	for name, value := range v {
 		t.Setenv(name, value)
 	}
@@ -71,9 +72,11 @@ func startCounted(t *testing.T, l *lines, out *bytes.Buffer, v map[string]string
 		otel.SetTracerProvider(noop.NewTracerProvider())
 		otel.SetErrorHandler(otel.ErrorHandlerFunc(func(error) {}))
 	})
+
 	stop, err := export.Start(t.Context(), export.Read(os.LookupEnv), export.Options{
-		Service: "egress-proxies-operator", Version: "v1.2.3", Attributes: []attribute.KeyValue{attribute.String("k8s.pod.name", "pod-1")},
-		Out: out, Log: l.log(), Counts: counts,
+		Service: "egress-proxies-operator", Version: "v1.2.3",
+		Attributes: []attribute.KeyValue{attribute.String("k8s.pod.name", "pod-1")},
+		Out:        out, Log: l.log(), Counts: counts,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -99,7 +102,8 @@ func attributes(s otlptest.Span) map[string]string {
 
 func TestEveryProtocol(t *testing.T) {
 	for _, tc := range []struct{ protocol, path, kind string }{
-		{export.GRPC, "", ""}, {export.Protobuf, "/v1/traces", "application/x-protobuf"}, {export.JSON, "/v1/traces", "application/json"},
+		{export.GRPC, "", ""}, {export.Protobuf, "/v1/traces", "application/x-protobuf"},
+		{export.JSON, "/v1/traces", "application/json"},
 	} {
 		t.Run(tc.protocol, func(t *testing.T) {
 			r := otlptest.New(t)
@@ -107,39 +111,50 @@ func TestEveryProtocol(t *testing.T) {
 			if tc.protocol == export.GRPC {
 				address = r.GRPC
 			}
+
 			l := &lines{}
 			stop := start(t, l, nil, map[string]string{
 				"OTEL_EXPORTER_OTLP_ENDPOINT": "http://" + address, "OTEL_EXPORTER_OTLP_PROTOCOL": tc.protocol,
-				"OTEL_EXPORTER_OTLP_HEADERS": "authorization=Bearer%20secret", "OTEL_RESOURCE_ATTRIBUTES": "team=crawl,bad", "OTEL_SERVICE_NAME": "mine",
+				"OTEL_EXPORTER_OTLP_HEADERS": "authorization=Bearer%20secret",
+				"OTEL_RESOURCE_ATTRIBUTES":   "team=crawl,bad", "OTEL_SERVICE_NAME": "mine",
 			})
+
 			span(t, "work")
 			stop()
 			spans := r.Spans()
-			if len(spans) != 2 || spans[0].GetName() != "work.below" || string(spans[0].GetParentSpanId()) != string(spans[1].GetSpanId()) {
+			if len(spans) != 2 || spans[0].GetName() != "work.below" ||
+				string(spans[0].GetParentSpanId()) != string(spans[1].GetSpanId()) {
 				t.Fatalf("spans %v", spans)
 			}
+
 			a := attributes(spans[0])
-			if a["service.name"] != "mine" || a["service.version"] != "v1.2.3" || a["k8s.pod.name"] != "pod-1" || a["team"] != "crawl" {
+			if a["service.name"] != "mine" || a["service.version"] != "v1.2.3" ||
+				a["k8s.pod.name"] != "pod-1" || a["team"] != "crawl" {
 				t.Errorf("resource %v", a)
 			}
+
 			if tc.path != "" {
 				q := r.Requests()[0]
 				if q.Path != tc.path || q.ContentType != tc.kind || q.Header.Get("Authorization") != "Bearer secret" {
 					t.Errorf("delivered to %s as %s with %v", q.Path, q.ContentType, q.Header)
 				}
 			}
-			if text := l.String(); strings.Contains(text, "secret") || !strings.Contains(text, "OTEL_RESOURCE_ATTRIBUTES") {
+
+			if text := l.String(); strings.Contains(text, "secret") ||
+				!strings.Contains(text, "OTEL_RESOURCE_ATTRIBUTES") {
 				t.Errorf("log:\n%s", text)
 			}
 		})
 	}
 }
 
-func TestNothingAskedFor(t *testing.T) {
+func TestNothingIsInstalledWithoutVariables(t *testing.T) {
 	r := otlptest.New(t)
 	before := otel.GetTracerProvider()
 	l := &lines{}
-	stop := start(t, l, nil, map[string]string{"OTEL_SDK_DISABLED": "true", "OTEL_EXPORTER_OTLP_ENDPOINT": "http://" + r.HTTP})
+	stop := start(t, l, nil, map[string]string{
+		"OTEL_SDK_DISABLED": "true", "OTEL_EXPORTER_OTLP_ENDPOINT": "http://" + r.HTTP,
+	})
 	span(t, "work")
 	stop()
 	if otel.GetTracerProvider() != before || r.Connections() != 0 || l.String() != "" {
@@ -152,14 +167,17 @@ func TestConsole(t *testing.T) {
 	stop := start(t, &lines{}, &out, map[string]string{"OTEL_TRACES_EXPORTER": "console"})
 	span(t, "work")
 	stop()
-	if !strings.Contains(out.String(), `"Name":"work.below"`) || !strings.Contains(out.String(), "egress-proxies-operator") {
+	if !strings.Contains(out.String(), `"Name":"work.below"`) ||
+		!strings.Contains(out.String(), "egress-proxies-operator") {
 		t.Errorf("written: %s", out.String())
 	}
 }
 
 func TestASamplerIsKept(t *testing.T) {
 	r := otlptest.New(t)
-	stop := start(t, &lines{}, nil, map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://" + r.HTTP, "OTEL_TRACES_SAMPLER": "always_off"})
+	stop := start(t, &lines{}, nil, map[string]string{
+		"OTEL_EXPORTER_OTLP_ENDPOINT": "http://" + r.HTTP, "OTEL_TRACES_SAMPLER": "always_off",
+	})
 	span(t, "work")
 	stop()
 	if n := len(r.Spans()); n != 0 {
@@ -168,7 +186,7 @@ func TestASamplerIsKept(t *testing.T) {
 }
 
 // A collector that accepts and says nothing, or is not there, delays the end by 5 s at most.
-func TestCollectorsThatDoNotAnswer(t *testing.T) {
+func TestAnUnresponsiveCollectorDelaysTheStopOnlyBriefly(t *testing.T) {
 	tier.Standard(t)
 	silent := servers.Listen(t, servers.AnyPort)
 	nobody := ports.Address(t)
@@ -179,9 +197,11 @@ func TestCollectorsThatDoNotAnswer(t *testing.T) {
 		t.Run(tc.reason, func(t *testing.T) {
 			l := &lines{}
 			stop := start(t, l, nil, map[string]string{
-				"OTEL_EXPORTER_OTLP_ENDPOINT": "http://user:" + password + "@" + tc.address, "OTEL_EXPORTER_OTLP_PROTOCOL": tc.protocol,
-				"OTEL_EXPORTER_OTLP_TIMEOUT": "5500",
+				"OTEL_EXPORTER_OTLP_ENDPOINT": "http://user:" + password + "@" + tc.address,
+				"OTEL_EXPORTER_OTLP_PROTOCOL": tc.protocol,
+				"OTEL_EXPORTER_OTLP_TIMEOUT":  "5500",
 			})
+
 			began := time.Now()
 			span(t, "work")
 			timing.AtMost(t, "trace_span_without_collector", time.Since(began), time.Second)
@@ -191,7 +211,9 @@ func TestCollectorsThatDoNotAnswer(t *testing.T) {
 			if strings.Contains(l.String(), password) {
 				t.Errorf("the log shows the password:\n%s", l)
 			}
-			// What is left of the exporter ends with its own time-out; a process would have ended by then.
+
+			// What is left of the exporter ends with its own time-out; a process would have ended
+			// by then.
 			eventually.Succeeds(t, "the exporter to end", func() error { return goleak.Find() })
 		})
 	}
@@ -218,8 +240,8 @@ func TestFinish_WaitsFiveSecondsForAStuckExporter(t *testing.T) {
 	})
 }
 
-// What goes wrong again and again is told once a minute.
-func TestFailuresAreToldNowAndThen(t *testing.T) {
+// A repeated failure is logged once a minute.
+func TestRepeatedFailuresAreLoggedOnceAMinute(t *testing.T) {
 	l := &lines{}
 	f := export.NewFailures(l.log())
 	for range 1000 {
