@@ -8,27 +8,35 @@ import (
 )
 
 const (
-	// silence is how long a gateway may go without a report before its reserve is withheld from the others.
+	// silence is how long a gateway may go without a report before its reserve, the part of the
+	// Budget that it may spend on its own, is withheld from the other gateways.
 	silence = time.Second
-	// reserveHeld is how long a reserve is withheld. The margin is for the time that a gateway takes to close its connections. A gateway
-	// that is silent for longer is taken for dead. If it was only cut off, what it has spent meanwhile can be spent again.
+	// reserveHeld is how long a silent gateway's reserve is withheld from the other gateways. The
+	// margin of 5 s is for the time that a gateway takes to close its connections. A gateway that
+	// is silent for longer is presumed dead. If it was only cut off, the amount that it has spent
+	// meanwhile can be spent a second time.
 	reserveHeld = reserveValidity + 5*time.Second
-	// gatewayMemory is how long the total of a silent gateway is remembered.
+	// gatewayMemory is how long the operator remembers the reported spending total of a gateway
+	// that has stopped reporting.
 	gatewayMemory = time.Hour
-	// AbsentMemory is how long a gateway must keep its total for a Budget that has left the published set. If the Budget returned and the
-	// gateway counted from zero, the operator would still subtract the old total.
+	// AbsentMemory is how long a gateway must keep its spending total for a Budget that the
+	// operator no longer publishes. If the Budget returned and the gateway counted from zero, the
+	// operator would still subtract the old total.
 	AbsentMemory = 2 * gatewayMemory
-	// maxLeft bounds the tallies that are kept of days, and of months, that the clock has left.
+	// maxLeft is how many tallies of previous days, and how many of previous months, an account
+	// keeps.
 	maxLeft = 8
 )
 
 // account is what the operator knows of one Budget. It is stored as JSON.
 type account struct {
-	// Both periods are counted, so that a change of the Budget's period forgets nothing.
+	// Spending is counted both by day and by month, so that nothing is forgotten if the Budget's
+	// period changes.
 	Day      tally            `json:"day"`
 	Month    tally            `json:"month"`
 	Gateways map[string]share `json:"gateways,omitempty"`
-	// LeftDays and LeftMonths have the periods that the clock has left last. A clock that was wrong can return to them.
+	// LeftDays and LeftMonths hold the tallies of the periods that were current most recently. A
+	// clock that was wrong can return to one of these periods.
 	LeftDays   []tally `json:"leftDays,omitempty"`
 	LeftMonths []tally `json:"leftMonths,omitempty"`
 }
@@ -39,37 +47,43 @@ type tally struct {
 	Spent Spend     `json:"spent,omitzero"`
 }
 
-// share is the part of one gateway in an account.
+// share is what a Budget's account records about one gateway.
 type share struct {
 	Seen  time.Time `json:"seen"`
 	Total Spend     `json:"total,omitzero"`
-	// Pending is that of its last Spending. The tallies include it, and keep it if the gateway never reports again.
+	// Pending is the Pending amount of the gateway's last report. The tallies include it, and keep
+	// it if the gateway never reports again.
 	Pending money.Amount `json:"pending,omitzero"`
-	// Reserve is the most that the gateway may spend without another response.
+	// Reserve is the most that the gateway may spend, in Measure, without another response from the
+	// operator.
 	Measure Measure `json:"measure"`
 	Reserve int64   `json:"reserve,omitzero"`
 	Place   string  `json:"place,omitzero"`
-	// unanswered is that of its last Spending.
+	// unanswered is the Unanswered flag of the gateway's last report.
 	unanswered bool
 }
 
-// current returns the tally of the period p that includes now. A period to which the clock returns keeps what was spent in it, so none is
-// funded twice. A clock that is set back, or that jumps forward to such a period, refills nothing.
+// current returns the tally of the period p that includes now. A period to which the clock returns
+// keeps what was spent in it, so no period is funded twice. A clock that is set back, or that jumps
+// forward to such a period, does not refill the Budget.
 func (a *account) current(p Period, now time.Time) *tally {
 	t, left := &a.Day, &a.LeftDays
 	if p == Month {
 		t, left = &a.Month, &a.LeftMonths
 	}
+
 	start, _ := p.Around(now)
 	if start.Equal(t.Start) {
 		return t
 	}
+
 	next := tally{Start: start}
 	i := slices.IndexFunc(*left, func(l tally) bool { return l.Start.Equal(start) })
 	if i >= 0 {
 		next = (*left)[i]
 		*left = slices.Delete(*left, i, i+1)
 	}
+
 	if _, end := p.Around(t.Start); start.Before(t.Start) || i >= 0 && start.After(end) {
 		next.Spent = next.Spent.plus(t.Spent.beyond(next.Spent))
 	}
@@ -87,7 +101,8 @@ func (a *account) charge(s Spend, now time.Time) {
 	}
 }
 
-// refundPending takes the Pending of a gateway's previous report out of the tallies. A period that has begun since then never had it.
+// refundPending subtracts the Pending amount of a gateway's previous report from the tallies. It
+// skips a period that began after that report, because the amount was never added to it.
 func (a *account) refundPending(previous share, now time.Time) {
 	for _, p := range []Period{Day, Month} {
 		t := a.current(p, now)
@@ -97,7 +112,8 @@ func (a *account) refundPending(previous share, now time.Time) {
 	}
 }
 
-// plausible reports whether a has no negative amount, which would raise the limit.
+// plausible reports whether the account is free of negative amounts, which would raise the Budget's
+// limit.
 func (a *account) plausible() bool {
 	for _, sh := range a.Gateways {
 		if sh.Reserve < 0 || sh.Total.Bytes < 0 {
@@ -125,11 +141,13 @@ func (a *account) settle(spec *Spec, gateway string, s Spending, now time.Time) 
 			a.release(id)
 		}
 	}
+
 	counted := s.Confirmed
 	if sh, known := a.Gateways[gateway]; known {
 		counted = sh.Total
 		a.refundPending(sh, now)
 	}
+
 	more := s.Total.beyond(counted)
 	a.charge(more.plus(Spend{Cost: s.Pending}), now)
 	allowance := a.allow(spec, gateway, now)
@@ -143,8 +161,9 @@ func (a *account) settle(spec *Spec, gateway string, s Spending, now time.Time) 
 	return allowance
 }
 
-// allow divides what remains. One part more than there are gateways is left unreserved, so that the successor of a gateway that was
-// killed can work before that one's reserve has lapsed.
+// allow computes a gateway's allowance from what remains of the Budget. The remainder is divided
+// into one more part than there are gateways. The extra part stays unreserved, so that the
+// successor of a killed gateway can work before the killed gateway's reserve has lapsed.
 func (a *account) allow(spec *Spec, gateway string, now time.Time) Allowance {
 	remaining := a.remaining(spec, now)
 	left, unreserved := remaining, remaining
@@ -154,6 +173,7 @@ func (a *account) allow(spec *Spec, gateway string, now time.Time) Allowance {
 		if id == gateway || quiet > reserveHeld || other.Measure != spec.Measure {
 			continue
 		}
+
 		unreserved = max(unreserved-other.Reserve, 0)
 		if quiet > silence || other.unanswered {
 			left = max(left-other.Reserve, 0)
@@ -161,7 +181,13 @@ func (a *account) allow(spec *Spec, gateway string, now time.Time) Allowance {
 			parts++
 		}
 	}
-	return Allowance{Measure: spec.Measure, Left: left, Reserve: min(left/parts, unreserved), Withheld: left < remaining}
+
+	return Allowance{
+		Measure:  spec.Measure,
+		Left:     left,
+		Reserve:  min(left/parts, unreserved),
+		Withheld: left < remaining,
+	}
 }
 
 // release gives back the reserve of a gateway that is exiting or dead.

@@ -6,7 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 )
 
-// How long the two amounts of an Allowance are valid, from the moment at which the gateway sent its report.
+// These are the times for which Allowance.Left and Allowance.Reserve are valid. Both count from the
+// moment at which the gateway sent its report.
 const (
 	leftValidity    = time.Second
 	reserveValidity = 5 * time.Minute
@@ -15,18 +16,23 @@ const (
 // Spending is what a gateway reports about one Budget.
 type Spending struct {
 	Budget string `json:"budget"`
-	// Total counts from when the gateway learned of the Budget. Confirmed is the Total of the last report that got an Allowance, and
-	// stands in for an operator that does not know the gateway.
+	// Total is what the gateway has spent since it learned of the Budget. Confirmed is the Total of
+	// the last report that got an Allowance. An operator that does not know the gateway treats
+	// Confirmed as already counted.
 	Total     Spend `json:"total,omitzero"`
 	Confirmed Spend `json:"confirmed,omitzero"`
-	// Pending is the price of the requests whose responses will show whether they are billed. It is not a part of Total, and it can fall.
+	// Pending is the price of the requests whose responses will show whether they are billed. It is
+	// not a part of Total, and it can fall.
 	Pending money.Amount `json:"pending,omitzero"`
-	// Reserve is what the gateway still holds of an earlier Allowance, and keeps if the response to this report is lost.
+	// Reserve is the unspent reserve from an earlier Allowance. The gateway keeps it if the
+	// response to this report is lost.
 	Reserve int64 `json:"reserve,omitzero"`
-	// Unanswered says that its recent reports have got no response, so that it is spending that reserve. A gateway without a reserve,
-	// such as a new one, spends nothing until it gets a response, so nothing needs to be withheld for it.
+	// Unanswered says that the gateway's recent reports have got no response, so that it is
+	// spending its reserve. A gateway without a reserve, such as a new one, spends nothing until it
+	// gets a response, so nothing needs to be withheld for it.
 	Unanswered bool `json:"unanswered,omitzero"`
-	// Place is equal only for gateways that cannot serve at the same time, such as one that was killed and its successor. It can be empty.
+	// Place identifies where the gateway runs. It is equal only for gateways that cannot serve at
+	// the same time, such as a killed gateway and its successor. It can be empty.
 	Place string `json:"place,omitzero"`
 }
 
@@ -35,15 +41,17 @@ type Allowance struct {
 	Measure Measure `json:"measure"`
 	Left    int64   `json:"left,omitzero"`
 	Reserve int64   `json:"reserve,omitzero"`
-	// Withheld says that Left lacks the reserve of a gateway that does not report.
+	// Withheld says that Left has been reduced by the reserve of another gateway, which has stopped
+	// reporting.
 	Withheld bool `json:"withheld,omitzero"`
 }
 
 // State says whether a gateway may send traffic that a Budget covers.
 type State uint8
 
-// The states. Unfunded means that the Budget may have something left, but the operator has not given this gateway any of it. Withheld
-// means that what is left is the reserve of a gateway that does not report.
+// These are the states. Unfunded means that the Budget may have something left, but the operator
+// has not given this gateway any of it. Withheld means that all that is left is reserved for
+// another gateway, which has stopped reporting.
 const (
 	Open State = iota
 	Spent
@@ -58,12 +66,14 @@ type Balance struct {
 	total, confirmed Spend
 	// pending is as in Spending, and confirmedPending is the one that was reported with confirmed.
 	pending, confirmedPending money.Amount
-	// allowance counts from confirmed and confirmedPending, and was asked for at asked. That is zero until there is one.
+	// allowance is what may be spent beyond confirmed and confirmedPending. asked is when the
+	// gateway sent the report that got this allowance, and is zero until the first allowance
+	// arrives.
 	allowance Allowance
 	asked     time.Time
 }
 
-// Charge counts traffic.
+// Charge adds traffic and its cost to the gateway's total.
 func (b *Balance) Charge(s Spend) { b.total = b.total.plus(s) }
 
 // Hold counts a price as spent, until Release is called with the same price.
@@ -72,8 +82,10 @@ func (b *Balance) Hold(price money.Amount) { b.pending += price }
 // Release undoes one Hold. If the request was billed, the caller also calls Charge.
 func (b *Balance) Release(price money.Amount) { b.pending -= price }
 
-// used is never negative, so a price that was reported and then released can be spent again only within an Allowance that has something
-// left. An empty Allowance does not say by how much other gateways have exceeded the Budget.
+// used returns how much of the allowance has been spent. It is never negative, so a price that was
+// reported and then released can be spent again only within an Allowance that has something left.
+// That matters because an empty Allowance does not say by how much other gateways have exceeded the
+// Budget.
 func (b *Balance) used() int64 {
 	now, then := b.total.plus(Spend{Cost: b.pending}), b.confirmed.plus(Spend{Cost: b.confirmedPending})
 	return b.allowance.Measure.Of(now.beyond(then))
@@ -101,17 +113,24 @@ func (b *Balance) State(now time.Time) State {
 	return Unfunded
 }
 
-// Spending returns what the next report says.
+// Spending returns the content of the gateway's next report to the operator.
 func (b *Balance) Spending(now time.Time) Spending {
 	reserve := b.reserve(now)
-	s := Spending{Budget: b.Spec.ID, Total: b.total, Confirmed: b.confirmed, Pending: b.pending, Unanswered: reserve > 0 && now.Sub(b.asked) >= leftValidity}
+	s := Spending{
+		Budget:     b.Spec.ID,
+		Total:      b.total,
+		Confirmed:  b.confirmed,
+		Pending:    b.pending,
+		Unanswered: reserve > 0 && now.Sub(b.asked) >= leftValidity,
+	}
 	if b.allowance.Measure == b.Spec.Measure {
 		s.Reserve = reserve
 	}
 	return s
 }
 
-// Grant takes the response to the report that was sent at sent.
+// Grant records the Allowance with which the operator has responded to the report that was sent at
+// the time sent.
 func (b *Balance) Grant(reported Spending, a Allowance, sent time.Time) {
 	b.confirmed = reported.Total
 	b.confirmedPending = reported.Pending

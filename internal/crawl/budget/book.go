@@ -8,14 +8,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 )
 
-// Book is the operator's account of all Budgets. It is safe for concurrent use. The zero value does not know the Budgets yet, and gives
-// no allowance before Loaded has been called. A nil *Book supports the methods that only read, and Settle, and has no Budgets.
+// Book is the operator's account of all Budgets. It is safe for concurrent use. The zero value does
+// not know the Budgets yet, and gives no allowance before Loaded has been called. A nil *Book has
+// no Budgets, and supports Settle and the methods that only read.
 type Book struct {
 	set atomic.Pointer[Set]
 
 	mu    sync.Mutex
 	specs map[string]*Spec
-	// accounts and dirty are by Spec.ID. dirty has the accounts that the store lacks the last state of.
+	// accounts and dirty are keyed by Spec.ID. dirty lists the accounts whose latest state has not
+	// been passed to the store yet.
 	accounts map[string]*account
 	dirty    map[string]struct{}
 	loaded   bool
@@ -33,11 +35,13 @@ func (b *Book) Budgets() *Set {
 
 var noBudgets = &Set{}
 
-// Watch returns what Budgets does, and a channel that is closed when that changes.
+// Watch returns the current Budgets, as Budgets does, and a channel that is closed when they
+// change.
 func (b *Book) Watch() (*Set, <-chan struct{}) {
 	if b == nil {
 		return noBudgets, nil
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.changed == nil {
@@ -46,10 +50,12 @@ func (b *Book) Watch() (*Set, <-chan struct{}) {
 	return b.set.Load(), b.changed
 }
 
-// SetBudgets replaces the Budgets. all must not change afterwards. It takes time in proportion to their number.
+// SetBudgets replaces the Budgets. all must not change afterwards. It takes time in proportion to
+// their number.
 func (b *Book) SetBudgets(all []*Spec) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.specs = make(map[string]*Spec, len(all))
 	for _, spec := range all {
 		b.specs[spec.ID] = spec
@@ -66,6 +72,7 @@ func (b *Book) accountLocked(id string) *account {
 		b.accounts = map[string]*account{}
 		b.dirty = map[string]struct{}{}
 	}
+
 	a := b.accounts[id]
 	if a == nil {
 		a = &account{}
@@ -74,20 +81,24 @@ func (b *Book) accountLocked(id string) *account {
 	return a
 }
 
-// Settle takes the report of a gateway, and returns its allowances by Spec.ID. leaving says that the gateway is exiting. A Budget that
-// the Book does not know gets none, and neither does any while the stored accounts are not loaded.
+// Settle records a gateway's spending report, and returns its allowances by Spec.ID. leaving says
+// that the gateway is exiting. There is no allowance for a Budget that the Book does not know, and
+// none at all until the stored accounts are loaded.
 func (b *Book) Settle(gateway string, reported []Spending, leaving bool, now time.Time) map[string]Allowance {
 	if b == nil || len(reported) == 0 {
 		return nil
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	allowances := make(map[string]Allowance, len(reported))
 	for _, s := range reported {
 		spec := b.specs[s.Budget]
 		if spec == nil || !b.loaded {
 			continue
 		}
+
 		a := b.accountLocked(spec.ID)
 		allowance := a.settle(spec, gateway, s, now)
 		b.dirty[spec.ID] = struct{}{}
@@ -100,14 +111,19 @@ func (b *Book) Settle(gateway string, reported []Spending, leaving bool, now tim
 	return allowances
 }
 
-// ChargeProbe counts the traffic of a probe through a proxy with that namespace, those attributes and that price.
-func (b *Book) ChargeProbe(namespace string, attributes map[string]string, price money.Price, used money.Traffic, now time.Time) {
+// ChargeProbe charges the traffic of a health probe to the Budgets that cover a proxy with the
+// given namespace, attributes and price.
+func (b *Book) ChargeProbe(
+	namespace string, attributes map[string]string, price money.Price, used money.Traffic, now time.Time,
+) {
 	covering := b.coveringProbes(namespace, attributes)
 	if len(covering) == 0 {
 		return
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	spend := Spend{Bytes: used.Bytes, Cost: b.probes.Traffic(used, price)}
 	for _, spec := range covering {
 		b.accountLocked(spec.ID).charge(spend, now)
@@ -115,8 +131,9 @@ func (b *Book) ChargeProbe(namespace string, attributes map[string]string, price
 	}
 }
 
-// StopsProbes reports whether a Budget that counts the probes of such a proxy is spent. Of several, it names the first in alphabetical
-// order, so that a message with the name stays the same.
+// StopsProbes reports whether a Budget that counts the health probes of a proxy with the given
+// namespace and attributes is spent. If several are spent, it returns the first name in
+// alphabetical order, so that a message with the name stays the same.
 func (b *Book) StopsProbes(namespace string, attributes map[string]string, now time.Time) (name string, stops bool) {
 	for _, spec := range b.coveringProbes(namespace, attributes) {
 		status, known := b.Status(spec, now)
@@ -133,6 +150,7 @@ func (b *Book) coveringProbes(namespace string, attributes map[string]string) (c
 	if set == nil {
 		return nil
 	}
+
 	for _, spec := range set.All {
 		if spec.Binds("") && spec.Covers(namespace, attributes) {
 			covering = append(covering, spec)
@@ -144,10 +162,12 @@ func (b *Book) coveringProbes(namespace string, attributes map[string]string) (c
 // Status is the state of one Budget in its current period.
 type Status struct {
 	Spent Spend
-	// Remaining is in the Budget's measure, and 0 once the Budget is spent.
+	// Remaining is what is left of the Budget, in the unit of its Measure. It is 0 once the Budget
+	// is spent.
 	Remaining   int64
 	PeriodStart time.Time
-	// Reserved says that all that remains is withheld for gateways that have stopped reporting.
+	// Reserved says that the whole remainder of the Budget is withheld for gateways that have
+	// stopped reporting.
 	Reserved bool
 }
 
@@ -155,8 +175,14 @@ type Status struct {
 func (b *Book) Status(spec *Spec, now time.Time) (_ Status, known bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	a := b.accountLocked(spec.ID)
 	t := a.current(spec.Period, now)
 	newcomer := a.allow(spec, "", now)
-	return Status{Spent: t.Spent, Remaining: a.remaining(spec, now), PeriodStart: t.Start, Reserved: newcomer.Withheld && newcomer.Left == 0}, b.loaded
+	return Status{
+		Spent:       t.Spent,
+		Remaining:   a.remaining(spec, now),
+		PeriodStart: t.Start,
+		Reserved:    newcomer.Withheld && newcomer.Left == 0,
+	}, b.loaded
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/store"
 )
 
-// tick is how often a gateway counts its connections. It reports in every fifth, and the operator saves in every twentieth.
+// tick is how often a gateway counts its connections. A gateway reports at every fifth tick, and
+// the operator saves at every twentieth.
 const tick = 100 * time.Millisecond
 
 // world is an operator with a store, and gateways that each send so many bytes in a tick while they may.
@@ -47,7 +48,9 @@ type gateway struct {
 func newWorld(limit int64, rates ...int64) *world {
 	w := &world{
 		now: time.Date(2027, 1, 30, 12, 0, 0, 0, time.UTC), stored: map[string]store.Entry{},
-		spec: &budget.Spec{ID: "uid", Namespace: "ns", Name: "acme", Period: budget.Day, Measure: budget.Bytes, Limit: limit},
+		spec: &budget.Spec{
+			ID: "uid", Namespace: "ns", Name: "acme", Period: budget.Day, Measure: budget.Bytes, Limit: limit,
+		},
 	}
 	w.restartOperator()
 	for _, rate := range rates {
@@ -83,6 +86,7 @@ func (w *world) run(d time.Duration) {
 				w.report(g, false)
 			}
 		}
+
 		if w.ticks%20 == 0 {
 			for _, e := range w.book.Changes(false, w.now) {
 				w.stored[e.Key] = e
@@ -95,9 +99,11 @@ func (w *world) report(g *gateway, leaving bool) {
 	if g.link == cutOff {
 		return
 	}
+
 	s := g.Spending(w.now)
 	s.Place = g.place
-	if a, granted := w.book.Settle(g.id, []budget.Spending{s}, leaving, w.now)[s.Budget]; granted && g.link == connected {
+	if a, granted := w.book.Settle(g.id, []budget.Spending{s}, leaving, w.now)[s.Budget]; granted &&
+		g.link == connected {
 		g.Grant(s, a, w.now)
 	}
 }
@@ -114,6 +120,7 @@ func TestABudgetIsExceededByAtMostTwoSecondsOfTrafficAndIsUsedUp(t *testing.T) {
 		for _, rate := range rates {
 			perSecond += 10 * rate
 		}
+
 		w := newWorld(perSecond*rapid.Int64Range(0, 100).Draw(t, "seconds in the Budget"), rates...)
 		w.run(4 * time.Second) // a crash before the first save would forget what was reported until then
 		links := rapid.SampledFrom([]link{connected, cutOff, responsesLost})
@@ -121,7 +128,9 @@ func TestABudgetIsExceededByAtMostTwoSecondsOfTrafficAndIsUsedUp(t *testing.T) {
 			"run": func(t *rapid.T) { // for at most five minutes, after which a gateway that is cut off counts as dead
 				w.run(tick * time.Duration(min(rapid.IntRange(1, 300).Draw(t, "ticks"), 3000-w.ticks)))
 			},
-			"link":    func(t *rapid.T) { rapid.SampledFrom(w.gateways).Draw(t, "gateway").link = links.Draw(t, "link") },
+			"link": func(t *rapid.T) {
+				rapid.SampledFrom(w.gateways).Draw(t, "gateway").link = links.Draw(t, "link")
+			},
 			"restart": func(*rapid.T) { w.restartOperator() },
 			"outage": func(t *rapid.T) {
 				for _, g := range w.gateways {
@@ -129,12 +138,14 @@ func TestABudgetIsExceededByAtMostTwoSecondsOfTrafficAndIsUsedUp(t *testing.T) {
 				}
 			},
 		})
+
 		for _, g := range w.gateways {
 			g.link = connected
 		}
 		w.run(2 * time.Minute)
 		if over := w.billed - w.spec.Limit; over < 0 || over > 2*perSecond || w.status().Spent.Bytes != w.billed {
-			t.Fatalf("exceeded by %.2f seconds of traffic; %d bytes were sent and %d counted", float64(over)/float64(perSecond), w.billed, w.status().Spent.Bytes)
+			t.Fatalf("exceeded by %.2f seconds of traffic; %d bytes were sent and %d counted",
+				float64(over)/float64(perSecond), w.billed, w.status().Spent.Bytes)
 		}
 	})
 }
@@ -193,7 +204,8 @@ func TestTheReserveOfAGatewayThatGetsNoResponsesIsWithheld(t *testing.T) {
 
 func TestABudgetRefillsAtTheEndOfItsPeriodInUTC(t *testing.T) {
 	for period, end := range map[budget.Period]time.Time{
-		budget.Day: time.Date(2027, 1, 31, 0, 0, 0, 0, time.UTC), budget.Month: time.Date(2027, 2, 1, 0, 0, 0, 0, time.UTC),
+		budget.Day:   time.Date(2027, 1, 31, 0, 0, 0, 0, time.UTC),
+		budget.Month: time.Date(2027, 2, 1, 0, 0, 0, 0, time.UTC),
 	} {
 		w := newWorld(1000, 10)
 		w.spec.Period = period
@@ -204,10 +216,12 @@ func TestABudgetRefillsAtTheEndOfItsPeriodInUTC(t *testing.T) {
 		if w.billed != 1000 || w.status().Remaining != 0 {
 			t.Errorf("%s: before the end, %d bytes were sent, and the status is %+v", period, w.billed, w.status())
 		}
+
 		w.run(time.Minute)
 		if w.billed != 2000 || !w.status().PeriodStart.Equal(end) {
 			t.Errorf("%s: after the end, %d bytes were sent, and the status is %+v", period, w.billed, w.status())
 		}
+
 		w.now = w.now.Add(-time.Hour)
 		if w.status().Remaining != 0 {
 			t.Errorf("%s: setting the clock back has refilled the Budget", period)
@@ -222,7 +236,8 @@ func TestTheReserveOfAKilledGatewayIsWithheldOnlyUntilItLapses(t *testing.T) {
 		w.report(w.gateways[0], leaving)
 		w.gateways[0] = w.newGateway(1)
 		w.run(4 * time.Minute)
-		if withheld := w.gateways[0].State(w.now) == budget.Withheld; w.billed != usable || withheld == leaving || w.status().Reserved == leaving {
+		if withheld := w.gateways[0].State(w.now) == budget.Withheld; w.billed != usable ||
+			withheld == leaving || w.status().Reserved == leaving {
 			t.Errorf("leaving is %t: the successor has sent %d bytes, want %d", leaving, w.billed, usable)
 		}
 		if w.run(3 * time.Minute); w.billed != 1000 {
@@ -273,6 +288,7 @@ func TestProbesCountOnlyForBudgetsOfAllPrincipalsThatCoverTheProxy(t *testing.T)
 		{ID: "elsewhere", Namespace: "other", Limit: 0},
 		{ID: "another source", Namespace: "ns", Selector: map[string]string{"source": "x"}, Limit: 0},
 	}
+
 	var book budget.Book
 	book.SetBudgets(specs)
 	book.Loaded()
@@ -282,6 +298,7 @@ func TestProbesCountOnlyForBudgetsOfAllPrincipalsThatCoverTheProxy(t *testing.T)
 			t.Errorf("probes are stopped by %q (%t), want %q", got, stops, want)
 		}
 	}
+
 	for _, spec := range specs[1:] {
 		if status, _ := book.Status(spec, now); status.Spent != (budget.Spend{}) {
 			t.Errorf("%s has %+v", spec.ID, status)
@@ -299,10 +316,13 @@ func TestAStoredAccountOpensWhole(t *testing.T) {
 			"a": {"seen": "2027-01-30T11:59:00Z", "total": {"bytes": 40, "cost": "0.1"}, "measure": "bytes", "reserve": 300},
 			"b": {"seen": "2027-01-30T11:59:00Z", "total": {"bytes": 60, "cost": "0.15"}, "measure": "bytes", "reserve": 200, "place": "x"}}}`)}
 	w.restartOperator()
-	allowed := w.book.Settle("a", []budget.Spending{{Budget: "uid", Total: budget.Spend{Bytes: 50, Cost: money.Unit / 5}}}, false, w.now)
+
+	allowed := w.book.Settle("a",
+		[]budget.Spending{{Budget: "uid", Total: budget.Spend{Bytes: 50, Cost: money.Unit / 5}}}, false, w.now)
 	day := w.status().Spent
 	w.spec.Period = budget.Month
-	if got, want := fmt.Sprint(allowed["uid"], day, w.status().Spent), "{bytes 690 345 true} {110 0.35} {710 3.1}"; got != want {
+	if got, want := fmt.Sprint(allowed["uid"], day,
+		w.status().Spent), "{bytes 690 345 true} {110 0.35} {710 3.1}"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

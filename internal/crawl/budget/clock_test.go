@@ -7,8 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/budget"
 )
 
-// jump sets the clock, and restarts the operator so that only what it has stored counts. It then runs until all is spent, and returns
-// how much that was.
+// jump sets the clock, and restarts the operator so that only what it has stored counts. It then
+// runs until all is spent, and returns how much that was.
 func (w *world) jump(days int) int64 {
 	before := w.billed
 	w.now = w.now.AddDate(0, 0, days)
@@ -23,6 +23,7 @@ func TestAJumpOfTheClockFundsNoPeriodTwiceAndDelaysNoRefill(t *testing.T) {
 		days  int
 		spent int64
 	}
+
 	for name, steps := range map[string][]step{
 		"forward and back, and then the next day": {{3, 1000}, {-3, 0}, {1, 1000}},
 		"the same jump twice":                     {{3, 1000}, {-3, 0}, {3, 0}, {-3, 0}},
@@ -35,7 +36,8 @@ func TestAJumpOfTheClockFundsNoPeriodTwiceAndDelaysNoRefill(t *testing.T) {
 			spent := w.jump(s.days)
 			today, _ := budget.Day.Around(w.now)
 			if start := w.status().PeriodStart; spent != s.spent || !start.Equal(today) {
-				t.Errorf("%s, step %d: on %s, %d bytes were sent in the period of %s; want %d", name, i, today, spent, start, s.spent)
+				t.Errorf("%s, step %d: on %s, %d bytes were sent in the period of %s; want %d",
+					name, i, today, spent, start, s.spent)
 			}
 		}
 	}

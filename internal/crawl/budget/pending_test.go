@@ -10,7 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 )
 
-// newWorldOfRequests has so many gateways, of which the store knows. Its Budget pays for limit requests at the price 1.
+// newWorldOfRequests has so many gateways, of which the store knows. Its Budget pays for limit
+// requests at the price 1.
 func newWorldOfRequests(limit int64, gateways int) *world {
 	w := newWorld(limit, make([]int64, gateways)...)
 	w.spec.Measure = budget.Cost
@@ -32,10 +33,12 @@ func TestAPendingPriceCountsForAllGatewaysUntilItIsReleased(t *testing.T) {
 	if holder.State(w.now) != budget.Spent {
 		t.Error("the gateway can spend what it holds")
 	}
+
 	w.run(3 * time.Minute)
 	if other.State(w.now) != budget.Spent {
 		t.Error("another gateway can spend what is held")
 	}
+
 	w.restartOperator()
 	holder.Release(10)
 	holder.Charge(budget.Spend{Cost: 3})
@@ -110,8 +113,10 @@ func TestReleasedPricesNeverLetAGatewayExceedItsBudget(t *testing.T) {
 				underWay -= ended
 				w.billed += billed
 			},
-			"run":     func(t *rapid.T) { w.run(tick * time.Duration(rapid.IntRange(1, 30).Draw(t, "ticks"))) },
-			"link":    func(t *rapid.T) { g.link = rapid.SampledFrom([]link{connected, cutOff, responsesLost}).Draw(t, "link") },
+			"run": func(t *rapid.T) { w.run(tick * time.Duration(rapid.IntRange(1, 30).Draw(t, "ticks"))) },
+			"link": func(t *rapid.T) {
+				g.link = rapid.SampledFrom([]link{connected, cutOff, responsesLost}).Draw(t, "link")
+			},
 			"restart": func(*rapid.T) { w.restartOperator() },
 			"": func(t *rapid.T) {
 				if w.billed+underWay > limit {
@@ -119,6 +124,7 @@ func TestReleasedPricesNeverLetAGatewayExceedItsBudget(t *testing.T) {
 				}
 			},
 		})
+
 		g.link = connected
 		w.run(time.Second)
 		if spent := int64(w.status().Spent.Cost); spent != w.billed+underWay {

@@ -1,14 +1,18 @@
 // Package budget limits what the traffic through some proxies may cost in a day or a month.
 //
-// The operator's Book (book.go) adds up what has been spent. Each gateway counts its own traffic in a Balance (balance.go) for each Budget,
-// tells the operator its running total twice a second, and gets two amounts that it may spend beyond that total:
+// The operator's Book (book.go) adds up what has been spent. Each gateway counts its own traffic in
+// a Balance (balance.go) for each Budget, tells the operator its running total twice a second, and
+// gets two amounts that it may spend beyond that total:
 //
-//   - Left is all that remains, and is valid for a second. Gateways that spend it together overshoot by a second of their traffic.
-//   - Reserve is this gateway's own part of it, and is valid for five minutes. It carries the gateway through an outage of the operator,
-//     and the Book withholds it from the others while the gateway is silent.
+//   - Left is all that remains, and is valid for a second. Gateways that spend it together
+//     overshoot by a second of their traffic.
+//   - Reserve is this gateway's own part of it, and is valid for five minutes. It carries the
+//     gateway through an outage of the operator, and the Book withholds it from the others while
+//     the gateway is silent.
 //
-// Totals only grow, so a report that is lost or repeated changes nothing. A price that the vendor may not bill is therefore reported
-// beside the total, as Pending, and counts as spent until a later report leaves it out. The package does no I/O and is given the time.
+// Totals only grow, so a report that is lost or repeated changes nothing. A price that the vendor
+// may not bill is therefore reported beside the total, as Pending, and counts as spent until a
+// later report leaves it out. The package does no I/O and is given the time.
 //
 // With n gateways, each reserve is what remains divided by n+1.
 package budget
@@ -24,7 +28,7 @@ import (
 // Period is the time after which a Budget refills. Periods begin at midnight UTC.
 type Period string
 
-// The periods.
+// These are the periods that a Budget can have.
 const (
 	Day   Period = "Day"
 	Month Period = "Month"
@@ -57,13 +61,13 @@ func (s Spend) beyond(earlier Spend) Spend {
 // Measure says which part of a Spend a Budget limits.
 type Measure string
 
-// The measures.
+// These are the quantities that a Budget can limit.
 const (
 	Cost  Measure = "cost"
 	Bytes Measure = "bytes"
 )
 
-// Of returns that part of s, in bytes or as a money.Amount.
+// Of returns the part of s that m measures, in bytes or as a money.Amount.
 func (m Measure) Of(s Spend) int64 {
 	if m == Bytes {
 		return s.Bytes
@@ -73,20 +77,22 @@ func (m Measure) Of(s Spend) int64 {
 
 // Spec is a Budget in the form that gateways receive. It does not change once it is shared.
 type Spec struct {
-	// ID is the UID of the object, so that a Budget that is created again begins at zero.
+	// ID is the UID of the Budget object, so that a Budget that is deleted and created again begins
+	// at zero.
 	ID        string            `json:"id"`
 	Namespace string            `json:"namespace"`
 	Name      string            `json:"name"`
 	Selector  map[string]string `json:"selector,omitempty"`
-	// Principals is empty for all.
+	// Principals lists the principals whose traffic the Budget counts. Empty means all principals.
 	Principals []string `json:"principals,omitempty"`
 	Period     Period   `json:"period"`
 	Measure    Measure  `json:"measure"`
-	// Limit is in Measure.
+	// Limit is the most that may be spent in one period, in the unit of Measure.
 	Limit int64 `json:"limit"`
 }
 
-// Bar returns what keeps a request from the proxies of s.
+// Bar returns the rule that excludes the proxies covered by this Budget from a request's choice of
+// proxies.
 func (s *Spec) Bar() policy.Bar {
 	return policy.Bar{Namespace: s.Namespace, Selector: s.Selector, Tiers: policy.AllTiers}
 }
@@ -97,7 +103,8 @@ func (s *Spec) Covers(namespace string, attributes map[string]string) bool {
 	return bar.Applies(namespace, attributes, 0)
 }
 
-// Binds reports whether s applies to the traffic of principal. The operator's probes have the empty principal.
+// Binds reports whether s applies to the traffic of principal. The operator's probes have the empty
+// principal.
 func (s *Spec) Binds(principal string) bool {
 	return len(s.Principals) == 0 || slices.Contains(s.Principals, principal)
 }
@@ -107,11 +114,13 @@ type Set struct {
 	All []*Spec `json:"all"`
 }
 
-// Bars returns what keeps principal from every proxy whose traffic a Budget must count. s can be nil.
+// Bars returns the rules that exclude every proxy on which a Budget must count the traffic of
+// principal. s can be nil.
 func (s *Set) Bars(principal string) (bars policy.Bars) {
 	if s == nil {
 		return nil
 	}
+
 	for _, spec := range s.All {
 		if spec.Binds(principal) {
 			bars = append(bars, spec.Bar())

@@ -12,18 +12,23 @@ import (
 const (
 	// keyPrefix and the ID of a Budget make the key of its account.
 	keyPrefix = "budget/"
-	// retention outlasts the longest period.
+	// retention is how long the store keeps an account. It is longer than the longest period, a
+	// month.
 	retention = 32 * 24 * time.Hour
 )
 
-// Restore takes in stored entries, and ignores those that are not accounts. An entry can be passed again.
+// Restore loads accounts from stored entries, and ignores the entries that are not accounts. The
+// same entry may be passed more than once.
 func (b *Book) Restore(entries []store.Entry) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	for _, e := range entries {
 		var stored account
-		if id, own := strings.CutPrefix(e.Key, keyPrefix); own && json.Unmarshal(e.Value, &stored) == nil && stored.plausible() {
-			*b.accountLocked(id) = stored // it replaces the few probes that were counted meanwhile
+		if id, own := strings.CutPrefix(e.Key, keyPrefix); own &&
+			json.Unmarshal(e.Value, &stored) == nil && stored.plausible() {
+			// The stored account replaces the few health probes that were charged before it was loaded.
+			*b.accountLocked(id) = stored
 		}
 	}
 }
@@ -42,11 +47,13 @@ func (b *Book) IsLoaded() bool {
 	return b.loaded
 }
 
-// Changes returns the entries that have changed since the last call, or all. It forgets the account of a Budget that was deleted in an
-// earlier month, whose entry expires by itself.
+// Changes returns the store entries of the accounts that have changed since the last call, or of
+// all accounts if all is true. It forgets the account of a Budget that was deleted in an earlier
+// month, because that entry expires from the store by itself.
 func (b *Book) Changes(all bool, now time.Time) (entries []store.Entry) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	month, _ := Month.Around(now)
 	for id, a := range b.accounts {
 		if b.specs != nil && b.specs[id] == nil && a.Month.Start.Before(month) {
@@ -60,6 +67,7 @@ func (b *Book) Changes(all bool, now time.Time) (entries []store.Entry) {
 			entries = append(entries, store.Entry{Key: keyPrefix + id, Value: value, TTL: retention})
 		}
 	}
+
 	clear(b.dirty)
 	return entries
 }

@@ -1,5 +1,5 @@
-// Package hostlist decides which hosts a principal may reach. A spelling that a resolver or a server could read as another host is never
-// allowed.
+// Package hostlist decides which hosts a principal may reach. A spelling that a resolver or a
+// server could read as another host is never allowed.
 package hostlist
 
 import (
@@ -14,25 +14,30 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 )
 
-// MaxEntries bounds each of the two lists.
+// MaxEntries is the largest number of hosts in the allow list, and also in the deny list.
 const MaxEntries = 1000
 
-// List is the hosts of a token. A nil List allows every host. It does not change once New has returned it.
+// List says which hosts the holder of a token may reach. A nil List allows every host. A List does
+// not change once New has returned it.
 type List struct {
-	// Allow and Deny are canonical and sorted. A name covers its subdomains. Without Allow, every name is allowed that Deny does not cover.
+	// Allow and Deny are canonical and sorted. A name covers its subdomains. Without Allow, every
+	// name is allowed that Deny does not cover.
 	Allow []string `json:"allow,omitempty" yaml:"allow,omitempty"`
 	Deny  []string `json:"deny,omitempty" yaml:"deny,omitempty"`
 }
 
-// New returns the List for entries as people write them. An error names the entry by its position, and does not repeat it.
+// New returns the List for entries that need not be in canonical form. An error identifies an entry
+// by its position, and does not quote it.
 func New(allow, deny []string) (*List, error) {
 	if len(allow)+len(deny) == 0 {
 		return nil, errors.New("allow: it or deny must name a host; omit hosts to allow all")
 	}
+
 	allow, err := parseEntries("allow", allow)
 	if err != nil {
 		return nil, err
 	}
+
 	deny, err = parseEntries("deny", deny)
 	if err != nil {
 		return nil, err
@@ -44,6 +49,7 @@ func parseEntries(field string, entries []string) (hosts []string, _ error) {
 	if len(entries) > MaxEntries {
 		return nil, fmt.Errorf("%s: %d hosts, but at most %d are allowed", field, len(entries), MaxEntries)
 	}
+
 	for i, entry := range entries {
 		host, err := ParseEntry(entry)
 		if err != nil {
@@ -55,10 +61,11 @@ func parseEntries(field string, entries []string) (hosts []string, _ error) {
 	return slices.Compact(hosts), nil
 }
 
-// lookup maps names as browsers do, which accept underscores, and hyphens anywhere.
+// lookup converts host names to ASCII as browsers do. Browsers accept underscores, and hyphens in
+// any position.
 var lookup = idna.New(idna.MapForLookup(), idna.StrictDomainName(false), idna.CheckHyphens(false))
 
-// ParseEntry returns the canonical spelling of one entry. An error does not repeat it.
+// ParseEntry returns the canonical spelling of one entry. An error does not quote the entry.
 func ParseEntry(entry string) (string, error) {
 	if strings.HasPrefix(entry, "*") || strings.HasPrefix(entry, ".") {
 		return "", errors.New("must not begin with * or a dot; a name such as example.com covers its subdomains")
@@ -69,6 +76,7 @@ func ParseEntry(entry string) (string, error) {
 	if ascii, err := lookup.ToASCII(entry); err == nil {
 		entry = ascii
 	}
+
 	host, valid := canonical(entry)
 	if !valid {
 		return "", errors.New("must be one host name or IP address, without a scheme, port, path or prefix length")
@@ -81,6 +89,7 @@ func (l *List) Allows(host string) bool {
 	if l == nil {
 		return true
 	}
+
 	host, valid := canonical(host)
 	if !valid || covers(l.Deny, host) {
 		return false
@@ -88,7 +97,8 @@ func (l *List) Allows(host string) bool {
 	if len(l.Allow) > 0 {
 		return covers(l.Allow, host)
 	}
-	_, err := netip.ParseAddr(host) // an address may be that of a denied name
+	// Without an allow list, refuse IP addresses, because an address may belong to a denied name.
+	_, err := netip.ParseAddr(host)
 	return err != nil
 }
 

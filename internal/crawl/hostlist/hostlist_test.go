@@ -33,7 +33,10 @@ func TestAList_HoldsAgainstEverySpelling(t *testing.T) {
 			"kiosk.example Kiosk.Example.:1 kiosk.example.. www.kiosk.example kiosk。example xn--kiosk-.example xn--fa-hia.example faß.example " +
 				"192.0.2.1 192.0.2.1. 3221225985 0xC0000201 0300.0.2.1 192.0.513 [2001:db8::1] [::ffff:c000:201] \u212aite.example",
 		},
-		"a denied address": {mustNew(t, "192.0.2.1 192.0.2.2", "::ffff:192.0.2.2"), "192.0.2.1", "192.0.2.2 [::ffff:192.0.2.2] shop.example"},
+		"a denied address": {
+			mustNew(t, "192.0.2.1 192.0.2.2", "::ffff:192.0.2.2"), "192.0.2.1",
+			"192.0.2.2 [::ffff:192.0.2.2] shop.example",
+		},
 	} {
 		for want, authorities := range map[bool]string{false: c.allowed, true: c.refused} {
 			for authority := range strings.FieldsSeq(authorities) {
@@ -41,6 +44,7 @@ func TestAList_HoldsAgainstEverySpelling(t *testing.T) {
 				if !strings.Contains(authority, "/") {
 					requests = append(requests, Request{Target: "HTTPS://" + authority + "/a"})
 				}
+
 				for _, r := range requests {
 					if _, refused := c.list.Refuses(r); refused != want {
 						t.Errorf("%s: %+q is refused: %v", name, r, refused)
@@ -55,7 +59,8 @@ func TestATarget_IsAPathOrAnAllowedURL(t *testing.T) {
 	l := mustNew(t, "shop.example", "")
 	for target, want := range map[string]bool{
 		"/": false, "*": false, "/?to=http://evil.example/": false, "http://shop.example": false,
-		"@evil.example/": true, "evil.example:80": true, "ftp://shop.example/": true, "http:///shop.example": true, "http://shop.example?@evil.example/": true,
+		"@evil.example/": true, "evil.example:80": true, "ftp://shop.example/": true,
+		"http:///shop.example": true, "http://shop.example?@evil.example/": true,
 	} {
 		if _, refused := l.Refuses(Request{Target: target}); refused != want {
 			t.Errorf("%s is refused: %v", target, refused)
@@ -65,13 +70,17 @@ func TestATarget_IsAPathOrAnAllowedURL(t *testing.T) {
 
 func TestNew_RejectsWhatIsNotOneHost(t *testing.T) {
 	for _, entry := range []string{
-		"", " ", ".", "*", "*.shop.example", ".shop.example", "https://shop.example", "shop.example/a", "shop.example:443", "me@shop.example",
-		"a.example,b.example", "a.example b.example", "10.0.0.0/8", "127.1", "fe80::1%eth0", "a..example", strings.Repeat("a", 64) + ".example",
+		"", " ", ".", "*", "*.shop.example", ".shop.example", "https://shop.example",
+		"shop.example/a", "shop.example:443", "me@shop.example",
+		"a.example,b.example", "a.example b.example", "10.0.0.0/8", "127.1",
+		"fe80::1%eth0", "a..example", strings.Repeat("a", 64) + ".example",
 	} {
-		if _, err := New([]string{"shop.example"}, []string{entry}); err == nil || !strings.HasPrefix(err.Error(), "deny[0]: ") {
+		if _, err := New([]string{"shop.example"}, []string{entry}); err == nil ||
+			!strings.HasPrefix(err.Error(), "deny[0]: ") {
 			t.Errorf("%q: %v", entry, err)
 		}
 	}
+
 	if _, err := New(nil, nil); err == nil {
 		t.Error("a list without entries was accepted")
 	}
@@ -82,9 +91,12 @@ func TestNew_RejectsWhatIsNotOneHost(t *testing.T) {
 
 // net/url stands for the parser of a server.
 func FuzzAnAllowedURL_LeadsToAnAllowedHost(f *testing.F) {
-	for _, seed := range []string{"http://shop.example/", "https://A.shop.example.:1/@b", "http://shop.example:1@a/", "http://[::1]:80/"} {
+	for _, seed := range []string{
+		"http://shop.example/", "https://A.shop.example.:1/@b", "http://shop.example:1@a/", "http://[::1]:80/",
+	} {
 		f.Add(seed)
 	}
+
 	l := mustNew(f, "shop.example", "ads.shop.example")
 	f.Fuzz(func(t *testing.T, target string) {
 		u, err := url.ParseRequestURI(target)

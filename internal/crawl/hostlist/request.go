@@ -6,15 +6,18 @@ import "strings"
 type Request struct {
 	// Address is host:port, and ServerName is that of the TLS handshake.
 	Address, ServerName string
-	// Authority is the value of Host, and Target that of the request line, which a server prefers if it is a URL.
+	// Authority is the value of Host, and Target that of the request line, which a server prefers
+	// if it is a URL.
 	Authority, Target string
 }
 
-// Refuses reports whether r names a host that is not allowed. It also returns that host, unless it is not valid.
+// Refuses reports whether r names a host that is not allowed. It also returns that host, or "" if
+// the host is not valid.
 func (l *List) Refuses(r Request) (host string, refused bool) {
 	if l == nil {
 		return "", false
 	}
+
 	named := make([]string, 0, 4)
 	if r.Address != "" {
 		named = append(named, hostOf(r.Address))
@@ -28,6 +31,7 @@ func (l *List) Refuses(r Request) (host string, refused bool) {
 	if r.Target != "" && r.Target != "*" && r.Target[0] != '/' {
 		named = append(named, hostOfURL(r.Target))
 	}
+
 	for _, host := range named {
 		if !l.Allows(host) {
 			host, _ = canonical(host)
@@ -37,7 +41,8 @@ func (l *List) Refuses(r Request) (host string, refused bool) {
 	return "", false
 }
 
-// hostOfURL returns "" unless target is an HTTP URL. Only a slash ends its authority, because servers disagree about the other delimiters.
+// hostOfURL returns the host of target, or "" if target is not an HTTP URL. Only a slash ends the
+// URL's authority, because servers disagree about the other delimiters.
 func hostOfURL(target string) string {
 	scheme, rest, _ := strings.Cut(target, "://")
 	if !strings.EqualFold(scheme, "http") && !strings.EqualFold(scheme, "https") {
@@ -53,6 +58,7 @@ func hostOf(authority string) string {
 	if i := strings.LastIndexByte(authority, ':'); i >= 0 && strings.Trim(authority[i+1:], "0123456789") == "" {
 		host = authority[:i]
 	}
+
 	switch {
 	case !strings.Contains(host, ":"):
 		return host

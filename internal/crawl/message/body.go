@@ -4,18 +4,19 @@ import "time"
 
 // Body is the content of a message, without the framing of any protocol.
 type Body interface {
-	// Peek buffers the body until it is complete, limit bytes have arrived or wait has passed. It consumes nothing, and a second call
-	// returns the same at once.
+	// Peek buffers the body until it is complete, limit bytes have arrived or wait has passed. It
+	// consumes nothing, and a second call returns the same Prefix at once.
 	Peek(limit int, wait time.Duration) Prefix
 	// Stream writes all of the body to sink, and flushes what has arrived before it waits for more.
 	Stream(sink Sink) error
-	// Close gives up what has not been read. It makes a running Stream return.
+	// Close discards the unread part of the body. It makes a running Stream return.
 	Close()
 }
 
-// Rewinder is a Body that keeps its beginning while it is streamed.
+// Rewinder is a Body that keeps its beginning while it is streamed, so that it can be sent again.
 type Rewinder interface {
-	// Rewind follows Close, once Stream has returned. It reports whether the next Stream will write all of the body.
+	// Rewind is called after Close, once Stream has returned. It reports whether the next Stream
+	// will write the whole body.
 	Rewind() bool
 }
 
@@ -24,27 +25,29 @@ type Prefix struct {
 	// Content is valid until the body is streamed or closed.
 	Content  []byte
 	Complete bool
-	// Err is set if the body has broken off.
+	// Err is set if reading the body has failed before its end.
 	Err error
 }
 
 // Sink receives one body. Only Flush blocks.
 type Sink interface {
-	// Begin says that the next n bytes belong together, so that they can keep their framing. n is positive.
+	// Begin says that the next n bytes belong together, such as one chunk, so that the Sink can
+	// keep their framing. n is positive.
 	Begin(n int64)
-	// Append takes a copy of content.
+	// Append adds a copy of content to the body.
 	Append(content []byte)
 	// End completes the body.
 	End(trailer []Field)
 	Flush() error
 }
 
-// SinkWrapper is a Sink that only watches a body on its way to another.
+// SinkWrapper is a Sink that only observes a body and passes it on to another Sink.
 type SinkWrapper interface {
 	Unwrap() Sink
 }
 
-// Buffer is a body in memory, which can be streamed any number of times. It is also the Sink that fills it.
+// Buffer is a body in memory, which can be streamed any number of times. It is also the Sink that
+// fills it.
 type Buffer struct {
 	Content []byte
 	Trailer []Field

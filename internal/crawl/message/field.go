@@ -2,10 +2,11 @@ package message
 
 import "strings"
 
-// Kind says what a field means to a proxy.
+// Kind says how a proxy must treat a header field.
 type Kind uint8
 
-// The kinds. A proxy forwards EndToEnd fields as they are, and never forwards those of the kinds from HopByHop on.
+// These are the kinds of header fields. A proxy forwards EndToEnd fields unchanged, and never
+// forwards fields of the kind HopByHop or of the kinds after it.
 const (
 	EndToEnd Kind = iota
 	Host
@@ -19,13 +20,13 @@ const (
 
 // Field is one header field.
 type Field struct {
-	// Line is the field as it was sent, without the line break. It is empty for a field that the proxy has made. Value has no
-	// surrounding white space.
+	// Line is the field as it was sent, without the line break. It is empty for a field that the
+	// proxy has made. Value has no surrounding white space.
 	Line, Name, Value string
 	Kind              Kind
 }
 
-// Is compares the name of the field, ignoring case.
+// Is reports whether the field has the given name, ignoring case.
 func (f *Field) Is(name string) bool {
 	return len(f.Name) == len(name) && strings.EqualFold(f.Name, name)
 }

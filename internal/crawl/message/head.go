@@ -1,10 +1,12 @@
-// Package message has HTTP requests and responses whose fields keep their order and letter case, which net/http loses. Sites
-// fingerprint requests by both. The package knows no sockets and no framing.
+// Package message has HTTP requests and responses whose fields keep their order and letter case,
+// which net/http loses. Sites fingerprint requests by both order and case. The package does not
+// deal with sockets or framing.
 package message
 
 import "slices"
 
-// Values of Head.Length for bodies whose length is not known in advance. UntilClose is for a sender that has announced no framing.
+// These are the values of Head.Length for a body whose length is not known in advance. UntilClose
+// means that the sender has announced no framing, so the body ends when the connection closes.
 const (
 	Chunked    = -1
 	UntilClose = -2
@@ -18,7 +20,8 @@ type Head struct {
 	Status int
 	Reason string
 	Fields []Field
-	// Length is the number of bytes in the body, Chunked or UntilClose. An HTTP/2 site may send another number than it has announced.
+	// Length is the number of bytes in the body, Chunked or UntilClose. An HTTP/2 site may send a
+	// different number of bytes than it has announced.
 	Length int64
 }
 
@@ -39,5 +42,6 @@ func (h *Head) Clone() Head {
 	return clone
 }
 
-// Interim reports whether another response to the same request follows.
+// Interim reports whether h is an interim (1xx) response, after which another response to the same
+// request follows.
 func (h *Head) Interim() bool { return h.Status < 200 && h.Status != 101 }

@@ -5,10 +5,10 @@ import "errors"
 // ErrRequestBody says that the client has broken off or garbled the body of its request.
 var ErrRequestBody = errors.New("the body of the request cannot be read")
 
-// Progress says how far a request has got.
+// Progress says how far the exchange of a request with a site has got.
 type Progress uint8
 
-// The steps of a request.
+// These are the stages of a request, in order.
 const (
 	// NotSent means that no byte of the request was sent.
 	NotSent Progress = iota
@@ -19,7 +19,7 @@ const (
 	Answered
 )
 
-// RoundTripError is why a request has got no final response.
+// RoundTripError says why a request has got no final response, and how far it had got.
 type RoundTripError struct {
 	Err      error
 	Progress Progress

@@ -1,4 +1,5 @@
-// Package money does exact decimal arithmetic for prices and costs. All amounts are in one currency, which the user chooses.
+// Package money does exact decimal arithmetic for prices and costs. All amounts are in one
+// currency, which the user chooses.
 package money
 
 import (
@@ -18,7 +19,7 @@ type Amount int64
 // Unit is the amount 1.
 const Unit Amount = 1_000_000_000
 
-// gigabyte is the decimal one, by which vendors bill.
+// gigabyte is the decimal gigabyte, which is the unit that vendors bill.
 const gigabyte = 1_000_000_000
 
 var (
@@ -32,6 +33,7 @@ func Parse(text string) (Amount, error) {
 	if parts == nil {
 		return 0, errMalformed
 	}
+
 	billionths, err := strconv.ParseInt(parts[1]+(parts[2] + "000000000")[:9], 10, 64)
 	if err != nil {
 		return 0, errMalformed
@@ -39,13 +41,14 @@ func Parse(text string) (Amount, error) {
 	return Amount(billionths), nil
 }
 
-// String returns a without trailing zeros.
+// String returns the amount as a decimal number without trailing zeros.
 func (a Amount) String() string {
 	return strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%d.%09d", a/Unit, a%Unit), "0"), ".")
 }
 
-// Brief is String for messages. It keeps two decimals from 1 on, and four below that, but always two significant digits. It rounds
-// down, so that what is spent does not seem to have reached a limit.
+// Brief is a shorter form of String for messages. It keeps two decimals for amounts of 1 or more
+// and four for smaller amounts, but always at least two significant digits. It rounds down, so that
+// a spent amount does not seem to have reached a limit.
 func (a Amount) Brief() string {
 	step := Unit / 10_000
 	if a >= Unit {
@@ -75,17 +78,19 @@ type Price struct{ PerGB, PerHour, PerRequest Amount }
 // IsMetered reports whether traffic costs anything.
 func (p Price) IsMetered() bool { return p.PerGB > 0 || p.PerRequest > 0 }
 
-// Till turns quantities into costs. It carries what is below a billionth over to the next call, so that many small costs add up to the
-// cost of the whole. One Till serves one kind of quantity. The zero value is ready.
+// Till converts quantities to costs. It carries any remainder below a billionth over to the next
+// call, so that many small costs add up to the cost of the whole. Use each Till for only one kind
+// of quantity, such as bytes or time. The zero value is ready for use.
 type Till struct{ remainder uint64 }
 
 // Bytes returns the cost of n bytes.
 func (t *Till) Bytes(n int64, perGB Amount) Amount { return t.Share(perGB, n, gigabyte) }
 
-// Traffic is what a vendor can bill.
+// Traffic holds the quantities that a vendor can bill.
 type Traffic struct{ Bytes, Requests int64 }
 
-// Traffic returns the cost of the bytes and the requests. It is a use of t for bytes.
+// Traffic returns the cost of the bytes and the requests. It uses t's remainder for the bytes, so t
+// must be a Till for bytes.
 func (t *Till) Traffic(used Traffic, p Price) Amount {
 	return t.Bytes(used.Bytes, p.PerGB).Plus(new(Till).Share(p.PerRequest, used.Requests, 1))
 }
@@ -95,16 +100,19 @@ func (t *Till) Time(d time.Duration, perHour Amount) Amount {
 	return t.Share(perHour, int64(d), int64(time.Hour))
 }
 
-// Share returns a × part / whole, or the largest amount if that overflows. The shares of all parts of a whole add up to a.
+// Share returns a × part / whole, or the largest amount if that overflows. The shares of all parts
+// of a whole add up to a.
 func (t *Till) Share(a Amount, part, whole int64) Amount {
 	if a <= 0 || part <= 0 || whole <= 0 {
 		return 0
 	}
+
 	high, low := bits.Mul64(uint64(a), uint64(part))
 	low, carry := bits.Add64(low, t.remainder, 0)
 	if high+carry >= uint64(whole) {
 		return math.MaxInt64
 	}
+
 	quotient, remainder := bits.Div64(high+carry, low, uint64(whole))
 	t.remainder = remainder
 	return Amount(min(quotient, math.MaxInt64))

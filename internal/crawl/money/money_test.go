@@ -13,8 +13,10 @@ import (
 
 func TestParse(t *testing.T) {
 	for text, want := range map[string]string{
-		"4": "4", "0.006": "0.006", "20.50": "20.5", "100": "100", "0": "0", "0.000000001": "0.000000001", "007": "7", "9223372036.854775807": "9223372036.854775807",
-		"": "", "-1": "", "1e3": "", "$4": "", "4,5": "", ".5": "", "5.": "", "0.0000000001": "", "9223372037": "", "4\n": "", "٤": "",
+		"4": "4", "0.006": "0.006", "20.50": "20.5", "100": "100", "0": "0",
+		"0.000000001": "0.000000001", "007": "7", "9223372036.854775807": "9223372036.854775807",
+		"": "", "-1": "", "1e3": "", "$4": "", "4,5": "", ".5": "", "5.": "",
+		"0.0000000001": "", "9223372037": "", "4\n": "", "٤": "",
 	} {
 		if got, err := money.Parse(text); (err == nil) != (want != "") || err == nil && got.String() != want {
 			t.Errorf("%q: got %v and %v, want %q", text, got, err, want)
@@ -46,6 +48,7 @@ func TestTill_SmallCostsAddUpToTheCostOfTheWhole(t *testing.T) {
 			sum += till.Bytes(n, money.Amount(price))
 			total += n
 		}
+
 		want := new(big.Int).Mul(big.NewInt(price), big.NewInt(total))
 		if want.Div(want, big.NewInt(1e9)); int64(sum) != want.Int64() {
 			t.Fatalf("got %d, want %d", sum, want)
@@ -60,6 +63,7 @@ func TestTill_AnHourOfSecondsCostsTheHourlyPrice(t *testing.T) {
 	for range 3600 {
 		sum += till.Time(time.Second, price)
 	}
+
 	if sum != price {
 		t.Errorf("got %v, want %v", sum, price)
 	}
@@ -74,7 +78,8 @@ func TestAnOverflowGivesTheLargestAmount(t *testing.T) {
 
 func TestBrief_KeepsFewDigitsAndNeverLooksFreeOrLarger(t *testing.T) {
 	for exact, want := range map[string]string{
-		"0": "0", "0.000000001": "0.000000001", "0.000012345": "0.000012", "0.004737856": "0.0047", "0.999999": "0.9999", "1.009": "1", "12.349": "12.34",
+		"0": "0", "0.000000001": "0.000000001", "0.000012345": "0.000012",
+		"0.004737856": "0.0047", "0.999999": "0.9999", "1.009": "1", "12.349": "12.34",
 	} {
 		amount, err := money.Parse(exact)
 		if got := amount.Brief(); err != nil || got != want {

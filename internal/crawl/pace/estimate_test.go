@@ -20,7 +20,10 @@ func everySite(t *testing.T, test func(*testing.T, *world)) {
 			if w.shared {
 				w.limit = 20
 			}
-			t.Run(fmt.Sprintf("%s/total=%t/Retry-After=%t", name, w.shared, w.announces), func(t *testing.T) { test(t, w) })
+
+			t.Run(fmt.Sprintf("%s/total=%t/Retry-After=%t", name, w.shared, w.announces), func(t *testing.T) {
+				test(t, w)
+			})
 		}
 	}
 }
@@ -63,6 +66,7 @@ func TestLearning_AsksForMoreExitsOnlyIfTheyHelp(t *testing.T) {
 		if !w.last.ExitBound {
 			t.Error("at first, more exits are not said to help")
 		}
+
 		w.exits *= 2
 		w.run(30 * time.Second)
 		if w.last.ExitBound == w.shared {
@@ -83,6 +87,7 @@ func TestLearning_ForgetsARateAfterAQuietTimeOrOnRequest(t *testing.T) {
 		if all := w.scheduler.Statuses(w.time()); len(all) != 1 || all[0].Learned == 0 {
 			t.Fatalf("no rate is learned: %v", all)
 		}
+
 		forget(w)
 		if all := w.scheduler.Statuses(w.time()); len(all) > 0 && all[0].Learned > 0 {
 			t.Errorf("%s: the rate is still there", name)

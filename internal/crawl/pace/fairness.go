@@ -9,18 +9,21 @@ import (
 )
 
 const (
-	// memory is how long a principal stays in a site's Status.
+	// memory is how long a principal stays in a site's Status after its last request for turns.
 	memory = time.Minute
-	// halfLife is that of the turns from which a gateway's share is computed.
+	// halfLife is the half-life of the decaying count of turns from which a gateway's share of a
+	// site's rate is computed.
 	halfLife = 2 * time.Second
-	// leastLeft keeps a rounding error from becoming a share.
+	// leastLeft is the smallest unassigned share of a site's rate that is given to a gateway. It
+	// keeps a rounding error from becoming a share.
 	leastLeft = 0.001
 )
 
-// claims say who wants turns of one site, and who has had how many. A site has few, so they are a list.
+// claims records which principals and gateways want to send requests to one site, and how many
+// turns each has had. A site has few claims, so they are kept in a slice.
 type claims struct{ all []*claim }
 
-// claim is one principal at one gateway.
+// claim is the demand of one principal at one gateway for a site's turns.
 type claim struct {
 	gateway   string
 	principal *principal
@@ -28,11 +31,13 @@ type claim struct {
 	queue     Queue
 	// served orders the claims of one principal. recent counts the turns until asked, with a decay.
 	served, recent float64
-	// promised is the share that the gateway was last told. Only its latest claim has it.
+	// promised is the share of the site's rate that the gateway was last given. It is set only in
+	// the gateway's latest claim.
 	promised float64
 }
 
-// principal is shared by the claims of one. served orders the principals.
+// principal is the state that all claims of one principal share. served counts its turns, and the
+// principal with the lowest count goes first.
 type principal struct {
 	name   string
 	served float64
@@ -51,7 +56,9 @@ func (c *claim) recentAt(now time.Time) float64 {
 	return c.recent * math.Exp2(-float64(now.Sub(c.asked))/float64(halfLife))
 }
 
-// reset prepares for a question of gateway, which lists all that waits there.
+// reset clears the queue lengths of gateway before its new request for turns is read, because that
+// request lists everything that waits there. It also clears the queues of claims that have not
+// asked recently.
 func (cs *claims) reset(gateway string, now time.Time) {
 	for _, c := range cs.all {
 		if c.gateway == gateway || !c.present(now) {
@@ -60,13 +67,17 @@ func (cs *claims) reset(gateway string, now time.Time) {
 	}
 }
 
-// add returns the claim of a line. A new one starts at zero, and limitLag then brings it close to the others.
+// add adds a line of waiting requests to its claim, and returns the claim. A new claim starts at
+// zero turns, and limitLag then brings it close to the other claims.
 func (cs *claims) add(gateway string, line *gatewayapi.Line, now time.Time) *claim {
-	i := slices.IndexFunc(cs.all, func(c *claim) bool { return c.gateway == gateway && c.principal.name == line.Principal })
+	i := slices.IndexFunc(cs.all, func(c *claim) bool {
+		return c.gateway == gateway && c.principal.name == line.Principal
+	})
 	if i < 0 {
 		i = len(cs.all)
 		cs.all = append(cs.all, cs.newClaim(gateway, line.Principal))
 	}
+
 	c := cs.all[i]
 	c.recent = c.recentAt(now)
 	c.asked = now
@@ -88,7 +99,8 @@ func (cs *claims) newClaim(gateway, name string) *claim {
 	return c
 }
 
-// isDue reports whether no other claim that is present has had fewer turns than c.
+// isDue reports whether c is next in line, because no other recently active claim has had fewer
+// turns.
 func (cs *claims) isDue(c *claim, now time.Time) bool {
 	return !slices.ContainsFunc(cs.all, func(other *claim) bool {
 		if other.principal == c.principal {
@@ -98,7 +110,8 @@ func (cs *claims) isDue(c *claim, now time.Time) bool {
 	})
 }
 
-// limitLag keeps a claim that has wanted little from saving up more than lag turns.
+// limitLag keeps every claim within lag turns of the others, so that a claim with little demand
+// cannot save up turns.
 func (cs *claims) limitLag(lag float64) {
 	for _, c := range cs.all {
 		for _, other := range cs.all {
@@ -110,8 +123,9 @@ func (cs *claims) limitLag(lag float64) {
 	}
 }
 
-// promise returns the part of the recent turns that gateway has had, but no more than the others have left. Each learns its share just
-// after its own turns, so the shares of a slow site would otherwise add up to more than the whole.
+// promise returns the share of the site's rate for gateway. That is its part of the recent turns,
+// but no more than the other gateways' shares leave. Each gateway learns its share just after its
+// own turns, so without that cap the shares of a slow site would add up to more than 1.
 func (cs *claims) promise(gateway string, now time.Time) float64 {
 	var own, all float64
 	var latest *claim
@@ -119,8 +133,10 @@ func (cs *claims) promise(gateway string, now time.Time) float64 {
 	for _, c := range cs.all {
 		turns := 0.0
 		if c.present(now) {
-			turns = c.recentAt(now) + 1 // with one more for each claim, a slow site is shared evenly
+			// Counting one extra turn for each claim makes the shares of a slow site even.
+			turns = c.recentAt(now) + 1
 		}
+
 		all += turns
 		switch {
 		case c.gateway == gateway:
@@ -133,6 +149,7 @@ func (cs *claims) promise(gateway string, now time.Time) float64 {
 			left -= c.promised
 		}
 	}
+
 	if latest == nil || left < leastLeft {
 		return 0
 	}
@@ -149,7 +166,8 @@ func (cs *claims) sharers(now time.Time) (n int) {
 	return n
 }
 
-// gatewaysSince counts the gateways that have asked for a turn since then. At a low rate, only a few of them are present at any moment.
+// gatewaysSince counts the gateways that have asked for a turn since the time then. At a low rate,
+// only a few of the gateways are asking at any one moment.
 func (cs *claims) gatewaysSince(then time.Time) int {
 	gateways := map[string]struct{}{}
 	for _, c := range cs.all {

@@ -11,20 +11,24 @@ const (
 	// After a costly closure, the rate is held for holdPerClosure times as long. longestHold leaves
 	// five minutes of the hour of R68 for the test that ends a pause.
 	holdPerClosure, longestHold = 20, 55 * time.Minute
-	// A higher rate is tried only in the last attemptTime of a hold.
+	// attemptTime is the time at the end of a hold during which a higher rate is tried. Before
+	// that, the held rate is not probed.
 	attemptTime = 10 * time.Minute
-	// doublingAfterBan is how long an attempt takes to double the rate at a site that bans. That
-	// attempt begins at once, because the pages before a ban can show far too low a rate.
+	// doublingAfterBan is how long an attempt to raise the rate takes to double it at a site that
+	// bans exits. That attempt begins at once, because the pages before a ban can suggest far too
+	// low a rate.
 	doublingAfterBan = 40 * time.Minute
 )
 
-// cost says why a limit must not be met again soon.
+// cost classifies the damage of meeting a site's rate limit. A costly limit must not be met again
+// soon.
 type cost uint8
 
 const (
 	// cheap is for a limit that has cost only a few rejections.
 	cheap cost = iota
-	// longClosure is for an exit that was closed again for long, although it kept to a learned rate.
+	// longClosure is for a limit at which the site again rejected an exit for a long time, although
+	// the exit kept to a learned rate.
 	longClosure
 	// usedQuota is for a stated quota that was used up again. Each time, clients wait for the reset
 	// and the site counts rejections.
@@ -33,9 +37,9 @@ const (
 	lostExit
 )
 
-// costOf returns what l has cost. Only a limit that follows another at a learned rate can be
-// costly, unless it has led to a ban. A first closure may be a deploy, and a first quota may be the
-// rest of a period.
+// costOf classifies the damage of the limit l. Unless it has led to a ban, a limit is costly only
+// if it follows another limit and was met at a learned rate. A first closure may be just a
+// deployment of the site, and a first used-up quota may have covered only the rest of a period.
 func costOf(l gatewayapi.Limit) cost {
 	pages := runBefore(l).pages
 	switch {
@@ -53,18 +57,19 @@ func costOf(l gatewayapi.Limit) cost {
 	return cheap
 }
 
-// hold keeps a rate for about as long as finding it has cost. The zero value holds nothing.
+// hold keeps a learned rate from being probed or forgotten, for a time that grows with the cost of
+// finding that rate. The zero value holds nothing.
 type hold struct {
 	cost cost
-	// length counts from the last limit.
+	// length is how long the hold lasts, counted from the last limit.
 	length time.Duration
-	// rate is one that the site has accepted before a long closure.
+	// rate is a rate that the site accepted before the long closure that started the hold.
 	rate float64
-	// before is the run that has ended with that closure.
+	// before is the run of pages that ended with the long closure that started the hold.
 	before pageRun
 }
 
-// holdAfter returns the cost of l and the length of its hold.
+// holdAfter returns a hold with the cost of the limit l and the length that this cost calls for.
 func holdAfter(l gatewayapi.Limit) hold {
 	switch cost := costOf(l); cost {
 	case cheap:
@@ -78,7 +83,8 @@ func holdAfter(l gatewayapi.Limit) hold {
 
 func (h hold) applies() bool { return h.cost != cheap }
 
-// attempt is estimate.attempt during h.
+// attempt returns the factor by which a held rate is raised once requests have been queued for the
+// time waited. It replaces estimate.attempt during the hold.
 func (h hold) attempt(waited time.Duration) float64 {
 	if h.cost == lostExit {
 		return attemptFactor(waited, doublingAfterBan.Seconds())
@@ -86,8 +92,9 @@ func (h hold) attempt(waited time.Duration) float64 {
 	return attemptFactor(waited-max(h.length-attemptTime, 0), slowestAttempt.Seconds())
 }
 
-// afterCheapLimit halves h, because the costly limit may have been a deploy. A site that bans also
-// warns with cheap limits.
+// afterCheapLimit returns the hold that remains after a cheap limit. It halves the hold, because
+// the costly limit may have been just a deployment of the site. A hold after a ban is kept whole,
+// because a site that bans also warns with cheap limits.
 func (h hold) afterCheapLimit() hold {
 	switch {
 	case h.cost == lostExit:
@@ -99,14 +106,16 @@ func (h hold) afterCheapLimit() hold {
 	return h
 }
 
-// isFixed reports whether h keeps a steady rate from creeping up.
+// isFixed reports whether the hold stops the slow increase of a steady rate.
 func (h hold) isFixed() bool { return h.cost == longClosure || h.cost == usedQuota }
 
-// beginHold follows a costly limit. It works without an earlier estimate, which may have expired
-// during the closure.
+// beginHold lowers the rate after a costly limit, and starts to hold it. It needs no earlier
+// estimate, because that may have expired while the site was rejecting requests.
 func (e *estimate) beginHold(l gatewayapi.Limit, gateways int, now time.Time) {
 	next := holdAfter(l)
-	e.incidentEnds = now.Add(maxWindow) // the site still counts the requests that were sent too quickly
+	// The incident lasts for another window, in which the site still counts the requests that were
+	// sent too quickly.
+	e.incidentEnds = now.Add(maxWindow)
 
 	switch next.cost {
 	case lostExit:
@@ -117,9 +126,9 @@ func (e *estimate) beginHold(l gatewayapi.Limit, gateways int, now time.Time) {
 		e.ceiling = belowRateOf(l)
 		e.restart(e.rateForQuota(l))
 	default:
-		// A rate that was rising quickly has overshot by far, so a search begins below what the
-		// site has accepted. Its first window leaves room for the requests that rush to an exit
-		// when it reopens.
+		// A rate that was rising quickly has overshot by far, so the search for a new rate begins
+		// below what the site has accepted. The search's first window leaves room for the requests
+		// that rush to an exit when the site accepts it again.
 		e.ceiling = e.hold.ceilingAfter(l, gateways)
 		next.before = runBefore(l)
 		next.rate = min(e.ceiling, backOffSearching*float64(gateways)*next.before.rate())
@@ -131,11 +140,13 @@ func (e *estimate) beginHold(l gatewayapi.Limit, gateways int, now time.Time) {
 	e.waited = 0
 }
 
-// belowRateOf returns a rate that avoids l, provided that the learned rate was rising slowly.
+// belowRateOf returns a rate that is low enough to avoid the limit l, provided that the learned
+// rate was rising slowly when it met l.
 func belowRateOf(l gatewayapi.Limit) float64 { return backOffSearching * min(l.Rate, maxRate) }
 
-// firstRejection returns the latest time at which the closure of l can have begun. A limit on all
-// exits counts as met only at its end.
+// firstRejection returns the latest time at which the site can have begun the rejections of the
+// limit l. It also considers the pause, because a limit on all exits counts as met only when its
+// closure ends.
 func firstRejection(l gatewayapi.Limit, now time.Time) time.Time {
 	return now.Add(-max(l.Age, l.Pause).Duration())
 }

@@ -21,10 +21,12 @@ func TestScheduler_InheritsARateOnlyFromAnotherSchedulerAndNeverAnAbsurdOne(t *t
 		if turns.Learned != want {
 			t.Errorf("the reported rate %g has become %g, want %g", reported, turns.Learned, want)
 		}
+
 		s.Forget(func(Key, string) bool { return true })
 		if ask(s, old).Learned != 0 {
 			t.Errorf("a gateway has brought back the rate %g after it was dropped", reported)
 		}
+
 		s.sites = nil
 		if ask(s, turns.Remember).Learned != 0 {
 			t.Errorf("the scheduler has inherited the rate %g from itself", reported)

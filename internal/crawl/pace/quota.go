@@ -7,26 +7,31 @@ import (
 )
 
 const (
-	// quotaShare is the part of a stated quota that is used.
+	// quotaShare is the fraction of a site's stated quota that the learned rate uses.
 	quotaShare = 0.95
-	// shortestQuota is the shortest period that shows a quota, because stated ends are rounded to seconds.
+	// shortestQuota is the shortest period that is treated as a quota, because sites round their
+	// stated reset times to seconds.
 	shortestQuota = 5 * time.Second
-	// smallestQuota is in pages of each exit. A sliding window or a bucket can be used up again
-	// after fewer, whatever its size.
+	// smallestQuota is the smallest number of pages per exit that is treated as a quota. A sliding
+	// window or a token bucket of any size can be used up again after fewer pages.
 	smallestQuota = 3
-	// briefClosure is the part of a cycle below which a closure shows that the rate was only a
-	// little too high, or has long been right.
+	// briefClosure is a fraction of the time between two limits. If the site rejects requests for
+	// less than this fraction, the rate was only a little too high, or had been right for a long
+	// time.
 	briefClosure = 0.1
-	// Two measurements of a quota agree if neither exceeds the other by more than this factor.
+	// quotaTolerance is the largest factor by which two measurements of a quota may differ and
+	// still agree.
 	quotaTolerance = 1.25
 )
 
-// rateForQuota returns how the estimate goes on after a quota was used up again.
+// rateForQuota returns the phase and the base rate with which the estimate continues after a site's
+// quota was used up again.
 func (e *estimate) rateForQuota(l gatewayapi.Limit) (phase, float64) {
 	base := quotaShare * e.quota.latest
 	isBrief := l.Pause.Duration().Seconds() < briefClosure*l.Cycle.Duration().Seconds()
 	switch {
-	case e.hold.applies() && isBrief: // a held rate rises slowly, so it was near the quota
+	// A held rate rises slowly, so it was close to the quota when it met the limit.
+	case e.hold.applies() && isBrief:
 		return steady, max(base, e.ceiling)
 	case e.quota.isInDoubt() && e.ceiling > base:
 		return searching, base
@@ -36,10 +41,10 @@ func (e *estimate) rateForQuota(l gatewayapi.Limit) (phase, float64) {
 
 // quotaRates has the rates at which a stated quota was used up, from one reset to the next.
 type quotaRates struct {
-	// latest was reported at reportedAt.
+	// latest is the most recently measured rate, which was reported at reportedAt.
 	latest     float64
 	reportedAt time.Time
-	// earlier is the rate of the incident before that, or 0.
+	// earlier is the rate that was measured in the incident before the latest one, or 0.
 	earlier float64
 }
 
@@ -51,8 +56,9 @@ func (q *quotaRates) add(l gatewayapi.Limit, m measurement, now time.Time) {
 	q.reportedAt = now
 }
 
-// isInDoubt reports whether the last two rates disagree. A rate is too low if it covers several
-// periods in which a guess has risen, or only a part of a sliding window.
+// isInDoubt reports whether the last two measured rates of the quota disagree. A measurement is too
+// low if it covers several quota periods during which the first estimate was rising, or only a part
+// of a sliding window.
 func (q *quotaRates) isInDoubt() bool {
 	return q.earlier > 0 && max(q.latest/q.earlier, q.earlier/q.latest) > quotaTolerance
 }

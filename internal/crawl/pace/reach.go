@@ -1,15 +1,19 @@
 package pace
 
-// scaling finds out whether more exits raise the rate of all exits together. Only the operator sees that rate, and it decides whether a pool grows.
+// scaling finds out whether more exits raise the rate of all exits together. Only the operator sees
+// that total rate, and the result decides whether a pool grows.
 type scaling struct {
-	// exits and total are from the incidents before the exits had grown by half.
+	// exits and total are the baseline: the number of exits and their total rate in the incidents
+	// before that number grew by half.
 	exits int
 	total float64
-	// notPerAddress says that the further exits have not helped.
+	// notPerAddress says that additional exits have not raised the total rate, so the site's limit
+	// is not per address.
 	notPerAddress bool
 }
 
-// compare takes the exits and their joint rate after an incident.
+// compare records the number of exits and their total rate after an incident, and compares them
+// with the baseline.
 func (s *scaling) compare(exits int, total float64) {
 	switch {
 	case s.exits == 0:
@@ -23,17 +27,20 @@ func (s *scaling) compare(exits int, total float64) {
 	}
 }
 
-// maxLimitedExits bounds the exits that a rate applies to by name. Beyond that, it applies to all.
+// maxLimitedExits is the most exits that a learned rate lists individually. If more exits meet the
+// limit, the rate applies to all exits.
 const maxLimitedExits = 256
 
-// reach says which exits a learned rate applies to. A conclusion reaches only as far as its evidence, which the gateways weigh.
+// reach says which exits a learned rate applies to. A rate applies only to the exits for which
+// there is evidence of a limit, and the gateways judge that evidence.
 type reach struct {
 	all bool
 	// limited has the exits and rotating vendors that have met the limit.
 	limited map[string]bool
 }
 
-// add takes gatewayapi.Limit.Exit.
+// add extends the rate to the exit that gatewayapi.Limit.Exit names. An empty name extends it to
+// all exits.
 func (r *reach) add(exit string) {
 	switch {
 	case r.all, exit == "", len(r.limited) == maxLimitedExits:
@@ -45,7 +52,8 @@ func (r *reach) add(exit string) {
 	}
 }
 
-// covers reports whether the rate applies to that exit. vendor is as in gatewayapi.Line.
+// covers reports whether the learned rate applies to exit. vendor is the ID of the exit's rotating
+// proxy, or empty, as in gatewayapi.Line.
 func (r *reach) covers(exit, vendor string) bool {
 	return r.all || r.limited[exit] || r.limited[vendor]
 }

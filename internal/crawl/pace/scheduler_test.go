@@ -27,15 +27,18 @@ func TestStated_TheTotalHoldsAndIsSharedEvenlyWhereverTheClientsAre(t *testing.T
 		for _, clients := range gateways {
 			w.addGateway(clients)
 		}
+
 		seen := w.run(20 * time.Second)
 		if seen.busiestSecond() > 21 || seen.accepted < 390 || min(seen.by["big"], seen.by["small"]) < 180 {
 			t.Errorf("%s: up to %d in a second, and %v in 20", name, seen.busiestSecond(), seen.by)
 		}
+
 		for _, g := range w.gateways {
 			if seen.by[g.name] < 50 {
 				t.Errorf("%s: a gateway is starved: %v", name, seen.by)
 			}
 		}
+
 		if w.last.ExitBound {
 			t.Errorf("%s: more exits are said to help", name)
 		}
@@ -84,6 +87,7 @@ func TestStated_AGatewayThatDiesCostsTheOthersNoTurn(t *testing.T) {
 	if w.last.Share < 0.45 || w.last.Share > 0.55 {
 		t.Errorf("the share of a gateway is %.2f", w.last.Share)
 	}
+
 	w.gateways = w.gateways[:1]
 	if seen := w.run(3 * time.Second); seen.accepted < 54 {
 		t.Errorf("%d requests in the next three seconds", seen.accepted)
@@ -96,7 +100,8 @@ func TestStated_TheSharesOfTheGatewaysNeverExceedTheWhole(t *testing.T) {
 	for n := range 100 {
 		d := gatewayapi.SiteDemand{Site: "shop.test", RateLimit: site.RateLimit{Total: site.Rate{Count: 2, Seconds: 1}}}
 		d.Lines = []gatewayapi.Line{{Principal: "team", Waiting: 1, Exits: []string{"a"}}}
-		shares[n%2] = s.Grant(pace.Caller{Gateway: fmt.Sprint(n % 2)}, &d, epoch.Add(time.Duration(n)*500*time.Millisecond)).Share
+		shares[n%2] = s.Grant(pace.Caller{Gateway: fmt.Sprint(n % 2)}, &d,
+			epoch.Add(time.Duration(n)*500*time.Millisecond)).Share
 		if sum := shares[0] + shares[1]; sum > 1.001 || n > 10 && (sum < 0.95 || min(shares[0], shares[1]) < 0.4) {
 			t.Fatalf("after %d questions, the shares are %.2f", n+1, shares)
 		}
@@ -128,24 +133,29 @@ func TestScheduler_TenThousandSitesAreSmallAndAreForgottenWhenIdle(t *testing.T)
 		runtime.ReadMemStats(&stats)
 		return int64(stats.HeapAlloc)
 	}
+
 	var s pace.Scheduler
 	ask := func(principal string, n int) bool {
 		d := gatewayapi.SiteDemand{Site: fmt.Sprint(principal, n), RateLimit: site.RateLimit{Total: twentyASecond}}
 		d.Lines = []gatewayapi.Line{{Principal: principal, Waiting: 1, Exits: strings.Split("a b c d e f g h", " ")}}
 		return len(s.Grant(pace.Caller{Shared: true}, &d, epoch).Lines[0].Turns) == 1
 	}
+
 	before := heap()
 	for n := range 10_000 {
 		ask("broad", n)
 	}
+
 	if grown := heap() - before; grown > 15<<20 {
 		t.Errorf("10,000 sites take %d MiB", grown>>20)
 	}
+
 	for n := 10_000; ask("broad", n); n++ {
 		if n > 100_000 {
 			t.Fatal("the sites are not bounded")
 		}
 	}
+
 	if !ask("modest", 0) {
 		t.Error("one principal has taken all the room")
 	}
@@ -160,15 +170,18 @@ func TestPinned_OneExitGetsTheLearnedTurnsOfAllButNoMoreThanIsStated(t *testing.
 		var s pace.Scheduler
 		now := time.Now()
 		d := &gatewayapi.SiteDemand{
-			RateLimit: site.RateLimit{PerExit: stated}, Lines: []gatewayapi.Line{{Inspected: true, Exits: strings.Fields("a b c d e f g h")}},
-			Limits: []gatewayapi.Limit{{Accepted: 4, Pause: 1000, Announced: true}},
+			RateLimit: site.RateLimit{PerExit: stated},
+			Lines:     []gatewayapi.Line{{Inspected: true, Exits: strings.Fields("a b c d e f g h")}},
+			Limits:    []gatewayapi.Limit{{Accepted: 4, Pause: 1000, Announced: true}},
 		}
 		s.Grant(pace.Caller{}, d, now)
 		d.Limits = nil
 		d.Lines = []gatewayapi.Line{{Inspected: true, Pinned: pinned, Waiting: 100, Exits: []string{"a"}}}
 		return len(s.Grant(pace.Caller{}, d, now).Lines[0].Turns)
 	}
-	if got := fmt.Sprint(turns(false, site.Rate{}), turns(true, site.Rate{}), turns(true, site.Rate{Count: 1, Seconds: 1})); got != "2 9 1" {
+
+	if got := fmt.Sprint(turns(false, site.Rate{}), turns(true, site.Rate{}),
+		turns(true, site.Rate{Count: 1, Seconds: 1})); got != "2 9 1" {
 		t.Errorf("the turns within 300 ms, unpinned, pinned, and pinned with a stated rate, are %s", got)
 	}
 }

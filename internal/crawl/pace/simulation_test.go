@@ -19,7 +19,8 @@ import (
 
 const tick = 5 * time.Millisecond
 
-// limiter is how a site counts requests. take reports whether one is accepted, and otherwise how long the site would ask to wait.
+// limiter is how a site counts requests. take reports whether one is accepted, and otherwise how
+// long the site would ask to wait.
 type limiter interface {
 	take(now time.Duration, limit int, window time.Duration) (bool, time.Duration)
 }
@@ -74,7 +75,8 @@ type world struct {
 	exits     int
 	gateways  []*replica
 
-	// The site accepts limit requests per window, of each exit unless shared is set. It has no limit if newLimiter is nil.
+	// The site accepts limit requests per window, of each exit unless shared is set. It has no
+	// limit if newLimiter is nil.
 	newLimiter        func() limiter
 	limiters          map[int]limiter
 	limit             int
@@ -95,7 +97,8 @@ type replica struct {
 	name    string
 	known   *blocks.Site
 	clients []*crawler
-	// learning says that the gateway has met a limit, and limits are those that the operator has not been told of.
+	// learning says that the gateway has met a limit. limits holds the limits that it has not
+	// reported to the operator yet.
 	learning bool
 	limits   []blocks.Limit
 	askAt    time.Duration
@@ -104,7 +107,8 @@ type replica struct {
 // crawler is one client. It waits for a turn unless it has one or is busy.
 type crawler struct {
 	principal string
-	// busy is until when it waits for a response or a pause. Its turn is at sendAt through exit, which is -1 if it has none.
+	// busy is until when it waits for a response or a pause. Its turn is at sendAt through exit,
+	// which is -1 if it has none.
 	busy, sendAt time.Duration
 	exit         int
 	rejections   []*blocks.RejectedTry
@@ -124,7 +128,10 @@ func newWorld(seed uint64) *world {
 // addGateway adds a gateway with so many clients of each principal.
 func (w *world) addGateway(clients map[string]int) {
 	anyPage := func(_, _, _ string) bool { return true }
-	g := &replica{name: fmt.Sprint("gateway-", len(w.gateways)), known: blocks.NewTable(anyPage).Open(blocks.Key{}, "", "", w.time())}
+	g := &replica{
+		name:  fmt.Sprint("gateway-", len(w.gateways)),
+		known: blocks.NewTable(anyPage).Open(blocks.Key{}, "", "", w.time()),
+	}
 	for _, principal := range slices.Sorted(maps.Keys(clients)) {
 		for range clients[principal] {
 			g.clients = append(g.clients, &crawler{principal: principal, exit: -1})
@@ -159,6 +166,7 @@ func (w *world) ask(g *replica) {
 	if w.now < g.askAt {
 		return
 	}
+
 	g.askAt = w.now + 50*time.Millisecond
 	var exits []int
 	var ids []string
@@ -168,6 +176,7 @@ func (w *world) ask(g *replica) {
 			ids = append(ids, exitOf(n).ID)
 		}
 	}
+
 	d := gatewayapi.SiteDemand{Site: "shop.test", RateLimit: w.stated}
 	var lines [][]*crawler
 	for _, c := range g.clients {
@@ -184,16 +193,19 @@ func (w *world) ask(g *replica) {
 			lines = append(lines, []*crawler{c})
 		}
 	}
+
 	if len(lines) == 0 {
 		g.askAt = w.now + 2*tick
 		return
 	}
+
 	for _, l := range g.limits {
 		d.Limits = append(d.Limits, l.Message(w.time()))
 	}
 	g.limits = nil
 	w.last = w.scheduler.Grant(pace.Caller{Gateway: g.name}, &d, w.time())
 	g.learning = w.last.Learned > 0
+
 	for i, line := range w.last.Lines {
 		for j, turn := range line.Turns {
 			lines[i][j].exit = exits[turn.Exit]
@@ -208,12 +220,16 @@ func (w *world) send(g *replica, c *crawler) {
 	if !w.open(g, exit) {
 		return
 	}
+
 	c.busy = w.now + 2*tick
 	w.arrivals = append(w.arrivals, w.now)
 	if g.known.Availability(exitOf(exit), w.time()).Test {
 		w.observe(g, blocks.Sending{Exit: exitOf(exit)})
 	}
-	request := blocks.Request{Exit: exitOf(exit), Origin: blocks.Origin{ControlPath: "/"}, Sent: w.time(), Earlier: c.rejections}
+
+	request := blocks.Request{
+		Exit: exitOf(exit), Origin: blocks.Origin{ControlPath: "/"}, Sent: w.time(), Earlier: c.rejections,
+	}
 	accepted, retryAfter := w.serve(exit)
 	if accepted {
 		w.accepted++
@@ -223,14 +239,24 @@ func (w *world) send(g *replica, c *crawler) {
 		*c = crawler{principal: c.principal, busy: c.busy, exit: -1}
 		return
 	}
+
 	w.limited++
-	rejection := blocks.Rejection{Request: request, Sign: limited(retryAfter), RetryAfter: retryAfter, Guesses: site.DefaultMaxTries - 1}
+	rejection := blocks.Rejection{
+		Request: request, Sign: limited(retryAfter), RetryAfter: retryAfter, Guesses: site.DefaultMaxTries - 1,
+	}
 	r, effects := g.known.Judge(rejection, w.time())
 	w.carryOut(g, effects)
 	c.rejections = append(c.rejections, r)
-	c.request.Request = retry.Request{Mode: retry.InspectedInTunnel, Repeat: retry.Always, Page: exits.Page{Deadline: w.time().Add(time.Hour)}}
+	c.request.Request = retry.Request{
+		Mode: retry.InspectedInTunnel, Repeat: retry.Always,
+		Page: exits.Page{Deadline: w.time().Add(time.Hour)},
+	}
+
 	var next retry.Action
-	c.request, next = retry.Decide(c.request, retry.Event{Kind: retry.Judged, Explanation: exits.Explanation{Diagnosis: r.Diagnosis}, MaxTries: site.DefaultMaxTries, Now: w.time()})
+	c.request, next = retry.Decide(c.request, retry.Event{
+		Kind: retry.Judged, Explanation: exits.Explanation{Diagnosis: r.Diagnosis},
+		MaxTries: site.DefaultMaxTries, Now: w.time(),
+	})
 	c.busy = max(c.busy, next.NotBefore.Sub(epoch))
 }
 
@@ -254,7 +280,8 @@ func (w *world) carryOut(g *replica, effects []blocks.Effect) {
 	}
 }
 
-// sendControls sends the urgent ones without delay, and leaves the tests of a paused exit to the clients.
+// sendControls sends the urgent control requests without delay, and leaves the tests of a paused
+// exit to the clients.
 func (w *world) sendControls(g *replica, q *blocks.Check) {
 	for g.known.NextStep(q, w.time()).Kind == blocks.Urgent {
 		exit, _ := strconv.Atoi(q.Exit.ID)
@@ -280,6 +307,7 @@ func (w *world) serve(exit int) (accepted bool, retryAfter time.Duration) {
 	if w.limiters[exit] == nil {
 		w.limiters[exit] = w.newLimiter()
 	}
+
 	accepted, retryAfter = w.limiters[exit].take(w.now, w.limit, w.window)
 	if !w.announces {
 		return accepted, 0
@@ -287,7 +315,8 @@ func (w *world) serve(exit int) (accepted bool, retryAfter time.Duration) {
 	return accepted, (retryAfter + time.Second - 1).Truncate(time.Second)
 }
 
-// check runs for d, and wants that part of the allowed rate with at most that part of the requests limited.
+// check runs the world for d, and expects the given share of the allowed rate, with at most the
+// given share of the requests limited.
 func (w *world) check(t *testing.T, what string, d time.Duration, least, mostLimited float64) {
 	t.Helper()
 	seen := w.run(d)
@@ -295,6 +324,7 @@ func (w *world) check(t *testing.T, what string, d time.Duration, least, mostLim
 	if !w.shared {
 		allowed *= float64(w.exits)
 	}
+
 	used := float64(seen.accepted) / allowed
 	limited := float64(seen.limited) / float64(len(seen.arrivals))
 	t.Logf("%s: %.0f%% of the allowed rate, %.1f%% limited", what, 100*used, 100*limited)

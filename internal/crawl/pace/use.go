@@ -2,15 +2,16 @@ package pace
 
 import "time"
 
-// unusedFactor is by how much a rate must exceed both its base and its use to count as unused.
+// unusedFactor is the factor by which a learned rate must exceed both its base rate and the crawl's
+// peak rate to count as unused.
 const unusedFactor = 2
 
-// use measures how many turns a second a crawl takes at most, through all exits together.
+// use measures the peak number of turns per second that a crawl takes, through all exits together.
 type use struct {
-	// turns counts those of the second that has begun at since.
+	// turns counts the turns in the second that began at since.
 	turns int
 	since time.Time
-	// peak is the highest such count.
+	// peak is the highest number of turns in one second.
 	peak int
 }
 
@@ -23,9 +24,9 @@ func (u *use) add(now time.Time) {
 	u.peak = max(u.peak, u.turns)
 }
 
-// reportedRate returns the rate for users, or 0. Requests that arrive together wait for a moment at
-// any rate, so a rate can rise far beyond what the crawl sends. The site has never accepted such a
-// rate, and it paces nothing. e can be nil.
+// reportedRate returns the learned rate to show to users, or 0 if it is far above what the crawl
+// sends. Requests that arrive together wait for a moment at any rate, so a rate can rise that far.
+// The site has never accepted such a rate, and it delays no request. e can be nil.
 func (e *estimate) reportedRate() float64 {
 	if e == nil || e.rate() > unusedFactor*max(e.base, float64(e.use.peak)) {
 		return 0

@@ -13,7 +13,8 @@ import (
 // Meaning is what an error response of a vendor means.
 type Meaning string
 
-// The meanings, as in the Proxy's spec.
+// These are the meanings that a rule can give to an error. They are the same as in the Proxy's
+// spec.
 const (
 	Exhausted      Meaning = "Exhausted"
 	NoExit         Meaning = "NoExit"
@@ -26,12 +27,14 @@ const (
 // LoginRejected is the meaning of a response that rejects the credentials. No rule can state it.
 const LoginRejected Meaning = "LoginRejected"
 
-// known is false for a meaning that a later release of the operator has added.
+// known reports whether this version understands m. It is false for a meaning that a later release
+// of the operator has added.
 func (m Meaning) known() bool {
 	return m == Exhausted || m == NoExit || m == SiteProhibited || m == RequestRefused || m.IsLimit()
 }
 
-// IsLimit reports whether the vendor takes the same request again after a pause.
+// IsLimit reports whether m is a temporary limit, so that the vendor accepts the same request again
+// after a pause.
 func (m Meaning) IsLimit() bool { return m == AccountLimited || m == SiteLimited }
 
 // ErrorRule gives a meaning to the error responses that it matches.
@@ -53,13 +56,17 @@ type VendorError struct {
 
 func (e *VendorError) Error() string { return "the vendor responded with " + e.Reason }
 
-// Explain returns a *VendorError if a rule of p matches the response to a plain request, and otherwise nil. That response can be the
-// site's, so a status alone decides only if it is one of a proxy. body is as in site.Site.Classify, but can be called several times.
+// Explain returns a *VendorError if a rule of p matches the response to a plain request, and
+// otherwise nil. The response can come from the site, so a rule with only a status applies only to
+// the statuses 402 and 407, which come from a proxy. body returns the beginning of the content, as
+// in site.Site.Classify, but can be called several times.
 func (p *Proxy) Explain(response *message.Head, body func() []byte) error {
-	return p.explain(response, body, response.Status == http.StatusProxyAuthRequired || response.Status == http.StatusPaymentRequired)
+	return p.explain(response, body,
+		response.Status == http.StatusProxyAuthRequired || response.Status == http.StatusPaymentRequired)
 }
 
-// ExplainOwn is Explain for a response that is known to be the proxy's.
+// ExplainOwn is like Explain, for a response that is known to come from the proxy and not from the
+// site.
 func (p *Proxy) ExplainOwn(response *message.Head, body func() []byte) error {
 	return p.explain(response, body, true)
 }
@@ -68,24 +75,32 @@ func (p *Proxy) explain(response *message.Head, body func() []byte, own bool) er
 	if response.Status < http.StatusBadRequest {
 		return nil
 	}
+
 	for i := range p.Errors {
 		rule := &p.Errors[i]
 		if !rule.Meaning.known() || !own && rule.hasOnlyStatus() {
 			continue
 		}
-		if strings.Contains(strings.ToLower(response.Reason), strings.ToLower(rule.ReasonContains)) && rule.Match.Matches("", response, body) {
-			return &VendorError{Meaning: rule.meaningOf(response), Reason: p.describe(response, rule), RetryAfter: retryAfter(response)}
+		if strings.Contains(strings.ToLower(response.Reason), strings.ToLower(rule.ReasonContains)) &&
+			rule.Match.Matches("", response, body) {
+			return &VendorError{
+				Meaning:    rule.meaningOf(response),
+				Reason:     p.describe(response, rule),
+				RetryAfter: retryAfter(response),
+			}
 		}
 	}
 	return nil
 }
 
-// retryAfter reads only a number of seconds, because a date would need a clock. It returns 0 for anything else.
+// retryAfter returns the response's Retry-After if that is a number of seconds, and otherwise 0. It
+// does not read a date, because that would need a clock.
 func retryAfter(response *message.Head) time.Duration {
 	field := response.Find("Retry-After")
 	if field == nil {
 		return 0
 	}
+
 	seconds, err := strconv.ParseUint(field.Value, 10, 32)
 	if err != nil {
 		return 0
@@ -97,11 +112,13 @@ func (r *ErrorRule) hasOnlyStatus() bool {
 	return r.ReasonContains == "" && r.Match.Header == nil && r.Match.BodyContains == ""
 }
 
-// meaningOf returns the meaning of a response that r matches. A NoExit rule that names only a field
-// matches all errors of its vendor, but no other exit helps against a wrong password.
+// meaningOf returns the meaning of a response that r matches. A NoExit rule that names only a
+// header field matches all errors of its vendor. With such a rule, a 401 or 407 means LoginRejected
+// instead, because another exit does not help against a wrong password.
 func (r *ErrorRule) meaningOf(response *message.Head) Meaning {
 	m := &r.Match
-	namesOnlyField := m.Header != nil && m.Header.Contains == "" && len(m.Status) == 0 && m.BodyContains == "" && r.ReasonContains == ""
+	namesOnlyField := m.Header != nil && m.Header.Contains == "" &&
+		len(m.Status) == 0 && m.BodyContains == "" && r.ReasonContains == ""
 	asksForLogin := response.Status == http.StatusProxyAuthRequired || response.Status == http.StatusUnauthorized
 	if r.Meaning == NoExit && namesOnlyField && asksForLogin {
 		return LoginRejected
@@ -109,8 +126,8 @@ func (r *ErrorRule) meaningOf(response *message.Head) Meaning {
 	return r.Meaning
 }
 
-// describe returns the Reason for a response that rule matches. Of a body, which can be a whole page,
-// it quotes only the rule's text.
+// describe returns the Reason for a response that rule matches. The body can be a whole page, so
+// describe quotes only the text that the rule looks for in it.
 func (p *Proxy) describe(response *message.Head, rule *ErrorRule) string {
 	parts := []string{"status " + strconv.Itoa(response.Status)}
 	if rule.ReasonContains != "" {

@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// The schemes of a Proxy.
+// These are the protocols with which a Proxy can be reached.
 const (
 	HTTP   = "http"
 	HTTPS  = "https"
@@ -22,21 +22,25 @@ type Proxy struct {
 	// Username is empty if the proxy needs no credentials.
 	Username string `json:"username,omitzero"`
 	Password string `json:"password,omitzero"`
-	// CABundle holds PEM certificates to trust in addition to the system's. ServerName replaces Host in the TLS handshake.
+	// CABundle holds PEM certificates to trust in addition to the system's. ServerName replaces
+	// Host in the TLS handshake.
 	CABundle   []byte `json:"caBundle,omitzero"`
 	ServerName string `json:"serverName,omitzero"`
-	// Certificate, in PEM, is the only one that the proxy may present. If it is set, roots, names and dates do not matter.
+	// Certificate is the only certificate that the proxy may present, in PEM form. If it is set,
+	// roots, names and dates are not checked.
 	Certificate string `json:"certificate,omitzero"`
-	// External says that a tenant chose the address, so the dial policy applies to it.
+	// External says that a tenant chose the address, so the policy that restricts which addresses
+	// may be dialled applies to it.
 	External bool `json:"external,omitzero"`
-	// Errors explain the error responses of a vendor.
+	// Errors are the rules that give a meaning to the vendor's error responses.
 	Errors []ErrorRule `json:"-"`
-	// Account is zero unless Username and Password are a vendor's templates, filled in.
+	// Account holds the original secrets if Username and Password were made by filling in a
+	// vendor's templates. Otherwise it is zero.
 	Account Account `json:"-"`
 }
 
-// Account has the secrets from which a vendor's credentials were made. The vendor's errors can repeat
-// each of them alone.
+// Account has the secrets from which a vendor's credentials were made. The vendor's error messages
+// can quote each secret by itself.
 type Account struct{ Username, Password, ExitID string }
 
 // Address returns host:port.

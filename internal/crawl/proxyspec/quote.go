@@ -15,7 +15,7 @@ const (
 	hidden    = "(hidden)"
 )
 
-// escapeSequence matches how URLs, JSON and HTML write a character that is no letter or digit. A
+// escapeSequence matches how URLs, JSON and HTML write a character that is not a letter or digit. A
 // URL inside another URL is escaped more than once.
 var escapeSequence = regexp.MustCompile(`%(?:25)*[[:xdigit:]]{2}|\\u[[:xdigit:]]{4}|\\x[[:xdigit:]]{2}|&#?\w+;`)
 
@@ -41,10 +41,14 @@ func (p *Proxy) quote(text string) string {
 	return strconv.QuoteToASCII(text)
 }
 
-// secretForms returns the lettersAndDigits of each credential and of its encodings.
+// secretForms returns each credential and its encodings, reduced by lettersAndDigits, so that they
+// can be found in a vendor's text.
 func (p *Proxy) secretForms() (forms []string) {
 	a := &p.Account
-	for _, secret := range []string{p.Username, p.Password, p.Username + ":" + p.Password, a.Username, a.Password, a.Username + ":" + a.Password, a.ExitID} {
+	for _, secret := range []string{
+		p.Username, p.Password, p.Username + ":" + p.Password, a.Username,
+		a.Password, a.Username + ":" + a.Password, a.ExitID,
+	} {
 		if secret == "" || secret == ":" {
 			continue
 		}
@@ -56,10 +60,12 @@ func (p *Proxy) secretForms() (forms []string) {
 	return forms
 }
 
-// base64Inside returns what Base64 makes of secret inside a longer text, for each of the three
-// offsets that it can have. The characters that also depend on its neighbours are left out.
+// base64Inside returns the Base64 forms that secret takes inside a longer encoded text, one for
+// each of the three possible offsets. It leaves out the characters that also depend on the
+// neighbouring bytes.
 func base64Inside(secret string) (forms []string) {
-	// minSecret keeps the forms from being so short that ordinary words contain them.
+	// minSecret is the length of the shortest secret that gets such forms. The forms of a shorter
+	// secret could occur in ordinary words.
 	const minSecret = 5
 	if len(secret) < minSecret {
 		return nil
@@ -77,7 +83,8 @@ func containsAny(word string, forms []string) bool {
 	return slices.ContainsFunc(forms, func(form string) bool { return strings.Contains(word, form) })
 }
 
-// lettersAndDigits returns those characters of s that escaping leaves alone, in lower case.
+// lettersAndDigits returns only the ASCII letters and digits of s, in lower case. Escaping does not
+// change these characters.
 func lettersAndDigits(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {

@@ -21,7 +21,9 @@ const username, password = "acme@corp", `p<ss"wörd/?>~9`
 func vendor(password string) proxyspec.Proxy {
 	spec := rotating.Spec{
 		Username: "customer-{username}-session-{id}", Password: "{password}_lifetime-10m", IDs: rotating.Words(8, 10),
-		Errors: []proxyspec.ErrorRule{{Meaning: proxyspec.NoExit, Match: site.Match{Header: &site.HeaderMatch{Name: "X-Error"}}}},
+		Errors: []proxyspec.ErrorRule{
+			{Meaning: proxyspec.NoExit, Match: site.Match{Header: &site.HeaderMatch{Name: "X-Error"}}},
+		},
 	}
 	return spec.Finish(proxyspec.Proxy{Username: username, Password: password}, rotating.Exit{Number: 2345678})
 }
@@ -35,16 +37,22 @@ func quoted(p *proxyspec.Proxy, value string) string {
 
 func TestVendorError_HidesTheCredentialsInEachEncoding(t *testing.T) {
 	p := vendor(password)
-	for _, secret := range []string{username, password, username + ":" + password, p.Username, p.Password, p.Username + ":" + p.Password, "12345678"} {
+	for _, secret := range []string{
+		username, password, username + ":" + password, p.Username, p.Password,
+		p.Username + ":" + p.Password, "12345678",
+	} {
 		inJSON, _ := json.Marshal(secret)
 		for _, form := range []string{
-			secret, strings.ToUpper(secret), url.QueryEscape(secret), url.PathEscape(secret), string(inJSON), html.EscapeString(secret),
+			secret, strings.ToUpper(secret), url.QueryEscape(secret),
+			url.PathEscape(secret), string(inJSON), html.EscapeString(secret),
 			base64.StdEncoding.EncodeToString([]byte(secret)), base64.RawURLEncoding.EncodeToString([]byte(secret)),
 			url.QueryEscape(base64.StdEncoding.EncodeToString([]byte(secret))), hex.EncodeToString([]byte(secret)),
 			url.QueryEscape(url.QueryEscape(secret)), base64.StdEncoding.EncodeToString([]byte("a" + secret + "&b")),
-			base64.StdEncoding.EncodeToString([]byte("a=" + secret + "&b")), base64.URLEncoding.EncodeToString([]byte("ab=" + secret + "&b")),
+			base64.StdEncoding.EncodeToString([]byte("a=" + secret + "&b")),
+			base64.URLEncoding.EncodeToString([]byte("ab=" + secret + "&b")),
 		} {
-			if got := quoted(&p, "this customer has login="+form+", and no session"); got != `"X-Error: this customer has (hidden) and no session"` {
+			if got := quoted(&p, "this customer has login="+form+
+				", and no session"); got != `"X-Error: this customer has (hidden) and no session"` {
 				t.Errorf("%s is shown as %s", form, got)
 			}
 		}

@@ -44,7 +44,8 @@ func TestFinish_FillsTheTemplates(t *testing.T) {
 		}
 		got := s.Finish(account(), s.NewExit(9*36*36*36, tc.selector))
 		if got.Username != tc.want || got.Password != "p"+tc.want || got.Port != 7777 {
-			t.Errorf("%s with %v: got %q, %q and port %d, want %q", tc.template, tc.selector, got.Username, got.Password, got.Port, tc.want)
+			t.Errorf("%s with %v: got %q, %q and port %d, want %q",
+				tc.template, tc.selector, got.Username, got.Password, got.Port, tc.want)
 		}
 	}
 }
@@ -62,8 +63,10 @@ func TestWords_HaveTheirLengthAndNoLeadingZero(t *testing.T) {
 	} {
 		s := rotating.Spec{Username: "{id}", IDs: rotating.Words(tc.length, tc.base)}
 		id := func(number uint64) string { return s.Finish(account(), s.NewExit(number)).Username }
-		if id(0) != tc.first || id(s.IDs.Count-1) != tc.last || id(s.IDs.Count) != tc.first || len(id(math.MaxUint64)) != tc.length {
-			t.Errorf("%+v: got %s to %s, then %s, and %s for the largest number", tc, id(0), id(s.IDs.Count-1), id(s.IDs.Count), id(math.MaxUint64))
+		if id(0) != tc.first || id(s.IDs.Count-1) != tc.last ||
+			id(s.IDs.Count) != tc.first || len(id(math.MaxUint64)) != tc.length {
+			t.Errorf("%+v: got %s to %s, then %s, and %s for the largest number",
+				tc, id(0), id(s.IDs.Count-1), id(s.IDs.Count), id(math.MaxUint64))
 		}
 	}
 }
@@ -82,7 +85,8 @@ func TestPorts_IncludeBothEnds(t *testing.T) {
 		{9, 5, 3, 9},
 	} {
 		s := rotating.Spec{Username: "{username}", Password: "{password}", IDs: rotating.Ports(tc.from, tc.to)}
-		if got := s.Finish(account(), s.NewExit(tc.number)); got.Port != tc.want || got.Username != "user" || got.Password != "secret" {
+		if got := s.Finish(account(), s.NewExit(tc.number)); got.Port != tc.want ||
+			got.Username != "user" || got.Password != "secret" {
 			t.Errorf("%+v: got port %d, %q and %q", tc, got.Port, got.Username, got.Password)
 		}
 	}
@@ -108,6 +112,7 @@ func TestNewExit_HasANewNameAndTheChoicesOfEverySelector(t *testing.T) {
 	if !rotating.ValidName(e.Name) || e.Name == s.NewExit(1).Name {
 		t.Errorf("the name %q is invalid or was given twice", e.Name)
 	}
+
 	for _, name := range []string{"", e.Name[1:], e.Name + "A", "AAAAAAAaAAAAAAAA", "AAAAAAA1AAAAAAAA"} {
 		if rotating.ValidName(name) {
 			t.Errorf("%q is valid", name)
@@ -123,7 +128,10 @@ func FuzzFinish(f *testing.F) {
 	oneCountry := regexp.MustCompile(`^user(-cc-[A-Za-z0-9]+)?-sessid-1000$`)
 	f.Fuzz(func(t *testing.T, template, secret, selected string) {
 		fill := func(template, username string) string {
-			s := rotating.Spec{Username: rotating.Template(template), IDs: rotating.Words(4, 10), Choices: policy.Choices{"country": {policy.AnyValue}}}
+			s := rotating.Spec{
+				Username: rotating.Template(template), IDs: rotating.Words(4, 10),
+				Choices: policy.Choices{"country": {policy.AnyValue}},
+			}
 			p := account()
 			p.Username = username
 			return s.Finish(p, s.NewExit(0, map[string]string{"country": selected})).Username
@@ -131,6 +139,7 @@ func FuzzFinish(f *testing.F) {
 		if got := fill("{username}[-cc-{country}]-sessid-{id}", "user"); !oneCountry.MatchString(got) {
 			t.Errorf("the selector %q has added a parameter: %q", selected, got)
 		}
+
 		// A value must appear exactly where a marker does that has no meaning in templates.
 		const marker = "\x00"
 		got := fill(template, secret)

@@ -2,8 +2,9 @@ package rotating
 
 import "math/rand/v2"
 
-// Sequence gives out the numbers of IDs in a cycle, so that one returns only after all others. It begins at a random place, because the
-// operator and each gateway have their own. The zero value is ready for use.
+// Sequence gives out the numbers of exit IDs in a cycle, so that a number returns only after all
+// others. It begins at a random position, because the operator and each gateway have their own
+// Sequence. The zero value is ready for use.
 type Sequence struct {
 	started bool
 	next    uint64
@@ -11,7 +12,8 @@ type Sequence struct {
 	held map[uint64]int
 }
 
-// Seed makes a new Sequence begin at a place that only depends on seed, for a simulation. The seed 0 changes nothing.
+// Seed makes a new Sequence begin at a place that only depends on seed, for a simulation. The seed
+// 0 changes nothing.
 func (q *Sequence) Seed(seed uint64) {
 	if seed != 0 && !q.started {
 		q.started = true
@@ -19,15 +21,18 @@ func (q *Sequence) Seed(seed uint64) {
 	}
 }
 
-// Next returns a number of ids that is not held, or any if all are.
+// Next returns the next number in the range ids that is not held. If all numbers are held, it
+// returns one anyway.
 func (q *Sequence) Next(ids IDs) uint64 {
 	if ids.Count == 0 {
 		return 0
 	}
+
 	if !q.started {
 		q.started = true
 		q.next = rand.Uint64N(ids.Count) //nolint:gosec // an ID is no secret
 	}
+
 	n := q.next % ids.Count
 	for uint64(len(q.held)) < ids.Count && q.held[n] > 0 {
 		n = (n + 1) % ids.Count
@@ -36,7 +41,7 @@ func (q *Sequence) Next(ids IDs) uint64 {
 	return n
 }
 
-// Hold keeps Next from returning n until Release has been called as often.
+// Hold keeps Next from returning n until Release has been called once for each Hold.
 func (q *Sequence) Hold(n uint64) {
 	if q.held == nil {
 		q.held = map[uint64]int{}

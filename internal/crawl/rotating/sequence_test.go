@@ -15,7 +15,9 @@ func TestSequence_GivesOutEveryFreeNumberBeforeItRepeatsOne(t *testing.T) {
 		ids := rotating.IDs{Count: 1 + random.Uint64N(12)}
 		var q rotating.Sequence
 		var holds []uint64
-		// givenAt and busyAt have the last step at which a number was given out, and at which it was given out or held.
+
+		// givenAt and busyAt have the last step at which a number was given out, and at which it
+		// was given out or held.
 		givenAt, busyAt := make([]int, ids.Count), make([]int, ids.Count)
 		for step := 1; step < 300; step++ {
 			for _, n := range holds {
@@ -29,11 +31,13 @@ func TestSequence_GivesOutEveryFreeNumberBeforeItRepeatsOne(t *testing.T) {
 			if slices.Min(busyAt) < givenAt[n] {
 				t.Fatalf("seed %d: %d has returned before number %d", seed, n, slices.Index(busyAt, slices.Min(busyAt)))
 			}
+
 			givenAt[n], busyAt[n] = step, step
 			if random.IntN(2) == 0 {
 				q.Hold(n)
 				holds = append(holds, n)
 			}
+
 			if len(holds) > 0 && random.IntN(2) == 0 {
 				i := random.IntN(len(holds))
 				q.Release(holds[i])

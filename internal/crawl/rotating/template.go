@@ -6,7 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 )
 
-// Template is text with placeholders in braces and optional parts in brackets. The API server checks its syntax.
+// Template is text with placeholders in braces and optional parts in brackets. The API server
+// checks its syntax.
 type Template string
 
 // UsesID reports whether t has the placeholder {id}.
@@ -14,14 +15,15 @@ func (t Template) UsesID() bool {
 	return strings.Contains(string(t), "{id}") || strings.Contains(string(t), "{id:upper}")
 }
 
-// values are what placeholders stand for.
+// values holds the values that replace a template's placeholders.
 type values struct {
 	username, password, id string
 	selected               map[string]string
 	choices                policy.Choices
 }
 
-// of returns the value of a placeholder, or "". A choice that was not selected has its first value, unless its part is optional.
+// of returns the value of a placeholder, or "". A choice that the client has not selected defaults
+// to its first allowed value, unless the placeholder is in an optional part of the template.
 func (v *values) of(name string, optional bool) string {
 	switch name {
 	case "username":
@@ -31,6 +33,7 @@ func (v *values) of(name string, optional bool) string {
 	case "id":
 		return v.id
 	}
+
 	if value := v.selected[name]; value != "" || optional {
 		return value
 	}
@@ -40,7 +43,8 @@ func (v *values) of(name string, optional bool) string {
 	return ""
 }
 
-// fill never reads a value as a template.
+// fill replaces the template's placeholders with their values. It never interprets a value as a
+// template.
 func (t Template) fill(v *values) string {
 	var out strings.Builder
 	for rest := string(t); rest != ""; {
@@ -66,6 +70,7 @@ func fillPart(part string, v *values, optional bool) (text string, complete bool
 		if !found {
 			return out.String(), complete
 		}
+
 		var placeholder string
 		placeholder, part, _ = strings.Cut(rest, "}")
 		name, upper := strings.CutSuffix(placeholder, ":upper")

@@ -12,12 +12,13 @@ import (
 // Classification is what a response means, and why.
 type Classification struct {
 	Result Result
-	// Rule names the deciding rule for logs, such as "rules[0]" or "status 403". It is empty if no rule matched, and never contains
-	// text of the request or the response.
+	// Rule names the deciding rule for logs, such as "rules[0]" or "status 403". It is empty if no
+	// rule matched, and never contains text of the request or the response.
 	Rule string
 }
 
-// ruleNames has the names of the rules that a Site can have, so that a match does not allocate.
+// ruleNames holds the precomputed names "rules[0]", "rules[1]" and so on for all rules that a Site
+// can have, so that a match does not allocate.
 var ruleNames = func() (names [MaxRules]string) {
 	for i := range names {
 		names[i] = "rules[" + strconv.Itoa(i) + "]"
@@ -25,12 +26,14 @@ var ruleNames = func() (names [MaxRules]string) {
 	return names
 }()
 
-// Classify applies the Site's rules and then the built-in ones to the response to a request for path, which is the request target.
+// Classify applies the Site's rules and then the built-in ones to the response to a request for
+// path, which is the request target.
 //
-// body returns the first bytes of the content as it was sent: without chunk framing, still compressed, and cut anywhere. It is called
-// at most once, and only if the other conditions of a body rule match, or the response could be a small page with a challenge.
-// Classify does not change or keep those bytes, and allocates
-// only to decode or parse them. It does not check the expected texts, which need the whole body.
+// body returns the first bytes of the content as it was sent: without chunk framing, still
+// compressed, and cut anywhere. It is called at most once, and only if the other conditions of a
+// body rule match, or the response could be a small page with a challenge. Classify does not change
+// or keep those bytes, and allocates only to decode or parse them. It does not check the expected
+// texts, which need the whole body.
 func (s Site) Classify(path string, response *message.Head, body func() []byte) Classification {
 	c, _ := s.classify(path, response, body)
 	return c
@@ -40,6 +43,7 @@ func (s Site) classify(path string, response *message.Head, body func() []byte) 
 	if s.Spec == nil {
 		return builtIn(path, response, body)
 	}
+
 	var raw, content []byte
 	fetched := false
 	for i := range s.Spec.Rules {
@@ -47,6 +51,7 @@ func (s Site) classify(path string, response *message.Head, body func() []byte) 
 		if !rule.Result.known() || !rule.Match.matchesHead(path, response) {
 			continue
 		}
+
 		if text := rule.Match.BodyContains; text != "" {
 			if !fetched {
 				raw = body()
@@ -57,21 +62,30 @@ func (s Site) classify(path string, response *message.Head, body func() []byte) 
 				continue
 			}
 		}
+
 		name := ruleNames[min(i, MaxRules-1)]
-		return Classification{Result: rule.Result, Rule: name}, Sign{Outcome: outcomeOf[rule.Result], Name: name, Final: rule.Result == Banned, Temporary: rule.Result == RateLimited}
+		return Classification{Result: rule.Result, Rule: name}, Sign{
+			Outcome:   outcomeOf[rule.Result],
+			Name:      name,
+			Final:     rule.Result == Banned,
+			Temporary: rule.Result == RateLimited,
+		}
 	}
+
 	if fetched {
 		return builtIn(path, response, func() []byte { return raw })
 	}
 	return builtIn(path, response, body)
 }
 
-// known is false for a result that a later release of the operator has added.
+// known reports whether this version understands r. It is false for a result that a later release
+// of the operator has added.
 func (r Result) known() bool { return r == OK || r == Banned || r == RateLimited }
 
 // Matches reports whether m selects the response to a request for target. body is as in Classify.
 func (m *Match) Matches(target string, response *message.Head, body func() []byte) bool {
-	return m.matchesHead(target, response) && (m.BodyContains == "" || bytes.Contains(decode(response, body(), BodyLimit), []byte(m.BodyContains)))
+	return m.matchesHead(target, response) &&
+		(m.BodyContains == "" || bytes.Contains(decode(response, body(), BodyLimit), []byte(m.BodyContains)))
 }
 
 // matchesHead checks every condition except the one on the body.
@@ -81,15 +95,18 @@ func (m *Match) matchesHead(target string, response *message.Head) bool {
 		(m.Header == nil || m.Header.matches(response))
 }
 
-// hasPathPrefix also accepts a target in absolute form, which is how clients send plain HTTP to a proxy.
+// hasPathPrefix reports whether the path of a request target begins with prefix. It also accepts a
+// target in absolute form, which is how clients send plain HTTP to a proxy.
 func hasPathPrefix(target, prefix string) bool {
 	if strings.HasPrefix(target, "/") {
 		return strings.HasPrefix(target, prefix)
 	}
+
 	_, rest, absolute := strings.Cut(target, "://")
 	if !absolute {
 		return false
 	}
+
 	afterHost := ""
 	if i := strings.IndexAny(rest, "/?"); i >= 0 {
 		afterHost = rest[i:]
@@ -119,7 +136,8 @@ func containsFold(s, part string) bool {
 	return false
 }
 
-// IsOwnRule reports whether the name of a rule or a sign stands for something that the user has written in a Site.
+// IsOwnRule reports whether the name of a Classification's rule or of a Sign refers to a rule or an
+// expected text that the user has written in a Site.
 func IsOwnRule(name string) bool {
 	return strings.HasPrefix(name, "rules[") || strings.HasPrefix(name, "expect[")
 }

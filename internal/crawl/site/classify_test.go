@@ -35,7 +35,10 @@ func TestBuiltInRules(t *testing.T) {
 		{head(200, "X-RateLimit-Remaining: 0"), Classification{OK, ""}},
 		{head(430), Classification{Banned, "status 430"}},
 		{head(999), Classification{Banned, "status 999"}},
-		{head(302, "Location: https://www.shop.example/sorry/index?continue=1"), Classification{Banned, "redirect to sorry"}},
+		{
+			head(302, "Location: https://www.shop.example/sorry/index?continue=1"),
+			Classification{Banned, "redirect to sorry"},
+		},
 		{head(303, "Location: /errors/validateCaptcha.html"), Classification{Banned, "redirect to validatecaptcha"}},
 		{head(301, "Location: /books/sorry-not-sorry"), Classification{OK, ""}},
 		{head(302, "Location: /search?q=/captcha/"), Classification{OK, ""}},
@@ -65,6 +68,7 @@ func TestTheFirstMatchingRuleDecidesAndTheBodyIsReadOnlyIfNeeded(t *testing.T) {
 		{Match{Status: []int{418}, PathPrefix: "/"}, Banned},
 		{Match{Status: []int{429}}, "of a later release"},
 	}}}
+
 	for _, c := range []struct {
 		path     string
 		response *message.Head
@@ -131,11 +135,23 @@ func TestSummarize_NamesTheOutcome(t *testing.T) {
 		{head(503), "", Sign{Outcome: Failed, Name: "503"}},
 		{head(522), "", Sign{Outcome: Failed, Name: "522"}},
 		{head(403), "", Sign{Outcome: Refused, Name: "403"}},
-		{head(403, "Crawler-Error: StrongAuthRequired"), "", Sign{Outcome: Unwelcome, Name: "crawler-error", Final: true}},
-		{head(200, html), "<title>CrowdSec Captcha</title>", Sign{Outcome: Refused, Name: "CrowdSec", Final: true, NeedsGET: true}},
-		{head(200, html), `<iframe src="/_Incapsula_Resource?x">`, Sign{Outcome: Refused, Name: "Imperva", Final: true, NeedsGET: true}},
+		{
+			head(403, "Crawler-Error: StrongAuthRequired"), "",
+			Sign{Outcome: Unwelcome, Name: "crawler-error", Final: true},
+		},
+		{
+			head(200, html), "<title>CrowdSec Captcha</title>",
+			Sign{Outcome: Refused, Name: "CrowdSec", Final: true, NeedsGET: true},
+		},
+		{
+			head(200, html), `<iframe src="/_Incapsula_Resource?x">`,
+			Sign{Outcome: Refused, Name: "Imperva", Final: true, NeedsGET: true},
+		},
 		{head(200, html), loadsScript, Sign{}},
-		{head(200, html), `<script id="anubis_challenge">`, Sign{Outcome: Unwelcome, Name: "Anubis", Final: true, NeedsGET: true}},
+		{
+			head(200, html), `<script id="anubis_challenge">`,
+			Sign{Outcome: Unwelcome, Name: "Anubis", Final: true, NeedsGET: true},
+		},
 		{head(200, "Content-Type: text/plain"), "<title>CrowdSec Captcha</title>", Sign{}},
 	} {
 		response := &message.Response{Head: *c.response, Body: &message.Buffer{Content: []byte(c.body)}}

@@ -19,25 +19,30 @@ import (
 )
 
 const (
-	// maxCodings bounds how often a body is decoded.
+	// maxCodings is the largest number of nested content codings that are decoded.
 	maxCodings = 3
-	// zstdBlock is the size of the largest block.
+	// zstdBlock is the size of the largest block in a zstd stream.
 	zstdBlock = 128 << 10
-	// zstdLaterWindow is the largest window that a frame after the first may ask for, unless the limit needs more.
+	// zstdLaterWindow is the largest window that a zstd frame after the first may ask for, unless
+	// the limit on the decoded size needs a larger window.
 	zstdLaterWindow = 2 << 20
 )
 
-// opaqueCodings are real codings without a decoder. Most need a dictionary that only the client has.
+// opaqueCodings are valid content codings that this package cannot decode. Most of them need a
+// dictionary that only the client has.
 var opaqueCodings = []string{"dcb", "dcz", "sdch", "compress", "x-compress", "aes128gcm"}
 
-// windowBits is the logarithm of a window that holds limit bytes and one more block.
+// windowBits returns the base-2 logarithm of a decompression window that holds limit bytes and one
+// more zstd block.
 func windowBits(limit int) int { return bits.Len(uint(limit + zstdBlock)) }
 
-// decoder returns at most limit bytes, and whether those are all. If the input is cut or invalid, it returns what it has decoded before that.
+// decoder decompresses at most limit bytes, and reports whether that is the whole content. If the
+// input is truncated or invalid, it returns what it has decoded up to that point.
 type decoder func(encoded []byte, limit int) ([]byte, bool)
 
-// apply treats a panic as invalid input. The bytes are a site's or a vendor's, and control requests and probes decode them on goroutines
-// of their own, where a fault in a library would end the process.
+// apply runs the decoder, and treats a panic as invalid input. The bytes come from a site or a
+// vendor. The gateway's own control requests and the health probes decode them on separate
+// goroutines, where a panic in a library would end the process.
 func (d decoder) apply(encoded []byte, limit int) (decoded []byte, whole bool) {
 	defer func() {
 		if recover() != nil {
@@ -53,7 +58,8 @@ func decode(response *message.Head, body []byte, limit int) []byte {
 	return content
 }
 
-// decodeWhole is decode, and also reports whether the result is all that body encodes.
+// decodeWhole is like decode, and also reports whether the result is the complete decoded content
+// of body.
 func decodeWhole(response *message.Head, body []byte, limit int) (content []byte, whole bool) {
 	whole = true
 	decoders := make([]decoder, 0, maxCodings)
@@ -62,12 +68,15 @@ func decodeWhole(response *message.Head, body []byte, limit int) (content []byte
 		if !f.Is("Content-Encoding") {
 			continue
 		}
+
 		for coding := range strings.SplitSeq(f.Value, ",") {
 			coding = strings.ToLower(strings.TrimSpace(coding))
 			d := decoderFor(coding)
 			if d == nil {
 				whole = whole && !slices.Contains(opaqueCodings, coding)
-				continue // as browsers do, because sites send values such as "none" and "utf-8"
+				// Ignore an unknown coding as browsers do, because sites send values such as "none"
+				// and "utf-8".
+				continue
 			}
 			if len(decoders) == maxCodings {
 				return nil, false
@@ -75,6 +84,7 @@ func decodeWhole(response *message.Head, body []byte, limit int) (content []byte
 			decoders = append(decoders, d)
 		}
 	}
+
 	for _, d := range slices.Backward(decoders) {
 		if len(body) > 0 {
 			var ended bool
@@ -101,7 +111,8 @@ func decoderFor(coding string) decoder {
 
 func readPrefix(r io.Reader, limit int) ([]byte, bool) {
 	decoded := make([]byte, limit)
-	for size := 0; size < limit; { // io.ReadFull reports a short stream and a cut one alike
+	// Do not use io.ReadFull, which returns the same error for a short stream and a truncated one.
+	for size := 0; size < limit; {
 		n, err := r.Read(decoded[size:])
 		size += n
 		if err != nil {
@@ -111,7 +122,8 @@ func readPrefix(r io.Reader, limit int) ([]byte, bool) {
 	return decoded, false
 }
 
-// gzipReaders saves most small pages the allocation of a window.
+// gzipReaders pools gzip readers, so that decoding a small page usually need not allocate a
+// decompression window.
 var gzipReaders = sync.Pool{New: func() any { return new(gzip.Reader) }}
 
 func decodeGzip(encoded []byte, limit int) ([]byte, bool) {
@@ -131,38 +143,48 @@ func decodeDeflate(encoded []byte, limit int) ([]byte, bool) {
 	return readPrefix(flate.NewReader(bytes.NewReader(encoded)), limit)
 }
 
-// decodeBrotli narrows the window that the stream declares, because the decoder fills up to 16 MiB of it before it returns a byte. The
-// window's size has no effect on the bytes before it is full.
+// decodeBrotli decodes a Brotli stream. It reduces the window that the stream declares, because the
+// decoder fills up to 16 MiB of the window before it returns a byte. The window's size has no
+// effect on the bytes that are decoded before it is full.
 func decodeBrotli(encoded []byte, limit int) ([]byte, bool) {
-	// If the lowest bit is set and the next three are n > 0, the window has 2^(17+n) bytes (RFC 7932, section 9.1).
+	// If the lowest bit is set and the next three are n > 0, the window has 2^(17+n) bytes (RFC
+	// 7932, section 9.1).
 	const sizeBits = 0b1110
 	needed := byte(windowBits(limit)-17) << 1 //nolint:gosec // it is at most 14
 	first := encoded[0]
 	if first&1 == 1 && first&sizeBits > needed {
 		first = first&^sizeBits | needed
 	}
-	return readPrefix(brotli.NewReader(io.MultiReader(bytes.NewReader([]byte{first}), bytes.NewReader(encoded[1:]))), limit)
+	return readPrefix(brotli.NewReader(io.MultiReader(bytes.NewReader([]byte{first}), bytes.NewReader(encoded[1:]))),
+		limit)
 }
 
-// decodeZstd narrows the window of the first frame, because the decoder allocates all of it. The format allows no decoding of a block
-// that is cut, so only whole blocks count.
+// decodeZstd decodes a zstd stream. It reduces the window of the first frame, because the decoder
+// allocates the whole window. The format cannot decode a truncated block, so only whole blocks are
+// returned.
 func decodeZstd(encoded []byte, limit int) ([]byte, bool) {
 	var declared zstd.Header
 	blocks, err := declared.DecodeAndStrip(encoded)
 	if err != nil {
 		return nil, false
 	}
+
 	window := uint64(1) << windowBits(limit)
 	largest := max(window, zstdLaterWindow)
 	var stream io.Reader = bytes.NewReader(encoded)
 	if !declared.Skippable {
-		narrowed := zstd.Header{WindowSize: window, HasCheckSum: declared.HasCheckSum, DictionaryID: declared.DictionaryID}
+		narrowed := zstd.Header{
+			WindowSize:   window,
+			HasCheckSum:  declared.HasCheckSum,
+			DictionaryID: declared.DictionaryID,
+		}
 		header, err := narrowed.AppendTo(nil)
 		if err != nil {
 			return nil, false
 		}
 		stream = io.MultiReader(bytes.NewReader(header), bytes.NewReader(blocks))
 	}
+
 	r, err := zstd.NewReader(stream, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 		zstd.WithDecoderMaxWindow(largest), zstd.WithDecoderMaxMemory(largest))
 	if err != nil {

@@ -32,7 +32,8 @@ var codings = []coding{
 		return brotli.NewWriterOptions(w, brotli.WriterOptions{Quality: 2, LGWin: 24})
 	}},
 	{"zstd", "zstd", func(w io.Writer) io.WriteCloser {
-		z, _ := zstd.NewWriter(w, zstd.WithWindowSize(16<<20), zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest))
+		z, _ := zstd.NewWriter(w, zstd.WithWindowSize(16<<20),
+			zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest))
 		return z
 	}},
 }
@@ -84,6 +85,7 @@ func TestWhatWasDecodedBeforeACutCounts(t *testing.T) {
 		flushed := b.Len()
 		w.Write(content[10<<10:])
 		w.Close()
+
 		for cut := 0; cut < b.Len(); cut += 97 {
 			got := c.decode(b.Bytes()[:cut])
 			if !bytes.HasPrefix(content, got) || cut >= flushed && len(got) < 10<<10 {
@@ -144,6 +146,7 @@ func FuzzClassify(f *testing.F) {
 		if len(content) > BodyLimit {
 			t.Fatalf("decoded %d bytes", len(content))
 		}
+
 		got := s.Classify(path, response, func() []byte { return body })
 		if got.Rule != "rules[0]" && (got.Result == Banned) != bytes.Contains(content, []byte("captcha")) {
 			t.Fatalf("got %v for %q", got, content)

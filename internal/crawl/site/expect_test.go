@@ -14,13 +14,17 @@ var expecting = Site{Spec: &Spec{
 	Expect: []ExpectedText{{Text: "<footer"}, {Text: "price", PathPrefix: "/book/"}},
 }}
 
-// checkExpected returns the rule that a page breaks, "has" if it has its texts, or "" if it is not judged.
+// checkExpected returns the rule that a page breaks, "has" if it has its texts, or "" if it is not
+// judged.
 func checkExpected(line string, response *message.Head, body []byte, complete bool) string {
 	method, path, _ := strings.Cut(line, " ")
 	var s Summary
 	s.Classification, s.Sign = expecting.classify(path, response, func() []byte { return body })
 	req := &message.Request{Head: message.Head{Method: method}, Path: path}
-	s = expecting.CheckExpected(s, req, response, func() message.Prefix { return message.Prefix{Content: body, Complete: complete} })
+
+	s = expecting.CheckExpected(s, req, response, func() message.Prefix {
+		return message.Prefix{Content: body, Complete: complete}
+	})
 	switch {
 	case s.Has != 0:
 		return "has"
@@ -51,7 +55,8 @@ func TestExpect_JudgesOnlyPages(t *testing.T) {
 		{"GET /", head(404, htmlType), "", ""},
 	} {
 		if got := checkExpected(c.request, c.response, []byte(c.body), true); got != c.want {
-			t.Errorf("%s, %d %v %q: got %q, want %q", c.request, c.response.Status, c.response.Fields, c.body, got, c.want)
+			t.Errorf("%s, %d %v %q: got %q, want %q",
+				c.request, c.response.Status, c.response.Fields, c.body, got, c.want)
 		}
 	}
 }
@@ -71,7 +76,8 @@ func TestExpect_OnlyAWholeBodyLacksAText(t *testing.T) {
 			"cut":            {without[:len(without)/2], true, ""},
 			"a bomb":         {c.encode(make([]byte, 5<<20)), true, ""},
 		} {
-			if got := checkExpected("GET /", head(200, htmlType, "Content-Encoding: "+c.header), body.sent, body.complete); got != body.want {
+			if got := checkExpected("GET /", head(200, htmlType, "Content-Encoding: "+c.header),
+				body.sent, body.complete); got != body.want {
 				t.Errorf("%s, %s: got %q, want %q", c.name, name, got, body.want)
 			}
 		}
@@ -83,7 +89,8 @@ func TestDecodeWhole_NoCutStreamIsWhole(t *testing.T) {
 	for _, c := range codings {
 		sent := c.encode(content)
 		for cut := 1; cut < len(sent); cut++ {
-			if got, whole := decodeWhole(head(200, "Content-Encoding: "+c.header), sent[:cut], 1<<10); whole && !bytes.Equal(got, content) {
+			if got, whole := decodeWhole(head(200, "Content-Encoding: "+c.header), sent[:cut], 1<<10); whole &&
+				!bytes.Equal(got, content) {
 				t.Errorf("%s: %d of %d bytes count as whole", c.name, cut, len(sent))
 			}
 		}
@@ -103,7 +110,8 @@ func FuzzExpect(f *testing.F) {
 		f.Add(c.header, c.encode([]byte("a <footer>")))
 	}
 	f.Fuzz(func(t *testing.T, encoding string, body []byte) {
-		if got := checkExpected("GET /", head(200, htmlType, "Content-Encoding: "+encoding), body, false); got != "" && got != "has" {
+		if got := checkExpected("GET /", head(200, htmlType, "Content-Encoding: "+encoding), body, false); got != "" &&
+			got != "has" {
 			t.Errorf("an incomplete body breaks %s", got)
 		}
 	})

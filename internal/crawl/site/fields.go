@@ -6,7 +6,8 @@ import (
 	"sync"
 )
 
-// newerFields are the fields of a Site that a released gateway ignores, by their names in the resource. Each reports whether a Site uses it.
+// newerFields lists the fields of a Site that gateways of an earlier release ignore, by their names
+// in the resource. Each function reports whether a Site uses the field.
 var newerFields = map[string]func(*Spec) bool{
 	"expect":             func(s *Spec) bool { return len(s.Expect) > 0 },
 	"hostsWithHeader":    func(s *Spec) bool { return s.HostsWithHeader != nil },
@@ -19,10 +20,12 @@ var newerFields = map[string]func(*Spec) bool{
 	"streaming":          func(s *Spec) bool { return s.Streaming },
 }
 
-// NewerFields returns, in order, the fields that a gateway of this version tells the operator that it applies.
+// NewerFields returns the sorted names of the Site fields that older gateways ignore. A gateway of
+// this version tells the operator that it applies them.
 func NewerFields() []string { return slices.Sorted(maps.Keys(newerFields)) }
 
-// Support knows which fields the connected gateways ignore. It is safe for concurrent use. A nil *Support records nothing.
+// Support tracks which fields of a Site the connected gateways ignore. It is safe for concurrent
+// use. A nil *Support records nothing.
 type Support struct {
 	// Changed is called when the result of Ignored may have changed. It must not block.
 	Changed func()
@@ -46,6 +49,7 @@ func (s *Support) count(fields []string, change int) {
 	defer s.Changed()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.ignoring == nil {
 		s.ignoring = map[string]int{}
 	}
@@ -58,6 +62,7 @@ func (s *Support) count(fields []string, change int) {
 func (s *Support) Ignored(spec *Spec) (fields []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for name, gateways := range s.ignoring {
 		if gateways > 0 && newerFields[name](spec) {
 			fields = append(fields, name)

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// Holder keeps the operator's current Index. It is safe for concurrent use. The zero value has no Index yet, and a nil *Holder never
-// gets one.
+// Holder keeps the operator's current Index. It is safe for concurrent use. The zero value has no
+// Index yet, and a nil *Holder never gets one.
 type Holder struct {
 	current atomic.Pointer[Index]
 
@@ -27,6 +27,7 @@ func (h *Holder) Watch() (*Index, <-chan struct{}) {
 	if h == nil {
 		return nil, nil
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.changed == nil {

@@ -10,25 +10,30 @@ import (
 // Index finds the Site that governs a host. It is immutable. A nil *Index is valid and empty.
 type Index struct {
 	specs []*Spec
-	// winners has an entry for each host that a Site names, including AnyHost.
+	// winners maps each host that a Site names, including AnyHost, to the Site that governs it.
 	winners map[scopedHost]Site
-	// Each of these lists the namespaces that have a Site with Passthrough, Mirror, BarredTiers, Refuse or Robots.
+	// Each of these lists the namespaces that have a Site with Passthrough, Mirror, BarredTiers,
+	// Refuse or Robots.
 	passthrough, mirroring, barring, refusing, obeying []string
-	// platforms has the Sites with HostsWithHeader.
+	// platforms holds the Sites that have HostsWithHeader, which identify a hosting platform by a
+	// response header.
 	platforms []*Spec
 }
 
 type scopedHost struct{ namespace, host string }
 
-// Site is what governs one host in one namespace.
+// Site is the result of looking up one host in one namespace: the Site resource that governs the
+// host, and the key of its state.
 type Site struct {
 	// Spec is nil if no Site governs the host.
 	Spec *Spec
-	// Key is equal for the hosts of a namespace that share state. For the named hosts of a Site it is namespace/name, which no host
-	// can equal. For every other host it is the host itself.
+	// Key is equal for the hosts of a namespace that share state. For the hosts that a Site names,
+	// Key is the Site's namespace/name, which no host name can equal. For every other host, Key is
+	// the host itself.
 	Key string
 
-	// shared is a pointer so that Sites can be compared.
+	// shared lists the hosts that share cooldowns. It is a pointer so that Site values can be
+	// compared with ==.
 	shared *[]string
 }
 
@@ -45,7 +50,7 @@ func NewIndex(specs []*Spec) *Index {
 	return x
 }
 
-// add gives spec those of its hosts that no earlier Site has.
+// add makes spec the governing Site of each of its hosts that no earlier Site has claimed.
 func (x *Index) add(spec *Spec) {
 	named := Site{Spec: spec, Key: spec.Namespace + "/" + spec.Name, shared: new([]string)}
 	for _, host := range spec.Hosts {
@@ -58,6 +63,7 @@ func (x *Index) add(spec *Spec) {
 			*named.shared = append(*named.shared, host)
 		}
 	}
+
 	if spec.HostsWithHeader != nil {
 		x.platforms = append(x.platforms, spec)
 	}
@@ -81,12 +87,14 @@ func (x *Index) Specs() []*Spec {
 	return x.specs
 }
 
-// Find returns what governs a canonical host for the exits of a namespace. The Site with the longest matching host wins, and then the
-// one whose name sorts first. It does not allocate.
+// Find returns the Site that governs a canonical host for the exits of a namespace. The Site with
+// the longest matching host wins, and among equal matches the Site whose name sorts first. It does
+// not allocate.
 func (x *Index) Find(namespace, host string) Site {
 	if x == nil || len(x.winners) == 0 {
 		return Site{Key: host}
 	}
+
 	for name := range (policy.Target{Host: host}).Names() {
 		if name == policy.EveryTarget || name == AnyHost {
 			continue
@@ -98,7 +106,8 @@ func (x *Index) Find(namespace, host string) Site {
 	return Site{Spec: x.winners[scopedHost{namespace, AnyHost}].Spec, Key: host}
 }
 
-// PassthroughNamespaces returns, in order, the namespaces in which the Site that governs host has Passthrough.
+// PassthroughNamespaces returns, in order, the namespaces in which the Site that governs host has
+// Passthrough.
 func (x *Index) PassthroughNamespaces(host string) []string {
 	if x == nil {
 		return nil
@@ -106,7 +115,8 @@ func (x *Index) PassthroughNamespaces(host string) []string {
 	return x.namespacesWith(x.passthrough, host, func(s *Spec) bool { return s.Passthrough })
 }
 
-// MirrorNamespaces is PassthroughNamespaces for Mirror.
+// MirrorNamespaces returns, in order, the namespaces in which the Site that governs host has
+// Mirror.
 func (x *Index) MirrorNamespaces(host string) []string {
 	if x == nil {
 		return nil
@@ -114,7 +124,8 @@ func (x *Index) MirrorNamespaces(host string) []string {
 	return x.namespacesWith(x.mirroring, host, func(s *Spec) bool { return s.Mirror })
 }
 
-// RobotsNamespaces is PassthroughNamespaces for Robots.
+// RobotsNamespaces returns, in order, the namespaces in which the Site that governs host has
+// Robots.
 func (x *Index) RobotsNamespaces(host string) []string {
 	if x == nil {
 		return nil
@@ -122,10 +133,12 @@ func (x *Index) RobotsNamespaces(host string) []string {
 	return x.namespacesWith(x.obeying, host, func(s *Spec) bool { return s.Robots != "" })
 }
 
-// RefusesAny reports whether some Site has Refuse. RefusingNamespaces may only be called then.
+// RefusesAny reports whether any Site has Refuse. RefusingNamespaces may be called only if it
+// returns true.
 func (x *Index) RefusesAny() bool { return x != nil && len(x.refusing) > 0 }
 
-// RefusingNamespaces is PassthroughNamespaces for the Sites that refuse that kind of request.
+// RefusingNamespaces returns, in order, the namespaces in which the Site that governs host refuses
+// that kind of request.
 func (x *Index) RefusingNamespaces(host string, kind Resource) []string {
 	return x.namespacesWith(x.refusing, host, func(s *Spec) bool { return s.Refuses(kind) })
 }
@@ -139,11 +152,13 @@ func (x *Index) namespacesWith(candidates []string, host string, has func(*Spec)
 	return namespaces
 }
 
-// Bars returns what keeps requests for a canonical host from the tiers that its Sites do not allow, ordered by namespace.
+// Bars returns the rules that keep requests for a canonical host away from the proxy tiers that the
+// host's Sites do not allow. They are ordered by namespace.
 func (x *Index) Bars(host string) (bars policy.Bars) {
 	if x == nil || host == "" {
 		return nil
 	}
+
 	for _, namespace := range x.barring {
 		if spec := x.Find(namespace, host).Spec; spec != nil && spec.BarredTiers != 0 {
 			bars = append(bars, policy.Bar{Namespace: namespace, Tiers: spec.BarredTiers})
@@ -152,7 +167,7 @@ func (x *Index) Bars(host string) (bars policy.Bars) {
 	return bars
 }
 
-// MaxTries returns how often a request may be sent, which is at least once.
+// MaxTries returns how many times a request may be sent, which is at least once.
 func (s Site) MaxTries() int {
 	if !s.StatesMaxTries() {
 		return DefaultMaxTries
@@ -160,10 +175,11 @@ func (s Site) MaxTries() int {
 	return s.Spec.MaxTries
 }
 
-// StatesMaxTries reports whether the user has chosen MaxTries.
+// StatesMaxTries reports whether the user has set maxTries in the Site.
 func (s Site) StatesMaxTries() bool { return s.Spec != nil && s.Spec.MaxTries >= 1 }
 
-// ControlPath returns the page that the user has stated for the gateway's own requests, or "".
+// ControlPath returns the path that the user has configured for control requests, with which the
+// gateway checks whether the site accepts an exit. It returns "" if none is set.
 func (s Site) ControlPath() string {
 	if s.Spec == nil {
 		return ""
@@ -176,6 +192,7 @@ func (s Site) SkipsVerification(host string) bool {
 	if s.Spec == nil || len(s.Spec.UnverifiedHosts) == 0 {
 		return false
 	}
+
 	for name := range (policy.Target{Host: host}).Names() {
 		if slices.Contains(s.Spec.UnverifiedHosts, name) {
 			return true
@@ -184,8 +201,9 @@ func (s Site) SkipsVerification(host string) bool {
 	return false
 }
 
-// SharedHosts returns the hosts that share cooldowns: those that the Site names and wins. It returns nil for a host that only AnyHost
-// matches, and without a Site. The caller must not change the slice.
+// SharedHosts returns the hosts that share cooldowns: the hosts that the Site both names and
+// governs. It returns nil for a host that only AnyHost matches, and without a Site. The caller must
+// not change the slice.
 func (s Site) SharedHosts() []string {
 	if s.shared == nil {
 		return nil
@@ -193,7 +211,8 @@ func (s Site) SharedHosts() []string {
 	return *s.shared
 }
 
-// Streams reports whether the Site has turned off holding bodies back, resuming them and second tries.
+// Streams reports whether the Site has turned off buffering response bodies, resuming broken
+// bodies, and starting a second try of a request.
 func (s Site) Streams() bool { return s.Spec != nil && s.Spec.Streaming }
 
 // Learns reports whether the gateway may learn rates for the site, and pause or ban exits on its own.

@@ -8,7 +8,10 @@ import (
 func testIndex() *Index {
 	return NewIndex([]*Spec{
 		{Namespace: "a", Name: "shop2", Hosts: []string{"shop.example", "other.example", "*"}},
-		{Namespace: "a", Name: "shop", Hosts: []string{"shop.example", "cdn.example", "cdn.example", "10.0.0.1", "::1"}, MaxTries: 2},
+		{
+			Namespace: "a", Name: "shop",
+			Hosts: []string{"shop.example", "cdn.example", "cdn.example", "10.0.0.1", "::1"}, MaxTries: 2,
+		},
 		{Namespace: "a", Name: "pay", Hosts: []string{"pay.shop.example"}, Passthrough: true},
 		{Namespace: "a", Name: "rest", Hosts: []string{"*"}},
 		{Namespace: "b", Name: "all", Hosts: []string{"*", "named.example"}, Passthrough: true},
@@ -43,14 +46,19 @@ func TestTheLongestHostWinsAndThenTheName(t *testing.T) {
 		if got.Spec != nil {
 			name = got.Spec.Name
 		}
-		if name != c.name || got.Key != c.key || !slices.Equal(got.SharedHosts(), c.shared) || got.MaxTries() != c.tries {
-			t.Errorf("%+v: got Site %q, key %q, hosts %v, %d tries", c, name, got.Key, got.SharedHosts(), got.MaxTries())
+
+		if name != c.name || got.Key != c.key ||
+			!slices.Equal(got.SharedHosts(), c.shared) || got.MaxTries() != c.tries {
+			t.Errorf("%+v: got Site %q, key %q, hosts %v, %d tries",
+				c, name, got.Key, got.SharedHosts(), got.MaxTries())
 		}
 	}
 }
 
 func TestPassthroughFollowsTheWinningSite(t *testing.T) {
-	for host, want := range map[string][]string{"pay.shop.example": {"a", "b"}, "shop.example": {"b"}, "cdn.example": nil} {
+	for host, want := range map[string][]string{
+		"pay.shop.example": {"a", "b"}, "shop.example": {"b"}, "cdn.example": nil,
+	} {
 		if got := testIndex().PassthroughNamespaces(host); !slices.Equal(got, want) {
 			t.Errorf("%s: got %v, want %v", host, got, want)
 		}
@@ -59,7 +67,8 @@ func TestPassthroughFollowsTheWinningSite(t *testing.T) {
 
 func TestANilIndexIsEmpty(t *testing.T) {
 	var x *Index
-	if got := x.Find("a", "shop.example"); got != (Site{Key: "shop.example"}) || x.Specs() != nil || x.PassthroughNamespaces("x") != nil {
+	if got := x.Find("a", "shop.example"); got != (Site{Key: "shop.example"}) ||
+		x.Specs() != nil || x.PassthroughNamespaces("x") != nil {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -69,6 +78,7 @@ func TestAResponseWithoutABodyRuleCostsNoAllocation(t *testing.T) {
 		{Match: Match{Status: []int{404}, BodyContains: "captcha"}, Result: Banned},
 		{Match: Match{PathPrefix: "/a", Header: &HeaderMatch{Name: "server", Contains: "NGINX"}}, Result: OK},
 	}}})
+
 	response := head(200, "Server: nginx", "X-Cache: MISS from edge")
 	allocations := testing.AllocsPerRun(10, func() {
 		for _, host := range []string{"www.shop.example", "other.example"} {

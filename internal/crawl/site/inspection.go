@@ -2,8 +2,9 @@ package site
 
 import "slices"
 
-// NeedingInspection returns the fields of the Site that do not hold for traffic without inspection. A rate still holds for plain
-// requests, but counts a whole tunnel as one request.
+// NeedingInspection returns the fields of the Site that cannot be enforced on traffic that the
+// gateway does not inspect. inTunnels says that the traffic is in tunnels. A rate limit still
+// applies to plain HTTP requests, but counts a whole tunnel as one request.
 func (s *Spec) NeedingInspection(inTunnels bool) (fields []string) {
 	for _, field := range []struct {
 		name  string

@@ -7,7 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// The keys in this file take the place of Site.Key for something that has its own pauses or its own turns. No Site and no host has such a key.
+// These prefixes begin the keys that replace Site.Key for a scope with its own pauses or its own
+// rate, such as a section of a host. No Site and no host has such a key.
 const (
 	sectionKeyPrefix  = "section "
 	ownerKeyPrefix    = "owner "
@@ -15,10 +16,12 @@ const (
 	loginKeyPrefix    = "login "
 )
 
-// CrawlDelayKey is for the turns that the robots.txt of a host allows.
+// CrawlDelayKey returns the key under which requests are paced by the crawl delay in a host's
+// robots.txt.
 func CrawlDelayKey(host string) string { return "crawl-delay " + host }
 
-// SectionKey is for a section of a host. The section is "/" for the whole host, or a slash and the first segment of a path.
+// SectionKey returns the key for a section of a host. The section is "/" for the whole host, or a
+// slash and the first segment of a path.
 func SectionKey(host, section string) string { return sectionKeyPrefix + host + section }
 
 // ParseSectionKey returns the host and the section of a SectionKey. ok is false for any other key.
@@ -31,7 +34,8 @@ func ParseSectionKey(key string) (host, section string, ok bool) {
 	return rest[:slash], rest[slash:], true
 }
 
-// OwnerKey is for the requests of one principal, or of one of its credentials, at the site with that key. owner has no secret.
+// OwnerKey returns the key for the requests of one principal, or of one of its credentials, to the
+// site with the key siteKey. owner contains no secret.
 func OwnerKey(siteKey, owner string) string { return ownerKeyPrefix + siteKey + " " + owner }
 
 // ParseOwnerKey returns the site's key within an OwnerKey. ok is false for any other key.
@@ -44,7 +48,8 @@ func ParseOwnerKey(key string) (siteKey string, ok bool) {
 	return siteKey, ok
 }
 
-// LoginKey is for the requests with one set of cookies and authorization, at the site or the scope with that key. login is a keyed hash.
+// LoginKey returns the key for the requests with one set of cookies and authorization, to the site
+// or scope that key names. login is a keyed hash.
 func LoginKey(key, principal string, login uint64) string {
 	return loginKeyPrefix + strconv.FormatUint(login, 16) + " " + principal + " " + key
 }
@@ -52,7 +57,7 @@ func LoginKey(key, principal string, login uint64) string {
 // IsLoginKey reports whether key is a LoginKey.
 func IsLoginKey(key string) bool { return strings.HasPrefix(key, loginKeyPrefix) }
 
-// PlatformKey is for the requests of one principal to the hosts of a platform.
+// PlatformKey returns the key for the requests of one principal to all hosts of a hosting platform.
 func PlatformKey(platform, principal string) string {
 	return platformKeyPrefix + platform + " " + principal
 }

@@ -7,7 +7,8 @@ import (
 
 const (
 	shortestKeyword = 10
-	// A sample of sampleSize bytes is taken every sampleStep bytes, so that one lies within any occurrence of a keyword.
+	// The search takes a sample of sampleSize bytes every sampleStep bytes, so that at least one
+	// sample lies within any occurrence of a keyword.
 	sampleSize = 4
 	sampleStep = shortestKeyword - sampleSize + 1
 	bucketBits = 12
@@ -15,12 +16,14 @@ const (
 
 // keywords searches for many texts in one pass, whose cost hardly depends on their number.
 type keywords struct {
-	// used says which buckets have candidates. It is small enough to stay in the CPU's cache.
+	// used says which hash buckets have candidate keywords. The array is small enough to stay in
+	// the CPU's cache.
 	used       [1 << bucketBits]bool
 	candidates map[uint32][]candidate
 }
 
-// candidate is a keyword that has a sample at that offset.
+// candidate is a keyword that contains a given sample of bytes, with the sample's offset in the
+// keyword.
 type candidate struct {
 	keyword []byte
 	offset  int
@@ -31,7 +34,7 @@ func bucketOf(sample uint32) uint32 {
 	return sample * goldenRatio >> (32 - bucketBits)
 }
 
-// add panics if text is shorter than shortestKeyword.
+// add adds text to the keywords. It panics if text is shorter than shortestKeyword.
 func (k *keywords) add(text string) {
 	if k.candidates == nil {
 		k.candidates = map[uint32][]candidate{}
@@ -51,6 +54,7 @@ func (k *keywords) occurIn(content []byte) bool {
 		if !k.used[bucketOf(sample)] {
 			continue
 		}
+
 		for _, c := range k.candidates[sample] {
 			if at >= c.offset && bytes.HasPrefix(content[at-c.offset:], c.keyword) {
 				return true

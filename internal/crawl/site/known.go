@@ -7,33 +7,43 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// A page is small if it has at most smallPage bytes. Signs are looked for in its first signReach bytes.
-// Block pages are short and show their signs early. The limits bound the work for each response, and spare long articles that quote a sign.
+// A page is small if it has at most smallPage bytes. Signs are looked for in its first signReach
+// bytes. Block pages are short and show their signs early. The limits bound the work for each
+// response, and spare long articles that quote a sign.
 const signReach, smallPage = 16 << 10, 32 << 10
 
-// knownPage is one sign of a widely used defence. It has a header, a redirect or marks.
+// knownPage describes how to recognize one block page of a widely used bot defence: by a header
+// field, a redirect or marks in the HTML.
 type knownPage struct {
 	defence string
 	header  *HeaderMatch
-	// redirect is how the target of a redirect begins, from its host or from its path.
+	// redirect is a prefix of the redirect's target, which starts either at the target's host or at
+	// its path.
 	redirect string
-	// marks must all be in the page. Only a page that contains the text of the first is parsed, so that text should be rare, and needs at
-	// least shortestKeyword bytes.
+	// marks must all be in the page. A page is parsed only if it contains the text of the first
+	// mark, so that text should be rare. It must have at least shortestKeyword bytes.
 	marks []mark
-	// maxSize bounds the decoded page, unless it is 0.
+	// maxSize is the largest decoded size of a matching page. 0 means no limit.
 	maxSize int
-	// final is as in Sign, and holds only with a successful status.
+	// final says that waiting does not end the refusal, as in Sign.Final. It applies only to a
+	// response with a 2xx status.
 	final bool
-	// unwelcome says that the defence challenges every address alike.
+	// unwelcome says that the defence challenges every address alike, so that another exit does not
+	// help.
 	unwelcome bool
 }
 
-// knownPages is checked in order. Each entry needs a case in package sitetest, and each defence a place in docs/reference/gateway/blocks.md.
-// The page of a single site belongs in a Site.
+// knownPages lists the known block pages, which are checked in order. Each entry needs a case in
+// package sitetest, and each defence must be listed in docs/reference/gateway/blocks.md. The block
+// page of a single site belongs in a Site.
 var knownPages = []knownPage{
 	{defence: "Akamai", marks: []mark{{refreshTarget, "bm-verify="}}, maxSize: smallPage},
 	{defence: "Akamai", marks: []mark{{elementID, "sec-if-cpt-container"}}, maxSize: smallPage},
-	{defence: "Akamai", marks: []mark{{elementID, "sec-cpt-if"}, {pageTitle, "Challenge Validation"}}, maxSize: smallPage},
+	{
+		defence: "Akamai",
+		marks:   []mark{{elementID, "sec-cpt-if"}, {pageTitle, "Challenge Validation"}},
+		maxSize: smallPage,
+	},
 	{defence: "Amazon", marks: []mark{{formAction, "/errors/validateCaptcha"}}, maxSize: smallPage},
 	{defence: "Anubis", marks: []mark{{elementID, "anubis_challenge"}}, final: true, unwelcome: true},
 	{defence: "Anubis", redirect: "/.within.website/?redir=", unwelcome: true},
@@ -42,8 +52,18 @@ var knownPages = []knownPage{
 	{defence: "Fastly", marks: []mark{{pageTitle, "Client Challenge"}, {resourceURL, "/_fs-ch-"}}, maxSize: smallPage},
 	{defence: "HUMAN", marks: []mark{{elementID, "px-captcha"}}, maxSize: smallPage},
 	// Ordinary pages load _Incapsula_Resource too, but without a frame and with another hash.
-	{defence: "Imperva", marks: []mark{{resourceURL, "_Incapsula_Resource"}, {elementName, "iframe"}}, maxSize: 2 << 10, final: true},
-	{defence: "Imperva", marks: []mark{{scriptText, "_Incapsula_Resource"}, {elementName, "iframe"}}, maxSize: 2 << 10, final: true},
+	{
+		defence: "Imperva",
+		marks:   []mark{{resourceURL, "_Incapsula_Resource"}, {elementName, "iframe"}},
+		maxSize: 2 << 10,
+		final:   true,
+	},
+	{
+		defence: "Imperva",
+		marks:   []mark{{scriptText, "_Incapsula_Resource"}, {elementName, "iframe"}},
+		maxSize: 2 << 10,
+		final:   true,
+	},
 	{defence: "Imperva", marks: []mark{{resourceURL, "SWJIYLWA=5074a744"}}, maxSize: 2 << 10},
 	{defence: "Imperva", marks: []mark{{pageTitle, "Pardon Our Interruption"}}, maxSize: smallPage},
 	{defence: "Imunify360", marks: []mark{{pageTitle, "One moment, please..."}}, maxSize: smallPage},
@@ -52,7 +72,11 @@ var knownPages = []knownPage{
 	{defence: "Radware", marks: []mark{{pageTitle, "ShieldSquare Captcha"}}, maxSize: smallPage},
 	{defence: "SiteGround", header: &HeaderMatch{Name: "sg-captcha", Contains: "challenge"}},
 	{defence: "SiteGround", marks: []mark{{refreshTarget, "/.well-known/sgcaptcha/"}}, maxSize: smallPage},
-	{defence: "Sucuri", marks: []mark{{scriptText, "sucuri_cloudproxy_js"}, {pageTitle, "You are being redirected..."}}, maxSize: smallPage},
+	{
+		defence: "Sucuri",
+		marks:   []mark{{scriptText, "sucuri_cloudproxy_js"}, {pageTitle, "You are being redirected..."}},
+		maxSize: smallPage,
+	},
 }
 
 var knownKeywords = func() *keywords {
@@ -65,7 +89,8 @@ var knownKeywords = func() *keywords {
 	return all
 }()
 
-// findKnownPage returns nil for any other response. body is as in Classify.
+// findKnownPage returns the known block page that the response matches, or nil. body returns the
+// beginning of the content, as in Classify.
 func findKnownPage(response *message.Head, body func() []byte) *knownPage {
 	suspect, target := suspectPage(response, body), redirectTarget(response)
 	for i := range knownPages {
@@ -79,7 +104,8 @@ func findKnownPage(response *message.Head, body func() []byte) *knownPage {
 	return nil
 }
 
-// suspectPage returns nil unless the response is small HTML with a keyword. That spares ordinary pages the parser.
+// suspectPage parses the response if it is a small HTML page that contains a keyword of a known
+// block page, and otherwise returns nil. Ordinary pages are therefore not parsed.
 func suspectPage(response *message.Head, body func() []byte) *markup {
 	if response.Length > smallPage || !IsHTML(response) {
 		return nil
@@ -95,7 +121,7 @@ func redirectTarget(response *message.Head) *url.URL {
 	if response.Status/100 != 3 {
 		return nil
 	}
-	target, _ := url.Parse(valueOf(response, "Location")) // an invalid one is no sign
+	target, _ := url.Parse(valueOf(response, "Location")) // An invalid Location matches no known page.
 	return target
 }
 

@@ -10,13 +10,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// IsHTML reports whether the response says that it is a page.
+// IsHTML reports whether the response's Content-Type is HTML or XHTML.
 func IsHTML(response *message.Head) bool {
 	mediaType, _, _ := strings.Cut(valueOf(response, "Content-Type"), ";")
 	return containsFold(mediaType, "text/html") || containsFold(mediaType, "application/xhtml+xml")
 }
 
-// mark is a text in one place of a page. The place tells a block page from an article that quotes it.
+// mark is a text in a specific place of an HTML page, such as its title. The place distinguishes a
+// block page from an article that quotes the text.
 type mark struct {
 	place place
 	text  string
@@ -25,11 +26,11 @@ type mark struct {
 type place uint8
 
 const (
-	// These places must equal the text of a mark.
+	// In these places, a value must equal the text of a mark.
 	pageTitle place = iota
 	elementName
 	elementID
-	// These places must contain it.
+	// In these places, a value must contain the text of a mark.
 	resourceURL
 	formAction
 	refreshTarget
@@ -37,7 +38,7 @@ const (
 	visibleText
 )
 
-// markup is what a page has in each place.
+// markup holds the texts of a parsed HTML page, grouped by the place in which they appear.
 type markup struct {
 	size   int
 	values [visibleText + 1][]string
@@ -55,7 +56,8 @@ func (m *markup) lacks(wanted mark) bool {
 	return !slices.ContainsFunc(values, func(value string) bool { return strings.Contains(value, wanted.text) })
 }
 
-// parseMarkup accepts any bytes. It leaves out comments and code blocks, in which some authors do not escape their examples.
+// parseMarkup extracts the texts of an HTML page, and accepts any bytes. It leaves out comments and
+// code blocks, in which some authors do not escape their examples.
 func parseMarkup(page []byte) *markup {
 	m := &markup{size: len(page)}
 	tokens := html.NewTokenizer(bytes.NewReader(page))

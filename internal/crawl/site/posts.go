@@ -6,16 +6,20 @@ import (
 	"strings"
 )
 
-// RepeatsPost reports whether a POST may be sent again. target is its path and query, as the client has sent them.
+// RepeatsPost reports whether a POST may be sent again. target is its path and query, as the client
+// has sent them.
 func (s Site) RepeatsPost(target string) bool {
 	if s.Spec == nil {
 		return false
 	}
-	listed := slices.ContainsFunc(s.Spec.RepeatablePosts, func(prefix string) bool { return strings.HasPrefix(target, prefix) })
+	listed := slices.ContainsFunc(s.Spec.RepeatablePosts, func(prefix string) bool {
+		return strings.HasPrefix(target, prefix)
+	})
 	return listed && !mayLeavePrefix(target)
 }
 
-// mayLeavePrefix reports whether a server could resolve target to a path outside its prefix, as it does with /search/../order.
+// mayLeavePrefix reports whether a server could resolve target to a path outside its prefix, as it
+// does with /search/../order.
 func mayLeavePrefix(target string) bool {
 	path, _, _ := strings.Cut(target, "?")
 	decoded, err := url.PathUnescape(path)

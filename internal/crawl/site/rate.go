@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// RatePattern matches the text of a rate: a count from 1 to 999999, a slash, and s, m or h with an optional number from 1 to 999 before it.
+// RatePattern matches the text of a rate: a count from 1 to 999999, a slash, and s, m or h with an
+// optional number from 1 to 999 before it.
 const RatePattern = `^([1-9][0-9]{0,5})/([1-9][0-9]{0,2})?([smh])$`
 
 var (
@@ -21,7 +22,7 @@ var (
 	ErrRate = errors.New("must be a rate above zero, such as 20/s, 30/m, 100/h or 7/2s, in whole numbers")
 )
 
-// Rate is so many requests in so many seconds. The zero value means no limit.
+// Rate is a limit of Count requests in Seconds seconds. The zero value means no limit.
 type Rate struct {
 	Count   int64 `json:"count"`
 	Seconds int64 `json:"seconds"`
@@ -38,7 +39,8 @@ func ParseRate(text string) (Rate, error) {
 	return Rate{Count: count, Seconds: max(units, 1) * rateUnits[parts[3]]}, nil
 }
 
-// RateOf rounds a number of requests per second to a count of at least ten, if an hour is long enough for that. 0 gives no limit.
+// RateOf converts requests per second to a Rate. It picks the shortest of a second, a minute and an
+// hour in which the count is at least ten, or else an hour, and rounds the count. 0 gives no limit.
 func RateOf(perSecond float64) Rate {
 	if perSecond <= 0 {
 		return Rate{}
@@ -50,7 +52,8 @@ func RateOf(perSecond float64) Rate {
 	return Rate{Count: max(int64(math.Round(perSecond*float64(seconds))), 1), Seconds: seconds}
 }
 
-// RateOfDelay returns the rate of one request in each delay, which is rounded up to milliseconds, or to seconds from a minute on.
+// RateOfDelay returns the rate of one request per delay. The delay is rounded up to milliseconds,
+// or to seconds if it is a minute or more.
 func RateOfDelay(delay time.Duration) Rate {
 	if delay >= time.Minute {
 		return Rate{Count: 1, Seconds: int64(math.Ceil(delay.Seconds()))}
@@ -67,12 +70,14 @@ func (r Rate) String() string {
 	if r.Count <= 0 {
 		return ""
 	}
+
 	unit := "s"
 	for _, longer := range []string{"m", "h"} {
 		if r.Seconds%rateUnits[longer] == 0 {
 			unit = longer
 		}
 	}
+
 	if units := r.Seconds / rateUnits[unit]; units != 1 {
 		return fmt.Sprintf("%d/%d%s", r.Count, units, unit)
 	}
@@ -90,13 +95,13 @@ func (r Rate) Interval() time.Duration {
 	return time.Duration(r.Seconds) * time.Second / time.Duration(r.Count)
 }
 
-// RateLimit has the stated limits of a Site.
+// RateLimit holds the rate limits that the user has configured in a Site.
 type RateLimit struct {
 	Total   Rate `json:"total,omitzero"`
 	PerExit Rate `json:"perExit,omitzero"`
 }
 
-// RateLimit returns the stated limits, which are zero without a Site.
+// RateLimit returns the Site's configured rate limits, which are zero without a Site.
 func (s Site) RateLimit() RateLimit {
 	if s.Spec == nil {
 		return RateLimit{}

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// recorded is a line of index.jsonl. Label is block, ok or error, Kind names the defence, and Body is a gzipped file.
+// recorded is a line of index.jsonl. Label is block, ok or error, Kind names the defence, and Body
+// is a gzipped file.
 type recorded struct {
 	ID, Label, Kind, Body string
 	Status                int
@@ -24,6 +25,7 @@ func (r *recorded) summarize(t *testing.T, dir string) Summary {
 			fields = append(fields, field[0]+": "+field[1])
 		}
 	}
+
 	var body []byte
 	if r.Body != "" {
 		var err error
@@ -31,6 +33,7 @@ func (r *recorded) summarize(t *testing.T, dir string) Summary {
 			t.Fatal(err)
 		}
 	}
+
 	plain, _ := decodeGzip(body, BodyLimit)
 	got := summarize(head(r.Status, fields...), plain)
 	if compressed := summarize(head(r.Status, append(fields, "Content-Encoding: gzip")...), body); compressed != got {
@@ -44,10 +47,12 @@ func TestRecordedResponses(t *testing.T) {
 	if dir == "" {
 		t.Skip("RECORDED_RESPONSES does not name a directory with index.jsonl")
 	}
+
 	index, err := os.ReadFile(filepath.Join(dir, "index.jsonl"))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	const outdated = "cee474"
 	singleSites := []string{"own", "api-limit", "baidu", "google", "reddit", "sogou", "yandex"}
 	all, noticed := map[string]int{}, map[string]int{}
@@ -56,11 +61,13 @@ func TestRecordedResponses(t *testing.T) {
 		if err := json.Unmarshal(line, &r); err != nil {
 			t.Fatal(err)
 		}
+
 		got := r.summarize(t, dir)
 		all[r.Label]++
 		if got.Outcome != Normal {
 			noticed[r.Label]++
 		}
+
 		switch {
 		case r.Label == "ok" && got.Outcome != Normal:
 			t.Errorf("the ordinary response %s has the sign %s", r.ID, got.Name)
@@ -68,5 +75,7 @@ func TestRecordedResponses(t *testing.T) {
 			t.Errorf("the block %s of %s is not noticed", r.ID, r.Kind)
 		}
 	}
-	t.Logf("noticed %d of %d blocks, and %d of %d ordinary responses", noticed["block"], all["block"], noticed["ok"], all["ok"])
+
+	t.Logf("noticed %d of %d blocks, and %d of %d ordinary responses",
+		noticed["block"], all["block"], noticed["ok"], all["ok"])
 }

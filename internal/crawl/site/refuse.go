@@ -11,7 +11,8 @@ import (
 // Resource is a kind of request that a Site can refuse.
 type Resource string
 
-// The kinds. Everything covers all requests, and also tunnels.
+// These are the kinds of request that a Site can refuse. Everything covers all requests, and also
+// tunnels.
 const (
 	Image      Resource = "image"
 	Font       Resource = "font"
@@ -23,7 +24,8 @@ const (
 
 var (
 	byDestination = resources(map[Resource]string{
-		Image: "image", Font: "font", Media: "audio video track", Style: "style", Script: "script worker sharedworker serviceworker audioworklet paintworklet",
+		Image: "image", Font: "font", Media: "audio video track", Style: "style",
+		Script: "script worker sharedworker serviceworker audioworklet paintworklet",
 	})
 	byExtension = resources(map[Resource]string{
 		Image:  ".apng .avif .bmp .gif .ico .jpeg .jpg .jxl .png .svg .tif .tiff .webp",
@@ -44,8 +46,9 @@ func resources(names map[Resource]string) map[string]Resource {
 	return byName
 }
 
-// ResourceOf returns the kind of req, or "". The file's extension counts unless a browser has said what the request is for. It has not if
-// a script has made the request, as video players do.
+// ResourceOf returns the kind of resource that req asks for, or "". It uses the file's extension,
+// unless a browser has stated the purpose in Sec-Fetch-Dest. A browser states no purpose if a
+// script has made the request, as video players do.
 func ResourceOf(req *message.Request) Resource {
 	if purpose := req.Find("Sec-Fetch-Dest"); purpose != nil && purpose.Value != "empty" {
 		return byDestination[purpose.Value]

@@ -11,15 +11,18 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// RetryAfter returns how long the response asks the client to wait. The result is never negative, and the caller must cap it. If
-// Retry-After is missing, malformed or 0, the result is the latest reset of the quotas that are used up. It returns false if neither
-// names a time. A date counts from the response's Date if there is one, so that the site's clock need not be right, and otherwise from now.
+// RetryAfter returns how long the response asks the client to wait. The result is never negative,
+// and the caller must cap it. If Retry-After is missing, malformed or 0, the result is the latest
+// reset of the quotas that are used up. RetryAfter returns false if the response names no time in
+// either way. A date is measured from the response's Date field, so that the site's clock need not
+// be right, or from now if there is no such field.
 func RetryAfter(response *message.Head, now time.Time) (time.Duration, bool) {
 	sent := sentAt(response, now)
 	wait, named := parseRetryAfter(valueOf(response, "Retry-After"), sent)
 	if wait > 0 {
 		return wait, true
 	}
+
 	for q := range quotas(response) {
 		// A 429 says by itself that a quota is used up, so some sites send only the reset.
 		implied := q.remaining == "" && response.Status == http.StatusTooManyRequests
@@ -44,7 +47,8 @@ func quotaUsedUp(response *message.Head) bool {
 	return false
 }
 
-// quota is what a response says about one of the site's limits. A value that the response lacks is empty.
+// quota is what a response says about one of the site's limits. A value that the response lacks is
+// empty.
 type quota struct{ remaining, reset string }
 
 func (q quota) usedUp() bool {
@@ -52,7 +56,8 @@ func (q quota) usedUp() bool {
 	return ok && remaining == 0
 }
 
-// quotaFields are the spellings of the header fields that describe a quota with one value each.
+// quotaFields lists the common spellings of the header fields that give a quota's remaining
+// requests and its reset, with one field for each value.
 var quotaFields = [...]struct{ remaining, reset, resetAfter string }{
 	{"X-RateLimit-Remaining", "X-RateLimit-Reset", "X-RateLimit-Reset-After"},
 	{"X-Rate-Limit-Remaining", "X-Rate-Limit-Reset", "X-Rate-Limit-Reset-After"},
@@ -63,7 +68,7 @@ var quotaFields = [...]struct{ remaining, reset, resetAfter string }{
 func quotas(response *message.Head) iter.Seq[quota] {
 	return func(yield func(quota) bool) {
 		for _, names := range quotaFields {
-			// Reset-After is preferred, because it depends on no clock.
+			// Prefer Reset-After to Reset, because it does not depend on a clock.
 			q := quota{remaining: valueOf(response, names.remaining), reset: valueOf(response, names.resetAfter)}
 			if _, ok := parseDecimal(q.reset); !ok {
 				q.reset = valueOf(response, names.reset)
@@ -72,6 +77,7 @@ func quotas(response *message.Head) iter.Seq[quota] {
 				return
 			}
 		}
+
 		for i := range response.Fields {
 			if f := &response.Fields[i]; f.Is("RateLimit") && !yieldPolicies(f.Value, yield) {
 				return
@@ -80,8 +86,9 @@ func quotas(response *message.Head) iter.Seq[quota] {
 	}
 }
 
-// yieldPolicies yields the quotas of the IETF's RateLimit field, and returns false if yield does. Since draft 8, the field lists
-// policies, as in `"burst";r=5;t=1, "daily";r=0;t=20`. In draft 7, it describes one, as in `limit=100, remaining=0, reset=20`.
+// yieldPolicies yields the quotas of the IETF's RateLimit field, and returns false if yield returns
+// false. Since draft 8, the field lists policies, as in `"burst";r=5;t=1, "daily";r=0;t=20`. In
+// draft 7, it describes a single policy, as in `limit=100, remaining=0, reset=20`.
 func yieldPolicies(list string, yield func(quota) bool) bool {
 	var draft7 quota
 	for list != "" {
@@ -102,6 +109,7 @@ func yieldPolicies(list string, yield func(quota) bool) bool {
 				draft7.reset = value
 			}
 		}
+
 		if !yield(policy) {
 			return false
 		}
@@ -130,6 +138,7 @@ func parseRetryAfter(value string, sent time.Time) (time.Duration, bool) {
 	if seconds, ok := parseDecimal(value); ok {
 		return durationOf(seconds), true
 	}
+
 	until, err := http.ParseTime(value)
 	if err != nil {
 		until, err = time.Parse(time.RFC3339, value)
@@ -140,8 +149,9 @@ func parseRetryAfter(value string, sent time.Time) (time.Duration, bool) {
 	return max(until.Sub(sent), 0), true
 }
 
-// parseReset reads the reset of a quota, which has no standard. It can be anything that Retry-After can be, a duration such as 6m0s,
-// or a Unix time in seconds or in a smaller unit. The size of a number shows its unit.
+// parseReset returns the time until a quota is reset. The value has no standard format: it can be
+// anything that Retry-After can be, a duration such as 6m0s, or a Unix time in seconds or in a
+// smaller unit. The size of a number shows its unit.
 func parseReset(value string, sent time.Time) (time.Duration, bool) {
 	const earliestUnixTime = 1e9 // in 2001
 	if number, ok := parseDecimal(value); ok && number >= earliestUnixTime {
@@ -160,7 +170,8 @@ func parseReset(value string, sent time.Time) (time.Duration, bool) {
 	return wait, err == nil && wait >= 0
 }
 
-// parseDecimal reads digits with an optional fraction. Unlike strconv.ParseFloat, it accepts no sign, exponent or word such as NaN.
+// parseDecimal reads digits with an optional fraction. Unlike strconv.ParseFloat, it accepts no
+// sign, exponent or word such as NaN.
 func parseDecimal(s string) (float64, bool) {
 	whole, fraction, hasFraction := strings.Cut(s, ".")
 	if !isNumber(whole) || hasFraction && !isNumber(fraction) {

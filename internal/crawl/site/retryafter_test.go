@@ -129,12 +129,16 @@ func FuzzRetryAfter(f *testing.F) {
 	f.Add("", "1", "9999-12-31T23:59:59Z", `"`, "")
 	f.Fuzz(func(t *testing.T, retryAfter, remaining, reset, policies, date string) {
 		now := time.Unix(noon, 0)
-		fields := []string{"X-RateLimit-Remaining: " + remaining, "X-RateLimit-Reset: " + reset, "RateLimit: " + policies, "Date: " + date}
+		fields := []string{
+			"X-RateLimit-Remaining: " + remaining, "X-RateLimit-Reset: " + reset,
+			"RateLimit: " + policies, "Date: " + date,
+		}
 		response := head(403, fields...)
 		untilReset, hasReset := RetryAfter(response, now)
 		if untilReset < 0 || untilReset > 0 && !hasReset || hasReset && !quotaUsedUp(response) {
 			t.Errorf("without Retry-After: got %v, %t", untilReset, hasReset)
 		}
+
 		wait, named := RetryAfter(head(403, append(fields, "Retry-After: "+retryAfter)...), now)
 		if wait < 0 || wait > 0 && !named || hasReset && !named || wait == 0 && untilReset > 0 {
 			t.Errorf("got %v, %t, and without Retry-After %v, %t", wait, named, untilReset, hasReset)

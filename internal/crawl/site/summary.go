@@ -7,10 +7,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// largePage is the length above which a page is too dear for a control request, where traffic is paid for.
+// largePage is the length above which a page is too expensive for the gateway's own control
+// requests, where traffic is paid for.
 const largePage = 16 << 10
 
-// Summary is all that a try shows about the exit that it has gone through.
+// Summary is everything that one try of a request shows about the exit that it went through.
 type Summary struct {
 	Classification
 	Sign
@@ -18,52 +19,63 @@ type Summary struct {
 	Grade         Grade
 	Static, Large bool
 	RetryAfter    time.Duration
-	// Has is set if the page has the texts that its Site expects.
+	// Has identifies the texts that the page's Site expects, if the page contains all of them.
+	// Otherwise it is 0.
 	Has TextsID
-	// Unmirrored says that the site has seen the gateway's own TLS handshake. Summarize cannot know that.
+	// Unmirrored says that the site saw the gateway's own TLS handshake, and not a copy of the
+	// client's. Summarize cannot know that, and does not set it.
 	Unmirrored bool
 }
 
-// Sign is the way in which a try has ended.
+// Sign describes how one try of a request ended, such as with a certain status, challenge or
+// connection failure.
 type Sign struct {
 	Outcome Outcome `json:"outcome,omitzero"`
-	// Name is a status, the name of a rule or a challenge, or that of a failure. It never contains text of the request or the response.
+	// Name is an HTTP status, or the name of a rule, a challenge or a failure. It never contains
+	// text of the request or the response.
 	Name string `json:"name,omitzero"`
-	// Final says that waiting does not end such a refusal.
+	// Final says that the site's refusal does not end by waiting.
 	Final bool `json:"final,omitzero"`
-	// Temporary says that a Site's rule or a used-up quota shows a limit, which is never a ban.
+	// Temporary says that a Site's rule or a used-up quota identifies the response as a rate limit,
+	// so it is never treated as a ban.
 	Temporary bool `json:"temporary,omitzero"`
 	// HasRetryAfter says that the response has stated for how long to wait.
 	HasRetryAfter bool `json:"namesEnd,omitzero"`
-	// Quota says that the response has also stated that a quota is used up.
+	// Quota says that the response has stated both a time to wait and that a quota is used up.
 	Quota bool `json:"quota,omitzero"`
-	// NeedsGET says that the response to a HEAD may not show the sign.
+	// NeedsGET says that only a GET request reliably shows this sign. The response to a HEAD
+	// request may not show it.
 	NeedsGET bool `json:"needsGET,omitzero"`
-	// Lacks is set if the page lacks one of the texts that its Site expects.
+	// Lacks identifies the texts that the page's Site expects, if the page lacks one of them.
+	// Otherwise it is 0.
 	Lacks TextsID `json:"-"`
 }
 
-// Outcome is what a try suggests. Only further behaviour can tell whether the URL or the exit is the cause, and whether that lasts.
+// Outcome is what the result of one try of a request suggests. Only later responses can tell
+// whether the URL or the exit is the cause, and whether the problem lasts.
 type Outcome uint8
 
-// The outcomes. Gateways of different releases exchange their numbers, so a new one goes last.
+// These are the outcomes of a try. Gateways of different releases exchange their numbers, so a new
+// outcome must be added at the end.
 const (
 	Normal Outcome = iota
 	// Limited says that the requests come too fast.
 	Limited
-	// Refused may be a ban, a limit or a forbidden URL.
+	// Refused means that the site has refused the request, which may be a ban, a rate limit or a
+	// forbidden URL.
 	Refused
-	// Failed is a server error, which may also be a limit.
+	// Failed means a server error, which may also be a rate limit.
 	Failed
-	// Unreachable means that a proxy cannot connect to the site, or that the connection closes or times out before the response.
+	// Unreachable means that a proxy cannot connect to the site, or that the connection closes or
+	// times out before the response.
 	Unreachable
-	// Unwelcome is a refusal of the client itself, so that no other exit helps.
+	// Unwelcome means that the site refuses the client itself, so that another exit does not help.
 	Unwelcome
 )
 
 var outcomeOf = map[Result]Outcome{OK: Normal, RateLimited: Limited, Banned: Refused}
 
-// The signs of a site that is unreachable.
+// These signs describe the ways in which a site can be unreachable.
 var (
 	NoConnection = Sign{Outcome: Unreachable, Name: "no connection"}
 	Reset        = Sign{Outcome: Unreachable, Name: "reset"}
@@ -73,14 +85,17 @@ var (
 // OnlyHTTP2 is the sign of a site that rejects the gateway's HTTP/1.1.
 var OnlyHTTP2 = Sign{Outcome: Unwelcome, Name: "only HTTP/2"}
 
-// Grade says how much a response that is not blocked shows. Each grade shows more than those before it.
+// Grade says how much evidence of success a response gives if it is not a block. Each grade shows
+// more than the grades before it.
 type Grade uint8
 
-// The grades.
+// These are the grades, from the weakest evidence to the strongest.
 const (
-	// Erred is for a 5xx that is taken as it is. It shows nothing, because a site that refuses an exit can fail too.
+	// Erred is for a 5xx response that is not classified as a block or a failure. It shows nothing
+	// about the exit, because a site that refuses an exit can fail too.
 	Erred Grade = iota
-	// Answered shows that the exit works, Redirected also that the site does not forbid the URL, and Served that the URL works.
+	// Answered shows that the exit works, Redirected also that the site does not forbid the URL,
+	// and Served that the URL works.
 	Answered
 	Redirected
 	Served
@@ -98,12 +113,16 @@ func gradeOf(status int) Grade {
 	return Answered
 }
 
-// Summarize classifies the response to a request for path. It peeks at the body only if a rule needs it, and can then block for a second.
+// Summarize classifies the response to a request for path. It peeks at the body only if a rule
+// needs it, and can then block for a second.
 func (s Site) Summarize(path string, response *message.Response, now time.Time) Summary {
 	summary := Summary{Classification: Classification{Result: OK}}
 	if response.Status != http.StatusSwitchingProtocols {
-		summary.Classification, summary.Sign = s.classify(path, &response.Head, func() []byte { return response.Peek(BodyLimit).Content })
+		summary.Classification, summary.Sign = s.classify(path, &response.Head, func() []byte {
+			return response.Peek(BodyLimit).Content
+		})
 	}
+
 	switch summary.Outcome {
 	case Normal:
 		summary.Grade = gradeOf(response.Status)
@@ -120,10 +139,13 @@ func (s Site) Summarize(path string, response *message.Response, now time.Time) 
 	return summary
 }
 
-// longestQuota outlasts a quota per month. A later end is a mistake, such as a Unix time in Retry-After, and would stop a crawl for nothing.
+// longestQuota is the longest wait that a response may ask for. It is longer than a monthly quota.
+// A longer wait is a mistake, such as a Unix time in Retry-After, and would stop a crawl for
+// nothing.
 const longestQuota = 32 * 24 * time.Hour
 
-// plausibleEnd returns the time until the end that the response states, or 0.
+// plausibleEnd returns how long the response asks the client to wait. It returns 0 if the response
+// states no time, or more than longestQuota.
 func plausibleEnd(response *message.Head, now time.Time) time.Duration {
 	if wait, _ := RetryAfter(response, now); wait <= longestQuota {
 		return wait

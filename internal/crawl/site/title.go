@@ -14,10 +14,12 @@ const maxTitle = 80
 
 var titleElement = regexp.MustCompile(`(?i)<title(?:\s[^<>]*)?>([^<]*)(?:</title>)?`)
 
-// Content returns what the rules of a Site read of a body, which is given as it was sent. The result can share its memory.
+// Content decodes a body that is given as it was sent, and returns the part that a Site's rules
+// read. The result can share memory with body.
 func Content(response *message.Head, body []byte) []byte { return decode(response, body, BodyLimit) }
 
-// Title returns the title of a page after CleanTitle, and its element as the page has it. Both are empty if there is none.
+// Title returns the title of a page, cleaned by CleanTitle, and the title element exactly as it
+// appears in the page. Both are empty if the page has no title.
 func Title(page string) (title, element string) {
 	match := titleElement.FindStringSubmatch(page)
 	if match == nil {
@@ -26,7 +28,7 @@ func Title(page string) (title, element string) {
 	return CleanTitle(html.UnescapeString(match[1])), match[0]
 }
 
-// CleanTitle makes a stranger's text one line of at most 80 printable characters.
+// CleanTitle turns untrusted text into one line of at most 80 printable characters.
 func CleanTitle(text string) string {
 	words := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
 	line := []rune(strings.Join(words, " "))

@@ -8,22 +8,37 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// Object is the inverse of Spec. It sets insecureSkipVerify only if that has an effect.
+// Object converts spec back to a Site object, and is the inverse of Spec. It sets
+// insecureSkipVerify only if that applies to at least one host.
 func Object(spec *site.Spec) v1alpha1.Site {
 	out := v1alpha1.SiteSpec{
-		Hosts: convert[v1alpha1.SiteHost](spec.Hosts), ControlPath: spec.ControlPath, Mirror: spec.Mirror, Passthrough: spec.Passthrough,
-		RepeatablePosts: convert[v1alpha1.PathPrefix](spec.RepeatablePosts), Refuse: convert[v1alpha1.ResourceKind](spec.Refuse),
-		RateLimit:          v1alpha1.SiteRateLimit{Total: v1alpha1.Rate(spec.RateLimit.Total.String()), PerExit: v1alpha1.Rate(spec.RateLimit.PerExit.String())},
+		Hosts: convert[v1alpha1.SiteHost](spec.Hosts), ControlPath: spec.ControlPath,
+		Mirror: spec.Mirror, Passthrough: spec.Passthrough,
+		RepeatablePosts: convert[v1alpha1.PathPrefix](spec.RepeatablePosts),
+		Refuse:          convert[v1alpha1.ResourceKind](spec.Refuse),
+		RateLimit: v1alpha1.SiteRateLimit{
+			Total:   v1alpha1.Rate(spec.RateLimit.Total.String()),
+			PerExit: v1alpha1.Rate(spec.RateLimit.PerExit.String()),
+		},
 		InsecureSkipVerify: len(spec.UnverifiedHosts) > 0,
 		Streaming:          spec.Streaming,
 		HostsWithHeader:    headerMatchOf(spec.HostsWithHeader),
 	}
+
 	for _, rule := range spec.Rules {
-		out.Rules = append(out.Rules, v1alpha1.SiteRule{Match: responseMatchOf(rule.Match), Result: v1alpha1.SiteResult(rule.Result)})
+		out.Rules = append(out.Rules, v1alpha1.SiteRule{
+			Match:  responseMatchOf(rule.Match),
+			Result: v1alpha1.SiteResult(rule.Result),
+		})
 	}
+
 	for _, e := range spec.Expect {
-		out.Expect = append(out.Expect, v1alpha1.ExpectedText{Text: e.Text, PathPrefix: v1alpha1.PathPrefix(e.PathPrefix)})
+		out.Expect = append(out.Expect, v1alpha1.ExpectedText{
+			Text:       e.Text,
+			PathPrefix: v1alpha1.PathPrefix(e.PathPrefix),
+		})
 	}
+
 	if spec.Robots != "" {
 		out.Robots = &v1alpha1.SiteRobots{UserAgent: spec.Robots}
 	}
@@ -36,6 +51,7 @@ func Object(spec *site.Spec) v1alpha1.Site {
 	if spec.MaxTries > 0 {
 		out.MaxTries = new(int32(spec.MaxTries)) //nolint:gosec // it has come from that type
 	}
+
 	for tier := range policy.TopTier {
 		if spec.BarredTiers == policy.Above(tier) {
 			out.MaxTier = new(int32(tier))
@@ -45,7 +61,11 @@ func Object(spec *site.Spec) v1alpha1.Site {
 }
 
 func responseMatchOf(m site.Match) v1alpha1.ResponseMatch {
-	match := v1alpha1.ResponseMatch{PathPrefix: m.PathPrefix, BodyContains: m.BodyContains, Header: headerMatchOf(m.Header)}
+	match := v1alpha1.ResponseMatch{
+		PathPrefix:   m.PathPrefix,
+		BodyContains: m.BodyContains,
+		Header:       headerMatchOf(m.Header),
+	}
 	for _, status := range m.Status {
 		match.Status = append(match.Status, int32(status)) //nolint:gosec // it has come from that type
 	}

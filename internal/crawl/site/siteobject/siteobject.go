@@ -1,4 +1,5 @@
-// Package siteobject converts a Site object for package site, which imports no Kubernetes package.
+// Package siteobject converts between the Site object of the Kubernetes API and site.Spec. It is
+// separate because package site imports no Kubernetes package.
 package siteobject
 
 import (
@@ -12,24 +13,29 @@ import (
 // Spec returns the form in which gateways apply s. The API server must have admitted s.
 func Spec(s *v1alpha1.Site) *site.Spec {
 	spec := &site.Spec{
-		Namespace: s.Namespace, Name: s.Name, ControlPath: s.Spec.ControlPath, HostsWithHeader: headerOf(s.Spec.HostsWithHeader),
-		Passthrough: s.Spec.Passthrough, Mirror: s.Spec.Mirror, Streaming: s.Spec.Streaming, NoLearning: s.Spec.Learning == v1alpha1.LearningDisabled,
+		Namespace: s.Namespace, Name: s.Name, ControlPath: s.Spec.ControlPath,
+		HostsWithHeader: headerOf(s.Spec.HostsWithHeader),
+		Passthrough:     s.Spec.Passthrough, Mirror: s.Spec.Mirror, Streaming: s.Spec.Streaming,
+		NoLearning: s.Spec.Learning == v1alpha1.LearningDisabled,
 	}
 	for _, host := range s.Spec.Hosts {
 		spec.Hosts = append(spec.Hosts, string(host))
 	}
+
 	for _, rule := range s.Spec.Rules {
 		spec.Rules = append(spec.Rules, site.Rule{Match: matchOf(rule.Match), Result: site.Result(rule.Result)})
 	}
 	for _, e := range s.Spec.Expect {
 		spec.Expect = append(spec.Expect, site.ExpectedText{Text: e.Text, PathPrefix: string(e.PathPrefix)})
 	}
+
 	for _, prefix := range s.Spec.RepeatablePosts {
 		spec.RepeatablePosts = append(spec.RepeatablePosts, string(prefix))
 	}
 	for _, kind := range s.Spec.Refuse {
 		spec.Refuse = append(spec.Refuse, site.Resource(kind))
 	}
+
 	if s.Spec.Robots != nil {
 		spec.Robots = s.Spec.Robots.UserAgent
 	}
@@ -42,7 +48,9 @@ func Spec(s *v1alpha1.Site) *site.Spec {
 	if s.Spec.MaxTier != nil {
 		spec.BarredTiers = policy.Above(policy.Tier(*s.Spec.MaxTier)) //nolint:gosec // admission allows 0 to 9
 	}
-	// Admission has checked the rates, so only an absent one fails to parse, and that means no limit.
+
+	// Admission has checked the rates, so only an absent rate fails to parse, and the resulting
+	// zero value means no limit.
 	spec.RateLimit.Total, _ = site.ParseRate(string(s.Spec.RateLimit.Total))
 	spec.RateLimit.PerExit, _ = site.ParseRate(string(s.Spec.RateLimit.PerExit))
 	return spec

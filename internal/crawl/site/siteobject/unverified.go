@@ -9,12 +9,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// UnverifiedHosts divides the hosts of a Site with insecureSkipVerify into those to which it can apply, and those that stand for the sites
-// of many owners. Spec leaves the field out, because it also needs the administrator's permission.
+// UnverifiedHosts divides the hosts of a Site with insecureSkipVerify into the hosts for which
+// verification can be skipped, and the names that are too broad because they cover the sites of
+// many owners. The function Spec leaves insecureSkipVerify out, because it also needs the
+// administrator's permission.
 func UnverifiedHosts(s *v1alpha1.Site) (hosts, tooBroad []string) {
 	if !s.Spec.InsecureSkipVerify {
 		return nil, nil
 	}
+
 	for _, host := range s.Spec.Hosts {
 		if isTooBroad(string(host)) {
 			tooBroad = append(tooBroad, string(host))

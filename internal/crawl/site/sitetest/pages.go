@@ -1,4 +1,5 @@
-// Package sitetest has an example of each block page that package site knows. They were written for the tests, and are no copies.
+// Package sitetest has an example of each block page that package site knows. The examples were
+// written for the tests, and are not copies of real pages.
 package sitetest
 
 import (
@@ -7,7 +8,7 @@ import (
 	"strings"
 )
 
-// Page is an HTML response of a defence.
+// Page is an HTML response with which a bot defence blocks a request.
 type Page struct {
 	Defence string
 	Status  int
@@ -15,7 +16,7 @@ type Page struct {
 	Field, Body string
 }
 
-// Pages has one case for each sign.
+// Pages has one example for each way in which package site recognizes a block page.
 var Pages = []Page{
 	{"Akamai", 200, "", `<META HTTP-EQUIV="Refresh" content="5; URL='/a?bm-verify=AAQ'" />`},
 	{"Akamai", 200, "", `<div id="sec-if-cpt-container" role="main"></div>`},
