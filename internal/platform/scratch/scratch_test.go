@@ -95,7 +95,7 @@ func TestFilesOfAKilledProcessAreRemoved(t *testing.T) {
 	}
 }
 
-func TestNoFolder(t *testing.T) {
+func TestNewFailsWithoutTheParentDirectory(t *testing.T) {
 	if _, err := scratch.New(filepath.Join(t.TempDir(), "missing")); err == nil {
 		t.Error("made a folder below one that is not there")
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/stagger"
 )
 
-func TestTurns(t *testing.T) {
+func TestACallWaitsAtMostOneLeadForThePreviousCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		line := stagger.New()
 		wait := func(ctx context.Context, behind string, want time.Duration) (done func()) {

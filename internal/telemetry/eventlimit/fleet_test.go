@@ -30,7 +30,7 @@ func (s *server) limited() *rig {
 
 // Each Proxy gets its condition, and the API server gets a bounded number of Events. They include a
 // Warning about the cause and a Warning with another reason.
-func TestAThousandProxiesFailAtTheSameTime(t *testing.T) {
+func TestAThousandFailingProxiesCauseBoundedEvents(t *testing.T) {
 	tier.Full(t, "it writes a thousand Proxies")
 	t.Parallel()
 	const proxies = 1000

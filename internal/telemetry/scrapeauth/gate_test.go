@@ -223,7 +223,7 @@ func TestConcurrentRequestsShareOneReview(t *testing.T) {
 }
 
 // A failed review is not a verdict and is not cached, and the token is not revealed.
-func TestAnAPIServerThatDoesNotAnswer(t *testing.T) {
+func TestAFailedReviewIsNotCached(t *testing.T) {
 	c := newCluster(t)
 	c.broken.Store(true)
 	c.want("broken", http.StatusServiceUnavailable, "Bearer token of scraper")

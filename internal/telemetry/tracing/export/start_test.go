@@ -148,7 +148,7 @@ func TestEveryProtocol(t *testing.T) {
 	}
 }
 
-func TestNothingIsInstalledWithoutVariables(t *testing.T) {
+func TestNothingIsInstalledWhenTheSDKIsDisabled(t *testing.T) {
 	r := otlptest.New(t)
 	before := otel.GetTracerProvider()
 	l := &lines{}
