@@ -45,10 +45,14 @@ type Metrics interface {
 // Environment is what the core depends on. The operator passes a cluster and real backends; test
 // suites pass simulations.
 type Environment struct {
-	// Client may read from a cache. Live reads from the API server. CloudInit and Auth read the
-	// Secrets with those labels.
-	Client                client.Client
-	Live, CloudInit, Auth client.Reader
+	// Client may read from a cache.
+	Client client.Client
+	// Live reads directly from the API server.
+	Live client.Reader
+	// CloudInit reads the Secrets that have the cloud-init label.
+	CloudInit client.Reader
+	// Auth reads the Secrets that have the label for proxy credentials.
+	Auth client.Reader
 
 	Store     *fleet.Store
 	Providers Providers
@@ -62,16 +66,21 @@ type Environment struct {
 	Log     logr.Logger
 	// Leadership says what this replica may do. It is nil if there is no leader election.
 	Leadership Leadership
-	// FleetIsStale and SecretsAreStale are those of proxy.Reconciler.
-	FleetIsStale, SecretsAreStale func() bool
+	// FleetIsStale reports whether the cached Proxies or pools may be out of date, as in
+	// proxy.Reconciler.
+	FleetIsStale func() bool
+	// SecretsAreStale reports whether the cached Secrets may be out of date, as in
+	// proxy.Reconciler.
+	SecretsAreStale func() bool
 	// Overlap says when to leave a Proxy to another installation of the operator.
 	Overlap *overlap.Guard
 	// WatchesBudgets says that the caller supplies the Budgets through Core.Budgets. Otherwise the
 	// core runs without any Budget.
 	WatchesBudgets bool
-	// Prober and Fetch replace the probes through proxies and the request to --judge-url.
+	// Prober replaces the health probes through proxies.
 	Prober health.Prober
-	Fetch  func(ctx context.Context, url string) error
+	// Fetch replaces the request to --judge-url.
+	Fetch func(ctx context.Context, url string) error
 	// Random replaces the source of jitter. It returns a number in [0, 1) and is called concurrently.
 	Random func() float64
 	// ProbeRand replaces the source that spreads probes over their interval.

@@ -69,9 +69,10 @@ func destroyInstallations(ctx context.Context, limit string, env func(string) (s
 
 // destroyer deletes every instance of an installation whose operator has stopped for good.
 type destroyer struct {
-	clock             clock.Clock
-	callTimeout, poll time.Duration
-	deadline          time.Time
+	clock       clock.Clock
+	callTimeout time.Duration
+	poll        time.Duration
+	deadline    time.Time
 }
 
 func (d destroyer) installation(

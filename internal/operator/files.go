@@ -11,8 +11,12 @@ import (
 type files struct {
 	principals principals
 	inspection server.InspectionOptions
-	// Each of these is nil if its port is off or uses plain HTTP.
-	discoveryTLS, gatewayTLS, metricsTLS *tls.Config
+	// discoveryTLS is nil if the discovery API uses plain HTTP.
+	discoveryTLS *tls.Config
+	// gatewayTLS is nil if the API's second port, for gateways, is off.
+	gatewayTLS *tls.Config
+	// metricsTLS is nil if the metrics port is off or uses plain HTTP.
+	metricsTLS *tls.Config
 }
 
 func (a *app) loadFiles() (f files, err error) {

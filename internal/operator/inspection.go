@@ -15,10 +15,12 @@ import (
 // inspectionOptions configure the CA for HTTPS inspection, and the HTTPS port on which gateways get
 // their intermediate certificates if the main API uses plain HTTP.
 type inspectionOptions struct {
-	caCert, caKey        string
-	allowHTTP            bool
-	allowTenantTrust     bool
-	apiAddress, apiCerts string
+	caCert           string
+	caKey            string
+	allowHTTP        bool
+	allowTenantTrust bool
+	apiAddress       string
+	apiCerts         string
 }
 
 func (o *inspectionOptions) register(f *flag.FlagSet) {

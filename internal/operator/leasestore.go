@@ -17,7 +17,9 @@ const memoryStore = "memory"
 
 // leaseStoreOptions are the settings of --lease-store.
 type leaseStoreOptions struct {
-	url, passwordFile, caFile string
+	url          string
+	passwordFile string
+	caFile       string
 	// password has no flag. It comes from LEASE_STORE_PASSWORD.
 	password string
 }

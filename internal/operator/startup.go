@@ -24,9 +24,12 @@ import (
 // +kubebuilder:rbac:groups="",resources=namespaces,resourceNames=kube-system,verbs=get
 
 const (
-	// firstTimeout bounds the first request, so that the kubelet's probes get a response soon.
-	// laterTimeout bounds the others, and lets the operator start with a slow API server.
-	firstTimeout, laterTimeout = 5 * time.Second, 30 * time.Second
+	// firstTimeout bounds the first request to the API server, so that the kubelet's probes get a
+	// response soon.
+	firstTimeout = 5 * time.Second
+	// laterTimeout bounds the later requests at startup. It is longer, so that the operator can
+	// start with a slow API server.
+	laterTimeout = 30 * time.Second
 	// startRetry is the pause between two attempts to reach the API server. Exiting instead would
 	// incur the kubelet's restart backoff, which takes minutes.
 	startRetry = time.Second

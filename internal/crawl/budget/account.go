@@ -35,9 +35,11 @@ type account struct {
 	Day      tally            `json:"day"`
 	Month    tally            `json:"month"`
 	Gateways map[string]share `json:"gateways,omitempty"`
-	// LeftDays and LeftMonths hold the tallies of the periods that were current most recently. A
-	// clock that was wrong can return to one of these periods.
-	LeftDays   []tally `json:"leftDays,omitempty"`
+	// LeftDays holds the tallies of the days that were current most recently. A clock that was
+	// wrong can return to one of these days.
+	LeftDays []tally `json:"leftDays,omitempty"`
+	// LeftMonths holds the tallies of the months that were current most recently, for a clock that
+	// returns to one of them.
 	LeftMonths []tally `json:"leftMonths,omitempty"`
 }
 
@@ -54,11 +56,11 @@ type share struct {
 	// Pending is the Pending amount of the gateway's last report. The tallies include it, and keep
 	// it if the gateway never reports again.
 	Pending money.Amount `json:"pending,omitzero"`
-	// Reserve is the most that the gateway may spend, in Measure, without another response from the
-	// operator.
+	// Measure is the unit of Reserve.
 	Measure Measure `json:"measure"`
-	Reserve int64   `json:"reserve,omitzero"`
-	Place   string  `json:"place,omitzero"`
+	// Reserve is the most that the gateway may spend without another response from the operator.
+	Reserve int64  `json:"reserve,omitzero"`
+	Place   string `json:"place,omitzero"`
 	// unanswered is the Unanswered flag of the gateway's last report.
 	unanswered bool
 }

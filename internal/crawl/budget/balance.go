@@ -16,10 +16,10 @@ const (
 // Spending is what a gateway reports about one Budget.
 type Spending struct {
 	Budget string `json:"budget"`
-	// Total is what the gateway has spent since it learned of the Budget. Confirmed is the Total of
-	// the last report that got an Allowance. An operator that does not know the gateway treats
-	// Confirmed as already counted.
-	Total     Spend `json:"total,omitzero"`
+	// Total is what the gateway has spent since it learned of the Budget.
+	Total Spend `json:"total,omitzero"`
+	// Confirmed is the Total of the last report that got an Allowance. An operator that does not
+	// know the gateway treats Confirmed as already counted.
 	Confirmed Spend `json:"confirmed,omitzero"`
 	// Pending is the price of the requests whose responses will show whether they are billed. It is
 	// not a part of Total, and it can fall.
@@ -49,13 +49,15 @@ type Allowance struct {
 // State says whether a gateway may send traffic that a Budget covers.
 type State uint8
 
-// These are the states. Unfunded means that the Budget may have something left, but the operator
-// has not given this gateway any of it. Withheld means that all that is left is reserved for
-// another gateway, which has stopped reporting.
+// These are the states of a Budget at a gateway.
 const (
 	Open State = iota
 	Spent
+	// Unfunded means that the Budget may have something left, but the operator has not given this
+	// gateway any of it.
 	Unfunded
+	// Withheld means that all that is left of the Budget is reserved for another gateway, which has
+	// stopped reporting.
 	Withheld
 )
 
@@ -63,14 +65,17 @@ const (
 type Balance struct {
 	Spec *Spec
 
-	total, confirmed Spend
-	// pending is as in Spending, and confirmedPending is the one that was reported with confirmed.
-	pending, confirmedPending money.Amount
-	// allowance is what may be spent beyond confirmed and confirmedPending. asked is when the
-	// gateway sent the report that got this allowance, and is zero until the first allowance
-	// arrives.
+	total     Spend
+	confirmed Spend
+	// pending is the price of the requests that may still be billed, as in Spending.Pending.
+	pending money.Amount
+	// confirmedPending is the value of pending that was reported together with confirmed.
+	confirmedPending money.Amount
+	// allowance is what may be spent beyond confirmed and confirmedPending.
 	allowance Allowance
-	asked     time.Time
+	// asked is when the gateway sent the report that got the current allowance. It is zero until
+	// the first allowance arrives.
+	asked time.Time
 }
 
 // Charge adds traffic and its cost to the gateway's total.

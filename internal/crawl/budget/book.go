@@ -16,13 +16,14 @@ type Book struct {
 
 	mu    sync.Mutex
 	specs map[string]*Spec
-	// accounts and dirty are keyed by Spec.ID. dirty lists the accounts whose latest state has not
-	// been passed to the store yet.
+	// accounts is keyed by Spec.ID.
 	accounts map[string]*account
-	dirty    map[string]struct{}
-	loaded   bool
-	changed  chan struct{}
-	probes   money.Till
+	// dirty holds the Spec.ID of each account whose latest state has not been passed to the store
+	// yet.
+	dirty   map[string]struct{}
+	loaded  bool
+	changed chan struct{}
+	probes  money.Till
 }
 
 // Budgets returns the current Budgets without blocking, or nil until they are known.

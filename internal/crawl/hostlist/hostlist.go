@@ -20,10 +20,11 @@ const MaxEntries = 1000
 // List says which hosts the holder of a token may reach. A nil List allows every host. A List does
 // not change once New has returned it.
 type List struct {
-	// Allow and Deny are canonical and sorted. A name covers its subdomains. Without Allow, every
-	// name is allowed that Deny does not cover.
+	// Allow lists the allowed hosts, canonical and sorted. A name covers its subdomains. If Allow
+	// is empty, every name is allowed that Deny does not cover.
 	Allow []string `json:"allow,omitempty" yaml:"allow,omitempty"`
-	Deny  []string `json:"deny,omitempty" yaml:"deny,omitempty"`
+	// Deny lists the forbidden hosts, canonical and sorted. A name covers its subdomains.
+	Deny []string `json:"deny,omitempty" yaml:"deny,omitempty"`
 }
 
 // New returns the List for entries that need not be in canonical form. An error identifies an entry

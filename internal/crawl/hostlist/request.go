@@ -4,11 +4,15 @@ import "strings"
 
 // Request has every part of a request that names a host. Parts that it does not have are empty.
 type Request struct {
-	// Address is host:port, and ServerName is that of the TLS handshake.
-	Address, ServerName string
-	// Authority is the value of Host, and Target that of the request line, which a server prefers
-	// if it is a URL.
-	Authority, Target string
+	// Address is the destination as host:port.
+	Address string
+	// ServerName is the server name in the TLS handshake.
+	ServerName string
+	// Authority is the value of the Host field.
+	Authority string
+	// Target is the target in the request line. If it is a URL, a server prefers its host to
+	// Authority.
+	Target string
 }
 
 // Refuses reports whether r names a host that is not allowed. It also returns that host, or "" if

@@ -21,9 +21,12 @@ const (
 // Field is one header field.
 type Field struct {
 	// Line is the field as it was sent, without the line break. It is empty for a field that the
-	// proxy has made. Value has no surrounding white space.
-	Line, Name, Value string
-	Kind              Kind
+	// proxy has made.
+	Line string
+	Name string
+	// Value has no surrounding white space.
+	Value string
+	Kind  Kind
 }
 
 // Is reports whether the field has the given name, ignoring case.

@@ -14,10 +14,13 @@ const (
 
 // Head is the start line and the header fields of a request or response.
 type Head struct {
-	// Method and Target are set in requests.
-	Method, Target string
-	// Status and Reason are set in responses.
+	// Method is set only in requests.
+	Method string
+	// Target is the target in the request line. It is set only in requests.
+	Target string
+	// Status is set only in responses.
 	Status int
+	// Reason is the reason phrase of the status line. It is set only in responses.
 	Reason string
 	Fields []Field
 	// Length is the number of bytes in the body, Chunked or UntilClose. An HTTP/2 site may send a

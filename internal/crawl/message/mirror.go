@@ -6,8 +6,8 @@ type Mirror struct {
 	// Hello is the client's TLS ClientHello, as a handshake message without records.
 	Hello []byte
 	// Opening holds the frames with which an HTTP/2 client has configured its connection.
-	// FirstStream is the stream ID of the client's first request, or 0 for an HTTP/1 client.
-	Opening     []byte
+	Opening []byte
+	// FirstStream is the stream ID of an HTTP/2 client's first request, or 0 for an HTTP/1 client.
 	FirstStream uint32
 	// ID is a fingerprint of the connection. It is equal for connections that differ only in random
 	// values.
@@ -20,9 +20,12 @@ type Style struct {
 	// Order holds the first letter of each pseudo-header field in the order in which they were
 	// sent, such as "masp".
 	Order [4]byte
-	// The remaining fields are the priority, if HasPriority is set. Parent is 0 unless the Opening
-	// has declared that stream.
-	HasPriority, Exclusive bool
-	Weight                 uint8
-	Parent                 uint32
+	// HasPriority says that the request has an HTTP/2 priority, which the remaining fields
+	// describe.
+	HasPriority bool
+	Exclusive   bool
+	Weight      uint8
+	// Parent is the stream that the request depends on. It is 0 unless Mirror.Opening has declared
+	// that stream.
+	Parent uint32
 }

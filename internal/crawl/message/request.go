@@ -23,8 +23,10 @@ type Request struct {
 	Head
 	Destination
 	Style Style
-	// Authority is the value for Host, and Path the request target for the site itself.
-	Authority, Path string
+	// Authority is the value for the Host field.
+	Authority string
+	// Path is the request target to send to the site itself.
+	Path string
 	// Body is nil if the request has no body. Only a *Buffer or a Rewinder can be sent twice.
 	Body   Body
 	Client Client
@@ -51,11 +53,14 @@ type WindowWatcher interface{ Granted(total int64) }
 
 // Destination is where a client wants to go.
 type Destination struct {
-	// Host is a name or an address without brackets, and Address is host:port.
-	Host, Address string
-	// Inside says which kind of tunnel the request has come through. ServerName is set for a
-	// TLSTunnel. It is the name in the client's TLS handshake, or else Host.
-	Inside     Enclosure
+	// Host is a name or an address without brackets.
+	Host string
+	// Address is host:port.
+	Address string
+	// Inside says which kind of tunnel the request has come through.
+	Inside Enclosure
+	// ServerName is set for a TLSTunnel. It is the name in the client's TLS handshake, or else
+	// Host.
 	ServerName string
 	// Mirror describes the client's own TLS handshake. It is nil unless that handshake may be
 	// reproduced toward the site.

@@ -18,10 +18,10 @@ type Response struct {
 	// Informed says that the site has sent an interim response before this one.
 	Informed bool
 	// Tunnel is the connection to the site after a CONNECT or a 101, and otherwise nil. Closing the
-	// body closes the tunnel. Meter, unless it is nil, must be told of the bytes that cross the
-	// tunnel.
+	// body closes the tunnel.
 	Tunnel net.Conn
-	Meter  TunnelMeter
+	// Meter, unless it is nil, must be told of the bytes that cross Tunnel.
+	Meter TunnelMeter
 }
 
 // TunnelMeter counts the bytes that are about to be sent to a site and to its client. It is safe

@@ -73,7 +73,11 @@ func (a *Amount) UnmarshalText(text []byte) (err error) {
 func (a Amount) Plus(b Amount) Amount { return a + min(b, math.MaxInt64-a) }
 
 // Price is what a proxy costs.
-type Price struct{ PerGB, PerHour, PerRequest Amount }
+type Price struct {
+	PerGB      Amount
+	PerHour    Amount
+	PerRequest Amount
+}
 
 // IsMetered reports whether traffic costs anything.
 func (p Price) IsMetered() bool { return p.PerGB > 0 || p.PerRequest > 0 }
@@ -87,7 +91,10 @@ type Till struct{ remainder uint64 }
 func (t *Till) Bytes(n int64, perGB Amount) Amount { return t.Share(perGB, n, gigabyte) }
 
 // Traffic holds the quantities that a vendor can bill.
-type Traffic struct{ Bytes, Requests int64 }
+type Traffic struct {
+	Bytes    int64
+	Requests int64
+}
 
 // Traffic returns the cost of the bytes and the requests. It uses t's remainder for the bytes, so t
 // must be a Till for bytes.

@@ -53,7 +53,10 @@ func (e *estimate) isHeldInVain(l gatewayapi.Limit, now time.Time) bool {
 
 // pageRun is the number of pages that one exit fetched through one gateway before it met a rate
 // limit, and the time that they took.
-type pageRun struct{ pages, seconds float64 }
+type pageRun struct {
+	pages   float64
+	seconds float64
+}
 
 func runBefore(l gatewayapi.Limit) pageRun {
 	return pageRun{pages: float64(l.Accepted) / float64(max(l.Exits, 1)), seconds: l.Span.Duration().Seconds()}

@@ -8,9 +8,11 @@ import (
 )
 
 const (
-	// A sample has at least so many rejections and lasts at least this long, so that the rate has
-	// had time to change.
-	sampleRejections, sampleTime = 8, 2 * time.Second
+	// sampleRejections is the least number of rejections in a complete sample.
+	sampleRejections = 8
+	// sampleTime is the least duration of a sample. Together with sampleRejections, it gives the
+	// rate time to change.
+	sampleTime = 2 * time.Second
 	// rejectionsBesideUnpaced is how many rejections a sample needs to be compared with the time
 	// before pacing began. It is small, because each rejection takes long to occur at a low rate.
 	rejectionsBesideUnpaced = 4
@@ -22,10 +24,13 @@ const (
 	// used for a comparison. With a higher share, the few successful pages can be the end of a
 	// burst that a real rate limit allows.
 	mostUnpacedShare = 0.5
-	// A sample is in vain if both its rate and its pages a second are below clearlyLess of the best
-	// sample's, although its rejections per page are at least similar to those. Under a limit, a
-	// lower rate has far fewer.
-	clearlyLess, similar = 0.75, 0.4
+	// clearlyLess is the fraction of the best sample's rate and pages per second below which a
+	// sample counts as slower.
+	clearlyLess = 0.75
+	// similar is the fraction of the best sample's rejections per page from which a slower sample
+	// shows that slowing down was useless. Under a real rate limit, a lower rate has far fewer
+	// rejections per page.
+	similar = 0.4
 	// farLess replaces the threshold clearlyLess if the rejections have come in clusters, as they
 	// do both under a rate limit and in short outages.
 	farLess = 0.6
@@ -38,13 +43,19 @@ const (
 	// chanceMemory is how long a measured share of random rejections applies, and how long samples
 	// are kept if no further limit is met.
 	chanceMemory = 5 * time.Minute
-	// The rejections exceed chance once it is e to the power of certainty times as likely that
-	// there are moreOften as many for each page.
-	certainty, moreOften = 7, 2.5
+	// certainty is the natural logarithm of the odds above which the rejections count as more than
+	// random.
+	certainty = 7
+	// moreOften is the alternative that those odds test: that there are moreOften times as many
+	// rejections per page as chance would cause.
+	moreOften = 2.5
 )
 
 // Counts are the pages that a site has served so far, and its rejections of one kind.
-type Counts struct{ Pages, Rejections int }
+type Counts struct {
+	Pages      int
+	Rejections int
+}
 
 // Verdict says what has caused some rejections.
 type Verdict uint8
@@ -68,9 +79,9 @@ type Incident struct {
 	Counts
 	// Rate is the learned rate at which the first rejected request was sent, or 0.
 	Rate float64
-	// Began is when the first rejected request was sent, and Closed is how long it took until the
-	// site worked again.
-	Began  time.Time
+	// Began is when the first rejected request was sent.
+	Began time.Time
+	// Closed is how long it took until the site worked again.
 	Closed time.Duration
 }
 
@@ -78,19 +89,22 @@ type Incident struct {
 // different rates achieve. A gateway keeps one Comparison for each kind of rejection, because only
 // the gateway sees the responses. The zero value has seen no limit.
 type Comparison struct {
-	// counts holds the totals of pages and rejections at the last incident, and began is when that
-	// incident began.
+	// counts holds the totals of pages and rejections at the last incident.
 	counts Counts
-	began  time.Time
+	// began is when the last incident began.
+	began time.Time
 	// ends is when the comparison expires and starts afresh. Each incident at a learned rate
 	// postpones it.
 	ends time.Time
-	// wasPaced says that an incident has occurred at a learned rate. unpaced sums up the intervals
-	// between the incidents before the first such incident.
+	// wasPaced says that an incident has occurred at a learned rate.
 	wasPaced bool
-	unpaced  sample
-	// current is the sample that is being taken, and best the one with the most pages a second.
-	current, best sample
+	// unpaced sums up the intervals between the incidents that came before the first incident at a
+	// learned rate.
+	unpaced sample
+	// current is the sample that is being taken.
+	current sample
+	// best is the sample with the most pages per second.
+	best sample
 	// chance is the measured share of requests that the site rejects at random, whatever the rate.
 	// It applies until chanceEnds.
 	chance     float64
@@ -103,11 +117,16 @@ type Comparison struct {
 
 // sample sums up the pages, rejections and time of some intervals between incidents.
 type sample struct {
-	pages, rejections, seconds float64
+	pages      float64
+	rejections float64
+	seconds    float64
 	// longestRun is the largest number of pages between two incidents of the sample.
 	longestRun float64
-	// gaps sums up the learned times between two requests at those of the incidents that were paced.
-	gaps, paced float64
+	// gaps sums up, over the incidents that occurred at a learned rate, the time between two
+	// requests at that rate.
+	gaps float64
+	// paced counts the incidents that occurred at a learned rate.
+	paced float64
 }
 
 func (s sample) plus(other sample) sample {

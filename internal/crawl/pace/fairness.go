@@ -29,8 +29,11 @@ type claim struct {
 	principal *principal
 	asked     time.Time
 	queue     Queue
-	// served orders the claims of one principal. recent counts the turns until asked, with a decay.
-	served, recent float64
+	// served counts the claim's turns. Among the claims of one principal, the lowest count goes
+	// first.
+	served float64
+	// recent is an exponentially decaying count of the claim's turns, as of the time asked.
+	recent float64
 	// promised is the share of the site's rate that the gateway was last given. It is set only in
 	// the gateway's latest claim.
 	promised float64

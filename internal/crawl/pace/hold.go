@@ -8,9 +8,12 @@ import (
 )
 
 const (
-	// After a costly closure, the rate is held for holdPerClosure times as long. longestHold leaves
-	// five minutes of the hour of R68 for the test that ends a pause.
-	holdPerClosure, longestHold = 20, 55 * time.Minute
+	// holdPerClosure is how long a rate is held after a costly closure, as a multiple of the time
+	// for which the site rejected requests.
+	holdPerClosure = 20
+	// longestHold is the longest time for which a rate is held. Guarantee R68 allows an hour, which
+	// leaves five minutes for the test request that ends a pause.
+	longestHold = 55 * time.Minute
 	// attemptTime is the time at the end of a hold during which a higher rate is tried. Before
 	// that, the held rate is not probed.
 	attemptTime = 10 * time.Minute

@@ -3,9 +3,10 @@ package pace
 // scaling finds out whether more exits raise the rate of all exits together. Only the operator sees
 // that total rate, and the result decides whether a pool grows.
 type scaling struct {
-	// exits and total are the baseline: the number of exits and their total rate in the incidents
-	// before that number grew by half.
+	// exits is the number of exits in the baseline, which covers the incidents before that number
+	// grew by half.
 	exits int
+	// total is the rate of all exits together in the baseline.
 	total float64
 	// notPerAddress says that additional exits have not raised the total rate, so the site's limit
 	// is not per address.

@@ -22,9 +22,9 @@ type Proxy struct {
 	// Username is empty if the proxy needs no credentials.
 	Username string `json:"username,omitzero"`
 	Password string `json:"password,omitzero"`
-	// CABundle holds PEM certificates to trust in addition to the system's. ServerName replaces
-	// Host in the TLS handshake.
-	CABundle   []byte `json:"caBundle,omitzero"`
+	// CABundle holds PEM certificates to trust in addition to the system's.
+	CABundle []byte `json:"caBundle,omitzero"`
+	// ServerName replaces Host in the TLS handshake with the proxy.
 	ServerName string `json:"serverName,omitzero"`
 	// Certificate is the only certificate that the proxy may present, in PEM form. If it is set,
 	// roots, names and dates are not checked.
@@ -41,7 +41,11 @@ type Proxy struct {
 
 // Account has the secrets from which a vendor's credentials were made. The vendor's error messages
 // can quote each secret by itself.
-type Account struct{ Username, Password, ExitID string }
+type Account struct {
+	Username string
+	Password string
+	ExitID   string
+}
 
 // Address returns host:port.
 func (p *Proxy) Address() string { return net.JoinHostPort(p.Host, strconv.Itoa(int(p.Port))) }

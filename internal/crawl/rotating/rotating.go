@@ -118,10 +118,10 @@ func Words(length, base int) IDs {
 type Exit struct {
 	// Name is a random name that stands for the exit in responses and reports.
 	Name string `json:"name"`
-	// Number is the position of the exit's ID in IDs. IDs is the range that the Spec had when the
-	// exit was made.
+	// Number is the position of the exit's ID in IDs.
 	Number uint64 `json:"number,omitzero"`
-	IDs    IDs    `json:"ids,omitzero"`
+	// IDs is the range of IDs that the Spec had when the exit was made.
+	IDs IDs `json:"ids,omitzero"`
 	// Choices are the values that the client has selected.
 	Choices map[string]string `json:"choices,omitempty"`
 }

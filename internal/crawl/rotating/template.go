@@ -17,9 +17,11 @@ func (t Template) UsesID() bool {
 
 // values holds the values that replace a template's placeholders.
 type values struct {
-	username, password, id string
-	selected               map[string]string
-	choices                policy.Choices
+	username string
+	password string
+	id       string
+	selected map[string]string
+	choices  policy.Choices
 }
 
 // of returns the value of a placeholder, or "". A choice that the client has not selected defaults

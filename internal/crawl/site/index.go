@@ -12,15 +12,25 @@ type Index struct {
 	specs []*Spec
 	// winners maps each host that a Site names, including AnyHost, to the Site that governs it.
 	winners map[scopedHost]Site
-	// Each of these lists the namespaces that have a Site with Passthrough, Mirror, BarredTiers,
-	// Refuse or Robots.
-	passthrough, mirroring, barring, refusing, obeying []string
+	// passthrough lists the namespaces that have a Site with Passthrough.
+	passthrough []string
+	// mirroring lists the namespaces that have a Site with Mirror.
+	mirroring []string
+	// barring lists the namespaces that have a Site with BarredTiers.
+	barring []string
+	// refusing lists the namespaces that have a Site with Refuse.
+	refusing []string
+	// obeying lists the namespaces that have a Site with Robots.
+	obeying []string
 	// platforms holds the Sites that have HostsWithHeader, which identify a hosting platform by a
 	// response header.
 	platforms []*Spec
 }
 
-type scopedHost struct{ namespace, host string }
+type scopedHost struct {
+	namespace string
+	host      string
+}
 
 // Site is the result of looking up one host in one namespace: the Site resource that governs the
 // host, and the key of its state.

@@ -7,10 +7,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// A page is small if it has at most smallPage bytes. Signs are looked for in its first signReach
-// bytes. Block pages are short and show their signs early. The limits bound the work for each
-// response, and spare long articles that quote a sign.
-const signReach, smallPage = 16 << 10, 32 << 10
+// These limits bound the work for each response, and keep long articles that quote a block page
+// from being mistaken for one. Block pages are short and show their keywords early.
+const (
+	// signReach is how many bytes at the beginning of a page are searched for keywords.
+	signReach = 16 << 10
+	// smallPage is the largest size of a page that counts as small, in bytes.
+	smallPage = 32 << 10
+)
 
 // knownPage describes how to recognize one block page of a widely used bot defence: by a header
 // field, a redirect or marks in the HTML.

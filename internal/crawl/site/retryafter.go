@@ -49,7 +49,10 @@ func quotaUsedUp(response *message.Head) bool {
 
 // quota is what a response says about one of the site's limits. A value that the response lacks is
 // empty.
-type quota struct{ remaining, reset string }
+type quota struct {
+	remaining string
+	reset     string
+}
 
 func (q quota) usedUp() bool {
 	remaining, ok := parseDecimal(q.remaining)

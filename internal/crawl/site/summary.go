@@ -15,10 +15,16 @@ const largePage = 16 << 10
 type Summary struct {
 	Classification
 	Sign
-	// Grade, Static and Large are set if the outcome is Normal, and RetryAfter with HasRetryAfter.
-	Grade         Grade
-	Static, Large bool
-	RetryAfter    time.Duration
+	// Grade is set if the outcome is Normal.
+	Grade Grade
+	// Static says that the response is from a cache or is an asset such as an image. It is set only
+	// if the outcome is Normal.
+	Static bool
+	// Large says that the body's length is unknown or above largePage. It is set only if the
+	// outcome is Normal.
+	Large bool
+	// RetryAfter is how long the response asks to wait. It is set together with HasRetryAfter.
+	RetryAfter time.Duration
 	// Has identifies the texts that the page's Site expects, if the page contains all of them.
 	// Otherwise it is 0.
 	Has TextsID
@@ -94,10 +100,11 @@ const (
 	// Erred is for a 5xx response that is not classified as a block or a failure. It shows nothing
 	// about the exit, because a site that refuses an exit can fail too.
 	Erred Grade = iota
-	// Answered shows that the exit works, Redirected also that the site does not forbid the URL,
-	// and Served that the URL works.
+	// Answered shows that the exit works.
 	Answered
+	// Redirected shows that the exit works, and that the site does not forbid the URL.
 	Redirected
+	// Served shows that both the exit and the URL work.
 	Served
 )
 

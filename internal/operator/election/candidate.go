@@ -51,15 +51,17 @@ const (
 // failures do not extend it, so that a dead holder is replaced even if the API server comes and
 // goes.
 type candidate struct {
-	// seen is the Lease as it was last read, and termEnd is when its holder's term is surely over.
-	seen    record
+	// seen is the Lease as it was last read.
+	seen record
+	// termEnd is when the term of the Lease's holder is certainly over.
 	termEnd time.Time
 	grace   grace
 	// graceLeft is what remains of a running grace period.
 	graceLeft time.Duration
-	// lastRequest is when the last request ended, and lastFailed says whether it failed.
+	// lastRequest is when the last request to the API server ended.
 	lastRequest time.Time
-	lastFailed  bool
+	// lastFailed says whether the last request to the API server failed.
+	lastFailed bool
 }
 
 // grace is the state of the holder's grace period.

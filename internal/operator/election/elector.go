@@ -21,8 +21,10 @@ type Caches interface {
 // Options configure an Elector. All fields except AfterOutage are required.
 type Options struct {
 	Leases Leases
-	// Name is that of the Lease, and Identity is unique to this process.
-	Name, Identity string
+	// Name is the name of the Lease.
+	Name string
+	// Identity identifies this process as the Lease's holder, and must be unique to it.
+	Identity string
 	// Takeover is the longest time from a leader's last renewal until a standby leads. It is 5 s or
 	// more.
 	Takeover time.Duration

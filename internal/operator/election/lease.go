@@ -31,9 +31,10 @@ type Leases interface {
 // leaseObject reads and writes the Lease for one replica. Each write is conditional on the version
 // that was last read or written. Its methods block for at most timing.timeout.
 type leaseObject struct {
-	leases     Leases
-	name, self string
-	timing     timing
+	leases Leases
+	name   string
+	self   string
+	timing timing
 	// known is the Lease as it was last read or written, or nil if the Lease is missing.
 	known *coordinationv1.Lease
 }

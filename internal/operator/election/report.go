@@ -15,8 +15,10 @@ type reporter struct {
 	mu sync.Mutex
 	// led says that the election of this replica has been logged.
 	led bool
-	// failing and cutOff say that the beginning of that trouble has been logged, and its end has not.
-	failing, cutOff bool
+	// failing says that a failure to use the Lease has been logged, and the recovery has not.
+	failing bool
+	// cutOff says that the state CutOff has been logged, and its end has not.
+	cutOff bool
 }
 
 // observe logs the state of the claim if it has changed. It reads the claim under the lock, so that

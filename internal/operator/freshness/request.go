@@ -17,8 +17,9 @@ const (
 	watchTimeout = 20 * time.Second
 	// listTimeout is twice the time after which the API server gives up a list by default.
 	listTimeout = 2 * time.Minute
-	// minRetry and maxRetry bound the pause before a request is repeated, without its jitter.
+	// minRetry is the shortest pause before a request is repeated, not counting jitter.
 	minRetry = time.Second
+	// maxRetry is the longest pause before a request is repeated, not counting jitter.
 	maxRetry = 30 * time.Second
 	// maxStartupRefusals is how many 401, 403 or 404 responses in a row are retried, on the
 	// assumption that the API server has just started and has not read its roles and CRDs yet.

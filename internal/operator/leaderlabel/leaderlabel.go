@@ -26,8 +26,10 @@ const (
 	// interval is how often the leader checks the labels. A user may have changed them, or the Pod
 	// of a paused former leader may have come back with its label.
 	interval = 5 * time.Second
-	// retry is the wait after a failure, callTimeout bounds one look.
-	retry, callTimeout = 2 * time.Second, 10 * time.Second
+	// retry is the wait after a failure to set the labels.
+	retry = 2 * time.Second
+	// callTimeout bounds one check of the labels.
+	callTimeout = 10 * time.Second
 	// soon is the wait between checks while this process is not certain to be the leader. It is
 	// short, because the manager starts the leader's runnables a moment before Leading returns
 	// true, and the Service has no endpoint until the label is set.
@@ -41,15 +43,20 @@ const (
 // Labeler keeps the label on the leader's own Pod and off all others. It needs to list and patch
 // Pods in Namespace.
 type Labeler struct {
-	// Reader reads from the API server, Writer writes to it.
+	// Reader reads directly from the API server.
 	Reader client.Reader
+	// Writer writes to the API server.
 	Writer client.Writer
 	// Leading reports whether this process is certain to be the leader. A leader that was paused
 	// must not take the label from its successor. Leading must not block.
 	Leading func() bool
-	// Namespace and Pod name the Pod that this process runs in, ID is the leader-election ID.
-	Namespace, Pod, ID string
-	Clock              clock.Clock
+	// Namespace is the namespace of the Pod that this process runs in.
+	Namespace string
+	// Pod is the name of the Pod that this process runs in.
+	Pod string
+	// ID is the leader-election ID.
+	ID    string
+	Clock clock.Clock
 }
 
 // NeedLeaderElection is true, so that only the leader sets labels.

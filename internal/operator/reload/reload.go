@@ -48,16 +48,20 @@ type Recorder interface {
 }
 
 // Changes lists the sorted names of the providers that a reload has added, changed and removed.
-type Changes struct{ Added, Changed, Removed []string }
+type Changes struct {
+	Added   []string
+	Changed []string
+	Removed []string
+}
 
 // Empty reports whether nothing has changed.
 func (c Changes) Empty() bool { return len(c.Added)+len(c.Changed)+len(c.Removed) == 0 }
 
 // Options configure a Reloader. All fields except Retry and Settle are required.
 type Options struct {
-	// Path is the path of the providers file, and Known is the content of that file that is already
-	// active.
-	Path  string
+	// Path is the path of the providers file.
+	Path string
+	// Known is the content of the providers file that is already active.
 	Known []byte
 	// Types are the known types of providers.
 	Types    []string
@@ -66,9 +70,10 @@ type Options struct {
 	Clock    clock.WithTicker
 	Log      logr.Logger
 	Metrics  Recorder
-	// Retry is after how long refused entries are tried again, Settle for how long the file has to
-	// stay as it is; the defaults when 0.
-	Retry, Settle time.Duration
+	// Retry is the delay before a refused change of a provider is retried. 0 means DefaultRetry.
+	Retry time.Duration
+	// Settle is how long the file must stay unchanged before it is applied. 0 means DefaultSettle.
+	Settle time.Duration
 	// OnReload is called with the changes after each reload, whether or not it succeeded. By then,
 	// Problem reflects that reload. OnReload must not block.
 	OnReload func(Changes)

@@ -39,9 +39,10 @@ type Certificate interface {
 // Files holds the last valid content of a certificate file and its key file. It is safe for
 // concurrent use.
 type Files[T Certificate] struct {
-	chain, key filewatch.Watcher
-	parse      func(chain, key []byte) (T, error)
-	log        logr.Logger
+	chain filewatch.Watcher
+	key   filewatch.Watcher
+	parse func(chain, key []byte) (T, error)
+	log   logr.Logger
 	// reading serializes reloads, so that older content cannot overwrite newer content.
 	reading sync.Mutex
 	now     atomic.Pointer[T]

@@ -21,23 +21,25 @@ type Conn struct {
 	once     sync.Once
 	since    time.Time
 
-	// listener.mu guards the next four fields. in is the Listener's list (unproven or idle) that
-	// holds the connection, or nil.
+	// listener.mu guards the next four fields.
+
+	// in is the Listener's list (unproven or idle) that holds the connection, or nil.
 	in     *list.List
 	at     *list.Element
 	active bool
 	left   bool
 
 	proven atomic.Bool
-	// served is set once request bytes have been read. told is set once a failed TLS handshake has
-	// been reported.
-	served, told atomic.Bool
+	// served is set once request bytes have been read.
+	served atomic.Bool
+	// told is set once a failed TLS handshake has been reported.
+	told atomic.Bool
 	// header counts the header lines of the current request until the connection has authenticated.
 	header headerLines
-	// more is the callback that During has registered, and Read calls it whenever data arrives.
+	// more is the callback that During has registered. Read calls it whenever data arrives.
+	more atomic.Pointer[func()]
 	// ahead is true if the last read was the one-byte background read of net/http, which means that
 	// the client has begun to send its next request early.
-	more  atomic.Pointer[func()]
 	ahead atomic.Bool
 }
 
@@ -136,9 +138,10 @@ func (p *Conn) CloseWrite() error {
 // header are ignored.
 type headerLines struct {
 	lines int
-	// filled is true if the current line is not empty. ended is true once the blank line that ends
-	// the header has been read.
-	filled, ended bool
+	// filled is true if the current line is not empty.
+	filled bool
+	// ended is true once the blank line that ends the header has been read.
+	ended bool
 }
 
 // add scans the newly read bytes b and returns the number of header lines so far.

@@ -36,20 +36,22 @@ const (
 // therefore delays all new connections.
 type Listener struct {
 	net.Listener
-	o                  Options
-	most, mostUnproven int
+	o            Options
+	most         int
+	mostUnproven int
 	// wake tells a blocked Accept that a slot may have become available.
 	wake   chan struct{}
 	closed chan struct{}
 	once   sync.Once
 
 	mu sync.Mutex
-	// held counts all open connections, and active counts the connections on which a request is
-	// being served.
-	held, active int
-	lastProven   time.Time
-	unproven     list.List // unauthenticated *Conn values, oldest first
-	idle         list.List // idle authenticated *Conn values, longest idle first
+	// held counts all open connections.
+	held int
+	// active counts the connections on which a request is being served.
+	active     int
+	lastProven time.Time
+	unproven   list.List // unauthenticated *Conn values, oldest first
+	idle       list.List // idle authenticated *Conn values, longest idle first
 }
 
 // Options configure a Listener. The zero value allows one connection at a time, without TLS.

@@ -8,8 +8,12 @@ const weight = 3
 
 // Share describes a limit and how much of it one principal holds.
 type Share struct {
-	// Limit bounds Used, which counts the entries of all principals. Held counts those of this one.
-	Limit, Used, Held int
+	// Limit is the most entries that all principals together may hold.
+	Limit int
+	// Used counts the entries of all principals.
+	Used int
+	// Held counts the entries of this principal.
+	Held int
 	// Shared says that there are other principals, whether or not they hold anything.
 	Shared bool
 }

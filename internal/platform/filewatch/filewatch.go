@@ -45,12 +45,13 @@ func Read(path string, limit int64) ([]byte, error) {
 
 // Watcher watches one file.
 type Watcher struct {
-	// Path is the path of the file, and Limit is its largest allowed size in bytes.
-	Path  string
+	// Path is the path of the file.
+	Path string
+	// Limit is the file's largest allowed size in bytes.
 	Limit int64
-	// Read, if it is not nil, is called instead of reading Path. IsDirectory says that Path is a
-	// directory, whose entries Read covers.
-	Read        func() ([]byte, error)
+	// Read is called instead of reading Path, unless it is nil.
+	Read func() ([]byte, error)
+	// IsDirectory says that Path is a directory, whose entries the function Read covers.
 	IsDirectory bool
 	Clock       clock.WithTicker
 	// Interval is how often the file is read even without a file system event. 0 means

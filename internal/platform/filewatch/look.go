@@ -22,9 +22,9 @@ func readingOf(data []byte, err error) reading {
 type debouncer struct {
 	settle time.Duration
 	told   reading
-	// last is the latest reading that differs from the reported one, and since is when it was first
-	// seen.
-	last  reading
+	// last is the latest reading of the file that differs from the reported one.
+	last reading
+	// since is when the reading in last was first seen.
 	since time.Time
 }
 

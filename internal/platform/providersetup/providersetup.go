@@ -21,7 +21,11 @@ const (
 )
 
 // Credentials are a token, or an AWS key with an optional session token.
-type Credentials struct{ KeyID, Secret, Token string }
+type Credentials struct {
+	KeyID  string
+	Secret string
+	Token  string
+}
 
 // String hides the credentials from formatting.
 func (Credentials) String() string { return "Credentials{hidden}" }
@@ -52,8 +56,8 @@ type Response struct {
 	Credentials Credentials
 	// Notes are sentences for the user.
 	Notes []string
-	// Error says why the step failed, without secrets. Invalid is set if the cause is in the file
-	// or the request.
-	Error   string
+	// Error says why the step failed, without secrets.
+	Error string
+	// Invalid says that the cause of the failure is in the file or the request.
 	Invalid bool
 }

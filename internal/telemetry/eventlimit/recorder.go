@@ -20,9 +20,12 @@ type Metrics interface {
 
 // Limits are the rates at which Events may be published.
 type Limits struct {
-	// Object is for one reason of one object, Reason for one reason of all objects of a kind,
-	// Global for everything.
-	Object, Reason, Global Rate
+	// Object limits the Events with one reason about one object.
+	Object Rate
+	// Reason limits the Events with one reason about all objects of a kind.
+	Reason Rate
+	// Global limits all Events together.
+	Global Rate
 	// Reserve is how many tokens of the Global bucket only Warning Events may use. It is between 0
 	// and Global.Burst.
 	Reserve int
@@ -64,13 +67,18 @@ type Recorder struct {
 }
 
 // class identifies the Events that have the same kind of object (of), event type (kind) and reason.
-type class struct{ of, kind, reason string }
+type class struct {
+	of     string
+	kind   string
+	reason string
+}
 
 // subject identifies the Events of one class that concern one object.
 type subject struct {
 	class
-	namespace, name string
-	uid             types.UID
+	namespace string
+	name      string
+	uid       types.UID
 }
 
 // New returns a Recorder that forwards to next. All publishers of Events should share one Recorder,

@@ -21,21 +21,25 @@ import (
 
 const (
 	// UnknownPerSecond limits the rate of reviews for tokens that have not been admitted recently.
-	// unknownBurst is how many such reviews may happen at once.
 	UnknownPerSecond = 5
-	unknownBurst     = 10
+	// unknownBurst is how many reviews of tokens that have not been admitted recently may happen at
+	// once.
+	unknownBurst = 10
 	// allowedFor is how long a positive review is cached, and so how long a scraper keeps access
-	// after it has lost its permission. kube-apiserver's own delegation uses 5 minutes. refusedFor
-	// is how long a negative review is cached.
+	// after it has lost its permission. kube-apiserver's own delegation uses 5 minutes.
 	allowedFor = time.Minute
+	// refusedFor is how long a negative review is cached.
 	refusedFor = 10 * time.Second
 	// knownFor is how long a token that was admitted stays exempt from the rate limit on reviews.
 	// For the same time, the token is admitted while the API server cannot review it, because the
 	// metrics are needed most during such an outage.
 	knownFor = time.Hour
-	// answers and known bound the memory: of the latter only those who were let in take some.
-	answers, known = 1024, 256
-	reviewTimeout  = 10 * time.Second
+	// answers is the largest number of cached review results, which bounds their memory.
+	answers = 1024
+	// known is the largest number of recently admitted tokens that are remembered. Only clients
+	// that were admitted take up this memory.
+	known         = 256
+	reviewTimeout = 10 * time.Second
 	// knownTimeout bounds the review of a recently admitted token, which is admitted again if the
 	// review fails. It is well below the 10 s for which Prometheus waits.
 	knownTimeout = 3 * time.Second
@@ -108,8 +112,9 @@ func refuse(w http.ResponseWriter, status int) { http.Error(w, http.StatusText(s
 
 // question is the cache key of one review by the API server. It holds only a hash of the token.
 type question struct {
-	token      [sha256.Size]byte
-	verb, path string
+	token [sha256.Size]byte
+	verb  string
+	path  string
 }
 
 func (g *Gate) status(r *http.Request) (int, error) {

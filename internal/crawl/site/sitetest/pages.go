@@ -12,8 +12,9 @@ import (
 type Page struct {
 	Defence string
 	Status  int
-	// Field is a line of the header, or empty.
-	Field, Body string
+	// Field is one line of the response's header, or empty.
+	Field string
+	Body  string
 }
 
 // Pages has one example for each way in which package site recognizes a block page.

@@ -25,8 +25,10 @@ import (
 )
 
 const (
-	metaBucket, entryBucket = "meta", "entries"
-	formatKey, epochKey     = "format", "epoch"
+	metaBucket  = "meta"
+	entryBucket = "entries"
+	formatKey   = "format"
+	epochKey    = "epoch"
 	// headerSize is the size of the header of a stored value: a checksum of the rest of the value,
 	// and the expiry in Unix milliseconds. The checksum is needed because bbolt checks only its own
 	// header.

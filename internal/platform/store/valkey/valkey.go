@@ -56,14 +56,17 @@ return 'ok'`
 
 // Store implements store.Store.
 type Store struct {
-	client          *redis.Client
-	takeOver, write *redis.Script
-	meta, prefix    string
+	client   *redis.Client
+	takeOver *redis.Script
+	write    *redis.Script
+	meta     string
+	prefix   string
 
 	term string
-	// sent is the number of the last batch, and acknowledged that of the last one that the server
-	// has confirmed.
-	sent, acknowledged int64
+	// sent is the number of the last batch that was sent.
+	sent int64
+	// acknowledged is the number of the last batch that the server has confirmed.
+	acknowledged int64
 }
 
 // New returns a store for one installation. It does not connect.

@@ -10,10 +10,14 @@ import (
 // Batch configures how spans are queued until they are sent. This package checks the values itself,
 // because the SDK would use its environment variables unchecked, and panics on some values.
 type Batch struct {
-	// Queue is how many spans wait at most, Size how many are sent at one time.
-	Queue, Size int
-	// Delay is for how long spans wait at most, Timeout how long sending them may take.
-	Delay, Timeout time.Duration
+	// Queue is the largest number of spans that wait to be sent.
+	Queue int
+	// Size is the largest number of spans that are sent at one time.
+	Size int
+	// Delay is the longest time that a span waits to be sent.
+	Delay time.Duration
+	// Timeout is how long sending a batch may take.
+	Timeout time.Duration
 }
 
 const (

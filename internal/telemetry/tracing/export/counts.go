@@ -9,7 +9,11 @@ import (
 
 // Counts counts the spans that were sent, refused and dropped. The zero value is ready for use, and
 // reading it does not block.
-type Counts struct{ sent, refused, dropped atomic.Uint64 }
+type Counts struct {
+	sent    atomic.Uint64
+	refused atomic.Uint64
+	dropped atomic.Uint64
+}
 
 // Sent returns how many spans a collector has accepted.
 func (c *Counts) Sent() uint64 { return c.sent.Load() }

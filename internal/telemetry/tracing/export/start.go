@@ -24,9 +24,11 @@ const stopLimit = 5 * time.Second
 
 // Options are what Start needs besides Settings.
 type Options struct {
-	// Service and Version name what sends, unless OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES
-	// say otherwise.
-	Service, Version string
+	// Service is the service name in the spans, unless OTEL_SERVICE_NAME or
+	// OTEL_RESOURCE_ATTRIBUTES sets one.
+	Service string
+	// Version is the service version in the spans, unless OTEL_RESOURCE_ATTRIBUTES sets one.
+	Version string
 	// Attributes are further resource attributes of the process, such as its Pod.
 	Attributes []attribute.KeyValue
 	// Out is where the Console exporter writes spans.
