@@ -2,13 +2,16 @@ package gatewayapi
 
 import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 
-// CacheUse says what the cache has saved, and what it would have saved clients that do not use it. The bytes are those of bodies.
+// CacheUse says what the cache has saved, and what it would have saved clients that do not use it.
+// The byte counts cover only bodies.
 type CacheUse struct {
-	// Hits counts the requests that the cache has served. Only those that it has revalidated are among the connections and the results.
+	// Hits counts the requests that the cache has served. Only the hits that needed a revalidation
+	// are also counted in the usage's connections and results.
 	Hits       int64        `json:"hits"`
 	SavedBytes int64        `json:"savedBytes"`
 	SavedCost  money.Amount `json:"savedCost"`
-	// AvoidableBytes and AvoidableCost count only inspected requests through proxies with a price for traffic.
+	// AvoidableBytes and AvoidableCost count only inspected requests through proxies with a price
+	// for traffic.
 	AvoidableBytes int64        `json:"avoidableBytes"`
 	AvoidableCost  money.Amount `json:"avoidableCost"`
 }

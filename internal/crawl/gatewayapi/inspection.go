@@ -5,18 +5,21 @@ import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 // SignPath takes a SignRequest and returns a SignResponse.
 const SignPath = Prefix + "sign"
 
-// SignRequest asks for an intermediate certificate, with which a gateway signs the certificates that its clients see.
+// SignRequest asks for an intermediate certificate, with which a gateway signs the certificates
+// that its clients see.
 type SignRequest struct {
 	// PublicKey is in PKIX DER form.
 	PublicKey []byte `json:"publicKey"`
 }
 
-// SignResponse has the intermediate and then the CA that has signed it, both in DER form.
+// SignResponse holds the intermediate certificate and then the CA that has signed it, both in DER
+// form.
 type SignResponse struct {
 	Chain [][]byte `json:"chain"`
 }
 
-// SiteFieldParameter is repeated in the query of a watch for each of site.NewerFields that the gateway applies.
+// SiteFieldParameter is a query parameter of a watch. A gateway repeats it for each field in
+// site.NewerFields that it applies.
 const SiteFieldParameter = "siteField"
 
 // Sites replaces all Sites that a gateway knows.
@@ -24,7 +27,8 @@ type Sites struct {
 	All []*site.Spec `json:"all"`
 }
 
-// PoolGroup begins the Proxy.Group of a pool's members, and SourceGroup that of the entries of a list.
+// PoolGroup is the prefix of Proxy.Group for the members of a pool, and SourceGroup is the prefix
+// for the entries of an imported list.
 const (
 	PoolGroup   = "pool/"
 	SourceGroup = "source/"
@@ -32,16 +36,19 @@ const (
 
 // Ban says that a site has refused an exit. It has the effect of a client's banned report.
 type Ban struct {
-	// Name and ID are those of the proxy.
+	// Name and ID identify the proxy.
 	Name      string `json:"name"`
 	ID        string `json:"id"`
 	Principal string `json:"principal"`
 	Host      string `json:"host"`
-	// Trial says that no exit can reach the site, and that only a new address can tell a firewall from an outage. The operator ignores
-	// such a ban within TrialInterval of the last one in the same pool.
+	// Trial says that no exit can reach the site, so the ban is a trial: only a new address can
+	// tell a firewall from an outage. The operator ignores such a ban within TrialInterval of the
+	// last trial ban in the same pool.
 	Trial bool `json:"trial,omitzero"`
-	// TrialAfter is set instead if the site refuses every exit of the pool. It is how long the gateway has waited for this trial. The operator
-	// ignores the ban if the pool has had a trial for that site in that time, so that several gateways buy no more than one.
+	// TrialAfter is set instead of Trial if the site refuses every exit of the pool. It is how long
+	// the gateway has waited for this trial of a new address. The operator ignores the ban if the
+	// pool has had a trial for that site in that time, so that several gateways together buy no
+	// more than one new address.
 	TrialAfter Millis `json:"trialAfter,omitzero"`
 }
 
@@ -51,33 +58,37 @@ type BlockedGroup struct {
 	Group     string `json:"group"`
 	// Host is one host of the site.
 	Host string `json:"host"`
-	// Principal made the request that showed it.
+	// Principal made the request that showed the group to be blocked.
 	Principal string `json:"principal"`
 	// NextTrial is how long it is until a request tries the group again.
 	NextTrial Millis `json:"nextTrial,omitzero"`
 }
 
-// Bounds of Report.Blocked and Report.Bans.
+// These constants bound the lengths of Report.Blocked and Report.Bans.
 const (
 	MaxBlockedGroups = 1000
 	MaxBans          = 10_000
 )
 
-// Unban says that the cooldowns of a proxy were cleared, so that gateways forget what they hold against it and its group.
+// Unban says that the cooldowns of a proxy were cleared, so that gateways forget their evidence
+// against that proxy and its group.
 type Unban struct {
-	// Name is that of the proxy. An empty Target means every target.
-	Name   string `json:"name"`
+	// Name is the name of the proxy.
+	Name string `json:"name"`
+	// Target is the site whose cooldowns were cleared. Empty means every target.
 	Target string `json:"target,omitzero"`
 }
 
-// The signs in Usage.Rejections of the tries at a price per request that have failed without the site being the cause.
+// These keys of Usage.Rejections are for tries that have a price per request, and that have failed
+// for a reason other than the site.
 const (
 	VendorLimit = "vendor limit"
 	VendorError = "vendor error"
 	NoResponse  = "no response"
 )
 
-// IsSitesSign reports whether a sign in Usage.Rejections says something about the site.
+// IsSitesSign reports whether a key of Usage.Rejections says something about the site, as opposed
+// to the vendor.
 func IsSitesSign(sign string) bool {
 	return sign != VendorLimit && sign != VendorError && sign != NoResponse
 }
@@ -88,8 +99,9 @@ type Results struct {
 	OK          int64 `json:"ok,omitzero"`
 	Banned      int64 `json:"banned,omitzero"`
 	RateLimited int64 `json:"rateLimited,omitzero"`
-	// Tries counts all responses through the proxy, including those to retried requests and to control requests. With a price per
-	// request, it also counts the tries without a response. BlockedTries counts the responses that were banned or rate limited.
+	// Tries counts all responses through the proxy, including those to retried requests and to
+	// control requests. With a price per request, it also counts the tries without a response.
+	// BlockedTries counts the responses that were banned or rate limited.
 	Tries        int64 `json:"tries,omitzero"`
 	BlockedTries int64 `json:"blockedTries,omitzero"`
 }

@@ -2,21 +2,24 @@ package gatewayapi
 
 import "regexp"
 
-// Page describes the response of UnknownPage. A site has written its texts, so only the finding's principal and observers may see them.
+// Page describes the response that a finding with the conclusion UnknownPage is about. Its texts
+// come from a site, so only the finding's principal and observers may see them.
 type Page struct {
 	Title    string `json:"title,omitzero"`
 	Redirect bool   `json:"redirect,omitzero"`
-	// RuleText is a part of the body, or of a redirect's Location, by which a rule can tell the response from good ones. It can be empty.
+	// RuleText is a part of the body, or of a redirect's Location, by which a rule can tell the
+	// response from good responses. It can be empty.
 	RuleText string `json:"ruleText,omitzero"`
 }
 
 var ruleText = regexp.MustCompile(`^[\pL</][\pL\pN <>/.,:?!_-]+$`)
 
-// maxRuleText is in characters. As a part of the expression, it would take megabytes.
+// maxRuleText is the largest length of a Page.RuleText, in characters. It is checked separately,
+// because as a part of the regular expression it would take megabytes.
 const maxRuleText = 120
 
-// IsRuleText reports whether text can be a Page.RuleText. Users paste that into a shell or a manifest, so it has no character that could
-// end a quoted word there.
+// IsRuleText reports whether text can be a Page.RuleText. Users paste such a text into a shell or a
+// manifest, so it must have no character that could end a quoted word there.
 func IsRuleText(text string) bool {
 	return len([]rune(text)) <= maxRuleText && ruleText.MatchString(text)
 }

@@ -3,7 +3,8 @@ package gatewayapi
 // MaxProxyFindings bounds Report.ProxyFindings.
 const MaxProxyFindings = 1000
 
-// ProxyFinding is what a gateway's recent traffic has shown about a proxy. A proxy can have several, with different traits.
+// ProxyFinding is what a gateway's recent traffic has shown about a proxy. A proxy can have
+// several, with different traits.
 type ProxyFinding struct {
 	// Proxy is namespace/name.
 	Proxy string     `json:"proxy"`
@@ -13,14 +14,18 @@ type ProxyFinding struct {
 // ProxyTrait is how a proxy differs from a good proxy with a fixed address.
 type ProxyTrait string
 
-// The traits.
+// These are the traits that a gateway can find in a proxy.
 const (
-	// Slow means that pages take about twice as long as through the better proxies of its tier, or longer.
+	// Slow means that pages take about twice as long as through the better proxies of its tier, or
+	// longer.
 	Slow ProxyTrait = "slow"
-	// Flaky means that at least one in twenty of its tries fails, falls silent or is cut, although the site works.
+	// Flaky means that at least one in twenty tries through the proxy fails, stalls or is cut off,
+	// although the site works.
 	Flaky ProxyTrait = "flaky"
-	// Forging means that it has shown a bad certificate for a host that another proxy has then verified.
+	// Forging means that the proxy has shown a bad certificate for a host whose certificate was
+	// then verified through another proxy.
 	Forging ProxyTrait = "forging"
-	// Rotating means that it gives each connection a new address, although it is not declared as rotating.
+	// Rotating means that the proxy gives each connection a new address, although it is not
+	// declared as rotating.
 	Rotating ProxyTrait = "rotating"
 )

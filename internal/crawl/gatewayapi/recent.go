@@ -2,11 +2,12 @@ package gatewayapi
 
 import "github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 
-// RecentPath takes a RecentResponse. Gateways keep their recent requests to themselves until an Update has a RecentQuery, so that nothing
-// is encoded while nobody is looking.
+// RecentPath takes a RecentResponse. A gateway sends its recent requests only when an Update has a
+// RecentQuery, so that nothing is encoded unless a user asks for it.
 const RecentPath = Prefix + "recent"
 
-// Bounds of RecentQuery.Limit, of RecentRequest.Tries, and of the bytes of RecentRequest.Path.
+// These constants bound RecentQuery.Limit, the length of RecentRequest.Tries, and the bytes of
+// RecentRequest.Path.
 const (
 	MaxRecent      = 1000
 	MaxRecentTries = 16
@@ -16,7 +17,8 @@ const (
 // MaxUnusable bounds the names in RecentResponse.Unusable, for all hosts together.
 const MaxUnusable = 10_000
 
-// RecentQuery asks a gateway for the requests that have ended last. Empty fields select all.
+// RecentQuery asks a gateway for its most recently ended requests. Empty fields select all
+// requests.
 type RecentQuery struct {
 	// ID is repeated in the response.
 	ID        string `json:"id"`
@@ -25,7 +27,8 @@ type RecentQuery struct {
 	Site    string        `json:"site,omitzero"`
 	Result  RequestResult `json:"result,omitzero"`
 	Session string        `json:"session,omitzero"`
-	// After is the Last of an earlier response of this gateway.
+	// After selects only the requests that ended after an earlier response of this gateway. It is
+	// that response's Last.
 	After uint64 `json:"after,omitzero"`
 	Limit int    `json:"limit"`
 	// Hosts, unless it is empty, asks for RecentResponse.Unusable in place of requests. The most
@@ -37,18 +40,20 @@ type RecentQuery struct {
 type RecentResponse struct {
 	ID       string          `json:"id"`
 	Requests []RecentRequest `json:"requests,omitempty"`
-	// Last is the number of the last request that has ended in this gateway.
+	// Last is the sequence number of the last request that has ended in this gateway.
 	Last uint64 `json:"last,omitzero"`
-	// Unusable has, for each of RecentQuery.Hosts, the available proxies that a request would pass
-	// over now, as namespace/name. A large fleet leaves out the last hosts, and an older gateway all.
+	// Unusable lists, for each of RecentQuery.Hosts, the available proxies that a request would
+	// skip now, as namespace/name. With a large fleet the last hosts are left out, and an older
+	// gateway leaves out all hosts.
 	Unusable map[string][]string `json:"unusable,omitempty"`
 }
 
 // RequestResult says how a request or one of its tries has ended.
 type RequestResult string
 
-// The results. The first three are those of an inspected response. Relayed is for a tunnel or a response that was not inspected, and
-// Failed for one without a response of the site, or with a server error of an inspected site.
+// These are the results of a request. The first three are for an inspected response. Relayed is for
+// a tunnel or a response that was not inspected. Failed is for a request that got no response from
+// the site, or a server error from an inspected site.
 const (
 	OK          RequestResult = "ok"
 	Banned      RequestResult = "banned"
@@ -59,30 +64,34 @@ const (
 
 // RecentRequest is one request of a client. It has no query, header field, body or credential.
 type RecentRequest struct {
-	// Age is how long ago it ended, and Took how long it had lasted.
-	Age       Millis `json:"age"`
+	// Age is how long ago the request ended.
+	Age Millis `json:"age"`
+	// Took is how long the request lasted.
 	Took      Millis `json:"took"`
 	Principal string `json:"principal"`
 	Session   string `json:"session,omitzero"`
 	// Waited is the part of Took in which no try was under way.
 	Waited Millis `json:"waited,omitzero"`
-	// Moved is set if the session has moved during the request.
+	// Moved says why the session has moved to another exit during the request. It is empty if the
+	// session has not moved.
 	Moved MoveCause `json:"moved,omitzero"`
 	// Method is CONNECT for a tunnel that was relayed, which has no Path.
 	Method string `json:"method"`
 	Host   string `json:"host"`
 	Path   string `json:"path,omitzero"`
-	// Ending is what the client got.
+	// Ending is the result that the client got.
 	Ending
-	// Tries are the last ones, and Omitted counts those before them. A request that got no proxy has none.
-	Tries   []RecentTry `json:"tries,omitempty"`
-	Omitted int         `json:"omitted,omitzero"`
+	// Tries holds the request's last tries. A request that got no proxy has none.
+	Tries []RecentTry `json:"tries,omitempty"`
+	// Omitted counts the earlier tries that are left out of Tries.
+	Omitted int `json:"omitted,omitzero"`
 }
 
-// Ending is the end of a request or a try.
+// Ending says how a request or one of its tries has ended.
 type Ending struct {
 	Result RequestResult `json:"result"`
-	// Status is the site's, or the gateway's own if Error is set. It is 0 for a tunnel that was opened, and if there was no whole response.
+	// Status is the site's HTTP status, or the gateway's own if Error is set. It is 0 for a tunnel
+	// that was opened, and if there was no whole response.
 	Status int `json:"status,omitzero"`
 	// Rule names the rule that gave an inspected response its result.
 	Rule string `json:"rule,omitzero"`
@@ -90,28 +99,32 @@ type Ending struct {
 	Error string `json:"error,omitzero"`
 }
 
-// The error codes of a request that a Site or a token does not allow.
+// These are the error codes of a request that a Site or a token does not allow.
 const (
 	CodeRefusedBySite    = "refused_by_site_rule"
 	CodeRobotsDisallowed = "robots_disallowed"
 	CodeHostNotAllowed   = "host_not_allowed"
 )
 
-// IsRefusal reports whether code is one of those.
+// IsRefusal reports whether code is the error code of a request that a Site or a token does not
+// allow.
 func IsRefusal(code string) bool {
 	return code == CodeRefusedBySite || code == CodeRobotsDisallowed || code == CodeHostNotAllowed
 }
 
-// RecentTry is one use of one exit.
+// RecentTry is one attempt to send a request through one exit.
 type RecentTry struct {
-	// Proxy is namespace/name, Group is as in Proxy, and Exit is set for a rotating proxy.
-	Proxy string      `json:"proxy"`
-	Group string      `json:"group"`
-	Exit  string      `json:"exit,omitzero"`
-	Tier  policy.Tier `json:"tier,omitzero"`
+	// Proxy is the proxy's namespace/name.
+	Proxy string `json:"proxy"`
+	// Group is the proxy's group, as in Proxy.Group.
+	Group string `json:"group"`
+	// Exit is set only for a rotating proxy.
+	Exit string      `json:"exit,omitzero"`
+	Tier policy.Tier `json:"tier,omitzero"`
 	Ending
-	// Verdict says what a try that was not normal turned out to mean: refused or paused (the exit), forbidden (the URL), occasional (the
-	// URL or chance) or unknown. It is empty if the request did not wait for that.
+	// Verdict says what a try that did not end normally turned out to mean. It is "refused" or
+	// "paused" if the exit was the cause, "forbidden" if the URL was, "occasional" if it was the
+	// URL or chance, or "unknown". It is empty if the request did not wait for the verdict.
 	Verdict string `json:"verdict,omitzero"`
 	// Kind is empty for an ordinary try.
 	Kind TryKind `json:"kind,omitzero"`
@@ -120,13 +133,15 @@ type RecentTry struct {
 // TryKind says why a try was started.
 type TryKind string
 
-// SecondTry was started beside a silent or slow try. ResumedTry has asked for the rest of a body with Range.
+// A SecondTry runs in parallel with a try that is silent or slow. A ResumedTry asks for the rest of
+// a body with a Range field.
 const (
 	SecondTry  TryKind = "second"
 	ResumedTry TryKind = "resumed"
 )
 
-// The error codes of endings that have no status, because the gateway sends no response for them.
+// These are the error codes of endings that have no status, because the gateway sends no response
+// for them.
 const (
 	// CodeClientLeft is for a request whose client has left before it had the whole response.
 	CodeClientLeft = "client_left"

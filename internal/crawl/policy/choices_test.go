@@ -38,6 +38,7 @@ func TestChoices_AnyValueAdmitsOnlyLettersAndDigits(t *testing.T) {
 			admitted += value
 		}
 	}
+
 	if admitted != "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz" {
 		t.Errorf("it admits %q", admitted)
 	}

@@ -7,13 +7,14 @@ import (
 	"strings"
 )
 
-// Country is the only attribute that probes can observe.
+// Country is the key of the attribute for a proxy's country. It is the only attribute that health
+// probes can observe.
 const Country = "country"
 
-// shownCountries bounds the countries in a hint.
+// shownCountries is the largest number of countries that CountryHint lists.
 const shownCountries = 30
 
-// WithoutCountry returns a copy of selector that leaves the country open.
+// WithoutCountry returns a copy of selector without the country, so that it matches any country.
 func WithoutCountry(selector map[string]string) map[string]string {
 	rest := maps.Clone(selector)
 	delete(rest, Country)
@@ -31,8 +32,9 @@ func Countries(attributes map[string]string, choices Choices, observedCountry st
 	return choices[Country]
 }
 
-// CountryHint tells a client whose country matches nothing which countries there are, or else how
-// to get some. countries may have duplicates.
+// CountryHint returns a hint for a client whose selected country matches no proxy. The hint lists
+// the known countries or, if there are none, says how to give proxies a country. countries may have
+// duplicates.
 func CountryHint(countries []string) string {
 	countries = slices.Compact(slices.Sorted(slices.Values(countries)))
 	if len(countries) == 0 {

@@ -1,7 +1,7 @@
 // Package policy decides whether an exit suits a request, and which of two exits is preferred.
 //
-// The operator's ledger and the gateway both choose proxies, and each keeps the indexes that make its choice fast. The rules are
-// only here, so that the two cannot disagree:
+// The operator's ledger and the gateway both choose proxies, and each keeps the indexes that make
+// its choice fast. The rules are only here, so that the two cannot disagree:
 //
 //   - Filter says which proxies a request may use at all, and Bar which of them it must not pay for.
 //   - Target says which cooldowns apply to a request.

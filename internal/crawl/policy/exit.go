@@ -2,14 +2,16 @@ package policy
 
 import "time"
 
-// Cooldown is one cooldown, or the sum of those that apply to a request. The zero value stands for none.
+// Cooldown is one cooldown, or the combination of all cooldowns that apply to a request. The zero
+// value stands for no cooldown.
 type Cooldown struct {
 	Until time.Time
 	// Banned is false if the site has only limited the rate.
 	Banned bool
 }
 
-// Add returns the sum of c and other. It leaves other out if that has ended by now.
+// Add combines c and other: the result has the later end, and is a ban if either is. It ignores
+// other if other has ended by now.
 func (c Cooldown) Add(other Cooldown, now time.Time) Cooldown {
 	if !other.Until.After(now) {
 		return c
@@ -17,7 +19,7 @@ func (c Cooldown) Add(other Cooldown, now time.Time) Cooldown {
 	return Cooldown{Until: Later(c.Until, other.Until), Banned: c.Banned || other.Banned}
 }
 
-// Active reports whether a sum includes a cooldown.
+// Active reports whether c, as a result of Add, includes any cooldown.
 func (c Cooldown) Active() bool { return !c.Until.IsZero() }
 
 // Hindrance is the reason why a proxy cannot take a new user now.
@@ -26,13 +28,14 @@ type Hindrance uint8
 const (
 	// Free means that the proxy can take a new user.
 	Free Hindrance = iota
-	// Unavailable means that the proxy is out of service, for example because it is unhealthy or draining.
+	// Unavailable means that the proxy is out of service, for example because it is unhealthy or
+	// draining.
 	Unavailable
 	// Full means that the proxy has reached its cap.
 	Full
 	// Cooling means that the proxy is in cooldown, whether or not it is also full.
 	Cooling
-	// Hindrances is the number of these constants.
+	// Hindrances is the number of Hindrance values.
 	Hindrances = iota
 )
 
@@ -45,13 +48,14 @@ type Status struct {
 
 // Exit is the state of one proxy, as it matters to one request.
 type Exit struct {
-	// Available says that the proxy takes new users, and Serving that its present users may stay. A cordoned proxy is only serving.
+	// Available says that the proxy takes new users, and Serving that its present users may stay. A
+	// cordoned proxy is only serving.
 	Available, Serving bool
 	// Full says that the proxy has reached its cap.
 	Full bool
 	// FreeAt is when the proxy is expected to be available and not full, or zero if that is unknown.
 	FreeAt time.Time
-	// Cooldown is the sum of the cooldowns that apply to the request's target.
+	// Cooldown is the combination of the cooldowns that apply to the request's target.
 	Cooldown Cooldown
 	// Failed says that the proxy has already failed this request.
 	Failed bool
@@ -76,7 +80,8 @@ func (e Exit) KeepsSession() bool { return e.Serving && !e.Failed && !e.Cooldown
 // KeepsConnection reports whether a connection that is already open may continue.
 func (e Exit) KeepsConnection() bool { return !e.Cooldown.Banned }
 
-// KeepsIdleConnection reports whether a connection that is between two requests may stay open for the next.
+// KeepsIdleConnection reports whether a connection that is between two requests may stay open for
+// the next.
 func (e Exit) KeepsIdleConnection() bool { return !e.Cooldown.Active() }
 
 // Later returns the later of two times.

@@ -9,7 +9,8 @@ type Filter struct {
 	// Selector holds attributes that a proxy must all have, with these values.
 	Selector map[string]string
 	// StatedOnly says that an observed country does not satisfy the selector. It is set wherever a
-	// token names the country, because a probe's page must not widen anybody's access.
+	// token names the country, because the page that a health probe fetches must not be able to
+	// widen a client's access.
 	StatedOnly bool
 }
 
@@ -19,6 +20,7 @@ func (f Filter) Matches(namespace string, attributes map[string]string, choices 
 	if len(f.Namespaces) > 0 && !slices.Contains(f.Namespaces, namespace) {
 		return false
 	}
+
 	for key, want := range f.Selector {
 		got, ok := attributes[key]
 		if !ok && key == Country && !f.StatedOnly {
@@ -31,13 +33,14 @@ func (f Filter) Matches(namespace string, attributes map[string]string, choices 
 	return true
 }
 
-// AnyValue among the values of a choice admits every value of letters and digits. Vendors separate parameters by other characters.
+// AnyValue, as one of the values in Choices, allows every value that consists of letters and
+// digits. Other characters are not allowed, because vendors use them to separate parameters.
 const AnyValue = "*"
 
 // Choices are the selectors that a rotating proxy satisfies by passing their values on to its vendor.
 type Choices map[string][]string
 
-// Admits reports whether a client may select that value.
+// Admits reports whether a client may select value for the attribute key.
 func (c Choices) Admits(key, value string) bool {
 	for _, admitted := range c[key] {
 		if admitted == AnyValue && alphanumeric(value) || admitted != AnyValue && admitted == value {

@@ -10,32 +10,34 @@ import (
 type Prefer string
 
 const (
-	// PreferLatency takes the proxy with the lowest recent latency. Proxies with unknown latency come last.
+	// PreferLatency takes the proxy with the lowest recent latency. Proxies with unknown latency
+	// come last.
 	PreferLatency Prefer = "latency"
 	// PreferRotation takes the least recently used proxy. Proxies that were never used come first.
 	PreferRotation Prefer = "rotation"
 )
 
-// Valid reports whether p is one of the constants.
+// Valid reports whether p is PreferLatency or PreferRotation.
 func (p Prefer) Valid() bool { return p == PreferLatency || p == PreferRotation }
 
 // Rank holds the values by which free proxies are ordered.
 type Rank struct {
 	Tier Tier
 	Load int
-	// LastUse is a sequence number that is higher for a more recent use, and 0 if the proxy was never used.
+	// LastUse is a sequence number that is higher for a more recent use, and 0 if the proxy was
+	// never used.
 	LastUse uint64
 	// Latency is 0 if it is unknown.
 	Latency         time.Duration
 	Name, Namespace string
 }
 
-// Level is the part of the order within a tier that holds for every preference: a lower level always wins. An index can keep one list
-// per tier and level.
+// Level returns the part of a proxy's rank within a tier that is the same for every preference: a
+// lower level always wins. An index can therefore keep one list per tier and level.
 func (r *Rank) Level() int { return r.Load }
 
-// Compare returns a negative number if a is picked before b, and a positive one if b is picked first. Ties are broken by name, so the
-// order is total.
+// Compare returns a negative number if a is picked before b, and a positive one if b is picked
+// first. Ties are broken by name, so the order is total.
 func (p Prefer) Compare(a, b *Rank) int {
 	if a.Tier != b.Tier {
 		return cmp.Compare(a.Tier, b.Tier)

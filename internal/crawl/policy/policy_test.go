@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// The gateway's tests run one table of whole requests against both the gateway and the ledger. These cover the rules alone.
+// The gateway's tests run one table of whole requests against both the gateway and the ledger.
+// These cover the rules alone.
 
 func TestTarget_NamesItsHostsAndTheirParentDomains(t *testing.T) {
 	for target, want := range map[Target][]string{
@@ -47,17 +48,27 @@ func TestExit_WhoMayUseIt(t *testing.T) {
 		status              Status
 		session, connection bool
 	}
+
 	for name, c := range map[string]struct {
 		exit Exit
 		want verdict
 	}{
-		"free":              {Exit{Available: true, Serving: true}, verdict{Status{}, true, true}},
-		"cordoned":          {Exit{Serving: true}, verdict{Status{Hindrance: Unavailable}, true, true}},
-		"draining":          {Exit{}, verdict{Status{Hindrance: Unavailable}, false, true}},
-		"full":              {Exit{Available: true, Serving: true, Full: true, FreeAt: soon}, verdict{Status{Full, soon}, true, true}},
-		"failed":            {Exit{Available: true, Serving: true, Failed: true}, verdict{Status{}, false, true}},
-		"rate limited":      {Exit{Available: true, Serving: true, Cooldown: Cooldown{Until: soon}}, verdict{Status{Cooling, soon}, false, true}},
-		"banned, then full": {Exit{Available: true, Full: true, FreeAt: late, Cooldown: Cooldown{soon, true}}, verdict{Status{Cooling, late}, false, false}},
+		"free":     {Exit{Available: true, Serving: true}, verdict{Status{}, true, true}},
+		"cordoned": {Exit{Serving: true}, verdict{Status{Hindrance: Unavailable}, true, true}},
+		"draining": {Exit{}, verdict{Status{Hindrance: Unavailable}, false, true}},
+		"full": {
+			Exit{Available: true, Serving: true, Full: true, FreeAt: soon},
+			verdict{Status{Full, soon}, true, true},
+		},
+		"failed": {Exit{Available: true, Serving: true, Failed: true}, verdict{Status{}, false, true}},
+		"rate limited": {
+			Exit{Available: true, Serving: true, Cooldown: Cooldown{Until: soon}},
+			verdict{Status{Cooling, soon}, false, true},
+		},
+		"banned, then full": {
+			Exit{Available: true, Full: true, FreeAt: late, Cooldown: Cooldown{soon, true}},
+			verdict{Status{Cooling, late}, false, false},
+		},
 	} {
 		if got := (verdict{c.exit.Status(), c.exit.KeepsSession(), c.exit.KeepsConnection()}); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
@@ -67,7 +78,14 @@ func TestExit_WhoMayUseIt(t *testing.T) {
 
 func TestPrefer_OrdersByLoadThenPreferenceThenName(t *testing.T) {
 	for prefer, ranks := range map[Prefer][]Rank{
-		PreferLatency:  {{Latency: 1, LastUse: 9, Name: "z"}, {Latency: 2, Name: "a", Namespace: "y"}, {Latency: 2, Name: "a", Namespace: "z"}, {Latency: 2, Name: "b"}, {}, {Load: 1, Latency: 1}},
+		PreferLatency: {
+			{Latency: 1, LastUse: 9, Name: "z"},
+			{Latency: 2, Name: "a", Namespace: "y"},
+			{Latency: 2, Name: "a", Namespace: "z"},
+			{Latency: 2, Name: "b"},
+			{},
+			{Load: 1, Latency: 1},
+		},
 		PreferRotation: {{Latency: 9, Name: "z"}, {LastUse: 1, Latency: 1}, {LastUse: 2}, {Load: 1}},
 	} {
 		for i := range ranks {

@@ -8,20 +8,23 @@ import (
 // EveryTarget is the name of a cooldown that applies to all sites.
 const EveryTarget = ""
 
-// Target is what a request wants to reach. Both fields are canonical host names or addresses, or empty. The zero value stands for no
-// site in particular.
+// Target is what a request wants to reach. Both fields are canonical host names or addresses, or
+// empty. The zero value stands for no site in particular.
 type Target struct {
 	Host string
-	// Site is a second site that the exit must suit: the one that the request's session is for.
+	// Site is a second site that the exit must suit, namely the site that the request's session is
+	// for.
 	Site string
 }
 
-// Names yields the names of the cooldowns that apply to t: EveryTarget, and each host with its parent domains. A name can come twice.
+// Names yields the names of the cooldowns that apply to t: EveryTarget, and each host with its
+// parent domains. A name can come twice.
 func (t Target) Names() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if !yield(EveryTarget) {
 			return
 		}
+
 		for _, name := range [...]string{t.Host, t.Site} {
 			for ; name != ""; name = parent(name) {
 				if !yield(name) {

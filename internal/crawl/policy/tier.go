@@ -12,7 +12,7 @@ type Tiers uint16
 // AllTiers has every tier.
 const AllTiers Tiers = 1<<(TopTier+1) - 1
 
-// Only returns the set that has nothing but t.
+// Only returns the set that contains only the tier t.
 func Only(t Tier) Tiers { return 1 << t }
 
 // Below returns the tiers that are lower than t.
@@ -24,7 +24,8 @@ func Above(t Tier) Tiers { return AllTiers &^ (1<<t | Below(t)) }
 // Has reports whether t is in the set.
 func (ts Tiers) Has(t Tier) bool { return ts&(1<<t) != 0 }
 
-// Bar keeps a request from some proxies, because of what they cost. A limit on the tier and a Budget are both expressed as one.
+// Bar keeps a request from some proxies, because of what they cost. A limit on the tier and a
+// Budget are both expressed as a Bar.
 type Bar struct {
 	// Namespace is empty for all namespaces.
 	Namespace string `json:"namespace,omitzero"`
@@ -33,12 +34,14 @@ type Bar struct {
 	Tiers    Tiers             `json:"tiers"`
 }
 
-// Applies reports whether b keeps a request from a proxy with that namespace, those attributes and that tier.
+// Applies reports whether b keeps a request from a proxy with that namespace, those attributes and
+// that tier.
 func (b *Bar) Applies(namespace string, attributes map[string]string, tier Tier) bool {
-	return b.Tiers.Has(tier) && (b.Namespace == "" || b.Namespace == namespace) && Filter{Selector: b.Selector}.Matches(namespace, attributes, nil, "")
+	return b.Tiers.Has(tier) && (b.Namespace == "" || b.Namespace == namespace) &&
+		Filter{Selector: b.Selector}.Matches(namespace, attributes, nil, "")
 }
 
-// Bars are all that apply to one request. They do not change once they are shared.
+// Bars holds every Bar that applies to one request. It does not change once it is shared.
 type Bars []Bar
 
 // Allow reports whether no bar applies to a proxy with that namespace, those attributes and that tier.
