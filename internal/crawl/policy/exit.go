@@ -48,9 +48,11 @@ type Status struct {
 
 // Exit is the state of one proxy, as it matters to one request.
 type Exit struct {
-	// Available says that the proxy takes new users, and Serving that its present users may stay. A
-	// cordoned proxy is only serving.
-	Available, Serving bool
+	// Available says that the proxy takes new users.
+	Available bool
+	// Serving says that the proxy's present users may stay. A cordoned proxy is serving but not
+	// available.
+	Serving bool
 	// Full says that the proxy has reached its cap.
 	Full bool
 	// FreeAt is when the proxy is expected to be available and not full, or zero if that is unknown.

@@ -28,8 +28,9 @@ type Rank struct {
 	// never used.
 	LastUse uint64
 	// Latency is 0 if it is unknown.
-	Latency         time.Duration
-	Name, Namespace string
+	Latency   time.Duration
+	Name      string
+	Namespace string
 }
 
 // Level returns the part of a proxy's rank within a tier that is the same for every preference: a
