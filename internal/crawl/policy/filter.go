@@ -33,8 +33,8 @@ func (f Filter) Matches(namespace string, attributes map[string]string, choices 
 	return true
 }
 
-// AnyValue, as one of the values in Choices, allows every value that consists of letters and
-// digits. Other characters are not allowed, because vendors use them to separate parameters.
+// AnyValue is the value in Choices that allows every value that consists of letters and digits.
+// Other characters are not allowed, because vendors use them to separate parameters.
 const AnyValue = "*"
 
 // Choices are the selectors that a rotating proxy satisfies by passing their values on to its vendor.

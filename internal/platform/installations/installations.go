@@ -20,7 +20,7 @@ const (
 	// Variable is the environment variable with the path of the file. Without it, the operator
 	// records nothing.
 	Variable = "EPX_UP_INSTALLATIONS"
-	// DestroyCommand, as the operator's first argument, makes it delete the instances of every
+	// DestroyCommand is the first argument that makes the operator delete the instances of every
 	// recorded installation and exit. The second argument is the time limit. No operator of these
 	// installations may be running.
 	DestroyCommand = "destroy-installations"

@@ -3,8 +3,8 @@
 // freely.
 package providersetup
 
-// Command, as the operator's only argument, makes it read a Request from standard input, write a
-// Response and exit. Both messages are JSON.
+// Command is the argument that makes the operator read a Request from standard input, write a
+// Response and exit. It must be the only argument. Both messages are JSON.
 const Command = "setup-provider"
 
 // Step is what a Request asks for.
