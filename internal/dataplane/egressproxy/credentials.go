@@ -19,16 +19,17 @@ import (
 
 const (
 	maxAuthFileBytes = 4096
-	// authCheck is how often at most the file is looked at.
+	// authCheck is the minimum interval between two checks of the credentials file.
 	authCheck = time.Second
-	// A file changed this recently may be changed again within one tick of the
-	// filesystem's clock, at the same size: it is read again until it is older.
+	// authSettles is the age below which the credentials file is read again at every check. Such a
+	// recent file may change again within one tick of the filesystem's clock and keep its size, so
+	// that the change would not show.
 	authSettles = 2 * time.Second
 )
 
 type credentials struct{ username, password string }
 
-// fingerprint tells whether a file has to be read again.
+// fingerprint is the metadata of a file. A change in it shows that the file must be read again.
 type fingerprint struct {
 	modified time.Time
 	inode    uint64
@@ -36,9 +37,9 @@ type fingerprint struct {
 	size     int64
 }
 
-// credentialFile authorizes against a file and follows its changes. A new
-// content that is no good keeps the old credentials in force: a half-written
-// file must neither open the proxy nor lock everybody out.
+// credentialFile authorizes clients against a file, which it reloads when the file changes. If the
+// new content is invalid, the old credentials stay active: a half-written file must neither open
+// the proxy nor lock everybody out.
 type credentialFile struct {
 	path  string
 	clock clock.PassiveClock
@@ -48,10 +49,12 @@ type credentialFile struct {
 	current credentials
 	checked time.Time
 	seen    fingerprint
-	problem string // last one logged, so that it is logged once
+	// problem is the last error that was logged, so that each error is logged only once.
+	problem string
 }
 
-// openCredentials reads the file for the first time; here a bad one is an error.
+// openCredentials reads the credentials file for the first time. Unlike on a reload, an invalid
+// file is an error.
 func openCredentials(path string, c clock.PassiveClock, log logr.Logger) (*credentialFile, error) {
 	creds, seen, err := readCredentials(path)
 	if err != nil {
@@ -62,8 +65,8 @@ func openCredentials(path string, c clock.PassiveClock, log logr.Logger) (*crede
 	return f, nil
 }
 
-// Authorize implements forwardproxy.AuthorizeFunc. At most once a second it
-// looks at the file, which blocks for as long as a local file takes.
+// Authorize implements forwardproxy.AuthorizeFunc. At most once a second it checks the file for
+// changes, and then blocks for as long as access to a local file takes.
 func (f *credentialFile) Authorize(username, password string, ok bool) bool {
 	want := f.refreshed()
 	return forwardproxy.EqualCredentials(username, password, want.username, want.password) && ok
@@ -72,13 +75,16 @@ func (f *credentialFile) Authorize(username, password string, ok bool) bool {
 func (f *credentialFile) refreshed() credentials {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if f.clock.Since(f.checked) < authCheck {
 		return f.current
 	}
+
 	f.checked = f.clock.Now()
 	if info, err := os.Stat(f.path); err == nil && f.seen == fingerprintOf(info) {
 		return f.current
 	}
+
 	creds, seen, err := readCredentials(f.path)
 	if err != nil {
 		if f.problem != err.Error() {
@@ -88,6 +94,7 @@ func (f *credentialFile) refreshed() credentials {
 		f.settle(seen)
 		return f.current
 	}
+
 	f.problem = ""
 	f.settle(seen)
 	if creds != f.current {
@@ -97,7 +104,8 @@ func (f *credentialFile) refreshed() credentials {
 	return f.current
 }
 
-// settle remembers what was read unless it may still be changing unnoticed.
+// settle remembers the fingerprint of the file that was read, unless the file is so recent that it
+// may still change without changing its fingerprint.
 func (f *credentialFile) settle(seen fingerprint) {
 	if f.clock.Since(seen.modified) < authSettles {
 		seen = fingerprint{}
@@ -113,18 +121,21 @@ func fingerprintOf(info fs.FileInfo) fingerprint {
 	return fp
 }
 
-// readCredentials never repeats the file's content in an error.
+// readCredentials reads and checks the credentials file. Its errors never include the file's
+// content.
 func readCredentials(path string) (credentials, fingerprint, error) {
-	// Not blocking, in case somebody put a named pipe there.
+	// O_NONBLOCK keeps the call from blocking if the path is a named pipe.
 	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return credentials{}, fingerprint{}, err
 	}
 	defer func() { _ = file.Close() }()
+
 	info, err := file.Stat()
 	if err != nil {
 		return credentials{}, fingerprint{}, err
 	}
+
 	seen := fingerprintOf(info)
 	if !info.Mode().IsRegular() {
 		return credentials{}, seen, errors.New("not a regular file")
@@ -132,6 +143,7 @@ func readCredentials(path string) (credentials, fingerprint, error) {
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
 		return credentials{}, seen, fmt.Errorf("mode %04o gives other users access; change it to 0600", mode)
 	}
+
 	content, err := io.ReadAll(io.LimitReader(file, maxAuthFileBytes+1))
 	if err != nil {
 		return credentials{}, seen, err
@@ -148,6 +160,7 @@ func parseCredentials(content string) (credentials, error) {
 	if strings.ContainsFunc(line, func(r rune) bool { return r < 0x20 || r == 0x7f }) {
 		return credentials{}, errors.New("must contain exactly one line username:password without control characters")
 	}
+
 	username, password, found := strings.Cut(line, ":")
 	if !found || username == "" || password == "" {
 		return credentials{}, errors.New("must contain exactly one line username:password, neither of them empty")

@@ -34,6 +34,7 @@ func TestAuthFileContent(t *testing.T) {
 		{"nul", "user:sec\x00ret\n", "control character", 0o600, false},
 		{"too long", "user:" + strings.Repeat("secret", 1000), "bounded", 0o600, false},
 	}
+
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "auth")
@@ -42,11 +43,13 @@ func TestAuthFileContent(t *testing.T) {
 			if (err == nil) != tc.ok {
 				t.Fatalf("%s: got %v", tc.reason, err)
 			}
-			if err != nil && (strings.Contains(err.Error(), "secret") || !strings.Contains(err.Error(), "--auth-file")) {
+			if err != nil &&
+				(strings.Contains(err.Error(), "secret") || !strings.Contains(err.Error(), "--auth-file")) {
 				t.Fatalf("error shows the secret or not the flag: %v", err)
 			}
 		})
 	}
+
 	for _, path := range []string{"/nonexistent/auth", t.TempDir()} {
 		if _, err := openCredentials(path, clocktesting.NewFakePassiveClock(time.Now()), logr.Discard()); err == nil {
 			t.Errorf("%s was accepted", path)

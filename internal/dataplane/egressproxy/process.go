@@ -16,7 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 )
 
-// process is one run from the lock to the last closed tunnel.
+// process is one run of the proxy, from locking the state file to closing the last tunnel.
 type process struct {
 	opts  *options
 	ready *readyPipe
@@ -24,15 +24,16 @@ type process struct {
 	log   logr.Logger
 }
 
-// run blocks until the proxy has ended. The order of the start matters: no port
-// is opened before the lock is held, and nobody is told "ready" before both.
+// run blocks until the proxy has ended. The order of the start matters: no port is opened before
+// the lock is held, and "ready" is reported only once the lock is held and the port is open.
 func (p *process) run() error {
 	if path := p.opts.stateFile; path != "" {
 		state, err := holdState(path)
 		if err != nil {
 			return err
 		}
-		// The lock lives with the descriptor, which a finalizer would close.
+
+		// The lock lasts only while the file is open, so keep the finalizer from closing the file.
 		defer runtime.KeepAlive(state)
 		return p.serve(func(ctx context.Context) error {
 			return watchState(ctx, clock.RealClock{}, state, path, p.log)
@@ -41,8 +42,7 @@ func (p *process) run() error {
 	return p.serve(func(ctx context.Context) error { <-ctx.Done(); return nil })
 }
 
-// serve runs the proxy until a signal, a failure of the listener, or the end of
-// watch with an error.
+// serve runs the proxy until a signal arrives, the listener fails, or watch returns an error.
 func (p *process) serve(watch func(context.Context) error) error {
 	server, err := p.newServer()
 	if err != nil {
@@ -52,6 +52,7 @@ func (p *process) serve(watch func(context.Context) error) error {
 	if err != nil {
 		return err
 	}
+
 	p.log.Info("listening", "address", listener.Addr().String())
 	p.ready.ready()
 
@@ -81,8 +82,14 @@ func (p *process) listen() (net.Listener, error) {
 		if err != nil {
 			return nil, fmt.Errorf("--tls-file %q: %w", path, err)
 		}
-		config = &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
+
+		config = &tls.Config{
+			Certificates: []tls.Certificate{pair},
+			MinVersion:   tls.VersionTLS12,
+			NextProtos:   []string{"http/1.1"},
+		}
 	}
+
 	listener, err := net.ListenTCP("tcp", p.opts.listenAddr)
 	if err != nil {
 		return nil, fmt.Errorf("--listen %q: %w", p.opts.listen, err)
@@ -107,10 +114,12 @@ func (p *process) newServer() (*forwardproxy.Server, error) {
 	return forwardproxy.New(cfg)
 }
 
-// shutDown gives what runs the grace period; a second signal ends it early.
+// shutDown gives running requests and tunnels the grace period to finish. A second signal ends the
+// period early.
 func (p *process) shutDown(server *forwardproxy.Server) {
 	ctx, cancel := context.WithTimeout(context.Background(), p.opts.grace)
 	defer cancel()
+
 	var waiting sync.WaitGroup
 	waiting.Go(func() {
 		select {
@@ -119,6 +128,7 @@ func (p *process) shutDown(server *forwardproxy.Server) {
 		case <-ctx.Done():
 		}
 	})
+
 	err := server.Shutdown(ctx)
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		p.log.Info("connections were cut at the end of the grace period")

@@ -8,17 +8,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readyPipe tells whoever started the process how its start went, once. A nil
-// one tells nobody.
+// readyPipe tells the parent process, once, whether the proxy has started. A nil readyPipe does
+// nothing.
 type readyPipe struct{ w io.WriteCloser }
 
-// openReady takes over an inherited descriptor; -1 means none was given. Only a
-// pipe or a socket is accepted, and before anything else is opened: a wrong
-// number could otherwise hit a descriptor of ours.
+// openReady takes over an inherited descriptor; -1 means that none was given. It accepts only a
+// pipe or a socket, and must run before anything else is opened. Otherwise a wrong number could
+// refer to a descriptor that this process has opened itself.
 func openReady(fd int) (*readyPipe, error) {
 	if fd == -1 {
 		return nil, nil
 	}
+
 	var st unix.Stat_t
 	if fd < 3 {
 		return nil, fmt.Errorf("--ready-fd %d: must be 3 or more", fd)
@@ -37,8 +38,8 @@ func (p *readyPipe) ready() { p.tell("ready\n") }
 
 func (p *readyPipe) failed(err error) { p.tell("error: " + oneLine(err) + "\n") }
 
-// tell writes the first message and closes; later ones are dropped. A starter
-// that has gone away is no reason to fail.
+// tell writes the first message and closes the pipe, so later messages are dropped. It ignores
+// errors, because the proxy must not fail if its parent has exited.
 func (p *readyPipe) tell(message string) {
 	if p == nil || p.w == nil {
 		return

@@ -1,4 +1,5 @@
-// Package egressproxy runs one forward proxy as a process: its flags, credentials file, state file and readiness signal.
+// Package egressproxy runs one forward proxy as a process: its flags, credentials file, state file
+// and readiness signal.
 package egressproxy
 
 import (
@@ -26,8 +27,8 @@ const (
 
 // Run is the egress-proxy command. It blocks until a signal ends it and returns the exit code.
 func Run(args []string, stdout, stderr io.Writer) int {
-	// The process outlives whoever started it: neither a closed terminal nor a
-	// closed log pipe is a reason to end.
+	// The process outlives its parent: neither a closed terminal nor a closed log pipe is a reason
+	// to end.
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 	stop := make(chan os.Signal, 2)
 	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT)
@@ -41,6 +42,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stdout, version.Line("egress-proxy"))
 		return exitOK
 	}
+
 	if err == nil {
 		err = opts.validate()
 	}
@@ -53,6 +55,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "egress-proxy:", oneLine(err))
 		return exitUsage
 	}
+
 	p := &process{opts: opts, ready: ready, stop: stop, log: newLogger(stderr, opts.accessLog)}
 	if err := p.run(); err != nil {
 		ready.failed(err)
@@ -75,7 +78,7 @@ func newLogger(w io.Writer, access bool) logr.Logger {
 		funcr.Options{LogTimestamp: true, Verbosity: verbosity})
 }
 
-// oneLine keeps a message with a line break from looking like two.
+// oneLine returns the text of err on one line, so that it does not look like two messages.
 func oneLine(err error) string {
 	return strings.Join(strings.Fields(err.Error()), " ")
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/instancelock"
 )
 
-// stateCheck is how often the record's presence is looked at.
+// stateCheck is how often the proxy checks that its state file still exists.
 const stateCheck = 2 * time.Second
 
-// stateError ends the process with exitState.
+// stateError is an error about the state file. It ends the process with the code exitState.
 type stateError struct{ error }
 
 func (e stateError) Unwrap() error { return e.error }
@@ -36,12 +36,13 @@ func holdState(path string) (*os.File, error) {
 	return f, nil
 }
 
-// watchState blocks until the record is gone, and returns why, or until ctx
-// ends, and returns nil. A path that cannot be looked at proves nothing: it is
-// logged once and looked at again.
+// watchState blocks until the state file is gone, and then returns the reason, or until ctx ends,
+// and then returns nil. An error in checking the path does not prove that the file is gone, so it
+// is logged once and the checks continue.
 func watchState(ctx context.Context, c clock.WithTicker, f *os.File, path string, log logr.Logger) error {
 	ticker := c.NewTicker(stateCheck)
 	defer ticker.Stop()
+
 	told := false
 	for {
 		select {
@@ -49,6 +50,7 @@ func watchState(ctx context.Context, c clock.WithTicker, f *os.File, path string
 			return nil
 		case <-ticker.C():
 		}
+
 		err := instancelock.Verify(f, path)
 		switch {
 		case errors.Is(err, instancelock.ErrReplaced):

@@ -7,15 +7,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// maxLoggedMethod cuts methods, which a client may make up at any length.
+// maxLoggedMethod is the length to which the log truncates a method, because a client can send a
+// method of any length.
 const maxLoggedMethod = 32
 
-// record is what the log may know of one request: nothing of its header fields,
-// its path or its credentials.
+// record is the access log's entry for one request. It holds none of the request's header fields,
+// path or credentials.
 type record struct {
 	open        bool
 	method      string
-	destination string // host:port, empty until the target proved well-formed
+	destination string // host:port, empty until the target is known to be well-formed
 	status      int
 	failure     *message.Failure
 	up, down    atomic.Int64 // body or tunnel bytes, to the destination and to the client
@@ -31,20 +32,24 @@ func (r *record) begin(cfg *Config, method string) {
 	*r = record{open: true, method: method[:min(len(method), maxLoggedMethod)], start: cfg.Clock.Now()}
 }
 
-// answer records the outcome before the client can see it. f is nil unless the proxy itself responds with a failure.
+// answer records the outcome before the client can see it. f is nil unless the proxy itself
+// responds with a failure.
 func (r *record) answer(cfg *Config, status int, f *message.Failure) {
 	r.status, r.failure = status, f
 	cfg.Observe(f)
 }
 
-// log ends the record. route can be nil.
+// log ends the record, and writes it to the access log if that log is enabled. route can be nil.
 func (r *record) log(cfg *Config, route Route) {
 	open, method := r.open, r.method
 	r.open = false
-	r.method = "" // it is a part of the request's head, which an idle connection would keep in memory
+	// The method is a substring of the request's head, which an idle connection would otherwise
+	// keep in memory.
+	r.method = ""
 	if !open || !cfg.Log.V(1).Enabled() {
 		return
 	}
+
 	values := []any{
 		"method", method, "destination", r.destination, "status", r.status,
 		"bytesUp", r.up.Load(), "bytesDown", r.down.Load(), "duration", cfg.Clock.Since(r.start).String(),

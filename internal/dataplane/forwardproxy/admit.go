@@ -11,27 +11,33 @@ import (
 )
 
 const (
-	// With unread data, closing resets the connection, and many clients read the response only after they have sent the whole body. So
-	// what a rejected client still sends is read and dropped, until it pauses for lingerTime or maxLingerTime has passed.
+	// With unread data, closing resets the connection, and many clients read the response only
+	// after they have sent the whole body. So what a rejected client still sends is read and
+	// dropped, until it pauses for lingerTime or maxLingerTime has passed.
 	lingerTime, maxLingerTime = time.Second, 30 * time.Second
-	// maxRefusals bounds the rejected connections that are being responded to. Further ones are only closed.
+	// maxRefusals bounds the rejected connections that are being responded to. Further rejected
+	// connections are closed without a response.
 	maxRefusals = 64
-	// maxIdleSearch bounds the connections among which an idle one is looked for. If none of so many is idle, few are.
+	// maxIdleSearch is how many connections are checked at most in the search for an idle
+	// connection. If none of that many is idle, few connections are idle at all.
 	maxIdleSearch = 256
 	// anonymousGrace is how long a connection has to authenticate before a newer one can displace it.
 	anonymousGrace = time.Second
 )
 
-// admit starts serving a new connection, or rejects it. It blocks while too many are about to authenticate.
+// admit starts serving a new connection, or rejects it. It blocks while too many connections have
+// yet to authenticate.
 func (s *Server) admit(socket net.Conn) {
 	c := &conn{Conn: wire.New(socket), server: s}
 	c.socket = c.Conn
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if !clientAllowed(s.cfg.AllowClients, socket.RemoteAddr()) {
 		s.turnAway(c.Conn, clientNotAllowed)
 		return
 	}
+
 	s.makeRoom()
 	switch {
 	case s.killed.Err() != nil:
@@ -50,8 +56,10 @@ func (s *Server) admit(socket net.Conn) {
 	}
 }
 
-// makeRoom closes the oldest anonymous connection if there are too many. A burst of real clients is not cut: until the grace of the
-// oldest has passed, new connections wait in the kernel's queue. s.mu is held, and released while waiting.
+// makeRoom closes the oldest unauthenticated connection if there are too many. So that a burst of
+// real clients is not cut off, it first waits until that connection's grace period has passed. New
+// connections wait in the kernel's queue meanwhile. The caller holds s.mu, which is released during
+// the wait.
 func (s *Server) makeRoom() {
 	for s.cfg.MaxAnonymous > 0 && s.anonymous.Len() >= s.cfg.MaxAnonymous {
 		oldest, _ := s.anonymous.Front().Value.(*conn)
@@ -66,11 +74,13 @@ func (s *Server) makeRoom() {
 	}
 }
 
-// displaceIdle closes a connection that is between two requests, if that is allowed and one is found soon. s.mu is held.
+// displaceIdle closes a connection that is between two requests, if the configuration allows it and
+// a short search finds such a connection. The caller holds s.mu.
 func (s *Server) displaceIdle() bool {
 	if s.cfg.DisplaceIdle == nil || !s.cfg.DisplaceIdle() {
 		return false
 	}
+
 	searched := 0
 	for c := range s.conns {
 		if c.closeIfIdle(s.cfg.Overloaded) {
@@ -90,10 +100,12 @@ func (s *Server) identified(c *conn) {
 	if c.anonymous == nil {
 		return
 	}
+
 	s.mu.Lock()
 	s.anonymous.Remove(c.anonymous)
 	c.anonymous = nil
 	s.mu.Unlock()
+
 	select {
 	case s.anonymousLeft <- struct{}{}:
 	default:
@@ -116,13 +128,15 @@ func clientAllowed(allow []netip.Prefix, remote net.Addr) bool {
 	return ok && containsAddr(allow, tcp.AddrPort().Addr())
 }
 
-// turnAway responds without reading a request first. s.mu is held.
+// turnAway rejects a new connection with the response f, without reading a request first. The
+// caller holds s.mu.
 func (s *Server) turnAway(c *wire.Conn, f *message.Failure) {
 	s.cfg.Observe(f)
 	if s.refusals >= maxRefusals {
 		c.Cut()
 		return
 	}
+
 	s.refusals++
 	s.running.Go(func() {
 		_ = c.SetDeadline(wire.Deadline(lingerTime))
@@ -136,13 +150,15 @@ func (s *Server) turnAway(c *wire.Conn, f *message.Failure) {
 	})
 }
 
-// linger ends the sending half and gives the client up to limit to finish sending and to read the response.
+// linger ends the sending half and gives the client up to limit to finish sending and to read the
+// response.
 func linger(c *wire.Conn, limit time.Duration) {
 	end := wire.Deadline(limit)
 	_ = c.SetDeadline(wire.Deadline(lingerTime))
 	if !c.CloseWrite() {
 		return
 	}
+
 	for wire.Deadline(0).Before(end) {
 		c.Discard(len(c.Buffered()))
 		if c.Fill() != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// EqualCredentials compares two pairs in a time that depends on neither's
-// content: hashes have one length, and both are always compared.
+// EqualCredentials compares two pairs of user name and password in a time that does not depend on
+// their content. It compares hashes, which have a fixed length, and always compares both parts.
 func EqualCredentials(gotUsername, gotPassword, wantUsername, wantPassword string) bool {
 	return equal(gotUsername, wantUsername)&equal(gotPassword, wantPassword) == 1
 }
@@ -20,16 +20,16 @@ func equal(a, b string) int {
 	return subtle.ConstantTimeCompare(x[:], y[:])
 }
 
-// StaticCredentials authorizes exactly one pair.
+// StaticCredentials authorizes exactly one pair of user name and password.
 func StaticCredentials(username, password string) AuthorizeFunc {
 	return func(gotUsername, gotPassword string, ok bool) bool {
 		return EqualCredentials(gotUsername, gotPassword, username, password) && ok
 	}
 }
 
-// parseProxyAuthorization reads RFC 7617 Basic credentials. Anything but exactly
-// one well-formed field is no credentials: of two fields, another hop could
-// believe the other one.
+// parseProxyAuthorization reads RFC 7617 Basic credentials. Anything but exactly one well-formed
+// field counts as no credentials, because with two fields another hop could use a different field
+// than this proxy.
 func parseProxyAuthorization(h *message.Head) (username, password string, ok bool) {
 	value, count := "", 0
 	for i := range h.Fields {
@@ -37,19 +37,23 @@ func parseProxyAuthorization(h *message.Head) (username, password string, ok boo
 			value, count = f.Value, count+1
 		}
 	}
+
 	if count != 1 {
 		return "", "", false
 	}
+
 	scheme, token, found := strings.Cut(value, " ")
 	if !found || !strings.EqualFold(scheme, "Basic") {
 		return "", "", false
 	}
-	// One or more spaces may stand between the two. Strict refuses a second
-	// encoding of the same bytes.
+
+	// One or more spaces may separate the scheme from the token. Strict rejects alternative
+	// encodings of the same bytes.
 	raw, err := base64.StdEncoding.Strict().DecodeString(strings.Trim(token, " "))
 	if err != nil {
 		return "", "", false
 	}
+
 	username, password, found = strings.Cut(string(raw), ":")
 	if !found || strings.ContainsFunc(string(raw), isControl) {
 		return "", "", false

@@ -28,18 +28,29 @@ func TestAuthenticationSpellings(t *testing.T) {
 		{"other scheme", "Proxy-Authorization: Bearer " + token, "only Basic", false},
 		{"token only", "Proxy-Authorization: " + token, "no scheme", false},
 		{"bad base64", "Proxy-Authorization: Basic !!!", "not base64", false},
-		{"unpadded", "Proxy-Authorization: Basic " + strings.TrimRight(basic("user:p")[6:], "="), "padding is part of it", false},
-		{"url alphabet", "Proxy-Authorization: Basic " + base64.URLEncoding.EncodeToString([]byte("user:\xff\xfe\xfd")), "another alphabet", false},
+		{
+			"unpadded", "Proxy-Authorization: Basic " + strings.TrimRight(basic("user:p")[6:], "="),
+			"padding is part of it", false,
+		},
+		{
+			"url alphabet",
+			"Proxy-Authorization: Basic " + base64.URLEncoding.EncodeToString([]byte("user:\xff\xfe\xfd")),
+			"another alphabet", false,
+		},
 		{"no colon", "Proxy-Authorization: " + basic("userpass"), "not a pair", false},
 		{"wrong user", "Proxy-Authorization: " + basic("User:pass:word"), "user names are exact", false},
 		{"wrong password", "Proxy-Authorization: " + basic("user:pass"), "", false},
 		{"prefix shifted", "Proxy-Authorization: " + basic("user:pass:word "), "no trimming inside", false},
 		{"control character", "Proxy-Authorization: " + basic("user:pass:word\x00"), "", false},
-		{"twice", "Proxy-Authorization: " + good + "\r\nProxy-Authorization: " + good, "which one would the next hop believe", false},
+		{
+			"twice", "Proxy-Authorization: " + good + "\r\nProxy-Authorization: " + good,
+			"which one would the next hop believe", false,
+		},
 		{"good then bad", "Proxy-Authorization: " + good + "\r\nproxy-authorization: x", "two fields", false},
 		{"list", "Proxy-Authorization: " + good + ", " + good, "not a list", false},
 		{"for the origin", "Authorization: " + good, "credentials of another kind", false},
 	}
+
 	origin := listen(t)
 	go func() { _ = http.Serve(origin, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})) }()
 	_, proxy := startProxy(t, Config{Authorize: StaticCredentials("user", "pass:word")})
@@ -91,6 +102,7 @@ func TestEqualCredentials(t *testing.T) {
 			t.Errorf("%q %q: got %t", tc.u, tc.p, got)
 		}
 	}
+
 	if StaticCredentials("", "")("", "", false) {
 		t.Error("no credentials matched empty ones")
 	}
@@ -105,27 +117,35 @@ func authorizations(values ...string) *message.Head {
 }
 
 func FuzzParseProxyAuthorization(f *testing.F) {
-	for _, seed := range []string{"", "Basic", "Basic ", basic("a:b"), "basic  YTpi", "Basic YTpi\n", "Basic =", "Basic " + strings.Repeat("A", 4096)} {
+	for _, seed := range []string{
+		"", "Basic", "Basic ", basic("a:b"), "basic  YTpi", "Basic YTpi\n",
+		"Basic =", "Basic " + strings.Repeat("A", 4096),
+	} {
 		f.Add(seed, "")
 		f.Add(seed, seed)
 	}
+
 	f.Fuzz(func(t *testing.T, first, second string) {
 		username, password, ok := parseProxyAuthorization(authorizations(first))
 		if !ok && username+password != "" {
 			t.Fatal("something of refused credentials got out")
 		}
+
 		if ok {
 			if strings.Contains(username, ":") {
 				t.Fatal("the first colon did not end the user name")
 			}
+
 			// What was accepted has one encoding, and it was this one.
-			if _, token, _ := strings.Cut(first, " "); strings.Trim(token, " ") != strings.TrimPrefix(basic(username+":"+password), "Basic ") {
+			if _, token, _ := strings.Cut(first, " "); strings.Trim(token, " ") !=
+				strings.TrimPrefix(basic(username+":"+password), "Basic ") {
 				// Base64 decoders skip line breaks, which no header field can hold.
 				if !strings.ContainsAny(first, "\r\n") {
 					t.Fatalf("%q was read as %q %q", first, username, password)
 				}
 			}
 		}
+
 		if _, _, ok := parseProxyAuthorization(authorizations(first, second)); ok {
 			t.Fatal("two fields were accepted")
 		}

@@ -10,8 +10,8 @@ import (
 
 // Backend decides whom a Server serves and how destinations are reached. It is safe for concurrent use.
 type Backend interface {
-	// Admit checks the credentials of one tunnel or plain request. ok is false if there are none or they are malformed. It must
-	// not block.
+	// Admit checks the credentials of one tunnel or plain request. ok is false if there are none or
+	// they are malformed. It must not block.
 	Admit(username, password string, ok bool) (Route, *message.Failure)
 }
 
@@ -21,11 +21,12 @@ type Route interface {
 	Inspect(ctx context.Context, req *message.Request) (Inspection, *message.Failure)
 	// RoundTrip is called at most once. The response to a CONNECT has a Tunnel.
 	message.RoundTripper
-	// ChecksServerName reports whether the tunnel of RoundTrip may carry TLS only after CheckServerName. That gets "" for a hello that
-	// cannot be read, and is not called for one without a name.
+	// ChecksServerName reports whether the tunnel that RoundTrip opens may carry TLS only after
+	// CheckServerName has accepted the server name. CheckServerName gets "" for a ClientHello that
+	// cannot be read, and is not called for a ClientHello without a name.
 	ChecksServerName() bool
 	CheckServerName(name string) *message.Failure
-	// Observe is told of the events of an admitted client, as Config.OnEvent is. It must not block.
+	// Observe receives the events of an admitted client, as Config.OnEvent does. It must not block.
 	Observe(Event)
 	// LogValues returns further keys and values for the access log.
 	LogValues() []any
@@ -33,25 +34,32 @@ type Route interface {
 	Close()
 }
 
-// Inspection serves a tunnel whose requests are handled one by one, as plain requests are. The tunnel's route stays open meanwhile.
+// Inspection serves a tunnel whose requests are handled one by one, as plain requests are. The
+// tunnel's route stays open meanwhile.
 type Inspection interface {
 	// Exempt reports whether a tunnel with that TLS server name must be relayed after all.
 	Exempt(serverName string) bool
-	// CheckRelay returns why a tunnel, whose server name is set, must not be relayed after all, or nil.
+	// CheckRelay is asked before a tunnel is relayed instead of inspected. It returns the reason to
+	// forbid that, or nil. The tunnel's server name is set.
 	CheckRelay(tunnel *message.Request) *message.Failure
-	// CanRelay reports false while only inspected requests could reach host, so that a tunnel to it is not worth trying.
+	// CanRelay reports whether an uninspected tunnel to host is worth trying. It is false while
+	// only inspected requests could reach host.
 	CanRelay(host string) bool
-	// Certificate returns what the client is shown for a host name or an address.
+	// Certificate returns the certificate that the client is shown for a host name or an address.
 	Certificate(name string) (*tls.Certificate, error)
-	// CertificateRejected is called before LeftAfterCertificate if the client has certainly rejected it. It must not block.
+	// CertificateRejected is called if the client has certainly rejected the certificate, before
+	// the event LeftAfterCertificate. It must not block.
 	CertificateRejected()
 	// Request returns the route of the next request, or of the tunnel if it is relayed after all.
 	Request() Route
-	// Mirrors reports whether the site of that name must see the client's own handshake. Mirror then records its hello, which can be nil.
+	// Mirrors reports whether the site of that name must see the client's own handshake. Mirror
+	// then records its hello, which can be nil.
 	Mirrors(serverName string) bool
 	Mirror(hello []byte) *message.Mirror
-	// Stream is Request for HTTP/2, where a tunnel has several at once. It must not block.
+	// Stream returns the route of an HTTP/2 request. Unlike with Request, a tunnel can have several
+	// such routes at once. It must not block.
 	Stream() (Route, *message.Failure)
-	// UploadMemory returns the account for what the streams of the tunnel hold of their requests' bodies.
+	// UploadMemory returns the memory account that is charged for the request bodies that the
+	// tunnel's streams buffer.
 	UploadMemory() fair.Account
 }

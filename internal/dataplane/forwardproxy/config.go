@@ -33,7 +33,7 @@ const (
 	DefaultMaxConnections = 1024
 )
 
-// Bounds of the limits in [Config], both ends included.
+// These constants are the inclusive bounds of the limits in [Config].
 const (
 	minHeaderBytes, maxHeaderBytes   = 8 << 10, 1 << 20
 	minHeaderTimeout                 = 50 * time.Millisecond
@@ -43,15 +43,15 @@ const (
 	minConnections, maxConnectionCap = 1, 1 << 16
 )
 
-// Config is what a [Server] needs. Its zero value is usable: everybody may use
-// it, to reach public addresses only, within the default limits. A limit of 0
-// means its default.
+// Config is what a [Server] needs. Its zero value is usable: every client is served, and can reach
+// only public addresses, within the default limits. A limit of 0 means its default.
 type Config struct {
-	// Backend replaces Dial, Authorize and DialTimeout.
+	// Backend, if set, is used instead of Dial, Authorize and DialTimeout.
 	Backend Backend
 	// Name appears in Proxy-Status and as the realm. It defaults to egress-proxy.
 	Name string
-	// CodeAsReason makes a failure's code its reason phrase, which is all that most clients show of a rejected CONNECT.
+	// CodeAsReason sends a failure's code as the HTTP reason phrase, because the reason phrase is
+	// all that most clients show of a rejected CONNECT.
 	CodeAsReason bool
 	// SOCKS5 also serves SOCKS5 clients that send a user name and password.
 	SOCKS5 bool
@@ -61,41 +61,44 @@ type Config struct {
 	Dial DialFunc
 	// Authorize checks Proxy-Authorization; nil means no authentication.
 	Authorize AuthorizeFunc
-	// AllowClients are the addresses that may connect; empty means any. Others
-	// get a 403 and no request of theirs is read.
+	// AllowClients are the addresses that may connect; empty means any. Other clients get a 403,
+	// and their requests are not read.
 	AllowClients []netip.Prefix
 
-	// MaxHeaderBytes bounds request line and header fields of one request,
-	// 8 KiB to 1 MiB; more is answered with 431.
+	// MaxHeaderBytes bounds the request line and header fields of one request, 8 KiB to 1 MiB. A
+	// larger head is answered with 431.
 	MaxHeaderBytes int
-	// HeaderTimeout bounds how long a client may take to send them, 50ms to 5m.
+	// HeaderTimeout bounds how long a client may take to send the request line and header fields,
+	// 50ms to 5m.
 	HeaderTimeout time.Duration
 	// IdleTimeout closes a tunnel, a forwarded exchange or a kept-alive
 	// connection on which nothing moved in either direction for that long,
 	// 50ms to 24h.
 	IdleTimeout time.Duration
-	// HalfClosedTimeout replaces IdleTimeout once the destination has closed its half of a tunnel; 0 changes nothing. Clients with
-	// connection pools notice that only at their next use.
+	// HalfClosedTimeout replaces IdleTimeout once the destination has closed its half of a tunnel;
+	// 0 changes nothing. Clients with connection pools notice the close only at their next use.
 	HalfClosedTimeout time.Duration
 	// DialTimeout bounds name resolution and connecting together, 50ms to 5m.
 	DialTimeout time.Duration
-	// MaxConnections bounds client connections, tunnels included, 1 to 65536.
-	// One beyond is answered with 503 at once instead of waiting: a crawler can
-	// go on with another proxy.
+	// MaxConnections bounds client connections, tunnels included, 1 to 65536. A further connection
+	// gets a 503 at once instead of waiting, so that a crawler can go on with another proxy.
 	MaxConnections int
-	// Overloaded replaces that response.
+	// Overloaded, if set, replaces the 503 response to a connection beyond MaxConnections.
 	Overloaded *message.Failure
-	// MaxAnonymous bounds the connections that have not authenticated yet; 0 means no bound of its own.
+	// MaxAnonymous bounds the connections that have not authenticated yet; 0 means no separate
+	// bound.
 	MaxAnonymous int
-	// DisplaceIdle says whether, at MaxConnections, a connection that is between two requests is closed for a new one. Nil means never.
+	// DisplaceIdle says whether, at MaxConnections, a connection that is between two requests is
+	// closed to make room for a new connection. Nil means never.
 	DisplaceIdle func() bool
 
-	// Clock measures idle time and durations; nil means the real one. Network
-	// deadlines are always real time: the kernel knows no other.
+	// Clock measures idle time and durations; nil means the real clock. Network deadlines always
+	// use real time, because the kernel has no other clock.
 	Clock clock.WithDelayedExecution
 	// Log gets one V(1) line per request; the zero value discards.
 	Log logr.Logger
-	// Observe is called for each response, with nil unless the proxy itself failed the request. It must not block.
+	// Observe is called for each response, with nil unless the proxy itself failed the request. It
+	// must not block.
 	Observe func(*message.Failure)
 	// OnEvent is called concurrently for each Event, unless it is nil. It must not block.
 	OnEvent func(Event)
@@ -118,6 +121,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}
 	}
+
 	for _, err := range []error{
 		within("MaxHeaderBytes", c.MaxHeaderBytes, minHeaderBytes, maxHeaderBytes),
 		within("HeaderTimeout", c.HeaderTimeout, minHeaderTimeout, maxHeaderTimeout),
@@ -130,6 +134,7 @@ func (c Config) withDefaults() (Config, error) {
 			return Config{}, err
 		}
 	}
+
 	if c.Dial == nil {
 		c.Dial = NewDialer(DestinationPolicy{}, netip.Addr{}, c.DialTimeout)
 	}

@@ -21,22 +21,24 @@ const answerTime = time.Second
 
 // conn is one client connection.
 type conn struct {
-	// Conn changes when the proxy ends the client's TLS, so other goroutines use socket.
+	// Conn is replaced by the decrypted connection when the proxy terminates the client's TLS, so
+	// other goroutines use socket instead.
 	*wire.Conn
 	socket *wire.Conn
 	server *Server
-	// anonymous is its entry in server.anonymous until it has authenticated.
+	// anonymous is the connection's entry in server.anonymous until the client has authenticated.
 	anonymous    *list.Element
 	displaceable time.Time
 	// waiting is true between two requests.
 	waiting atomic.Bool
-	// awaitsInTLS says that the proxy ends the client's TLS, and that the current request has no body.
+	// awaitsInTLS says that the proxy terminates the client's TLS, and that the current request has
+	// no body.
 	awaitsInTLS atomic.Bool
 	idle        idleWatch
-	// memo is message.Request.Memo.
+	// memo is the value that all requests of the connection share as message.Request.Memo.
 	memo atomic.Value
 
-	// ctx ends with abort.
+	// ctx is canceled when the connection is aborted.
 	ctx    context.Context //nolint:containedctx // it lasts as long as the connection
 	cancel context.CancelFunc
 
@@ -47,7 +49,7 @@ type conn struct {
 	rec         record
 	// inspected is nil unless the connection is a tunnel that its route wants to inspect.
 	inspected *inspected
-	// streams is nil unless the client speaks HTTP/2 inside that tunnel.
+	// streams is nil unless the client speaks HTTP/2 inside an inspected tunnel.
 	streams atomic.Pointer[http2.Server]
 	// directions counts the directions of a tunnel that have not ended.
 	directions atomic.Int32
@@ -63,7 +65,8 @@ type next uint8
 
 const (
 	closeNow next = iota
-	// closeGently is for a client that may still be sending.
+	// closeGently reads and drops the client's remaining data before closing. It is for a client
+	// that may still be sending.
 	closeGently
 	keepAlive
 	startTunnel
@@ -75,20 +78,25 @@ const (
 func (c *conn) run(phase func() next) {
 	then := closeNow
 	defer func() {
-		// A fault that one client's input triggers must not end the connections of all others.
+		// A panic that one client's input triggers must not end the connections of all other
+		// clients.
 		if v := recover(); v != nil {
 			logPanic(&c.server.cfg, v)
 			then = closeNow
 		}
+
 		switch then {
 		case startTunnel:
 			c.tunnel()
-		case serveInspected: // an idle connection would keep the stack that the handshake has grown
+		case serveInspected:
+			// Continue on a new goroutine. Otherwise an idle connection would keep the large stack
+			// that the handshake needed.
 			go c.run(c.serveInspected)
 		default:
 			c.close(then)
 		}
 	}()
+
 	then = phase()
 	if then == startInspection {
 		then = c.startInspection()
@@ -96,7 +104,8 @@ func (c *conn) run(phase func() next) {
 }
 
 func logPanic(cfg *Config, v any) {
-	cfg.Log.Error(nil, "panic while serving a connection", "panic", fmt.Sprintf("%T", v), "stack", string(debug.Stack()))
+	cfg.Log.Error(nil, "panic while serving a connection", "panic",
+		fmt.Sprintf("%T", v), "stack", string(debug.Stack()))
 }
 
 // serve handles requests until the connection ends or becomes a tunnel.
@@ -108,6 +117,7 @@ func (c *conn) serve() next {
 	if c.server.cfg.SOCKS5 && c.Buffered()[0] == socksVersion {
 		return c.socks()
 	}
+
 	then := c.request(true)
 	for then == keepAlive {
 		if !c.awaitRequest() {
@@ -130,8 +140,9 @@ func (c *conn) awaitRequest() bool {
 	return true
 }
 
-// closeIfIdle reports whether it has closed c between two requests. A request that is just arriving then gets no response. Many clients
-// expect that on a reused connection and send the request again, whereas they would take an error page for its result.
+// closeIfIdle reports whether it has closed c between two requests. A request that is just arriving
+// then gets no response. Many clients expect that on a reused connection and send the request
+// again, whereas they would take an error page for its result.
 func (c *conn) closeIfIdle(why *message.Failure) bool {
 	wasIdle := c.waiting.Swap(false)
 	if wasIdle {
@@ -140,24 +151,30 @@ func (c *conn) closeIfIdle(why *message.Failure) bool {
 	return wasIdle
 }
 
-// request reads, authenticates and serves one HTTP request. timed applies the header timeout, which a head that has arrived whole does not need.
+// request reads, authenticates and serves one HTTP request. If timed is set, the header timeout
+// applies. A head that has already arrived in full needs no timeout.
 func (c *conn) request(timed bool) next {
 	x := newExchange(c)
 	defer x.recycle()
+
 	if err := x.readHead(timed); err != nil {
 		return x.refuseHead(err)
 	}
 	if f := c.authenticate(parseProxyAuthorization(&x.request.Head)); f != nil {
-		x.request.Close = true // idle connections without credentials would take the slots of those with them
+		// Otherwise idle connections without credentials would take the slots of authenticated
+		// clients.
+		x.request.Close = true
 		return x.refuse(f)
 	}
+
 	if timed {
 		c.clearDeadline()
 	}
 	return x.serve()
 }
 
-// authenticate gives the connection a route for its current request, or returns why the backend rejects it.
+// authenticate gives the connection a route for its current request, or returns why the backend
+// rejects it.
 func (c *conn) authenticate(username, password string, ok bool) *message.Failure {
 	if !ok {
 		c.server.cfg.OnEvent(SentNoCredentials)
@@ -174,13 +191,14 @@ func (c *conn) authenticate(username, password string, ok bool) *message.Failure
 		}
 		return f
 	}
+
 	c.server.cfg.observe(route, Authenticated)
 	c.route = route
 	c.server.identified(c)
 	return nil
 }
 
-// clearDeadline leaves it to the idle watch to bound the connection.
+// clearDeadline removes the socket's deadline, so that only the idle watch bounds the connection.
 func (c *conn) clearDeadline() {
 	if !c.idle.started() {
 		c.idle.start(c.server.cfg.Clock, c.server.cfg.IdleTimeout, c)
@@ -192,7 +210,8 @@ func (c *conn) clearDeadline() {
 	}
 }
 
-// setDeadline bounds what follows, and reports false if the connection has been aborted already.
+// setDeadline gives the following reads and writes a deadline of d from now. It reports false if
+// the connection has been aborted already.
 func (c *conn) setDeadline(d time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -202,7 +221,8 @@ func (c *conn) setDeadline(d time.Duration) bool {
 	return c.aborted == nil
 }
 
-// roundTrip passes req to the route, which bounds the time until it sends the request. finish closes the response.
+// roundTrip passes req to the route, which bounds the time until it sends the request. The response
+// is closed later, by conn.finish.
 func (c *conn) roundTrip(req *message.Request) (*message.Response, *message.Failure) {
 	req.Client = c
 	req.Memo = &c.memo
@@ -212,12 +232,15 @@ func (c *conn) roundTrip(req *message.Request) (*message.Response, *message.Fail
 	resp, f := c.route.RoundTrip(c.ctx, req)
 	c.server.cfg.observe(c.route, endOf(resp, f))
 	c.Touch()
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if resp != nil {
 		c.body = resp.Body
 		c.tunnelMeter = resp.Meter
 	}
+
 	if resp != nil && resp.Tunnel != nil {
 		c.hop = wire.New(resp.Tunnel)
 	}
@@ -254,6 +277,7 @@ func (c *conn) onIdle() { c.abort(noResponse) }
 func (c *conn) abort(why *message.Failure) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.aborted == nil {
 		c.aborted = why
 	}
@@ -278,6 +302,7 @@ func (c *conn) finish() {
 		c.tunnelMeter = nil
 		body.Close()
 	}
+
 	c.rec.log(&c.server.cfg, c.route)
 	if c.route != nil && (c.inspected == nil || c.route != c.inspected.tunnel) {
 		c.route.Close()
@@ -295,11 +320,12 @@ func (c *conn) close(how next) {
 	if how == closeGently {
 		linger(c.Conn, maxLingerTime)
 	}
+
 	_ = c.Close()
 	c.server.forget(c)
 }
 
-// sent and received count the content that a connection moves in each direction.
+// These types are views of a conn that implement wire.Meter, one for each direction.
 type (
 	sent     conn
 	received conn

@@ -25,7 +25,8 @@ func TestTunnelCarriesBothWays(t *testing.T) {
 	l := listen(t)
 	_, proxy := startProxy(t, Config{})
 	client := dialPeer(t, proxy)
-	// The first bytes may come with the request, before the tunnel stands.
+
+	// The first bytes may come with the request, before the tunnel is open.
 	client.send("CONNECT " + l.Addr().String() + " HTTP/1.1\r\nHost: x\r\n\r\nearly")
 	upstream := accept(t, l)
 	client.expect(established + "\r\n")
@@ -44,6 +45,7 @@ func TestTunnelPassesHalfCloseOn(t *testing.T) {
 		{"client first", func(c, u *peer) (*peer, *peer) { return c, u }},
 		{"destination first", func(c, u *peer) (*peer, *peer) { return u, c }},
 	}
+
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
 			l := listen(t)
@@ -81,8 +83,8 @@ func TestIdleTunnelIsClosed(t *testing.T) {
 	eventually.True(t, "the watch is armed", clk.HasWaiters)
 
 	clk.Step(50 * time.Second)
-	// Data in one direction keeps both alive. The proxy records activity after it has written, so only the second byte proves that
-	// it has recorded the first.
+	// Data in one direction keeps both alive. The proxy records activity after it has written, so
+	// only the second byte proves that it has recorded the first.
 	for range 2 {
 		upstream.send("x")
 		client.expect("x")
@@ -103,7 +105,7 @@ func TestIdleTunnelIsClosed(t *testing.T) {
 	upstream.expectClosed()
 }
 
-func TestConnectTargets(t *testing.T) {
+func TestConnectAcceptsOnlyValidTargets(t *testing.T) {
 	cases := []struct{ target, reason string }{
 		{"example.com", "no port"}, {"example.com:", "empty port"}, {"example.com:0", "port 0"},
 		{"example.com:65536", "port too large"}, {"example.com:+80", "a sign"}, {"example.com:-1", "negative"},
@@ -114,6 +116,7 @@ func TestConnectTargets(t *testing.T) {
 		{"[fe80::1%25eth0]:443", "a zone"}, {"exa%6dple.com:443", "an escape"}, {"ex\x80mple.com:443", "not ASCII"},
 		{strings.Repeat("a", 300) + ":443", "a name too long"}, {"*", "asterisk"},
 	}
+
 	_, proxy := startProxy(t, Config{Dial: func(_ context.Context, _, address string) (net.Conn, error) {
 		t.Errorf("dialled %q", address)
 		return nil, io.EOF
@@ -122,7 +125,8 @@ func TestConnectTargets(t *testing.T) {
 		t.Run(tc.reason, func(t *testing.T) {
 			c := dialPeer(t, proxy)
 			c.send("CONNECT " + tc.target + " HTTP/1.1\r\nHost: x\r\n\r\n")
-			if resp, body := c.answer("GET"); resp.StatusCode != http.StatusBadRequest || strings.Contains(body, "pass") {
+			if resp, body := c.answer("GET"); resp.StatusCode != http.StatusBadRequest ||
+				strings.Contains(body, "pass") {
 				t.Fatalf("%s: got %s %q", tc.target, resp.Status, body)
 			}
 		})
@@ -132,7 +136,9 @@ func TestConnectTargets(t *testing.T) {
 func TestConnectTakesNoContent(t *testing.T) {
 	l := listen(t)
 	_, proxy := startProxy(t, Config{})
-	for _, framing := range []string{"Content-Length: 5\r\n\r\nhello", "Transfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n\r\n"} {
+	for _, framing := range []string{
+		"Content-Length: 5\r\n\r\nhello", "Transfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n\r\n",
+	} {
 		c := dialPeer(t, proxy)
 		c.send("CONNECT " + l.Addr().String() + " HTTP/1.1\r\nHost: x\r\n" + framing)
 		if resp, _ := c.answer("GET"); resp.StatusCode != http.StatusBadRequest || !resp.Close {
@@ -141,24 +147,33 @@ func TestConnectTakesNoContent(t *testing.T) {
 	}
 }
 
-func TestDialFailures(t *testing.T) {
+func TestEachDialFailureGetsItsStatusAndCode(t *testing.T) {
 	secret := errors.New("inside 10.9.8.7 user:pass")
 	cases := []struct {
 		name, kind string
 		err        error
 		want       int
 	}{
-		{"policy", "destination_ip_prohibited", &net.OpError{Op: "dial", Err: fmt.Errorf("%w: x", ErrDestinationRefused)}, 403},
+		{
+			"policy", "destination_ip_prohibited",
+			&net.OpError{Op: "dial", Err: fmt.Errorf("%w: x", ErrDestinationRefused)}, 403,
+		},
 		{"timeout", "connection_timeout", &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}, 504},
 		{"context deadline", "connection_timeout", fmt.Errorf("x: %w", context.DeadlineExceeded), 504},
 		{"no such name", "dns_error", &net.DNSError{Err: "no such host", IsNotFound: true}, 502},
 		{"slow resolver", "dns_timeout", &net.DNSError{Err: "timeout", IsTimeout: true}, 504},
-		{"refused", "connection_refused", &net.OpError{Op: "dial", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}, 502},
+		{
+			"refused", "connection_refused",
+			&net.OpError{Op: "dial", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}, 502,
+		},
 		{"anything else", "destination_unavailable", secret, 502},
 	}
+
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
-			_, proxy := startProxy(t, Config{Dial: func(context.Context, string, string) (net.Conn, error) { return nil, tc.err }})
+			_, proxy := startProxy(t, Config{
+				Dial: func(context.Context, string, string) (net.Conn, error) { return nil, tc.err },
+			})
 			for _, line := range []string{"CONNECT a.example:443", "GET http://a.example/"} {
 				c := dialPeer(t, proxy)
 				c.send(line + " HTTP/1.1\r\nHost: x\r\nProxy-Authorization: " + basic("user:pass") + "\r\n\r\n")
@@ -175,10 +190,11 @@ func TestDialFailures(t *testing.T) {
 }
 
 func TestSlowDialIsCutByDialTimeout(t *testing.T) {
-	_, proxy := startProxy(t, Config{DialTimeout: 50 * time.Millisecond, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		<-ctx.Done()
-		return nil, ctx.Err()
-	}})
+	_, proxy := startProxy(t, Config{DialTimeout: 50 * time.Millisecond,
+		Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}})
 	c := dialPeer(t, proxy)
 	c.send("CONNECT a.example:443 HTTP/1.1\r\nHost: x\r\n\r\n")
 	if resp, _ := c.answer("GET"); resp.StatusCode != http.StatusGatewayTimeout {
@@ -200,6 +216,7 @@ func TestManyTunnelsLeaveNothingBehind(t *testing.T) {
 			client, upstream := tunnel(t, proxy, l)
 			pairs <- pair{client, upstream}
 		}
+
 		close(pairs)
 		i := 0
 		for p := range pairs {

@@ -37,21 +37,25 @@ type Direct struct {
 	pool *wire.Pool[string]
 }
 
-// RoundTrip implements Route. It repeats a request on a new connection if the destination may have closed an idle one just as it was reused.
+// RoundTrip implements Route. It repeats a request on a new connection if the destination may have
+// closed an idle connection just as it was reused.
 func (d *Direct) RoundTrip(ctx context.Context, req *message.Request) (*message.Response, *message.Failure) {
 	if idle := d.takeIdle(req); idle != nil {
 		resp, failed := d.send(ctx, req, idle)
 		if failed == nil {
 			return resp, nil
 		}
+
 		harmless := failed.Progress == message.NotSent || failed.Progress == message.Sent && req.Repeatable()
 		if !harmless || http1.IsGarbled(failed.Err) || ctx.Err() != nil {
 			return nil, Classify(failed.Err)
 		}
 		req.Client.Suspend()
 	}
+
 	dialing, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
+
 	c, err := d.Dial(dialing, "tcp", req.Address)
 	if err != nil {
 		return nil, Classify(err)
@@ -59,6 +63,7 @@ func (d *Direct) RoundTrip(ctx context.Context, req *message.Request) (*message.
 	if req.IsTunnel() {
 		return wire.Established(wire.New(c)), nil
 	}
+
 	resp, failed := d.send(ctx, req, wire.New(c))
 	if failed != nil {
 		return nil, Classify(failed.Err)
@@ -73,7 +78,9 @@ func (d *Direct) takeIdle(req *message.Request) *wire.Conn {
 	return d.pool.Get(req.Address)
 }
 
-func (d *Direct) send(ctx context.Context, req *message.Request, c *wire.Conn) (*message.Response, *message.RoundTripError) {
+func (d *Direct) send(
+	ctx context.Context, req *message.Request, c *wire.Conn,
+) (*message.Response, *message.RoundTripError) {
 	hop := http1.Hop{Conn: c}
 	if d.pool != nil {
 		hop.Keeper = poolEntry{d.pool, req.Address}

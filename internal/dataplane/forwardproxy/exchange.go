@@ -15,14 +15,16 @@ const (
 	connectionKeepAlive = "Connection: keep-alive\r\n"
 )
 
-// exchange is the working memory of one HTTP request. It is pooled, so idle connections and tunnels hold none.
+// exchange is the working memory of one HTTP request. It is pooled, so idle connections and tunnels
+// hold none.
 type exchange struct {
 	*conn
 	request http1.Head
 	// outgoing is the request as the route gets it, and buffered its body if that has arrived whole.
 	outgoing message.Request
 	buffered message.Buffer
-	// inform is relayInterim, which would otherwise be allocated for each request.
+	// inform caches the method value x.relayInterim, which would otherwise be allocated for each
+	// request.
 	inform func(*message.Head) error
 	out    []byte
 	writer http1.Writer
@@ -45,7 +47,8 @@ func newExchange(c *conn) *exchange {
 }
 
 func (x *exchange) recycle() {
-	if x.outgoing.Client == nil && cap(x.out) <= 2*wire.BufferSize { // a request that has switched protocols is still in use
+	if x.outgoing.Client == nil && cap(x.out) <= 2*wire.BufferSize {
+		// The condition excludes a request that has switched protocols, which is still in use.
 		x.conn = nil
 		x.buffered = message.Buffer{}
 		x.writer = http1.Writer{}
@@ -89,9 +92,11 @@ func (x *exchange) serve() next {
 	return x.forward()
 }
 
-// connection decides whether the client's connection carries another request, and returns the field that says so.
+// connection decides whether the client's connection carries another request, and returns the field
+// that says so.
 func (x *exchange) connection() (field string, then next) {
-	unread := x.request.Length != 0 && !x.bodyRead.Load() // it must not be taken for the next request
+	// An unread body must not be mistaken for the next request.
+	unread := x.request.Length != 0 && !x.bodyRead.Load()
 	switch {
 	case unread:
 		return connectionClose, closeGently
@@ -112,6 +117,7 @@ func (x *exchange) refuse(f *message.Failure) next {
 	x.answered(f.Status, f)
 	x.rec.down.Add(int64(len(f.Text) + 1))
 	x.finish()
+
 	x.out = x.server.appendFailure(x.out[:0], f, x.request.Method, field)
 	if _, err := x.Write(x.out); err != nil {
 		return closeNow

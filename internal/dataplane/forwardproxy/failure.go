@@ -14,14 +14,38 @@ import (
 )
 
 // Unauthenticated asks the client for credentials.
-var Unauthenticated = &message.Failure{Status: http.StatusProxyAuthRequired, Code: "http_request_denied", Text: "proxy authentication required"}
+var Unauthenticated = &message.Failure{
+	Status: http.StatusProxyAuthRequired,
+	Code:   "http_request_denied",
+	Text:   "proxy authentication required",
+}
 
 var (
-	clientNotAllowed = &message.Failure{Status: http.StatusForbidden, Code: "http_request_denied", Text: "client address not allowed"}
-	tooManyClients   = &message.Failure{Status: http.StatusServiceUnavailable, Code: "connection_limit_reached", Text: "too many connections"}
-	traceDenied      = &message.Failure{Status: http.StatusMethodNotAllowed, Code: "http_request_denied", Text: "TRACE is not forwarded"}
-	noResponse       = &message.Failure{Status: http.StatusGatewayTimeout, Code: "http_response_timeout", Text: "destination did not respond"}
-	shuttingDown     = &message.Failure{Status: http.StatusServiceUnavailable, Code: "connection_terminated", Text: "proxy is shutting down"}
+	clientNotAllowed = &message.Failure{
+		Status: http.StatusForbidden,
+		Code:   "http_request_denied",
+		Text:   "client address not allowed",
+	}
+	tooManyClients = &message.Failure{
+		Status: http.StatusServiceUnavailable,
+		Code:   "connection_limit_reached",
+		Text:   "too many connections",
+	}
+	traceDenied = &message.Failure{
+		Status: http.StatusMethodNotAllowed,
+		Code:   "http_request_denied",
+		Text:   "TRACE is not forwarded",
+	}
+	noResponse = &message.Failure{
+		Status: http.StatusGatewayTimeout,
+		Code:   "http_response_timeout",
+		Text:   "destination did not respond",
+	}
+	shuttingDown = &message.Failure{
+		Status: http.StatusServiceUnavailable,
+		Code:   "connection_terminated",
+		Text:   "proxy is shutting down",
+	}
 )
 
 func badRequest(err error) *message.Failure {
@@ -60,13 +84,16 @@ func Classify(err error) *message.Failure {
 	}
 }
 
-// appendFailure appends the response for f. connection is the Connection field with its line break, if any.
+// appendFailure appends the response for f. connection is the Connection field with its line break,
+// if any.
 func (s *Server) appendFailure(b []byte, f *message.Failure, method, connection string) []byte {
 	reason := http.StatusText(f.Status)
 	if s.cfg.CodeAsReason && f != Unauthenticated {
 		reason = f.Code
 	}
-	b = fmt.Appendf(b, "HTTP/1.1 %d %s\r\nProxy-Status: %s; error=%s\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: %d\r\n%s",
+
+	b = fmt.Appendf(b,
+		"HTTP/1.1 %d %s\r\nProxy-Status: %s; error=%s\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: %d\r\n%s",
 		f.Status, reason, s.cfg.Name, f.Code, len(f.Text)+1, connection)
 	switch {
 	case f == Unauthenticated:
@@ -76,6 +103,7 @@ func (s *Server) appendFailure(b []byte, f *message.Failure, method, connection 
 	case f.RetryAfter > 0:
 		b = fmt.Appendf(b, "Retry-After: %d\r\n", f.RetryAfter)
 	}
+
 	for i := range f.Fields {
 		b = f.Fields[i].Append(b)
 	}

@@ -21,7 +21,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// through sends raw bytes to the proxy and returns both ends, with {origin} replaced by the destination's address.
+// through sends raw bytes to the proxy and returns both ends, with {origin} replaced by the
+// destination's address.
 func through(t *testing.T, raw string) (client, origin *peer) {
 	t.Helper()
 	l := listen(t)
@@ -33,7 +34,8 @@ func through(t *testing.T, raw string) (client, origin *peer) {
 
 func TestForward_KeepsOrderCaseAndSpacingOfFields(t *testing.T) {
 	const before, after = "sec-ch-ua: \"X\";v=\"1\"\r\nDNT:1\r\n", "x-b:  2 \r\nCookie: a\r\nPragma: no-cache\r\nX-b: \xe4\r\n\r\n"
-	client, origin := through(t, "GET http://{origin}/ HTTP/1.1\r\n"+before+"hOsT: {origin}\r\nConnection: close, X-Hop\r\nX-Hop: 1\r\n"+after)
+	client, origin := through(t,
+		"GET http://{origin}/ HTTP/1.1\r\n"+before+"hOsT: {origin}\r\nConnection: close, X-Hop\r\nX-Hop: 1\r\n"+after)
 	origin.expect("GET / HTTP/1.1\r\n" + before + "hOsT: " + origin.LocalAddr().String() + "\r\n" + after)
 	const response = "HTTP/1.1 299 Fine by me\r\nzz: 1\r\ncontent-length: 2\r\nETAG: x\r\n"
 	origin.send(response + "Connection: close, X-Hop\r\nX-Hop: 1\r\n\r\nok")
@@ -67,11 +69,13 @@ func TestForward_HTTP10ClientGetsNoInterimResponseAndNoChunks(t *testing.T) {
 
 func TestForward_UnparsableResponseIsAProtocolError(t *testing.T) {
 	for _, response := range []string{
-		"SSH-2.0-x\r\n", "HTTP/1.1 20 OK\r\n\r\n", "HTTP/1.1 2000 OK\r\n\r\n", "HTTP/1.1 200 OK\r\nContent-Length: 5, 6\r\n\r\nhello!",
+		"SSH-2.0-x\r\n", "HTTP/1.1 20 OK\r\n\r\n", "HTTP/1.1 2000 OK\r\n\r\n",
+		"HTTP/1.1 200 OK\r\nContent-Length: 5, 6\r\n\r\nhello!",
 	} {
 		client, origin := exchangeWith(t, Config{}, "GET", "\r\n")
 		origin.send(response)
-		if resp, _ := client.answer("GET"); resp.StatusCode != http.StatusBadGateway || !strings.HasSuffix(resp.Header.Get("Proxy-Status"), "error=http_protocol_error") {
+		if resp, _ := client.answer("GET"); resp.StatusCode != http.StatusBadGateway ||
+			!strings.HasSuffix(resp.Header.Get("Proxy-Status"), "error=http_protocol_error") {
 			t.Errorf("%q: got %s, %v", response, resp.Status, resp.Header)
 		}
 	}
@@ -104,8 +108,10 @@ func TestForward_AResponseWithUnclearFramingGetsOneLengthAndEndsItsConnection(t 
 
 func TestForward_AmbiguousChunksNeverEndARequest(t *testing.T) {
 	for _, body := range []string{
-		"1\na\r\n0\r\n\r\n", "1;x\ny\r\na\r\n0\r\n\r\n", "1\r\nab\r\n0\r\n\r\n", "1\r\na\n0\r\n\r\n", "0x1\r\na\r\n0\r\n\r\n", "-0\r\n\r\n", " 0\r\n\r\n",
-		"10000000000000000\r\n\r\n", "0\r\n\n", "0\r\nGET /smuggled HTTP/1.1\r\n\r\n", "0\r\nContent-Length : 5\r\n\r\n",
+		"1\na\r\n0\r\n\r\n", "1;x\ny\r\na\r\n0\r\n\r\n", "1\r\nab\r\n0\r\n\r\n",
+		"1\r\na\n0\r\n\r\n", "0x1\r\na\r\n0\r\n\r\n", "-0\r\n\r\n", " 0\r\n\r\n",
+		"10000000000000000\r\n\r\n", "0\r\n\n", "0\r\nGET /smuggled HTTP/1.1\r\n\r\n",
+		"0\r\nContent-Length : 5\r\n\r\n",
 	} {
 		client, origin := exchangeWith(t, Config{}, "POST", "Transfer-Encoding: chunked\r\n\r\n"+body)
 		if got, _ := io.ReadAll(origin.in); bytes.Contains(got, []byte("0\r\n")) {
@@ -125,7 +131,8 @@ func TestForward_SurplusOfAResponseNeverReachesTheNextClient(t *testing.T) {
 		client.send("GET http://" + l.Addr().String() + "/ HTTP/1.1\r\n\r\n")
 		origin := accept(t, l)
 		origin.head()
-		origin.send("HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n" + want + "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nevil")
+		origin.send("HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n" + want +
+			"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nevil")
 		if _, body := client.answer("GET"); body != want {
 			t.Fatalf("got %q, want %q", body, want)
 		}
@@ -148,6 +155,7 @@ func TestForward_RepeatsOnlyIdempotentRequestsAfterAStaleConnection(t *testing.T
 		if method == "GET" {
 			accept(t, l).send(empty)
 		}
+
 		if resp, _ := client.answer(method); resp.StatusCode != want {
 			t.Errorf("%s: got %s", method, resp.Status)
 		}
@@ -191,13 +199,16 @@ func TestServer_AnIdleConnectionDoesNotKeepItsLastRequestInMemory(t *testing.T) 
 		runtime.ReadMemStats(&stats)
 		return int64(stats.HeapAlloc)
 	}
+
 	_, address := startProxy(t, Config{})
 	before := heap()
 	for range connections {
 		client := dialPeer(t, address)
-		client.send("OPTIONS http://a.example/ HTTP/1.1\r\nMax-Forwards: 0\r\nCookie: " + strings.Repeat("a", size) + "\r\n\r\n")
+		client.send("OPTIONS http://a.example/ HTTP/1.1\r\nMax-Forwards: 0\r\nCookie: " +
+			strings.Repeat("a", size) + "\r\n\r\n")
 		client.expect("HTTP/1.1 200 OK\r\n")
 	}
+
 	if each := (heap() - before) / connections; each > size/3 {
 		t.Errorf("each idle connection takes %d bytes", each)
 	}
@@ -215,7 +226,8 @@ func TestServer_SilentConnectionsDoNotKeepClientsOut(t *testing.T) {
 	upstream.expect("still")
 }
 
-// The transfers run at the same time, in both directions, and are more than there are pipes to splice them.
+// The transfers run at the same time, in both directions, and are more than there are pipes to
+// splice them.
 func TestServer_LargeTransfersArriveIntact(t *testing.T) {
 	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -225,10 +237,15 @@ func TestServer_LargeTransfersArriveIntact(t *testing.T) {
 		w.Write(body)
 	}))
 	defer origin.Close()
+
 	_, address := startProxy(t, Config{SOCKS5: true, Authorize: StaticCredentials("u", "p")})
 	socks, err := proxy.SOCKS5("tcp", address, &proxy.Auth{User: "u", Password: "p"}, &net.Dialer{})
 	must(t, err)
-	transports := []*http.Transport{{Proxy: http.ProxyURL(&url.URL{Scheme: "http", User: url.UserPassword("u", "p"), Host: address})}, {DialContext: socks.(proxy.ContextDialer).DialContext}}
+	transports := []*http.Transport{
+		{Proxy: http.ProxyURL(&url.URL{Scheme: "http", User: url.UserPassword("u", "p"), Host: address})},
+		{DialContext: socks.(proxy.ContextDialer).DialContext},
+	}
+
 	var all sync.WaitGroup
 	for i := range 40 {
 		all.Go(func() {
@@ -238,6 +255,7 @@ func TestServer_LargeTransfersArriveIntact(t *testing.T) {
 			if i%4 > 1 {
 				body = io.MultiReader(body) // hides the length
 			}
+
 			resp, err := (&http.Client{Transport: transports[i%2]}).Post(origin.URL, "", body)
 			if err != nil {
 				t.Error(err)
@@ -249,6 +267,7 @@ func TestServer_LargeTransfersArriveIntact(t *testing.T) {
 			}
 		})
 	}
+
 	all.Wait()
 	for _, transport := range transports {
 		transport.CloseIdleConnections()
@@ -258,7 +277,10 @@ func TestServer_LargeTransfersArriveIntact(t *testing.T) {
 func TestSOCKS_RejectsBadRequests(t *testing.T) {
 	const login, welcome = "\x05\x02\x00\x02" + "\x01\x01u\x01p", "\x05\x02" + "\x01\x00"
 	reply := func(code byte) string { return welcome + string(socksReply(code)) }
-	_, address := startProxy(t, Config{SOCKS5: true, Authorize: StaticCredentials("u", "p"), Dial: NewDialer(DestinationPolicy{}, prefixes("127.0.0.1/32")[0].Addr(), 0)})
+	_, address := startProxy(t, Config{
+		SOCKS5: true, Authorize: StaticCredentials("u", "p"),
+		Dial: NewDialer(DestinationPolicy{}, prefixes("127.0.0.1/32")[0].Addr(), 0),
+	})
 	for name, tc := range map[string][2]string{
 		"no credentials":       {"\x05\x01\x00", "\x05\xff"},
 		"wrong password":       {"\x05\x01\x02\x01\x01u\x01x", "\x05\x02\x01\x01"},

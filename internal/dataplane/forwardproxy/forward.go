@@ -15,12 +15,15 @@ func (x *exchange) forward() next {
 	if err != nil {
 		return x.refuse(badRequest(err))
 	}
-	// The URL decides where a request goes (RFC 9112, section 3.2.2). Another spelling of the same host is kept.
+
+	// The URL decides where a request goes (RFC 9112, section 3.2.2). So the Host field is
+	// overwritten, unless it is only another spelling of the same host.
 	if host := x.request.Find("Host"); host != nil && host.Value != t.authority && !t.sameAs(host.Value) {
 		host.SetValue(t.authority)
 	}
 	x.rec.destination = t.Address
-	if x.request.Method == http.MethodTrace { // its response would expose header fields such as cookies to scripts
+	if x.request.Method == http.MethodTrace {
+		// The response to TRACE would expose header fields such as cookies to scripts.
 		return x.refuse(traceDenied)
 	}
 	if lastHop(&x.request.Head) {
@@ -32,7 +35,14 @@ func (x *exchange) forward() next {
 // forwardTo passes the request to the route, and its response to the client.
 func (x *exchange) forwardTo(t target) next {
 	x.rec.destination = t.Address
-	x.outgoing = message.Request{Head: x.request.Head, Destination: t.Destination, Authority: t.authority, Path: t.path, Body: x.requestBody()}
+	x.outgoing = message.Request{
+		Head:        x.request.Head,
+		Destination: t.Destination,
+		Authority:   t.authority,
+		Path:        t.path,
+		Body:        x.requestBody(),
+	}
+
 	if !x.request.HTTP10 {
 		x.outgoing.Inform = x.inform
 	}
@@ -40,11 +50,13 @@ func (x *exchange) forwardTo(t target) next {
 	if f != nil {
 		return x.refuse(f)
 	}
+
 	if x.outgoing.Body == &x.buffered {
 		(*sent)(x.conn).Moved(len(x.buffered.Content))
 		x.Discard(len(x.buffered.Content))
 		x.bodyRead.Store(true)
 	}
+
 	if resp.Tunnel != nil {
 		return x.switchProtocols(resp)
 	}
@@ -57,10 +69,12 @@ func lastHop(h *message.Head) bool {
 	if h.Method != http.MethodOptions {
 		return false
 	}
+
 	f := h.Find("Max-Forwards")
 	if f == nil {
 		return false
 	}
+
 	n, err := strconv.ParseUint(f.Value, 10, 32)
 	if err == nil && n > 0 {
 		f.SetValue(strconv.FormatUint(n-1, 10))
@@ -78,7 +92,8 @@ func (x *exchange) answerOptions() next {
 	return then
 }
 
-// requestBody returns nil if the request has none. One that has arrived whole stays in the buffer, in case the request is repeated.
+// requestBody returns the body of the request, or nil if there is none. A body that has arrived in
+// full stays in the buffer, in case the request is repeated.
 func (x *exchange) requestBody() message.Body {
 	switch length := x.request.Length; {
 	case length == 0:
@@ -87,8 +102,10 @@ func (x *exchange) requestBody() message.Body {
 		x.buffered = message.Buffer{Content: x.Buffered()[:length]}
 		return &x.buffered
 	}
+
 	return &upload{x: x, Reader: http1.Reader{
-		Conn: x.Conn, Length: x.request.Length, Meter: (*sent)(x.conn), Strict: true, Consumed: func() { x.bodyRead.Store(true) },
+		Conn: x.Conn, Length: x.request.Length, Meter: (*sent)(x.conn),
+		Strict: true, Consumed: func() { x.bodyRead.Store(true) },
 	}}
 }
 
@@ -111,7 +128,7 @@ func (x *exchange) relayInterim(h *message.Head) error {
 	x.out = append(http1.AppendResponse(x.out[:0], h, true), "\r\n"...)
 	_, err := x.Write(x.out)
 	if err != nil {
-		x.abort(message.BadBody) // the client is gone, which is not the hop's fault
+		x.abort(message.BadBody) // the client is gone, which is not the next hop's fault
 	}
 	return err
 }
@@ -122,11 +139,18 @@ func (x *exchange) relay(resp *message.Response) next {
 	if unknownLength && !chunked {
 		x.request.Close = true
 	}
+
 	field, then := x.connection()
 	x.out = http1.AppendResponse(x.out[:0], &resp.Head, chunked)
 	x.out = append(x.out, field...)
 	x.answered(resp.Status, nil)
-	x.writer = http1.Writer{Conn: x.Conn, Out: append(x.out, "\r\n"...), Meter: (*received)(x.conn), Chunked: chunked && unknownLength}
+	x.writer = http1.Writer{
+		Conn:    x.Conn,
+		Out:     append(x.out, "\r\n"...),
+		Meter:   (*received)(x.conn),
+		Chunked: chunked && unknownLength,
+	}
+
 	err := resp.Body.Stream(&x.writer)
 	x.out = x.writer.Out
 	x.finish()

@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-func TestForwardTargets(t *testing.T) {
+func TestForwardAcceptsOnlyValidTargets(t *testing.T) {
 	cases := []struct {
 		line, says, reason string
 		want               int
@@ -31,6 +31,7 @@ func TestForwardTargets(t *testing.T) {
 		{"GET http://b\u00fccher.example/", "host", "not ASCII", 400},
 		{"TRACE http://a.example/", "TRACE", "reflection", 405},
 	}
+
 	_, proxy := startProxy(t, Config{})
 	for _, tc := range cases {
 		t.Run(tc.reason, func(t *testing.T) {
@@ -57,6 +58,7 @@ func TestTargetsReachTheDestinationByteForByte(t *testing.T) {
 		{"OPTIONS", "", "*", "the server as a whole"},
 		{"OPTIONS", "/", "/", "one resource"},
 	}
+
 	for _, tc := range cases {
 		t.Run(tc.reason, func(t *testing.T) {
 			head, _ := sentOn(t, tc.method+" http://{origin}"+tc.sent+" HTTP/1.1\r\nHost: x\r\n\r\n", 0)
@@ -72,6 +74,7 @@ func TestMaxForwardsIsCounted(t *testing.T) {
 	if got := head[len(head)-1]; got != "Max-Forwards: 2" {
 		t.Fatalf("got %q", head)
 	}
+
 	_, proxy := startProxy(t, Config{})
 	c := dialPeer(t, proxy)
 	c.send("OPTIONS http://a.example/ HTTP/1.1\r\nHost: x\r\nMax-Forwards: 0\r\n\r\n")
@@ -96,11 +99,13 @@ func exchangeWith(t *testing.T, cfg Config, method, fieldsAndBody string) (clien
 func TestBodiesAreStreamed(t *testing.T) {
 	client, origin := exchangeWith(t, Config{}, "POST", "Transfer-Encoding: chunked\r\n\r\n3\r\none\r\n")
 	origin.expect("3\r\none\r\n")
+
 	// The answer begins, and flows, while the request still does.
 	origin.send("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
 	resp, err := http.ReadResponse(client.in, &http.Request{Method: "POST"})
 	must(t, err)
 	defer resp.Body.Close()
+
 	for _, part := range []string{"alpha", "beta"} {
 		fmt.Fprintf(origin, "%x\r\n%s\r\n", len(part), part)
 		got := make([]byte, len(part))
@@ -109,6 +114,7 @@ func TestBodiesAreStreamed(t *testing.T) {
 		client.send("3\r\ntwo\r\n")
 		origin.expect("3\r\ntwo\r\n")
 	}
+
 	client.send("0\r\n\r\n")
 	origin.expect("0\r\n\r\n")
 	origin.send("0\r\n\r\n")
@@ -129,6 +135,7 @@ func TestExpectContinue(t *testing.T) {
 			t.Fatalf("got %s", resp.Status)
 		}
 	})
+
 	t.Run("not wanted", func(t *testing.T) {
 		client, origin := exchangeWith(t, Config{}, "PUT", "Expect: 100-continue\r\nContent-Length: 2\r\n\r\n")
 		origin.send("HTTP/1.1 413 Content Too Large\r\nContent-Length: 0\r\n\r\n")
@@ -148,6 +155,7 @@ func TestEarlyAnswerEndsTheConnection(t *testing.T) {
 	if resp.StatusCode != http.StatusForbidden || body != "no" || !resp.Close {
 		t.Fatalf("got %s %q close=%t", resp.Status, body, resp.Close)
 	}
+
 	_, _ = io.WriteString(client, "GET http://a.example:0/ HTTP/1.1\r\nHost: x\r\n\r\n")
 	if rest, _ := io.ReadAll(client.in); len(rest) != 0 {
 		t.Fatalf("a body was answered as a request: %q", rest)
@@ -188,13 +196,21 @@ func TestInterimAnswersPass(t *testing.T) {
 
 func TestAnswersThatCannotBeRelayed(t *testing.T) {
 	cases := []struct{ name, response, reason string }{
-		{"switch", "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\r\n", "Upgrade was not asked for"},
-		{"proxy authentication", "HTTP/1.1 407 Proxy Authentication Required\r\nProxy-Authenticate: Basic\r\nContent-Length: 0\r\n\r\n", "it would look like the proxy's question"},
+		{
+			"switch", "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\r\n",
+			"Upgrade was not asked for",
+		},
+		{
+			"proxy authentication",
+			"HTTP/1.1 407 Proxy Authentication Required\r\nProxy-Authenticate: Basic\r\nContent-Length: 0\r\n\r\n",
+			"it would look like the proxy's question",
+		},
 		{"two lengths", "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nab", "which one"},
 		{"garbage", "SSH-2.0-x\r\n\r\n", "not HTTP"},
 		{"interim for ever", strings.Repeat("HTTP/1.1 103 Early Hints\r\n\r\n", 17), "no answer comes"},
 		{"nothing", "", "closed without an answer"},
 	}
+
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
 			client, origin := exchangeWith(t, Config{}, "GET", "Upgrade: websocket\r\nConnection: Upgrade\r\n\r\n")
@@ -204,6 +220,7 @@ func TestAnswersThatCannotBeRelayed(t *testing.T) {
 			for resp.StatusCode == http.StatusEarlyHints {
 				resp, _ = client.answer("GET")
 			}
+
 			if resp.StatusCode != http.StatusBadGateway || resp.Header.Get("Proxy-Authenticate") != "" {
 				t.Fatalf("%s: got %s", tc.reason, resp.Status)
 			}
@@ -247,6 +264,7 @@ func TestSilentDestinationIsGivenUp(t *testing.T) {
 		}
 		origin.expectClosed()
 	})
+
 	t.Run("in the middle of it", func(t *testing.T) {
 		client, origin := exchangeWith(t, cfg, "GET", "\r\n")
 		origin.send("HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nhalf")
@@ -257,6 +275,7 @@ func TestSilentDestinationIsGivenUp(t *testing.T) {
 			t.Fatalf("got %v", err)
 		}
 	})
+
 	t.Run("a client that stalls its body", func(t *testing.T) {
 		client, origin := exchangeWith(t, cfg, "POST", "Content-Length: 10\r\n\r\nhalf")
 		origin.expect("half")
@@ -276,6 +295,7 @@ func TestStalledReaderIsGivenUp(t *testing.T) {
 	origin := accept(t, l)
 	origin.head()
 	origin.send("HTTP/1.1 200 OK\r\n\r\n")
+
 	// Nobody reads, so this ends only because the proxy gives up.
 	block := make([]byte, 1<<20)
 	for {
@@ -317,10 +337,12 @@ func TestConnectionsAreReused(t *testing.T) {
 	if head := origin.head(); head[0] != "POST /2 HTTP/1.1" {
 		t.Fatalf("got %q", head)
 	}
+
 	origin.expect("hi")
 	origin.send("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
 	client.answer("POST")
-	// NTLM binds an identity to a connection: such a one is never shared.
+
+	// NTLM binds an identity to a connection: such a connection is never shared.
 	client.send("GET http://" + origin.LocalAddr().String() + "/3 HTTP/1.1\r\nHost: x\r\nAuthorization: ntlm x\r\n\r\n")
 	origin.head()
 	origin.send("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")

@@ -48,6 +48,7 @@ func startProxy(t testing.TB, cfg Config) (*Server, string) {
 	if cfg.Dial == nil {
 		cfg.Dial = NewDialer(loopbackAllowed(), netip.Addr{}, 0)
 	}
+
 	s, err := New(cfg)
 	must(t, err)
 	l := listen(t)

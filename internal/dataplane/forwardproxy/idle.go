@@ -11,15 +11,15 @@ import (
 // suspended is the value of idleWatch.last while time does not count as idle.
 const suspended = -1
 
-// idleWatch calls its owner once when it was not touched for limit. A touch is one
-// atomic store, cheap enough for every read and write; the timer looks at it
-// only when it fires.
+// idleWatch is an idle timer. It calls owner.onIdle once, when touch has not been called for the
+// duration limit. A touch is one atomic store, which is cheap enough for every read and write. The
+// timer reads the stored time only when it fires.
 type idleWatch struct {
 	clock clock.WithDelayedExecution
 	limit time.Duration
 	owner interface{ onIdle() }
 	began time.Time
-	last  atomic.Int64 // of the latest touch, counted from began
+	last  atomic.Int64 // time of the latest touch, counted from began
 
 	mu      sync.Mutex
 	timer   clock.Timer
@@ -37,7 +37,7 @@ func (w *idleWatch) started() bool { return w.clock != nil }
 
 func (w *idleWatch) touch() { w.last.Store(int64(w.clock.Since(w.began))) }
 
-// shorten lowers the limit, unless the new one is 0.
+// shorten lowers the idle limit, unless the new limit is 0.
 func (w *idleWatch) shorten(limit time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -47,11 +47,11 @@ func (w *idleWatch) shorten(limit time.Duration) {
 	}
 }
 
-// suspend lasts until the next touch.
+// suspend stops counting idle time until the next touch.
 func (w *idleWatch) suspend() { w.last.Store(suspended) }
 
-// arm needs mu. The callback leaves the timer's own goroutine, because a fake
-// clock runs it while it holds its lock.
+// arm sets the timer to d. The caller holds mu. The check runs on a new goroutine, because a fake
+// clock holds its own lock while it runs the callback.
 func (w *idleWatch) arm(d time.Duration) {
 	w.timer = w.clock.AfterFunc(d, func() { go w.check() })
 }
@@ -59,13 +59,16 @@ func (w *idleWatch) arm(d time.Duration) {
 func (w *idleWatch) check() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if w.stopped {
 		return
 	}
+
 	var quiet time.Duration
 	if last := w.last.Load(); last != suspended {
 		quiet = w.clock.Since(w.began) - time.Duration(last)
 	}
+
 	if quiet < w.limit {
 		w.arm(w.limit - quiet)
 		return

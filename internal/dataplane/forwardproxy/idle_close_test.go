@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// lateListener holds back the read of a request for /late until the server interrupts it, as a busy machine can.
+// lateListener holds back the read of a request for /late until the server interrupts it, as a busy
+// machine can.
 type lateListener struct {
 	net.Listener
 	arrived chan struct{}

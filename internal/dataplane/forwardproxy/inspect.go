@@ -18,12 +18,14 @@ import (
 const (
 	// tlsHandshake is the first byte that a TLS client sends.
 	tlsHandshake = 22
-	// handshakeTimeouts is how many header timeouts it may take. A client that loads its roots for each of many connections is slow.
+	// handshakeTimeouts is the time that a client's TLS handshake may take, as a multiple of the
+	// header timeout. A client that loads its root certificates for each of many connections is
+	// slow.
 	handshakeTimeouts = 6
-	// slowClientPolls is how often the proxy waits for a silent client again while its tunnel cannot be relayed. That takes as long as
-	// a handshake may.
+	// slowClientPolls is how many times the proxy waits for a silent client while the client's
+	// tunnel cannot be relayed. Together, these waits last as long as a handshake may take.
 	slowClientPolls = 5 * handshakeTimeouts
-	// serverPoll is how often the proxy looks whether a server has spoken first.
+	// serverPoll is how often the proxy checks whether the server has sent data before the client.
 	serverPoll = 100 * time.Millisecond
 )
 
@@ -52,7 +54,8 @@ func tunnelTo(d message.Destination) *message.Request {
 	return &message.Request{Head: message.Head{Method: http.MethodConnect}, Destination: d}
 }
 
-// open prepares a tunnel to d, and returns the fields for the client. It connects to d at once, unless the route wants to inspect the tunnel.
+// open prepares a tunnel to d, and returns the fields for the client. It connects to d at once,
+// unless the route wants to inspect the tunnel.
 func (c *conn) open(d message.Destination) ([]message.Field, next, *message.Failure) {
 	req := tunnelTo(d)
 	inspection, f := c.route.Inspect(c.ctx, req)
@@ -63,6 +66,7 @@ func (c *conn) open(d message.Destination) ([]message.Field, next, *message.Fail
 		c.inspected = &inspected{Inspection: inspection, to: d, tunnel: c.route}
 		return nil, startInspection, nil
 	}
+
 	resp, f := c.roundTrip(req)
 	if f != nil {
 		return nil, closeNow, f
@@ -73,12 +77,14 @@ func (c *conn) open(d message.Destination) ([]message.Field, next, *message.Fail
 	return resp.Fields, startTunnel, nil
 }
 
-// startInspection looks at what the client sends first, and ends its TLS if it has any. A tunnel that carries another protocol is relayed.
+// startInspection looks at what the client sends first, and terminates the client's TLS if it uses
+// TLS. A tunnel that carries another protocol is relayed.
 func (c *conn) startInspection() next {
 	in := c.inspected
 	if then, spoke := c.awaitFirstByte(); !spoke {
 		return then
 	}
+
 	to := in.to
 	start, err := c.sniff()
 	switch {
@@ -92,6 +98,7 @@ func (c *conn) startInspection() next {
 		to.Inside = message.TLSTunnel
 		err = c.endTLS(&to)
 	}
+
 	if errors.Is(err, wire.ErrDeclined) {
 		if f := in.CheckRelay(tunnelTo(to)); f != nil {
 			c.denyHandshake(f)
@@ -99,6 +106,7 @@ func (c *conn) startInspection() next {
 		}
 		return c.relayUninspected()
 	}
+
 	if err != nil {
 		if rejectsCertificate(err) {
 			in.CertificateRejected()
@@ -107,19 +115,22 @@ func (c *conn) startInspection() next {
 		c.answered(handshakeFailed.Status, handshakeFailed)
 		return closeNow
 	}
+
 	c.clearDeadline()
 	c.finish()
 	in.to = to
 	return serveInspected
 }
 
-// awaitFirstByte reports whether the client has spoken first, and otherwise what follows. On ports other than 80 and 443, a silent
-// client may be waiting for the server, or may only be slow. The proxy then connects, and relays the tunnel if the server sends data first.
-// While the tunnel cannot be relayed, it keeps waiting for the client instead.
+// awaitFirstByte reports whether the client has sent data before the server. If not, then says what
+// happens to the connection next. On ports other than 80 and 443, a silent client may be waiting
+// for the server, or may only be slow. The proxy then connects, and relays the tunnel if the server
+// sends data first. While the tunnel cannot be relayed, it keeps waiting for the client instead.
 func (c *conn) awaitFirstByte() (then next, spoke bool) {
 	if address := c.inspected.to.Address; strings.HasSuffix(address, ":443") || strings.HasSuffix(address, ":80") {
 		return closeNow, c.awaitRequest()
 	}
+
 	for polls := 1; len(c.Buffered()) == 0; polls++ {
 		patience := c.server.cfg.HeaderTimeout / 5
 		if c.hop != nil {
@@ -128,6 +139,7 @@ func (c *conn) awaitFirstByte() (then next, spoke bool) {
 		if !c.setDeadline(patience) {
 			return closeNow, false
 		}
+
 		switch err := c.Fill(); {
 		case err == nil:
 		case !wire.IsTimeout(err):
@@ -137,7 +149,8 @@ func (c *conn) awaitFirstByte() (then next, spoke bool) {
 			return closeNow, false
 		case c.hop.Quiet():
 		case closedInSilence(c.hop):
-			// A web server does not wait long for a first byte, and the client's requests will get connections of their own.
+			// A web server does not wait long for a first byte, and the client's requests will get
+			// connections of their own.
 			c.finish()
 			return closeNow, c.setDeadline(handshakeTimeouts*c.server.cfg.HeaderTimeout) && c.Fill() == nil
 		default:
@@ -145,13 +158,15 @@ func (c *conn) awaitFirstByte() (then next, spoke bool) {
 			return startTunnel, false
 		}
 	}
+
 	if c.hop != nil {
 		c.finish()
 	}
 	return closeNow, true
 }
 
-// closedInSilence reports without blocking whether the server has closed the connection without sending anything.
+// closedInSilence reports without blocking whether the server has closed the connection without
+// sending anything.
 func closedInSilence(server *wire.Conn) bool {
 	return server.PeerClosed() && len(server.Buffered()) == 0 && server.Fill() != nil
 }
@@ -164,6 +179,7 @@ func (c *conn) sniff() (http1.Start, error) {
 		if start != http1.TooShort || len(c.Buffered()) >= c.server.cfg.MaxHeaderBytes {
 			return start, nil
 		}
+
 		if err := c.Fill(); wire.IsTimeout(err) {
 			return http1.OtherProtocol, nil
 		} else if err != nil {
@@ -172,7 +188,9 @@ func (c *conn) sniff() (http1.Start, error) {
 	}
 }
 
-// endTLS completes the client's handshake, and adds what that says to the destination. The connection is the decrypted one afterwards.
+// endTLS terminates the client's TLS. It completes the handshake, and adds what the handshake
+// reveals, such as the server name, to the destination. Afterwards c.Conn is the decrypted
+// connection.
 func (c *conn) endTLS(to *message.Destination) error {
 	c.setDeadline(handshakeTimeouts * c.server.cfg.HeaderTimeout)
 	in := c.inspected
@@ -185,6 +203,7 @@ func (c *conn) endTLS(to *message.Destination) error {
 				return nil, errServerName
 			}
 		}
+
 		to.ServerName = name
 		mirrors := in.Mirrors(name)
 		protocols := http11
@@ -194,6 +213,7 @@ func (c *conn) endTLS(to *message.Destination) error {
 		if !offersAny(hello, protocols) || in.Exempt(name) {
 			return nil, wire.ErrDeclined
 		}
+
 		certificate, err := in.Certificate(name)
 		if err != nil {
 			return nil, err
@@ -201,6 +221,7 @@ func (c *conn) endTLS(to *message.Destination) error {
 		if mirrors {
 			to.Mirror = in.Mirror(wire.ClientHello(c.Buffered()))
 		}
+
 		return &tls.Config{
 			Certificates: []tls.Certificate{*certificate}, NextProtos: protocols, MinVersion: tls.VersionTLS12,
 			SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true,
@@ -213,8 +234,9 @@ func (c *conn) endTLS(to *message.Destination) error {
 	return err
 }
 
-// rejectsCertificate reports whether the error of a handshake is the client's alert about the certificate. crypto/tls has no types for
-// those. The alert "unknown certificate" is left out, because Chromium also sends it before it ignores the error and connects again.
+// rejectsCertificate reports whether the error of a handshake is the client's alert about the
+// certificate. crypto/tls has no error types for alerts. The alert "unknown certificate" is left
+// out, because Chromium also sends it before it ignores the error and connects again.
 func rejectsCertificate(err error) bool {
 	alert, ok := errors.AsType[*net.OpError](err)
 	return ok && slices.Contains([]string{
@@ -226,13 +248,17 @@ func rejectsCertificate(err error) bool {
 
 var http11, bothVersions = []string{"http/1.1"}, []string{http2.Protocol, "http/1.1"}
 
-// offersAny reports whether the client can speak one of the protocols. A client that names none speaks HTTP/1.1.
+// offersAny reports whether the client can speak one of the protocols. A client that names none
+// speaks HTTP/1.1.
 func offersAny(hello *tls.ClientHelloInfo, protocols []string) bool {
 	offered := hello.SupportedProtos
-	return len(offered) == 0 || slices.ContainsFunc(protocols, func(p string) bool { return slices.Contains(offered, p) })
+	return len(offered) == 0 || slices.ContainsFunc(protocols, func(p string) bool {
+		return slices.Contains(offered, p)
+	})
 }
 
-// relayUninspected connects a tunnel that the client believes to be open already, so a failure can only close it.
+// relayUninspected connects a tunnel to its destination, to be relayed without inspection. The
+// client has already been told that the tunnel is open, so a failure can only close the connection.
 func (c *conn) relayUninspected() next {
 	c.clearDeadline()
 	c.route = c.inspected.Request()
@@ -251,6 +277,7 @@ func (c *conn) serveInspected() next {
 	if c.inspected.to.Inside == message.TLSTunnel && !c.awaitFirstRequest() {
 		return closeNow
 	}
+
 	then := keepAlive
 	for then == keepAlive {
 		if !c.awaitRequest() {
@@ -261,7 +288,8 @@ func (c *conn) serveInspected() next {
 	return then
 }
 
-// awaitFirstRequest is awaitRequest after a handshake, where it shows whether the client trusts the certificate.
+// awaitFirstRequest waits for the first request after a TLS handshake. It also reports an event,
+// because the arrival of a request shows whether the client trusts the certificate.
 func (c *conn) awaitFirstRequest() bool {
 	if c.awaitRequest() {
 		c.server.cfg.observe(c.inspected.tunnel, AcceptedCertificate)
@@ -273,16 +301,19 @@ func (c *conn) awaitFirstRequest() bool {
 	return false
 }
 
-// inspectedRequest is conn.request for a request inside the tunnel, which has no credentials of its own.
+// inspectedRequest reads and serves one request inside an inspected tunnel. Unlike conn.request it
+// does not authenticate, because such a request has no credentials of its own.
 func (c *conn) inspectedRequest(timed bool) next {
 	x := newExchange(c)
 	defer x.recycle()
+
 	if err := x.readHead(timed); err != nil {
 		return x.refuseHead(err)
 	}
 	if timed {
 		c.clearDeadline()
 	}
+
 	if x.request.Method == http.MethodConnect {
 		x.request.Close = true
 		return x.refuse(badRequest(errNestedConnect))
@@ -291,7 +322,7 @@ func (c *conn) inspectedRequest(timed bool) next {
 	return x.forwardTo(target{Destination: c.inspected.to, authority: c.inspected.to.Address, path: x.request.Target})
 }
 
-// switchProtocols passes a 101 on. The connection is relayed from then on.
+// switchProtocols passes a 101 response on to the client. The connection is relayed from then on.
 func (x *exchange) switchProtocols(resp *message.Response) next {
 	x.out = http1.AppendResponse(x.out[:0], &resp.Head, true)
 	x.out = http1.AppendUpgrade(x.out, &resp.Head)

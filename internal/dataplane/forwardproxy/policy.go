@@ -11,26 +11,28 @@ import (
 // answered with 403.
 var ErrDestinationRefused = errors.New("destination refused by policy")
 
-// DestinationPolicy decides by address where clients may be taken. The zero
-// value allows globally reachable unicast addresses and nothing else: no
-// loopback, link-local, metadata, private, carrier-grade NAT, multicast or other
-// special-purpose address (IANA's registries, RFC 6890).
+// DestinationPolicy decides by address which destinations clients may reach. The zero value allows
+// globally reachable unicast addresses and nothing else: no loopback, link-local, metadata,
+// private, carrier-grade NAT, multicast or other special-purpose address (IANA's registries, RFC
+// 6890).
 type DestinationPolicy struct {
-	// Allow are exceptions. An IPv4 prefix also covers the address inside
-	// IPv4-mapped, NAT64 (64:ff9b::/96) and 6to4 addresses, which are judged by it.
+	// Allow lists prefixes that are allowed in addition. An IPv4 prefix also covers IPv4-mapped,
+	// NAT64 (64:ff9b::/96) and 6to4 addresses, which are judged by the IPv4 address that they
+	// embed.
 	Allow []netip.Prefix
 }
 
-// Validate names the first prefix that is none.
+// Validate returns an error that names the first invalid prefix.
 func (p DestinationPolicy) Validate() error { return validPrefixes("Allow", p.Allow) }
 
-// Check returns nil or an error that matches [ErrDestinationRefused] and says
-// why. It does not block. Judge what is dialled, not what was asked for: a name
-// may resolve differently the next time.
+// Check returns nil or an error that matches [ErrDestinationRefused] and says why. It does not
+// block. Callers must check the address that they dial, not the name that was requested, because a
+// name may resolve differently the next time.
 func (p DestinationPolicy) Check(addr netip.Addr) error {
 	if !addr.IsValid() {
 		return fmt.Errorf("%w: not an address", ErrDestinationRefused)
 	}
+
 	judged := addr.Unmap().WithZone("")
 	if containsAddr(p.Allow, judged) {
 		return nil
@@ -47,13 +49,15 @@ func (p DestinationPolicy) Check(addr netip.Addr) error {
 	return nil
 }
 
-// Internal is like Check, but is false for addresses that are reserved for documentation or benchmarks, where nothing is to be protected.
+// Internal reports whether Check rejects addr. It is false, however, for addresses that are
+// reserved for documentation or benchmarks, where there is nothing to protect.
 func (p DestinationPolicy) Internal(addr netip.Addr) bool {
 	purpose := special(addr.Unmap())
 	return purpose != "for documentation" && purpose != "for benchmarks" && p.Check(addr) != nil
 }
 
-// containsAddr compares as IPv4 what is IPv4 in either notation.
+// containsAddr reports whether one of the prefixes contains addr. It treats IPv4-mapped addresses
+// and prefixes as IPv4.
 func containsAddr(prefixes []netip.Prefix, addr netip.Addr) bool {
 	addr = addr.Unmap().WithZone("")
 	for _, p := range prefixes {
@@ -67,12 +71,13 @@ func containsAddr(prefixes []netip.Prefix, addr netip.Addr) bool {
 	return false
 }
 
-// embeddedIPv4 finds the address a translator or relay would take out of an
-// IPv6 one.
+// embeddedIPv4 returns the IPv4 address that a NAT64 translator or a 6to4 relay would extract from
+// an IPv6 address.
 func embeddedIPv4(addr netip.Addr) (netip.Addr, bool) {
 	if !addr.Is6() {
 		return netip.Addr{}, false
 	}
+
 	b := addr.As16()
 	switch {
 	case nat64.Contains(addr):
@@ -83,14 +88,15 @@ func embeddedIPv4(addr netip.Addr) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// special names the purpose that keeps addr, which is not IPv4-mapped, from
-// being a destination, or returns "".
+// special returns the special purpose, such as "loopback", for which addr is not allowed as a
+// destination, or "" if it has none. addr must not be IPv4-mapped.
 func special(addr netip.Addr) string {
 	for _, r := range specialRanges {
 		if r.prefix.Contains(addr) {
 			return r.purpose
 		}
 	}
+
 	if addr.Is6() && !globalUnicast6.Contains(addr) {
 		return "not a global unicast address"
 	}
@@ -109,8 +115,10 @@ func ParsePrefixes(list string) ([]netip.Prefix, error) {
 			return nil, errors.New("an entry is empty")
 		}
 		if address, err := netip.ParseAddr(item); err == nil {
-			return nil, fmt.Errorf("%q is not a CIDR; did you mean %v", item, netip.PrefixFrom(address, address.BitLen()))
+			return nil, fmt.Errorf("%q is not a CIDR; did you mean %v",
+				item, netip.PrefixFrom(address, address.BitLen()))
 		}
+
 		p, err := netip.ParsePrefix(item)
 		if err != nil {
 			return nil, fmt.Errorf("%q is not a CIDR", item)

@@ -20,19 +20,23 @@ func TestPolicyRefusesWhatIsNotPublic(t *testing.T) {
 		{"192.0.0.1", "for protocol assignments"}, {"192.0.2.1", "for documentation"},
 		{"198.51.100.1", "for documentation"}, {"203.0.113.1", "for documentation"},
 		{"198.18.0.1", "for benchmarks"}, {"198.19.255.255", "for benchmarks"}, {"192.88.99.1", "a 6to4 relay"},
-		{"224.0.0.1", "multicast"}, {"239.255.255.255", "multicast"}, {"240.0.0.1", "reserved"}, {"255.255.255.255", "reserved"},
+		{"224.0.0.1", "multicast"}, {"239.255.255.255", "multicast"},
+		{"240.0.0.1", "reserved"}, {"255.255.255.255", "reserved"},
 		{"::", "unspecified"}, {"::1", "loopback"}, {"fe80::1", "link-local"}, {"fe80::1%eth0", "link-local"},
-		{"fec0::1", "site-local"}, {"fc00::1", "private"}, {"fd12::1", "private"}, {"fd00:ec2::254", "a metadata service"},
+		{"fec0::1", "site-local"}, {"fc00::1", "private"}, {"fd12::1", "private"},
+		{"fd00:ec2::254", "a metadata service"},
 		{"ff02::1", "multicast"}, {"2001::1", "Teredo"}, {"2001:20::1", "for protocol assignments"},
 		{"2001:db8::1", "for documentation"}, {"3fff::1", "for documentation"}, {"100::1", "discard-only"},
 		{"5f00::1", "for segment routing"}, {"64:ff9b:1::1", "a local translation prefix"},
 		{"64:ff9b:1::808:808", "a local translation prefix"}, // where the IPv4 address is, only its owner knows
 		{"::127.0.0.1", "not a global unicast address"}, {"::8.8.8.8", "not a global unicast address"},
 		{"::ffff:0:127.0.0.1", "not a global unicast address"}, {"4000::1", "not a global unicast address"},
-		{"::ffff:127.0.0.1", "loopback"}, {"::ffff:169.254.169.254", "a metadata service"}, {"::ffff:10.1.2.3", "private"},
+		{"::ffff:127.0.0.1", "loopback"}, {"::ffff:169.254.169.254", "a metadata service"},
+		{"::ffff:10.1.2.3", "private"},
 		{"64:ff9b::7f00:1", "loopback"}, {"64:ff9b::a9fe:a9fe", "a metadata service"}, {"64:ff9b::10.0.0.1", "private"},
 		{"2002:7f00:1::1", "loopback"}, {"2002:a00:1::", "private"}, {"2002:a9fe:a9fe::1", "a metadata service"},
 	}
+
 	for _, tc := range cases {
 		t.Run(tc.addr, func(t *testing.T) {
 			err := DestinationPolicy{}.Check(netip.MustParseAddr(tc.addr))
@@ -41,12 +45,13 @@ func TestPolicyRefusesWhatIsNotPublic(t *testing.T) {
 			}
 		})
 	}
+
 	if err := (DestinationPolicy{}).Check(netip.Addr{}); !errors.Is(err, ErrDestinationRefused) {
 		t.Fatalf("no address: %v", err)
 	}
 }
 
-func TestPolicyAllows(t *testing.T) {
+func TestPolicyAllowsPublicAddressesAndExceptions(t *testing.T) {
 	cases := []struct {
 		addr   string
 		allow  []netip.Prefix
@@ -71,6 +76,7 @@ func TestPolicyAllows(t *testing.T) {
 		{"fe80::1%eth0", prefixes("fe80::/10"), true, "a zone does not matter"},
 		{"127.0.0.1", prefixes("::/0"), false, "an IPv6 exception does not cover IPv4"},
 	}
+
 	for _, tc := range cases {
 		t.Run(tc.addr, func(t *testing.T) {
 			err := DestinationPolicy{Allow: tc.allow}.Check(netip.MustParseAddr(tc.addr))
@@ -79,6 +85,7 @@ func TestPolicyAllows(t *testing.T) {
 			}
 		})
 	}
+
 	if err := (DestinationPolicy{Allow: make([]netip.Prefix, 1)}).Validate(); err == nil {
 		t.Fatal("an invalid exception was accepted")
 	}
@@ -94,6 +101,7 @@ func TestDialerJudgesTheAddressThatANameLeadsTo(t *testing.T) {
 			t.Errorf("%s: got %v, %v", host, c, err)
 		}
 	}
+
 	dial := NewDialer(loopbackAllowed(), netip.Addr{}, patience)
 	c, err := dial(context.Background(), "tcp", net.JoinHostPort("localhost", port))
 	must(t, err)
@@ -108,11 +116,13 @@ func TestDialerLeavesFromTheExitAddress(t *testing.T) {
 		if err != nil {
 			t.Skipf("no second loopback address here: %v", err)
 		}
-		if got := accept(t, l).RemoteAddr().(*net.TCPAddr).AddrPort().Addr(); got.Unmap() != netip.MustParseAddr(exit).Unmap() {
+		if got := accept(t, l).RemoteAddr().(*net.TCPAddr).AddrPort().Addr(); got.Unmap() !=
+			netip.MustParseAddr(exit).Unmap() {
 			t.Errorf("left from %v, want %s", got, exit)
 		}
 		must(t, c.Close())
 	}
+
 	dial := NewDialer(loopbackAllowed(), netip.MustParseAddr("::1"), patience)
 	if c, err := dial(context.Background(), "tcp", l.Addr().String()); err == nil {
 		_ = c.Close()

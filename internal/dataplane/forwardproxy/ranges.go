@@ -2,18 +2,18 @@ package forwardproxy
 
 import "net/netip"
 
-// Tables, never changed: prefixes cannot be constants.
+// These variables never change. They are not constants only because a prefix cannot be a constant.
 var (
 	nat64          = netip.MustParsePrefix("64:ff9b::/96")
 	sixToFour      = netip.MustParsePrefix("2002::/16")
 	globalUnicast6 = netip.MustParsePrefix("2000::/3")
 
-	// The first match names the purpose, so single addresses come first. IPv6
-	// outside of 2000::/3 is refused anyway; what is listed of it is listed to
-	// say why.
+	// specialRanges lists the address ranges that are not public destinations. The first match
+	// names the purpose, so single addresses come first. IPv6 addresses outside 2000::/3 are
+	// rejected anyway, and some are listed only so that the error can say why.
 	specialRanges = []specialRange{
 		of("169.254.169.254/32", "a metadata service"),
-		of("168.63.129.16/32", "a metadata service"), // Azure's, in public space
+		of("168.63.129.16/32", "a metadata service"), // Azure's, in public address space
 		of("100.100.100.200/32", "a metadata service"),
 		of("192.0.0.192/32", "a metadata service"),
 		of("fd00:ec2::254/128", "a metadata service"),

@@ -13,18 +13,18 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// Server is one forward proxy. See the package documentation for its life.
+// Server is one forward proxy. See the package documentation for its lifecycle.
 type Server struct {
 	cfg Config
-	// pool is that of the direct backend, or nil.
+	// pool holds the idle connections of the direct backend. It is nil with any other backend.
 	pool *wire.Pool[string]
-	// workers are those of the HTTP/2 connections.
+	// workers are the goroutines that serve the HTTP/2 connections.
 	workers http2.Workers
 
-	// killed ends when Shutdown stops waiting.
+	// killed is canceled when Shutdown stops waiting for connections to finish.
 	killed context.Context //nolint:containedctx // the life of the server, which no call brings along
 	kill   context.CancelFunc
-	// closing is set under mu.
+	// closing says that Shutdown has begun. It is set while mu is held.
 	closing atomic.Bool
 	// running counts accept loops, connections and refusals.
 	running sync.WaitGroup
@@ -32,7 +32,8 @@ type Server struct {
 	mu        sync.Mutex
 	listeners []net.Listener
 	conns     map[*conn]struct{}
-	// anonymous holds the connections that have not authenticated yet, oldest first. anonymousLeft signals that one has left.
+	// anonymous holds the connections that have not authenticated yet, oldest first. anonymousLeft
+	// signals that one has left.
 	anonymous     list.List
 	anonymousLeft chan struct{}
 	refusals      int
@@ -45,6 +46,7 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Server{cfg: cfg, conns: map[*conn]struct{}{}, anonymousLeft: make(chan struct{}, 1)}
 	s.killed, s.kill = context.WithCancel(context.Background())
 	if cfg.Backend == nil {
@@ -64,10 +66,12 @@ func (s *Server) Serve(l net.Listener) error {
 		s.mu.Unlock()
 		return nil
 	}
+
 	s.listeners = append(s.listeners, l)
 	s.running.Add(1)
 	s.mu.Unlock()
 	defer s.running.Done()
+
 	for {
 		c, err := l.Accept()
 		switch {
@@ -77,7 +81,7 @@ func (s *Server) Serve(l net.Listener) error {
 			return nil
 		case errors.Is(err, net.ErrClosed):
 			return err
-		default: // usually a lack of descriptors, which passes
+		default: // usually a temporary lack of file descriptors
 			s.cfg.Log.Error(err, "accepting a connection")
 			s.pause(250*time.Millisecond, nil)
 		}
@@ -130,6 +134,7 @@ func (s *Server) Shutdown(ctx context.Context) (err error) {
 	case <-ctx.Done():
 		err = ctx.Err()
 	}
+
 	s.kill()
 	s.mu.Lock()
 	for c := range s.conns {
@@ -137,6 +142,7 @@ func (s *Server) Shutdown(ctx context.Context) (err error) {
 		c.socket.Cut()
 	}
 	s.mu.Unlock()
+
 	<-done
 	s.workers.Stop()
 	if s.pool != nil {

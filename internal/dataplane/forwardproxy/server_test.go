@@ -17,7 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-func TestConfigBounds(t *testing.T) {
+func TestConfigRejectsValuesOutOfBounds(t *testing.T) {
 	cases := []struct {
 		cfg         Config
 		field, says string
@@ -33,11 +33,14 @@ func TestConfigBounds(t *testing.T) {
 		{Config{MaxConnections: 1 << 20}, "MaxConnections", "1048576"},
 		{Config{AllowClients: make([]netip.Prefix, 1)}, "AllowClients[0]", "invalid"},
 	}
+
 	for _, tc := range cases {
-		if _, err := New(tc.cfg); err == nil || !strings.HasPrefix(err.Error(), tc.field+": ") || !strings.Contains(err.Error(), tc.says) {
+		if _, err := New(tc.cfg); err == nil || !strings.HasPrefix(err.Error(), tc.field+": ") ||
+			!strings.Contains(err.Error(), tc.says) {
 			t.Errorf("%s %s: got %v", tc.field, tc.says, err)
 		}
 	}
+
 	if _, err := New(Config{}); err != nil {
 		t.Errorf("zero value: %v", err)
 	}
@@ -53,7 +56,8 @@ func TestZeroConfigRefusesLoopback(t *testing.T) {
 	}
 }
 
-// brief is for timeouts that a test waits out after it has had to keep within them, also on a busy machine.
+// brief is a timeout that a test must first stay within, even on a busy machine, and then waits
+// out.
 const brief = time.Second
 
 func TestSlowHeaderIsCut(t *testing.T) {
@@ -89,15 +93,18 @@ func TestConnectionsBeyondTheLimitGet503(t *testing.T) {
 	_, proxy := startProxy(t, Config{MaxConnections: 2})
 	first, far := tunnel(t, proxy, l)
 	tunnel(t, proxy, l)
+
 	for range 3 {
 		c := dialPeer(t, proxy)
 		c.send("CONNECT a.example:443 HTTP/1.1\r\nHost: x\r\n\r\n")
 		resp, _ := c.answer("GET")
-		if resp.StatusCode != http.StatusServiceUnavailable || !strings.Contains(resp.Header.Get("Proxy-Status"), "connection_limit_reached") {
+		if resp.StatusCode != http.StatusServiceUnavailable ||
+			!strings.Contains(resp.Header.Get("Proxy-Status"), "connection_limit_reached") {
 			t.Fatalf("got %s", resp.Status)
 		}
 		must(t, c.Close())
 	}
+
 	must(t, first.Close())
 	must(t, far.Close())
 	eventually.True(t, "the freed place is given away", func() bool {
@@ -119,6 +126,7 @@ func TestOnlyAllowedClientsAreServed(t *testing.T) {
 		{prefixes("10.0.0.0/8", "127.0.0.0/8"), 400, "in the second"},
 		{prefixes("::ffff:127.0.0.0/104"), 400, "in mapped notation"},
 	}
+
 	for _, tc := range cases {
 		_, proxy := startProxy(t, Config{AllowClients: tc.allow})
 		c := dialPeer(t, proxy)
@@ -127,6 +135,7 @@ func TestOnlyAllowedClientsAreServed(t *testing.T) {
 			t.Errorf("%s: got %s", tc.reason, resp.Status)
 		}
 	}
+
 	if clientAllowed(prefixes("127.0.0.0/8"), &net.UnixAddr{}) {
 		t.Error("an address that is not IP passed a list of prefixes")
 	}
@@ -145,6 +154,7 @@ func TestShutdownLetsATunnelFinish(t *testing.T) {
 		}
 		return err != nil
 	})
+
 	client.send("still")
 	upstream.expect("still")
 	select {
@@ -152,6 +162,7 @@ func TestShutdownLetsATunnelFinish(t *testing.T) {
 		t.Fatalf("Shutdown returned %v with a tunnel open", err)
 	default:
 	}
+
 	must(t, client.Close())
 	upstream.expectClosed()
 	must(t, upstream.Close())
@@ -195,6 +206,7 @@ func TestShutdownCancelsADial(t *testing.T) {
 		dialPeer(t, proxy).send(line + " HTTP/1.1\r\nHost: x\r\n\r\n")
 		<-dialling
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if err := s.Shutdown(ctx); !errors.Is(err, context.Canceled) {
@@ -232,12 +244,18 @@ func TestAccessLogHoldsNoSecret(t *testing.T) {
 	}
 	eventually.True(t, "three lines", func() bool { mu.Lock(); defer mu.Unlock(); return len(lines) == 3 })
 	all := strings.Join(lines, "\n")
-	for _, secret := range []string{"hunter2", "someone", "sesame", "private", strings.TrimPrefix(basic("someone:hunter2"), "Basic "), strings.Repeat("M", 40)} {
+	for _, secret := range []string{
+		"hunter2", "someone", "sesame", "private",
+		strings.TrimPrefix(basic("someone:hunter2"), "Basic "), strings.Repeat("M", 40),
+	} {
 		if strings.Contains(all, secret) {
 			t.Errorf("log holds %q:\n%s", secret, all)
 		}
 	}
-	for _, want := range []string{`"destination":"` + l.Addr().String() + `"`, `"status":200`, `"bytesUp":3`, `"bytesDown":2`, `"status":407`, `"duration":`} {
+	for _, want := range []string{
+		`"destination":"` + l.Addr().String() + `"`, `"status":200`, `"bytesUp":3`,
+		`"bytesDown":2`, `"status":407`, `"duration":`,
+	} {
 		if !strings.Contains(all, want) {
 			t.Errorf("log lacks %s:\n%s", want, all)
 		}

@@ -8,7 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// The types of TLS records lie in this range. Servers skip some of them before a hello, so each counts as the beginning of TLS.
+// The types of TLS records lie in this range. Servers skip some of them before a hello, so each
+// counts as the beginning of TLS.
 const firstRecordType, lastRecordType = 20, 24
 
 var errDenied = errors.New("the TLS server name is not allowed")
@@ -16,12 +17,13 @@ var errDenied = errors.New("the TLS server name is not allowed")
 // accessDenied is a fatal TLS alert.
 var accessDenied = []byte{21, 3, 3, 0, 2, 2, 49}
 
-// pumpAfterHello passes nothing of the client on before the route has accepted its TLS server name. The other direction runs meanwhile,
-// because a server may speak first. The idle watch bounds the wait.
+// pumpAfterHello forwards the client's data only after the route has accepted the client's TLS
+// server name. The other direction runs meanwhile, because a server may speak first. The idle watch
+// bounds the wait.
 func (c *conn) pumpAfterHello(hop *wire.Conn) {
 	switch err := c.checkHello(); {
 	case err == nil:
-		go c.pump(hop, c.Conn, (*sent)(c)) // with a small stack, as in tunnel
+		go c.pump(hop, c.Conn, (*sent)(c)) // a new goroutine has a small stack; see tunnel
 	case errors.Is(err, io.EOF):
 		c.endDirection(hop, c.Conn, nil)
 	default:
@@ -29,19 +31,23 @@ func (c *conn) pumpAfterHello(hop *wire.Conn) {
 	}
 }
 
-// checkHello returns nil if the client's bytes may pass. Those of another protocol have no server name.
+// checkHello returns nil if the client's bytes may pass. Data that is not TLS has no server name,
+// and always passes.
 func (c *conn) checkHello() error {
 	first, err := c.Peek(1)
 	if err != nil || first[0] < firstRecordType || first[0] > lastRecordType {
 		return err
 	}
+
 	name, err := wire.ServerName(c.Conn)
 	switch {
-	case err == nil && name == "": // only the destination says which site is meant
+	case err == nil && name == "":
+		// Without a server name, only the tunnel's destination says which site is meant.
 		return nil
 	case err != nil && (c.Left() || c.Aborted() != nil):
 		return err
 	}
+
 	if f := c.route.CheckServerName(name); f != nil {
 		c.denyHandshake(f)
 		return errDenied
@@ -53,5 +59,6 @@ func (c *conn) checkHello() error {
 func (c *conn) denyHandshake(f *message.Failure) {
 	c.answered(f.Status, f)
 	_ = c.SetWriteDeadline(wire.Deadline(answerTime))
-	_, _ = c.Conn.Conn.Write(accessDenied) // below the buffered connection, to which the other direction may be writing
+	// Bypass the buffered connection, to which the other direction may be writing.
+	_, _ = c.Conn.Conn.Write(accessDenied)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// Values of RFC 1928 and RFC 1929.
+// These are the protocol values of SOCKS5 (RFC 1928) and its password authentication (RFC 1929).
 const (
 	socksVersion, socksAuthVersion  = 5, 1
 	socksPassword, socksNoMethod    = 2, 0xff
@@ -51,19 +51,23 @@ func (c *conn) socks() next {
 	if r.err != nil {
 		return closeNow
 	}
+
 	c.begin("SOCKS5")
 	if !bytes.Contains(methods, []byte{socksPassword}) {
 		return c.refuseSOCKS(Unauthenticated, socksVersion, socksNoMethod)
 	}
+
 	_, r.err = c.Write([]byte{socksVersion, socksPassword})
 	version, username, password := r.bytes(1)[0], r.counted(), r.counted()
 	if r.err != nil {
 		return closeNow
 	}
+
 	f := c.authenticate(string(username), string(password), version == socksAuthVersion)
 	if f != nil && f.Status < http.StatusInternalServerError {
 		return c.refuseSOCKS(f, socksAuthVersion, socksFailed)
 	}
+
 	_, r.err = c.Write([]byte{socksAuthVersion, socksSucceeded})
 	d, reply := r.request()
 	var then next
@@ -77,9 +81,11 @@ func (c *conn) socks() next {
 		c.clearDeadline()
 		_, then, f = c.open(d)
 	}
+
 	if f != nil {
 		return c.refuseSOCKS(f, socksReply(replyFor(f))...)
 	}
+
 	c.answered(http.StatusOK, nil)
 	if _, err := c.Write(socksReply(socksSucceeded)); err != nil {
 		return closeNow
@@ -100,6 +106,7 @@ func (r *socksReader) request() (d message.Destination, reply byte) {
 	default:
 		return d, socksBadAddress
 	}
+
 	d, ok := destination(net.JoinHostPort(host, strconv.Itoa(int(binary.BigEndian.Uint16(r.bytes(2))))), "")
 	switch {
 	case head[0] != socksVersion, head[1] != socksConnect:
@@ -122,7 +129,8 @@ func replyFor(f *message.Failure) byte {
 	return socksFailed
 }
 
-// socksReply has no bound address, which would describe the proxy's own network.
+// socksReply returns a SOCKS5 reply with the given code. It leaves the bound address zero, because
+// that address would reveal the proxy's own network.
 func socksReply(code byte) []byte { return []byte{socksVersion, code, 0, socksIPv4, 0, 0, 0, 0, 0, 0} }
 
 func (c *conn) refuseSOCKS(f *message.Failure, reply ...byte) next {

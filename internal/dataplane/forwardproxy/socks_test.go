@@ -18,7 +18,8 @@ import (
 	"github.com/go-logr/logr/funcr"
 )
 
-// scriptedClient is a connection without a socket, of which a fuzz run would need too many. It sends fixed input and then ends.
+// scriptedClient is a connection without a socket, of which a fuzz run would need too many. It
+// sends fixed input and then ends.
 type scriptedClient struct {
 	net.Conn
 	input    io.Reader
@@ -35,21 +36,24 @@ func (*scriptedClient) SetWriteDeadline(time.Time) error { return nil }
 
 var socksHostName = regexp.MustCompile(`^[\w.-]{1,254}$`)
 
-// requestedAddress is a second reading of a client's messages, after the version byte. It returns the destination of a complete
-// CONNECT from the user u with the password p, and otherwise "".
+// requestedAddress is a second reading of a client's messages, after the version byte. It returns
+// the destination of a complete CONNECT from the user u with the password p, and otherwise "".
 func requestedAddress(input []byte) string {
 	if len(input) == 0 || len(input) <= int(input[0]) || !bytes.Contains(input[1:1+int(input[0])], []byte{2}) {
 		return ""
 	}
+
 	rest, ok := bytes.CutPrefix(input[1+int(input[0]):], []byte("\x01\x01u\x01p\x05\x01"))
 	if !ok || len(rest) < 3 {
 		return ""
 	}
+
 	kind, rest := rest[1], rest[2:]
 	size := map[byte]int{1: 4, 3: 1 + int(rest[0]), 4: 16}[kind]
 	if size == 0 || len(rest) < size+2 {
 		return ""
 	}
+
 	address, port := rest[:size], binary.BigEndian.Uint16(rest[size:])
 	host := string(address[1:])
 	if ip, _ := netip.AddrFromSlice(address); kind != 3 {
@@ -57,13 +61,15 @@ func requestedAddress(input []byte) string {
 	} else if ip, err := netip.ParseAddr(host); !socksHostName.MatchString(host) && (err != nil || ip.Zone() != "") {
 		return ""
 	}
+
 	if port == 0 {
 		return ""
 	}
 	return net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
 
-// FuzzSOCKS checks that the server dials exactly for a valid request with the right password, however the input is split.
+// FuzzSOCKS checks that the server dials exactly for a valid request with the right password,
+// however the input is split.
 func FuzzSOCKS(f *testing.F) {
 	const login = "\x02\x00\x02" + "\x01\x01u\x01p"
 	for _, input := range []string{
@@ -81,6 +87,7 @@ func FuzzSOCKS(f *testing.F) {
 		f.Add([]byte(input), false)
 		f.Add([]byte(input), true)
 	}
+
 	f.Fuzz(func(t *testing.T, input []byte, byteByByte bool) {
 		var dialed string
 		s, err := New(Config{
@@ -93,6 +100,7 @@ func FuzzSOCKS(f *testing.F) {
 			Log: funcr.New(func(_, line string) { t.Error(line) }, funcr.Options{}),
 		})
 		must(t, err)
+
 		client := &scriptedClient{input: bytes.NewReader(append([]byte{socksVersion}, input...))}
 		if byteByByte {
 			client.input = iotest.OneByteReader(client.input)

@@ -13,10 +13,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// clientLeft is for the log alone. It keeps the end of the request from being blamed on its exit.
-var clientLeft = &message.Failure{Status: http.StatusServiceUnavailable, Code: "client_left", Text: "the client has reset the stream"}
+// clientLeft is the failure of a request whose client has reset the stream. It appears only in the
+// log, and keeps the exit from being blamed for the end of the request.
+var clientLeft = &message.Failure{
+	Status: http.StatusServiceUnavailable,
+	Code:   "client_left",
+	Text:   "the client has reset the stream",
+}
 
-// serveStreams is serveInspected for HTTP/2. The connection is idle only while it has no request, and each of those has its own watch.
+// serveStreams handles the HTTP/2 requests inside an inspected tunnel. The connection counts as
+// idle only while it has no request, and each request has its own idle watch.
 func (c *conn) serveStreams() next {
 	// As with HTTP/1.1, only a request shows that the client trusts the certificate.
 	var hasAsked atomic.Bool
@@ -35,6 +41,7 @@ func (c *conn) serveStreams() next {
 	if c.server.closing.Load() {
 		server.Drain()
 	}
+
 	server.Serve()
 	if !hasAsked.Load() && c.Aborted() == nil && !c.server.closing.Load() {
 		c.server.cfg.observe(c.inspected.tunnel, LeftAfterCertificate)
@@ -69,13 +76,17 @@ func (c *conn) serveStream(x *http2.Exchange) {
 			logPanic(s.cfg, v)
 		}
 	}()
+
 	s.rec.begin(s.cfg, x.Head.Method)
 	s.rec.destination = c.inspected.to.Address
 	s.idle.start(s.cfg.Clock, s.cfg.IdleTimeout, s)
 	defer s.idle.stop()
+
 	route, f := s.admit(c.inspected)
 	if f != nil {
-		defer time.AfterFunc(answerTime, x.Reset).Stop() // the stream counts against no limit, so it must not wait for its client
+		// A rejected stream counts against no limit, so it is reset if the client does not take the
+		// response soon.
+		defer time.AfterFunc(answerTime, x.Reset).Stop()
 		s.refuse(f)
 		s.rec.log(s.cfg, nil)
 		return
@@ -103,9 +114,11 @@ func (s *stream) admit(in *inspected) (Route, *message.Failure) {
 func (s *stream) forward(route Route, to message.Destination) {
 	x := s.exchange
 	s.request = message.Request{
-		Head: x.Head, Style: x.Style, Destination: to, Authority: to.Address, Path: x.Head.Target, Body: s.requestBody(),
+		Head: x.Head, Style: x.Style, Destination: to, Authority: to.Address,
+		Path: x.Head.Target, Body: s.requestBody(),
 		Client: s, Memo: s.memo, Inform: x.Inform, Window: x,
 	}
+
 	s.Suspend()
 	s.cfg.observe(route, BeganRequest)
 	resp, f := route.RoundTrip(x.Context, &s.request)
@@ -117,22 +130,27 @@ func (s *stream) forward(route Route, to message.Destination) {
 	}
 	defer resp.Body.Close()
 	s.rec.answer(s.cfg, resp.Status, nil)
-	_ = resp.Body.Stream(x.Respond(&resp.Head, (*streamDown)(s))) // after an error the stream is reset, so the client sees that it is incomplete
+	// After an error the stream is reset, so the client sees that the response is incomplete.
+	_ = resp.Body.Stream(x.Respond(&resp.Head, (*streamDown)(s)))
 }
 
-// requestBody returns nil if the request has none. A small one is kept in memory, as for HTTP/1.1, so that it can be sent again.
+// requestBody returns the body of the request, or nil if there is none. A small body is kept in
+// memory, as for HTTP/1.1, so that it can be sent again.
 func (s *stream) requestBody() message.Body {
 	const patience = time.Second
 	h := &s.exchange.Head
 	if h.Length == 0 {
 		return nil
 	}
+
 	body := s.exchange.Body((*streamUp)(s))
-	if h.Length < 0 || h.Length > wire.BufferSize || h.Find("Expect") != nil || !body.Peek(wire.BufferSize+1, patience).Complete {
+	if h.Length < 0 || h.Length > wire.BufferSize || h.Find("Expect") != nil ||
+		!body.Peek(wire.BufferSize+1, patience).Complete {
 		return body
 	}
+
 	whole := &message.Buffer{}
-	_ = body.Stream(whole) // it is complete
+	_ = body.Stream(whole) // cannot fail, because the whole body has arrived
 	return whole
 }
 
@@ -149,7 +167,8 @@ func (s *stream) refuse(f *message.Failure) {
 	}
 }
 
-// respond sends f as a response. HTTP/2 has no reason phrase, so its code is only in Proxy-Status.
+// respond sends f as a response. HTTP/2 has no reason phrase, so the failure's code is only in
+// Proxy-Status.
 func (s *stream) respond(f *message.Failure) {
 	head := &message.Head{Status: f.Status, Fields: []message.Field{
 		{Name: "proxy-status", Value: s.cfg.Name + "; error=" + f.Code},
@@ -159,6 +178,7 @@ func (s *stream) respond(f *message.Failure) {
 	if f.RetryAfter > 0 {
 		head.Fields = append(head.Fields, message.Field{Name: "retry-after", Value: strconv.Itoa(f.RetryAfter)})
 	}
+
 	head.Fields = append(head.Fields, f.Fields...)
 	body := &message.Buffer{}
 	if !strings.EqualFold(s.rec.method, http.MethodHead) {
@@ -187,14 +207,15 @@ func (s *stream) Suspend() { s.idle.suspend() }
 // Touch implements message.Client.
 func (s *stream) Touch() { s.idle.touch() }
 
-// onIdle leaves the client a moment to receive the reason.
+// onIdle cancels the request. It resets the stream only a moment later, so that the client can
+// receive the reason.
 func (s *stream) onIdle() {
 	s.timedOut.Store(true)
 	s.exchange.Cancel()
 	time.AfterFunc(answerTime, s.exchange.Reset)
 }
 
-// streamUp and streamDown count the content that a stream moves in each direction.
+// These types are views of a stream that implement wire.Meter, one for each direction.
 type (
 	streamUp   stream
 	streamDown stream

@@ -13,7 +13,7 @@ import (
 
 const maxNameBytes = 254 // 253 and a trailing dot
 
-// Texts for the client; none of them repeats what it sent.
+// The texts of these errors are sent to the client. None of them repeats the client's input.
 var (
 	errConnectTarget  = errors.New("CONNECT needs host:port with a port from 1 to 65535")
 	errConnectContent = errors.New("CONNECT takes no content")
@@ -38,6 +38,7 @@ func parseTarget(method, uri string) (t target, err error) {
 		end = len(rest)
 	}
 	t.authority, t.path = strings.TrimSuffix(rest[:end], ":"), rest[end:]
+
 	isWebSocket := absolute && strings.EqualFold(scheme, "ws")
 	var ok bool
 	switch t.Destination, ok = destination(rest[:end], "80"); {
@@ -56,6 +57,7 @@ func parseTarget(method, uri string) (t target, err error) {
 	case t.path == "" || t.path[0] == '?':
 		t.path = "/" + t.path
 	}
+
 	if isWebSocket { // Most proxies pass an upgrade on only inside a tunnel.
 		t.Inside = message.PlainTunnel
 	}
@@ -90,6 +92,7 @@ func destination(authority, defaultPort string) (message.Destination, bool) {
 	} else {
 		host = authority
 	}
+
 	port := strings.TrimPrefix(rest, ":")
 	if rest != "" && port == rest {
 		return message.Destination{}, false
@@ -97,18 +100,20 @@ func destination(authority, defaultPort string) (message.Destination, bool) {
 	if port == "" {
 		port = defaultPort
 	}
+
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n == 0 || !validHost(host, bracketed) {
 		return message.Destination{}, false
 	}
+
 	// Host is a part of the new string, so that a tunnel does not keep the whole request head in memory.
 	address := net.JoinHostPort(host, strconv.FormatUint(n, 10))
 	return message.Destination{Host: strings.TrimPrefix(address, "[")[:len(host)], Address: address}, true
 }
 
-// validHost accepts IPv6 in brackets, without a zone, and otherwise names and
-// IPv4 out of the characters that real names use. Spellings such as 127.1 are
-// names here: what they resolve to is judged when it is dialled.
+// validHost accepts an IPv6 address in brackets and without a zone. Any other host, whether a name
+// or an IPv4 address, must consist of the characters that real names use. Spellings such as 127.1
+// count as names here, and the address to which they resolve is checked when it is dialled.
 func validHost(host string, bracketed bool) bool {
 	if bracketed {
 		addr, err := netip.ParseAddr(host)
@@ -117,6 +122,7 @@ func validHost(host string, bracketed bool) bool {
 	if host == "" || len(host) > maxNameBytes {
 		return false
 	}
+
 	for i := range len(host) {
 		if !isNameByte(host[i]) {
 			return false

@@ -8,17 +8,20 @@ import (
 
 const established = "HTTP/1.1 200 Connection established\r\n"
 
-// connect opens a tunnel. Bytes that the client has sent early stay in its buffer until then.
+// connect opens a tunnel. Bytes that the client has sent early stay in its buffer until the tunnel
+// is open.
 func (x *exchange) connect() next {
-	// After a rejected CONNECT, early bytes must not be read as a request (RFC 9931).
+	// After a rejected CONNECT, bytes that the client has sent early must not be read as a request
+	// (RFC 9931).
 	x.request.Close = true
 	d, ok := destination(x.request.Target, "")
 	if !ok {
 		return x.refuse(badRequest(errConnectTarget))
 	}
+
 	x.rec.method, x.rec.destination = http.MethodConnect, d.Address
-	// Content of a CONNECT has no meaning (RFC 9110 §9.3.6); if it were taken
-	// for the tunnel's first bytes, two hops could disagree on where it begins.
+	// Content of a CONNECT has no meaning (RFC 9110 §9.3.6); if it were taken for the tunnel's
+	// first bytes, two hops could disagree on where the tunnel begins.
 	if x.request.Length != 0 {
 		return x.refuse(badRequest(errConnectContent))
 	}
@@ -28,6 +31,7 @@ func (x *exchange) connect() next {
 	if f != nil {
 		return x.refuse(f)
 	}
+
 	x.answered(http.StatusOK, nil)
 	x.out = append(x.out[:0], established...)
 	for i := range fields {
@@ -40,8 +44,9 @@ func (x *exchange) connect() next {
 	return then
 }
 
-// tunnel relays both directions until both have ended, and then closes the connection. It uses new goroutines because the stack of
-// the calling one has grown, and an idle tunnel would keep it.
+// tunnel relays both directions until both have ended, and then closes the connection. It uses new
+// goroutines because the stack of the calling goroutine has grown, and an idle tunnel would keep
+// that stack.
 func (c *conn) tunnel() {
 	c.directions.Store(2)
 	hop := c.hop
@@ -53,23 +58,26 @@ func (c *conn) tunnel() {
 	go c.pump(c.Conn, hop, (*received)(c))
 }
 
-// pump copies one direction and passes its end on as a half-close.
+// pump copies one direction of a tunnel. When src ends, it half-closes dst.
 func (c *conn) pump(dst, src *wire.Conn, m wire.Meter) {
 	c.endDirection(dst, src, wire.Copy(dst, src, wire.All, m))
 }
 
 func (c *conn) endDirection(dst, src *wire.Conn, err error) {
 	switch {
-	case c.directions.Load() == 1: // closing passes the end on
+	case c.directions.Load() == 1:
+		// This is the last direction, so the close below tells dst that the data has ended.
 	case err == nil && dst.CloseWrite():
 		if dst == c.Conn {
 			c.idle.shorten(c.server.cfg.HalfClosedTimeout)
 		}
-	case wire.IsWriteError(err): // dst may have sent its last bytes before it closed, and the other direction still delivers them
+	case wire.IsWriteError(err):
+		// dst may have sent its last bytes before it closed, and the other direction still delivers them
 	default:
 		dst.Cut()
 		src.Cut()
 	}
+
 	if c.directions.Add(-1) == 0 {
 		c.close(closeNow)
 	}
