@@ -29,24 +29,27 @@ var (
 // Hop is the next connection on the way to a site.
 type Hop struct {
 	Conn *wire.Conn
-	// Proxy says that the peer is an HTTP proxy, which gets requests in absolute form. Authorization is a field with its line break.
+	// Proxy says that the peer is an HTTP proxy, which gets requests in absolute form.
+	// Authorization is a field with its line break.
 	Proxy         bool
 	Authorization string
-	// Explain, if set, returns an error for a response that is the proxy's own.
+	// Explain, if set, returns an error for a response that the proxy itself has generated.
 	Explain func(*wire.Conn, *message.Head) error
 	// Timeout bounds the time until the head of the response has arrived, unless it is 0.
 	Timeout time.Duration
 	// Meter, unless it is nil, counts the heads and the content that are received.
 	Meter wire.Meter
-	// Keeper, unless it is nil, gets the connection afterwards if that can carry another request. Otherwise it is closed.
+	// Keeper, unless it is nil, gets the connection afterwards if the connection can carry another
+	// request. Otherwise the connection is closed.
 	Keeper Keeper
 }
 
 // Keeper takes over idle connections.
 type Keeper interface{ Keep(idle *wire.Conn) }
 
-// RoundTrip sends req over hop, passes interim responses to req.Inform, and returns the final one. The connection belongs to the
-// response's body from then on. It is closed after an error, and when ctx ends.
+// RoundTrip sends req over hop, passes interim responses to req.Inform, and returns the final one.
+// The connection belongs to the response's body from then on. It is closed after an error, and when
+// ctx ends.
 func RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*message.Response, *message.RoundTripError) {
 	c, _ := calls.Get().(*call)
 	c.request = req
@@ -57,6 +60,7 @@ func RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*message.Res
 		_ = hop.Conn.SetDeadline(wire.Deadline(hop.Timeout))
 		defer func() { _ = hop.Conn.SetDeadline(time.Time{}) }()
 	}
+
 	failed := c.send()
 	if failed == nil {
 		failed = c.receive()
@@ -64,6 +68,7 @@ func RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*message.Res
 	if failed == nil {
 		return &c.response, nil
 	}
+
 	hop.Conn.Cut()
 	if c.endUpload() == brokenByClient {
 		failed.Err = message.ErrRequestBody
@@ -72,26 +77,30 @@ func RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*message.Res
 	return nil, failed
 }
 
-// call is one request on one connection, and the body of its response. It is pooled, so that idle connections hold no memory.
+// call is one request on one connection, and the body of its response. It is pooled, so that idle
+// connections hold no memory.
 type call struct {
 	request *message.Request
 	hop     Hop
 	unwatch func() bool
 	writer  Writer
-	// uploaded receives the result of the goroutine that streams the request's body. It is nil if there is none.
+	// uploaded receives the result of the goroutine that streams the request's body. It is nil if
+	// there is none.
 	uploaded chan error
 
 	head     Head
 	response message.Response
 	Reader
-	// reusable says that the connection can carry another request once both bodies are complete, and streamed that the response's is.
+	// reusable says that the connection can carry another request once both bodies are complete,
+	// and streamed that the response's is.
 	reusable, streamed bool
 }
 
 var calls = sync.Pool{New: func() any { return new(call) }}
 
-// send writes the head. A small body in memory goes out with it, and any other is streamed while the response is read, because a site may
-// respond before it has read the body.
+// send writes the request's head. A small body that is in memory is written with the head. Any
+// other body is streamed while the response is read, because a site may respond before it has read
+// the body.
 func (c *call) send() *message.RoundTripError {
 	req, w := c.request, &c.writer
 	*w = Writer{Conn: c.hop.Conn, Out: appendRequest(w.Out[:0], req, &c.hop), Chunked: req.Length == message.Chunked}
@@ -103,6 +112,7 @@ func (c *call) send() *message.RoundTripError {
 	} else {
 		err = w.Flush()
 	}
+
 	switch {
 	case err != nil && w.written == 0:
 		return &message.RoundTripError{Err: err, Progress: message.NotSent}
@@ -137,11 +147,13 @@ func (c *call) endUpload() uploadResult {
 	if c.uploaded == nil {
 		return uploadComplete
 	}
+
 	c.request.Body.Close()
 	_ = c.hop.Conn.SetWriteDeadline(wire.Deadline(0))
 	err := <-c.uploaded
 	c.uploaded = nil
 	_ = c.hop.Conn.SetWriteDeadline(time.Time{})
+
 	switch {
 	case err == nil:
 		return uploadComplete
@@ -151,13 +163,14 @@ func (c *call) endUpload() uploadResult {
 	return brokenByClient
 }
 
-// receive reads responses up to the final one.
+// receive reads responses until the final response has arrived.
 func (c *call) receive() *message.RoundTripError {
 	req, h, progress := c.request, &c.head, message.Sent
 	for range maxInterim + 1 {
 		if err := h.ReadResponse(c.hop.Conn, req.Method, maxResponseHeaderBytes); err != nil {
 			return &message.RoundTripError{Err: err, Progress: progress}
 		}
+
 		req.Client.Touch()
 		count(c.hop.Meter, h.Size)
 		if err := c.rejection(); err != nil {
@@ -170,6 +183,7 @@ func (c *call) receive() *message.RoundTripError {
 			c.accept(progress == message.Informed)
 			return nil
 		}
+
 		progress = message.Informed
 		if req.Inform == nil {
 			continue
@@ -181,7 +195,8 @@ func (c *call) receive() *message.RoundTripError {
 	return &message.RoundTripError{Err: errNotRelayable, Progress: progress}
 }
 
-// rejection returns an error if the response is taken for the hop's own, or must not reach the client.
+// rejection returns an error if the response seems to come from the hop itself and not from the
+// site, or if it must not reach the client.
 func (c *call) rejection() error {
 	status := c.head.Status
 	if c.hop.Explain != nil {
@@ -189,19 +204,22 @@ func (c *call) rejection() error {
 			return err
 		}
 	}
+
 	switch {
 	case c.hop.Proxy && (status == http.StatusProxyAuthRequired || status == http.StatusPaymentRequired):
 		return ErrProxyRejected
 	case status == http.StatusSwitchingProtocols && !c.request.Upgrades():
 		return errNotRelayable
-	case status == http.StatusProxyAuthRequired && c.request.Inside == message.NoTunnel: // it would look like wrong credentials
+	case status == http.StatusProxyAuthRequired && c.request.Inside == message.NoTunnel:
+		// To the client, a site's 407 would look like wrong proxy credentials.
 		return errNotRelayable
 	}
 	return nil
 }
 
 func (c *call) accept(informed bool) {
-	const ownFields = 4 // the gateway adds some, and the room for them is kept with the call
+	// The gateway adds some fields. The room for them stays with the pooled call.
+	const ownFields = 4
 	c.head.Fields = slices.Grow(c.head.Fields, ownFields)
 	c.Reader = Reader{Conn: c.hop.Conn, Length: c.head.Length, Meter: c.hop.Meter}
 	c.response = message.Response{Head: c.head.Head, Body: c, Informed: informed}
@@ -227,6 +245,7 @@ func (c *call) Close() {
 	} else {
 		c.hop.Conn.Cut()
 	}
+
 	if cap(c.writer.Out) <= 2*wire.BufferSize {
 		*c = call{writer: Writer{Out: c.writer.Out}, head: Head{Head: message.Head{Fields: c.head.Fields}}}
 		calls.Put(c)

@@ -15,10 +15,12 @@ import (
 func TestRoundTrip_GetsTheResponseOfASiteThatDoesNotReadABufferedBody(t *testing.T) {
 	conn, site := net.Pipe()
 	defer site.Close()
+
 	go func() {
 		http.ReadRequest(bufio.NewReader(site))
 		io.WriteString(site, "HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n")
 	}()
+
 	req := &message.Request{
 		Head: message.Head{Method: http.MethodPost, Length: 1 << 20}, Authority: "a", Path: "/",
 		Body: &message.Buffer{Content: make([]byte, 1<<20)}, Client: message.NoClient{},

@@ -6,7 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// maxFields bounds the fields of one head or trailer. Browsers bound only the size of a response's head, so a site may send more.
+// maxFields bounds the fields of one head or trailer. Browsers bound only the size of a response's
+// head, so a site may send more.
 const maxFields, maxSiteFields = 1024, 8192
 
 var kinds = [...]struct {
@@ -14,7 +15,8 @@ var kinds = [...]struct {
 	kind message.Kind
 }{
 	{"Host", message.Host}, {"Content-Length", message.Framing}, {"Transfer-Encoding", message.Framing},
-	{"Connection", message.Connection}, {"Proxy-Connection", message.Connection}, {"TE", message.TE}, {"Proxy-Authorization", message.ProxyAuthorization},
+	{"Connection", message.Connection}, {"Proxy-Connection", message.Connection},
+	{"TE", message.TE}, {"Proxy-Authorization", message.ProxyAuthorization},
 	{"Keep-Alive", message.HopByHop}, {"Upgrade", message.HopByHop}, {"HTTP2-Settings", message.HopByHop},
 	{"Proxy-Authenticate", message.HopByHop}, {"Proxy-Authentication-Info", message.HopByHop},
 }
@@ -24,30 +26,34 @@ type tolerance uint8
 
 const (
 	rejectInvalid tolerance = iota
-	// rejectColonless is for a proxy's response to CONNECT, on which clients would fail too.
+	// rejectColonless rejects a line without a colon. It is for a proxy's response to CONNECT,
+	// where clients would fail on such a line too.
 	rejectColonless
-	// dropInvalid is for sites, which send lines that browsers ignore.
+	// dropInvalid skips invalid lines. It is for sites, which send lines that browsers ignore.
 	dropInvalid
 )
 
-// parseFields appends the fields in text, up to the first empty line. It sets Close if it had to repair a field that decides where the
-// message ends.
+// parseFields appends the fields in text, up to the first empty line. It sets Close if it had to
+// repair a field that decides where the message ends.
 func (h *Head) parseFields(text string, t tolerance) error {
 	most := maxFields
 	if t == dropInvalid {
 		most = maxSiteFields
 	}
+
 	for {
 		var line string
 		if line, text = cutLine(text); line == "" {
 			return nil
 		}
+
 		line, rest, folded := unfold(line, text)
 		text = rest
 		if t == dropInvalid && !safe(line) {
 			line = madeSafe(line)
 			h.Close = true
 		}
+
 		name, value, found := strings.Cut(line, ":")
 		f := message.Field{Line: line, Name: trim(name), Value: trim(value)}
 		for _, known := range &kinds {
@@ -55,6 +61,7 @@ func (h *Head) parseFields(text string, t tolerance) error {
 				f.Kind = known.kind
 			}
 		}
+
 		padded, invalid := f.Name != name, !found || !isToken(f.Name)
 		oddFraming := f.Kind == message.Framing && (padded || folded || invalid)
 		h.Close = h.Close || oddFraming
@@ -74,7 +81,8 @@ func (h *Head) parseFields(text string, t tolerance) error {
 	}
 }
 
-// madeSafe replaces bare carriage returns and NUL bytes, at which some clients would end the line (RFC 9110, section 5.5).
+// madeSafe replaces bare carriage returns and NUL bytes, at which some clients would end the line
+// (RFC 9110, section 5.5).
 func madeSafe(line string) string {
 	line = strings.ReplaceAll(strings.TrimRight(line, "\r"), "\r", " ")
 	return strings.ReplaceAll(line, "\x00", " ")
@@ -86,6 +94,7 @@ func unfold(line, text string) (whole, rest string, folded bool) {
 	if !continues() {
 		return line, text, false
 	}
+
 	joined := []byte(line)
 	for continues() {
 		line, text = cutLine(text)

@@ -7,34 +7,39 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// appendRequest appends the head that the hop gets: the client's, without hop-by-hop fields.
+// appendRequest appends the head that the hop gets: the client's head, without hop-by-hop fields.
 func appendRequest(b []byte, req *message.Request, hop *Hop) []byte {
 	uri := req.Path
 	if hop.Proxy {
 		uri = req.Target
 	}
+
 	b = append(append(append(append(b, req.Method...), ' '), uri...), " HTTP/1.1\r\n"...)
 	if req.Find("Host") == nil {
 		b = append(append(append(b, "Host: "...), req.Authority...), "\r\n"...)
 	}
+
 	trailers := false
 	for i := range req.Fields {
 		switch f := &req.Fields[i]; f.Kind {
 		case message.EndToEnd, message.Host, message.Framing:
 			b = f.Append(b)
 		case message.Connection:
-			// A site that is reached through a tunnel sees this field of every client that sends it.
+			// Keep "Connection: keep-alive" inside a tunnel, where a site would see that field from
+			// every client that sends it.
 			if req.Inside != message.NoTunnel && f.Is("Connection") && strings.EqualFold(f.Value, "keep-alive") {
 				b = f.Append(b)
 			}
 		case message.TE:
-			if !trailers && f.Lists("trailers") { // the only option that is not about one connection
+			if !trailers && f.Lists("trailers") {
+				// "trailers" is the only TE option that does not concern just one connection.
 				b = append(append(b, f.Name...), ": trailers\r\n"...)
 				trailers = true
 			}
 		default:
 		}
 	}
+
 	if trailers {
 		b = append(b, "Connection: TE\r\n"...)
 	}
@@ -54,8 +59,8 @@ func AppendUpgrade(b []byte, h *message.Head) []byte {
 	return append(b, "Connection: Upgrade\r\n"...)
 }
 
-// AppendResponse appends the status line and the end-to-end fields, without the empty line. chunked says whether the client
-// understands chunks.
+// AppendResponse appends the status line and the end-to-end fields, without the empty line. chunked
+// says whether the client understands chunks.
 func AppendResponse(b []byte, h *message.Head, chunked bool) []byte {
 	b = strconv.AppendInt(append(b, "HTTP/1.1 "...), int64(h.Status), 10)
 	b = append(append(append(b, ' '), h.Reason...), "\r\n"...)
@@ -64,6 +69,7 @@ func AppendResponse(b []byte, h *message.Head, chunked bool) []byte {
 			b = f.Append(b)
 		}
 	}
+
 	if chunked && h.Length == message.UntilClose {
 		b = append(b, "Transfer-Encoding: chunked\r\n"...)
 	}

@@ -7,7 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// maxConnectionOptions bounds the names in Connection fields, each of which is compared with every field.
+// maxConnectionOptions bounds the names in Connection fields, each of which is compared with every
+// field.
 const maxConnectionOptions = 64
 
 // interpretRequest sets Length and Close from the fields.
@@ -25,6 +26,7 @@ func (h *Head) interpretRequest() error {
 		default:
 		}
 	}
+
 	if hosts > 1 {
 		return ErrMalformed
 	}
@@ -34,13 +36,15 @@ func (h *Head) interpretRequest() error {
 	return h.interpretConnection()
 }
 
-// interpretConnection sets Close if the sender asks for it, and marks the fields that Connection names as hop-by-hop.
+// interpretConnection sets Close if the sender asks for it, and marks the fields that Connection
+// names as hop-by-hop.
 func (h *Head) interpretConnection() error {
 	options, keepAlive := 0, false
 	for i := range h.Fields {
 		if h.Fields[i].Kind != message.Connection {
 			continue
 		}
+
 		for option := range strings.SplitSeq(h.Fields[i].Value, ",") {
 			options++
 			if options > maxConnectionOptions {
@@ -52,11 +56,13 @@ func (h *Head) interpretConnection() error {
 			h.markHopByHop(option)
 		}
 	}
+
 	h.Close = h.Close || h.HTTP10 && !keepAlive
 	return nil
 }
 
-// markHopByHop leaves Host and the framing field alone: without them, the next hop would read another message.
+// markHopByHop marks the fields with that name as hop-by-hop. It leaves Host and the framing field
+// alone, because without them the next hop would read a different message.
 func (h *Head) markHopByHop(name string) {
 	for i := range h.Fields {
 		if f := &h.Fields[i]; f.Kind == message.EndToEnd && f.Is(name) {
@@ -65,7 +71,8 @@ func (h *Head) markHopByHop(name string) {
 	}
 }
 
-// frame takes the length from f. A length may be repeated, and is then forwarded once.
+// frame sets h.Length from the framing field f. The same length may be repeated, and is then
+// forwarded only once.
 func (h *Head) frame(f *message.Field) error {
 	first := h.Length == message.UntilClose
 	if f.Is("Transfer-Encoding") {
@@ -75,6 +82,7 @@ func (h *Head) frame(f *message.Field) error {
 		h.Length = message.Chunked
 		return nil
 	}
+
 	for item := range strings.SplitSeq(f.Value, ",") {
 		n, err := strconv.ParseUint(trim(item), 10, 62)
 		length := int64(n)
@@ -83,6 +91,7 @@ func (h *Head) frame(f *message.Field) error {
 		}
 		h.Length = length
 	}
+
 	if !first {
 		f.Kind = message.HopByHop
 	} else if strings.Contains(f.Value, ",") {
@@ -91,7 +100,8 @@ func (h *Head) frame(f *message.Field) error {
 	return nil
 }
 
-// hasValue compares the value with an ASCII token. The lengths are compared because EqualFold takes the Kelvin sign for a k.
+// hasValue compares the value with an ASCII token. The lengths are compared because EqualFold takes
+// the Kelvin sign for a k.
 func hasValue(f *message.Field, token string) bool {
 	return len(f.Value) == len(token) && strings.EqualFold(f.Value, token)
 }
@@ -100,8 +110,10 @@ func (h *Head) interpretResponse(method string) error {
 	if err := h.frameResponse(); err != nil {
 		return err
 	}
+
 	if method == "HEAD" || h.Status < 200 || h.Status == 204 || h.Status == 304 {
-		// A peer that announces a body where none is allowed may also send it, in place of the next response.
+		// A peer that announces a body where none is allowed may also send it, in place of the next
+		// response.
 		h.Close = h.Close || h.Status == 204 && h.Length != 0 && h.Length != message.UntilClose
 		h.Length = 0
 	}
@@ -109,8 +121,9 @@ func (h *Head) interpretResponse(method string) error {
 	return h.interpretConnection()
 }
 
-// frameResponse sets Length, and leaves at most one field of the kind Framing. Chunks win over a length (RFC 9112, section 6.3), and
-// values that mean nothing are dropped. Only lengths that differ are an error, as in browsers.
+// frameResponse sets Length, and leaves at most one field of the kind Framing. Chunked encoding
+// takes precedence over Content-Length (RFC 9112, section 6.3), and values that mean nothing are
+// dropped. Only Content-Length values that differ are an error, as in browsers.
 func (h *Head) frameResponse() error {
 	h.Length = message.UntilClose
 	for i := range h.Fields {
@@ -119,6 +132,7 @@ func (h *Head) frameResponse() error {
 			return nil
 		}
 	}
+
 	for i := range h.Fields {
 		switch f := &h.Fields[i]; {
 		case f.Kind != message.Framing:
@@ -144,14 +158,16 @@ func (h *Head) frameByChunks(coding *message.Field) {
 		if f.Kind != message.Framing {
 			continue
 		}
+
 		compressed = compressed || f.Is("Transfer-Encoding") && f.Lists("gzip")
 		if f != coding {
 			f.Kind = message.HopByHop
 			h.Close = true
 		}
 	}
+
 	switch {
-	case compressed: // the client must still undo that
+	case compressed: // the client must still decompress the body
 		coding.SetValue("gzip, chunked")
 	case hasValue(coding, "chunked"):
 		return

@@ -1,9 +1,10 @@
-// Package http1 parses and forwards HTTP/1 messages without changing them. net/http cannot do that: it sorts and re-cases fields,
-// and it rejects request targets such as /sale-50%-off.
+// Package http1 parses and forwards HTTP/1 messages without changing them. net/http cannot do that:
+// it sorts and re-cases fields, and it rejects request targets such as /sale-50%-off.
 //
-// The parser accepts what is unambiguous, such as bare line feeds and folded lines, and writes it out in the standard form. It
-// rejects every request whose length two programs could read differently. Such a response is read as browsers read it, is passed on with
-// one clear length, and is the last on its connection.
+// The parser accepts what is unambiguous, such as bare line feeds and folded lines, and writes it
+// out in the standard form. It rejects every request whose length two programs could read
+// differently. Such a response is read as browsers read it, is passed on with one clear length, and
+// is the last on its connection.
 package http1
 
 import (
@@ -24,7 +25,8 @@ var (
 	ErrTooLarge  = errors.New("the header is too large")
 	// ErrNoStatusLine is an ErrMalformed for data that does not even begin like a response.
 	ErrNoStatusLine = fmt.Errorf("%w", ErrMalformed)
-	// ErrHTTP2 is an ErrNoStatusLine for a frame with which an HTTP/2 server begins or ends a connection.
+	// ErrHTTP2 is an ErrNoStatusLine for a frame with which an HTTP/2 server begins or ends a
+	// connection.
 	ErrHTTP2 = fmt.Errorf("%w", ErrNoStatusLine)
 )
 
@@ -39,12 +41,14 @@ type Head struct {
 	Size int
 }
 
-// ReadRequest reads a request head of at most limit bytes. It returns one of the errors above, or the connection's.
+// ReadRequest reads a request head of at most limit bytes. It returns one of this package's parsing
+// errors, or an error of the connection.
 func (h *Head) ReadRequest(c *wire.Conn, limit int) error {
 	text, err := readHead(c, limit, plausibleRequest)
 	if err != nil {
 		return err
 	}
+
 	line, rest := cutLine(strings.TrimLeft(text, "\r\n"))
 	*h = Head{Head: message.Head{Fields: h.Fields[:0]}, Size: len(text)}
 	if !h.parseRequestLine(line) {
@@ -56,7 +60,8 @@ func (h *Head) ReadRequest(c *wire.Conn, limit int) error {
 	return h.interpretRequest()
 }
 
-// ReadResponse reads the head of one response, which can be an interim one, to a request with the given method.
+// ReadResponse reads the head of one response, which can be an interim one, to a request with the
+// given method.
 func (h *Head) ReadResponse(c *wire.Conn, method string, limit int) error {
 	text, err := readHead(c, limit, plausibleResponse)
 	if errors.Is(err, ErrMalformed) {
@@ -68,11 +73,13 @@ func (h *Head) ReadResponse(c *wire.Conn, method string, limit int) error {
 	if err != nil {
 		return err
 	}
+
 	line, rest := cutLine(strings.TrimLeft(text, "\r\n"))
 	*h = Head{Head: message.Head{Fields: h.Fields[:0]}, Size: len(text)}
 	if !h.parseStatusLine(line) {
 		return ErrNoStatusLine
 	}
+
 	t := dropInvalid
 	if method == "CONNECT" {
 		t = rejectColonless
@@ -89,7 +96,8 @@ func (h *Head) ReadResponse(c *wire.Conn, method string, limit int) error {
 // Complete reports whether data contains a whole head.
 func Complete(data []byte) bool { return headEnd(bytes.TrimLeft(data, "\r\n"), 0) > 0 }
 
-// headEnd returns the position after the first empty line, or 0. It looks only at line feeds from position from on.
+// headEnd returns the position after the first empty line, or 0. It looks only at line feeds from
+// position from on.
 func headEnd(data []byte, from int) int {
 	for {
 		i := bytes.IndexByte(data[from:], '\n')
@@ -103,8 +111,9 @@ func headEnd(data []byte, from int) int {
 	}
 }
 
-// readHead returns the text up to and including the first empty line after the start line. It fails as soon as the data is not
-// plausible, so that a peer that speaks another protocol does not have to wait for a timeout.
+// readHead returns the text up to and including the first empty line after the start line. It fails
+// as soon as the data is not plausible, so that a peer that speaks another protocol does not have
+// to wait for a timeout.
 func readHead(c *wire.Conn, limit int, plausible func([]byte) bool) (string, error) {
 	const (
 		maxBlank = 8   // line breaks may precede a message (RFC 9112, section 2.2)
@@ -127,6 +136,7 @@ func readHead(c *wire.Conn, limit int, plausible func([]byte) bool) (string, err
 		case len(start) > 0 && scanned < checked && !plausible(start):
 			return "", ErrMalformed
 		}
+
 		scanned = len(start)
 		if err := c.Fill(); err != nil {
 			return "", err
@@ -148,10 +158,12 @@ func plausibleResponse(data []byte) bool {
 	return strings.EqualFold(prefix[:n], string(data[:n]))
 }
 
-// beginsHTTP2 reports whether data begins with the header of a short SETTINGS or GOAWAY frame (RFC 9113, section 4.1).
+// beginsHTTP2 reports whether data begins with the header of a short SETTINGS or GOAWAY frame (RFC
+// 9113, section 4.1).
 func beginsHTTP2(data []byte) bool {
 	const settings, goAway = 4, 7
-	return len(data) >= 9 && data[0] == 0 && (data[3] == settings || data[3] == goAway) && string(data[5:9]) == "\x00\x00\x00\x00"
+	return len(data) >= 9 && data[0] == 0 && (data[3] == settings || data[3] == goAway) &&
+		string(data[5:9]) == "\x00\x00\x00\x00"
 }
 
 func cutLine(text string) (line, rest string) {
@@ -193,5 +205,6 @@ func (h *Head) parseVersion(version string) bool {
 
 // IsGarbled reports whether err says that the peer has sent something that cannot be passed on.
 func IsGarbled(err error) bool {
-	return errors.Is(err, ErrMalformed) || errors.Is(err, ErrFraming) || errors.Is(err, ErrTooLarge) || errors.Is(err, errNotRelayable)
+	return errors.Is(err, ErrMalformed) || errors.Is(err, ErrFraming) ||
+		errors.Is(err, ErrTooLarge) || errors.Is(err, errNotRelayable)
 }

@@ -12,17 +12,22 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// Peek buffers a body of the given Head.Length until it is complete, limit bytes of content have arrived, or the deadline has passed.
-// It consumes nothing, so a Reader still gets all of the body. If the connection fails, Peek closes it.
+// Peek buffers a body of the given Head.Length until it is complete, limit bytes of content have
+// arrived, or the deadline has passed. It consumes nothing, so a Reader still gets all of the body.
+// If the connection fails, Peek closes it.
 func Peek(c *wire.Conn, length int64, limit int, deadline time.Time) message.Prefix {
 	scan := bodyScan{length: length}
 	waited := false
-	// Tiny chunks take much more room than their content.
-	for scan.advance(c.Buffered()); !scan.Complete && !scan.broken && len(scan.Content) < limit && len(c.Buffered()) < 2*limit; {
+
+	// The buffered bytes are bounded too, because tiny chunks take much more room than their
+	// content.
+	for scan.advance(c.Buffered()); !scan.Complete && !scan.broken &&
+		len(scan.Content) < limit && len(c.Buffered()) < 2*limit; {
 		if !waited {
 			waited = true
 			_ = c.SetReadDeadline(deadline)
 		}
+
 		err := c.Fill()
 		scan.advance(c.Buffered())
 		switch {
@@ -38,13 +43,15 @@ func Peek(c *wire.Conn, length int64, limit int, deadline time.Time) message.Pre
 		}
 		break
 	}
+
 	if waited {
 		_ = c.SetReadDeadline(time.Time{})
 	}
 	return scan.Prefix
 }
 
-// bodyScan finds the content in the growing beginning of a body. size is how far it has got.
+// bodyScan extracts the content from the buffered beginning of a body, as more of it arrives. size
+// is the number of buffered bytes that it has scanned.
 type bodyScan struct {
 	message.Prefix
 	size   int
@@ -72,6 +79,7 @@ func (s *bodyScan) advance(data []byte) {
 		data = data[:s.length]
 		s.Complete = true
 	}
+
 	s.Content = data
 	s.size = len(data)
 }
@@ -122,7 +130,8 @@ const (
 	OtherProtocol
 )
 
-// Sniff looks at the first bytes of a stream.
+// Sniff says whether the first bytes of a stream are an HTTP/1 request, another protocol, or too
+// few to tell.
 func Sniff(data []byte) Start {
 	method, _, _ := bytes.Cut(data, []byte(" "))
 	switch {

@@ -33,11 +33,14 @@ func (c *trickle) Read(p []byte) (int, error) {
 }
 
 func FuzzPeek_SeesWhatStreamSendsAndConsumesNothing(f *testing.F) {
-	for _, seed := range []string{"3\r\nabc\r\n2;x=y\nde\n0\r\nA: b\r\n\r\nrest", "3\r\nabcd\r\n", "g\r\n", "5\r\nab", ""} {
+	for _, seed := range []string{
+		"3\r\nabc\r\n2;x=y\nde\n0\r\nA: b\r\n\r\nrest", "3\r\nabcd\r\n", "g\r\n", "5\r\nab", "",
+	} {
 		for _, length := range []int8{message.Chunked, message.UntilClose, 4} {
 			f.Add([]byte(seed), length, uint8(2))
 		}
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte, short int8, piece uint8) {
 		length := max(int64(short), message.UntilClose)
 		src := wire.New(&trickle{data: data, piece: int(piece) + 1})
@@ -46,20 +49,25 @@ func FuzzPeek_SeesWhatStreamSendsAndConsumesNothing(f *testing.F) {
 		if !bytes.HasPrefix(data, src.Buffered()) {
 			t.Fatal("Peek has consumed data")
 		}
+
 		var streamed message.Buffer
 		if (&http1.Reader{Conn: src, Length: length}).Stream(&streamed) != nil {
 			return
 		}
 		if !prefix.Complete || prefix.Err != nil || !bytes.Equal(content, streamed.Content) {
-			t.Fatalf("Peek saw %q (complete: %t, error: %v), and Stream sent %q", content, prefix.Complete, prefix.Err, streamed.Content)
+			t.Fatalf("Peek saw %q (complete: %t, error: %v), and Stream sent %q",
+				content, prefix.Complete, prefix.Err, streamed.Content)
 		}
 	})
 }
 
 func FuzzSniff_NeverChangesItsMind(f *testing.F) {
-	for _, seed := range []string{"GET / HTTP/1.1\r\n", "PRI * HTTP/2.0\r\n", "SSH-2.0-x\r\n", "\x16\x03\x01", "GET  /a HTTP/1.0\nHost"} {
+	for _, seed := range []string{
+		"GET / HTTP/1.1\r\n", "PRI * HTTP/2.0\r\n", "SSH-2.0-x\r\n", "\x16\x03\x01", "GET  /a HTTP/1.0\nHost",
+	} {
 		f.Add([]byte(seed))
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		whole := http1.Sniff(data)
 		for n := range len(data) {
@@ -77,6 +85,7 @@ func TestReader_DoesNotKeepThePeekedBeginningWhileItStreams(t *testing.T) {
 	if err := r.Stream(&message.Buffer{}); err != nil {
 		t.Fatal(err)
 	}
+
 	runtime.GC()
 	if beginning.Value() != nil {
 		t.Error("the beginning is still in memory")

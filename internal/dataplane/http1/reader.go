@@ -20,7 +20,7 @@ const (
 // Reader reads the body of one message. It has the methods Peek and Stream of message.Body.
 type Reader struct {
 	Conn *wire.Conn
-	// Length is that of the message's head.
+	// Length is the body's length, as in the Length field of the message's head.
 	Length int64
 	// Meter, unless it is nil, counts the content.
 	Meter wire.Meter
@@ -34,7 +34,7 @@ type Reader struct {
 	sink   message.Sink
 }
 
-// Peek is as in message.Body.
+// Peek buffers the beginning of the body and returns it, as message.Body describes.
 func (r *Reader) Peek(limit int, wait time.Duration) message.Prefix {
 	if !r.peeked {
 		r.peeked = true
@@ -43,7 +43,8 @@ func (r *Reader) Peek(limit int, wait time.Duration) message.Prefix {
 	return r.prefix
 }
 
-// Stream is as in message.Body. An error that is not the sink's is the connection's.
+// Stream writes the body to sink, as message.Body describes. Any error comes from either the sink
+// or the connection.
 func (r *Reader) Stream(sink message.Sink) error {
 	r.sink = sink
 	r.prefix.Content = nil // a slow body would keep its beginning in memory until its end
@@ -57,9 +58,11 @@ func (r *Reader) Stream(sink message.Sink) error {
 	default:
 		err = r.content(r.Length)
 	}
+
 	if err != nil {
 		return errors.Join(err, sink.Flush())
 	}
+
 	sink.End(trailer)
 	if r.Consumed != nil {
 		r.Consumed()
@@ -86,13 +89,15 @@ func (r *Reader) take(limit int64) int64 {
 	if len(data) == 0 {
 		return 0
 	}
+
 	r.sink.Append(data)
 	r.Conn.Discard(len(data))
 	count(r.Meter, len(data))
 	return int64(len(data))
 }
 
-// content moves n bytes, and leaves the last of them unflushed. The bulk goes from socket to socket if the sink has one.
+// content moves n bytes of content to the sink, and leaves the last of them unflushed. If the sink
+// writes to a socket, most of the bytes are copied directly from socket to socket.
 func (r *Reader) content(n int64) error {
 	if n > 0 {
 		r.sink.Begin(n)
@@ -119,6 +124,7 @@ func (r *Reader) untilClose() error {
 		if err := r.sink.Flush(); err != nil {
 			return err
 		}
+
 		if err := r.Conn.Fill(); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
@@ -127,13 +133,15 @@ func (r *Reader) untilClose() error {
 	}
 }
 
-// chunks passes on only the size of each chunk and not its extensions, so the next hop cannot read the framing differently.
+// chunks moves a chunked body to the sink. It passes on the size of each chunk but not its
+// extensions, so the next hop cannot read the framing differently.
 func (r *Reader) chunks() (trailer []message.Field, _ error) {
 	for {
 		line, err := r.line()
 		if err != nil {
 			return nil, err
 		}
+
 		digits, _, _ := strings.Cut(line, ";")
 		size, err := strconv.ParseUint(strings.TrimRight(digits, " \t"), 16, 62)
 		if err != nil {
@@ -145,6 +153,7 @@ func (r *Reader) chunks() (trailer []message.Field, _ error) {
 		if err := r.content(int64(size)); err != nil {
 			return nil, err
 		}
+
 		if line, err = r.line(); err != nil {
 			return nil, err
 		} else if line != "" {
@@ -153,12 +162,14 @@ func (r *Reader) chunks() (trailer []message.Field, _ error) {
 	}
 }
 
-// trailer reads what follows the last chunk. A site may close the connection instead, and its content is still complete (RFC 9112, section 8).
+// trailer reads what follows the last chunk. A site may close the connection instead, and its
+// content is still complete (RFC 9112, section 8).
 func (r *Reader) trailer() ([]message.Field, error) {
 	t := dropInvalid
 	if r.Strict {
 		t = rejectInvalid
 	}
+
 	var text strings.Builder
 	for {
 		line, err := r.line()
@@ -189,6 +200,7 @@ func (r *Reader) line() (string, error) {
 			}
 			return line, nil
 		}
+
 		if len(data) >= maxLine {
 			return "", ErrFraming
 		}

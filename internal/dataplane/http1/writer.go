@@ -7,7 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// Writer writes the body of one message. It implements message.Sink, and its errors are of the type *wire.WriteError.
+// Writer writes the body of one message. It implements message.Sink, and its errors are of the type
+// *wire.WriteError.
 type Writer struct {
 	Conn *wire.Conn
 	// Out is written before the body, in the same call if possible. Its capacity is reused.
@@ -17,7 +18,8 @@ type Writer struct {
 	// Chunked writes the body in chunks, with its trailer.
 	Chunked bool
 
-	// left counts the missing bytes of the current chunk, and written all bytes that the connection has taken from Out.
+	// left counts the missing bytes of the current chunk, and written all bytes that the connection
+	// has taken from Out.
 	left    int64
 	written int
 }
@@ -45,6 +47,7 @@ func (w *Writer) End(trailer []message.Field) {
 	if !w.Chunked {
 		return
 	}
+
 	w.Out = append(w.Out, "0\r\n"...)
 	for i := range trailer {
 		if f := &trailer[i]; f.Kind == message.EndToEnd {
@@ -59,6 +62,7 @@ func (w *Writer) Flush() error {
 	if len(w.Out) == 0 {
 		return nil
 	}
+
 	n, err := w.Conn.Write(w.Out)
 	w.written += n
 	w.Out = w.Out[:0]
@@ -68,7 +72,8 @@ func (w *Writer) Flush() error {
 	return nil
 }
 
-// copyFrom writes the next n bytes of r without buffering them. They must not be the last of their chunk.
+// copyFrom writes the next n bytes of r without buffering them. They must not be the last of their
+// chunk.
 func (w *Writer) copyFrom(r *Reader, n int64) error {
 	if err := w.Flush(); err != nil {
 		return err

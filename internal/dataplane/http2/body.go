@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// errAbandoned is what a body returns once it has been closed. As a deadline, it is not taken for the fault of its sender.
+// errAbandoned is what a body returns once it has been closed. It wraps a deadline error, so that
+// the body's sender is not blamed for it.
 var errAbandoned = fmt.Errorf("the body was closed: %w", os.ErrDeadlineExceeded)
 
 // chunk is a piece of a body.
@@ -27,20 +28,23 @@ func (c *chunk) recycle() {
 	chunks.Put(c)
 }
 
-// inbox has what has arrived of a body, and has not been read.
+// inbox holds the part of a body that has arrived but has not been read.
 type inbox struct {
-	// begun says that the head has arrived, ended that all of the body has, and abandoned that nobody reads it.
-	begun, ended, abandoned bool
-	// interrupted says that it is not read for now.
+	// headArrived says that the head has arrived, ended that all of the body has, and abandoned that
+	// nobody reads it.
+	headArrived, ended, abandoned bool
+	// interrupted says that reading of the body is suspended for now.
 	interrupted bool
-	// missing is what is left of the announced length, or negative if that is not checked. received counts all content.
+	// missing is what is left of the announced length, or negative if that is not checked. received
+	// counts all content.
 	missing, received int64
 	first, last       *chunk
 	size              int
 	trailer           []message.Field
 }
 
-// add reports false if content exceeds the announced length. None of it is kept then, so it cannot become another request.
+// add stores content, or reports false if content exceeds the announced length. None of the content
+// is kept in that case, so it cannot be read as another request.
 func (in *inbox) add(content []byte) bool {
 	if in.missing >= 0 {
 		in.missing -= int64(len(content))
@@ -48,6 +52,7 @@ func (in *inbox) add(content []byte) bool {
 			return false
 		}
 	}
+
 	in.received += int64(len(content))
 	in.store(content)
 	return true
@@ -75,12 +80,13 @@ func (in *inbox) grow() {
 	in.last = c
 }
 
-// pop returns nil if the inbox is empty.
+// pop removes and returns the first chunk, or nil if the inbox is empty.
 func (in *inbox) pop() *chunk {
 	c := in.first
 	if c == nil {
 		return nil
 	}
+
 	in.first = c.next
 	if in.first == nil {
 		in.last = nil
@@ -114,13 +120,15 @@ type arrival struct {
 
 const forever = -1
 
-// receive waits for the next part of the body, for at most patience unless that is forever.
+// receive waits for the next part of the body. It waits for at most patience, or without a limit if
+// patience is the constant forever.
 func (s *Stream) receive(patience time.Duration) arrival {
 	s.conn.mu.Lock()
 	defer s.conn.mu.Unlock()
+
 	var timeout *alarm
 	for s.in.size == 0 && !s.in.ended && !s.in.abandoned && !s.in.interrupted && s.err == nil {
-		if patience == 0 || timeout != nil && timeout.rung {
+		if patience == 0 || timeout != nil && timeout.fired {
 			return arrival{}
 		}
 		if patience != forever && timeout == nil {
@@ -129,13 +137,16 @@ func (s *Stream) receive(patience time.Duration) arrival {
 		}
 		s.changed.Wait()
 	}
+
 	if s.in.abandoned || s.in.interrupted {
 		return arrival{err: cmp.Or(s.err, errAbandoned)}
 	}
+
 	a := arrival{chunk: s.in.pop()}
 	if a.chunk == nil && !s.in.ended {
 		return arrival{err: s.err}
 	}
+
 	a.complete = s.in.ended && s.in.size == 0
 	if a.chunk != nil {
 		s.releaseLocked(int64(len(a.chunk.content)))
@@ -154,17 +165,19 @@ type body struct {
 	peeked *[]byte
 }
 
-// Peek is as in message.Body.
+// Peek buffers the beginning of the body and returns it, as message.Body describes.
 func (b *body) Peek(limit int, wait time.Duration) message.Prefix {
 	if b.peeked != nil {
 		return b.prefix
 	}
+
 	b.peeked = takeBuffer()
 	for deadline := wire.Deadline(wait); !b.prefix.Complete && b.prefix.Err == nil && len(*b.peeked) < limit; {
 		a := b.receive(max(time.Until(deadline), 0))
 		if a == (arrival{}) {
 			break
 		}
+
 		if a.chunk != nil {
 			*b.peeked = append(*b.peeked, a.chunk.content...)
 			a.chunk.recycle()
@@ -182,17 +195,19 @@ func (b *body) receive(patience time.Duration) arrival {
 	return a
 }
 
-// Stream is as in message.Body.
+// Stream writes the body to sink, as message.Body describes.
 func (b *body) Stream(sink message.Sink) error {
 	unflushed := write(sink, b.prefix.Content)
 	recycle(b.peeked)
 	b.peeked = nil
 	b.prefix.Content = nil
+
 	for a := (arrival{complete: b.prefix.Complete}); !a.complete; {
 		a = arrival{}
 		if unflushed < writeBacklog {
 			a = b.receive(0)
 		}
+
 		if a.chunk == nil && !a.complete {
 			if err := sink.Flush(); err != nil {
 				return err
@@ -200,14 +215,17 @@ func (b *body) Stream(sink message.Sink) error {
 			unflushed = 0
 			a = b.receive(forever)
 		}
+
 		if a.err != nil {
 			return a.err
 		}
+
 		if a.chunk != nil {
 			unflushed += write(sink, a.chunk.content)
 			a.chunk.recycle()
 		}
 	}
+
 	sink.End(b.stream.in.trailer)
 	return sink.Flush()
 }

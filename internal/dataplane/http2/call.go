@@ -21,7 +21,8 @@ type Hop struct {
 	Timeout time.Duration
 	// Meter is told when a part of the response arrives.
 	Meter wire.Meter
-	// Done is called once the stream has ended. quiet says that the site sends no more for it.
+	// Done is called once the stream has ended. quiet says that the site sends no more data for the
+	// stream.
 	Done func(quiet bool)
 }
 
@@ -34,17 +35,21 @@ type Call struct {
 	unwatch  func() bool
 	response message.Response
 	own      Stream
-	// received is how many frames the connection had received when the request was sent. The connection's mutex guards it.
+	// received is how many frames the connection had received when the request was sent. The
+	// connection's mutex guards it.
 	received uint64
-	// uploaded receives the result of the goroutine that sends the request's body. It is nil if there is none.
+	// uploaded receives the result of the goroutine that sends the request's body. It is nil if
+	// there is none.
 	uploaded chan error
 }
 
-// Cut makes the request fail, now or once it is sent. Its connection takes no further ones. It does not block.
+// Cut makes the request fail, now or once it is sent. Its connection takes no further requests. It
+// does not block.
 func (x *Call) Cut() {
 	c, s := x.client, &x.own
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if s.conn == nil {
 		s.err = net.ErrClosed
 	} else {
@@ -53,8 +58,8 @@ func (x *Call) Cut() {
 	c.drainLocked()
 }
 
-// Overdue says that the response should have arrived by now. If the connection has received nothing since the request was sent, it takes
-// no further requests. Overdue does not block.
+// Overdue says that the response should have arrived by now. If the connection has received nothing
+// since the request was sent, it takes no further requests. Overdue does not block.
 func (x *Call) Overdue() {
 	x.client.mu.Lock()
 	defer x.client.mu.Unlock()
@@ -66,11 +71,15 @@ func (x *Call) overdueLocked() {
 	c.draining = c.draining || c.received == x.received
 }
 
-// TakeTraffic is that of the socket, whichever stream the bytes were for.
+// TakeTraffic returns the bytes that the socket has sent and received since the last call, for any
+// of its streams.
 func (x *Call) TakeTraffic() (sent, received int64) { return x.client.socket.TakeTraffic() }
 
-// RoundTrip sends req, passes interim responses to req.Inform, and returns the final one. The stream is reset when ctx ends.
-func (x *Call) RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*message.Response, *message.RoundTripError) {
+// RoundTrip sends req, passes interim responses to req.Inform, and returns the final one. The
+// stream is reset when ctx ends.
+func (x *Call) RoundTrip(
+	ctx context.Context, req *message.Request, hop Hop,
+) (*message.Response, *message.RoundTripError) {
 	x.request = req
 	x.hop = hop
 	x.body = body{stream: &x.own, meter: hop.Meter}
@@ -79,18 +88,22 @@ func (x *Call) RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*m
 		hop.Done(true)
 		return nil, &message.RoundTripError{Err: err, Progress: message.NotSent}
 	}
+
 	x.unwatch = context.AfterFunc(ctx, func() { x.reset(context.Canceled) })
 	if req.Window != nil {
 		req.Window.Watch(x)
 	}
+
 	if req.Length != 0 {
 		x.uploaded = make(chan error, 1)
 		go x.upload()
 	}
+
 	failed := x.awaitResponse()
 	if failed == nil {
 		return &x.response, nil
 	}
+
 	x.reset(errReset)
 	if x.endUpload() != nil {
 		failed.Err = message.ErrRequestBody
@@ -102,18 +115,21 @@ func (x *Call) RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*m
 	return nil, failed
 }
 
-// begin writes the head.
+// begin opens the stream and writes the request's head.
 func (x *Call) begin(ctx context.Context) error {
 	c, req, s := x.client, x.request, &x.own
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.reserved--
 	if err := cmp.Or(s.err, ctx.Err()); err != nil {
 		return err
 	}
-	if !c.usable() || int64(len(c.streams)) >= c.peer.streamsAtOnce || c.out.size() > maxPending/2 { // this has changed since Reserve
+	if !c.usable() || int64(len(c.streams)) >= c.peer.streamsAtOnce || c.out.size() > maxPending/2 {
+		// The connection had room when Reserve was called, but no longer has.
 		return c.refused
 	}
+
 	c.open(s, c.next)
 	c.consumed.Broadcast() // the reader must not wait for another stream's consumer any more
 	c.next += 2
@@ -121,10 +137,16 @@ func (x *Call) begin(ctx context.Context) error {
 	c.out.encodeRequest(req)
 	headers := framing.HeadersFrameParam{StreamID: s.id, EndStream: req.Length == 0}
 	if style := &req.Style; style.HasPriority {
-		headers.Priority = framing.PriorityParam{StreamDep: style.Parent, Exclusive: style.Exclusive, Weight: style.Weight}
+		headers.Priority = framing.PriorityParam{
+			StreamDep: style.Parent,
+			Exclusive: style.Exclusive,
+			Weight:    style.Weight,
+		}
 	}
+
 	c.out.writeBlock(headers)
-	if c.streamWindow < defaultFrameSize { // such a client opens the window of each stream by itself
+	if c.streamWindow < defaultFrameSize {
+		// A client with such a small initial window widens the window of each stream separately.
 		s.releaseLocked(0)
 	}
 	s.wrote(headers.EndStream)
@@ -137,10 +159,12 @@ func (o *output) encodeRequest(req *message.Request) {
 	if host := req.Find("Host"); host != nil {
 		authority = host.Value
 	}
+
 	order := req.Style.Order
 	if order[0] == 0 {
 		order = [...]byte{'m', 'a', 's', 'p'}
 	}
+
 	for _, letter := range order {
 		switch letter {
 		case 'm':
@@ -154,13 +178,15 @@ func (o *output) encodeRequest(req *message.Request) {
 			o.encode(":path", req.Path)
 		}
 	}
+
 	if !named {
 		o.encode("host", authority)
 	}
 	o.encodeFields(req.Fields)
 }
 
-// upload sends the body while the response is read, because a site may respond before it has read that.
+// upload sends the body while the response is read, because a site may respond before it has read
+// the body.
 func (x *Call) upload() {
 	err := x.request.Body.Stream(&sink{stream: &x.own})
 	if wire.IsWriteError(err) || wire.IsTimeout(err) {
@@ -172,7 +198,8 @@ func (x *Call) upload() {
 	}
 }
 
-// endUpload follows the end of the stream. It returns an error if the client has broken off its body.
+// endUpload stops the upload after the stream has ended. It returns an error if the client has
+// broken off its body.
 func (x *Call) endUpload() error {
 	if x.uploaded == nil {
 		return nil
@@ -191,17 +218,20 @@ func (x *Call) awaitResponse() *message.RoundTripError {
 		timeout = newAlarm(x.hop.Timeout, &x.own.changed)
 		defer timeout.timer.Stop()
 	}
+
 	for {
 		head, err := x.nextHead(timeout)
 		if err != nil {
 			return &message.RoundTripError{Err: err, Progress: progress}
 		}
+
 		req.Client.Touch()
 		x.hop.Meter.Moved(1)
 		if !head.Interim() {
 			x.response = message.Response{Head: head, Body: x, Informed: progress == message.Informed}
 			return nil
 		}
+
 		progress = message.Informed
 		if req.Inform == nil {
 			continue
@@ -212,22 +242,24 @@ func (x *Call) awaitResponse() *message.RoundTripError {
 	}
 }
 
-// nextHead waits until timeout rings, unless that is nil. If the connection has received nothing by then, it gets no further requests.
+// nextHead waits for the next response head, until timeout fires or, if timeout is nil, without a
+// limit. If the connection has received nothing by the timeout, it gets no further requests.
 func (x *Call) nextHead(timeout *alarm) (message.Head, error) {
 	c, s := x.client, &x.own
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for ; ; s.changed.Wait() {
 		switch {
 		case len(s.interim) > 0:
 			head := s.interim[0]
 			s.interim = s.interim[1:]
 			return head, nil
-		case s.in.begun:
+		case s.in.headArrived:
 			return s.head, nil
 		case s.err != nil:
 			return message.Head{}, s.err
-		case timeout != nil && timeout.rung:
+		case timeout != nil && timeout.fired:
 			x.overdueLocked()
 			return message.Head{}, os.ErrDeadlineExceeded
 		}
@@ -247,7 +279,7 @@ func (x *Call) reset(why error) (interrupted bool) {
 func (x *Call) Close() {
 	x.unwatch()
 	interrupted := x.reset(errReset)
-	_ = x.endUpload() // the response counts
+	_ = x.endUpload() // an upload error does not matter once there is a response
 	x.discard()
 	x.hop.Done(!interrupted)
 }

@@ -12,35 +12,37 @@ import (
 
 // ClientOptions configure a Client. All are required.
 type ClientOptions struct {
-	// Mirror is that of an HTTP/2 client.
+	// Mirror describes how the mirrored HTTP/2 client has opened its own connection.
 	Mirror *message.Mirror
 	// Memory counts the content that has arrived faster than it is read.
 	Memory  fair.Account
 	Workers *Workers
-	// Unclaimed is called when data has arrived for a request that has ended, when frames have passed while there is no request, and
-	// after the connection was closed. It must not block.
+	// Unclaimed is called when data has arrived for a request that has ended, when frames have
+	// passed while there is no request, and after the connection was closed. It must not block.
 	Unclaimed func()
 }
 
-// Client is a connection to a site. A response that is not read stalls the others, so the requests that it has at one time should be
-// those of one client.
+// Client is a connection to a site. A response that is not read stalls the other responses, so all
+// requests that the connection carries at one time should come from one client.
 type Client struct {
 	Conn
 	unclaimed func()
 	// next is the ID of the next stream, and reserved counts the requests that are about to open one.
 	next     uint32
 	reserved int
-	// used says that a request has been reserved. refused is the error of those that can no longer be sent.
+	// used says that a request has been reserved. refused is the error of those that can no longer
+	// be sent.
 	used    bool
 	refused error
 }
 
-// NewClient opens a connection on a socket on which HTTP/2 has been negotiated. It does not block. The connection closes
-// the socket.
+// NewClient opens a connection on a socket on which HTTP/2 has been negotiated. It does not block.
+// The connection closes the socket.
 func NewClient(socket *wire.Conn, o ClientOptions) *Client {
 	c := &Client{unclaimed: o.Unclaimed, next: o.Mirror.FirstStream, refused: ErrRefused}
 	c.init(socket, c, maxResponseHeaderBytes, o.Memory, o.Workers)
-	c.replay(o.Mirror.Opening) // the first request has it written, as clients do not wait either
+	// The opening is written together with the first request, as real clients do not wait either.
+	c.replay(o.Mirror.Opening)
 	go c.run()
 	return c
 }
@@ -49,15 +51,20 @@ func (c *Client) run() {
 	defer c.unclaimed()
 	defer c.Cut()
 	defer func() {
-		if recover() != nil { // a fault that one site's bytes trigger must fail its requests, and not end the process
+		if recover() != nil {
+			// A panic that one site's bytes trigger must fail that site's requests, and not end the
+			// process.
 			_ = c.take(nil, errPanic)
 		}
 	}()
-	_ = c.read() // the streams have the error
+
+	_ = c.read() // the streams report the error
 	c.awaitWriter()
 }
 
-// Reserve returns nil unless the connection takes another request, as a new one always does. Call.RoundTrip must then be called once.
+// Reserve reserves room for one request. It returns nil if the connection cannot take another
+// request, which never happens on a new connection. Otherwise the caller must call Call.RoundTrip
+// once.
 func (c *Client) Reserve() *Call {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -71,7 +78,8 @@ func (c *Client) Reserve() *Call {
 
 func (c *Client) usable() bool { return c.err == nil && !c.draining && c.next < maxWindow }
 
-// Usable reports whether the connection may take further requests, now or once others have ended.
+// Usable reports whether the connection may take further requests, now or once its current requests
+// have ended.
 func (c *Client) Usable() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -138,6 +146,7 @@ func (c *Client) takeHeaders(s *Stream, b *headerBlock) error {
 		c.unclaimed()
 		return c.dropBlock()
 	}
+
 	head, valid := responseOf(b)
 	s.changed.Broadcast()
 	if valid && head.Interim() && !b.last && s.interims < maxInterim {
@@ -145,6 +154,7 @@ func (c *Client) takeHeaders(s *Stream, b *headerBlock) error {
 		s.interim = append(s.interim, head)
 		return nil
 	}
+
 	if !valid || head.Interim() {
 		return c.reject(s.id, framing.ErrCodeProtocol)
 	}
@@ -153,7 +163,9 @@ func (c *Client) takeHeaders(s *Stream, b *headerBlock) error {
 	}
 	c.overhead.credit(contentCredit)
 	s.head = head
-	s.in = inbox{begun: true, missing: -1} // the client speaks HTTP/2 too, and decides what a wrong length means
+	// The length is not checked. The client speaks HTTP/2 too, and decides what a wrong length
+	// means.
+	s.in = inbox{headArrived: true, missing: -1}
 	if b.last {
 		s.end(nil)
 	}

@@ -17,11 +17,13 @@ import (
 // Protocol is the name of HTTP/2 in ALPN.
 const Protocol = "h2"
 
-// The errors of a stream. Any other is that of the socket.
+// These are the errors of a stream. Any other error comes from the socket.
 var (
-	// ErrProtocol says that the peer has broken the protocol or one of its limits. With ErrRefused, it says that of us.
+	// ErrProtocol says that the peer has broken the protocol or one of its limits. Joined with
+	// ErrRefused, it says that the peer accuses us of doing so.
 	ErrProtocol = errors.New("the peer has broken the HTTP/2 protocol")
-	// ErrRefused says that the site has not processed the request, which may be sent again whatever its method is.
+	// ErrRefused says that the site has not processed the request, which may be sent again whatever
+	// its method is.
 	ErrRefused = errors.New("the site has refused the stream")
 	// ErrNeedsHTTP1 is an ErrRefused of a site that wants the request over HTTP/1.1.
 	ErrNeedsHTTP1 = fmt.Errorf("%w, and requires HTTP/1.1", ErrRefused)
@@ -30,7 +32,7 @@ var (
 	errPanic = errors.New("the reader of the connection has panicked")
 )
 
-// violation ends a connection with a GOAWAY.
+// violation is a protocol error of the peer, which ends the connection with a GOAWAY.
 type violation struct {
 	code framing.ErrCode
 	what string
@@ -43,25 +45,29 @@ func protocolError(what string) error { return violation{framing.ErrCodeProtocol
 
 var errFlood = violation{framing.ErrCodeEnhanceYourCalm, "too many frames without content"}
 
-// role is what differs between the two sides. The mutex is held during its calls.
+// role is the behaviour that differs between a Client and a Server. The connection's mutex is held
+// while its methods run.
 type role interface {
 	// isIdle reports whether the stream with that ID has not been opened yet.
 	isIdle(id uint32) bool
-	// takeHeaders takes a block of fields that is not a trailer. s is nil unless its stream is open.
+	// takeHeaders handles a block of fields that is not a trailer. s is nil unless the block's
+	// stream is open.
 	takeHeaders(s *Stream, block *headerBlock) error
 	// observe sees each frame before the connection acts on it.
 	observe(framing.Frame) error
-	// takeContent follows each DATA frame that has added to the body of s. It may wait for Conn.consumed.
+	// takeContent is called after each DATA frame that has added to the body of s. It may wait for
+	// Conn.consumed.
 	takeContent(s *Stream)
-	// takeReset follows the peer's reset of s, which was open.
+	// takeReset is called after the peer has reset the open stream s.
 	takeReset(s *Stream) error
-	// takeStray takes DATA for a stream that is closed.
+	// takeStray handles DATA for a stream that is closed.
 	takeStray(*framing.DataFrame) error
-	// noteTraffic follows each frame that was read, and the last write of a series.
+	// noteTraffic is called after each frame that is read, and after the last write of a series.
 	noteTraffic()
 }
 
-// Conn is a connection to a client or a site. It is safe for concurrent use. The mutex of a Server is taken before that of a Client.
+// Conn is a connection to a client or a site. It is safe for concurrent use. The mutex of a Server
+// is taken before that of a Client.
 type Conn struct {
 	socket  *wire.Conn
 	role    role
@@ -74,25 +80,28 @@ type Conn struct {
 	// err is set once the connection has ended. draining says that it ends with its last stream.
 	err      error
 	draining bool
-	// patient says that draining also waits for the last frames to be written, however long that takes.
-	patient bool
-	streams map[uint32]*Stream
-	out     output
-	peer    peerSettings
-	// sendWindow is how much the peer accepts, and window how much we do. streamWindow is the first window of each stream, and
-	// leastWindow what that of the connection grows to.
+	// awaitsWrites says that draining also waits for the last frames to be written, however long
+	// that takes.
+	awaitsWrites bool
+	streams      map[uint32]*Stream
+	out          output
+	peer         peerSettings
+	// sendWindow is how much the peer accepts, and window how much we do. streamWindow is the first
+	// window of each stream, and leastWindow what that of the connection grows to.
 	sendWindow   int64
 	window       receiveWindow
 	streamWindow int64
 	leastWindow  int64
 	overhead     overhead
-	// lastAccepted is the last stream that a client has opened, and recentResets has the last that we have reset.
+	// lastAccepted is the last stream that a client has opened, and recentResets has the last that
+	// we have reset.
 	lastAccepted uint32
 	recentResets []uint32
-	// discardable is the content that the peer may still send on such streams, and discardableBlocks counts their heads and trailers.
+	// discardable is the content that the peer may still send on such streams, and
+	// discardableBlocks counts their heads and trailers.
 	discardable       int64
 	discardableBlocks int
-	// received counts the frames.
+	// received counts the frames that have been read.
 	received uint64
 	// consumed wakes the reader while it waits for the consumer of a stream.
 	consumed sync.Cond
@@ -100,7 +109,7 @@ type Conn struct {
 	memory fair.Account
 }
 
-// peerSettings are those that concern what we send.
+// peerSettings are the peer's settings that concern what we send.
 type peerSettings struct {
 	// known says that the first SETTINGS have arrived.
 	known                            bool
@@ -113,6 +122,7 @@ func (c *Conn) init(socket *wire.Conn, r role, maxHeaderBytes int, memory fair.A
 	c.workers = workers
 	c.memory = memory
 	c.streams = map[uint32]*Stream{}
+
 	c.peer = peerSettings{window: defaultWindow, frameSize: defaultFrameSize, streamsAtOnce: 100}
 	c.sendWindow = defaultWindow
 	c.window = receiveWindow{size: defaultWindow, left: defaultWindow}
@@ -120,10 +130,12 @@ func (c *Conn) init(socket *wire.Conn, r role, maxHeaderBytes int, memory fair.A
 	c.leastWindow = minConnectionWindow
 	c.overhead.refilled = time.Now()
 	c.consumed.L = &c.mu
+
 	c.frames = framing.NewFramer(nil, socketReader{socket})
 	c.frames.SetReuseFrames()
 	c.frames.SetMaxReadFrameSize(defaultFrameSize)
 	c.fields.init(maxHeaderBytes)
+
 	c.out.frames = framing.NewFramer(&c.out, nil)
 	c.out.encoder = hpack.NewEncoder(&c.out.block)
 	c.out.idle.L = &c.mu
@@ -142,6 +154,7 @@ func (c *Conn) endLocked(err error) {
 	if c.err != nil {
 		return
 	}
+
 	c.err = err
 	for _, s := range c.streams {
 		s.failLocked(err)
@@ -154,7 +167,7 @@ func (c *Conn) endLocked(err error) {
 // drainLocked lets the open streams finish, and then ends the connection.
 func (c *Conn) drainLocked() {
 	c.draining = true
-	if len(c.streams) == 0 && (!c.patient || !c.out.writing) {
+	if len(c.streams) == 0 && (!c.awaitsWrites || !c.out.writing) {
 		c.endLocked(net.ErrClosed)
 	}
 }

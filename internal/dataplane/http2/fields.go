@@ -19,11 +19,12 @@ const maxFragments = 64
 // headerBlock is a HEADERS or PUSH_PROMISE frame with its CONTINUATION frames.
 type headerBlock struct {
 	id uint32
-	// last says that it ends the stream.
+	// last says that the block ends the stream.
 	last, promised, hasPriority bool
 	priority                    framing.PriorityParam
 	fields                      []hpack.HeaderField
-	// size is that of the fields, which are incomplete if it is tooLarge. encoded and fragments count what was read.
+	// size is that of the fields, which are incomplete if it is tooLarge. encoded and fragments
+	// count what was read.
 	size, encoded, fragments int
 	tooLarge                 bool
 }
@@ -47,7 +48,8 @@ func (d *fieldDecoder) begin(b headerBlock) {
 	d.hpack.SetEmitEnabled(true)
 }
 
-// add stops at the limit, because a few bytes can refer to a large field again and again.
+// add appends a decoded field to the block. It stops at the size limit, because in HPACK a few
+// bytes can refer to a large field again and again.
 func (d *fieldDecoder) add(f hpack.HeaderField) {
 	b := &d.block
 	b.size += int(f.Size())
@@ -65,6 +67,7 @@ func (d *fieldDecoder) decode(fragment []byte, complete bool) error {
 	if d.block.fragments > maxFragments || d.block.encoded > 2*d.limit {
 		return violation{framing.ErrCodeEnhanceYourCalm, "a block of fields is too long"}
 	}
+
 	_, err := d.hpack.Write(fragment)
 	if err == nil && complete {
 		err = d.hpack.Close()
@@ -94,7 +97,8 @@ func (b *headerBlock) split() (pseudo, regular []hpack.HeaderField) {
 	return b.fields[:n], b.fields[n:]
 }
 
-// fieldOf reports false for a field that could mean something else in HTTP/1.1, or that HTTP/2 does not allow.
+// fieldOf converts a decoded field. It reports false for a field that could mean something else in
+// HTTP/1.1, or that HTTP/2 does not allow.
 func fieldOf(h hpack.HeaderField) (_ message.Field, valid bool) {
 	f := message.Field{Name: h.Name, Value: textproto.TrimString(h.Value)}
 	switch h.Name {
@@ -110,16 +114,20 @@ func fieldOf(h hpack.HeaderField) (_ message.Field, valid bool) {
 	case "proxy-authorization", "proxy-authenticate", "proxy-authentication-info", "http2-settings":
 		f.Kind = message.HopByHop
 	}
-	return f, httpguts.ValidHeaderFieldName(h.Name) && strings.ToLower(h.Name) == h.Name && !strings.ContainsAny(h.Value, "\x00\r\n")
+
+	return f, httpguts.ValidHeaderFieldName(h.Name) &&
+		strings.ToLower(h.Name) == h.Name && !strings.ContainsAny(h.Value, "\x00\r\n")
 }
 
-// takeLength sets h.Length from f, which is forwarded only if it is the first. It reports false if f is invalid, or differs from that.
+// takeLength sets h.Length from the content-length field f. Only the first such field is forwarded.
+// It reports false if f is invalid, or differs from the first field.
 func takeLength(h *message.Head, f *message.Field) bool {
 	n, err := strconv.ParseUint(f.Value, 10, 62)
 	if h.Length >= 0 {
 		f.Kind = message.HopByHop
 		return err == nil && int64(n) == h.Length
 	}
+
 	if err == nil {
 		h.Length = int64(n)
 	}
@@ -137,7 +145,8 @@ func trailerOf(b *headerBlock) (trailer []message.Field, valid bool) {
 	return trailer, b.last && !b.tooLarge
 }
 
-// requestOf returns a request that means the same in HTTP/1.1. Its authority becomes the first field, Host.
+// requestOf converts a block of fields to a request that means the same in HTTP/1.1. Its authority
+// becomes the first field, Host.
 func requestOf(b *headerBlock) (h message.Head, style message.Style, valid bool) {
 	pseudo, regular := b.split()
 	h = message.Head{Length: message.Chunked, Fields: make([]message.Field, 1, len(regular)+2)}
@@ -154,16 +163,19 @@ func requestOf(b *headerBlock) (h message.Head, style message.Style, valid bool)
 		case ":path":
 			into = &h.Target
 		}
+
 		if into == nil || *into != "" || f.Value == "" {
 			return h, style, false
 		}
 		*into = f.Value
 		style.Order[i] = f.Name[1]
 	}
+
 	for _, raw := range regular {
 		f, valid := fieldOf(raw)
 		switch {
-		case !valid, f.Kind == message.Framing && !takeLength(&h, &f), f.Kind == message.Host && authority != "" && !strings.EqualFold(f.Value, authority):
+		case !valid, f.Kind == message.Framing && !takeLength(&h, &f),
+			f.Kind == message.Host && authority != "" && !strings.EqualFold(f.Value, authority):
 			return h, style, false
 		case f.Kind == message.Host:
 			authority = f.Value
@@ -171,12 +183,15 @@ func requestOf(b *headerBlock) (h message.Head, style message.Style, valid bool)
 			h.Fields = append(h.Fields, f)
 		}
 	}
+
 	h.Fields[0] = message.Field{Name: "Host", Value: authority, Kind: message.Host}
 	if b.last && h.Length < 0 {
 		h.Length = 0
 	}
+
 	located := h.Method == http.MethodConnect || scheme != "" && isTarget(h.Method, h.Target)
-	return h, style, located && httpguts.ValidHeaderFieldName(h.Method) && authority != "" && httpguts.ValidHostHeader(authority)
+	return h, style, located && httpguts.ValidHeaderFieldName(h.Method) &&
+		authority != "" && httpguts.ValidHostHeader(authority)
 }
 
 func isTarget(method, target string) bool {
@@ -186,13 +201,16 @@ func isTarget(method, target string) bool {
 	return !strings.ContainsFunc(target, func(r rune) bool { return r <= ' ' || r == 0x7f })
 }
 
-// responseOf drops invalid fields and lengths, as the reader of HTTP/1.1 does. Its Length is the announced one, also if no body follows.
+// responseOf converts a block of fields to the head of a response. It drops invalid fields and
+// lengths, as the HTTP/1.1 reader does. The head's Length is the announced length, even if no body
+// follows.
 func responseOf(b *headerBlock) (h message.Head, valid bool) {
 	pseudo, regular := b.split()
 	if len(pseudo) != 1 || pseudo[0].Name != ":status" || len(pseudo[0].Value) != 3 || b.tooLarge {
 		return h, false
 	}
-	const ownFields = 4 // the gateway adds some
+
+	const ownFields = 4 // room for the fields that the gateway adds
 	h = message.Head{Length: message.Chunked, Fields: make([]message.Field, 0, len(regular)+ownFields)}
 	h.Status, _ = strconv.Atoi(pseudo[0].Value)
 	for _, raw := range regular {

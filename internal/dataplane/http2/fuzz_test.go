@@ -20,12 +20,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// translate returns what a site that speaks HTTP/1.1 gets of one request. The client waits after each frame, so that all is passed on that can be.
+// translate returns what a site that speaks HTTP/1.1 gets of one request. The client waits after
+// each frame, so that all is passed on that can be.
 func translate(t *testing.T, head []string, body string, trailer ...string) string {
 	ours, theirs := net.Pipe()
 	var received bytes.Buffer
 	go io.Copy(&received, theirs)
 	defer theirs.Close()
+
 	p, _ := newClient(t, func(x *http2.Exchange) {
 		req := &message.Request{Head: x.Head, Style: x.Style, Path: x.Head.Target, Client: message.NoClient{}}
 		if x.TooLarge || req.IsTunnel() { // the front end refuses these
@@ -36,11 +38,13 @@ func translate(t *testing.T, head []string, body string, trailer ...string) stri
 		}
 		http1.RoundTrip(x.Context, http2.ForHTTP1(req), http1.Hop{Conn: wire.New(ours)})
 	})
+
 	p.headers(1, body == "", head...)
 	if body != "" {
 		synctest.Wait()
 		p.WriteData(1, len(trailer) == 0, []byte(body))
 	}
+
 	if len(trailer) > 0 {
 		synctest.Wait()
 		p.headers(1, true, trailer...)
@@ -54,15 +58,24 @@ const smuggled = "GET /admin HTTP/1.1\r\nHost: a\r\n\r\n"
 func TestAMalformedHeadReachesNoSite(t *testing.T) {
 	for _, head := range [][]string{
 		request("GET / HTTP/1.1\r\nX:", "/", "a"), request("GET /admin", "/", "a"), request("", "/", "a"),
-		request("GET", "/ HTTP/1.1", "a"), request("GET", "/\r\nX:", "a"), request("GET", "/\t", "a"), request("GET", "http://b/", "a"), request("GET", "*", "a"),
-		request("GET", "/", "a\r\nX: y"), request("GET", "/", "a b"), request("GET", "/", "a/b"), request("GET", "/", "u@a"), request("GET", "/", "a", "host", "b"),
+		request("GET", "/ HTTP/1.1", "a"), request("GET", "/\r\nX:", "a"),
+		request("GET", "/\t", "a"), request("GET", "http://b/", "a"), request("GET", "*", "a"),
+		request("GET", "/", "a\r\nX: y"), request("GET", "/", "a b"), request("GET", "/", "a/b"),
+		request("GET", "/", "u@a"), request("GET", "/", "a", "host", "b"),
 		request("GET", "/", "a", ":path", "/admin"), request("GET", "/", "a", "x", "y", ":protocol", "websocket"),
-		request("GET", "/", "a", "x", "y\r\nZ: z"), request("GET", "/", "a", "x", "y\n"), request("GET", "/", "a", "x", "y\rz"), request("GET", "/", "a", "x", "y\x00"),
-		request("GET", "/", "a", "x\r\ny", "z"), request("GET", "/", "a", "x: y", "z"), request("GET", "/", "a", " x", "y"), request("GET", "/", "a", "", "y"),
-		request("GET", "/", "a", "transfer-encoding", "chunked"), request("GET", "/", "a", "Transfer-Encoding", "chunked"),
-		request("GET", "/", "a", "transfer-encoding ", "chunked"), request("GET", "/", "a", "connection", "content-length"), request("GET", "/", "a", "upgrade", "h2c"),
-		request("GET", "/", "a", "content-length", "5"), request("GET", "/", "a", "content-length", "-1"), request("GET", "/", "a", "content-length", "+0"),
-		request("GET", "/", "a", "content-length", "0, 5"), request("GET", "/", "a", "content-length", "0", "content-length", "5"),
+		request("GET", "/", "a", "x", "y\r\nZ: z"), request("GET", "/", "a", "x", "y\n"),
+		request("GET", "/", "a", "x", "y\rz"), request("GET", "/", "a", "x", "y\x00"),
+		request("GET", "/", "a", "x\r\ny", "z"), request("GET", "/", "a", "x: y", "z"),
+		request("GET", "/", "a", " x", "y"), request("GET", "/", "a", "", "y"),
+		request("GET", "/", "a", "transfer-encoding", "chunked"),
+		request("GET", "/", "a", "Transfer-Encoding", "chunked"),
+		request("GET", "/", "a", "transfer-encoding ", "chunked"),
+		request("GET", "/", "a", "connection", "content-length"),
+		request("GET", "/", "a", "upgrade", "h2c"),
+		request("GET", "/", "a", "content-length", "5"), request("GET", "/", "a", "content-length", "-1"),
+		request("GET", "/", "a", "content-length", "+0"),
+		request("GET", "/", "a", "content-length", "0, 5"),
+		request("GET", "/", "a", "content-length", "0", "content-length", "5"),
 		request("GET", "/", "a", "content-length", "18446744073709551616"),
 	} {
 		synctest.Test(t, func(t *testing.T) { want(t, fmt.Sprintf("%q", head), translate(t, head, ""), "") })
@@ -76,14 +89,24 @@ func TestABodyCannotBecomeAnotherRequest(t *testing.T) {
 		head, trailer []string
 		body, want    string
 	}{
-		"a length of zero":          {head: length("0"), body: smuggled, want: "Content-Length: 0\r\n\r\n"},
-		"more than the length":      {head: length("1"), body: "x" + smuggled, want: "Content-Length: 1\r\n\r\n"},
-		"less than the length":      {head: length("9"), body: "x", want: "Content-Length: 9\r\n\r\n"},
-		"a last chunk in the body":  {head: post, body: "0\r\n\r\n", want: "Transfer-Encoding: chunked\r\n\r\n5\r\n0\r\n\r\n\r\n0\r\n\r\n"},
-		"a line break in a trailer": {head: post, body: "x", trailer: []string{"x", "y\r\n\r\n" + smuggled}, want: chunked},
-		"a path in a trailer":       {head: post, body: "x", trailer: []string{":path", "/admin"}, want: chunked},
-		"framing in a trailer":      {head: post, body: "x", trailer: []string{"content-length", "5", "host", "b", "x", "y"}, want: chunked + "0\r\nx: y\r\n\r\n"},
-		"a trailer after a length":  {head: length("1"), body: "x", trailer: []string{"x", "y"}, want: "Content-Length: 1\r\n\r\nx"},
+		"a length of zero":     {head: length("0"), body: smuggled, want: "Content-Length: 0\r\n\r\n"},
+		"more than the length": {head: length("1"), body: "x" + smuggled, want: "Content-Length: 1\r\n\r\n"},
+		"less than the length": {head: length("9"), body: "x", want: "Content-Length: 9\r\n\r\n"},
+		"a last chunk in the body": {
+			head: post, body: "0\r\n\r\n",
+			want: "Transfer-Encoding: chunked\r\n\r\n5\r\n0\r\n\r\n\r\n0\r\n\r\n",
+		},
+		"a line break in a trailer": {
+			head: post, body: "x", trailer: []string{"x", "y\r\n\r\n" + smuggled}, want: chunked,
+		},
+		"a path in a trailer": {head: post, body: "x", trailer: []string{":path", "/admin"}, want: chunked},
+		"framing in a trailer": {
+			head: post, body: "x", trailer: []string{"content-length", "5", "host", "b", "x", "y"},
+			want: chunked + "0\r\nx: y\r\n\r\n",
+		},
+		"a trailer after a length": {
+			head: length("1"), body: "x", trailer: []string{"x", "y"}, want: "Content-Length: 1\r\n\r\nx",
+		},
 	} {
 		simulate(t, name, func(t *testing.T) {
 			want(t, "the site has got", translate(t, c.head, c.body, c.trailer...), start+c.want)
@@ -91,7 +114,8 @@ func TestABodyCannotBecomeAnotherRequest(t *testing.T) {
 	}
 }
 
-// FuzzTranslation has net/http read what the site gets. That must be the client's request or its beginning, and nothing more.
+// FuzzTranslation has net/http read what the site gets. That must be the client's request or its
+// beginning, and nothing more.
 func FuzzTranslation(f *testing.F) {
 	f.Add("GET", "/", "a", "cookie", "a=1", "", "")
 	f.Add("POST", "/p?q", "a:1", "content-length", "2", "xy", "")
@@ -103,22 +127,31 @@ func FuzzTranslation(f *testing.F) {
 			if trailerName != "" && body != "" {
 				trailer = []string{trailerName, value}
 			}
+
 			sent := translate(t, request(method, path, authority, name, value), body, trailer...)
 			if sent == "" {
 				return
 			}
+
 			line, fields, _ := strings.Cut(sent, "\r\n")
-			want(t, "the request line", fmt.Sprintf("%q", strings.FieldsFunc(line, func(r rune) bool { return r <= ' ' })), fmt.Sprintf("%q", []string{method, path, "HTTP/1.1"}))
-			in := bufio.NewReaderSize(strings.NewReader("POST / HTTP/1.1\r\n"+fields), 64<<10) // net/http rejects odd escapes in a path
+			want(t, "the request line",
+				fmt.Sprintf("%q", strings.FieldsFunc(line, func(r rune) bool { return r <= ' ' })),
+				fmt.Sprintf("%q", []string{method, path, "HTTP/1.1"}))
+
+			// net/http rejects odd escapes in a path
+			in := bufio.NewReaderSize(strings.NewReader("POST / HTTP/1.1\r\n"+fields), 64<<10)
 			req, err := http.ReadRequest(in)
-			if strings.ContainsFunc(value, isHarmlessControl) || err != nil && strings.EqualFold(name, "trailer") { // and also these
+			if strings.ContainsFunc(value, isHarmlessControl) || err != nil && strings.EqualFold(name, "trailer") {
+				// and also these
 				return
 			} else if err != nil {
 				t.Fatalf("%q: %v", sent, err)
 			}
+
 			content, err := io.ReadAll(req.Body)
 			rest, _ := io.ReadAll(in)
-			if !strings.HasPrefix(body, string(content)) || len(rest) > 0 || req.Host != authority || len(req.Header) > 3 || len(req.Trailer) > 1 && name != "trailer" ||
+			if !strings.HasPrefix(body, string(content)) || len(rest) > 0 || req.Host != authority ||
+				len(req.Header) > 3 || len(req.Trailer) > 1 && name != "trailer" ||
 				err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
 				t.Errorf("the site has got %q: %v", sent, err)
 			}
@@ -154,7 +187,8 @@ func addFrames(f *testing.F, head ...string) {
 	}
 }
 
-// FuzzFramesOfAClient looks for panics, for goroutines that never end, and for bodies that differ from their length.
+// FuzzFramesOfAClient looks for panics, for goroutines that never end, and for bodies that differ
+// from their length.
 func FuzzFramesOfAClient(f *testing.F) {
 	addFrames(f, post...)
 	f.Fuzz(func(t *testing.T, frames []byte) {
@@ -169,6 +203,7 @@ func FuzzFramesOfAClient(f *testing.F) {
 				}
 				body.Stream(x.Respond(&message.Head{Status: http.StatusOK, Fields: x.Head.Fields}, nil))
 			})
+
 			p.conn.Write(frames)
 			synctest.Wait()
 		})
@@ -186,12 +221,14 @@ func FuzzFramesOfASite(f *testing.F) {
 			s.conn.Write(frames)
 			synctest.Wait()
 			s.conn.Close()
+
 			for _, response := range responses {
 				r := <-response
 				if r.failed != nil {
 					want(t, "the reader has panicked", errors.Is(r.failed.Err, http2.ErrPanic), false)
 					continue
 				}
+
 				var body message.Buffer
 				err := r.Body.Stream(&body)
 				r.Body.Close()

@@ -27,6 +27,7 @@ func bothSides(t *testing.T, name string, f func(*testing.T, *peer)) {
 		p.headers(1, false, post...)
 		f(t, p)
 	})
+
 	simulate(t, name+" from a site", func(t *testing.T) {
 		s := newSite(t, 1<<20)
 		response := s.ask()
@@ -41,13 +42,21 @@ func TestAFloodEndsItsConnection(t *testing.T) {
 		most  uint32
 		write func(p *peer, n uint32) error
 	}{
-		"PING":                            {5000, func(p *peer, _ uint32) error { return p.WritePing(false, [8]byte{}) }},
-		"SETTINGS":                        {5000, func(p *peer, _ uint32) error { return p.WriteSettings() }},
-		"PRIORITY":                        {5000, func(p *peer, _ uint32) error { return p.WritePriority(1, framing.PriorityParam{}) }},
-		"WINDOW_UPDATE":                   {5000, func(p *peer, _ uint32) error { return p.WriteWindowUpdate(0, 1) }},
-		"RST_STREAM":                      {5000, func(p *peer, _ uint32) error { return p.WriteRSTStream(1, framing.ErrCodeCancel) }},
-		"empty DATA":                      {5000, func(p *peer, _ uint32) error { return p.WriteData(1, false, nil) }},
-		"large frames of an unknown type": {100, func(p *peer, _ uint32) error { return p.WriteRawFrame(0xf0, 0, 0, fullFrame) }},
+		"PING": {
+			5000, func(p *peer, _ uint32) error { return p.WritePing(false, [8]byte{}) },
+		},
+		"SETTINGS": {5000, func(p *peer, _ uint32) error { return p.WriteSettings() }},
+		"PRIORITY": {
+			5000, func(p *peer, _ uint32) error { return p.WritePriority(1, framing.PriorityParam{}) },
+		},
+		"WINDOW_UPDATE": {5000, func(p *peer, _ uint32) error { return p.WriteWindowUpdate(0, 1) }},
+		"RST_STREAM": {
+			5000, func(p *peer, _ uint32) error { return p.WriteRSTStream(1, framing.ErrCodeCancel) },
+		},
+		"empty DATA": {5000, func(p *peer, _ uint32) error { return p.WriteData(1, false, nil) }},
+		"large frames of an unknown type": {
+			100, func(p *peer, _ uint32) error { return p.WriteRawFrame(0xf0, 0, 0, fullFrame) },
+		},
 		"CONTINUATION": {100, func(p *peer, n uint32) error {
 			if n == 0 {
 				return p.WriteHeaders(framing.HeadersFrameParam{StreamID: 1, BlockFragment: encode("a", "b")})
@@ -74,9 +83,11 @@ func TestAFloodOfStreamsEndsItsConnection(t *testing.T) {
 		for id := uint32(1); id < 2000 && p.headers(id, true, get...) == nil; id += 2 {
 			p.WriteRSTStream(id, framing.ErrCodeCancel)
 		}
+
 		want(t, "the end", p.ending(1), "GOAWAY:ENHANCE_YOUR_CALM")
 		want(t, "the requests that have started", started.Load(), 256)
 	})
+
 	simulate(t, "that are reset at once, after one response", func(t *testing.T) {
 		p, _ := newClient(t, func(x *http2.Exchange) {
 			if x.Head.Method == "GET" {
@@ -92,6 +103,7 @@ func TestAFloodOfStreamsEndsItsConnection(t *testing.T) {
 		}
 		want(t, "the end", p.ending(2), "GOAWAY:ENHANCE_YOUR_CALM closed")
 	})
+
 	simulate(t, "that are pushed", func(t *testing.T) {
 		s := newSite(t, 1<<20)
 		s.ask()
@@ -102,7 +114,9 @@ func TestAFloodOfStreamsEndsItsConnection(t *testing.T) {
 }
 
 func (s *site) push(parent, id uint32) error {
-	return s.WritePushPromise(framing.PushPromiseParam{StreamID: parent, PromiseID: id, EndHeaders: true, BlockFragment: encode(get...)})
+	return s.WritePushPromise(framing.PushPromiseParam{
+		StreamID: parent, PromiseID: id, EndHeaders: true, BlockFragment: encode(get...),
+	})
 }
 
 func TestAPeerThatNeverReadsIsCutOff(t *testing.T) {
@@ -116,19 +130,23 @@ func TestAPeerThatNeverReadsIsCutOff(t *testing.T) {
 				frames.WritePing(false, [8]byte{})
 			}
 		}
+
 		for range 100 { // the responses to 60 rounds have 1 MiB
 			if _, err := p.conn.Write(round.Bytes()); err != nil {
 				return
 			}
-			// A writer that starts late would take many rounds in its first batch, which does not count as pending.
+			// A writer that starts late would take many rounds in its first batch, which does not
+			// count as pending.
 			synctest.Wait()
 		}
 		t.Error("the connection is still open")
 	})
+
 	simulate(t, "a large response waits", func(t *testing.T) {
 		var flushes atomic.Int32
 		p, _ := newClient(t, func(x *http2.Exchange) {
-			for sink := x.Respond(&message.Head{Status: 200}, nil); flushes.Load() < 100 && sink.Flush() == nil; flushes.Add(1) {
+			for sink := x.Respond(&message.Head{Status: 200}, nil); flushes.Load() < 100 &&
+				sink.Flush() == nil; flushes.Add(1) {
 				sink.Append(fullFrame)
 			}
 		})
@@ -159,6 +177,7 @@ func TestAHeaderBombCostsOnlyItsStream(t *testing.T) {
 		p.headers(3, true, get...)
 		want(t, "the next request", <-seen, "false 1")
 	})
+
 	simulate(t, "from a site", func(t *testing.T) {
 		s := newSite(t, 1<<20)
 		first, second := s.ask(), s.ask()
@@ -175,12 +194,14 @@ func TestOrdinaryClientsMeetNoLimit(t *testing.T) {
 		p, _ := newClient(t, respondWith(size))
 		p.headers(1, true, get...)
 		synctest.Wait()
+
 		for range size / 4096 {
 			p.WriteWindowUpdate(0, 4096)
 			p.WriteWindowUpdate(1, 4096)
 		}
 		want(t, "the end", p.ending(2), "")
 	})
+
 	simulate(t, "a crawler that wants only the heads", func(t *testing.T) {
 		p, _ := newClient(t, func(x *http2.Exchange) {
 			x.Respond(&message.Head{Status: 200}, nil).Flush()
@@ -194,6 +215,7 @@ func TestOrdinaryClientsMeetNoLimit(t *testing.T) {
 		}
 		want(t, "the end", p.ending(2), "")
 	})
+
 	simulate(t, "a browser that leaves a page with 100 open requests every ten seconds", func(t *testing.T) {
 		p, _ := newClient(t, neverRespond)
 		for id := uint32(1); id < 2000; id += 2 {
@@ -205,8 +227,11 @@ func TestOrdinaryClientsMeetNoLimit(t *testing.T) {
 		}
 		want(t, "the end", p.ending(2), "")
 	})
+
 	for name, stay := range map[string]func(p *peer, id uint32){
-		"as soon as it has the next one":            func(p *peer, id uint32) { p.headers(id, true, request("GET", "/page", "a")...) },
+		"as soon as it has the next one": func(p *peer, id uint32) {
+			p.headers(id, true, request("GET", "/page", "a")...)
+		},
 		"whose images on another host never arrive": func(*peer, uint32) { <-time.After(200 * time.Millisecond) },
 	} {
 		simulate(t, "a browser that leaves each page "+name, func(t *testing.T) {
@@ -217,11 +242,13 @@ func TestOrdinaryClientsMeetNoLimit(t *testing.T) {
 					neverRespond(x)
 				}
 			})
+
 			for first := uint32(1); first < 10_000; first += 200 {
 				for id := first; id < first+160; id += 2 {
 					p.headers(id, true, get...)
 					p.WritePriority(id, framing.PriorityParam{})
 				}
+
 				stay(p, first+160)
 				synctest.Wait()
 				for id := first; id < first+160; id += 2 {
@@ -231,6 +258,7 @@ func TestOrdinaryClientsMeetNoLimit(t *testing.T) {
 			want(t, "the end", p.ending(2), "")
 		})
 	}
+
 	simulate(t, "uploads that go on after their responses", func(t *testing.T) {
 		p, _ := newClient(t, respondWith(1))
 		for id := uint32(1); id < 400; id += 2 {
@@ -243,6 +271,7 @@ func TestOrdinaryClientsMeetNoLimit(t *testing.T) {
 		}
 		want(t, "the end", p.ending(1), "")
 	})
+
 	simulate(t, "an upload that never ends", func(t *testing.T) {
 		p, _ := newClient(t, respondWith(1))
 		p.headers(1, false, post...)
@@ -291,7 +320,8 @@ func TestOrdinarySitesMeetNoLimit(t *testing.T) {
 	}
 }
 
-// download has the site send size bytes on stream 1 as fast as they are taken, and then respond on stream 3 if that is open.
+// download has the site send size bytes on stream 1 as fast as they are taken, and then respond on
+// stream 3 if that is open.
 func (s *site) download(size int, neighbour bool) (response result, sent *atomic.Int64) {
 	sent = new(atomic.Int64)
 	first := s.ask()
@@ -308,7 +338,8 @@ func (s *site) download(size int, neighbour bool) (response result, sent *atomic
 	return <-first, sent
 }
 
-// downloadBesideNeighbour is download with a second request, which is sent once the first holds the site back.
+// downloadBesideNeighbour is download with a second request, which is sent once the first holds the
+// site back.
 func (s *site) downloadBesideNeighbour(size int) (response result, neighbour <-chan result) {
 	call := s.client.Reserve()
 	response, _ = s.download(size, true)
@@ -337,6 +368,7 @@ func TestAStreamThatIsNotRead(t *testing.T) {
 		want(t, "at most 256 KiB were taken", sent.Load() <= 256<<10, true)
 		want(t, "the body", response.read(), fmt.Sprint(4<<20))
 	})
+
 	simulate(t, "holds the site back above the limit, and is kept", func(t *testing.T) {
 		s := newSite(t, 1<<30)
 		call := s.client.Reserve()
@@ -348,12 +380,14 @@ func TestAStreamThatIsNotRead(t *testing.T) {
 		want(t, "the body", response.read(), fmt.Sprint(20<<20))
 		want(t, "the neighbour", (<-neighbour).read(), "0")
 	})
+
 	simulate(t, "is kept if the window is that of a usual client", func(t *testing.T) {
 		response, neighbour := newSite(t, 16<<20).downloadBesideNeighbour(16 << 20)
 		want(t, "the neighbour", (<-neighbour).read(), "0")
 		<-time.After(time.Hour)
 		want(t, "the body", response.read(), fmt.Sprint(16<<20))
 	})
+
 	simulate(t, "is kept if it is only slow", func(t *testing.T) {
 		response, neighbour := newSite(t, 1<<30).downloadBesideNeighbour(20 << 20)
 		defer response.Body.Close()
@@ -372,7 +406,8 @@ func TestARequestDoesNotExceedALimitThatArrivedAfterItsReservation(t *testing.T)
 		s.WriteSettings(framing.Setting{ID: framing.SettingMaxConcurrentStreams, Val: 1})
 		synctest.Wait()
 		failed := (<-s.send(t.Context(), call)).failed
-		want(t, "it may be sent again", errors.Is(failed.Err, http2.ErrRefused) && failed.Progress == message.NotSent, true)
+		want(t, "it may be sent again",
+			errors.Is(failed.Err, http2.ErrRefused) && failed.Progress == message.NotSent, true)
 	})
 }
 

@@ -9,10 +9,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// maxOpening bounds the recorded frames. Later ones are left out.
+// maxOpening bounds the bytes that are recorded of a client's opening frames. Later frames are left
+// out.
 const maxOpening = 1024
 
-// recorder keeps the frames that a client sends before its first request, by which sites tell clients apart.
+// recorder keeps the frames that a client sends before its first request, by which sites tell
+// clients apart.
 type recorder struct {
 	opening bytes.Buffer
 	// groups are the streams that the client has declared only as parents of others.
@@ -23,6 +25,7 @@ func (r *recorder) add(f framing.Frame) {
 	if r.opening.Len() > maxOpening {
 		return
 	}
+
 	out := framing.NewFramer(&r.opening, nil)
 	switch f := f.(type) {
 	case *framing.SettingsFrame:
@@ -41,7 +44,8 @@ func (r *recorder) add(f framing.Frame) {
 	}
 }
 
-// addPriority drops a dependency on another request, which has another ID at the site or is on another connection.
+// addPriority copies the priority of a request into style. It drops a dependency on another
+// request, because that request has a different ID at the site or is on another connection.
 func (r *recorder) addPriority(style *message.Style, b *headerBlock, firstStream uint32) {
 	style.HasPriority = b.hasPriority
 	style.Exclusive = b.priority.Exclusive
@@ -51,7 +55,8 @@ func (r *recorder) addPriority(style *message.Style, b *headerBlock, firstStream
 	}
 }
 
-// replay sends a recorded opening, and makes the connection keep what that promises.
+// replay sends a client's recorded opening frames, and applies the settings and windows that they
+// announce to the connection.
 func (c *Conn) replay(opening []byte) {
 	_, _ = c.out.Write([]byte(framing.ClientPreface))
 	_, _ = c.out.Write(opening)

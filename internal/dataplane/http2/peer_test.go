@@ -25,7 +25,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// The tests of this package run in simulated time, and fail if a goroutine of a connection outlives them.
+// The tests of this package run in simulated time, and fail if a goroutine of a connection outlives
+// them.
 
 func simulate(t *testing.T, name string, f func(*testing.T)) {
 	t.Run(name, func(t *testing.T) { synctest.Test(t, f) })
@@ -46,7 +47,8 @@ type peer struct {
 	delay atomic.Int64
 
 	mu sync.Mutex
-	// endings has the RST_STREAM and GOAWAY frames that have arrived, and "closed" at the end. content counts the bytes of DATA.
+	// endings has the RST_STREAM and GOAWAY frames that have arrived, and "closed" at the end.
+	// content counts the bytes of DATA.
 	endings []string
 	content int
 	// increments sums the WINDOW_UPDATE frames of each stream.
@@ -57,6 +59,7 @@ func newPeer(t *testing.T, conn net.Conn, preface int) *peer {
 	p := &peer{Framer: framing.NewFramer(conn, conn), conn: conn, increments: map[uint32]int{}}
 	p.AllowIllegalWrites = true
 	t.Cleanup(func() { conn.Close() })
+
 	go func() {
 		io.CopyN(io.Discard, conn, int64(preface))
 		for p.note(p.ReadFrame()) {
@@ -74,6 +77,7 @@ func newPeer(t *testing.T, conn net.Conn, preface int) *peer {
 func (p *peer) note(f framing.Frame, err error) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	switch f := f.(type) {
 	case nil:
 		p.endings = append(p.endings, "closed")
@@ -99,7 +103,8 @@ func (p *peer) ending(n int) string {
 	return strings.Join(p.endings[max(len(p.endings)-n, 0):], " ")
 }
 
-// granted waits until nothing moves any more, and returns how much the window of a stream has been raised.
+// granted waits until nothing moves any more, and returns how much the window of a stream has been
+// raised.
 func (p *peer) granted(id uint32) int {
 	synctest.Wait()
 	p.mu.Lock()
@@ -117,7 +122,9 @@ func encode(fields ...string) []byte {
 }
 
 func (p *peer) headers(id uint32, last bool, fields ...string) error {
-	return p.WriteHeaders(framing.HeadersFrameParam{StreamID: id, EndStream: last, EndHeaders: true, BlockFragment: encode(fields...)})
+	return p.WriteHeaders(framing.HeadersFrameParam{
+		StreamID: id, EndStream: last, EndHeaders: true, BlockFragment: encode(fields...),
+	})
 }
 
 func request(method, path, authority string, fields ...string) []string {
@@ -152,6 +159,7 @@ func newClientWith(t *testing.T, o http2.ServerOptions) (*peer, *http2.Server) {
 		defer ours.Close()
 		server.Serve()
 	}()
+
 	p := newPeer(t, theirs, 0)
 	io.WriteString(theirs, framing.ClientPreface)
 	p.WriteSettings(framing.Setting{ID: framing.SettingInitialWindowSize, Val: 1 << 30})
@@ -178,7 +186,8 @@ type site struct {
 	unclaimed atomic.Int64
 }
 
-// breakable is a socket that can fail to write while there is still data to read, as after the peer has closed it.
+// breakable is a socket that can fail to write while there is still data to read, as after the peer
+// has closed it.
 type breakable struct {
 	net.Conn
 	broken atomic.Bool
@@ -208,6 +217,7 @@ func newSite(t *testing.T, window uint32) *site {
 			s.unclaimed.Add(sent + received)
 		},
 	})
+
 	s.WriteSettings()
 	synctest.Wait()
 	return s
@@ -227,12 +237,16 @@ func (s *site) send(ctx context.Context, call *http2.Call) <-chan result {
 	if call == nil {
 		s.t.Fatalf("the connection takes no request after %q", s.ending(2))
 	}
+
 	done := make(chan result, 1)
 	go func() {
-		req := &message.Request{Head: message.Head{Method: http.MethodGet}, Authority: "a", Path: "/", Client: message.NoClient{}}
+		req := &message.Request{
+			Head: message.Head{Method: http.MethodGet}, Authority: "a", Path: "/", Client: message.NoClient{},
+		}
 		resp, failed := call.RoundTrip(ctx, req, http2.Hop{Meter: noMeter{}, Done: func(bool) {}})
 		done <- result{resp, failed}
 	}()
+
 	synctest.Wait()
 	return done
 }
@@ -245,6 +259,7 @@ func (r result) read() string {
 		return r.failed.Error()
 	}
 	defer r.Body.Close()
+
 	var body message.Buffer
 	if err := r.Body.Stream(&body); err != nil {
 		return err.Error()

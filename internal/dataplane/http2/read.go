@@ -25,7 +25,7 @@ func (r socketReader) Read(p []byte) (int, error) {
 
 func (c *Conn) interruptReader() { _ = c.socket.SetReadDeadline(wire.Deadline(0)) }
 
-// read takes frames until the connection has ended, and returns the reason.
+// read handles frames until the connection has ended, and returns the reason.
 func (c *Conn) read() error {
 	for {
 		f, err := c.frames.ReadFrame()
@@ -39,9 +39,11 @@ func (c *Conn) read() error {
 func (c *Conn) take(f framing.Frame, err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.err != nil {
 		return c.err
 	}
+
 	c.received++
 	c.role.noteTraffic()
 	if err == nil {
@@ -50,6 +52,7 @@ func (c *Conn) take(f framing.Frame, err error) error {
 	if err == nil && c.out.size() > maxPending {
 		err = violation{framing.ErrCodeEnhanceYourCalm, "it does not read"}
 	}
+
 	if err != nil {
 		c.fail(explain(err))
 	} else if c.out.size() > 0 {
@@ -58,14 +61,17 @@ func (c *Conn) take(f framing.Frame, err error) error {
 	return c.err
 }
 
-// explain turns the errors of the Framer into ours.
+// explain converts the errors of the Framer to this package's errors.
 func explain(err error) error {
 	if ofStream, is := errors.AsType[framing.StreamError](err); is {
-		return violation{ofStream.Code, "an invalid frame"} // the Framer may have skipped fields that later ones refer to
+		// A stream error ends the whole connection, because the Framer may have skipped header
+		// fields that later fields refer to.
+		return violation{ofStream.Code, "an invalid frame"}
 	}
 	if code, is := errors.AsType[framing.ConnectionError](err); is {
 		return violation{framing.ErrCode(code), "an invalid frame"}
 	}
+
 	switch {
 	case errors.Is(err, framing.ErrFrameTooLarge):
 		return violation{framing.ErrCodeFrameSize, "a frame is too large"}
@@ -78,7 +84,9 @@ func explain(err error) error {
 func (c *Conn) fail(err error) {
 	if v, is := errors.AsType[violation](err); is {
 		_ = c.out.frames.WriteGoAway(c.lastAccepted, v.code, []byte(v.what))
-	} else if wire.IsTimeout(err) { // an idle connection is closed, and a request that crosses this may be sent again
+	} else if wire.IsTimeout(err) {
+		// The connection is closed because it is idle. GOAWAY tells the client that it may repeat a
+		// request that was already on its way.
 		_ = c.out.frames.WriteGoAway(c.lastAccepted, framing.ErrCodeNo, nil)
 	}
 	c.endLocked(err)
@@ -101,7 +109,7 @@ func (c *Conn) spend(cost int) error {
 	return nil
 }
 
-// dropBlock takes a block of fields for a stream that is closed.
+// dropBlock discards a block of fields for a stream that is closed.
 func (c *Conn) dropBlock() error {
 	if c.discardableBlocks == 0 {
 		return c.spend(resetCost)
@@ -110,7 +118,8 @@ func (c *Conn) dropBlock() error {
 	return nil
 }
 
-// dropData takes DATA for a stream that is closed, and reports whether the peer may have sent it before it knew.
+// dropData discards DATA for a stream that is closed. It reports whether the peer may have sent the
+// frame before it knew that the stream was closed.
 func (c *Conn) dropData(f *framing.DataFrame) bool {
 	if int64(f.Length) > c.discardable {
 		return false
@@ -126,11 +135,17 @@ func (c *Conn) dispatch(f framing.Frame) error {
 	if err := c.role.observe(f); err != nil {
 		return err
 	}
+
 	switch f := f.(type) {
 	case *framing.DataFrame:
 		return c.takeData(f)
 	case *framing.HeadersFrame:
-		c.fields.begin(headerBlock{id: f.StreamID, last: f.StreamEnded(), hasPriority: f.HasPriority(), priority: f.Priority})
+		c.fields.begin(headerBlock{
+			id:          f.StreamID,
+			last:        f.StreamEnded(),
+			hasPriority: f.HasPriority(),
+			priority:    f.Priority,
+		})
 		return c.takeFragment(f.HeaderBlockFragment(), f.HeadersEnded())
 	case *framing.PushPromiseFrame:
 		c.fields.begin(headerBlock{id: f.PromiseID, promised: true})
@@ -142,9 +157,11 @@ func (c *Conn) dispatch(f framing.Frame) error {
 	case *framing.WindowUpdateFrame:
 		return c.takeWindowUpdate(f)
 	}
+
 	if err := c.spend(1 + int(f.Header().Length)/bytesPerUnit); err != nil {
 		return err
 	}
+
 	switch f := f.(type) {
 	case *framing.SettingsFrame:
 		return c.takeSettings(f)
@@ -164,18 +181,22 @@ func (c *Conn) takeFragment(fragment []byte, complete bool) error {
 	if err := c.fields.decode(fragment, complete); err != nil || !complete {
 		return err
 	}
+
 	block := &c.fields.block
 	defer c.fields.release()
+
 	s := c.streams[block.id]
 	switch {
-	case block.promised: // clients that allow pushes would ask for the resource themselves
+	case block.promised:
+		// Cancel the push. Even a client that allows pushes would then request the resource itself.
 		c.writeReset(block.id, framing.ErrCodeCancel, c.streamWindow)
 		return nil
-	case s == nil || !s.in.begun:
+	case s == nil || !s.in.headArrived:
 		return c.role.takeHeaders(s, block)
 	case s.in.ended:
 		return c.reject(s.id, framing.ErrCodeStreamClosed)
 	}
+
 	trailer, valid := trailerOf(block)
 	if !valid || !s.end(trailer) {
 		return c.reject(s.id, framing.ErrCodeProtocol)
@@ -191,10 +212,13 @@ func (c *Conn) takeData(f *framing.DataFrame) error {
 	if !c.window.take(size) {
 		return violation{framing.ErrCodeFlowControl, "DATA exceeds the window"}
 	}
-	// The window of the connection is given back at once, so that no stream can use it up for the others.
+
+	// The window of the connection is replenished at once, so that one stream cannot exhaust it and
+	// block the other streams.
 	if increment := c.window.release(size, c.leastWindow); increment > 0 {
 		_ = c.out.frames.WriteWindowUpdate(0, increment)
 	}
+
 	s := c.streams[f.StreamID]
 	switch {
 	case s == nil:
@@ -203,12 +227,14 @@ func (c *Conn) takeData(f *framing.DataFrame) error {
 		return c.reject(s.id, framing.ErrCodeStreamClosed)
 	case !s.window.take(size):
 		return c.reject(s.id, framing.ErrCodeFlowControl)
-	case !s.in.begun, f.StreamEnded() && s.in.missing > int64(len(content)), !s.in.add(content), f.StreamEnded() && !s.end(nil):
+	case !s.in.headArrived, f.StreamEnded() && s.in.missing > int64(len(content)),
+		!s.in.add(content), f.StreamEnded() && !s.end(nil):
 		return c.reject(s.id, framing.ErrCodeProtocol)
 	case len(content) == 0 && !f.StreamEnded():
 		s.releaseLocked(size)
 		return c.spend(1)
 	}
+
 	c.overhead.credit(contentCredit)
 	s.releaseLocked(size - int64(len(content)))
 	s.changed.Broadcast()
@@ -220,11 +246,14 @@ func (c *Conn) takeReset(f *framing.RSTStreamFrame) error {
 	if c.role.isIdle(f.StreamID) {
 		return protocolError("RST_STREAM on a stream that is not open")
 	}
+
 	s := c.streams[f.StreamID]
 	if s == nil {
 		return c.spend(1)
 	}
-	if refused := f.ErrCode == framing.ErrCodeRefusedStream || f.ErrCode == framing.ErrCodeHTTP11Required; refused && !s.isAnswered() {
+
+	if refused := f.ErrCode == framing.ErrCodeRefusedStream ||
+		f.ErrCode == framing.ErrCodeHTTP11Required; refused && !s.isAnswered() {
 		s.failLocked(refusal(f.ErrCode))
 	} else {
 		s.failLocked(errReset)
@@ -252,10 +281,12 @@ func (c *Conn) takeSettings(f *framing.SettingsFrame) error {
 	if f.NumSettings() > mostSettings {
 		return errFlood
 	}
+
 	if !c.peer.known {
 		c.peer.known = true
 		c.peer.streamsAtOnce = maxStreams
 	}
+
 	if err := f.ForeachSetting(c.takeSetting); err != nil {
 		return err
 	}
@@ -266,6 +297,7 @@ func (c *Conn) takeSetting(setting framing.Setting) error {
 	if err := setting.Valid(); err != nil {
 		return err
 	}
+
 	switch value := int64(setting.Val); setting.ID {
 	case framing.SettingHeaderTableSize:
 		c.out.encoder.SetMaxDynamicTableSizeLimit(min(setting.Val, defaultTableSize))
@@ -291,6 +323,7 @@ func (c *Conn) takeWindowUpdate(f *framing.WindowUpdateFrame) error {
 	} else if err := c.spend(1); err != nil {
 		return err
 	}
+
 	s := c.streams[f.StreamID]
 	switch {
 	case f.StreamID == 0:

@@ -17,17 +17,18 @@ import (
 
 // ServerOptions configure a Server. All are required.
 type ServerOptions struct {
-	// Mirror is completed with the client's opening before the first request.
+	// Mirror receives the client's opening frames before the first request is handled.
 	Mirror         *message.Mirror
 	MaxHeaderBytes int
-	// RoundTrip is how far away the client is.
+	// RoundTrip is the round-trip time to the client.
 	RoundTrip time.Duration
 	// Memory counts the larger windows of uploads, and what is kept of their content.
 	Memory  fair.Account
 	Workers *Workers
 	// Handle serves one request, in a goroutine of its own.
 	Handle func(*Exchange)
-	// Busy is told when the first of several requests begins, and when the last has ended. It must not block.
+	// Busy is called with true when the first of several requests begins, and with false when the
+	// last request has ended. It must not block.
 	Busy func(bool)
 }
 
@@ -36,13 +37,14 @@ type Server struct {
 	Conn
 	o        ServerOptions
 	recorder recorder
-	// handlers counts the requests that are being served, including those that the client has reset. hasty counts those among them
-	// whose Stream.hasty is set.
-	handlers, hasty int
-	running         sync.WaitGroup
+	// handlers counts the requests that are being served, including those that the client has
+	// reset. resetEarly counts those among them whose Stream.resetEarly is set.
+	handlers, resetEarly int
+	running              sync.WaitGroup
 }
 
-// NewServer returns the server for a socket on which HTTP/2 has been negotiated. It offers no extended CONNECT, so WebSockets use HTTP/1.1.
+// NewServer returns the server for a socket on which HTTP/2 has been negotiated. It offers no
+// extended CONNECT, so WebSockets use HTTP/1.1.
 func NewServer(socket *wire.Conn, o ServerOptions) *Server {
 	s := &Server{o: o}
 	s.init(socket, s, o.MaxHeaderBytes, o.Memory, o.Workers)
@@ -52,7 +54,10 @@ func NewServer(socket *wire.Conn, o ServerOptions) *Server {
 		framing.Setting{ID: framing.SettingMaxConcurrentStreams, Val: maxStreams}, window,
 		framing.Setting{ID: framing.SettingMaxHeaderListSize, Val: uint32(o.MaxHeaderBytes)}, //nolint:gosec // it is at most 1 MiB
 	)
-	s.window = receiveWindow{size: maxWindow, left: maxWindow} // those of the streams bound the memory
+
+	// The connection's window is as large as possible, because the windows of the streams bound the
+	// memory.
+	s.window = receiveWindow{size: maxWindow, left: maxWindow}
 	_ = s.out.frames.WriteWindowUpdate(0, maxWindow-defaultWindow)
 	return s
 }
@@ -61,23 +66,27 @@ func NewServer(socket *wire.Conn, o ServerOptions) *Server {
 func (s *Server) Serve() {
 	defer s.running.Wait()
 	defer s.awaitWriter()
-	defer func() { _ = s.take(nil, net.ErrClosed) }() // it matters only after a panic
-	if preface, err := s.socket.Peek(len(framing.ClientPreface)); err != nil || string(preface) != framing.ClientPreface {
+	// This ends the connection after a panic. Otherwise it has ended already.
+	defer func() { _ = s.take(nil, net.ErrClosed) }()
+
+	if preface, err := s.socket.Peek(len(framing.ClientPreface)); err != nil ||
+		string(preface) != framing.ClientPreface {
 		_ = s.take(nil, protocolError("the preface is missing"))
 	} else {
 		s.socket.Discard(len(preface))
-		_ = s.read() // there is nobody to tell but the client
+		_ = s.read() // there is nobody but the client to report the error to
 	}
 }
 
-// Drain tells the client to send further requests on another connection, and ends this one after the last response. It does not block.
+// Drain tells the client to send further requests on another connection, and ends this connection
+// after the last response. It does not block.
 func (s *Server) Drain() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err == nil && !s.draining {
 		_ = s.out.frames.WriteGoAway(s.lastAccepted, framing.ErrCodeNo, nil)
 		s.flushLocked()
-		s.patient = true
+		s.awaitsWrites = true
 		s.drainLocked()
 	}
 }
@@ -106,8 +115,9 @@ func (s *Server) takeStray(f *framing.DataFrame) error {
 	return s.spend(1 + int(f.Length)/bytesPerUnit)
 }
 
-// takeReset charges for a reset unless an ordinary client has a reason for it. That has got the head of the response, has waited for it,
-// or is leaving a page.
+// takeReset charges a client's reset to the overhead budget, unless an ordinary client would have a
+// reason for the reset: it has received the head of the response, has waited for the response, or
+// is leaving a page.
 func (s *Server) takeReset(stream *Stream) error {
 	switch {
 	case stream.headSent:
@@ -116,11 +126,13 @@ func (s *Server) takeReset(stream *Stream) error {
 	case s.overhead.resets > 0:
 		s.overhead.resets--
 	default:
-		stream.hasty = true
-		s.hasty++
+		stream.resetEarly = true
+		s.resetEarly++
 		return s.spend(resetCost)
 	}
-	s.overhead.credit(resetCost) // for the priorities and windows that the client has sent for the stream
+
+	// Refund the priority and window frames that the client has sent for the stream.
+	s.overhead.credit(resetCost)
 	return nil
 }
 
@@ -138,15 +150,18 @@ func (s *Server) takeHeaders(_ *Stream, b *headerBlock) error {
 		m.FirstStream = min(b.id, maxFirstStream)
 		m.ID += string(binary.BigEndian.AppendUint32(slices.Clone(m.Opening), m.FirstStream))
 	}
+
 	s.lastAccepted = b.id
-	if s.draining || len(s.streams) >= maxStreams || s.handlers >= 2*maxStreams || s.hasty >= browserStreams {
+	if s.draining || len(s.streams) >= maxStreams || s.handlers >= 2*maxStreams || s.resetEarly >= browserStreams {
 		return s.reject(b.id, framing.ErrCodeRefusedStream)
 	}
+
 	x := &Exchange{TooLarge: b.tooLarge}
 	head, style, valid := requestOf(b)
 	if !valid && !b.tooLarge || b.last && head.Length > 0 || b.hasPriority && b.priority.StreamDep == b.id {
 		return s.reject(b.id, framing.ErrCodeProtocol)
 	}
+
 	s.recorder.addPriority(&style, b, s.o.Mirror.FirstStream)
 	x.Head = head
 	x.Style = style
@@ -160,11 +175,12 @@ func (s *Server) start(x *Exchange, b *headerBlock) {
 	stream.opened = time.Now()
 	x.upload.stream = stream
 	x.Context, stream.cancel = context.WithCancel(context.Background())
-	stream.in = inbox{begun: true, ended: b.last, missing: x.Head.Length}
+	stream.in = inbox{headArrived: true, ended: b.last, missing: x.Head.Length}
 	s.handlers++
 	if s.handlers == 1 {
 		s.o.Busy(true)
 	}
+
 	s.running.Add(1)
 	s.workers.start(func() { s.handle(x) })
 }
@@ -176,7 +192,9 @@ func (s *Server) handle(x *Exchange) {
 	s.o.Handle(x)
 }
 
-// abandonUpload precedes the end of a response. curl 7 reads nothing after that, so it needs the window for the rest of its request first.
+// abandonUpload discards the rest of the request's body, and grants the window for it. It is called
+// before a response ends, because curl 7 reads nothing after that, and so needs the window for the
+// rest of its request first.
 func (s *Stream) abandonUpload() {
 	if s.in.ended || !s.isOpen() {
 		return
@@ -185,7 +203,8 @@ func (s *Stream) abandonUpload() {
 	s.grantLocked(maxWindow - s.window.left)
 }
 
-// lingerLocked takes the rest of an upload whose response is complete, for lingerTime. Some clients drop that response after a reset.
+// lingerLocked keeps accepting an upload for lingerTime after its response is complete, and only
+// then resets the stream. Some clients drop the response if the stream is reset.
 func (s *Server) lingerLocked(stream *Stream) {
 	stream.linger = time.AfterFunc(lingerTime, func() {
 		s.mu.Lock()
@@ -195,19 +214,21 @@ func (s *Server) lingerLocked(stream *Stream) {
 	})
 }
 
-// finish resets a stream whose response is incomplete.
+// finish cleans up after a request's handler. It resets the stream if the response is incomplete.
 func (s *Server) finish(stream *Stream) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	stream.discardLocked()
 	if !stream.sent {
 		stream.resetLocked(framing.ErrCodeInternal, errReset)
 	} else if stream.isOpen() {
 		s.lingerLocked(stream)
 	}
+
 	stream.cancel()
-	if stream.hasty {
-		s.hasty--
+	if stream.resetEarly {
+		s.resetEarly--
 	}
 	s.handlers--
 	if s.handlers == 0 {
@@ -215,9 +236,10 @@ func (s *Server) finish(stream *Stream) {
 	}
 }
 
-// Exchange is a request of a client, and the way to respond.
+// Exchange is one request of a client, with the methods to respond to it.
 type Exchange struct {
-	// Head has the path in Target, and the authority in its first field, Host. It is incomplete if TooLarge is set.
+	// Head has the path in Target, and the authority in its first field, Host. It is incomplete if
+	// TooLarge is set.
 	Head     message.Head
 	Style    message.Style
 	TooLarge bool
@@ -229,7 +251,7 @@ type Exchange struct {
 	sink   sink
 }
 
-// Body returns that of the request, whose content meter counts. It must be called at most once.
+// Body returns the request's body. meter counts its content. Body must be called at most once.
 func (x *Exchange) Body(meter wire.Meter) message.Body {
 	x.upload.meter = meter
 	return &x.upload
@@ -242,7 +264,8 @@ func (x *Exchange) Inform(h *message.Head) error {
 	return x.stream.writeResponse(h, false)
 }
 
-// Respond returns the sink for the body of a response, whose first Flush sends h. meter counts the content.
+// Respond returns the sink for the body of a response, whose first Flush sends h. meter counts the
+// content.
 func (x *Exchange) Respond(h *message.Head, meter wire.Meter) message.Sink {
 	x.sink = sink{stream: &x.stream, response: h, responds: true, meter: meter}
 	return &x.sink
@@ -254,7 +277,8 @@ func (x *Exchange) Cancel() { x.stream.cancel() }
 // Reset ends the request without a complete response. It does not block.
 func (x *Exchange) Reset() { x.reset(framing.ErrCodeInternal) }
 
-// Refuse ends the request as a site does that has not processed it, so that the client may send it again. It does not block.
+// Refuse resets the stream with REFUSED_STREAM, as a site does that has not processed the request,
+// so that the client may send the request again. It does not block.
 func (x *Exchange) Refuse() { x.reset(framing.ErrCodeRefusedStream) }
 
 // RequireHTTP1 is Refuse for a request that must be sent over HTTP/1.1.

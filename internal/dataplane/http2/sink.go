@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// sink writes our half of a stream. It implements message.Sink, and its errors are of the type *wire.WriteError.
+// sink writes our half of a stream. It implements message.Sink, and its errors are of the type
+// *wire.WriteError.
 type sink struct {
 	stream *Stream
 	// response is sent before the body, unless it is nil.
@@ -44,7 +45,9 @@ func (w *sink) Append(content []byte) {
 func (w *sink) End(trailer []message.Field) {
 	w.ended = true
 	if len(trailer) > 0 {
-		w.trailer = slices.DeleteFunc(slices.Clone(trailer), func(f message.Field) bool { return f.Kind != message.EndToEnd })
+		w.trailer = slices.DeleteFunc(slices.Clone(trailer), func(f message.Field) bool {
+			return f.Kind != message.EndToEnd
+		})
 	}
 }
 
@@ -54,6 +57,7 @@ func (w *sink) Flush() error {
 	if w.content != nil {
 		content = *w.content
 	}
+
 	err := w.send(content)
 	recycle(w.content)
 	w.content = nil
@@ -67,6 +71,7 @@ func (w *sink) send(content []byte) error {
 	s, c := w.stream, w.stream.conn
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if w.ended && w.responds {
 		s.abandonUpload()
 	}
@@ -77,11 +82,13 @@ func (w *sink) send(content []byte) error {
 		}
 		w.response = nil
 	}
+
 	for len(content) > 0 || endsWithContent && !s.sent {
 		n, err := s.awaitRoom(len(content))
 		if err != nil {
 			return err
 		}
+
 		s.sendWindow -= int64(n)
 		s.sentBytes += int64(n)
 		c.sendWindow -= int64(n)
@@ -91,23 +98,27 @@ func (w *sink) send(content []byte) error {
 		content = content[n:]
 		s.wrote(last)
 	}
+
 	if !w.ended || s.sent {
 		return nil
 	}
 	if _, err := s.awaitRoom(0); err != nil {
 		return err
 	}
+
 	if w.responds {
 		c.out.encodeResponseFields(w.trailer)
 	} else {
 		c.out.encodeFields(w.trailer)
 	}
+
 	c.out.writeBlock(framing.HeadersFrameParam{StreamID: s.id, EndStream: true})
 	s.wrote(true)
 	return nil
 }
 
-// awaitRoom blocks until a frame may be written, and returns how many of want bytes it may have. The mutex is held.
+// awaitRoom blocks until a frame may be written, and returns how many of the want bytes fit into
+// the frame. The caller holds the mutex.
 func (s *Stream) awaitRoom(want int) (int, error) {
 	for c := s.conn; s.err == nil; s.changed.Wait() {
 		n := max(min(int64(want), s.sendWindow, c.sendWindow, c.peer.frameSize, writeBacklog), 0)
@@ -119,11 +130,12 @@ func (s *Stream) awaitRoom(want int) (int, error) {
 			c.out.blocked = append(c.out.blocked, s)
 		}
 	}
+
 	s.conn.out.blocked = slices.DeleteFunc(s.conn.out.blocked, func(other *Stream) bool { return other == s })
 	return 0, s.err
 }
 
-// wrote follows a frame of s with content. The mutex is held.
+// wrote is called after s has written a frame with content. The caller holds the mutex.
 func (s *Stream) wrote(last bool) {
 	s.headSent = true
 	s.conn.overhead.credit(contentCredit)
@@ -137,10 +149,15 @@ func (s *Stream) writeResponse(h *message.Head, last bool) error {
 	if _, err := s.awaitRoom(0); err != nil {
 		return err
 	}
+
 	fields, out := h.Fields, &s.conn.out
-	if h.Interim() || h.Status == http.StatusNoContent || h.Status == http.StatusNotModified { // clients reject a length there, which some HTTP/1.1 servers send
-		fields = slices.DeleteFunc(slices.Clone(fields), func(f message.Field) bool { return f.Kind == message.Framing })
+	if h.Interim() || h.Status == http.StatusNoContent || h.Status == http.StatusNotModified {
+		// Clients reject a content-length in these responses, but some HTTP/1.1 servers send it.
+		fields = slices.DeleteFunc(slices.Clone(fields), func(f message.Field) bool {
+			return f.Kind == message.Framing
+		})
 	}
+
 	out.encode(":status", strconv.Itoa(h.Status))
 	out.encodeResponseFields(fields)
 	out.writeBlock(framing.HeadersFrameParam{StreamID: s.id, EndStream: last})

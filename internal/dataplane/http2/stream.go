@@ -14,13 +14,15 @@ import (
 type Stream struct {
 	conn *Conn
 	id   uint32
-	// changed is signalled for whatever a goroutine of the stream can wait for.
+	// changed is signalled on every change that a goroutine of the stream may be waiting for.
 	changed sync.Cond
-	// err is set once the stream has been reset, or its connection has ended. cancel, unless it is nil, is called then.
+	// err is set once the stream has been reset, or its connection has ended. cancel, unless it is
+	// nil, is called then.
 	err    error
 	cancel context.CancelFunc
 
-	// head is the peer's. interim has the 1xx responses that have not been taken, and interims counts all. pushes counts the promises.
+	// head is the peer's. interim has the 1xx responses that have not been taken, and interims
+	// counts all. pushes counts the promises.
 	head     message.Head
 	interim  []message.Head
 	interims int
@@ -29,18 +31,22 @@ type Stream struct {
 	headOnly bool
 	in       inbox
 	window   receiveWindow
-	// linger is nil unless the stream waits only for the rest of a request that has its response.
+	// linger is the timer that resets the stream. It is nil unless the response is complete and the
+	// stream waits only for the rest of the request.
 	linger *time.Timer
-	// charged is what the stream has taken from Conn.memory.
+	// charged is how many bytes the stream has taken from the account Conn.memory.
 	charged int
-	// opened is when a client has opened the stream. hasty says that the client has reset it without waiting for a response.
-	opened time.Time
-	hasty  bool
+	// opened is when a client has opened the stream. resetEarly says that the client has reset it
+	// without waiting for a response.
+	opened     time.Time
+	resetEarly bool
 
-	// sentBytes counts the content that we have sent. watcher, unless it is nil, is told when sendWindow allows more.
+	// sentBytes counts the content that we have sent. watcher, unless it is nil, is told when
+	// sendWindow allows more.
 	sendWindow, sentBytes int64
 	watcher               message.WindowWatcher
-	// blocked says that the stream is in output.blocked, headSent that we have begun our half, and sent that we have ended it.
+	// blocked says that the stream is in output.blocked, headSent that we have begun our half, and
+	// sent that we have ended it.
 	blocked, headSent, sent bool
 }
 
@@ -53,11 +59,12 @@ func (c *Conn) open(s *Stream, id uint32) {
 	c.streams[id] = s
 }
 
-// end ends the peer's half. It reports false if the body is shorter than announced.
+// end ends the peer's half of the stream. It reports false if the body is shorter than announced.
 func (s *Stream) end(trailer []message.Field) bool {
 	if s.in.missing > 0 {
 		return false
 	}
+
 	s.in.ended = true
 	s.in.trailer = trailer
 	s.changed.Broadcast()
@@ -67,7 +74,7 @@ func (s *Stream) end(trailer []message.Field) bool {
 	return true
 }
 
-// endSending follows the frame that ends our half.
+// endSending is called after writing the frame that ends our half of the stream.
 func (s *Stream) endSending() {
 	s.sent = true
 	if s.in.ended {
@@ -76,7 +83,7 @@ func (s *Stream) endSending() {
 }
 
 // isAnswered reports whether the peer has sent a head.
-func (s *Stream) isAnswered() bool { return s.in.begun || s.interims > 0 }
+func (s *Stream) isAnswered() bool { return s.in.headArrived || s.interims > 0 }
 
 func (s *Stream) isOpen() bool { return s.conn.streams[s.id] == s }
 
@@ -111,7 +118,8 @@ func (s *Stream) resetLocked(code framing.ErrCode, why error) {
 	}
 }
 
-// writeReset allows for what the peer may have sent already, which is a head, window bytes and a trailer.
+// writeReset writes RST_STREAM. It makes allowance for what the peer may have sent on the stream
+// already: a head, up to window bytes of content, and a trailer.
 func (c *Conn) writeReset(id uint32, code framing.ErrCode, window int64) {
 	_ = c.out.frames.WriteRSTStream(id, code) // it fails only for the ID 0
 	c.discardable += window
@@ -120,10 +128,10 @@ func (c *Conn) writeReset(id uint32, code framing.ErrCode, window int64) {
 	c.recentResets = c.recentResets[max(len(c.recentResets)-2*maxStreams, 0):]
 }
 
-// alarm wakes a goroutine that waits for a condition. The mutex of that guards it.
+// alarm is a timeout that wakes a goroutine that waits on a sync.Cond. It is guarded by cond.L.
 type alarm struct {
 	timer *time.Timer
-	rung  bool
+	fired bool
 }
 
 func newAlarm(after time.Duration, cond *sync.Cond) *alarm {
@@ -131,7 +139,7 @@ func newAlarm(after time.Duration, cond *sync.Cond) *alarm {
 	a.timer = time.AfterFunc(after, func() {
 		cond.L.Lock()
 		defer cond.L.Unlock()
-		a.rung = true
+		a.fired = true
 		cond.Broadcast()
 	})
 	return a

@@ -7,7 +7,8 @@ import (
 // upload is the body of a client's request. It implements message.Rewinder.
 type upload struct {
 	body
-	// kept has what was streamed to a site, which may still refuse the request. It is abandoned if it lacks any of that.
+	// kept has the content that was streamed to a site, because the site may still refuse the
+	// request. It is marked as abandoned if it lacks any of that content.
 	kept inbox
 }
 
@@ -19,6 +20,7 @@ func (u *upload) Stream(to message.Sink) error {
 			return err
 		}
 	}
+
 	if !mayRefuse(to) {
 		u.forget()
 		return u.body.Stream(to)
@@ -26,7 +28,8 @@ func (u *upload) Stream(to message.Sink) error {
 	return u.body.Stream(keeper{to, u})
 }
 
-// mayRefuse reports whether to leads to an HTTP/2 site, which can refuse a stream so that it must be sent again.
+// mayRefuse reports whether the sink leads to an HTTP/2 site, which can refuse a stream so that it
+// must be sent again.
 func mayRefuse(to message.Sink) bool {
 	if wrapper, wraps := to.(message.SinkWrapper); wraps {
 		to = wrapper.Unwrap()
@@ -63,7 +66,7 @@ func (u *upload) keep(content []byte) {
 	u.kept.store(content)
 }
 
-// forget gives up what was kept.
+// forget frees the content that was kept for sending the request again.
 func (u *upload) forget() {
 	u.stream.conn.memory.Release(u.kept.size)
 	u.kept.abandon()

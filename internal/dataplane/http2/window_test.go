@@ -20,6 +20,7 @@ func relayTo(s *site) func(*http2.Exchange) {
 		if req.Length != 0 {
 			req.Body = x.Body(nil)
 		}
+
 		resp, failed := s.client.Reserve().RoundTrip(x.Context, req, http2.Hop{Meter: noMeter{}, Done: func(bool) {}})
 		if failed == nil {
 			defer resp.Body.Close()
@@ -28,7 +29,8 @@ func relayTo(s *site) func(*http2.Exchange) {
 	}
 }
 
-// fill sends content on a stream whose first window is window, until the peer grants no more or limit is reached. It returns the total.
+// fill sends content on a stream whose first window is window, until the peer grants no more or
+// limit is reached. It returns the total.
 func (p *peer) fill(id uint32, window, sent, limit int) int {
 	for room := 1; room > 0; {
 		room = min(window+p.granted(id), limit) - sent
@@ -51,6 +53,7 @@ func TestADownloadThatItsClientPausesStopsAtTheSite(t *testing.T) {
 		p.headers(3, true, get...)
 		synctest.Wait()
 		s.headers(1, false, ":status", "200")
+
 		sent := s.fill(1, window, 0, size)
 		want(t, "the site has sent at most 256 KiB more than the window", sent <= window+256<<10, true)
 		s.headers(3, false, ":status", "200")
@@ -88,6 +91,7 @@ func TestTheWindowOfAnUpload(t *testing.T) {
 		want(t, "an unknown length", first+p.widen(3), 16<<20)
 		want(t, "what is taken although nobody reads", p.fill(3, first, 2*len(fullFrame), 1<<30), 16<<20)
 	})
+
 	simulate(t, "comes from a total of which one principal cannot take all", func(t *testing.T) {
 		quota := &fair.Quota{Limit: 64 << 20, Shared: func() bool { return true }}
 		greedy, taken := newUploader(t, far, quota.Of("greedy")), 0
@@ -95,6 +99,7 @@ func TestTheWindowOfAnUpload(t *testing.T) {
 			taken += greedy.widen(id)
 		}
 		want(t, "the first principal has at most four fifths", taken <= quota.Limit/5*4, true)
+
 		other := newUploader(t, far, quota.Of("other"))
 		want(t, "another gets at least 2 MiB", other.widen(1) >= 2<<20, true)
 		greedy.conn.Close()
@@ -121,10 +126,16 @@ func TestWhatIsKeptOfAnUploadIsBoundedAndGivenBack(t *testing.T) {
 			memory := (&fair.Quota{Limit: c.memory, Shared: func() bool { return false }}).Of("")
 			progress := make(chan message.Progress, 1)
 			p, _ := newClientWith(t, http2.ServerOptions{Memory: memory, Handle: func(x *http2.Exchange) {
-				req := &message.Request{Head: message.Head{Method: http.MethodPost, Length: message.Chunked}, Body: x.Body(nil), Client: message.NoClient{}}
-				_, failed := s.client.Reserve().RoundTrip(x.Context, req, http2.Hop{Meter: noMeter{}, Done: func(bool) {}})
+				req := &message.Request{
+					Head: message.Head{Method: http.MethodPost, Length: message.Chunked},
+					Body: x.Body(nil), Client: message.NoClient{},
+				}
+				_, failed := s.client.Reserve().RoundTrip(x.Context, req, http2.Hop{
+					Meter: noMeter{}, Done: func(bool) {},
+				})
 				progress <- failed.Progress
 			}})
+
 			p.headers(1, false, post...)
 			p.fill(1, 128<<10, 0, c.size)
 			s.WriteRSTStream(1, framing.ErrCodeRefusedStream)

@@ -7,19 +7,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// maxIdleWorkers bounds the goroutines that wait for work, and maxIdleTime how long they wait.
+// These constants limit the idle goroutines of Workers.
 const (
 	maxIdleWorkers = 128
 	maxIdleTime    = 10 * time.Second
 )
 
-// Workers run the handlers and writers of many connections on goroutines that are reused. Starting those for each request and growing
-// their stacks takes a tenth of its CPU time. The zero value is ready, and it is safe for concurrent use.
+// Workers run the handlers and writers of many connections on goroutines that are reused. Starting
+// new goroutines for each request and growing their stacks takes a tenth of the request's CPU time.
+// The zero value is ready, and it is safe for concurrent use.
 type Workers struct {
 	mu sync.Mutex
 	// idle has a channel for each goroutine that waits, the most recent last.
 	idle []chan func()
-	// expiry is nil, or will call endIdle. One timer serves all workers, so that a request does not have to set one.
+	// expiry is the timer that will call endIdle, or nil. One timer serves all workers, so that a
+	// request does not have to set a timer.
 	expiry  *time.Timer
 	stopped bool
 }
@@ -53,6 +55,7 @@ func (w *Workers) endIdleLocked() {
 func (w *Workers) start(job func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	last := len(w.idle) - 1
 	if last < 0 {
 		go w.work(job)
@@ -71,14 +74,17 @@ func (w *Workers) work(job func()) {
 	}
 }
 
-// park offers jobs to start, or closes it if no more goroutines should wait.
+// park adds a worker's channel to the idle list, where start finds it. It closes the channel
+// instead if no more goroutines should wait.
 func (w *Workers) park(jobs chan func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if w.stopped || len(w.idle) == maxIdleWorkers {
 		close(jobs)
 		return
 	}
+
 	w.idle = append(w.idle, jobs)
 	if w.expiry == nil {
 		w.expiry = time.AfterFunc(maxIdleTime, w.endIdle)

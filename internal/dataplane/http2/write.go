@@ -15,7 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// buffers are for bytes on their way, so that an idle connection holds none.
+// buffers is a pool of buffers for bytes in transit, so that an idle connection holds no buffer.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 func takeBuffer() *[]byte {
@@ -23,7 +23,7 @@ func takeBuffer() *[]byte {
 	return b
 }
 
-// recycle takes b, which can be nil, back unless it has grown large.
+// recycle returns b to the pool, unless b is nil or has grown large.
 func recycle(b *[]byte) {
 	if b != nil && cap(*b) <= 4*writeBacklog {
 		*b = (*b)[:0]
@@ -33,7 +33,8 @@ func recycle(b *[]byte) {
 
 // output has the frames that wait for the socket.
 type output struct {
-	// pending is nil if there are none. frames appends to it.
+	// pending has the unwritten frames, and is nil if there are none. The Framer in frames appends
+	// to it.
 	pending *[]byte
 	frames  *framing.Framer
 	// encoder appends to block.
@@ -42,7 +43,7 @@ type output struct {
 	// writing says that the writer runs. idle is signalled when it stops.
 	writing bool
 	idle    sync.Cond
-	// blocked has the streams that wait for room here or in the connection's window.
+	// blocked has the streams that wait for room in pending or in the connection's window.
 	blocked []*Stream
 }
 
@@ -71,7 +72,7 @@ func (o *output) wakeBlocked() {
 	o.blocked = o.blocked[:0]
 }
 
-// writeData is Framer.WriteData without its copy.
+// writeData appends a DATA frame, like Framer.WriteData but without its extra copy of the content.
 func (o *output) writeData(id uint32, content []byte, last bool) {
 	var header [9]byte
 	binary.BigEndian.PutUint32(header[:], uint32(len(content))<<8|uint32(framing.FrameData)) //nolint:gosec // a frame has at most 24 bits
@@ -101,7 +102,8 @@ func (o *output) encodeFields(fields []message.Field) {
 	}
 }
 
-// encodeResponseFields encodes the fields of a response. Clients accept control characters in those only over HTTP/1.1.
+// encodeResponseFields encodes the fields of a response. Clients accept control characters in
+// response fields only over HTTP/1.1, so such characters are replaced here.
 func (o *output) encodeResponseFields(fields []message.Field) {
 	for i := range fields {
 		if f := &fields[i]; isCarried(f) {
@@ -110,11 +112,13 @@ func (o *output) encodeResponseFields(fields []message.Field) {
 	}
 }
 
-// withoutControls replaces control characters by spaces. It keeps all other bytes, also those that are not UTF-8.
+// withoutControls replaces control characters by spaces. It keeps all other bytes, also those that
+// are not UTF-8.
 func withoutControls(value string) string {
 	if httpguts.ValidHeaderFieldValue(value) {
 		return value
 	}
+
 	clean := []byte(value)
 	for i, c := range clean {
 		if c < ' ' || c == 0x7f {
@@ -124,7 +128,8 @@ func withoutControls(value string) string {
 	return textproto.TrimString(string(clean))
 }
 
-// commonNames saves an allocation for most fields of an HTTP/1.1 response.
+// commonNames maps common field names to their lower case, which saves an allocation for most
+// fields of an HTTP/1.1 response.
 var commonNames = func() map[string]string {
 	names := map[string]string{}
 	for name := range strings.FieldsSeq("Accept-Ranges Cache-Control Content-Encoding Content-Length Content-Type Date ETag Expires Last-Modified " +
@@ -149,17 +154,20 @@ func (o *output) writeBlock(headers framing.HeadersFrameParam) {
 	headers.BlockFragment = o.block.Next(fragment)
 	headers.EndHeaders = o.block.Len() == 0
 	_ = o.frames.WriteHeaders(headers) // it fails only for invalid IDs
+
 	for o.block.Len() > 0 {
 		part := o.block.Next(fragment)
 		_ = o.frames.WriteContinuation(headers.StreamID, o.block.Len() == 0, part)
 	}
-	if o.block.Cap() > defaultTableSize { // neither should keep the memory of one large head
+
+	if o.block.Cap() > defaultTableSize {
+		// Neither the buffer nor the Framer should keep the memory of one large head.
 		o.block = bytes.Buffer{}
 		o.frames = framing.NewFramer(o, nil)
 	}
 }
 
-// flushLocked has the pending frames written.
+// flushLocked starts the goroutine that writes the pending frames, unless it is running already.
 func (c *Conn) flushLocked() {
 	if !c.out.writing {
 		c.out.writing = true
@@ -167,9 +175,10 @@ func (c *Conn) flushLocked() {
 	}
 }
 
-// write runs while there are pending frames.
+// write writes the pending frames to the socket until there are none left.
 func (c *Conn) write() {
-	runtime.Gosched() // other streams that are ready add their frames to the same system call
+	// Yield, so that other streams that are ready can add their frames to the same system call.
+	runtime.Gosched()
 	var err error
 	for batch := c.nextBatch(nil); batch != nil; batch = c.nextBatch(err) {
 		_, err = c.socket.Write(*batch)
@@ -177,17 +186,21 @@ func (c *Conn) write() {
 	}
 }
 
-// nextBatch takes the result of the last write. It returns nil if the writer must stop.
+// nextBatch returns the next frames to write, or nil if the writer must stop. err is the result of
+// the last write.
 func (c *Conn) nextBatch(err error) *[]byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	batch := c.out.pending
 	c.out.pending = nil
 	c.out.wakeBlocked()
 	if batch != nil && err == nil {
 		return batch
 	}
-	// After an error the reader goes on until it gets one too, because a site that has closed may have left responses or a GOAWAY.
+
+	// After a write error the reader goes on until it gets an error too, because a site that has
+	// closed the connection may first have sent responses or a GOAWAY.
 	c.draining = c.draining || err != nil
 	c.out.writing = false
 	c.out.idle.Broadcast()
@@ -200,7 +213,8 @@ func (c *Conn) nextBatch(err error) *[]byte {
 	return nil
 }
 
-// awaitWriter blocks until the last frames of a connection that has ended are written, for at most closeTime.
+// awaitWriter blocks until the last frames of a connection that has ended are written, for at most
+// closeTime.
 func (c *Conn) awaitWriter() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
