@@ -32,7 +32,10 @@ func TestCertificate_IsValidAsSoonAsTheClockIsCorrected(t *testing.T) {
 				host.offset.Store(int64(offset))
 				cert, key, _ := authority.Generate(host.Now())
 				ca := must(authority.Parse(cert, key))
-				r := &rig{Issuer: New(Options{Clock: host, Sign: func(_ context.Context, key []byte) ([][]byte, error) { return ca.Sign(key, host.Now()) }})}
+				r := &rig{Issuer: New(Options{
+					Clock: host,
+					Sign:  func(_ context.Context, key []byte) ([][]byte, error) { return ca.Sign(key, host.Now()) },
+				})}
 				go r.Run(t.Context())
 				r.use(t, ca)
 				must(r.Certificate("shop.example"))
@@ -54,12 +57,15 @@ func TestRun_RejectsAnIntermediateUntilTheOperatorsClockIsCorrected(t *testing.T
 	synctest.Test(t, func(t *testing.T) {
 		ca, operator := newAuthority(), &wrongClock{}
 		operator.offset.Store(int64(72 * time.Hour))
-		i := New(Options{Sign: func(_ context.Context, key []byte) ([][]byte, error) { return ca.Sign(key, operator.Now()) }})
+		i := New(Options{
+			Sign: func(_ context.Context, key []byte) ([][]byte, error) { return ca.Sign(key, operator.Now()) },
+		})
 		go i.Run(t.Context())
 		i.SetAuthority(ca.ID())
 		if err := i.Await(t.Context()); !errors.Is(err, ErrNoIntermediate) {
 			t.Errorf("with an intermediate that no client accepts: %v", err)
 		}
+
 		operator.offset.Store(0)
 		pass(longestRetry)
 		if leaf := must(x509.ParseCertificate(must(i.Certificate("shop.example")).Certificate[0])); leaf.NotBefore.After(time.Now()) {

@@ -1,5 +1,6 @@
-// Package issuer makes the certificates that a gateway shows to clients whose HTTPS it inspects. It signs them with a key of its own,
-// which the operator certifies as a short-lived intermediate, so no private key travels.
+// Package issuer makes the certificates that a gateway shows to clients whose HTTPS it inspects. It
+// signs them with a key of its own, which the operator certifies as a short-lived intermediate, so
+// no private key is sent over the network.
 package issuer
 
 import (
@@ -27,10 +28,11 @@ var (
 
 const (
 	firstRetry, longestRetry = time.Second, 30 * time.Second
-	// recheck is the longest wait. Timers stop while a machine is suspended, but certificates go on expiring.
+	// recheck is the longest time between two checks of the intermediate. Timers stop while a
+	// machine is suspended, but certificates go on expiring.
 	recheck     = time.Minute
 	signTimeout = 10 * time.Second
-	// cachedLeaves take about 4 MiB.
+	// cachedLeaves is how many leaf certificates are cached. They take about 4 MiB.
 	cachedLeaves = 4096
 )
 
@@ -39,17 +41,18 @@ type Options struct {
 	// Clock defaults to the real clock.
 	Clock clock.Clock
 	Log   logr.Logger
-	// Sign has the operator certify a public key in PKIX DER form. It returns the intermediate and then the CA, in DER form. Its
-	// errors are logged, and never shown to a client.
+	// Sign has the operator certify a public key in PKIX DER form. It returns the intermediate and
+	// then the CA, in DER form. Its errors are logged, and never shown to a client.
 	Sign func(ctx context.Context, publicKeyDER []byte) (chain [][]byte, err error)
 }
 
-// Issuer keeps an intermediate current and signs leaves with it. It is safe for concurrent use.
+// Issuer keeps an intermediate CA up to date, and signs leaf certificates with it. It is safe for
+// concurrent use.
 type Issuer struct {
 	o         Options
 	leafKey   func() (*ecdsa.PrivateKey, error)
 	cacheSize int
-	// wake has Run look at the clock before its timer ends.
+	// wake makes Run check the clock before its timer ends.
 	wake chan struct{}
 
 	mu    sync.Mutex
@@ -71,19 +74,27 @@ func New(o Options) *Issuer {
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}
 	}
-	return &Issuer{o: o, leafKey: sync.OnceValues(newKey), cacheSize: cachedLeaves, wake: make(chan struct{}, 1), state: state{replaced: make(chan struct{})}}
+	return &Issuer{
+		o:         o,
+		leafKey:   sync.OnceValues(newKey),
+		cacheSize: cachedLeaves,
+		wake:      make(chan struct{}, 1),
+		state:     state{replaced: make(chan struct{})},
+	}
 }
 
 func newKey() (*ecdsa.PrivateKey, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
 
-// SetAuthority says which CA the operator signs with, or "" for none. It never blocks. The intermediate of an earlier CA stays in use
-// until there is a new one.
+// SetAuthority says which CA the operator signs with, or "" for none. It never blocks. The
+// intermediate of an earlier CA stays in use until there is a new intermediate.
 func (i *Issuer) SetAuthority(id string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	if id == i.state.authority {
 		return
 	}
+
 	next := state{authority: id}
 	if id != "" {
 		next.current = i.state.current
@@ -114,8 +125,8 @@ func (s state) check(now time.Time) error {
 	return nil
 }
 
-// Await returns nil if certificates can be issued, and otherwise ErrNoAuthority or ErrNoIntermediate. It blocks only until the first
-// signing call has an outcome or ctx ends.
+// Await returns nil if certificates can be issued, and otherwise ErrNoAuthority or
+// ErrNoIntermediate. It blocks only until the first signing call has an outcome or ctx ends.
 func (i *Issuer) Await(ctx context.Context) error {
 	for {
 		s := i.load()
@@ -123,12 +134,14 @@ func (i *Issuer) Await(ctx context.Context) error {
 		if !errors.Is(err, ErrNoIntermediate) || s.failed {
 			return err
 		}
+
 		if s.current != nil { // the clock has jumped, which timers do not notice
 			select {
 			case i.wake <- struct{}{}:
 			default:
 			}
 		}
+
 		select {
 		case <-s.replaced:
 		case <-ctx.Done():
@@ -137,8 +150,9 @@ func (i *Issuer) Await(ctx context.Context) error {
 	}
 }
 
-// Certificate returns the certificate for a host name or an IP address, with the chain leaf, intermediate, CA. The caller must not
-// change it. It never calls the operator, and fails with ErrName or the errors of Await.
+// Certificate returns the certificate for a host name or an IP address, with the chain leaf,
+// intermediate, CA. The caller must not change it. It never calls the operator, and fails with
+// ErrName or the errors of Await.
 func (i *Issuer) Certificate(name string) (*tls.Certificate, error) {
 	s := i.load()
 	if err := s.check(i.o.Clock.Now()); err != nil {
@@ -155,6 +169,7 @@ func (i *Issuer) Run(ctx context.Context) {
 		if !s.failed {
 			retry = firstRetry
 		}
+
 		if s.due(i.o.Clock.Now()) && !i.renew(ctx, s) {
 			wait = retry
 			retry = min(2*retry, longestRetry)
@@ -163,14 +178,17 @@ func (i *Issuer) Run(ctx context.Context) {
 	}
 }
 
-// pause returns after d, or when ctx ends, Await wakes it or the authority is no longer the given one.
+// pause waits for d. It returns early if ctx ends, if Await wakes it, or if the operator's CA is no
+// longer the given authority.
 func (i *Issuer) pause(ctx context.Context, authority string, d time.Duration) {
 	s := i.load()
 	if s.authority != authority {
 		return
 	}
+
 	timer := i.o.Clock.NewTimer(d)
 	defer timer.Stop()
+
 	select {
 	case <-ctx.Done():
 	case <-timer.C():
@@ -180,7 +198,8 @@ func (i *Issuer) pause(ctx context.Context, authority string, d time.Duration) {
 }
 
 func (s state) due(now time.Time) bool {
-	return s.authority != "" && (s.check(now) != nil || s.current.authority != s.authority || !now.Before(s.current.renewAt))
+	return s.authority != "" &&
+		(s.check(now) != nil || s.current.authority != s.authority || !now.Before(s.current.renewAt))
 }
 
 // renew makes one signing call for the authority of s, and reports whether it has succeeded.
@@ -189,6 +208,7 @@ func (i *Issuer) renew(ctx context.Context, s state) bool {
 	if ctx.Err() != nil {
 		return false
 	}
+
 	i.record(s.authority, fresh)
 	switch {
 	case err == nil:
@@ -199,14 +219,16 @@ func (i *Issuer) renew(ctx context.Context, s state) bool {
 	return err == nil
 }
 
-// record stores the outcome of a signing call, which is nil if it has failed.
+// record stores the outcome of a signing call, where fresh is nil if the call has failed.
 func (i *Issuer) record(authority string, fresh *intermediate) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	next := i.state
 	if next.authority != authority {
 		return
 	}
+
 	next.failed = fresh == nil
 	if fresh != nil {
 		next.current = fresh

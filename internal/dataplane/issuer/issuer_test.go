@@ -59,6 +59,7 @@ func newRig(t *testing.T) *rig {
 		}
 		return nil, errors.New("dial 10.0.0.1: refused")
 	}})
+
 	go r.Run(t.Context())
 	return r
 }
@@ -80,6 +81,7 @@ func (r *rig) verify(t *testing.T, ca *authority.Authority, name string) *x509.C
 	if err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
+
 	o := x509.VerifyOptions{DNSName: name, Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
 	o.Roots.AppendCertsFromPEM(ca.PEM())
 	o.Intermediates.AddCert(must(x509.ParseCertificate(c.Certificate[1])))
@@ -116,7 +118,11 @@ func TestCertificate_SuitsEveryKindOfName(t *testing.T) {
 			t.Errorf("%s: subject %s, CA %t", name, leaf.Subject, leaf.IsCA)
 		}
 	}
-	for _, name := range []string{"", ".", "*.example", "a..example", "bücher.example", "a\x00.example", "a b", "fe80::1%eth0", "a." + longName + ".a", "a:443"} {
+
+	for _, name := range []string{
+		"", ".", "*.example", "a..example", "bücher.example", "a\x00.example",
+		"a b", "fe80::1%eth0", "a." + longName + ".a", "a:443",
+	} {
 		if _, err := r.Certificate(name); !errors.Is(err, ErrName) {
 			t.Errorf("%q: %v", name, err)
 		}
@@ -128,16 +134,21 @@ func TestCertificate_PassesStrictVerificationByOpenSSL(t *testing.T) {
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("needs openssl")
 	}
+
 	r := newRig(t)
 	r.use(t, newAuthority())
-	for name, flag := range map[string]string{"shop.example": "-verify_hostname", longName: "-verify_hostname", "2001:db8::1": "-verify_ip"} {
+	for name, flag := range map[string]string{
+		"shop.example": "-verify_hostname", longName: "-verify_hostname", "2001:db8::1": "-verify_ip",
+	} {
 		dir := t.TempDir()
 		for n, der := range must(r.Certificate(name)).Certificate {
 			if err := os.WriteFile(filepath.Join(dir, fmt.Sprint(n)), encode(der), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
-		verify := exec.Command("openssl", "verify", "-x509_strict", "-purpose", "sslserver", "-auth_level", "2", flag, name, "-trusted", "2", "-untrusted", "1", "0")
+
+		verify := exec.Command("openssl", "verify", "-x509_strict", "-purpose", "sslserver",
+			"-auth_level", "2", flag, name, "-trusted", "2", "-untrusted", "1", "0")
 		verify.Dir = dir
 		if out, err := verify.CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", name, err, out)
@@ -156,6 +167,7 @@ func TestRun_RenewsDaily(t *testing.T) {
 			}
 			pass(7 * time.Hour)
 		}
+
 		if calls := r.calls.Load(); calls != 3 {
 			t.Errorf("%d signing calls in 70 hours, want 3", calls)
 		}
@@ -171,12 +183,14 @@ func TestRun_KeepsTheIntermediateWhileTheOperatorIsAway(t *testing.T) {
 		pass(24 * time.Hour)
 		r.verify(t, ca, "new.example")
 		pass(time.Hour)
-		if _, err := r.Certificate("new.example"); err != ErrNoIntermediate || r.Await(t.Context()) != ErrNoIntermediate {
+		if _, err := r.Certificate("new.example"); err != ErrNoIntermediate ||
+			r.Await(t.Context()) != ErrNoIntermediate {
 			t.Errorf("after the intermediate has expired: %v", err)
 		}
 		if calls, logged := r.calls.Load(), r.failures.Load(); calls > 3000 || logged != 1 {
 			t.Errorf("%d calls and %d logged failures in a day", calls, logged)
 		}
+
 		r.ca.Store(ca)
 		pass(30 * time.Second)
 		r.verify(t, ca, "new.example")
@@ -210,7 +224,9 @@ func TestAwait_EndsWithAnErrorThatHidesTheCause(t *testing.T) {
 	ca := newAuthority()
 	otherKey := must(x509.MarshalPKIXPublicKey(must(newKey()).Public()))
 	for name, sign := range map[string]func(context.Context, []byte) ([][]byte, error){
-		"an error":    func(context.Context, []byte) ([][]byte, error) { return nil, errors.New("dial 10.0.0.1: refused") },
+		"an error": func(context.Context, []byte) ([][]byte, error) {
+			return nil, errors.New("dial 10.0.0.1: refused")
+		},
 		"no response": func(ctx context.Context, _ []byte) ([][]byte, error) { <-ctx.Done(); return nil, ctx.Err() },
 		"no chain":    func(context.Context, []byte) ([][]byte, error) { return nil, nil },
 		"garbage":     func(context.Context, []byte) ([][]byte, error) { return [][]byte{{1}, {2}}, nil },
@@ -223,9 +239,11 @@ func TestAwait_EndsWithAnErrorThatHidesTheCause(t *testing.T) {
 			i.SetAuthority("id")
 			brief, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
+
 			if err := i.Await(brief); err != ErrNoIntermediate {
 				t.Errorf("before Run: %v", err)
 			}
+
 			go i.Run(t.Context())
 			if err := i.Await(t.Context()); err != ErrNoIntermediate {
 				t.Errorf("%s: %v", name, err)
@@ -246,6 +264,7 @@ func TestCertificate_CachesTheMostRecentNames(t *testing.T) {
 			t.Fatal("a name in use was signed again")
 		}
 	}
+
 	if get("idle.example") == idle {
 		t.Error("an idle name is still cached")
 	}
@@ -265,6 +284,7 @@ func TestCertificate_BoundsMemoryFor100000Names(t *testing.T) {
 	for n := range 100_000 {
 		must(r.Certificate(fmt.Sprintf("host-%d.example", n)))
 	}
+
 	grown := heap() - before
 	t.Logf("the heap has grown by %d KiB", grown>>10)
 	if grown > 8<<20 {

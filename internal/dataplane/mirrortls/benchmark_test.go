@@ -27,6 +27,7 @@ func BenchmarkHandshake(b *testing.B) {
 			end()
 		}
 	})
+
 	for _, client := range []string{"chromium", "firefox", "go"} {
 		b.Run(client, func(b *testing.B) {
 			for b.Loop() {

@@ -8,18 +8,22 @@ import (
 	utls "github.com/refraction-networking/utls"
 )
 
-// apply makes c send a copy of message, with new random values and keys and without anything of an earlier session.
+// apply makes c send a copy of the ClientHello in message, with new random values and keys and
+// without anything of an earlier session.
 func apply(c *utls.UConn, message []byte) (*keys, error) {
 	h, err := parseHello(message)
 	if err != nil {
 		return nil, err
 	}
-	// utls wants a record, ignores its length, and takes its version for the lowest. It keeps pointers into it.
+
+	// utls expects a whole TLS record. It ignores the record's length, and takes the record's
+	// version as the lowest TLS version. It keeps pointers into the record.
 	record := slices.Concat([]byte{recordHandshake, 3, 1, 0, 0}, message)
 	spec, err := (&utls.Fingerprinter{AllowBluntMimicry: true}).RawClientHello(record)
 	if err != nil {
 		return nil, err
 	}
+
 	k := &keys{}
 	var extensions []utls.TLSExtension
 	for i, e := range spec.Extensions {
@@ -33,6 +37,7 @@ func apply(c *utls.UConn, message []byte) (*keys, error) {
 		case *utls.RenegotiationInfoExtension:
 			e.Renegotiation = utls.RenegotiateFreelyAsClient
 		}
+
 		if err != nil {
 			return nil, err
 		}
@@ -40,6 +45,7 @@ func apply(c *utls.UConn, message []byte) (*keys, error) {
 			extensions = append(extensions, e)
 		}
 	}
+
 	if h.shuffles() {
 		shuffle(extensions)
 	}
@@ -53,7 +59,9 @@ func apply(c *utls.UConn, message []byte) (*keys, error) {
 	return k, nil
 }
 
-// renewGREASE chooses other values, because equal ones would tell a site that two exits belong together. utls does it for the other lists.
+// renewGREASE replaces the GREASE values among the signature algorithms with new random values,
+// because equal values would tell a site that two exits belong together. utls does the same for the
+// other lists.
 func renewGREASE(algorithms []utls.SignatureScheme) {
 	for i, algorithm := range algorithms {
 		if isGREASE(uint16(algorithm)) {
@@ -64,10 +72,13 @@ func renewGREASE(algorithms []utls.SignatureScheme) {
 
 // correctECH repairs what utls makes of a client's ECH extension.
 func correctECH(e *utls.GREASEEncryptedClientHelloExtension, helloSize int) error {
-	if int(e.CandidatePayloadLens[0]) > helloSize { // the payload was shorter than its tag, and the difference has wrapped around
+	if int(e.CandidatePayloadLens[0]) > helloSize {
+		// the payload was shorter than its tag, and the difference has wrapped around
 		return errMalformed
 	}
-	if len(e.EncapsulatedKey) == 32 { // it is random, but no public key of X25519 has its highest bit set
+
+	if len(e.EncapsulatedKey) == 32 {
+		// The key is random bytes, but a real X25519 public key never has its highest bit set.
 		e.EncapsulatedKey[31] &= 0x7f
 	}
 	return nil
@@ -83,20 +94,26 @@ func shuffle(extensions []utls.TLSExtension) {
 			movable = append(movable, i)
 		}
 	}
+
 	mathrand.Shuffle(len(movable), func(i, j int) { //nolint:gosec // the order is no secret
 		extensions[movable[i]], extensions[movable[j]] = extensions[movable[j]], extensions[movable[i]]
 	})
 }
 
-// prepareRenegotiation changes the hello that c sends if the site asks for another handshake. utls would repeat the random value, accept
-// any cipher suite of the client, and keep the signaling suite, which RFC 5746 allows only in the first hello.
+// prepareRenegotiation changes the hello that c sends if the site asks for another handshake. utls
+// would repeat the random value, accept any cipher suite of the client, and keep the signaling
+// suite, which RFC 5746 allows only in the first hello.
 func prepareRenegotiation(c *utls.UConn, accepted []uint16) {
 	next := c.HandshakeState.Hello
 	next.Random = make([]byte, len(next.Random))
 	_, _ = rand.Read(next.Random) // it never fails
-	next.CipherSuites = slices.DeleteFunc(slices.Clone(next.CipherSuites), func(id uint16) bool { return !slices.Contains(accepted, id) })
+	next.CipherSuites = slices.DeleteFunc(slices.Clone(next.CipherSuites), func(id uint16) bool {
+		return !slices.Contains(accepted, id)
+	})
 	if !slices.ContainsFunc(c.Extensions, isRenegotiationInfo) {
-		c.Extensions = append(c.Extensions, &utls.RenegotiationInfoExtension{Renegotiation: utls.RenegotiateFreelyAsClient})
+		c.Extensions = append(c.Extensions, &utls.RenegotiationInfoExtension{
+			Renegotiation: utls.RenegotiateFreelyAsClient,
+		})
 	}
 }
 

@@ -20,8 +20,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 )
 
-// maxCertificates is the size of the largest certificate message that crypto/tls accepts. A site can make utls allocate 16 MiB for a
-// compressed one, and 512 MiB for the window of zstd, of which RFC 8878 recommends to support maxWindow.
+// These constants bound the memory for a site's compressed certificates.
 const (
 	maxCertificates = 256 << 10
 	maxWindow       = 8 << 20
@@ -29,13 +28,15 @@ const (
 
 var errUnencrypted = errors.New("the site has sent a handshake message of TLS 1.3 without encryption")
 
-// flight follows the site's handshake messages up to its certificates, because utls has no hook that runs early enough to choose a key
-// or to refuse a compressed certificate. It only reads: utls still authenticates everything.
+// flight parses the site's handshake messages up to its certificates, because utls has no hook that
+// runs early enough to choose a key or to refuse a compressed certificate. It only reads: utls
+// still authenticates everything.
 type flight struct {
-	// chosen is told the group of the site's key share.
+	// chosen is called with the group of the site's key share.
 	chosen func(utls.CurveID)
 	suite  uint16
-	// pending is the start of an incomplete message. afterHello says that another message has followed the ServerHello.
+	// pending is the start of an incomplete message. afterHello says that another message has
+	// followed the ServerHello.
 	pending    []byte
 	afterHello bool
 	done       bool
@@ -45,7 +46,8 @@ type flight struct {
 	sequence uint64
 }
 
-// add takes the site's next record, and may overwrite it. utls stops reading once a message is too large, which bounds pending.
+// add takes the site's next record, and may overwrite it. utls stops reading once a message is too
+// large, which bounds pending.
 func (f *flight) add(record []byte) error {
 	content := record[recordHeader:]
 	switch {
@@ -59,6 +61,7 @@ func (f *flight) add(record []byte) error {
 	case record[0] != recordHandshake || f.aead != nil:
 		return nil
 	}
+
 	f.pending = append(f.pending, content...)
 	for !f.done {
 		var body cryptobyte.String
@@ -78,6 +81,7 @@ func (f *flight) check(kind byte, body cryptobyte.String) error {
 	if kind == messageServerHello && f.aead == nil {
 		return f.readServerHello(body)
 	}
+
 	f.afterHello = true
 	f.done = kind == messageCertificate || kind == messageCompressedCertificate
 	if kind == messageCompressedCertificate {
@@ -91,6 +95,7 @@ func (f *flight) readServerHello(s cryptobyte.String) error {
 	if !s.Skip(2+32) || !s.ReadUint8LengthPrefixed(&sessionID) || !s.ReadUint16(&f.suite) || !s.Skip(1) {
 		return errMalformed
 	}
+
 	extensions, err := parseExtensions(s)
 	var group uint16
 	if i := indexOf(extensions, keyShares); i >= 0 {
@@ -100,15 +105,18 @@ func (f *flight) readServerHello(s cryptobyte.String) error {
 	return err
 }
 
-// Write takes a line of the key log, and keeps only the secret of the site's handshake messages. An error ends the handshake.
+// Write takes a line of the key log, and keeps only the secret of the site's handshake messages. An
+// error ends the handshake.
 func (f *flight) Write(line []byte) (int, error) {
 	fields := bytes.Fields(line)
 	if len(fields) != 3 || string(fields[0]) != "SERVER_HANDSHAKE_TRAFFIC_SECRET" {
 		return len(line), nil
 	}
-	if f.afterHello || len(f.pending) > 0 { // utls would take it for an encrypted one (CVE-2025-61730)
+	if f.afterHello || len(f.pending) > 0 {
+		// utls would accept such an unencrypted message as if it were encrypted (CVE-2025-61730).
 		return 0, errUnencrypted
 	}
+
 	secret, err := hex.AppendDecode(nil, fields[2])
 	if err != nil {
 		return 0, errors.New("the key log is malformed")
@@ -127,6 +135,7 @@ func (f *flight) setSecret(secret []byte) error {
 	default:
 		newAEAD = chacha20poly1305.New
 	}
+
 	expand := func(label string, size byte) ([]byte, error) {
 		info := slices.Concat([]byte{0, size, byte(len(label))}, []byte(label), []byte{0}) //nolint:gosec // the labels are short
 		return hkdf.Expand(hash, secret, string(info), int(size))
@@ -150,7 +159,8 @@ func newGCM(key []byte) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// decrypt returns the handshake messages in a record. Its error is that of a record which utls could not decrypt either.
+// decrypt returns the handshake messages in a record. It fails only for a record that utls could
+// not decrypt either.
 func (f *flight) decrypt(record []byte) ([]byte, error) {
 	nonce := binary.BigEndian.AppendUint64(slices.Clone(f.iv[:4]), binary.BigEndian.Uint64(f.iv[4:])^f.sequence)
 	f.sequence++
@@ -181,12 +191,15 @@ func checkCompressed(s cryptobyte.String) error {
 	if utls.CertCompressionAlgo(algorithm) != utls.CertCompressionZstd {
 		return nil
 	}
+
 	// Each frame names its own window, so only decoding finds them all.
-	decoder, err := zstd.NewReader(bytes.NewReader(data), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
+	decoder, err := zstd.NewReader(bytes.NewReader(data),
+		zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
 	if err != nil {
 		return err
 	}
 	defer decoder.Close()
+
 	n, err := io.Copy(io.Discard, io.LimitReader(decoder, int64(size)+1))
 	if err != nil || n != int64(size) {
 		return errors.New("the site's compressed certificates are malformed, or need too large a window")

@@ -29,7 +29,8 @@ func FuzzHello(f *testing.F) {
 		original := slices.Clone(hello)
 		site := &replayed{in: bytes.NewReader(nil)}
 		_, _, err := Handshake(site, configFor(hello))
-		if err == nil || strings.Contains(err.Error(), "runtime error") || ID(hello) == "" || !bytes.Equal(hello, original) {
+		if err == nil || strings.Contains(err.Error(), "runtime error") ||
+			ID(hello) == "" || !bytes.Equal(hello, original) {
 			t.Errorf("got %v, or the hello has changed", err)
 		}
 		if site.out.Len() > 2*len(hello)+maxShares*1300 {
@@ -42,13 +43,19 @@ func FuzzSite(f *testing.F) {
 	// Without a session ID, a recorded ServerHello fits every handshake.
 	hello := recorded["firefox"][0]
 	hello = framed(messageClientHello, hello[4:38], []byte{0}, hello[71:])
-	for _, config := range []*tls.Config{{}, {MaxVersion: tls.VersionTLS12}, {CurvePreferences: []tls.CurveID{tls.CurveP384}}} {
+	for _, config := range []*tls.Config{
+		{},
+		{MaxVersion: tls.VersionTLS12},
+		{CurvePreferences: []tls.CurveID{tls.CurveP384}},
+	} {
 		var sent bytes.Buffer
 		get(f, configFor(hello), func(c net.Conn) { goSite(config)(&copying{c, &sent}) })
 		f.Add(sent.Bytes())
 	}
+
 	f.Fuzz(func(t *testing.T, sent []byte) {
-		if _, _, err := Handshake(&replayed{in: bytes.NewReader(sent)}, configFor(hello)); err == nil || strings.Contains(err.Error(), "panicked") {
+		if _, _, err := Handshake(&replayed{in: bytes.NewReader(sent)}, configFor(hello)); err == nil ||
+			strings.Contains(err.Error(), "panicked") {
 			t.Errorf("got %v", err)
 		}
 		_ = checkCompressed(sent)

@@ -1,11 +1,14 @@
-// Package mirrortls makes a TLS handshake with a copy of a client's ClientHello. It is the only package that imports utls, a fork of
-// crypto/tls that lags behind it, so it also checks what a site sends before utls acts on it, and turns panics into errors.
+// Package mirrortls makes a TLS handshake with a copy of a client's ClientHello. It is the only
+// package that imports utls, a fork of crypto/tls that lags behind it, so it also checks what a
+// site sends before utls acts on it, and turns panics into errors.
 //
 // It limits the risks of that fork:
 //
-//   - Keys and random values are new for each connection, and no session is resumed. A panic in utls ends only that connection.
-//   - The gateway checks a site's TLS records before utls does. It allows 64 in a row without data (CVE-2026-56862), no unencrypted message
-//     after the ServerHello of TLS 1.3 (CVE-2025-61730), and compressed certificates of up to 256 KiB.
+//   - Keys and random values are new for each connection, and no session is resumed. A panic in
+//     utls ends only that connection.
+//   - The gateway checks a site's TLS records before utls does. It allows 64 in a row without data
+//     (CVE-2026-56862), no unencrypted message after the ServerHello of TLS 1.3 (CVE-2025-61730),
+//     and compressed certificates of up to 256 KiB.
 package mirrortls
 
 import (
@@ -20,8 +23,9 @@ import (
 	utls "github.com/refraction-networking/utls"
 )
 
-// ErrIncompatible marks the failure of a handshake that crypto/tls might finish, because a copied hello can offer more than utls
-// implements, or less than the site needs. It never marks a connection that has broken or timed out, or a certificate that was refused.
+// ErrIncompatible marks the failure of a handshake that crypto/tls might finish, because a copied
+// hello can offer more than utls implements, or less than the site needs. It never marks a
+// connection that has broken or timed out, or a certificate that was refused.
 var ErrIncompatible = errors.New("the copied ClientHello cannot finish the handshake")
 
 var errPanic = errors.New("utls has panicked")
@@ -30,17 +34,19 @@ var errPanic = errors.New("utls has panicked")
 type Config struct {
 	// Hello is the client's ClientHello, as a handshake message without records. It is not changed.
 	Hello []byte
-	// ServerName replaces the one in Hello, if that has one.
+	// ServerName replaces the server name in Hello, if Hello has a server name.
 	ServerName string
-	// CipherSuites for TLS 1.2 and Protocols for ALPN are what the site may choose, whatever Hello offers.
+	// CipherSuites for TLS 1.2 and Protocols for ALPN are what the site may choose, whatever Hello
+	// offers.
 	CipherSuites []uint16
 	Protocols    []string
 	// Verify checks the site's certificates, the leaf first. A renegotiation cannot change the leaf.
 	Verify func([]*x509.Certificate) error
 }
 
-// Handshake performs the client's side of TLS 1.2 or 1.3 on below, and returns the connection inside and what ALPN has chosen. It blocks
-// until then or until the deadline of below. Sessions are never resumed.
+// Handshake performs the client's side of a TLS 1.2 or 1.3 handshake on the connection below. It
+// returns the decrypted connection and the protocol that ALPN has chosen. It blocks until the
+// handshake ends or the deadline of below passes. Sessions are never resumed.
 func Handshake(below net.Conn, config Config) (secure net.Conn, protocol string, err error) {
 	c := &conn{records: records{Conn: below}}
 	var refused error
@@ -50,6 +56,7 @@ func Handshake(below net.Conn, config Config) (secure net.Conn, protocol string,
 		verified = refused == nil
 		return refused
 	})
+
 	switch {
 	case refused != nil:
 		return nil, "", refused
@@ -63,7 +70,8 @@ func Handshake(below net.Conn, config Config) (secure net.Conn, protocol string,
 	return nil, "", fmt.Errorf("%w: %w", ErrIncompatible, err)
 }
 
-// isNotAboutTLS reports whether err is that of a write, or of a peer that does not speak TLS.
+// isNotAboutTLS reports whether err comes from a failed write, or from a peer that does not speak
+// TLS.
 func isNotAboutTLS(err error) bool {
 	_, failedCall := errors.AsType[*os.SyscallError](err)
 	header, _ := errors.AsType[utls.RecordHeaderError](err)
@@ -86,25 +94,29 @@ func (c *conn) handshake(config Config, verify func(utls.ConnectionState) error)
 		InsecureSkipVerify: true, VerifyConnection: verify,
 	}
 	c.UConn = utls.UClient(&c.records, settings, utls.HelloCustom)
+
 	keys, err := apply(c.UConn, config.Hello)
 	if err != nil {
 		return "", err
 	}
+
 	settings.MinVersion = max(settings.MinVersion, utls.VersionTLS12) // the hello has overwritten it
 	c.records.flight.chosen = func(group utls.CurveID) { c.HandshakeState.State13.KeyShareKeys = keys.forGroup(group) }
 	if err = c.Handshake(); err != nil {
 		return "", err
 	}
+
 	state := c.ConnectionState()
 	if err = config.accepts(&state); err != nil {
 		return "", err
 	}
+
 	settings.KeyLogWriter = nil
 	c.records.established()
 	if state.Version == utls.VersionTLS12 {
 		settings.MaxVersion = utls.VersionTLS12
 		prepareRenegotiation(c.UConn, config.CipherSuites)
-	} else { // they hold keys and messages that nothing reads again
+	} else { // These fields hold keys and messages that nothing reads again.
 		c.HandshakeState = utls.PubClientHandshakeState{}
 		c.Extensions = nil
 	}
@@ -130,6 +142,7 @@ func (c *conn) Read(p []byte) (n int, err error) {
 		return 0, errPanic
 	}
 	defer c.catchPanic(&err)
+
 	n, err = c.UConn.Read(p)
 	if n > 0 {
 		c.records.idle = 0
@@ -146,7 +159,8 @@ func (c *conn) Write(p []byte) (n int, err error) {
 	return c.UConn.Write(p)
 }
 
-// catchPanic must be deferred.
+// catchPanic turns a panic into an error in *err, and makes later reads and writes fail. It must be
+// deferred.
 func (c *conn) catchPanic(err *error) {
 	if cause := recover(); cause != nil {
 		c.panicked.Store(true)

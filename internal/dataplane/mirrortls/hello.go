@@ -10,7 +10,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 )
 
-// The extensions that need special handling.
+// These are the IDs of the TLS extensions that need special handling.
 const (
 	serverName          = 0
 	supportedGroups     = 10
@@ -57,10 +57,12 @@ func parseHello(message []byte) (*hello, error) {
 	var h hello
 	s := cryptobyte.String(message)
 	ok := s.Skip(messageHeader) && message[0] == messageClientHello && s.ReadUint16(&h.version) && s.Skip(32) &&
-		s.ReadUint8LengthPrefixed(&h.sessionID) && s.ReadUint16LengthPrefixed(&h.suites) && s.ReadUint8LengthPrefixed(&h.compression)
+		s.ReadUint8LengthPrefixed(&h.sessionID) && s.ReadUint16LengthPrefixed(&h.suites) &&
+		s.ReadUint8LengthPrefixed(&h.compression)
 	if !ok {
 		return nil, errMalformed
 	}
+
 	var err error
 	h.extensions, err = parseExtensions(s)
 	return &h, err
@@ -72,6 +74,7 @@ func parseExtensions(s cryptobyte.String) ([]extension, error) {
 	if !s.Empty() && !s.ReadUint16LengthPrefixed(&list) {
 		return nil, errMalformed
 	}
+
 	extensions := make([]extension, 0, 24)
 	for !list.Empty() {
 		var e extension
@@ -92,11 +95,13 @@ func (h *hello) has(id uint16) bool { return indexOf(h.extensions, id) >= 0 }
 // isGREASE reports whether v is one of the values of RFC 8701, which a client chooses at random.
 func isGREASE(v uint16) bool { return v&0x0f0f == 0x0a0a && v>>8 == v&0xff }
 
-// resumes reports whether an extension belongs to an earlier handshake with the gateway, and so must not reach a site.
+// resumes reports whether an extension belongs to an earlier handshake with the gateway, and so
+// must not reach a site.
 func resumes(id uint16) bool { return id == preSharedKey || id == earlyData || id == cookie }
 
-// shuffles reports whether the client orders its extensions at random for each connection, as Chromium does since version 110. It omits
-// ALPS when it does not offer HTTP/2. Earlier versions, and clients that imitate them, have the fixed order of BoringSSL.
+// shuffles reports whether the client orders its extensions at random for each connection, as
+// Chromium does since version 110. Chromium omits the ALPS extension when it does not offer HTTP/2.
+// Earlier versions, and clients that imitate them, have the fixed order of BoringSSL.
 func (h *hello) shuffles() bool {
 	greased := len(h.extensions) > 0 && isGREASE(h.extensions[0].id)
 	chromium := h.has(oldALPS) || h.has(newALPS) || greased && h.has(encryptedHello)
@@ -109,7 +114,8 @@ func (h *hello) shuffles() bool {
 	return false
 }
 
-// ID returns a digest of a ClientHello that is equal for all connections of one client, whatever their server names. It is never empty.
+// ID returns a digest of a ClientHello that is equal for all connections of one client, whatever
+// their server names. It is never empty.
 func ID(message []byte) string {
 	stable := message
 	if h, err := parseHello(message); err == nil {
@@ -127,6 +133,7 @@ func (h *hello) stableParts() []byte {
 	if h.shuffles() {
 		slices.SortFunc(extensions, func(a, b extension) int { return cmp.Compare(a.id, b.id) })
 	}
+
 	out := make([]byte, 0, 512)
 	add := func(id uint16, data []byte) {
 		out = binary.BigEndian.AppendUint16(out, id)
@@ -159,13 +166,14 @@ func (e extension) stableData() []byte {
 	return e.data
 }
 
-// parseShares returns the groups and keys of a client's key_share extension, whose list is encoded like that of the extensions.
+// parseShares returns the groups and keys of a client's key_share extension, whose list is encoded
+// like the list of extensions.
 func parseShares(data []byte) []extension {
 	shares, _ := parseExtensions(data)
 	return shares
 }
 
-// withoutGREASE copies a list of 16-bit values, and replaces those of GREASE with zero.
+// withoutGREASE copies a list of 16-bit values, and replaces the GREASE values with zero.
 func withoutGREASE(list []byte) []byte {
 	list = slices.Clone(list)
 	for pair := range slices.Chunk(list, 2) {

@@ -13,19 +13,22 @@ const (
 	recordData      = 23
 )
 
-// maxIdleRecords bounds the records that a site may send between two with data. It leaves room for session tickets and renegotiations.
-// utls accepts key updates without end (CVE-2026-56862), though only 16 in a record.
+// maxIdleRecords bounds the records that a site may send between two records with data. It leaves
+// room for session tickets and renegotiations. utls accepts key updates without end
+// (CVE-2026-56862), though only 16 in a record.
 const maxIdleRecords = 64
 
 var errNoProgress = errors.New("the site has sent too many TLS records without data")
 
-// records gives utls at most one record with each read, so that each can be checked before utls acts on it. It passes on the errors of
-// the connection as they are, because a read that would block is one. Only the reading goroutine uses its fields.
+// records gives utls at most one record with each read, so that each can be checked before utls
+// acts on it. It passes on the errors of the connection as they are, because a read that would
+// block is also reported as an error. Only the reading goroutine uses its fields.
 type records struct {
 	net.Conn
 	// flight is nil after the handshake.
 	flight *flight
-	// current has what was read of the header, and during the handshake also of the content. unread is what is left of the content.
+	// current has what was read of the header, and during the handshake also of the content. unread
+	// is what is left of the content.
 	current []byte
 	unread  int
 	// idle counts the records since the last data.
@@ -39,16 +42,19 @@ func (r *records) Read(p []byte) (int, error) {
 	if r.idle > maxIdleRecords {
 		return 0, errNoProgress
 	}
+
 	inHeader := len(r.current) < recordHeader
 	wanted := r.unread
 	if inHeader {
 		wanted = recordHeader - len(r.current)
 	}
+
 	n, err := r.Conn.Read(p[:min(len(p), wanted)])
 	r.broken = err != nil
 	if inHeader || r.flight != nil {
 		r.current = append(r.current, p[:n]...)
 	}
+
 	switch {
 	case len(r.current) < recordHeader:
 		return n, err
@@ -57,6 +63,7 @@ func (r *records) Read(p []byte) (int, error) {
 	default:
 		r.unread -= n
 	}
+
 	if r.unread > 0 {
 		return n, err
 	}

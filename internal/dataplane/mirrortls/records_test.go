@@ -10,7 +10,8 @@ import (
 
 func TestHandshake_RefusesMessagesThatShouldBeEncrypted(t *testing.T) {
 	for _, messages := range []int{1, 2} {
-		if err := get(t, configFor(recorded["chromium"][0]), scriptedSite{unencrypted: messages}.serve); !errors.Is(err, errUnencrypted) {
+		if err := get(t, configFor(recorded["chromium"][0]),
+			scriptedSite{unencrypted: messages}.serve); !errors.Is(err, errUnencrypted) {
 			t.Errorf("%d messages: got %v", messages, err)
 		}
 	}
@@ -27,6 +28,7 @@ func TestRead_KeyUpdatesAreBoundedBetweenData(t *testing.T) {
 			}
 		}}.serve
 	}
+
 	config := configFor(recorded["go"][0])
 	if err := get(t, config, updates(len(page), maxIdleRecords-1)); err != nil {
 		t.Errorf("with data in between: %v", err)
@@ -53,11 +55,13 @@ func (c *trickling) Read(p []byte) (int, error) {
 func TestRead_GoesOnAfterATimeoutAtAnyByte(t *testing.T) {
 	socket, end := dial(t, scriptedSite{compress: withBrotli, afterwards: (*sealer).updateKey}.serve)
 	defer end()
+
 	below := &trickling{Conn: socket}
 	c, _, err := Handshake(below, configFor(recorded["chromium"][0]))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	below.interrupted = true
 	got := make([]byte, len(page))
 	for range 200 {
@@ -65,6 +69,7 @@ func TestRead_GoesOnAfterATimeoutAtAnyByte(t *testing.T) {
 			break
 		}
 	}
+
 	if string(got) != page {
 		t.Errorf("got %q and %v", got, err)
 	}
@@ -98,6 +103,7 @@ func TestConn_APanicEndsTheConnection(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		below.armed = true
 		for _, call := range []func(net.Conn, []byte) (int, error){first, net.Conn.Read, net.Conn.Write} {
 			if _, err := call(c, make([]byte, 1)); !errors.Is(err, errPanic) {

@@ -13,9 +13,11 @@ import (
 	"slices"
 )
 
-// scriptedSite is a server for TLS 1.3 that does what crypto/tls never would. It checks nothing that the client sends.
+// scriptedSite is a server for TLS 1.3 that does what crypto/tls never would. It checks nothing
+// that the client sends.
 type scriptedSite struct {
-	// extensions are the encrypted ones, and compress replaces the body of the Certificate message with a CompressedCertificate's.
+	// extensions are the encrypted ones, and compress replaces the body of the Certificate message
+	// with a CompressedCertificate's.
 	extensions []byte
 	compress   func(certificates []byte) []byte
 	// unencrypted is the number of messages that it sends in the record of its ServerHello.
@@ -93,22 +95,30 @@ func (s scriptedSite) serve(c net.Conn) {
 	shares := parseShares(h.extensions[indexOf(h.extensions, keyShares)].data)
 	key := must(ecdh.X25519().GenerateKey(rand.Reader))
 	shared := must(key.ECDH(must(ecdh.X25519().NewPublicKey(shares[indexOf(shares, 29)].data))))
-	serverHello := framed(messageServerHello, []byte{3, 3}, digest(shared), prefixed(1, h.sessionID), []byte{0x13, 1, 0},
-		prefixed(2, []byte{0, supportedVersions, 0, 2, 3, 4, 0, keyShares, 0, 36, 0, 29, 0, 32}, key.PublicKey().Bytes()))
+	serverHello := framed(messageServerHello, []byte{3, 3}, digest(shared),
+		prefixed(1, h.sessionID), []byte{0x13, 1, 0},
+		prefixed(2, []byte{0, supportedVersions, 0, 2, 3, 4, 0, keyShares, 0, 36, 0, 29, 0, 32},
+			key.PublicKey().Bytes()))
 	zeros := make([]byte, 32)
 	secret := nextSecret(must(hkdf.Extract(sha256.New, zeros, nil)), shared)
 	out := &sealer{out: c}
 	out.setSecret(expandLabel(secret, "s hs traffic", digest(clientHello, serverHello), 32))
 
 	certificates := slices.Concat([]byte{0}, prefixed(3, prefixed(3, siteCertificate.Certificate[0]), []byte{0, 0}))
-	messages := [][]byte{clientHello, serverHello, framed(8, prefixed(2, s.extensions)), framed(messageCertificate, certificates)}
+	messages := [][]byte{
+		clientHello, serverHello, framed(8, prefixed(2, s.extensions)),
+		framed(messageCertificate, certificates),
+	}
 	if s.compress != nil {
 		messages[3] = framed(messageCompressedCertificate, s.compress(certificates))
 	}
-	signed := digest(slices.Repeat([]byte{' '}, 64), []byte("TLS 1.3, server CertificateVerify\x00"), digest(messages...))
+	signed := digest(slices.Repeat([]byte{' '}, 64),
+		[]byte("TLS 1.3, server CertificateVerify\x00"), digest(messages...))
 	signature := must(ecdsa.SignASN1(rand.Reader, siteCertificate.PrivateKey.(*ecdsa.PrivateKey), signed))
 	messages = append(messages, framed(15, []byte{4, 3}, prefixed(2, signature)))
-	messages = append(messages, framed(20, must(hkdf.Extract(sha256.New, digest(messages...), expandLabel(out.secret, "finished", nil, 32))))) // an HMAC
+	// an HMAC
+	messages = append(messages,
+		framed(20, must(hkdf.Extract(sha256.New, digest(messages...), expandLabel(out.secret, "finished", nil, 32)))))
 	c.Write(inRecord(recordHandshake, messages[1:2+s.unencrypted]...))
 	out.send(recordHandshake, slices.Concat(messages[2+s.unencrypted:]...))
 

@@ -16,22 +16,24 @@ const (
 	maxFetches = 5
 )
 
-// Source fetches the links in certificates.
+// Source downloads the issuer certificates to which a certificate links.
 type Source struct {
 	// Principal is who waits for the result, and Proxy identifies the way that Fetch takes.
 	Principal, Proxy string
-	// Fetch sends one GET for an http URL. It returns the zero Download if that is not allowed, fails or outlasts ctx.
+	// Fetch sends one GET for an http URL. It returns the zero Download if the request is not
+	// allowed, fails or outlasts ctx.
 	Fetch func(ctx context.Context, link *url.URL) Download
 }
 
-// Download has either the body of a successful response, of at most MaxDownload bytes, or the Location of a redirect.
+// Download has either the body of a successful response, of at most MaxDownload bytes, or the
+// Location of a redirect.
 type Download struct {
 	Body     []byte
 	Location string
 }
 
-// Complete follows the links to the issuers of an Incomplete chain (RFC 5280, section 4.2.2.1), and reports whether Verify now accepts
-// it. It blocks until then or until ctx ends.
+// Complete follows the links to the issuers of an Incomplete chain (RFC 5280, section 4.2.2.1), and
+// reports whether Verify now accepts it. It blocks until then or until ctx ends.
 func (v *Verifier) Complete(ctx context.Context, failed *Error, from Source) bool {
 	c := &failed.chain
 	key := searchKey{leaf: sha256.Sum256(c.leaf().Raw), issuer: c.issuerKey(), principal: from.Principal}
@@ -40,12 +42,14 @@ func (v *Verifier) Complete(ctx context.Context, failed *Error, from Source) boo
 		return false
 	}
 	defer end()
+
 	if v.validWithRemembered(c) {
 		return true
 	}
 	if v.searches.failedRecently(key, from.Proxy) {
 		return false
 	}
+
 	path := v.search(ctx, c, from)
 	if path == nil {
 		v.searches.noteFailure(ctx, key, from.Proxy)
@@ -55,7 +59,8 @@ func (v *Verifier) Complete(ctx context.Context, failed *Error, from Source) boo
 	return true
 }
 
-// copies frees the files and handshake messages into which parsed certificates point.
+// copies returns copies of the certificates. Parsed certificates point into the downloaded files
+// and handshake messages, which the copies allow to be freed.
 func copies(certificates []*x509.Certificate) (copied []*x509.Certificate) {
 	for _, certificate := range certificates {
 		copied = append(copied, parseDER(slices.Clone(certificate.Raw))...)
@@ -67,9 +72,11 @@ func copies(certificates []*x509.Certificate) (copied []*x509.Certificate) {
 func (v *Verifier) search(ctx context.Context, c *chain, from Source) []*x509.Certificate {
 	var fetched []*x509.Certificate
 	var queue links
-	for _, certificate := range slices.Backward(c.sent) { // the gap is most likely above the last one
+	for _, certificate := range slices.Backward(c.sent) {
+		// The missing certificate is most likely the issuer of the last certificate sent.
 		queue.addIssuersOf(certificate)
 	}
+
 	for i := 0; i < min(len(queue), maxFetches) && ctx.Err() == nil; i++ {
 		link := queue[i]
 		download := from.Fetch(ctx, link)
@@ -77,10 +84,12 @@ func (v *Verifier) search(ctx context.Context, c *chain, from Source) []*x509.Ce
 		if target, err := link.Parse(download.Location); err == nil && download.Location != "" {
 			next.add(target)
 		}
+
 		for _, certificate := range parseCertificates(download.Body) {
 			fetched = append(fetched, certificate)
 			next.addIssuersOf(certificate)
 		}
+
 		if path, err := v.path(c, fetched); err == nil {
 			return path
 		}
@@ -97,11 +106,13 @@ var (
 	plainTarget = regexp.MustCompile(`^/[!-~]*$`)
 )
 
-// add accepts only http, as browsers do, because https would need a certificate in turn.
+// add appends link if it may be fetched. It accepts only http URLs, as browsers do, because an
+// https URL would need another certificate to be verified.
 func (l *links) add(link *url.URL) {
 	const maxHost, maxTarget = 253, 1001
 	short := len(link.Hostname()) <= maxHost && len(link.RequestURI()) <= maxTarget
-	valid := short && link.Scheme == "http" && link.User == nil && plainHost.MatchString(link.Hostname()) && plainTarget.MatchString(link.RequestURI())
+	valid := short && link.Scheme == "http" && link.User == nil &&
+		plainHost.MatchString(link.Hostname()) && plainTarget.MatchString(link.RequestURI())
 	if valid && len(*l) < maxFetches && !l.has(link) {
 		*l = append(*l, link)
 	}

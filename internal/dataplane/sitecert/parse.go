@@ -34,6 +34,7 @@ func parseDER(der []byte) (certificates []*x509.Certificate) {
 	if _, err := asn1.Unmarshal(der, &bundle); err == nil {
 		parts = bundle.SignedData.Certificates
 	}
+
 	for _, part := range parts {
 		if certificate, err := x509.ParseCertificate(part.FullBytes); err == nil {
 			certificates = append(certificates, certificate)

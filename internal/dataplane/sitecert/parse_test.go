@@ -13,6 +13,7 @@ func FuzzParseCertificates(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	block, _ := pem.Decode(text)
 	f.Add(text)
 	f.Add(block.Bytes)

@@ -14,7 +14,8 @@ import (
 // failureTime is how long a failed search is not repeated through the same proxy.
 const failureTime = 10 * time.Second
 
-// searchKey has the leaf and the principal, so that neither a site with a slow link nor a principal's slow proxy holds up others.
+// searchKey identifies a search for missing intermediates. It includes the leaf and the principal,
+// so that neither a site with a slow link nor a principal's slow proxy holds up other searches.
 type searchKey struct {
 	leaf      [sha256.Size]byte
 	issuer    issuerKey
@@ -26,7 +27,8 @@ type failureKey struct {
 	proxy string
 }
 
-// searches lets one search for a chain run at a time, and remembers those that have failed. It is safe for concurrent use.
+// searches lets one search for a chain run at a time, and remembers the searches that have failed.
+// It is safe for concurrent use.
 type searches struct {
 	clock    clock.PassiveClock
 	failures *lru.Cache
@@ -49,6 +51,7 @@ func (s *searches) begin(ctx context.Context, key searchKey) (end func(), err er
 				close(own)
 			}, nil
 		}
+
 		other, _ := entry.(chan struct{})
 		select {
 		case <-other:
@@ -58,7 +61,8 @@ func (s *searches) begin(ctx context.Context, key searchKey) (end func(), err er
 	return nil, ctx.Err()
 }
 
-// noteFailure ignores a search that has ended because its client left.
+// noteFailure records that a search through proxy has failed, unless the search has ended because
+// its client left.
 func (s *searches) noteFailure(ctx context.Context, key searchKey, proxy string) {
 	if !errors.Is(ctx.Err(), context.Canceled) {
 		s.failures.Add(failureKey{key, proxy}, s.clock.Now())

@@ -1,5 +1,6 @@
-// Package sitecert verifies the certificates of inspected sites as a browser does, which includes fetching a missing intermediate. It
-// opens no connection and does not depend on how the handshake is made.
+// Package sitecert verifies the certificates of inspected sites as a browser does, which includes
+// fetching a missing intermediate. It opens no connection and does not depend on how the handshake
+// is made.
 package sitecert
 
 import (
@@ -18,24 +19,30 @@ import (
 // maxRemembered bounds the issuers whose intermediates are kept, and also the failed searches.
 const maxRemembered = 1024
 
-// Trust is what is accepted beyond the gateway's own roots. A connection may be reused only under an equal Trust.
+// Trust says which certificates are accepted beyond those under the gateway's own roots. A
+// connection may be reused only under an equal Trust.
 type Trust struct {
 	SkipVerify bool
 	// CA has further roots in PEM.
 	CA string
 }
 
-// Verifier is safe for concurrent use.
+// Verifier verifies the certificates of sites. It is safe for concurrent use.
 type Verifier struct {
 	roots upstream.Roots
-	// intermediates has only certificates that have completed a valid chain, so a proxy that forges a download cannot spoil it for others.
+	// intermediates has only certificates that have completed a valid chain, so a proxy that forges
+	// a download cannot poison the cache for other requests.
 	intermediates *lru.Cache
 	searches      *searches
 }
 
-// New returns a Verifier that trusts roots, or the system's if that is nil.
+// New returns a Verifier that trusts roots, or the system's roots if roots is nil.
 func New(roots *x509.CertPool, c clock.PassiveClock) *Verifier {
-	return &Verifier{roots: upstream.Roots{Base: roots}, intermediates: lru.New(maxRemembered), searches: newSearches(c)}
+	return &Verifier{
+		roots:         upstream.Roots{Base: roots},
+		intermediates: lru.New(maxRemembered),
+		searches:      newSearches(c),
+	}
 }
 
 // Error says that a site's certificates were not accepted.
@@ -56,7 +63,8 @@ func (e *Error) Incomplete() bool {
 	return unknown || outdated
 }
 
-// chain is what a site has presented, and what that is checked against.
+// chain is the certificates that a site has presented, with the name and the trust that they are
+// checked against.
 type chain struct {
 	sent  []*x509.Certificate
 	name  string
@@ -72,8 +80,8 @@ func (c *chain) issuerKey() issuerKey {
 	return sha256.Sum256(fmt.Appendf(nil, "%x %x %s", c.leaf().RawIssuer, c.leaf().AuthorityKeyId, c.trust.CA))
 }
 
-// Verify checks the certificates that a site has sent for a host name or address, the leaf first. Its error is an *Error. It does not
-// block, and can be called during the handshake or after it.
+// Verify checks the certificates that a site has sent for a host name or address, the leaf first.
+// Its error is an *Error. It does not block, and can be called during the handshake or after it.
 func (v *Verifier) Verify(sent []*x509.Certificate, name string, trust Trust) error {
 	if trust.SkipVerify {
 		return nil
@@ -81,6 +89,7 @@ func (v *Verifier) Verify(sent []*x509.Certificate, name string, trust Trust) er
 	if len(sent) == 0 || name == "" {
 		return &Error{cause: errors.New("there is no certificate or no name")}
 	}
+
 	c := chain{sent: sent, name: name, trust: trust}
 	if _, err := v.path(&c, nil); err != nil && !v.validWithRemembered(&c) {
 		return &Error{cause: err, chain: c}
@@ -104,10 +113,12 @@ func (v *Verifier) path(c *chain, further []*x509.Certificate) ([]*x509.Certific
 	if err != nil {
 		return nil, err
 	}
+
 	options := x509.VerifyOptions{DNSName: c.name, Roots: roots, Intermediates: x509.NewCertPool()}
 	for _, certificate := range slices.Concat(c.sent[1:], further) {
 		options.Intermediates.AddCert(certificate)
 	}
+
 	paths, err := c.leaf().Verify(options)
 	if err != nil {
 		return nil, err

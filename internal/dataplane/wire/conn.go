@@ -1,5 +1,6 @@
-// Package wire reads, writes and copies connections cheaply. A connection holds a buffer only while it has unread data, so an idle
-// tunnel costs almost no memory, and bulk transfers between TCP sockets stay in the kernel on Linux.
+// Package wire reads, writes and copies connections cheaply. A connection holds a buffer only while
+// it has unread data, so an idle tunnel costs almost no memory, and bulk transfers between TCP
+// sockets stay in the kernel on Linux.
 package wire
 
 import (
@@ -15,40 +16,45 @@ import (
 	"time"
 )
 
-// BufferSize is the most that one read returns, unless a caller lets unread data accumulate.
+// BufferSize is the most bytes that one read returns, unless a caller lets unread data accumulate.
 const BufferSize = 32 << 10
 
-// framingRoom keeps a buffer from doubling again for the chunk framing around the first 64 KiB of a body.
+// framingRoom is extra capacity that a growing buffer gets, so that it need not double again just
+// for the chunk framing around the first 64 KiB of a body.
 const framingRoom = 8 << 10
 
 var buffers = sync.Pool{New: func() any { return new([BufferSize]byte) }}
 
-// Conn is a buffered connection. One goroutine may read while another writes. Any goroutine may close it or set deadlines.
+// Conn is a buffered connection. One goroutine may read while another writes. Any goroutine may
+// close it or set deadlines.
 type Conn struct {
 	net.Conn
 	// raw is nil unless the connection is plain TCP, on a system with rawIO.
 	raw syscall.RawConn
 	// transport is nil unless Accept or Secure made the connection.
 	transport *transport
-	// buf[start:] is unread. buf is nil when nothing is.
+	// buf[start:] is unread. buf is nil when there is no unread data.
 	buf   []byte
 	start int
-	// sent and received count the bytes since the last TakeTraffic, unless the connection has a transport.
+	// sent and received count the bytes since the last TakeTraffic, unless the connection has a
+	// transport.
 	sent, received atomic.Int64
-	// counter is nil unless the next Cut decrements it.
+	// counter, unless it is nil, is decremented by the next Cut.
 	counter atomic.Pointer[atomic.Int64]
 
-	// The callbacks of raw and their results are kept here, because a closure would be allocated for each call.
+	// The callbacks of raw and their results are kept here, because a closure would be allocated
+	// for each call.
 	onReadable, onWritable func(fd uintptr) bool
 	readErr, writeErr      error
 	unwritten              []byte
 }
 
-// New wraps c, unless that is a *Conn already.
+// New wraps c, unless c is a *Conn already.
 func New(c net.Conn) *Conn {
 	if w, ok := c.(*Conn); ok {
 		return w
 	}
+
 	w := &Conn{Conn: c}
 	if tcp, ok := c.(*net.TCPConn); ok && rawIO {
 		w.raw, _ = tcp.SyscallConn() // it fails only for a nil connection
@@ -57,7 +63,7 @@ func New(c net.Conn) *Conn {
 	return w
 }
 
-// Replay returns a connection from which data is read, and then the end of the stream.
+// Replay returns a connection whose reads return data, and then the end of the stream.
 func Replay(data []byte) *Conn {
 	c, peer := net.Pipe()
 	_ = peer.Close()
@@ -81,7 +87,8 @@ func (c *Conn) Discard(n int) {
 	c.buf, c.start = nil, 0
 }
 
-// Fill blocks until it has added at least one byte to Buffered. The buffer grows as needed, so callers must bound it.
+// Fill blocks until it has added at least one byte to Buffered. The buffer grows as needed, so
+// callers must bound it.
 func (c *Conn) Fill() error {
 	if c.raw != nil {
 		if err := c.raw.Read(c.onReadable); err != nil {
@@ -92,6 +99,7 @@ func (c *Conn) Fill() error {
 	if c.transport != nil {
 		return c.fillFromRecords()
 	}
+
 	n, err := io.ReadAtLeast(c.Conn, c.space(), 1)
 	c.received.Add(int64(n))
 	c.filled(n)
@@ -155,6 +163,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 			return 0, err
 		}
 	}
+
 	n := copy(p, c.Buffered())
 	c.Discard(n)
 	return n, nil
@@ -165,16 +174,19 @@ func (c *Conn) Write(p []byte) (int, error) {
 	if c.transport != nil {
 		return c.writeRecords(p)
 	}
+
 	if c.raw == nil {
 		n, err := c.Conn.Write(p)
 		c.sent.Add(int64(n))
 		return n, err
 	}
+
 	c.unwritten, c.writeErr = p, nil
 	err := c.raw.Write(c.onWritable)
 	if err == nil {
 		err = c.writeErr
 	}
+
 	n := len(p) - len(c.unwritten)
 	c.unwritten = nil
 	return n, err
@@ -196,8 +208,8 @@ func (c *Conn) tryWrite(fd uintptr) (done bool) {
 	return true
 }
 
-// CloseWrite ends the sending half, and reports whether the connection has one. If the connection is already broken, the next
-// read says so.
+// CloseWrite ends the sending half, and reports whether the connection supports such a half-close.
+// If the connection is already broken, the next read says so.
 func (c *Conn) CloseWrite() bool {
 	half, ok := c.Conn.(interface{ CloseWrite() error })
 	return ok && !errors.Is(half.CloseWrite(), errors.ErrUnsupported)
@@ -220,14 +232,16 @@ func (c *Conn) socket() net.Conn {
 	return conn
 }
 
-// TakeTraffic returns the bytes that were sent and received since its last call, with the records and handshakes of Accept and Secure.
-// Any goroutine may call it, also after the connection is closed.
+// TakeTraffic returns the bytes that were sent and received since its last call, including the TLS
+// records and handshakes of Accept and Secure. Any goroutine may call it, also after the connection
+// is closed.
 func (c *Conn) TakeTraffic() (sent, received int64) {
 	c = c.lowest()
 	return c.sent.Swap(0), c.received.Swap(0)
 }
 
-// Cut closes the connection without blocking. Close can block while it sends a TLS alert.
+// Cut closes the connection without blocking. Close, in contrast, can block while it sends a TLS
+// alert.
 func (c *Conn) Cut() {
 	_ = c.socket().Close()
 	if counter := c.lowest().counter.Swap(nil); counter != nil {
@@ -235,7 +249,8 @@ func (c *Conn) Cut() {
 	}
 }
 
-// DecrementOnCut makes the first Cut of the connection, or of TLS on top of it, subtract one from counter.
+// DecrementOnCut makes the first Cut of the connection, or of TLS on top of it, subtract one from
+// counter.
 func (c *Conn) DecrementOnCut(counter *atomic.Int64) { c.lowest().counter.Store(counter) }
 
 // Reset closes the connection so that the peer gets an error and not a regular end of the stream.
@@ -254,23 +269,27 @@ func (c *Conn) Quiet() bool {
 		c.transport.renegotiation.forbidden = false
 		return c.buf == nil && errors.Is(err, errNoData) && c.transport.below.Quiet()
 	}
+
 	tcp, ok := c.socket().(*net.TCPConn)
 	if c.buf != nil || !ok {
 		return c.buf == nil
 	}
+
 	raw, err := tcp.SyscallConn()
 	quiet := false
 	return err == nil && raw.Control(func(fd uintptr) { quiet = peek(fd) == syscall.EAGAIN }) == nil && quiet
 }
 
-// PeerClosed reports without blocking whether the peer has closed or reset the connection. Any goroutine may call it.
+// PeerClosed reports without blocking whether the peer has closed or reset the connection. Any
+// goroutine may call it.
 func (c *Conn) PeerClosed() bool { return c.peerLeft(hungUp) }
 
-// PeerClosedTLS is PeerClosed for a connection that carries TLS, and on which no data is due. It also sees a peer that has only sent its
-// closing alert. Python's asyncio then keeps the socket open until it gets the answer.
+// PeerClosedTLS is PeerClosed for a connection that carries TLS, and on which no data is expected.
+// It also sees a peer that has only sent its closing alert. Python's asyncio then keeps the socket
+// open until the alert is answered.
 func (c *Conn) PeerClosedTLS() bool {
 	return c.peerLeft(func(fd uintptr) bool {
-		if peek(fd) == syscall.EAGAIN { // one call settles the usual case
+		if peek(fd) == syscall.EAGAIN { // the usual case needs only this one system call
 			return false
 		}
 		var arrived [96]byte
@@ -278,7 +297,8 @@ func (c *Conn) PeerClosedTLS() bool {
 	})
 }
 
-// isAlert reports whether data is exactly one TLS record with an alert. TLS 1.3 hides the type, but no request is as short as an alert.
+// isAlert reports whether data is exactly one TLS record with an alert. TLS 1.3 hides the type, but
+// no request is as short as an alert.
 func isAlert(data []byte) bool {
 	const headBytes, alert, encrypted, encryptedAlertBytes = 5, 21, 23, 19
 	if len(data) < headBytes || data[1] != 3 || data[3] != 0 || int(data[4]) != len(data)-headBytes {
@@ -317,11 +337,13 @@ var socketTests = sync.Pool{New: func() any {
 	return t
 }}
 
-// Deadline returns the deadline of a socket after d. It is in real time, because the kernel knows no injected clock.
+// Deadline returns the deadline of a socket after d. It is in real time, because the kernel knows
+// no injected clock.
 func Deadline(d time.Duration) time.Time { return time.Now().Add(d) }
 
 // IsTimeout reports whether err says that a deadline has passed.
 func IsTimeout(err error) bool {
 	var timeout net.Error
-	return errors.As(err, &timeout) && timeout.Timeout() || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
+	return errors.As(err, &timeout) && timeout.Timeout() ||
+		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }

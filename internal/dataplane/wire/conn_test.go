@@ -19,14 +19,17 @@ func connected(t *testing.T) (near, far *wire.Conn) {
 		t.Fatal(err)
 	}
 	defer listener.Close()
+
 	client, err := net.Dial("tcp", listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	server, err := listener.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	near, far = wire.New(client), wire.New(server)
 	t.Cleanup(near.Cut)
 	t.Cleanup(far.Cut)
@@ -67,15 +70,18 @@ func TestCopy_MovesAndCountsEveryByte(t *testing.T) {
 		client.Write(sent)
 		client.CloseWrite()
 	}()
+
 	copied := make(chan error, 1)
 	go func() {
 		copied <- wire.Copy(out, in, wire.All, noMeter{})
 		out.CloseWrite()
 	}()
+
 	got, err := io.ReadAll(site)
 	if copyErr := <-copied; err != nil || copyErr != nil || !bytes.Equal(got, sent) {
 		t.Fatalf("%d of %d bytes arrived: %v, %v", len(got), len(sent), err, copyErr)
 	}
+
 	_, received := in.TakeTraffic()
 	written, _ := out.TakeTraffic()
 	if received != int64(len(sent)) || written != received {

@@ -9,7 +9,7 @@ import (
 // All makes Copy continue until the end of the stream.
 const All = math.MaxInt64
 
-// bulkRead is the size of a read from which the rest of a transfer is worth splicing.
+// bulkRead is the size of a read that suggests a bulk transfer, so that the rest is worth splicing.
 const bulkRead = BufferSize / 2
 
 // WriteError says that a copy failed at its destination.
@@ -18,11 +18,13 @@ type WriteError struct{ Err error }
 func (e *WriteError) Error() string { return e.Err.Error() }
 func (e *WriteError) Unwrap() error { return e.Err }
 
-// Meter is told how many bytes are about to be written, so that it learns of data before it learns of the reply. During a long write it
-// can also be told of progress, with 0. It must not block.
+// Meter counts the bytes of a transfer. Moved is called before the bytes are written, so that the
+// meter learns of data before it learns of the reply to that data. During a long write, Moved can
+// also be called with 0 to report progress. It must not block.
 type Meter interface{ Moved(n int) }
 
-// Copy writes the next n bytes of src to dst. It returns a *WriteError if dst fails, and io.ErrUnexpectedEOF if src ends early.
+// Copy writes the next n bytes of src to dst. It returns a *WriteError if dst fails, and
+// io.ErrUnexpectedEOF if src ends early.
 func Copy(dst, src *Conn, n int64, m Meter) error {
 	all := n == All
 	for last := 0; n > 0; n -= int64(last) {
@@ -34,6 +36,7 @@ func Copy(dst, src *Conn, n int64, m Meter) error {
 		if !spliced {
 			last, err = copyOnce(dst, src, n, m)
 		}
+
 		switch {
 		case err == nil:
 		case !errors.Is(err, io.EOF):
@@ -53,6 +56,7 @@ func copyOnce(dst, src *Conn, limit int64, m Meter) (int, error) {
 			return 0, err
 		}
 	}
+
 	data := src.Buffered()
 	data = data[:min(int64(len(data)), limit)]
 	m.Moved(len(data))

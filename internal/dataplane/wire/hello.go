@@ -5,10 +5,11 @@ import (
 	"encoding/binary"
 )
 
-// maxCopiedHello bounds the result of ClientHello. Those of browsers have about 2 KiB.
+// maxCopiedHello bounds the result of ClientHello. A browser's ClientHello has about 2 KiB.
 const maxCopiedHello = 16 << 10
 
-// ClientHello returns a copy of the first handshake message in TLS records. It returns nil if that is incomplete or too large.
+// ClientHello returns a copy of the first handshake message in TLS records. It returns nil if the
+// message is incomplete or too large.
 func ClientHello(records []byte) []byte {
 	const messageHeader = 4
 	var hello []byte
@@ -19,15 +20,17 @@ func ClientHello(records []byte) []byte {
 		if len(hello) < messageHeader {
 			continue
 		}
-		if size := messageHeader + int(binary.BigEndian.Uint32(hello)&0xffffff); size <= min(len(hello), maxCopiedHello) {
+		if size := messageHeader + int(binary.BigEndian.Uint32(hello)&0xffffff); size <=
+			min(len(hello), maxCopiedHello) {
 			return hello[:size]
 		}
 	}
 	return nil
 }
 
-// ServerName blocks until c has buffered a ClientHello, and returns its server name, which is "" if it has none. With an encrypted hello,
-// that is the outer name. It consumes nothing and sends nothing, so another goroutine may write meanwhile.
+// ServerName blocks until c has buffered a ClientHello, and returns its server name, which is "" if
+// it has none. With Encrypted Client Hello, it returns the outer name. It consumes nothing and
+// sends nothing, so another goroutine may write meanwhile.
 func ServerName(c *Conn) (name string, err error) {
 	read := false
 	t := &transport{Conn: c.Conn, below: c, peeking: true, declined: true}

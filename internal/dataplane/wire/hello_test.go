@@ -15,14 +15,17 @@ func FuzzClientHello(f *testing.F) {
 	f.Add(make([]byte, 16<<10-4), uint16(1000))
 	f.Add(make([]byte, 16<<10-3), uint16(16<<10-1))
 	f.Fuzz(func(t *testing.T, data []byte, split uint16) {
-		if hello := wire.ClientHello(data); hello != nil && (len(hello) > 16<<10 || len(hello) != 4+int(binary.BigEndian.Uint32(hello)&0xffffff)) {
+		if hello := wire.ClientHello(data); hello != nil &&
+			(len(hello) > 16<<10 || len(hello) != 4+int(binary.BigEndian.Uint32(hello)&0xffffff)) {
 			t.Errorf("arbitrary records gave %x", hello)
 		}
+
 		want := append(binary.BigEndian.AppendUint32(nil, 1<<24|uint32(len(data))), data...)
 		var records []byte
 		for part := range slices.Chunk(want, 1+int(split)%(16<<10)) {
 			records = append(binary.BigEndian.AppendUint16(append(records, 22, 3, 1), uint16(len(part))), part...)
 		}
+
 		if len(want) > 16<<10 {
 			want = nil
 		}

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Pool keeps idle connections for the next request with the same key. It is safe for concurrent use and does not block.
+// Pool keeps idle connections for the next request with the same key. It is safe for concurrent use
+// and does not block.
 type Pool[K comparable] struct {
 	most, mostPerKey int
 	timeout          time.Duration
@@ -42,11 +43,13 @@ func (p *Pool[K]) Get(key K) *Conn {
 func (p *Pool[K]) take(key K) *Conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	conns := p.idle[key]
 	last := len(conns) - 1
 	if last < 0 {
 		return nil
 	}
+
 	c := conns[last].conn
 	p.count--
 	p.set(key, slices.Delete(conns, last, last+1))
@@ -61,15 +64,17 @@ func (p *Pool[K]) set(key K, conns []idleConn) {
 	}
 }
 
-// Put keeps c, or closes it if there are enough for key. In a full pool it takes the place of an old connection, so that connections
-// that are never used again cannot keep out those that would be.
+// Put keeps c, or closes it if key has enough idle connections. In a full pool, c replaces an old
+// connection, so that connections that are never used again cannot keep useful connections out.
 func (p *Pool[K]) Put(key K, c *Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.closed || len(p.idle[key]) >= p.mostPerKey {
 		c.Cut()
 		return
 	}
+
 	if p.count >= p.most {
 		p.evictLocked()
 	}
@@ -80,7 +85,8 @@ func (p *Pool[K]) Put(key K, c *Conn) {
 	}
 }
 
-// evictLocked closes the oldest connection of a few keys, which the map chooses at random.
+// evictLocked closes the oldest connection among a few keys, which the map's iteration order picks
+// at random.
 func (p *Pool[K]) evictLocked() {
 	const sampled = 8
 	var oldest []idleConn
@@ -95,6 +101,7 @@ func (p *Pool[K]) evictLocked() {
 			break
 		}
 	}
+
 	oldest[0].conn.Cut()
 	p.count--
 	p.set(oldestKey, slices.Delete(oldest, 0, 1))
@@ -104,6 +111,7 @@ func (p *Pool[K]) evictLocked() {
 func (p *Pool[K]) sweep() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	next := Deadline(p.timeout / 4)
 	for key, conns := range p.idle {
 		n := 0
@@ -113,6 +121,7 @@ func (p *Pool[K]) sweep() {
 		p.count -= n
 		p.set(key, slices.Delete(conns, 0, n))
 	}
+
 	if p.timer != nil {
 		p.timer.Stop()
 	}

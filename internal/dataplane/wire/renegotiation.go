@@ -17,13 +17,14 @@ const maxRenegotiations = 4
 
 var errRenegotiation = errors.New("the server asked for a TLS renegotiation while idle, or for too many")
 
-// renegotiation follows a further handshake of TLS 1.2. crypto/tls performs it within one Read and cannot resume it, so the reads of the
-// transport must block from the ClientHello until the server's Finished. Only the reading goroutine uses it.
+// renegotiation tracks a TLS 1.2 renegotiation. crypto/tls performs the new handshake within one
+// Read and cannot resume it, so the reads of the transport must block from the ClientHello until
+// the server's Finished. Only the reading goroutine uses the type.
 type renegotiation struct {
 	active bool
 	// forbidden is set while the reader must not block.
 	forbidden bool
-	// count is that of the renegotiations since the last data.
+	// count is the number of renegotiations since the last data.
 	count int
 	// unread is what is left of the current record.
 	unread int
@@ -43,7 +44,8 @@ func (r *renegotiation) begin() error {
 	return nil
 }
 
-// read blocks until it has a part of one record. The one after ChangeCipherSpec is the server's Finished.
+// read blocks until it has a part of one record. The record after ChangeCipherSpec is the server's
+// Finished, which ends the renegotiation.
 func (r *renegotiation) read(from *Conn, p []byte) (int, error) {
 	if r.unread == 0 {
 		header, err := from.Peek(recordHeader)
@@ -54,6 +56,7 @@ func (r *renegotiation) read(from *Conn, p []byte) (int, error) {
 		r.current = header[0]
 		r.unread = recordHeader + int(binary.BigEndian.Uint16(header[3:]))
 	}
+
 	n, err := from.Read(p[:min(len(p), r.unread)])
 	r.unread -= n
 	r.active = r.unread > 0 || r.previous != recordChangeCipherSpec

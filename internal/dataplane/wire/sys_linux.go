@@ -10,9 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// All descriptors here are non-blocking, so the calls bypass the scheduler. Otherwise it hands the processor to another thread during
-// a write that takes more than 20 µs, and that hand-over costs more than the write. A single ordinary system call per request
-// also keeps the runtime's monitor thread awake, which then takes a twelfth of the CPU time.
+// All descriptors here are non-blocking, so the calls bypass the scheduler. Otherwise the scheduler
+// hands the processor to another thread during a write that takes more than 20 µs, and that
+// hand-over costs more than the write. A single ordinary system call per request also keeps the
+// runtime's monitor thread awake, which then takes a twelfth of the CPU time.
 
 func transfer(call, fd uintptr, p []byte, flags uintptr) (int, syscall.Errno) {
 	for {
@@ -44,7 +45,7 @@ func unread(fd uintptr, p []byte) []byte {
 	return p[:n]
 }
 
-// hungUp sees the end of the stream even behind unread data.
+// hungUp reports whether the peer has closed the connection, even if there is still unread data.
 func hungUp(fd uintptr) bool {
 	poll := unix.PollFd{Fd: int32(fd), Events: unix.POLLRDHUP} //nolint:gosec // a descriptor fits
 	var noWait unix.Timespec
@@ -52,8 +53,10 @@ func hungUp(fd uintptr) bool {
 	return errno == 0 && n > 0
 }
 
-// A pipe is borrowed only while it holds data. io.Copy takes one before it waits, which costs an idle tunnel four descriptors.
-// Linux gives an unprivileged user 64 MiB of pipes, so their number is bounded, and further transfers are copied.
+// These constants limit the pipes for splicing. A transfer borrows a pipe only while the pipe holds
+// data, whereas io.Copy takes a pipe before it waits, which costs an idle tunnel four descriptors.
+// Linux gives an unprivileged user 64 MiB of pipes, so their number is bounded, and further
+// transfers are copied instead of spliced.
 const (
 	pipeSize = 1 << 20
 	maxPipes = 32
@@ -70,21 +73,25 @@ var pipes struct {
 func borrowPipe() (pipe, bool) {
 	pipes.Lock()
 	defer pipes.Unlock()
+
 	if n := len(pipes.free) - 1; n >= 0 {
 		p := pipes.free[n]
 		pipes.free = pipes.free[:n]
 		return p, true
 	}
+
 	var fds [2]int
 	if pipes.open == maxPipes || unix.Pipe2(fds[:], unix.O_CLOEXEC|unix.O_NONBLOCK) != nil {
 		return pipe{}, false
 	}
+
 	_, _ = unix.FcntlInt(uintptr(fds[0]), unix.F_SETPIPE_SZ, pipeSize)
 	pipes.open++
 	return pipe{fds[0], fds[1]}, true
 }
 
-// giveBack returns an empty pipe to the pool, and closes one that still holds somebody's data.
+// giveBack returns an empty pipe to the pool, and closes a pipe that still holds a connection's
+// data.
 func (p pipe) giveBack(empty bool) {
 	pipes.Lock()
 	defer pipes.Unlock()
@@ -98,7 +105,8 @@ func (p pipe) giveBack(empty bool) {
 
 func spliceFD[In, Out int | uintptr](in In, out Out, n int) (int, syscall.Errno) {
 	for {
-		moved, _, errno := unix.RawSyscall6(unix.SYS_SPLICE, uintptr(in), 0, uintptr(out), 0, uintptr(n), unix.SPLICE_F_MOVE|unix.SPLICE_F_NONBLOCK)
+		moved, _, errno := unix.RawSyscall6(unix.SYS_SPLICE, uintptr(in), 0,
+			uintptr(out), 0, uintptr(n), unix.SPLICE_F_MOVE|unix.SPLICE_F_NONBLOCK)
 		if errno == 0 {
 			return int(moved), 0
 		}
@@ -121,6 +129,7 @@ func splice(dst, src *Conn, limit int64, m Meter) (n int, ok bool, err error) {
 		}
 		return errno != syscall.EAGAIN
 	})
+
 	switch {
 	case err != nil:
 		return 0, true, err
@@ -131,6 +140,7 @@ func splice(dst, src *Conn, limit int64, m Meter) (n int, ok bool, err error) {
 	case n == 0:
 		return 0, true, io.EOF
 	}
+
 	src.received.Add(int64(n))
 	m.Moved(n)
 	left := n
@@ -146,6 +156,7 @@ func splice(dst, src *Conn, limit int64, m Meter) (n int, ok bool, err error) {
 		}
 		return errno != syscall.EAGAIN
 	})
+
 	p.giveBack(left == 0)
 	if err == nil && errno != 0 {
 		err = os.NewSyscallError("splice", errno)

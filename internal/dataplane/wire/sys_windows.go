@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// rawIO is false because Go's sockets on Windows are overlapped, and cannot be read without blocking. Reads and writes go through
-// package net instead, so an idle connection holds a buffer.
+// rawIO is false because Go's sockets on Windows are overlapped, and cannot be read without
+// blocking. Reads and writes go through package net instead, so an idle connection holds a buffer.
 const rawIO = false
 
 func read(uintptr, []byte) (int, syscall.Errno) { return 0, syscall.EWINDOWS }
@@ -46,7 +46,7 @@ func peek(fd uintptr) syscall.Errno {
 	return 0
 }
 
-// unread sees nothing, because it must not block.
+// unread always returns nil on Windows, where it could not peek at the data without blocking.
 func unread(uintptr, []byte) []byte { return nil }
 
 func hungUp(fd uintptr) bool { return poll(fd)&(pollErr|pollHup|pollNval) != 0 }

@@ -9,17 +9,20 @@ import (
 	"sync"
 )
 
-// batches collect the records of one write. One has room for a full buffer with the head of a message.
+// batches is a pool of buffers that collect the TLS records of one write. Each has room for
+// BufferSize bytes of content together with the head of a message.
 var batches = sync.Pool{New: func() any { return new([2 * BufferSize]byte) }}
 
-// errNoData is temporary, so crypto/tls keeps the part of a record that it has, and goes on with the next read.
+// errNoData says that a read would block. It is a temporary error, so crypto/tls keeps the partial
+// record that it has, and continues with the next read.
 var errNoData = os.ErrDeadlineExceeded
 
-// ErrDeclined is what makes Accept leave the connection as it was.
+// ErrDeclined, when the config callback returns it, makes Accept leave the connection as it was.
 var ErrDeclined = errors.New("the TLS handshake was declined")
 
-// Accept performs the server's side of a TLS handshake on c, and returns the connection inside. It blocks until then or until the
-// deadline of c. If config returns ErrDeclined, so does Accept, and nothing of c has been consumed or sent.
+// Accept performs the server's side of a TLS handshake on c, and returns the decrypted connection.
+// It blocks until the handshake ends or the deadline of c passes. If config returns ErrDeclined, so
+// does Accept, and nothing has been consumed from c or sent on it.
 func Accept(c *Conn, config func(*tls.ClientHelloInfo) (*tls.Config, error)) (*Conn, error) {
 	t := &transport{Conn: c.Conn, below: c, peeking: true}
 	return t.handshake(tls.Server(t, &tls.Config{
@@ -36,16 +39,20 @@ func Accept(c *Conn, config func(*tls.ClientHelloInfo) (*tls.Config, error)) (*C
 	}))
 }
 
-// Secure performs the client's side of a TLS handshake on c, and returns the connection inside. It blocks until then or until the
-// deadline of c.
+// Secure performs the client's side of a TLS handshake on c, and returns the decrypted connection.
+// It blocks until the handshake ends or the deadline of c passes.
 func Secure(c *Conn, config *tls.Config) (*Conn, error) {
 	t := &transport{Conn: c.Conn, below: c}
 	return t.handshake(tls.Client(t, config))
 }
 
-// SecureWith is Secure for another implementation of TLS. handshake returns the connection inside records, and what ALPN has chosen. As
-// in crypto/tls, a read of that connection must be repeatable after a read of records has timed out.
-func SecureWith(c *Conn, handshake func(records net.Conn) (secure net.Conn, protocol string, err error)) (*Conn, error) {
+// SecureWith is like Secure, but for another implementation of TLS. handshake runs on the
+// connection records, and returns the decrypted connection and the protocol that ALPN has chosen.
+// As in crypto/tls, a read of the decrypted connection must be repeatable after a read of records
+// has timed out.
+func SecureWith(
+	c *Conn, handshake func(records net.Conn) (secure net.Conn, protocol string, err error),
+) (*Conn, error) {
 	t := &transport{Conn: c.Conn, below: c}
 	secure, protocol, err := handshake(t)
 	if err != nil {
@@ -54,8 +61,9 @@ func SecureWith(c *Conn, handshake func(records net.Conn) (secure net.Conn, prot
 	return t.establish(secure, protocol), nil
 }
 
-// transport carries the records of a TLS connection. After the handshake its reads do not block, so that the connection inside can wait
-// for data without holding a buffer. It also joins the records of one write into one system call.
+// transport carries the records of a TLS connection. After the handshake its reads do not block, so
+// that the decrypted connection can wait for data without holding a buffer. It also joins the
+// records of one write into one system call.
 type transport struct {
 	net.Conn
 	below       *Conn
@@ -70,12 +78,13 @@ type transport struct {
 	// ended says that the connection below has ended, so that nothing more arrives.
 	ended bool
 
-	// mu guards batch, because a read can make TLS write too. batch is nil outside a write of the connection inside.
+	// mu guards batch, because a read can make TLS write too. batch is nil outside a write to the
+	// decrypted connection.
 	mu    sync.Mutex
 	batch []byte
 }
 
-// maxHello bounds what is read while peeking.
+// maxHello bounds the bytes that are read while peeking at a ClientHello.
 const maxHello = 128 << 10
 
 func (t *transport) handshake(secure *tls.Conn) (*Conn, error) {
@@ -109,13 +118,16 @@ func (t *transport) Read(p []byte) (int, error) {
 		if _, err := t.below.Peek(t.peeked + 1); err != nil {
 			return 0, err
 		}
+
 		n := copy(p, t.below.Buffered()[t.peeked:])
 		t.peeked += n
 		return n, nil
 	}
+
 	if t.renegotiation.active {
 		return t.renegotiation.read(t.below, p)
 	}
+
 	if t.below.buf == nil {
 		if t.ended {
 			return 0, io.EOF
@@ -134,8 +146,9 @@ func (t *transport) Read(p []byte) (int, error) {
 func (t *transport) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	switch {
-	case t.declined: // the alert
+	case t.declined: // drop the alert that crypto/tls sends for a declined handshake
 		return len(p), nil
 	case t.established && len(p) > 0 && p[0] == recordHandshake:
 		return t.writeHandshakeLocked(p)
@@ -146,11 +159,13 @@ func (t *transport) Write(p []byte) (int, error) {
 			return 0, err
 		}
 	}
+
 	t.batch = append(t.batch, p...)
 	return len(p), nil
 }
 
-// writeHandshakeLocked sends p at once, because the write that has begun a batch may be waiting for the renegotiation.
+// writeHandshakeLocked sends p at once, because the write that has begun a batch may be waiting for
+// the renegotiation.
 func (t *transport) writeHandshakeLocked(p []byte) (int, error) {
 	err := t.renegotiation.begin()
 	if err == nil && len(t.batch) > 0 {
@@ -197,12 +212,13 @@ func (c *Conn) writeRecords(p []byte) (int, error) {
 func (c *Conn) fillFromRecords() error {
 	for {
 		n, err := c.decrypt()
-		if n > 0 { // TLS repeats an error
+		if n > 0 { // TLS returns any error again on the next read
 			return nil
 		}
 		if !errors.Is(err, errNoData) {
 			return err
 		}
+
 		switch err := c.transport.below.Fill(); {
 		case errors.Is(err, io.EOF) && !c.transport.ended: // only TLS knows whether the stream was cut inside a record
 			c.transport.ended = true
@@ -213,17 +229,20 @@ func (c *Conn) fillFromRecords() error {
 	}
 }
 
-// decrypt moves the content of the records that have arrived into the buffer. It blocks only for a renegotiation.
+// decrypt moves the content of the records that have arrived into the buffer. It blocks only for a
+// renegotiation.
 func (c *Conn) decrypt() (n int, err error) {
 	if c.transport.drained && c.transport.below.buf == nil {
 		return 0, errNoData
 	}
+
 	space := c.space()
 	for err == nil && n < len(space) {
 		var more int
 		more, err = c.Conn.Read(space[n:])
 		n += more
 	}
+
 	if n > 0 {
 		c.transport.renegotiation.count = 0
 	}

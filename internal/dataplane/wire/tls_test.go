@@ -25,6 +25,7 @@ func (c *halvingConn) Write(p []byte) (int, error) {
 func TestSecure_AStreamThatEndsInsideARecordIsAnError(t *testing.T) {
 	certified := httptest.NewTLSServer(nil)
 	defer certified.Close()
+
 	for halves, want := range map[bool]error{false: nil, true: io.ErrUnexpectedEOF} {
 		near, far := net.Pipe()
 		go func() {
@@ -35,6 +36,7 @@ func TestSecure_AStreamThatEndsInsideARecordIsAnError(t *testing.T) {
 			below.halves = halves
 			io.WriteString(server, "a body without a length")
 		}()
+
 		conn, err := Secure(New(near), &tls.Config{InsecureSkipVerify: true})
 		if err == nil {
 			_, err = io.ReadAll(conn)

@@ -9,11 +9,15 @@ import (
 // Established returns the response to a CONNECT whose tunnel is c.
 func Established(c *Conn) *message.Response {
 	t := &tunnel{conn: c}
-	t.response = message.Response{Head: message.Head{Status: http.StatusOK, Reason: "Connection established"}, Body: t, Tunnel: c}
+	t.response = message.Response{
+		Head:   message.Head{Status: http.StatusOK, Reason: "Connection established"},
+		Body:   t,
+		Tunnel: c,
+	}
 	return &t.response
 }
 
-// tunnel is the empty body of such a response.
+// tunnel is the empty body of the response to a CONNECT. Closing it closes the tunnel.
 type tunnel struct {
 	message.Buffer
 	conn     *Conn
