@@ -17,12 +17,18 @@ const maxShutdownGrace = 10 * time.Minute
 
 // options holds the values of the flags. validate fills in the fields that are derived from them.
 type options struct {
-	listen, exit, destinations, clients string
-	authFile, tlsFile, stateFile        string
-	readyFD                             int
-	grace                               time.Duration
-	accessLog, version                  bool
-	limits                              forwardproxy.Config
+	listen       string
+	exit         string
+	destinations string
+	clients      string
+	authFile     string
+	tlsFile      string
+	stateFile    string
+	readyFD      int
+	grace        time.Duration
+	accessLog    bool
+	version      bool
+	limits       forwardproxy.Config
 
 	listenAddr *net.TCPAddr
 	exitAddr   netip.Addr

@@ -19,7 +19,8 @@ type record struct {
 	destination string // host:port, empty until the target is known to be well-formed
 	status      int
 	failure     *message.Failure
-	up, down    atomic.Int64 // body or tunnel bytes, to the destination and to the client
+	up          atomic.Int64 // body or tunnel bytes sent to the destination
+	down        atomic.Int64 // body or tunnel bytes sent to the client
 	start       time.Time
 }
 

@@ -11,10 +11,12 @@ import (
 )
 
 const (
-	// With unread data, closing resets the connection, and many clients read the response only
-	// after they have sent the whole body. So what a rejected client still sends is read and
-	// dropped, until it pauses for lingerTime or maxLingerTime has passed.
-	lingerTime, maxLingerTime = time.Second, 30 * time.Second
+	// lingerTime is the pause after which the proxy stops reading and dropping what a rejected
+	// client still sends. The proxy reads that data because closing with unread data resets the
+	// connection, and many clients read the response only after they have sent the whole body.
+	lingerTime = time.Second
+	// maxLingerTime bounds the total time for which a rejected client's data is read and dropped.
+	maxLingerTime = 30 * time.Second
 	// maxRefusals bounds the rejected connections that are being responded to. Further rejected
 	// connections are closed without a response.
 	maxRefusals = 64

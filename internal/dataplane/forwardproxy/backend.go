@@ -52,9 +52,9 @@ type Inspection interface {
 	CertificateRejected()
 	// Request returns the route of the next request, or of the tunnel if it is relayed after all.
 	Request() Route
-	// Mirrors reports whether the site of that name must see the client's own handshake. Mirror
-	// then records its hello, which can be nil.
+	// Mirrors reports whether the site of that name must see a copy of the client's own handshake.
 	Mirrors(serverName string) bool
+	// Mirror records the client's ClientHello after Mirrors has returned true. hello can be nil.
 	Mirror(hello []byte) *message.Mirror
 	// Stream returns the route of an HTTP/2 request. Unlike with Request, a tunnel can have several
 	// such routes at once. It must not block.

@@ -35,12 +35,16 @@ const (
 
 // These constants are the inclusive bounds of the limits in [Config].
 const (
-	minHeaderBytes, maxHeaderBytes   = 8 << 10, 1 << 20
-	minHeaderTimeout                 = 50 * time.Millisecond
-	maxHeaderTimeout                 = 5 * time.Minute
-	minIdleTimeout, maxIdleTimeout   = 50 * time.Millisecond, 24 * time.Hour
-	minDialTimeout, maxDialTimeout   = 50 * time.Millisecond, 5 * time.Minute
-	minConnections, maxConnectionCap = 1, 1 << 16
+	minHeaderBytes   = 8 << 10
+	maxHeaderBytes   = 1 << 20
+	minHeaderTimeout = 50 * time.Millisecond
+	maxHeaderTimeout = 5 * time.Minute
+	minIdleTimeout   = 50 * time.Millisecond
+	maxIdleTimeout   = 24 * time.Hour
+	minDialTimeout   = 50 * time.Millisecond
+	maxDialTimeout   = 5 * time.Minute
+	minConnections   = 1
+	maxConnectionCap = 1 << 16
 )
 
 // Config is what a [Server] needs. Its zero value is usable: every client is served, and can reach

@@ -42,11 +42,14 @@ type conn struct {
 	ctx    context.Context //nolint:containedctx // it lasts as long as the connection
 	cancel context.CancelFunc
 
-	// route and rec belong to the current tunnel or request, and body and tunnelMeter to its response.
-	route       Route
-	body        message.Body
+	// route belongs to the current tunnel or request.
+	route Route
+	// body belongs to the response of the current tunnel or request.
+	body message.Body
+	// tunnelMeter is the meter of the current response, and counts the bytes of a tunnel.
 	tunnelMeter message.TunnelMeter
-	rec         record
+	// rec is the access log's entry for the current tunnel or request.
+	rec record
 	// inspected is nil unless the connection is a tunnel that its route wants to inspect.
 	inspected *inspected
 	// streams is nil unless the client speaks HTTP/2 inside an inspected tunnel.
@@ -55,8 +58,9 @@ type conn struct {
 	directions atomic.Int32
 
 	mu sync.Mutex
-	// hop is the other end of a tunnel, and aborted the reason for which abort was called.
-	hop     *wire.Conn
+	// hop is the connection at the other end of a tunnel.
+	hop *wire.Conn
+	// aborted is the reason for which abort was called.
 	aborted *message.Failure
 }
 
@@ -327,7 +331,9 @@ func (c *conn) close(how next) {
 
 // These types are views of a conn that implement wire.Meter, one for each direction.
 type (
-	sent     conn
+	// sent counts the content that goes from the client to the destination.
+	sent conn
+	// received counts the content that goes from the destination to the client.
 	received conn
 )
 

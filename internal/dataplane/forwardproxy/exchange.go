@@ -20,8 +20,9 @@ const (
 type exchange struct {
 	*conn
 	request http1.Head
-	// outgoing is the request as the route gets it, and buffered its body if that has arrived whole.
+	// outgoing is the request as the route gets it.
 	outgoing message.Request
+	// buffered is the request's body, if all of the body has arrived already.
 	buffered message.Buffer
 	// inform caches the method value x.relayInterim, which would otherwise be allocated for each
 	// request.

@@ -32,9 +32,9 @@ type Server struct {
 	mu        sync.Mutex
 	listeners []net.Listener
 	conns     map[*conn]struct{}
-	// anonymous holds the connections that have not authenticated yet, oldest first. anonymousLeft
-	// signals that one has left.
-	anonymous     list.List
+	// anonymous holds the connections that have not authenticated yet, oldest first.
+	anonymous list.List
+	// anonymousLeft signals that a connection has been removed from anonymous.
 	anonymousLeft chan struct{}
 	refusals      int
 }

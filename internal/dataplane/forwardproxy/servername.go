@@ -8,9 +8,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// The types of TLS records lie in this range. Servers skip some of them before a hello, so each
-// counts as the beginning of TLS.
-const firstRecordType, lastRecordType = 20, 24
+// The types of TLS records lie in this range. Servers skip some types of record before a
+// ClientHello, so every type counts as the beginning of TLS.
+const (
+	firstRecordType = 20
+	lastRecordType  = 24
+)
 
 var errDenied = errors.New("the TLS server name is not allowed")
 

@@ -14,13 +14,22 @@ import (
 
 // These are the protocol values of SOCKS5 (RFC 1928) and its password authentication (RFC 1929).
 const (
-	socksVersion, socksAuthVersion  = 5, 1
-	socksPassword, socksNoMethod    = 2, 0xff
-	socksConnect                    = 1
-	socksIPv4, socksName, socksIPv6 = 1, 3, 4
+	socksVersion     = 5
+	socksAuthVersion = 1
+	socksPassword    = 2
+	socksNoMethod    = 0xff
+	socksConnect     = 1
+	socksIPv4        = 1
+	socksName        = 3
+	socksIPv6        = 4
 
-	socksSucceeded, socksFailed, socksNotAllowed, socksUnreachable, socksTimedOut = 0, 1, 2, 4, 6
-	socksBadCommand, socksBadAddress                                              = 7, 8
+	socksSucceeded   = 0
+	socksFailed      = 1
+	socksNotAllowed  = 2
+	socksUnreachable = 4
+	socksTimedOut    = 6
+	socksBadCommand  = 7
+	socksBadAddress  = 8
 )
 
 var errSOCKS = errors.New("the SOCKS5 request is malformed or is not CONNECT")

@@ -217,7 +217,9 @@ func (s *stream) onIdle() {
 
 // These types are views of a stream that implement wire.Meter, one for each direction.
 type (
-	streamUp   stream
+	// streamUp counts the content of the request.
+	streamUp stream
+	// streamDown counts the content of the response.
 	streamDown stream
 )
 

@@ -27,8 +27,10 @@ var (
 // target is a URL in absolute form, taken apart without decoding anything.
 type target struct {
 	message.Destination
-	// authority is the value for Host, and path the request target for the destination itself.
-	authority, path string
+	// authority is the value for the Host field.
+	authority string
+	// path is the request target that the destination itself gets.
+	path string
 }
 
 func parseTarget(method, uri string) (t target, err error) {

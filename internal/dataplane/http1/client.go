@@ -30,8 +30,9 @@ var (
 type Hop struct {
 	Conn *wire.Conn
 	// Proxy says that the peer is an HTTP proxy, which gets requests in absolute form.
-	// Authorization is a field with its line break.
-	Proxy         bool
+	Proxy bool
+	// Authorization is a whole header field, including its line break, that is added to the
+	// request.
 	Authorization string
 	// Explain, if set, returns an error for a response that the proxy itself has generated.
 	Explain func(*wire.Conn, *message.Head) error
@@ -91,9 +92,10 @@ type call struct {
 	head     Head
 	response message.Response
 	Reader
-	// reusable says that the connection can carry another request once both bodies are complete,
-	// and streamed that the response's is.
-	reusable, streamed bool
+	// reusable says that the connection can carry another request once both bodies are complete.
+	reusable bool
+	// streamed says that the response's body has been read to its end.
+	streamed bool
 }
 
 var calls = sync.Pool{New: func() any { return new(call) }}

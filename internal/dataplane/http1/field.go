@@ -6,9 +6,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// maxFields bounds the fields of one head or trailer. Browsers bound only the size of a response's
-// head, so a site may send more.
-const maxFields, maxSiteFields = 1024, 8192
+const (
+	// maxFields bounds the fields of one head or trailer.
+	maxFields = 1024
+	// maxSiteFields is the higher bound for a site's fields. Browsers bound only the size of a
+	// response's head, so a site may send more than maxFields.
+	maxSiteFields = 8192
+)
 
 var kinds = [...]struct {
 	name string

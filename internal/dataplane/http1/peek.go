@@ -56,8 +56,9 @@ type bodyScan struct {
 	message.Prefix
 	size   int
 	length int64
-	// left counts the missing bytes of the current chunk, and expect says what follows them.
-	left   int64
+	// left counts the missing bytes of the current chunk.
+	left int64
+	// expect says which kind of line follows the missing bytes.
 	expect linePurpose
 	broken bool
 }

@@ -18,9 +18,9 @@ type Writer struct {
 	// Chunked writes the body in chunks, with its trailer.
 	Chunked bool
 
-	// left counts the missing bytes of the current chunk, and written all bytes that the connection
-	// has taken from Out.
-	left    int64
+	// left counts the missing bytes of the current chunk.
+	left int64
+	// written counts all bytes of Out that have been written to the connection.
 	written int
 }
 

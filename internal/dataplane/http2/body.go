@@ -30,17 +30,22 @@ func (c *chunk) recycle() {
 
 // inbox holds the part of a body that has arrived but has not been read.
 type inbox struct {
-	// headArrived says that the head has arrived, ended that all of the body has, and abandoned that
-	// nobody reads it.
-	headArrived, ended, abandoned bool
+	// headArrived says that the message's head has arrived.
+	headArrived bool
+	// ended says that the whole body has arrived.
+	ended bool
+	// abandoned says that nobody reads the body any more.
+	abandoned bool
 	// interrupted says that reading of the body is suspended for now.
 	interrupted bool
-	// missing is what is left of the announced length, or negative if that is not checked. received
-	// counts all content.
-	missing, received int64
-	first, last       *chunk
-	size              int
-	trailer           []message.Field
+	// missing is what is left of the announced length, or negative if the length is not checked.
+	missing int64
+	// received counts all bytes of content that have arrived.
+	received int64
+	first    *chunk
+	last     *chunk
+	size     int
+	trailer  []message.Field
 }
 
 // add stores content, or reports false if content exceeds the announced length. None of the content
@@ -112,8 +117,9 @@ func (s *Stream) discardLocked() {
 
 // arrival is the next part of a body. It is zero if nothing has arrived.
 type arrival struct {
-	// chunk is nil, or must be recycled. complete says that nothing follows it.
-	chunk    *chunk
+	// chunk can be nil. Otherwise the receiver must recycle it.
+	chunk *chunk
+	// complete says that the body ends after chunk.
 	complete bool
 	err      error
 }
@@ -160,8 +166,9 @@ type body struct {
 	stream *Stream
 	// meter, unless it is nil, counts the content.
 	meter wire.Meter
-	// prefix has its content in peeked, which is nil unless Peek has been called and Stream has not.
+	// prefix is the result of Peek. Its content is stored in peeked.
 	prefix message.Prefix
+	// peeked is nil unless Peek has been called and Stream has not.
 	peeked *[]byte
 }
 

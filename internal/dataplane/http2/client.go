@@ -27,12 +27,13 @@ type ClientOptions struct {
 type Client struct {
 	Conn
 	unclaimed func()
-	// next is the ID of the next stream, and reserved counts the requests that are about to open one.
-	next     uint32
+	// next is the ID of the next stream.
+	next uint32
+	// reserved counts the requests that are about to open a stream.
 	reserved int
-	// used says that a request has been reserved. refused is the error of those that can no longer
-	// be sent.
-	used    bool
+	// used says that Reserve has accepted at least one request.
+	used bool
+	// refused is the error for reserved requests that can no longer be sent.
 	refused error
 }
 

@@ -72,13 +72,15 @@ type Conn struct {
 	socket  *wire.Conn
 	role    role
 	workers *Workers
-	// frames and fields belong to the reader.
+	// frames reads the peer's frames. Only the reading goroutine uses it.
 	frames *framing.Framer
+	// fields decodes the peer's header fields. Only the reading goroutine uses it.
 	fields fieldDecoder
 
 	mu sync.Mutex
-	// err is set once the connection has ended. draining says that it ends with its last stream.
-	err      error
+	// err is set once the connection has ended.
+	err error
+	// draining says that the connection ends when its last stream has ended.
 	draining bool
 	// awaitsWrites says that draining also waits for the last frames to be written, however long
 	// that takes.
@@ -86,20 +88,24 @@ type Conn struct {
 	streams      map[uint32]*Stream
 	out          output
 	peer         peerSettings
-	// sendWindow is how much the peer accepts, and window how much we do. streamWindow is the first
-	// window of each stream, and leastWindow what that of the connection grows to.
-	sendWindow   int64
-	window       receiveWindow
+	// sendWindow is how many more bytes of content the peer accepts on the connection.
+	sendWindow int64
+	// window is how much content we accept on the connection.
+	window receiveWindow
+	// streamWindow is the initial receive window of each stream.
 	streamWindow int64
-	leastWindow  int64
-	overhead     overhead
-	// lastAccepted is the last stream that a client has opened, and recentResets has the last that
-	// we have reset.
+	// leastWindow is the size to which the connection's receive window grows.
+	leastWindow int64
+	overhead    overhead
+	// lastAccepted is the ID of the last stream that a client has opened.
 	lastAccepted uint32
+	// recentResets has the IDs of the streams that we have reset most recently.
 	recentResets []uint32
-	// discardable is the content that the peer may still send on such streams, and
-	// discardableBlocks counts their heads and trailers.
-	discardable       int64
+	// discardable is how many bytes of content the peer may still send on streams that we have
+	// reset.
+	discardable int64
+	// discardableBlocks is how many heads and trailers the peer may still send on streams that we
+	// have reset.
 	discardableBlocks int
 	// received counts the frames that have been read.
 	received uint64
@@ -112,8 +118,10 @@ type Conn struct {
 // peerSettings are the peer's settings that concern what we send.
 type peerSettings struct {
 	// known says that the first SETTINGS have arrived.
-	known                            bool
-	window, frameSize, streamsAtOnce int64
+	known         bool
+	window        int64
+	frameSize     int64
+	streamsAtOnce int64
 }
 
 func (c *Conn) init(socket *wire.Conn, r role, maxHeaderBytes int, memory fair.Account, workers *Workers) {

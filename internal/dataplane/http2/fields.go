@@ -20,13 +20,19 @@ const maxFragments = 64
 type headerBlock struct {
 	id uint32
 	// last says that the block ends the stream.
-	last, promised, hasPriority bool
-	priority                    framing.PriorityParam
-	fields                      []hpack.HeaderField
-	// size is that of the fields, which are incomplete if it is tooLarge. encoded and fragments
-	// count what was read.
-	size, encoded, fragments int
-	tooLarge                 bool
+	last        bool
+	promised    bool
+	hasPriority bool
+	priority    framing.PriorityParam
+	fields      []hpack.HeaderField
+	// size is the decoded size of the fields.
+	size int
+	// encoded counts the encoded bytes that were read.
+	encoded int
+	// fragments counts the frames that were read.
+	fragments int
+	// tooLarge says that size exceeds the limit, in which case fields is incomplete.
+	tooLarge bool
 }
 
 // fieldDecoder assembles one block at a time.

@@ -3,34 +3,47 @@ package http2
 import "time"
 
 const (
-	// defaultWindow, defaultFrameSize and defaultTableSize apply until SETTINGS change them.
-	// maxWindow is the protocol's limit.
-	defaultWindow, defaultFrameSize, defaultTableSize, maxWindow = 65535, 16 << 10, 4096, 1<<31 - 1
+	// defaultWindow is the flow-control window until SETTINGS change it.
+	defaultWindow = 65535
+	// defaultFrameSize is the maximum size of a frame until SETTINGS change it.
+	defaultFrameSize = 16 << 10
+	// defaultTableSize is the size of the HPACK table until SETTINGS change it.
+	defaultTableSize = 4096
+	// maxWindow is the protocol's limit for a flow-control window.
+	maxWindow = 1<<31 - 1
 	// maxSize bounds the size of a frame and of the HPACK table, whatever a mirrored client has
 	// allowed.
 	maxSize = 1 << 20
 	// maxStreams bounds the open streams of a connection. It is above the limits of common servers,
-	// because Java fails the requests beyond it. browserStreams is how many a browser opens at most.
-	maxStreams, browserStreams = 1000, 256
+	// because Java clients fail the requests that exceed the limit.
+	maxStreams = 1000
+	// browserStreams is how many streams a browser opens at most.
+	browserStreams = 256
 	// maxFirstStream bounds the stream ID of the first request to a site, so that a client cannot
 	// make the connection run out of IDs.
 	maxFirstStream = 1023
 	// maxPushes is how many resources a site may push with one response before they count as overhead.
 	maxPushes = 100
-	// maxResponseHeaderBytes is as for HTTP/1.1, and maxInterim bounds the 1xx responses to one request.
-	maxResponseHeaderBytes, maxInterim = 256 << 10, 16
+	// maxResponseHeaderBytes bounds the head of a response, at the same size as for HTTP/1.1.
+	maxResponseHeaderBytes = 256 << 10
+	// maxInterim bounds the 1xx responses to one request.
+	maxInterim = 16
 
-	// Streams wait while writeBacklog bytes are waiting for the socket. A peer that lets maxPending
-	// pile up is cut off.
-	writeBacklog, maxPending = 64 << 10, 1 << 20
+	// writeBacklog is the number of unwritten bytes at which streams wait for the socket.
+	writeBacklog = 64 << 10
+	// maxPending is the number of unwritten bytes beyond which a peer that does not read is cut
+	// off.
+	maxPending = 1 << 20
 	// lingerTime is how long a client may go on with an upload after it has received the response.
 	lingerTime = 5 * time.Second
 	// closeTime is how long the peer may take to read the last frames.
 	closeTime = time.Second
 
-	// freeBacklog is how much a stream may hold that its consumer has not read. It holds more, up
-	// to maxBacklog, only if its connection's account has room for that.
-	freeBacklog, maxBacklog = 128 << 10, 16 << 20
+	// freeBacklog is how many bytes a stream may always hold that its consumer has not read.
+	freeBacklog = 128 << 10
+	// maxBacklog bounds the unread bytes of a stream. A stream holds more than freeBacklog only if
+	// its connection's memory account has room for the excess.
+	maxBacklog = 16 << 20
 	// minConnectionWindow is the size to which the receive window of a connection to a site grows.
 	// That window does not limit memory use.
 	minConnectionWindow = 8 << 20
@@ -56,7 +69,10 @@ type overhead struct {
 }
 
 const (
-	maxOverhead, overheadPerSecond = 4000, 100
+	// maxOverhead is the size of the overhead budget. A small frame costs one unit.
+	maxOverhead = 4000
+	// overheadPerSecond is the rate at which time refills the overhead budget.
+	overheadPerSecond = 100
 	// resetCost is what a reset costs of the overhead budget. It is more than other frames cost,
 	// because the stream has already started a request.
 	resetCost = 10

@@ -38,9 +38,11 @@ type Server struct {
 	o        ServerOptions
 	recorder recorder
 	// handlers counts the requests that are being served, including those that the client has
-	// reset. resetEarly counts those among them whose Stream.resetEarly is set.
-	handlers, resetEarly int
-	running              sync.WaitGroup
+	// reset.
+	handlers int
+	// resetEarly counts the requests being served whose Stream.resetEarly is set.
+	resetEarly int
+	running    sync.WaitGroup
 }
 
 // NewServer returns the server for a socket on which HTTP/2 has been negotiated. It offers no

@@ -16,17 +16,19 @@ type Stream struct {
 	id   uint32
 	// changed is signalled on every change that a goroutine of the stream may be waiting for.
 	changed sync.Cond
-	// err is set once the stream has been reset, or its connection has ended. cancel, unless it is
-	// nil, is called then.
-	err    error
+	// err is set once the stream has been reset, or its connection has ended.
+	err error
+	// cancel, unless it is nil, is called when err is set.
 	cancel context.CancelFunc
 
-	// head is the peer's. interim has the 1xx responses that have not been taken, and interims
-	// counts all. pushes counts the promises.
-	head     message.Head
-	interim  []message.Head
+	// head is the head of the message that the peer has sent.
+	head message.Head
+	// interim has the 1xx responses that have not been passed on yet.
+	interim []message.Head
+	// interims counts all 1xx responses that have arrived.
 	interims int
-	pushes   int
+	// pushes counts the PUSH_PROMISE frames on the stream.
+	pushes int
 	// headOnly says that the request is a HEAD.
 	headOnly bool
 	in       inbox
@@ -36,18 +38,22 @@ type Stream struct {
 	linger *time.Timer
 	// charged is how many bytes the stream has taken from the account Conn.memory.
 	charged int
-	// opened is when a client has opened the stream. resetEarly says that the client has reset it
-	// without waiting for a response.
-	opened     time.Time
+	// opened is when a client has opened the stream.
+	opened time.Time
+	// resetEarly says that the client has reset the stream without waiting for a response.
 	resetEarly bool
 
-	// sentBytes counts the content that we have sent. watcher, unless it is nil, is told when
-	// sendWindow allows more.
-	sendWindow, sentBytes int64
-	watcher               message.WindowWatcher
-	// blocked says that the stream is in output.blocked, headSent that we have begun our half, and
-	// sent that we have ended it.
-	blocked, headSent, sent bool
+	sendWindow int64
+	// sentBytes counts the content that we have sent.
+	sentBytes int64
+	// watcher, unless it is nil, is told when sendWindow allows more content.
+	watcher message.WindowWatcher
+	// blocked says that the stream is in output.blocked.
+	blocked bool
+	// headSent says that we have begun to send our half of the stream.
+	headSent bool
+	// sent says that we have ended our half of the stream.
+	sent bool
 }
 
 func (c *Conn) open(s *Stream, id uint32) {

@@ -8,9 +8,12 @@ import (
 
 // receiveWindow is what the peer may still send on a connection or a stream.
 type receiveWindow struct {
-	// left is what the peer knows of, and size what it is raised to. held counts the bytes that
-	// have not been consumed.
-	size, left, held int64
+	// size is the value to which the window is raised again.
+	size int64
+	// left is the remaining window, as the peer knows it.
+	left int64
+	// held counts the bytes that have arrived and have not been consumed.
+	held int64
 }
 
 // take reports whether the window allows n more bytes.

@@ -9,8 +9,10 @@ import (
 
 // These constants limit the idle goroutines of Workers.
 const (
+	// maxIdleWorkers bounds the goroutines that wait for work.
 	maxIdleWorkers = 128
-	maxIdleTime    = 10 * time.Second
+	// maxIdleTime bounds how long a goroutine waits for work.
+	maxIdleTime = 10 * time.Second
 )
 
 // Workers run the handlers and writers of many connections on goroutines that are reused. Starting

@@ -40,9 +40,10 @@ type output struct {
 	// encoder appends to block.
 	encoder *hpack.Encoder
 	block   bytes.Buffer
-	// writing says that the writer runs. idle is signalled when it stops.
+	// writing says that the writing goroutine is running.
 	writing bool
-	idle    sync.Cond
+	// idle is signalled when the writing goroutine stops.
+	idle sync.Cond
 	// blocked has the streams that wait for room in pending or in the connection's window.
 	blocked []*Stream
 }

@@ -26,12 +26,13 @@ const (
 // intermediate is an intermediate CA that signs leaf certificates. The leaves expire when it does,
 // and their cache is dropped with it, so renewing the intermediate renews the leaves.
 type intermediate struct {
-	authority    string
-	certificate  *x509.Certificate
-	chain        [][]byte
-	key, leafKey *ecdsa.PrivateKey
-	renewAt      time.Time
-	leaves       *lru.Cache
+	authority   string
+	certificate *x509.Certificate
+	chain       [][]byte
+	key         *ecdsa.PrivateKey
+	leafKey     *ecdsa.PrivateKey
+	renewAt     time.Time
+	leaves      *lru.Cache
 }
 
 // request generates a key, and has the operator certify it as an intermediate CA.

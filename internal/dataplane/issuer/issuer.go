@@ -27,7 +27,10 @@ var (
 )
 
 const (
-	firstRetry, longestRetry = time.Second, 30 * time.Second
+	// firstRetry is the delay after the first failed signing call. It doubles with each failure.
+	firstRetry = time.Second
+	// longestRetry bounds the delay after a failed signing call.
+	longestRetry = 30 * time.Second
 	// recheck is the longest time between two checks of the intermediate. Timers stop while a
 	// machine is suspended, but certificates go on expiring.
 	recheck     = time.Minute

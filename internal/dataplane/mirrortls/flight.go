@@ -22,8 +22,12 @@ import (
 
 // These constants bound the memory for a site's compressed certificates.
 const (
+	// maxCertificates is the size of the largest certificate message that crypto/tls accepts. A
+	// site could otherwise make utls allocate 16 MiB for a compressed certificate message.
 	maxCertificates = 256 << 10
-	maxWindow       = 8 << 20
+	// maxWindow is the zstd window that RFC 8878 recommends to support. A site could otherwise make
+	// utls allocate 512 MiB for the window.
+	maxWindow = 8 << 20
 )
 
 var errUnencrypted = errors.New("the site has sent a handshake message of TLS 1.3 without encryption")
@@ -35,9 +39,9 @@ type flight struct {
 	// chosen is called with the group of the site's key share.
 	chosen func(utls.CurveID)
 	suite  uint16
-	// pending is the start of an incomplete message. afterHello says that another message has
-	// followed the ServerHello.
-	pending    []byte
+	// pending is the start of an incomplete handshake message.
+	pending []byte
+	// afterHello says that another message has followed the ServerHello.
 	afterHello bool
 	done       bool
 	// aead is nil until the keys of TLS 1.3 are known.

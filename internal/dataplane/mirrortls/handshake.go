@@ -36,10 +36,10 @@ type Config struct {
 	Hello []byte
 	// ServerName replaces the server name in Hello, if Hello has a server name.
 	ServerName string
-	// CipherSuites for TLS 1.2 and Protocols for ALPN are what the site may choose, whatever Hello
-	// offers.
+	// CipherSuites are the TLS 1.2 cipher suites that the site may choose, whatever Hello offers.
 	CipherSuites []uint16
-	Protocols    []string
+	// Protocols are the ALPN protocols that the site may choose, whatever Hello offers.
+	Protocols []string
 	// Verify checks the site's certificates, the leaf first. A renegotiation cannot change the leaf.
 	Verify func([]*x509.Certificate) error
 }

@@ -43,9 +43,11 @@ var errMalformed = errors.New("the hello is malformed")
 
 // hello is a parsed ClientHello. It points into the message.
 type hello struct {
-	version                        uint16
-	sessionID, suites, compression cryptobyte.String
-	extensions                     []extension
+	version     uint16
+	sessionID   cryptobyte.String
+	suites      cryptobyte.String
+	compression cryptobyte.String
+	extensions  []extension
 }
 
 type extension struct {

@@ -27,10 +27,11 @@ type records struct {
 	net.Conn
 	// flight is nil after the handshake.
 	flight *flight
-	// current has what was read of the header, and during the handshake also of the content. unread
-	// is what is left of the content.
+	// current has what was read of the current record's header, and during the handshake also of
+	// its content.
 	current []byte
-	unread  int
+	// unread is how many bytes of the current record's content have not been read.
+	unread int
 	// idle counts the records since the last data.
 	idle int
 	// broken says that the last read of the connection has failed.

@@ -18,8 +18,10 @@ const (
 
 // Source downloads the issuer certificates to which a certificate links.
 type Source struct {
-	// Principal is who waits for the result, and Proxy identifies the way that Fetch takes.
-	Principal, Proxy string
+	// Principal identifies the client that waits for the result.
+	Principal string
+	// Proxy identifies the proxy through which Fetch sends its requests.
+	Proxy string
 	// Fetch sends one GET for an http URL. It returns the zero Download if the request is not
 	// allowed, fails or outlasts ctx.
 	Fetch func(ctx context.Context, link *url.URL) Download

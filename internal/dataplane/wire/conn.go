@@ -36,17 +36,22 @@ type Conn struct {
 	// buf[start:] is unread. buf is nil when there is no unread data.
 	buf   []byte
 	start int
-	// sent and received count the bytes since the last TakeTraffic, unless the connection has a
+	// sent counts the bytes written since the last TakeTraffic, unless the connection has a
 	// transport.
-	sent, received atomic.Int64
+	sent atomic.Int64
+	// received counts the bytes read since the last TakeTraffic, unless the connection has a
+	// transport.
+	received atomic.Int64
 	// counter, unless it is nil, is decremented by the next Cut.
 	counter atomic.Pointer[atomic.Int64]
 
-	// The callbacks of raw and their results are kept here, because a closure would be allocated
-	// for each call.
-	onReadable, onWritable func(fd uintptr) bool
-	readErr, writeErr      error
-	unwritten              []byte
+	// The following fields are the callbacks for raw.Read and raw.Write, and their results. They
+	// are kept here because a closure would be allocated for each call.
+	onReadable func(fd uintptr) bool
+	onWritable func(fd uintptr) bool
+	readErr    error
+	writeErr   error
+	unwritten  []byte
 }
 
 // New wraps c, unless c is a *Conn already.

@@ -9,8 +9,9 @@ import (
 // Pool keeps idle connections for the next request with the same key. It is safe for concurrent use
 // and does not block.
 type Pool[K comparable] struct {
-	most, mostPerKey int
-	timeout          time.Duration
+	most       int
+	mostPerKey int
+	timeout    time.Duration
 
 	mu     sync.Mutex
 	idle   map[K][]idleConn // the most recently used is last

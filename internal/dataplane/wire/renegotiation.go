@@ -28,8 +28,10 @@ type renegotiation struct {
 	count int
 	// unread is what is left of the current record.
 	unread int
-	// previous and current are the types of the last two records.
-	previous, current byte
+	// previous is the type of the record before the current record.
+	previous byte
+	// current is the type of the record that is being read.
+	current byte
 }
 
 // begin is called for each handshake record that the client sends.

@@ -69,10 +69,13 @@ type transport struct {
 	below       *Conn
 	established bool
 	protocol    string
-	// peeking says that the data that is read stays in below, whose first peeked bytes have been read.
-	peeking, declined bool
-	peeked            int
-	renegotiation     renegotiation
+	// peeking says that reads do not consume the data, which stays buffered in below.
+	peeking bool
+	// declined says that the handshake was declined, so that writes are dropped.
+	declined bool
+	// peeked is how many buffered bytes of below have been read while peeking.
+	peeked        int
+	renegotiation renegotiation
 	// drained says that TLS has nothing to decrypt until more arrives.
 	drained bool
 	// ended says that the connection below has ended, so that nothing more arrives.
