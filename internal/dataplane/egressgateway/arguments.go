@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// Wiring connects a gateway to the installation on its host. The fields are as the flags of the same names, and can be empty.
+// Wiring connects a gateway to the installation on its host. Each field is the value of the flag
+// with the same name, and can be empty.
 type Wiring struct {
 	API, Listen, MetricsListen         string
 	TLSListen, TLSCertFile, TLSKeyFile string
@@ -15,12 +16,14 @@ type Wiring struct {
 	AllowDestinations                  []netip.Prefix
 }
 
-// Args returns the gateway's arguments, both for the program and for Embedded. Open connections get two seconds when it stops.
+// Args returns the gateway's arguments, both for the program and for Embedded. They give open
+// connections two seconds to finish when the gateway stops.
 func (w Wiring) Args() []string {
 	var destinations []string
 	for _, prefix := range w.AllowDestinations {
 		destinations = append(destinations, prefix.String())
 	}
+
 	args := []string{"--drain-timeout=2s", "--request-drain-timeout=0s"}
 	add := func(name, value string) {
 		if value != "" {
@@ -38,15 +41,17 @@ func (w Wiring) Args() []string {
 	return args
 }
 
-// Tuning is what a user adds to the Wiring of an embedded gateway: limits, timeouts and the access log. The zero value adds nothing.
+// Tuning is what a user adds to the Wiring of an embedded gateway: limits, timeouts and the access
+// log. The zero value adds nothing.
 type Tuning struct {
-	// Args follow the arguments of the Wiring.
+	// Args are appended to the arguments that the Wiring produces.
 	Args []string
 	// AccessLog says that Args turn the access log on.
 	AccessLog bool
 }
 
-// ParseTuning checks a user's arguments. It rejects addresses and files, because the embedding program depends on its own choice of them.
+// ParseTuning checks a user's arguments. It rejects addresses and files, because the embedding
+// program depends on its own choice of them.
 func ParseTuning(args []string) (Tuning, error) {
 	var o options
 	tunable := flag.NewFlagSet("egress-gateway", flag.ContinueOnError)

@@ -26,22 +26,24 @@ type Embedded struct {
 	Listener net.Listener
 	// SiteRoots take the place of --site-ca-file for a program that stores no files. They can be nil.
 	SiteRoots *x509.CertPool
-	// Via is as in gateway.Options. It is no argument, because the gateway of a cluster must not have it.
+	// Via is the proxy through which the other proxies are reached, as in gateway.Options. It is
+	// not a command-line argument, because a gateway in a cluster must not have it.
 	Via *upstream.Via
 	// Log gets lines of JSON. It can be nil.
 	Log   io.Writer
 	Hooks Hooks
 }
 
-// Hooks tie a gateway to its only client. Each can be nil.
+// Hooks connect an embedded gateway to its only client. Each field can be nil.
 type Hooks struct {
-	// OnEvent is as in forwardproxy.Config.
+	// OnEvent is called for each event of a client, as in forwardproxy.Config.
 	OnEvent func(forwardproxy.Event)
-	// ClientStopping is as in gateway.Options.
+	// ClientStopping reports whether the client has been told to stop, as in gateway.Options.
 	ClientStopping func() bool
-	// Run is as in gateway.Options.
+	// Run is the run to which every request belongs, as in gateway.Options.
 	Run *runs.Run
-	// Applied is as in gateway.Options.
+	// Applied is called with each update from the operator once it is in effect, as in
+	// gateway.Options.
 	Applied func(*gatewayapi.Update)
 }
 
@@ -51,6 +53,7 @@ func (e Embedded) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	o.gateway.Memory = memory.LimitsOf(memorylimit.Read())
 	o.gateway.SiteRoots = e.SiteRoots
 	o.gateway.Via = e.Via
@@ -61,8 +64,10 @@ func (e Embedded) Run(ctx context.Context) error {
 	if err := o.complete(e.Token); err != nil {
 		return err
 	}
+
 	stop := make(chan os.Signal, 1)
 	defer context.AfterFunc(ctx, func() { stop <- syscall.SIGTERM })()
+
 	p := &process{o: o, listener: e.Listener}
 	if e.Log != nil {
 		p.log = o.logger(e.Log, time.RFC3339)

@@ -20,30 +20,36 @@ func TestReference_ListsTheFlagsAndMetrics(t *testing.T) {
 		_, meaning := flag.UnquoteUsage(f)
 		flags += strings.ReplaceAll(fmt.Sprintf("| `--%s` | `%s` | %s |\n", f.Name, f.DefValue, meaning), "`` ", "")
 	})
+
 	families, err := newMetrics(gateway.New(gateway.Options{}), func() int { return 0 }).registry.Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	metrics := "| Metric | Meaning |\n|---|---|\n"
 	for _, family := range families {
 		if strings.HasPrefix(family.GetName(), namespace) {
 			metrics += fmt.Sprintf("| `%s` | %s |\n", family.GetName(), family.GetHelp())
 		}
 	}
+
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := string(page)
 	for name, table := range map[string]string{"flags": flags, "metrics": metrics} {
 		begin, end := "<!-- "+name+" -->\n", "<!-- /"+name+" -->"
 		want = regexp.MustCompile("(?s)"+begin+".*"+end).ReplaceAllLiteralString(want, begin+table+end)
 	}
+
 	if *update {
 		err = os.WriteFile(path, []byte(want), 0o600)
 	} else if want != string(page) {
 		t.Errorf("%s is out of date; run make generate", path)
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,7 +31,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 )
 
-// Run is the egress-gateway command. It blocks until a signal ends it and returns the exit code: 2 for bad flags, 1 for a failure.
+// Run is the egress-gateway command. It blocks until a signal ends it and returns the exit code: 2
+// for bad flags, 1 for a failure.
 func Run(args []string, stdout, stderr io.Writer) int {
 	o, err := parse(args, stdout)
 	switch {
@@ -43,10 +44,12 @@ func Run(args []string, stdout, stderr io.Writer) int {
 	case err == nil:
 		err = o.complete(os.Getenv("GATEWAY_TOKEN"))
 	}
+
 	if err != nil {
 		fmt.Fprintln(stderr, "egress-gateway:", err)
 		return 2
 	}
+
 	limits := memorylimit.Read()
 	o.gateway.Memory = memory.LimitsOf(limits)
 	tuneRuntime()
@@ -54,6 +57,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 	stop := make(chan os.Signal, 2)
 	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT)
+
 	p := &process{o: o, log: o.logger(stderr, "")}
 	if err := p.run(stop); err != nil {
 		fmt.Fprintln(stderr, "egress-gateway:", err)
@@ -62,16 +66,18 @@ func Run(args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// tuneRuntime sets the default that makes a connection cheapest. The work per connection is so short that waking another thread for
-// it costs about as much again, so the gateway scales better by replicas than by threads.
+// tuneRuntime lowers the default of GOMAXPROCS, which makes a connection cheapest. The work per
+// connection is so short that waking another thread for it costs about as much as the work itself,
+// so the gateway scales better by replicas than by threads.
 func tuneRuntime() {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(max(1, runtime.GOMAXPROCS(0)/4))
 	}
 }
 
-// limitGarbage leaves a tenth of the limit for the program's code and its sockets, which Go's collector does not count. That also applies
-// to GOMEMLIMIT, which the manifests set to the container's whole limit.
+// limitGarbage sets Go's memory limit to nine tenths of limit. The last tenth is for the program's
+// code and its sockets, which Go's collector does not count. GOMEMLIMIT is reduced in the same way,
+// because the manifests set it to the container's whole limit.
 func limitGarbage(limit int) {
 	if limit > 0 {
 		debug.SetMemoryLimit(int64(limit / 10 * 9))
@@ -87,7 +93,7 @@ type process struct {
 	server   *forwardproxy.Server
 	stopping atomic.Bool
 	running  sync.WaitGroup
-	// failed has room for the error of each listener.
+	// failed receives the errors of the listeners, and has room for one from each.
 	failed chan error
 }
 
@@ -97,17 +103,21 @@ func (p *process) run(stop <-chan os.Signal) (err error) {
 	p.o.gateway.Place = place(p.o.listen)
 	p.gateway, p.failed = gateway.New(p.o.gateway), make(chan error, 3)
 	m := newMetrics(p.gateway, func() int { return p.server.Connections() })
+
 	config := p.o.server
 	config.Backend, config.Name, config.CodeAsReason, config.SOCKS5 = p.gateway, "egress-gateway", true, true
 	config.Overloaded, config.Observe, config.Log = failure.Overloaded, m.observe, p.log
 	config.DisplaceIdle = p.gateway.Shared
-	config.HalfClosedTimeout = 2 * time.Second // such a tunnel would keep a slot and hold up a drain
+	// A half-closed tunnel would otherwise keep a connection slot and hold up a drain.
+	config.HalfClosedTimeout = 2 * time.Second
 	if p.server, err = forwardproxy.New(config); err != nil {
 		return err
 	}
+
 	status := m.server(func() bool { return !p.stopping.Load() && p.gateway.Ready() })
 	ctx, cancel := context.WithCancel(context.Background())
-	err = errors.Join(p.serveClients(ctx), p.serveTLS(ctx), p.serve(ctx, "metrics-listen", p.o.metricsListen, status.Serve))
+	err = errors.Join(p.serveClients(ctx), p.serveTLS(ctx),
+		p.serve(ctx, "metrics-listen", p.o.metricsListen, status.Serve))
 	if err == nil {
 		p.running.Go(func() { p.gateway.Run(ctx) })
 		select {
@@ -116,6 +126,7 @@ func (p *process) run(stop <-chan os.Signal) (err error) {
 			p.log.Info("draining", "signal", sig.String(), "connections", p.server.Connections())
 		}
 	}
+
 	p.drain(stop)
 	cancel()
 	_ = status.Close()
@@ -136,6 +147,7 @@ func (p *process) serve(ctx context.Context, flagName, address string, serve fun
 	if address == "" {
 		return nil
 	}
+
 	// The idle timeout finds dead peers. Keep-alive probes would cost four system calls per connection.
 	config := net.ListenConfig{KeepAlive: -1}
 	config.SetMultipathTCP(false)
@@ -143,6 +155,7 @@ func (p *process) serve(ctx context.Context, flagName, address string, serve fun
 	if err != nil {
 		return fmt.Errorf("--%s: %w", flagName, err)
 	}
+
 	p.log.Info("listening", "flag", flagName, "address", l.Addr().String())
 	p.running.Go(func() { p.failed <- serve(l) })
 	return nil
@@ -152,25 +165,36 @@ func (p *process) serveTLS(ctx context.Context) error {
 	if p.o.certFile == "" {
 		return nil
 	}
+
 	certificate, err := certfile.Load(p.o.certFile, p.o.keyFile, clock.RealClock{}, p.log)
 	if err != nil {
 		return fmt.Errorf("--tls-cert-file: %w", err)
 	}
+
 	p.running.Go(func() {
 		if err := certificate.Start(ctx); err != nil {
 			p.log.Error(err, "the certificate is no longer reloaded")
 		}
 	})
-	config := &tls.Config{GetCertificate: certificate.GetCertificate, MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
-	return p.serve(ctx, "tls-listen", p.o.tlsListen, func(l net.Listener) error { return p.server.Serve(tls.NewListener(l, config)) })
+
+	config := &tls.Config{
+		GetCertificate: certificate.GetCertificate,
+		MinVersion:     tls.VersionTLS12,
+		NextProtos:     []string{"http/1.1"},
+	}
+	return p.serve(ctx, "tls-listen", p.o.tlsListen, func(l net.Listener) error {
+		return p.server.Serve(tls.NewListener(l, config))
+	})
 }
 
-// place names where a gateway listens, so that the operator can tell that an earlier one there has died. It is empty if that is unknown.
+// place identifies the host and address at which a gateway listens, so that the operator can tell
+// that an earlier gateway at the same place has died. It returns "" if the place is unknown.
 func place(listen string) string {
 	host, err := os.Hostname()
 	if err != nil || listen == "" || strings.HasSuffix(listen, ":0") {
 		return ""
 	}
-	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // it tells machines of one name apart
+	// The boot ID distinguishes machines that have the same host name.
+	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	return host + " " + listen + " " + strings.TrimSpace(string(boot))
 }

@@ -7,13 +7,15 @@ import (
 	"sync"
 )
 
-// maxRoots bounds the pools kept; with more bundles in use than that some are parsed anew for each probe.
+// maxRoots bounds the cached certificate pools. If more CA bundles than that are in use, some are
+// parsed again for each probe.
 const maxRoots = 64
 
 // ErrNoCertificate says that a CA bundle is unusable.
 var ErrNoCertificate = errors.New("caBundle contains no PEM certificate")
 
-// Roots keeps the pools made of CA bundles: parsing one costs more than a handshake.
+// Roots caches the certificate pools that are made from CA bundles, because parsing a bundle costs
+// more than a handshake.
 type Roots struct {
 	// Base replaces the system's roots, unless it is nil.
 	Base *x509.CertPool
@@ -22,17 +24,21 @@ type Roots struct {
 	pools map[[sha256.Size]byte]*x509.CertPool
 }
 
-// Pool returns the base roots and those of bundle. For an empty bundle it returns Base.
+// Pool returns the base roots together with the certificates in bundle. For an empty bundle it
+// returns Base.
 func (c *Roots) Pool(bundle []byte) (*x509.CertPool, error) {
 	if len(bundle) == 0 {
 		return c.Base, nil
 	}
+
 	sum := sha256.Sum256(bundle)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if pool := c.pools[sum]; pool != nil {
 		return pool, nil
 	}
+
 	pool := c.copyOfBase()
 	if !pool.AppendCertsFromPEM(bundle) {
 		return nil, ErrNoCertificate

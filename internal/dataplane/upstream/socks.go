@@ -18,12 +18,14 @@ import (
 var (
 	ErrNotSOCKS = errors.New("the response is not valid SOCKS5")
 	ErrTooLong  = errors.New("SOCKS5 allows at most 255 bytes for a user name, password or host name")
-	// ErrEmptyPassword accompanies ErrAuth or io.EOF. RFC 1929 requires a password, but an empty one is sent as it is: some vendors
-	// take only an API key as the user name, and a server that compares passwords would reject a substitute.
+	// ErrEmptyPassword accompanies ErrAuth or io.EOF. RFC 1929 requires a password, but an empty
+	// password is sent as it is: some vendors take only an API key as the user name, and a server
+	// that compares passwords would reject a substitute.
 	ErrEmptyPassword = errors.New("the password is empty, which a strict SOCKS5 server rejects")
 )
 
-// Values of RFC 1928 and RFC 1929. golang.org/x/net/proxy is not used because its errors can be told apart only by their text.
+// These are the protocol values of SOCKS5 (RFC 1928 and RFC 1929). golang.org/x/net/proxy is not
+// used because its errors can be told apart only by their text.
 const (
 	socksVersion, authVersion                        = 5, 1
 	methodNone, methodPassword, methodRejected       = 0, 2, 0xff
@@ -43,8 +45,8 @@ var socksReplies = map[byte]RefusedError{
 	8: {Status: http.StatusBadGateway, Reply: "address type not supported"},
 }
 
-// Login does the part of Tunnel that does not depend on the destination, which is nothing unless p speaks SOCKS5. It blocks and fails
-// like Tunnel.
+// Login does the part of Tunnel that does not depend on the destination, which is nothing unless p
+// speaks SOCKS5. It blocks and fails like Tunnel.
 func Login(c *wire.Conn, p *proxyspec.Proxy) error {
 	if p.Scheme != proxyspec.SOCKS5 {
 		return nil
@@ -52,7 +54,7 @@ func Login(c *wire.Conn, p *proxyspec.Proxy) error {
 	return explainSOCKS(p, socksLogin(c, p))
 }
 
-// TunnelAfterLogin does the rest of Tunnel, in one round trip.
+// TunnelAfterLogin does the part of Tunnel that remains after Login, in one round trip.
 func TunnelAfterLogin(c *wire.Conn, p *proxyspec.Proxy, address, fields string) error {
 	if p.Scheme != proxyspec.SOCKS5 {
 		return Tunnel(c, p, address, fields)
@@ -72,6 +74,7 @@ func socksRequest(c *wire.Conn, address string) error {
 	if err != nil {
 		return err
 	}
+
 	port, err := strconv.ParseUint(portText, 10, 16)
 	if err != nil {
 		return err
@@ -79,6 +82,7 @@ func socksRequest(c *wire.Conn, address string) error {
 	if len(host) > 255 {
 		return ErrTooLong
 	}
+
 	request := []byte{socksVersion, commandConnect, 0}
 	switch ip, err := netip.ParseAddr(host); {
 	case err != nil:
@@ -88,6 +92,7 @@ func socksRequest(c *wire.Conn, address string) error {
 	default:
 		request = append(append(request, addressIPv6), ip.AsSlice()...)
 	}
+
 	version, reply, err := ask(c, binary.BigEndian.AppendUint16(request, uint16(port)))
 	switch refused, known := socksReplies[reply]; {
 	case err != nil:
@@ -104,11 +109,14 @@ func socksLogin(c *wire.Conn, p *proxyspec.Proxy) error {
 	if max(len(p.Username), len(p.Password)) > 255 {
 		return ErrTooLong
 	}
+
 	greeting := []byte{socksVersion, 1, methodNone}
 	if p.Username != "" {
-		// A server that accepts both takes the first, and vendors select the exit by the user name.
+		// Offer the password method first. A server that accepts both methods takes the first, and
+		// vendors select the exit by the user name.
 		greeting = []byte{socksVersion, 2, methodPassword, methodNone}
 	}
+
 	version, method, err := ask(c, greeting)
 	switch {
 	case err != nil:
@@ -122,6 +130,7 @@ func socksLogin(c *wire.Conn, p *proxyspec.Proxy) error {
 	case method != methodPassword:
 		return ErrNotSOCKS
 	}
+
 	_, status, err := ask(c, appendCounted(appendCounted([]byte{authVersion}, p.Username), p.Password))
 	if err == nil && status != 0 {
 		err = ErrAuth
@@ -141,6 +150,7 @@ func ask(c *wire.Conn, message []byte) (first, second byte, err error) {
 	if _, err := c.Write(message); err != nil {
 		return 0, 0, err
 	}
+
 	b, err := c.Peek(2)
 	if err != nil {
 		return 0, 0, err
@@ -155,6 +165,7 @@ func skipBoundAddress(c *wire.Conn) error {
 	if err != nil {
 		return err
 	}
+
 	n := 4
 	switch b[1] {
 	case addressIPv4:
@@ -166,6 +177,7 @@ func skipBoundAddress(c *wire.Conn) error {
 	default:
 		return ErrNotSOCKS
 	}
+
 	if _, err := c.Peek(n); err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ var (
 
 // RefusedError says that the proxy responded, but opened no tunnel.
 type RefusedError struct {
-	// Status is the HTTP status, or the one that is closest to a SOCKS5 reply.
+	// Status is the HTTP status, or the HTTP status that is closest to a SOCKS5 reply.
 	Status int
 	// Reply names the SOCKS5 reply. It is empty for HTTP.
 	Reply string
@@ -44,28 +44,35 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("the proxy responded with status %d", e.Status)
 }
 
-// Vague reports whether the proxy has not said that it has tried to reach the site. Proxies with too many connections send 403, 503 and more.
+// Vague reports whether the refusal leaves open if the proxy has tried to reach the site at all.
+// Proxies with too many connections send 403, 503 and other statuses.
 func (e *RefusedError) Vague() bool {
-	return e.Status != http.StatusBadGateway && e.Status != http.StatusGatewayTimeout || *e == socksReplies[replyGeneralFailure]
+	return e.Status != http.StatusBadGateway && e.Status != http.StatusGatewayTimeout ||
+		*e == socksReplies[replyGeneralFailure]
 }
 
-// Tunnel asks the proxy on c for a tunnel to address, which is host:port. It blocks until the proxy responds or c's deadline
-// passes. Afterwards, c is the tunnel. fields are further header fields for CONNECT, each with its line break.
+// Tunnel asks the proxy on c for a tunnel to address, which is host:port. It blocks until the proxy
+// responds or c's deadline passes. Afterwards, c is the tunnel. fields are further header fields
+// for CONNECT, each with its line break.
 //
-// Errors: *proxyspec.VendorError, ErrAuth, *RefusedError, ErrInterim, ErrNotSOCKS, ErrTooLong, those of package http1, and the connection's.
+// Errors: *proxyspec.VendorError, ErrAuth, *RefusedError, ErrInterim, ErrNotSOCKS, ErrTooLong,
+// those of package http1, and the connection's.
 func Tunnel(c *wire.Conn, p *proxyspec.Proxy, address, fields string) error {
 	if p.Scheme == proxyspec.SOCKS5 {
 		return explainSOCKS(p, socksTunnel(c, p, address))
 	}
-	if _, err := c.Write([]byte("CONNECT " + address + " HTTP/1.1\r\nHost: " + address + "\r\n" + fields + p.Authorization() + "\r\n")); err != nil {
+	if _, err := c.Write([]byte("CONNECT " + address + " HTTP/1.1\r\nHost: " +
+		address + "\r\n" + fields + p.Authorization() + "\r\n")); err != nil {
 		return err
 	}
+
 	var h http1.Head
 	left := MaxHeaderBytes
 	for range MaxInterim + 1 {
 		if err := h.ReadResponse(c, http.MethodConnect, left); err != nil {
 			return err
 		}
+
 		left -= h.Size
 		if h.Status/100 == 2 {
 			return nil
@@ -89,13 +96,16 @@ func refusal(c *wire.Conn, p *proxyspec.Proxy, h *message.Head) error {
 	return &RefusedError{Status: h.Status, Busy: busy, Unroutable: SaysUnroutable(h)}
 }
 
-// SaysFull reports whether a proxy has marked an error response as its own, because it has too many connections (RFC 9209).
+// SaysFull reports whether a proxy has marked an error response as its own, because it has too many
+// connections (RFC 9209).
 func SaysFull(response *message.Head) bool { return says(response, "connection_limit_reached") }
 
-// SaysUnroutable is like SaysFull, for a proxy that has no route to the destination.
+// SaysUnroutable reports whether a proxy has marked an error response as its own, because it has no
+// route to the destination.
 func SaysUnroutable(response *message.Head) bool { return says(response, message.Unroutable.Code) }
 
-// SaysUnresolved is like SaysFull, for a proxy that has not found the destination's address.
+// SaysUnresolved reports whether a proxy has marked an error response as its own, because it could
+// not resolve the destination's name.
 func SaysUnresolved(response *message.Head) bool {
 	squid := response.Find("X-Squid-Error")
 	return says(response, "dns_error") || squid != nil && strings.HasPrefix(squid.Value, "ERR_DNS_FAIL")

@@ -1,5 +1,6 @@
-// Package upstream connects through a proxy that speaks HTTP, HTTP over TLS, or SOCKS5. It never resolves a destination: the proxy
-// does. Errors contain neither credentials nor anything that the proxy sent.
+// Package upstream connects through a proxy that speaks HTTP, HTTP over TLS, or SOCKS5. It never
+// resolves a destination: the proxy does. Errors contain neither credentials nor anything that the
+// proxy sent.
 package upstream
 
 import (
@@ -29,22 +30,25 @@ type TLSError struct{ Err error }
 func (e *TLSError) Error() string { return "TLS to the proxy: " + e.Err.Error() }
 func (e *TLSError) Unwrap() error { return e.Err }
 
-// Dialer connects to proxies. The zero value is usable. It is safe for concurrent use and must not be copied.
+// Dialer connects to proxies. The zero value is usable. It is safe for concurrent use and must not
+// be copied.
 type Dialer struct {
-	// Policy is asked about each address of an External proxy after name resolution, right before it is dialled. Nil allows all.
+	// Policy is asked about each address of an External proxy after name resolution, right before
+	// it is dialled. Nil allows all.
 	Policy func(netip.Addr) error
 	// Resolver resolves the names of proxies. Nil means the system's.
 	Resolver *net.Resolver
 	// Now is the time at which certificates must be valid. Nil means the real time.
 	Now func() time.Time
-	// Via, unless it is nil, carries the connections to all proxies but those on loopback.
+	// Via, unless it is nil, carries the connections to all proxies except those on loopback.
 	Via *Via
 
 	roots Roots
 }
 
-// Dial connects to p and, for HTTPS, completes the TLS handshake. It blocks until then, the deadline, or the end of ctx. The
-// connection has no deadline. Errors: *PolicyError, *TLSError, *ViaError, *BehindViaError, and those of net.Dialer.
+// Dial connects to p and, for HTTPS, completes the TLS handshake. It blocks until it has finished,
+// the deadline passes, or ctx ends. The connection has no deadline. Errors: *PolicyError,
+// *TLSError, *ViaError, *BehindViaError, and those of net.Dialer.
 func (d *Dialer) Dial(ctx context.Context, p *proxyspec.Proxy, deadline time.Time) (*wire.Conn, error) {
 	conn, err := d.connect(ctx, p, deadline)
 	if err != nil {
@@ -54,10 +58,13 @@ func (d *Dialer) Dial(ctx context.Context, p *proxyspec.Proxy, deadline time.Tim
 }
 
 // secure adds TLS to conn if p needs that. It closes conn if it fails.
-func (d *Dialer) secure(ctx context.Context, conn net.Conn, p *proxyspec.Proxy, deadline time.Time) (*wire.Conn, error) {
+func (d *Dialer) secure(
+	ctx context.Context, conn net.Conn, p *proxyspec.Proxy, deadline time.Time,
+) (*wire.Conn, error) {
 	if p.Scheme != proxyspec.HTTPS {
 		return wire.New(conn), nil
 	}
+
 	secure, err := d.handshake(ctx, wire.New(conn), p, deadline)
 	if err != nil {
 		wire.New(conn).Cut()
@@ -82,7 +89,8 @@ func (d *Dialer) connectDirectly(ctx context.Context, p *proxyspec.Proxy, deadli
 	return dialer.DialContext(ctx, "tcp", p.Address())
 }
 
-// check runs between resolving and connecting, so a name cannot change after it was checked.
+// check applies d.Policy to a proxy's address. It runs between resolving and connecting, so the
+// name cannot resolve differently after the check.
 func (d *Dialer) check(_ context.Context, _, address string, _ syscall.RawConn) error {
 	resolved, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -94,13 +102,17 @@ func (d *Dialer) check(_ context.Context, _, address string, _ syscall.RawConn) 
 	return nil
 }
 
-func (d *Dialer) handshake(ctx context.Context, conn *wire.Conn, p *proxyspec.Proxy, deadline time.Time) (*wire.Conn, error) {
+func (d *Dialer) handshake(
+	ctx context.Context, conn *wire.Conn, p *proxyspec.Proxy, deadline time.Time,
+) (*wire.Conn, error) {
 	config, err := d.tlsConfig(p)
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
+
 	stop := context.AfterFunc(ctx, conn.Cut)
 	secure, err := wire.Secure(conn, config)
 	if !stop() {
@@ -113,14 +125,21 @@ func (d *Dialer) handshake(ctx context.Context, conn *wire.Conn, p *proxyspec.Pr
 var ErrOtherCertificate = errors.New("the proxy presented another certificate than the one that it was given")
 
 func (d *Dialer) tlsConfig(p *proxyspec.Proxy) (*tls.Config, error) {
-	config := &tls.Config{ServerName: cmp.Or(p.ServerName, p.Host), NextProtos: []string{"http/1.1"}, MinVersion: tls.VersionTLS12, Time: d.Now}
+	config := &tls.Config{
+		ServerName: cmp.Or(p.ServerName, p.Host),
+		NextProtos: []string{"http/1.1"},
+		MinVersion: tls.VersionTLS12,
+		Time:       d.Now,
+	}
 	if p.Certificate == "" {
 		var err error
 		config.RootCAs, err = d.roots.Pool(p.CABundle)
 		return config, err
 	}
+
 	pinned, _ := pem.Decode([]byte(p.Certificate))
-	// The certificate is made before the instance has an address, so it cannot name it. The handshake still proves possession of the key.
+	// The pinned certificate is made before the instance has an address, so it cannot name that
+	// address. The handshake still proves possession of the key.
 	config.InsecureSkipVerify = true
 	config.VerifyConnection = func(s tls.ConnectionState) error {
 		if pinned == nil || !bytes.Equal(s.PeerCertificates[0].Raw, pinned.Bytes) {

@@ -17,16 +17,22 @@ import (
 // bodyTime bounds the wait for the body of an error response.
 const bodyTime = time.Second
 
-// ErrorBody returns a function that buffers the beginning of an error response's body from c, and consumes none of it.
+// ErrorBody returns a function that buffers the beginning of an error response's body from c, and
+// consumes none of it.
 func ErrorBody(c *wire.Conn, response *message.Head) func() []byte {
-	return sync.OnceValue(func() []byte { return http1.Peek(c, response.Length, site.BodyLimit, time.Now().Add(bodyTime)).Content })
+	return sync.OnceValue(func() []byte {
+		return http1.Peek(c, response.Length, site.BodyLimit, time.Now().Add(bodyTime)).Content
+	})
 }
 
-// explainSOCKS applies the rules to err, the result of a SOCKS5 handshake. A reply counts as the closest status, with its name as the reason.
+// explainSOCKS applies the vendor's error rules in p.Errors to err, the result of a SOCKS5
+// handshake. For the rules, a SOCKS5 reply counts as the closest HTTP status, with the reply's name
+// as the reason phrase.
 func explainSOCKS(p *proxyspec.Proxy, err error) error {
 	if len(p.Errors) == 0 {
 		return err
 	}
+
 	var response message.Head
 	if refused, is := errors.AsType[*RefusedError](err); is {
 		response = message.Head{Status: refused.Status, Reason: refused.Reply}

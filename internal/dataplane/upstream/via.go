@@ -18,7 +18,7 @@ const (
 	// lookupTime bounds the local lookup of a name, because a host that needs a Via often has a
 	// resolver that never responds.
 	lookupTime = time.Second
-	// silentTime is how long a name is not looked up again after such a timeout.
+	// silentTime is how long a name is not looked up again after its lookup has timed out.
 	silentTime = time.Minute
 )
 
@@ -68,7 +68,7 @@ func (v *Via) Addresses(ctx context.Context, resolver *net.Resolver, host string
 	return addresses
 }
 
-// connectVia is connect for a Dialer with a Via.
+// connectVia connects to p through the Via, or directly if p has only loopback addresses.
 func (d *Dialer) connectVia(ctx context.Context, p *proxyspec.Proxy, deadline time.Time) (net.Conn, error) {
 	addresses := d.Via.Addresses(ctx, d.Resolver, p.Host)
 	isRemote := func(a netip.Addr) bool { return !a.IsLoopback() }
@@ -76,7 +76,8 @@ func (d *Dialer) connectVia(ctx context.Context, p *proxyspec.Proxy, deadline ti
 		return d.connectDirectly(ctx, p, deadline)
 	}
 
-	// The Via gets the name, because its own rules may list names. It can then choose any address.
+	// The Via is given the proxy's name, because the Via's own rules may list names. It can then
+	// choose any address of that name, so the policy must allow them all.
 	if p.External && d.Policy != nil {
 		for _, a := range addresses {
 			if err := d.Policy(a); err != nil {

@@ -15,8 +15,8 @@ import (
 // EnvViaCredentials holds user:pass for a Via.
 const EnvViaCredentials = "EGRESS_VIA_CREDENTIALS"
 
-// The errors of this file wrap nothing, so that no caller takes a response of the Via for one of the
-// proxy behind it. Their texts are the same for the same cause.
+// The errors of this file wrap nothing, so that no caller takes a response of the Via for a
+// response of the proxy behind it. Their texts are the same for the same cause.
 
 // ViaError says that a Via opens no tunnel at all, which says nothing about the proxy behind it.
 type ViaError struct{ text string }
@@ -73,7 +73,8 @@ func tunnelFailed(via, p *proxyspec.Proxy, err error) error {
 	case isRefused && refused.Reply != "":
 		cause = refused.Reply
 	case isRefused && refused.Status == http.StatusForbidden:
-		cause = fmt.Sprintf("status 403; it must allow CONNECT to port %d, and Squid by default allows only 443", p.Port)
+		cause = fmt.Sprintf("status 403; it must allow CONNECT to port %d, and Squid by default allows only 443",
+			p.Port)
 	case isRefused:
 		cause = fmt.Sprint("status ", refused.Status)
 	case behind.TimedOut:

@@ -40,9 +40,13 @@ func TestVia_CarriesTLSToAProxyThatOnlyItCanResolve(t *testing.T) {
 				return net.Dial("tcp", entry.Addr().String())
 			},
 		})
-		d := dialerVia(l, proxyspec.Proxy{Scheme: scheme, Username: "me", Password: "zzz", ServerName: "via.test", CABundle: signed.PEM})
+		d := dialerVia(l, proxyspec.Proxy{
+			Scheme: scheme, Username: "me", Password: "zzz", ServerName: "via.test", CABundle: signed.PEM,
+		})
 
-		conn, err := d.Dial(t.Context(), &proxyspec.Proxy{Scheme: "https", Host: "entry.test", Port: 8443, CABundle: signed.PEM}, time.Now().Add(time.Minute))
+		conn, err := d.Dial(t.Context(),
+			&proxyspec.Proxy{Scheme: "https", Host: "entry.test", Port: 8443, CABundle: signed.PEM},
+			time.Now().Add(time.Minute))
 		if err != nil {
 			t.Fatalf("%s: %v", scheme, err)
 		}
@@ -76,11 +80,13 @@ func TestVia_TellsItsOwnFailuresFromThoseOfAnEntry(t *testing.T) {
 		})
 		d := dialerVia(l, proxyspec.Proxy{Scheme: c.scheme, Username: "me", Password: "zzz"})
 
-		_, err := d.Dial(t.Context(), &proxyspec.Proxy{Scheme: "http", Host: "entry.test", Port: 8080}, time.Now().Add(time.Minute))
+		_, err := d.Dial(t.Context(), &proxyspec.Proxy{Scheme: "http", Host: "entry.test", Port: 8080},
+			time.Now().Add(time.Minute))
 		if err == nil {
 			t.Fatalf("%q: got a connection", c.reply)
 		}
-		if text := err.Error(); !strings.Contains(text, c.says) || !strings.Contains(text, l.Addr().String()) || strings.Contains(text, "zzz") {
+		if text := err.Error(); !strings.Contains(text, c.says) ||
+			!strings.Contains(text, l.Addr().String()) || strings.Contains(text, "zzz") {
 			t.Errorf("%q: got %q, want the proxy's address and %q", c.reply, text, c.says)
 		}
 		if errors.As(err, new(*ViaError)) != c.isOwn || (d.Via.Failure() != nil) != c.isOwn {
