@@ -7,9 +7,11 @@ import (
 	"github.com/go-logr/logr"
 )
 
-// Recover logs a panic and ends it, because a fault that one site's bytes trigger must not end the process. It must be deferred directly.
+// Recover recovers from a panic and logs it, because a panic that one site's bytes trigger must not
+// end the process. It must be deferred directly.
 func Recover(log logr.Logger, activity string) {
 	if v := recover(); v != nil {
-		log.Error(nil, "panic while serving a connection", "activity", activity, "panic", fmt.Sprintf("%T", v), "stack", string(debug.Stack()))
+		log.Error(nil, "panic while serving a connection", "activity", activity,
+			"panic", fmt.Sprintf("%T", v), "stack", string(debug.Stack()))
 	}
 }

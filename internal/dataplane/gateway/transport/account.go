@@ -9,22 +9,28 @@ import (
 )
 
 const (
-	// severalEntries is how many entries of a list must agree before their account is taken for the cause.
+	// severalEntries is how many entries of a proxy list must refuse connections before the vendor
+	// account that they share is taken for the cause.
 	severalEntries = 3
-	// maxRefusers bounds for how many accepted connections a suspicion can last.
+	// maxRefusers bounds account.refusers. Each accepted connection removes one refuser, so this
+	// also bounds for how many accepted connections an account is suspected of being full.
 	maxRefusers = 8
-	// witnessLife is for how many accepted connections the witnesses wait for the next witness. A full account soon has one, and a list
-	// that refuses 12% of its connections by chance has one in about 600 connections.
+	// witnessLife is after how many accepted connections without a new witness the witnesses are
+	// forgotten. A witness is a list entry whose refusal suggests that the account is full. A full
+	// account soon has another witness, whereas a list that refuses 12% of its connections by
+	// chance has one in about 600 connections.
 	witnessLife = 32
 	// A ceiling rises after each ceilingStep, and ends after ceilingLife.
-	// Each rise can cost a refused connection, but a ceiling that stayed would slow the crawl after the account's other users have left.
+	// Each rise can cost a refused connection, but a ceiling that stayed would slow the crawl after
+	// the account's other users have left.
 	ceilingStep, ceilingLife = 2 * time.Minute, 10 * time.Minute
 )
 
 // headroom is how many of an account's connections are left to the operator's probes.
 func headroom(connections int) int { return max(connections/8, closedPerRefusal) }
 
-// ceiling bounds the connections of an account. The zero value has ended.
+// ceiling is a temporary limit on the gateway's connections to a vendor account. The zero value has
+// expired.
 type ceiling struct {
 	// fullAt is how many connections the gateway had when the account was full.
 	fullAt int
@@ -35,35 +41,45 @@ func (c ceiling) active(now time.Time) bool { return now.Sub(c.since) < ceilingL
 
 func (c ceiling) lowest() int { return c.fullAt - headroom(c.fullAt) }
 
-// height rises in steps that skip the known limit. Exactly at the limit, the vendor would refuse the probes and the gateway would not notice.
+// height returns the current limit on connections. It rises in steps that skip the vendor's known
+// limit, because exactly at that limit the vendor would refuse the operator's probes and the
+// gateway would not notice.
 func (c ceiling) height(now time.Time) int {
 	steps := int(now.Sub(c.since) / ceilingStep)
 	return c.lowest() + steps*2*headroom(c.fullAt)
 }
 
-// account finds out whether a vendor limits the connections of a whole list. It only decides, and listRoom closes the connections.
+// account finds out whether a vendor limits the connections of a whole list. It only decides, and
+// listRoom closes the connections.
 //
-// Refusals alone only raise a suspicion, because dead entries, dead sites and wrong passwords cause them too. A suspicion costs a few unused
-// connections. An entry that accepts a connection only after those were closed is a witness, and several witnesses set the ceiling.
+// Refusals alone only raise the suspicion that the account is full, because dead entries, dead
+// sites and wrong passwords cause refusals too. On that suspicion, a few unused connections are
+// closed. An entry that accepts a connection only after they were closed is called a witness, and
+// several witnesses set a ceiling on the account's connections.
 type account struct {
-	// sockets counts all connections to the entries, and opening the connections that an entry has yet to accept for a request.
+	// sockets counts all connections to the entries, and opening the connections that an entry has
+	// yet to accept for a request.
 	sockets, opening atomic.Int64
 
 	mu sync.Mutex
-	// refusers are the entries that have lately refused a connection. Each accepted connection removes the oldest.
+	// refusers are the entries that have lately refused a connection. Each accepted connection
+	// removes the oldest.
 	refusers  []string
 	witnesses []string
 	// sinceWitness counts the connections that were accepted after the last witness.
 	sinceWitness int
-	// unconfirmed becomes a witness when any entry accepts a connection, unless it is nil.
+	// unconfirmed, unless it is nil, is an entry that has refused a plain request. It is added to
+	// witnesses when any entry accepts a connection.
 	unconfirmed *witness
-	// spent counts the connections that were closed on suspicion and that no new connection has replaced. freed is when it last grew.
+	// spent counts the connections that were closed on suspicion and that no new connection has
+	// replaced. freed is when it last grew.
 	spent   int
 	freed   time.Time
 	ceiling ceiling
 }
 
-// witness is an entry that has refused a connection while the gateway had so many connections to the list.
+// witness is a list entry whose refusal of a connection suggests that the account is full.
+// connections is how many connections the gateway had to the list at the time.
 type witness struct {
 	proxyID     string
 	connections int
@@ -71,7 +87,8 @@ type witness struct {
 
 func (c *account) established() int { return int(c.sockets.Load() - c.opening.Load()) }
 
-// excess returns how many connections must be closed before another is opened, and whether there is a ceiling.
+// excess returns how many connections must be closed before another is opened, and whether the
+// account has a ceiling.
 func (c *account) excess(now time.Time) (n int, limited bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -81,7 +98,8 @@ func (c *account) excess(now time.Time) (n int, limited bool) {
 	return int(c.sockets.Load()) + 1 - c.ceiling.height(now), true
 }
 
-// refused notes a refusal that can be tested by connecting again, and reports whether the account may be full.
+// refused notes a refusal that can be tested by connecting again, and reports whether the account
+// may be full.
 func (c *account) refused(proxyID string, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -91,10 +109,12 @@ func (c *account) refused(proxyID string, now time.Time) bool {
 	return together || closingHasHelped || nearKnownLimit
 }
 
-// refusedPlain is like refused, for a plain request that the site may have refused itself. Such weak evidence never lowers a ceiling.
+// refusedPlain notes the refusal of a plain request, and reports whether the account may be full.
+// The site itself may have refused the request, and such weak evidence never lowers a ceiling.
 func (c *account) refusedPlain(proxyID string, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if !c.addRefuserLocked(proxyID) {
 		return false
 	}
@@ -104,7 +124,8 @@ func (c *account) refusedPlain(proxyID string, now time.Time) bool {
 	return true
 }
 
-// addRefuserLocked reports whether several entries refuse connections together.
+// addRefuserLocked notes that an entry has refused a connection, and reports whether several
+// entries are refusing connections at the same time.
 func (c *account) addRefuserLocked(proxyID string) bool {
 	if len(c.refusers) < maxRefusers && !slices.Contains(c.refusers, proxyID) {
 		c.refusers = append(c.refusers, proxyID)
@@ -112,7 +133,8 @@ func (c *account) addRefuserLocked(proxyID string) bool {
 	return len(c.refusers) >= severalEntries
 }
 
-// allowanceLocked returns how many connections may be closed on suspicion. If closing does not help, the list thus keeps most of them.
+// allowanceLocked returns how many more connections may be closed on the suspicion that the account
+// is full. The bound lets the list keep most of its connections if closing does not help.
 func (c *account) allowanceLocked(now time.Time) int {
 	if now.Sub(c.freed) > fullTime {
 		c.spent = 0
@@ -120,7 +142,8 @@ func (c *account) allowanceLocked(now time.Time) int {
 	return headroom(c.established()+c.spent) - c.spent
 }
 
-// mayGetRoom reports whether connections have just been closed on suspicion, or could be closed.
+// mayGetRoom reports whether unused connections have just been closed on the suspicion that the
+// account is full, or could be closed now.
 func (c *account) mayGetRoom(now time.Time, hasUnused bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -130,7 +153,8 @@ func (c *account) mayGetRoom(now time.Time, hasUnused bool) bool {
 	return hasUnused && c.allowanceLocked(now) > 0
 }
 
-// spend lets closeUnused close up to n connections on suspicion. It reports whether the account has just got room, by this call or by another.
+// spend lets closeUnused close up to n connections on the suspicion that the account is full. It
+// reports whether connections have just been closed, by this call or by another.
 func (c *account) spend(now time.Time, closeUnused func(n int) (closed int)) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -141,15 +165,18 @@ func (c *account) spend(now time.Time, closeUnused func(n int) (closed int)) boo
 	return now.Sub(c.freed) < noticeTime
 }
 
-// accepted notes that an entry has accepted a connection. w is nil unless that makes the entry a witness.
+// accepted notes that an entry has accepted a connection. w is nil unless the entry had refused the
+// connection before, in a way that suggests a full account.
 func (c *account) accepted(w *witness, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.spent = max(c.spent-1, 0)
 	if len(c.refusers) > 0 {
 		c.refusers = slices.Delete(c.refusers, 0, 1)
 	}
 	c.sinceWitness++
+
 	switch {
 	case w != nil:
 		c.addWitnessLocked(w, now)
@@ -181,6 +208,7 @@ type accounts struct {
 func (all *accounts) of(list string, now time.Time) *account {
 	all.mu.Lock()
 	defer all.mu.Unlock()
+
 	if now.Sub(all.pruned) > ceilingLife {
 		all.pruned = now
 		maps.DeleteFunc(all.byList, func(_ string, c *account) bool {
@@ -188,6 +216,7 @@ func (all *accounts) of(list string, now time.Time) *account {
 			return !limited && c.sockets.Load() == 0
 		})
 	}
+
 	c := all.byList[list]
 	if c == nil {
 		c = &account{}

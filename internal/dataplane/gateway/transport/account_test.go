@@ -13,7 +13,10 @@ func TestAccount_TheCeilingRisesAndEnds(t *testing.T) {
 	for entry := range severalEntries {
 		c.accepted(&witness{fmt.Sprint(entry), 400}, now)
 	}
-	for after, want := range map[time.Duration]string{0: "50 true", ceilingStep - 1: "50 true", ceilingStep: "-50 true", ceilingLife: "0 false"} {
+
+	for after, want := range map[time.Duration]string{
+		0: "50 true", ceilingStep - 1: "50 true", ceilingStep: "-50 true", ceilingLife: "0 false",
+	} {
 		if got := fmt.Sprint(c.excess(now.Add(after))); got != want {
 			t.Errorf("the excess after %v is %s, want %s", after, got, want)
 		}
@@ -31,6 +34,7 @@ func TestAccount_RareWitnessesOrOneEntrySetNoCeiling(t *testing.T) {
 			c.accepted(nil, now)
 		}
 	}
+
 	if _, limited := c.excess(now); limited {
 		t.Error("the account has a ceiling")
 	}
@@ -46,6 +50,7 @@ func TestAccount_DeadEntriesCostAtMostAnEighthOfTheConnections(t *testing.T) {
 			return n
 		})
 	}
+
 	if left := c.established(); left != 350 {
 		t.Errorf("%d connections are left, want 350", left)
 	}

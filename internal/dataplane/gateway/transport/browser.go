@@ -10,21 +10,24 @@ import (
 // maxBrowserConnections is how many HTTP/1.1 connections Chromium and Firefox open to one site.
 const maxBrowserConnections = 6
 
-// browserLimits keep a browser within its own limit on connections. It speaks HTTP/2 with the gateway, and so asks for all parts of a
-// page at once, even if the site has only HTTP/1.1. Other clients would open a connection for each request themselves.
+// browserLimits keep a browser within its usual limit on HTTP/1.1 connections to a site. A browser
+// speaks HTTP/2 with the gateway, and so asks for all parts of a page at once, even if the site has
+// only HTTP/1.1. Other clients need no limit, because they would open a connection for each request
+// themselves.
 type browserLimits struct {
 	mu    sync.Mutex
 	byKey map[browserKey]*browserLimit
 }
 
-// browserKey stands for one connection of a browser, and one exit.
+// browserKey identifies one connection of a browser together with one exit.
 type browserKey struct {
 	client *message.Mirror
 	exit   exitKey
 }
 
 type browserLimit struct {
-	// taken has an element for each slot that is in use. users also counts the requests that wait for a slot.
+	// taken has an element for each slot that is in use. users also counts the requests that wait
+	// for a slot.
 	taken chan struct{}
 	users int
 }
@@ -36,16 +39,19 @@ type slot struct {
 	limit  *browserLimit
 }
 
-// admit gives a its slot if req needs one, and blocks until then or until ctx ends. A page itself never waits, because libraries that
-// imitate a browser send any number of those at once.
+// admit gives the attempt one of the browser's connection slots, if req needs a slot. It blocks
+// until a slot is free or ctx ends. A request for a page itself never waits, because libraries that
+// imitate a browser request any number of pages at once.
 func (l *browserLimits) admit(ctx context.Context, req *message.Request, a *Attempt) error {
 	if a.slot != nil || req.Style == (message.Style{}) || clientOf(req) == nil {
 		return nil
 	}
+
 	purpose := req.Find("Sec-Fetch-Dest")
 	if purpose == nil {
 		return nil
 	}
+
 	s := l.join(browserKey{req.Mirror, exitKey{a.ProxyID, a.Exit}})
 	if purpose.Value == "document" && s.tryTake() || purpose.Value != "document" && s.take(ctx) {
 		a.slot = s
@@ -58,6 +64,7 @@ func (l *browserLimits) admit(ctx context.Context, req *message.Request, a *Atte
 func (l *browserLimits) join(key browserKey) *slot {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	limit := l.byKey[key]
 	if limit == nil {
 		limit = &browserLimit{taken: make(chan struct{}, maxBrowserConnections)}
@@ -94,7 +101,7 @@ func (s *slot) tryTake() bool {
 	}
 }
 
-// releaseSlot gives back the slot of a, if that has one.
+// releaseSlot gives back the attempt's browser connection slot, if it has one.
 func (a *Attempt) releaseSlot() {
 	if a.slot != nil {
 		<-a.slot.limit.taken

@@ -13,12 +13,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// connect returns a new connection for req, which the user of a has been given. If the client's hello cannot finish the handshake, it
-// connects again with Go's, and the time to connect starts again.
+// connect opens a new connection for req, attaches it to a.User, and returns it. If the handshake
+// cannot be finished with the client's ClientHello, it connects again with Go's own handshake, and
+// the connect timeout starts again.
 func (t *Transport) connect(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (*wire.Conn, error) {
 	if a.mirror == nil || req.Inside != message.TLSTunnel {
 		return t.connectWith(ctx, req, a, viaTunnel, t.ownHandshake)
 	}
+
 	tryCopy := a.mirror.Hello != nil && !t.fallbacks.needed(&a.key)
 	if tryCopy {
 		conn, err := t.connectWith(ctx, req, a, viaTunnel, t.copiedHandshake)
@@ -27,10 +29,12 @@ func (t *Transport) connect(ctx context.Context, req *message.Request, a *Attemp
 		}
 		a.progress = Dialing
 	}
+
 	conn, err := t.connectWith(ctx, req, a, viaTunnel, t.ownHandshake)
 	if err != nil {
 		return conn, err
 	}
+
 	t.fallbacks.count.Add(1)
 	if tryCopy {
 		t.fallbacks.remember(&a.key)
@@ -38,7 +42,9 @@ func (t *Transport) connect(ctx context.Context, req *message.Request, a *Attemp
 	return conn, nil
 }
 
-func (t *Transport) connectWith(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool, secure handshake) (*wire.Conn, error) {
+func (t *Transport) connectWith(
+	ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool, secure handshake,
+) (*wire.Conn, error) {
 	t.room.lists.begin(a)
 	conn, deadline, err := t.open(ctx, a, req.Address, viaTunnel)
 	t.room.lists.end(a)
@@ -63,20 +69,25 @@ func (a *Attempt) attach(conn *wire.Conn) error {
 	return nil
 }
 
-// open returns a connection that has carried nothing yet and, if tunnel is set, opens a tunnel to address. It also returns when the time
-// to connect ends. The time that a dead spare has taken does not count, so that it cannot make the proxy seem slow.
-func (t *Transport) open(ctx context.Context, a *Attempt, address string, tunnel bool) (conn *wire.Conn, deadline time.Time, err error) {
+// open returns a connection that has carried nothing yet and, if tunnel is set, opens a tunnel to
+// address. It also returns the deadline for connecting. The time that was lost on a dead spare
+// connection does not count towards that deadline, so that it cannot make the proxy seem slow.
+func (t *Transport) open(
+	ctx context.Context, a *Attempt, address string, tunnel bool,
+) (conn *wire.Conn, deadline time.Time, err error) {
 	var stock *Stock
 	if tunnel && a.Spare && a.Stock != nil {
 		stock = a.Stock
 		conn = t.spares.take(stock, a.account, a.Failing)
 	}
+
 	if conn != nil {
 		deadline = wire.Deadline(a.ConnectTimeout)
 		if err = t.tunnelOverSpare(a, conn, address); !errors.Is(err, errSpareDead) {
 			return conn, deadline, err
 		}
 	}
+
 	deadline = wire.Deadline(a.ConnectTimeout)
 	conn, err = t.spares.dial(ctx, a.Proxy, stock, a.account)
 	if err == nil {
@@ -88,7 +99,7 @@ func (t *Transport) open(ctx context.Context, a *Attempt, address string, tunnel
 	return conn, deadline, err
 }
 
-// within bounds an exchange on conn.
+// within runs exchange with a deadline on conn.
 func within(conn *wire.Conn, deadline time.Time, exchange func() error) error {
 	_ = conn.SetDeadline(deadline)
 	err := exchange()
@@ -96,30 +107,37 @@ func within(conn *wire.Conn, deadline time.Time, exchange func() error) error {
 	return err
 }
 
-// errSpareDead says that a spare has failed in a way that a new connection might not.
+// errSpareDead says that a spare connection has failed in a way that a new connection might not.
 var errSpareDead = errors.New("the spare connection is dead")
 
-// tunnelOverSpare asks for the tunnel on conn, which is from the stock of a. It waits as long as connecting to the proxy may take.
+// tunnelOverSpare asks for the tunnel on conn, a spare connection from a.Stock. It waits as long as
+// connecting to the proxy may take.
 func (t *Transport) tunnelOverSpare(a *Attempt, conn *wire.Conn, address string) error {
 	if err := a.attach(conn); err != nil {
 		return err
 	}
+
 	err := errSpareDead
 	if !conn.PeerClosed() { // Quiet would take the session tickets of TLS 1.3 for a response
-		err = within(conn, wire.Deadline(t.o.ConnectTimeout), func() error { return upstream.TunnelAfterLogin(conn, a.Proxy, address, "") })
+		err = within(conn, wire.Deadline(t.o.ConnectTimeout), func() error {
+			return upstream.TunnelAfterLogin(conn, a.Proxy, address, "")
+		})
 	}
+
 	if a.User.WasCut() || answersRequest(err) {
 		t.spares.worked(a.Stock)
 		return err
 	}
+
 	conn.Cut()
 	a.progress = Dialing
 	t.spares.died(a.Stock)
 	return errSpareDead
 }
 
-// answersRequest reports whether err, the result of asking for a tunnel, would be the same on a new connection. A proxy can be busy
-// because of the spares themselves.
+// answersRequest reports whether err, the result of asking for a tunnel, would be the same on a new
+// connection. A busy refusal does not count, because the spare connections themselves can make a
+// proxy busy.
 func answersRequest(err error) bool {
 	if refused, is := errors.AsType[*upstream.RefusedError](err); is {
 		return !refused.Busy && refused.Status != http.StatusRequestTimeout

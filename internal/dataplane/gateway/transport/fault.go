@@ -22,16 +22,17 @@ type Fault struct {
 	Progress Progress
 	// Reused says that the connection had carried an earlier request.
 	Reused bool
-	// SOCKS says that the proxy speaks SOCKS5, so that whatever comes through the connection is from the site.
+	// SOCKS says that the proxy speaks SOCKS5, so that whatever comes through the connection is
+	// from the site.
 	SOCKS bool
-	// Unmirrored is as in Attempt.
+	// Unmirrored says that the site got the gateway's own TLS handshake instead of the client's.
 	Unmirrored bool
-	// Busy says that the proxy has Rejected the connection because of its load.
+	// Busy says that the cause is Rejected, and that the proxy's load is the reason.
 	Busy bool
 	// Status is set for TunnelRefused, and Vendor for Explained.
 	Status int
 	Vendor *proxyspec.VendorError
-	// vague says that a proxy has refused a tunnel without pointing at the site.
+	// vague says that a proxy has refused a tunnel without indicating that the site is the cause.
 	vague bool
 }
 
@@ -45,27 +46,31 @@ const (
 	TimedOut
 	// Garbled is for a response that is not valid.
 	Garbled
-	// Rejected is for a proxy that serves no destination now, because of its credentials, its quota or its load.
+	// Rejected is for a proxy that serves no destination now, because of its credentials, its quota
+	// or its load.
 	Rejected
-	// TunnelRefused is for a proxy that cannot or will not reach the site, and Explained for one whose vendor's rules say why.
+	// TunnelRefused is for a proxy that cannot or will not reach the site, and Explained for one
+	// whose vendor's rules say why.
 	TunnelRefused
 	Explained
-	// Unroutable is for a proxy that has no route to the site, such as an IPv6 exit for a site that has only IPv4.
+	// Unroutable is for a proxy that has no route to the site, such as an IPv6 exit for a site that
+	// has only IPv4.
 	Unroutable
 	// Untrusted and the two causes after it are about TLS with the site.
 	Untrusted
 	HandshakeFailed
 	HandshakeTimedOut
-	// NeedsHTTP2 is for a site that speaks only HTTP/2, and was not offered that.
+	// NeedsHTTP2 is for a site that speaks only HTTP/2, but was not offered HTTP/2.
 	NeedsHTTP2
-	// BadRequestBody is the client's fault.
+	// BadRequestBody is for a request body that could not be read, which is the client's fault.
 	BadRequestBody
-	// Unprocessed and NeedsHTTP1 are for a site that has refused the stream of a request whose body is not at hand any more.
+	// Unprocessed and NeedsHTTP1 are for a site that has refused the stream of a request whose body
+	// is not at hand any more.
 	Unprocessed
 	NeedsHTTP1
 	// Withheld is for a request that the gateway has decided not to send. No Transport returns it.
 	Withheld
-	// ViaFailed is for a failure of the proxy in front of all proxies.
+	// ViaFailed is for a failure of the --via proxy, through which all other proxies are reached.
 	ViaFailed
 )
 
@@ -86,7 +91,8 @@ const (
 // Unmirrored reports whether the site gets the gateway's own TLS handshake, in place of the client's.
 func (a *Attempt) Unmirrored() bool { return a.key.inside == message.TLSTunnel && a.mirror == nil }
 
-// lacksHTTP2 reports whether err shows that the site wants HTTP/2, which a has not offered.
+// lacksHTTP2 reports whether err shows that the site wants HTTP/2, which the attempt has not
+// offered.
 func (a *Attempt) lacksHTTP2(err error) bool {
 	const noApplicationProtocol tls.AlertError = 120
 	if a.key.inside != message.TLSTunnel || a.mayMultiplex() || a.Reused {
@@ -94,16 +100,24 @@ func (a *Attempt) lacksHTTP2(err error) bool {
 	}
 	// crypto/tls does not export the type of an alert that it has received.
 	alert, isAlert := errors.AsType[*net.OpError](err)
-	return errors.Is(err, http1.ErrHTTP2) || isAlert && alert.Op == "remote error" && alert.Err.Error() == noApplicationProtocol.Error()
+	return errors.Is(err, http1.ErrHTTP2) ||
+		isAlert && alert.Op == "remote error" && alert.Err.Error() == noApplicationProtocol.Error()
 }
 
 func (a *Attempt) fault(err error) *Fault {
-	f := &Fault{Progress: a.progress, Reused: a.Reused, SOCKS: a.Proxy.Scheme == proxyspec.SOCKS5, Unmirrored: a.Unmirrored()}
+	f := &Fault{
+		Progress:   a.progress,
+		Reused:     a.Reused,
+		SOCKS:      a.Proxy.Scheme == proxyspec.SOCKS5,
+		Unmirrored: a.Unmirrored(),
+	}
+
 	refused, isRefused := errors.AsType[*upstream.RefusedError](err)
 	_, handshake := errors.AsType[*handshakeError](err)
 	_, untrusted := errors.AsType[*sitecert.Error](err)
 	_, isVia := errors.AsType[*upstream.ViaError](err)
 	f.Vendor, _ = errors.AsType[*proxyspec.VendorError](err)
+
 	switch {
 	case errors.Is(err, message.ErrRequestBody):
 		f.Cause = BadRequestBody
@@ -134,7 +148,8 @@ func (a *Attempt) fault(err error) *Fault {
 		f.vague = refused.Vague()
 	case wire.IsTimeout(err):
 		f.Cause = TimedOut
-	case a.Reused && errors.Is(err, http1.ErrNoStatusLine): // the rest of an earlier response that was longer than it said
+	case a.Reused && errors.Is(err, http1.ErrNoStatusLine):
+		// The data is the rest of an earlier response that was longer than its announced length.
 		f.Cause = Closed
 	case http1.IsGarbled(err), errors.Is(err, http2.ErrProtocol):
 		f.Cause = Garbled
@@ -142,10 +157,13 @@ func (a *Attempt) fault(err error) *Fault {
 	return f
 }
 
-// Sign says how f looks if the site is its cause. It is zero if the site cannot be, or if the client is.
+// Sign returns the way in which the try has ended, such as a timeout or a reset, on the assumption
+// that the site has caused f. It is zero if the site cannot be the cause, or if the client is the
+// cause.
 func (f *Fault) Sign() site.Sign {
 	switch {
-	case f.Cause == TunnelRefused && f.Status == http.StatusGatewayTimeout, f.Cause == HandshakeTimedOut, f.Cause == TimedOut && f.Progress >= Connected:
+	case f.Cause == TunnelRefused && f.Status == http.StatusGatewayTimeout,
+		f.Cause == HandshakeTimedOut, f.Cause == TimedOut && f.Progress >= Connected:
 		return site.Timeout
 	case f.Cause == TunnelRefused && f.Status >= http.StatusInternalServerError:
 		return site.NoConnection

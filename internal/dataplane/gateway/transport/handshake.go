@@ -17,7 +17,8 @@ type handshakeError struct{ err error }
 func (e *handshakeError) Error() string { return "TLS to the site: " + e.err.Error() }
 func (e *handshakeError) Unwrap() error { return e.err }
 
-// cipherSuites are those that Chromium offers for TLS 1.2, and Go's two with ECDSA and CBC. Go no longer offers RSA key exchange by itself.
+// cipherSuites are the TLS 1.2 suites that Chromium offers, and Go's two suites with ECDSA and CBC.
+// By default, Go no longer offers RSA key exchange.
 var cipherSuites = []uint16{
 	tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
 	tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
@@ -28,11 +29,12 @@ var cipherSuites = []uint16{
 	tls.TLS_RSA_WITH_AES_128_CBC_SHA, tls.TLS_RSA_WITH_AES_256_CBC_SHA,
 }
 
-// handshake starts TLS with the site over tunnel, and verifies the site. Sessions are not resumed, because a ticket would tell the site that
-// two exits belong together.
+// handshake starts TLS with the site over tunnel, and verifies the site. Sessions are not resumed,
+// because a ticket would tell the site that two exits belong together.
 type handshake func(tunnel *wire.Conn, name string, a *Attempt) (*wire.Conn, error)
 
-// within bounds the handshake. If that fails, it returns tunnel.
+// within runs the handshake with a deadline. If the handshake fails, it returns tunnel with the
+// error.
 func (h handshake) within(tunnel *wire.Conn, deadline time.Time, name string, a *Attempt) (*wire.Conn, error) {
 	_ = tunnel.SetDeadline(deadline)
 	conn, err := h(tunnel, name, a)
@@ -43,7 +45,7 @@ func (h handshake) within(tunnel *wire.Conn, deadline time.Time, name string, a 
 	return conn, nil
 }
 
-// protocols returns those that the site may choose.
+// protocols returns the ALPN protocols that the site may choose.
 func (a *Attempt) protocols() []string {
 	if a.mayMultiplex() {
 		return []string{http2.Protocol, "http/1.1"}
@@ -51,23 +53,28 @@ func (a *Attempt) protocols() []string {
 	return []string{"http/1.1"}
 }
 
-// ownHandshake is that of crypto/tls.
+// ownHandshake performs the handshake with crypto/tls, and so with Go's own ClientHello.
 func (t *Transport) ownHandshake(tunnel *wire.Conn, name string, a *Attempt) (*wire.Conn, error) {
 	trust := a.Trust
 	return wire.Secure(tunnel, &tls.Config{
 		ServerName: name, NextProtos: a.protocols(), MinVersion: tls.VersionTLS12,
 		CipherSuites: cipherSuites, Renegotiation: tls.RenegotiateFreelyAsClient,
 		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection does it, and a renegotiation cannot change the certificate
-		VerifyConnection:   func(s tls.ConnectionState) error { return t.verifier.Verify(s.PeerCertificates, name, trust) },
+		VerifyConnection: func(s tls.ConnectionState) error {
+			return t.verifier.Verify(s.PeerCertificates, name, trust)
+		},
 	})
 }
 
-// copiedHandshake starts with the client's hello, and accepts what ownHandshake does.
+// copiedHandshake performs the handshake with a copy of the client's ClientHello. It accepts the
+// same protocols, cipher suites and certificates as ownHandshake.
 func (t *Transport) copiedHandshake(tunnel *wire.Conn, name string, a *Attempt) (*wire.Conn, error) {
 	trust := a.Trust
 	config := mirrortls.Config{
 		Hello: a.mirror.Hello, ServerName: name, Protocols: a.protocols(), CipherSuites: cipherSuites,
 		Verify: func(sent []*x509.Certificate) error { return t.verifier.Verify(sent, name, trust) },
 	}
-	return wire.SecureWith(tunnel, func(records net.Conn) (net.Conn, string, error) { return mirrortls.Handshake(records, config) })
+	return wire.SecureWith(tunnel, func(records net.Conn) (net.Conn, string, error) {
+		return mirrortls.Handshake(records, config)
+	})
 }

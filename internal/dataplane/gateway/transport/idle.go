@@ -15,10 +15,10 @@ import (
 const (
 	// idleTime is shorter than the time after which most proxies close an idle connection.
 	idleTime = 30 * time.Second
-	// maxIdle bounds the weight of all idle connections.
+	// maxIdle bounds the number of idle connections, each counted with its idleKey.weight.
 	maxIdle = 4096
-	// Vendors limit the connections of an account. A broad crawl never uses most of its connections again, so those that have carried only
-	// one request have a lower bound.
+	// Vendors limit the connections of an account. A broad crawl never uses most of its connections
+	// again, so those that have carried only one request have a lower bound.
 	maxIdlePerProxy, maxUsedOncePerProxy = 256, 64
 )
 
@@ -27,14 +27,15 @@ type idleKey struct {
 	// A vendor keeps a connection on the exit that it has opened it for.
 	proxyID, exit string
 	owner         Owner
-	// list is Route.List.
+	// list identifies the proxy's list, as Route.List does.
 	list string
 	pool Pool
-	// The remaining fields are empty for a connection that an HTTP proxy gets everybody's plain requests on.
+	// The remaining fields are empty for a connection that an HTTP proxy gets everybody's plain
+	// requests on.
 	address, serverName string
 	inside              message.Enclosure
 	trust               sitecert.Trust
-	// mirror is the ID of what the site was shown of the client, if anything.
+	// mirror is the ID of the client's handshake that was copied for the site, or "" if none was.
 	mirror string
 }
 
@@ -59,7 +60,8 @@ func (k *idleKey) weight() int {
 	return 1
 }
 
-// idler is a *wire.Conn or a *sharedConn, with the methods of the former.
+// idler is a connection that can be kept idle: a *wire.Conn or a *sharedConn. Its methods behave as
+// those of wire.Conn do.
 type idler interface {
 	Quiet() bool
 	PeerClosed() bool
@@ -79,13 +81,14 @@ type idleList struct {
 	usedOnce int
 }
 
-// idleConnections wait for their next request.
+// idleConnections is the pool of connections that wait for their next request.
 type idleConnections struct {
 	lifetime time.Duration
 
 	mu      sync.Mutex
 	byProxy map[string]*idleList
-	// proxyOfExit has the exits of rotating proxies that have had an idle connection.
+	// proxyOfExit maps each exit of a rotating proxy that has had an idle connection to the ID of
+	// that proxy.
 	proxyOfExit map[string]string
 	weight      int
 	// timer is nil while no sweep is due.
@@ -111,10 +114,12 @@ func (c *idleConnections) get(key *idleKey) idler {
 func (c *idleConnections) takeNewest(key *idleKey) idler {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	list := c.byProxy[key.proxyID]
 	if list == nil {
 		return nil
 	}
+
 	for i := len(list.conns) - 1; i >= 0; i-- {
 		if list.conns[i].key == *key {
 			return c.removeLocked(list, i)
@@ -127,19 +132,28 @@ func (c *idleConnections) takeNewest(key *idleKey) idler {
 func (c *idleConnections) put(key *idleKey, conn idler, usedOnce bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.closed {
 		conn.Cut()
 		return
 	}
+
 	list := c.byProxy[key.proxyID]
 	if list == nil {
 		list = &idleList{}
 		c.byProxy[key.proxyID] = list
 	}
+
 	if key.exit != "" {
 		c.proxyOfExit[key.exit] = key.proxyID
 	}
-	list.conns = append(list.conns, idleConn{key: *key, conn: conn, expires: wire.Deadline(c.lifetime), usedOnce: usedOnce})
+	list.conns = append(list.conns, idleConn{
+		key:      *key,
+		conn:     conn,
+		expires:  wire.Deadline(c.lifetime),
+		usedOnce: usedOnce,
+	})
+
 	c.weight += key.weight()
 	if usedOnce {
 		list.usedOnce++
@@ -158,13 +172,15 @@ func (c *idleConnections) trimLocked(list *idleList) {
 	if len(list.conns) > maxIdlePerProxy {
 		c.removeLocked(list, 0).Cut()
 	}
+
 	for c.weight > maxIdle {
 		c.removeLocked(c.oldListLocked(everyConn), 0).Cut()
 	}
 }
 
-// oldListLocked returns the list with the oldest connection among a few, which the map chooses at random. It considers only lists for
-// whose oldest connection which is true, and returns nil if there is none.
+// oldListLocked samples a few lists, in the map's random order, and returns the list with the
+// oldest connection. It considers only lists whose oldest connection satisfies which, and returns
+// nil if there is no such list.
 func (c *idleConnections) oldListLocked(which func(*idleConn) bool) (oldest *idleList) {
 	left := 8
 	for _, list := range c.byProxy {
@@ -200,10 +216,12 @@ func (c *idleConnections) has(proxyID string) bool {
 	return list != nil && len(list.conns) > 0
 }
 
-// closeOldest closes up to n connections through a proxy, and reports whether there was one that the proxy had not closed itself.
+// closeOldest closes up to n idle connections through a proxy. It reports whether it has closed any
+// that the proxy had not closed already.
 func (c *idleConnections) closeOldest(proxyID string, n int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	list, closed := c.byProxy[proxyID], 0
 	for list != nil && len(list.conns) > 0 && closed < n {
 		conn := c.removeLocked(list, 0)
@@ -226,16 +244,18 @@ func (c *idleConnections) hasInList(name string) bool {
 	return c.oldListLocked(inList(name)) != nil
 }
 
-// closeInList closes up to n old connections through the entries of a list of proxies, and returns their number. Connections that their
-// proxy has closed already do not count, because they free nothing.
+// closeInList closes up to n old connections through the entries of a list of proxies, and returns their
+// number. Connections that their proxy has closed already do not count, because they free nothing.
 func (c *idleConnections) closeInList(name string, n int) (closed int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for closed < n {
 		old := c.oldListLocked(inList(name))
 		if old == nil {
 			break
 		}
+
 		conn := c.removeLocked(old, 0)
 		if !conn.PeerClosed() {
 			closed++
@@ -245,17 +265,19 @@ func (c *idleConnections) closeInList(name string, n int) (closed int) {
 	return closed
 }
 
-// dropLocked closes the connections through a proxy for which which is true.
+// dropLocked closes the connections through a proxy that satisfy the predicate which.
 func (c *idleConnections) dropLocked(proxyID string, which func(*idleConn) bool) {
 	list := c.byProxy[proxyID]
 	if list == nil {
 		return
 	}
+
 	for i := len(list.conns) - 1; i >= 0; i-- {
 		if which(&list.conns[i]) {
 			c.removeLocked(list, i).Cut()
 		}
 	}
+
 	if len(list.conns) == 0 {
 		delete(c.byProxy, proxyID)
 	}
@@ -265,6 +287,7 @@ func (c *idleConnections) dropLocked(proxyID string, which func(*idleConn) bool)
 func (c *idleConnections) sweep() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	next := wire.Deadline(c.lifetime / 4)
 	for proxyID := range c.byProxy {
 		c.dropLocked(proxyID, func(idle *idleConn) bool { return idle.expires.Before(next) })
@@ -281,16 +304,19 @@ func everyConn(*idleConn) bool { return true }
 func (c *idleConnections) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.closed = true
 	for proxyID := range c.byProxy {
 		c.dropLocked(proxyID, everyConn)
 	}
+
 	if c.timer != nil {
 		c.timer.Stop()
 	}
 }
 
-// DropExit closes the idle connections through an exit of a rotating proxy. It must be called for each exit that is not used any more.
+// DropExit closes the idle connections through an exit of a rotating proxy. It must be called for
+// each exit that is not used any more.
 func (t *Transport) DropExit(name string) {
 	c := t.idle
 	c.mu.Lock()

@@ -12,19 +12,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
 )
 
-// Filter decides on the requests that the transport sends by itself for a client.
+// Filter decides whether the transport may send a request of its own on behalf of a client.
 type Filter interface {
 	// Allows reports whether the client could have sent req. It does not block.
 	Allows(req *message.Request) bool
 }
 
-// completeChain fetches the intermediates whose absence has caused err, and reports whether another handshake will succeed. The failed
-// connection must be closed, so that the attempt never has two to its proxy.
+// completeChain fetches the intermediates whose absence has caused err, and reports whether another
+// handshake will succeed. The failed connection must be closed, so that the attempt never has two
+// connections to its proxy.
 func (t *Transport) completeChain(ctx context.Context, a *Attempt, err error) bool {
 	untrusted, is := errors.AsType[*sitecert.Error](err)
 	if !is || !untrusted.Incomplete() || a.Filter == nil {
 		return false
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, t.o.ConnectTimeout)
 	defer cancel()
 	return t.verifier.Complete(ctx, untrusted, sitecert.Source{
@@ -33,12 +35,13 @@ func (t *Transport) completeChain(ctx context.Context, a *Attempt, err error) bo
 	})
 }
 
-// download fetches link through the exit of a, whose user counts the bytes.
+// download fetches link through the attempt's exit. a.User counts the bytes.
 func (t *Transport) download(ctx context.Context, a *Attempt, link *url.URL) sitecert.Download {
 	req := requestFor(link)
 	if !a.Filter.Allows(req) {
 		return sitecert.Download{}
 	}
+
 	own := &Attempt{Route: a.Route, ConnectTimeout: t.o.ConnectTimeout}
 	own.User = downloader{a.User}
 	resp, fault := t.RoundTrip(ctx, req, own)
@@ -46,12 +49,14 @@ func (t *Transport) download(ctx context.Context, a *Attempt, link *url.URL) sit
 		return sitecert.Download{}
 	}
 	defer resp.Body.Close()
+
 	if location := resp.Find("Location"); location != nil && resp.Status/100 == 3 {
 		return sitecert.Download{Location: location.Value}
 	}
 	if resp.Status != http.StatusOK || resp.Length > sitecert.MaxDownload {
 		return sitecert.Download{}
 	}
+
 	body := resp.Body.Peek(sitecert.MaxDownload, t.o.ConnectTimeout)
 	if !body.Complete || len(body.Content) > sitecert.MaxDownload {
 		return sitecert.Download{}
@@ -61,20 +66,27 @@ func (t *Transport) download(ctx context.Context, a *Attempt, link *url.URL) sit
 
 func requestFor(link *url.URL) *message.Request {
 	return &message.Request{
-		Head: message.Head{Method: http.MethodGet, Target: "http://" + link.Host + link.RequestURI(), Fields: []message.Field{
-			{Name: "Host", Value: link.Host, Kind: message.Host},
-			{Name: "User-Agent", Value: "egress-gateway", Kind: message.EndToEnd},
-		}},
-		Destination: message.Destination{Host: link.Hostname(), Address: net.JoinHostPort(link.Hostname(), cmp.Or(link.Port(), "80"))},
-		Authority:   link.Host, Path: link.RequestURI(), Client: message.NoClient{},
+		Head: message.Head{
+			Method: http.MethodGet,
+			Target: "http://" + link.Host + link.RequestURI(),
+			Fields: []message.Field{
+				{Name: "Host", Value: link.Host, Kind: message.Host},
+				{Name: "User-Agent", Value: "egress-gateway", Kind: message.EndToEnd},
+			},
+		},
+		Destination: message.Destination{
+			Host:    link.Hostname(),
+			Address: net.JoinHostPort(link.Hostname(), cmp.Or(link.Port(), "80")),
+		},
+		Authority: link.Host, Path: link.RequestURI(), Client: message.NoClient{},
 	}
 }
 
-// downloader is the user of an attempt while that fetches an intermediate.
+// downloader wraps the User of an attempt while the attempt fetches an intermediate certificate.
 type downloader struct{ User }
 
-// Received does not pass on the news, because the data is not from the site.
+// Received does not tell the User that data has arrived, because the data is not from the site.
 func (downloader) Received() {}
 
-// Detach keeps no connection, because the next download is rarely soon.
+// Detach keeps no connection, because the next download rarely follows soon.
 func (downloader) Detach(func()) bool { return false }

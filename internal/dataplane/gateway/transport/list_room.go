@@ -1,7 +1,8 @@
 package transport
 
-// listRoom keeps the gateway's unused connections from filling the account that the entries of a list share. Its methods do nothing for a
-// proxy that is in no list.
+// listRoom keeps the gateway's unused connections from exhausting the connection limit of the
+// vendor account that the entries of a list share. Its methods do nothing for a proxy that is in no
+// list.
 type listRoom struct {
 	idle   *idleConnections
 	spares *spares
@@ -13,7 +14,8 @@ func newListRoom(idle *idleConnections, spares *spares) *listRoom {
 	return &listRoom{idle: idle, spares: spares, accounts: accounts{byList: map[string]*account{}}}
 }
 
-// begin precedes a new connection, and end must follow it. A list with a ceiling gets no spares.
+// begin is called before a new connection is opened, and end must be called afterwards. A list
+// whose account has a ceiling on connections gets no spare connections.
 func (l *listRoom) begin(a *Attempt) {
 	if a.List == "" {
 		return
@@ -31,14 +33,17 @@ func (l *listRoom) end(a *Attempt) {
 	}
 }
 
-// keepBelowCeiling reports whether there is a ceiling. Only unused connections give way, so a wrong ceiling holds back no request.
+// keepBelowCeiling closes unused connections to keep the account below its ceiling, and reports
+// whether it has a ceiling. Only unused connections are closed, so a wrong ceiling delays no
+// request.
 func (l *listRoom) keepBelowCeiling(a *Attempt) bool {
 	excess, limited := a.account.excess(socketClock.Now())
 	l.closeUnused(a, excess)
 	return limited
 }
 
-// closeUnused closes up to n connections, and returns their number. Spares go first, because they are cheaper to replace.
+// closeUnused closes up to n unused connections of the list, and returns their number. Spare
+// connections are closed before idle connections, because they are cheaper to replace.
 func (l *listRoom) closeUnused(a *Attempt, n int) int {
 	if n <= 0 {
 		return 0
@@ -47,7 +52,8 @@ func (l *listRoom) closeUnused(a *Attempt, n int) int {
 	return closed + l.idle.closeInList(a.List, n-closed)
 }
 
-// refused notes a refusal after which a can connect again. An entry that cannot even be reached is dead, and says nothing about its account.
+// refused notes a refusal after which the attempt can connect again. An entry that cannot even be
+// reached is dead, and says nothing about its account.
 func (l *listRoom) refused(a *Attempt, f *Fault) {
 	if a.account == nil || f.Progress == Dialing {
 		return
@@ -58,7 +64,8 @@ func (l *listRoom) refused(a *Attempt, f *Fault) {
 	}
 }
 
-// refusedPlain makes room for the caller's next try, if several entries seem to refuse plain requests.
+// refusedPlain closes unused connections to make room for the caller's next try, if several entries
+// seem to refuse plain requests.
 func (l *listRoom) refusedPlain(a *Attempt) {
 	if a.account != nil {
 		a.refusals.suspectsAccount = a.account.refusedPlain(a.ProxyID, socketClock.Now())
@@ -66,7 +73,7 @@ func (l *listRoom) refusedPlain(a *Attempt) {
 	}
 }
 
-// couldFree reports whether free would report true.
+// couldFree reports whether free would return true, without closing any connection.
 func (l *listRoom) couldFree(a *Attempt) bool {
 	if !a.refusals.suspectsAccount {
 		return false
@@ -74,12 +81,15 @@ func (l *listRoom) couldFree(a *Attempt) bool {
 	return a.account.mayGetRoom(socketClock.Now(), l.idle.hasInList(a.List) || l.spares.hasInAccount(a.account))
 }
 
-// free closes a few unused connections if the account may be full, and reports whether the account has just got room.
+// free closes a few unused connections if the account may be full, and reports whether connections
+// of the account have just been closed.
 func (l *listRoom) free(a *Attempt) bool {
-	return a.refusals.suspectsAccount && a.account.spend(socketClock.Now(), func(n int) int { return l.closeUnused(a, n) })
+	return a.refusals.suspectsAccount && a.account.spend(socketClock.Now(), func(n int) int {
+		return l.closeUnused(a, n)
+	})
 }
 
-// accepted notes that the proxy has accepted the new connection of a.
+// accepted notes that the proxy has accepted the attempt's new connection.
 func (l *listRoom) accepted(a *Attempt) {
 	switch {
 	case a.account == nil:

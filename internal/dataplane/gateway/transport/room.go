@@ -15,9 +15,11 @@ import (
 )
 
 const (
-	// closedPerRefusal is how many idle connections give way to one that was refused.
+	// closedPerRefusal is how many idle connections are closed to make room for a connection that
+	// was refused.
 	closedPerRefusal = 4
-	// chanceRefusals is how many refusals in a row close nothing, because a flaky proxy refuses some connections at random.
+	// chanceRefusals is how many refusals in a row are tolerated before unused connections are
+	// closed, because a flaky proxy refuses some connections at random.
 	chanceRefusals = 2
 	// noticeTime is how long a proxy may go on counting a connection that the gateway has closed.
 	noticeTime = time.Second
@@ -25,17 +27,22 @@ const (
 	fullTime = time.Minute
 )
 
-// refusalPauses precede the further tries of a connection that was refused.
-var refusalPauses = [...]time.Duration{10 * time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond, 400 * time.Millisecond}
+// refusalPauses are the pauses before the successive retries of a connection that was refused.
+var refusalPauses = [...]time.Duration{
+	10 * time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond, 400 * time.Millisecond,
+}
 
-// Persistence says whether a connection is repeated after the proxy has said that it cannot reach the site, as some full proxies do.
+// Persistence says whether a connection is repeated after the proxy has said that it cannot reach
+// the site, as some full proxies do.
 type Persistence uint8
 
 // The values of Persistence.
 const (
-	// RepeatAll repeats it in case of chance, and then after closing unused connections.
+	// RepeatAll repeats the connection in case the refusal was random, and then again after closing
+	// unused connections.
 	RepeatAll Persistence = iota
-	// RepeatForRoom does only the second, because the caller's earlier tries have ruled out chance.
+	// RepeatForRoom repeats the connection only after closing unused connections, because the
+	// caller's earlier tries have shown that the refusal is not random.
 	RepeatForRoom
 	RepeatNone
 )
@@ -43,24 +50,27 @@ const (
 // refusals is what the refused connections of one attempt have shown.
 type refusals struct {
 	count int
-	// freedProxy says that the proxy's own connections have given way.
+	// freedProxy says that unused connections to this same proxy have been closed.
 	freedProxy bool
-	// suspectsAccount says that the account of the proxy's list may be full. connections is the most that the list had at a refusal.
+	// suspectsAccount says that the account of the proxy's list may be full. connections is the
+	// most that the list had at a refusal.
 	suspectsAccount bool
 	connections     int
 }
 
 func (r *refusals) beyondChance() bool { return r.count > chanceRefusals }
 
-// hadTimeToNotice reports whether a connection that was refused after so long has followed the closing of others, and has itself given a
-// distant proxy more time to notice that than the next pause would.
+// hadTimeToNotice reports whether another pause is pointless after a refusal that took the given
+// time. That is so if the refused connection followed the closing of unused connections, and has
+// itself given a distant proxy more time to notice the closing than the next pause would.
 func (r *refusals) hadTimeToNotice(took time.Duration) bool {
 	return r.beyondChance() && took > 2*refusalPauses[r.count]
 }
 
-// room keeps the gateway's unused connections from filling a proxy that limits their number. When a proxy keeps refusing a connection or
-// leaves it waiting, some unused ones are closed. If that helps, the proxy counts as full: it gets no spares, and each new connection
-// replaces an idle one.
+// room keeps the gateway's unused connections from filling a proxy that limits their number. When a
+// proxy keeps refusing a connection or leaves it waiting, some unused connections are closed. If
+// that helps, the proxy counts as full: it gets no spare connections, and each new connection
+// replaces an idle connection.
 type room struct {
 	idle   *idleConnections
 	spares *spares
@@ -72,8 +82,8 @@ type room struct {
 	pruned  time.Time
 }
 
-// occupancy says when a proxy was last found full, and when unused connections to it were last closed. wanted is when a refused
-// connection last began to wait for that room.
+// occupancy says when a proxy was last found full, and when unused connections to it were last
+// closed. wanted is when a refused connection last began to wait for that room.
 type occupancy struct{ full, freed, wanted time.Time }
 
 func newRoom(idle *idleConnections, spares *spares) *room {
@@ -89,12 +99,14 @@ func (r *room) occupancy(proxyID string) occupancy {
 func (r *room) update(proxyID string, change func(*occupancy)) occupancy {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if socketClock.Since(r.pruned) > fullTime {
 		r.pruned = socketClock.Now()
 		maps.DeleteFunc(r.byProxy, func(_ string, o occupancy) bool {
 			return min(socketClock.Since(o.full), socketClock.Since(o.freed)) > fullTime
 		})
 	}
+
 	o := r.byProxy[proxyID]
 	change(&o)
 	r.byProxy[proxyID] = o
@@ -109,13 +121,15 @@ func (r *room) isFull(proxyID string) bool {
 	return socketClock.Since(r.occupancy(proxyID).full) < fullTime
 }
 
-// couldFree reports whether the proxy of a has unused connections, or has just had some.
+// couldFree reports whether the attempt's proxy has unused connections, or some have just been
+// closed.
 func (r *room) couldFree(a *Attempt) bool {
-	return r.idle.has(a.ProxyID) || r.spares.mayOccupy(a.Stock) || socketClock.Since(r.occupancy(a.ProxyID).freed) < noticeTime
+	return r.idle.has(a.ProxyID) || r.spares.mayOccupy(a.Stock) ||
+		socketClock.Since(r.occupancy(a.ProxyID).freed) < noticeTime
 }
 
-// free closes the spares in stock, which can be nil, and up to n idle connections. It reports whether the proxy has just got room, by
-// this call or by another.
+// free closes the spares in stock, which can be nil, and up to n idle connections. It reports
+// whether connections to the proxy have just been closed, by this call or by another.
 func (r *room) free(proxyID string, stock *Stock, n int) bool {
 	now := r.update(proxyID, func(o *occupancy) {
 		if stock != nil {
@@ -132,12 +146,15 @@ func (r *room) free(proxyID string, stock *Stock, n int) bool {
 type opening struct {
 	room    *room
 	proxyID string
-	// stalled, unless it is nil, frees a connection at the time due.
+	// stalled, unless it is nil, is a timer that closes an unused connection if this connection is
+	// not open by the time due.
 	stalled clock.Timer
 	due     time.Time
 }
 
-// begin precedes a new connection. Some full proxies leave it waiting, so room is also made if it is not open after patience.
+// begin is called before a new connection is opened. Some full proxies leave a connection waiting
+// instead of refusing it, so an unused connection is also closed if the new connection is not open
+// after patience.
 func (r *room) begin(a *Attempt, patience time.Duration) opening {
 	proxyID, stock := a.ProxyID, a.Stock
 	// Other requests would otherwise fill the room that was made for a waiting connection.
@@ -145,6 +162,7 @@ func (r *room) begin(a *Attempt, patience time.Duration) opening {
 		a.Spare = false
 		r.free(proxyID, stock, 1)
 	}
+
 	if !a.key.private() && !r.idle.has(proxyID) { // a gateway that carries only tunnels needs no timers
 		return opening{}
 	}
@@ -161,7 +179,8 @@ func (o opening) end(opened bool) {
 	}
 }
 
-// makeFor makes room if f may mean that the proxy or its account is full, and reports whether to try again. It blocks until then.
+// makeFor closes unused connections if f may mean that the proxy or its account is full, and
+// reports whether to connect again. It blocks for the pause before that retry.
 func (r *room) makeFor(ctx context.Context, req *message.Request, a *Attempt, f *Fault) bool {
 	if a.refusals.count == len(refusalPauses) || !mayBeFull(req, f) || a.User.WasCut() || ctx.Err() != nil {
 		return false
@@ -170,11 +189,13 @@ func (r *room) makeFor(ctx context.Context, req *message.Request, a *Attempt, f 
 		r.free(a.ProxyID, a.Stock, closedPerRefusal)
 		return false
 	}
+
 	safeToRepeat := f.Cause == Rejected && req.Repeatable()
 	if f.Progress == Sent && !safeToRepeat {
 		r.refusedPlain(a)
 		return false
 	}
+
 	r.lists.refused(a, f)
 	switch mayBeDeadHost := f.Sign() == site.NoConnection; {
 	case mayBeDeadHost && a.Persistence == RepeatNone:
@@ -184,11 +205,13 @@ func (r *room) makeFor(ctx context.Context, req *message.Request, a *Attempt, f 
 	case mayBeDeadHost && a.Persistence == RepeatForRoom:
 		a.refusals.count = max(a.refusals.count, chanceRefusals)
 	}
+
 	pause := refusalPauses[a.refusals.count]
 	a.refusals.count++
-	if !r.giveWay(a) {
+	if !r.closeUnused(a) {
 		return false
 	}
+
 	a.MadeRoom = a.refusals.freedProxy && f.Sign() != site.NoConnection
 	a.Spare = false
 	select {
@@ -199,8 +222,9 @@ func (r *room) makeFor(ctx context.Context, req *message.Request, a *Attempt, f 
 	}
 }
 
-// giveWay closes the unused connections that the refusals of a justify, and reports whether another try is worthwhile.
-func (r *room) giveWay(a *Attempt) bool {
+// closeUnused closes as many unused connections as the attempt's refusals justify, and reports
+// whether another try is worthwhile.
+func (r *room) closeUnused(a *Attempt) bool {
 	if a.refusals.beyondChance() || r.isFull(a.ProxyID) {
 		a.refusals.freedProxy = r.free(a.ProxyID, a.Stock, closedPerRefusal)
 	}
@@ -213,7 +237,8 @@ func (r *room) giveWay(a *Attempt) bool {
 	return r.couldFree(a) || r.lists.couldFree(a)
 }
 
-// refusedPlain makes room at once after a plain request that the site may have received, because the next try is up to the caller.
+// refusedPlain closes unused connections at once after the refusal of a plain request. The site may
+// have received that request, so the next try is up to the caller.
 func (r *room) refusedPlain(a *Attempt) {
 	r.lists.refusedPlain(a)
 	if r.free(a.ProxyID, a.Stock, closedPerRefusal) {
@@ -229,8 +254,8 @@ func mayBeFull(req *message.Request, f *Fault) bool {
 	return askedOnlyProxy && !f.Reused && (f.Cause == Closed || f.Cause == Rejected || f.vague)
 }
 
-// accepted learns from a new connection that the proxy has accepted. A single refusal does not prolong the time that the proxy counts as
-// full, because a flaky proxy would then never recover.
+// accepted learns from a new connection that the proxy has accepted. A single refusal does not
+// prolong the time that the proxy counts as full, because a flaky proxy would then never recover.
 func (r *room) accepted(a *Attempt) {
 	r.lists.accepted(a)
 	if a.refusals.freedProxy && a.refusals.beyondChance() {
@@ -238,13 +263,15 @@ func (r *room) accepted(a *Attempt) {
 	}
 }
 
-// notePlainResponse learns from the response to a plain request through an HTTP proxy. The gateway cannot tell who has sent an error status.
+// notePlainResponse learns from the response to a plain request through an HTTP proxy. The gateway
+// cannot tell whether the proxy or the site has sent an error status.
 func (r *room) notePlainResponse(a *Attempt, status int) {
 	switch {
 	case a.Reused:
 	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
 		r.refusedPlain(a)
-	case status == http.StatusForbidden: // sites send it too often for one response to count
+	case status == http.StatusForbidden:
+		// Sites send 403 too often for one such response to mark the proxy as full.
 		r.lists.refusedPlain(a)
 	default:
 		r.accepted(a)

@@ -10,14 +10,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// sharedKey is equal for requests that may use one connection at the same time. Those of two clients may not, because a client that reads
-// slowly would delay the other.
+// sharedKey is equal for requests that may use one connection at the same time. The requests of two
+// clients may not, because a client that reads slowly would delay the other.
 type sharedKey struct {
 	idleKey
 	client *message.Mirror
 }
 
-// clientOf returns what stands for the connection of the client that has sent req, or nil if the gateway sends req on its own.
+// clientOf returns the Mirror that identifies the connection of the client that has sent req, or
+// nil if the gateway sends req on its own.
 func clientOf(req *message.Request) *message.Mirror {
 	if _, own := req.Client.(message.NoClient); own {
 		return nil
@@ -25,10 +26,12 @@ func clientOf(req *message.Request) *message.Mirror {
 	return req.Mirror
 }
 
-// sharedConn is an HTTP/2 connection to a site. It is among the idle connections while it has no request.
+// sharedConn is an HTTP/2 connection to a site. It is among the idle connections while it has no
+// request.
 type sharedConn struct {
 	*http2.Client
-	// key is that of its requests. users counts them, and served all that it has had. The mutex of sharedConnections guards all three.
+	// key is that of its requests. users counts them, and served all that it has had. The mutex of
+	// sharedConnections guards all three.
 	key           sharedKey
 	users, served int
 }
@@ -39,7 +42,8 @@ func (c *sharedConn) Quiet() bool { return c.Usable() }
 // PeerClosed implements idler.
 func (c *sharedConn) PeerClosed() bool { return !c.Usable() }
 
-// connection is what carries one request: an HTTP/1.1 connection, or a stream of a shared one. It is zero if there is none.
+// connection is what carries one request: an HTTP/1.1 connection, or a stream of a shared HTTP/2
+// connection. It is zero if there is none.
 type connection struct {
 	exclusive *wire.Conn
 	shared    *sharedConn
@@ -53,7 +57,7 @@ type sharedConnections struct {
 	// mu is taken before the mutex of idle.
 	mu    sync.Mutex
 	byKey map[sharedKey][]*sharedConn
-	// opening has the keys for which a request opens a connection.
+	// opening has the keys for which a request is opening a connection.
 	opening map[sharedKey]*pendingConn
 }
 
@@ -63,7 +67,8 @@ type pendingConn struct {
 	multiplexed bool
 }
 
-// wait blocks until the connection is open or has failed, or until ctx ends. It reports whether the site has chosen HTTP/2.
+// wait blocks until the connection is open or has failed, or until ctx ends. It reports whether the
+// site has chosen HTTP/2.
 func (p *pendingConn) wait(ctx context.Context) bool {
 	select {
 	case <-p.done:
@@ -77,8 +82,9 @@ func newSharedConnections(idle *idleConnections) *sharedConnections {
 	return &sharedConnections{idle: idle, byKey: map[sharedKey][]*sharedConn{}, opening: map[sharedKey]*pendingConn{}}
 }
 
-// lookup is the result of take. If it has no connection, another request is opening one unless awaited is nil. The caller opens one
-// otherwise, and must then call opened.
+// lookup is the result of take. If it has no connection but awaited is set, another request is
+// opening a connection. If it has neither, the caller opens a connection, and must then call
+// opened.
 type lookup struct {
 	connection
 	awaited *pendingConn
@@ -87,11 +93,13 @@ type lookup struct {
 func (all *sharedConnections) take(key *sharedKey) lookup {
 	all.mu.Lock()
 	defer all.mu.Unlock()
+
 	for _, c := range all.byKey[*key] {
 		if call := c.Reserve(); call != nil {
 			return lookup{connection: all.useLocked(key, c, call)}
 		}
 	}
+
 	switch idle := all.idle.get(&key.idleKey).(type) {
 	case *wire.Conn:
 		return lookup{connection: connection{exclusive: idle}}
@@ -101,6 +109,7 @@ func (all *sharedConnections) take(key *sharedKey) lookup {
 		}
 		idle.Cut()
 	}
+
 	awaited := all.opening[*key]
 	if awaited == nil {
 		all.opening[*key] = &pendingConn{done: make(chan struct{})}
@@ -117,7 +126,7 @@ func (all *sharedConnections) opened(key *sharedKey, multiplexed bool) {
 	delete(all.opening, *key)
 }
 
-// add offers a new connection to other requests.
+// add makes a new connection available to other requests.
 func (all *sharedConnections) add(key *sharedKey, c *sharedConn, call *http2.Call) connection {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -134,14 +143,17 @@ func (all *sharedConnections) useLocked(key *sharedKey, c *sharedConn, call *htt
 	return connection{shared: c, call: call}
 }
 
-// release follows each request. After the last, the connection is kept if keep is set, and is otherwise closed.
+// release is called after each request on c. After the last request, the connection is kept if keep
+// is set, and is otherwise closed.
 func (all *sharedConnections) release(c *sharedConn, keep bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
+
 	c.users--
 	if c.users > 0 {
 		return
 	}
+
 	all.removeLocked(c)
 	if keep && c.Usable() {
 		all.idle.put(&c.key.idleKey, c, c.served == 1)
@@ -150,7 +162,8 @@ func (all *sharedConnections) release(c *sharedConn, keep bool) {
 	}
 }
 
-// move leaves c, which has a request, to the gateway's own requests for that pool.
+// move transfers c, which still has a request, to another pool, where the gateway's own requests
+// can use it.
 func (all *sharedConnections) move(c *sharedConn, to Pool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()

@@ -17,27 +17,30 @@ import (
 const (
 	// maxSpares and maxSparesPerProxy include those that are still connecting.
 	maxSpares, maxSparesPerProxy = 1024, 8
-	// spareLife is shorter than the time that a proxy waits for the first request: 10 seconds for egress-proxy, and 5 minutes for Squid.
+	// spareLife is how long an unused spare connection is kept. It is shorter than the time that a
+	// proxy waits for the first request: 10 seconds for egress-proxy, and 5 minutes for Squid.
 	spareLife = 8 * time.Second
 	// A proxy is busy after busyStreak tunnels in a row that are at most busyGap apart.
 	busyStreak, busyGap = 3, spareLife / 2
-	// nearby is the time to connect below which a spare is not worth its CPU time.
+	// nearby is the connect time below which a spare connection is not worth its CPU time.
 	nearby = 5 * time.Millisecond
 )
 
-// spare is a connection to a proxy that is opened, and with SOCKS5 logged in, ahead of a tunnel.
-// Only tunnels use spares, because nothing of the client is sent before the proxy has responded, so a dead spare loses nothing.
+// spare is a connection to a proxy that is opened in advance for a later tunnel, and with SOCKS5
+// also logged in. Only tunnels use spares, because none of the client's data is sent before the
+// proxy has responded, so a dead spare loses nothing.
 type spare struct {
 	stock *Stock
 	// account is nil unless the proxy is in a list.
 	account *account
-	// conn is nil while the spare is connecting, which cancel ends.
+	// conn is nil while the spare is connecting. cancel stops the connecting.
 	conn   *wire.Conn
 	cancel context.CancelFunc
 	expiry clock.Timer
 }
 
-// Stock has the spares for one state of a proxy. Each tunnel through a busy proxy orders one spare, and nothing else does. The stock
+// Stock holds the spare connections to a proxy, for one version of that proxy's settings. Each
+// tunnel through a busy proxy causes one spare to be opened, and nothing else does. The stock
 // therefore grows whenever a tunnel finds it empty, and shrinks as spares expire.
 type Stock struct {
 	proxy *proxyspec.Proxy
@@ -46,13 +49,14 @@ type Stock struct {
 	// streak counts the tunnels in a row, up to busyStreak, and last is when the last one began.
 	streak int
 	last   time.Time
-	// fastest is the shortest time that connecting has taken, if measured is set. Longer times can be due to the gateway's own load.
+	// fastest is the shortest time that connecting has taken, if measured is set. Longer times can
+	// be due to the gateway's own load.
 	fastest  time.Duration
 	measured bool
-	// pause follows a spare that has failed.
+	// pause is the backoff during which no spare is opened, after a spare has failed.
 	pause  timing.Backoff
 	closed bool
-	// freed is when, in real time, spares were last closed that the proxy may have counted.
+	// freed is the real time at which spares that the proxy may have counted were last closed.
 	freed time.Time
 }
 
@@ -77,14 +81,15 @@ func (k *Stock) countTunnel(now time.Time) {
 }
 
 func (k *Stock) wantsSpare(now time.Time) bool {
-	return k.streak == busyStreak && k.fastest >= nearby && len(k.spares) < maxSparesPerProxy && !k.pause.Active(now) && !k.closed
+	return k.streak == busyStreak && k.fastest >= nearby &&
+		len(k.spares) < maxSparesPerProxy && !k.pause.Active(now) && !k.closed
 }
 
-// spares are those of all proxies.
+// spares holds the spare connections of all proxies.
 type spares struct {
 	o      Options
 	dialer *upstream.Dialer
-	// life ends with stop.
+	// life is canceled by the method stop.
 	life       context.Context //nolint:containedctx // spares outlive the requests that order them
 	end        context.CancelFunc
 	connecting sync.WaitGroup
@@ -100,16 +105,19 @@ func newSpares(o Options, dialer *upstream.Dialer) *spares {
 	return s
 }
 
-// take counts a tunnel, and orders a spare for a later one unless the proxy is failing. It returns a connection from k, or nil.
+// take returns a spare connection from k, or nil. It also counts the tunnel, and opens a spare for
+// a later tunnel unless the proxy is failing.
 func (s *spares) take(k *Stock, c *account, failing bool) (conn *wire.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	now := s.o.Clock.Now()
 	k.countTunnel(now)
 	if i := slices.IndexFunc(k.spares, func(ready *spare) bool { return ready.conn != nil }); i >= 0 {
 		conn = k.spares[i].conn
 		s.removeLocked(k.spares[i])
 	}
+
 	if k.wantsSpare(now) && !failing && len(s.all) < maxSpares && s.life.Err() == nil {
 		s.orderLocked(k, c)
 	}
@@ -119,7 +127,8 @@ func (s *spares) take(k *Stock, c *account, failing bool) (conn *wire.Conn) {
 func (s *spares) orderLocked(k *Stock, c *account) {
 	ctx, cancel := context.WithCancel(s.life)
 	ordered := &spare{stock: k, account: c, cancel: cancel}
-	ordered.expiry = s.o.Clock.AfterFunc(spareLife, func() { go s.expire(ordered) }) // a fake clock holds its own lock during the callback
+	// expire runs on a new goroutine, because a fake clock holds its own lock during the callback.
+	ordered.expiry = s.o.Clock.AfterFunc(spareLife, func() { go s.expire(ordered) })
 	k.spares = append(k.spares, ordered)
 	s.all[ordered] = struct{}{}
 	s.connecting.Go(func() { s.connect(ctx, ordered) })
@@ -133,8 +142,10 @@ func (s *spares) connect(ctx context.Context, ordered *spare) {
 		err = upstream.Login(conn, k.proxy)
 		stop()
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	ordered.conn = conn
 	switch {
 	case ctx.Err() != nil:
@@ -145,12 +156,14 @@ func (s *spares) connect(ctx context.Context, ordered *spare) {
 	}
 }
 
-// dialCounted opens a connection to a proxy. It counts in c, which can be nil, until it is cut.
+// dialCounted opens a connection to a proxy. The connection counts against the account c, which can
+// be nil, until it is cut.
 func (s *spares) dialCounted(ctx context.Context, proxy *proxyspec.Proxy, c *account) (*wire.Conn, error) {
 	deadline := wire.Deadline(s.o.ConnectTimeout)
 	if c == nil {
 		return s.dialer.Dial(ctx, proxy, deadline)
 	}
+
 	c.sockets.Add(1)
 	conn, err := s.dialer.Dial(ctx, proxy, deadline)
 	if err != nil {
@@ -168,9 +181,11 @@ func (s *spares) dial(ctx context.Context, proxy *proxyspec.Proxy, k *Stock, c *
 	if err != nil || k == nil {
 		return conn, err
 	}
+
 	took := s.o.Clock.Since(began)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if !k.measured || took < k.fastest {
 		k.fastest = took
 	}
@@ -185,7 +200,7 @@ func (s *spares) worked(k *Stock) {
 	k.pause.Succeed(s.o.Clock.Now())
 }
 
-// died notes that a spare from k was dead. The others have probably died with it.
+// died notes that a spare from k was dead. The other spares of k have probably died with it.
 func (s *spares) died(k *Stock) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -193,7 +208,8 @@ func (s *spares) died(k *Stock) {
 	s.emptyLocked(k)
 }
 
-// release closes the spares of k, and returns when that last freed a connection of the proxy.
+// release closes the spares of k, and returns the last time at which closing its spares freed a
+// connection of the proxy.
 func (s *spares) release(k *Stock) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -222,10 +238,11 @@ func (s *spares) hasInAccount(c *account) bool {
 	return false
 }
 
-// closeInAccount closes up to n spares that count in c, and returns their number.
+// closeInAccount closes up to n spares that count against the account c, and returns their number.
 func (s *spares) closeInAccount(c *account, n int) (closed int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for unused := range s.all {
 		if unused.account == c && closed < n {
 			s.discardLocked(unused)
@@ -265,7 +282,7 @@ func (s *spares) emptyLocked(k *Stock) {
 	}
 }
 
-// discardLocked closes unused, now or once it has connected.
+// discardLocked closes the spare unused, now or once it has connected.
 func (s *spares) discardLocked(unused *spare) {
 	s.removeLocked(unused)
 	if unused.conn != nil {

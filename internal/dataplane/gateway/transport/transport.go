@@ -1,13 +1,15 @@
-// Package transport sends one request through one proxy. It has all connections to proxies and sites: it opens them, secures them, and
-// keeps idle and spare ones. It knows neither why a request is sent nor how its proxy was chosen.
+// Package transport sends one request through one proxy. It owns all connections to proxies and
+// sites: it opens them, secures them, and keeps idle and spare connections. It knows neither why a
+// request is sent nor how its proxy was chosen.
 //
-// The site chooses the HTTP version of a connection, and sendOn speaks it. Its callers see only messages, a Stream and a Fault.
+// The site chooses the HTTP version of a connection, and sendOn speaks it. Its callers see only
+// messages, a Stream and a Fault.
 //
-// A gateway replica keeps up to 256 idle connections to a proxy. It also opens up to eight in advance, unless the proxy is capped, rotating,
-// priced per GB or covered by a Budget.
+// A gateway replica keeps up to 256 idle connections to a proxy. It also opens up to eight in
+// advance, unless the proxy is capped, rotating, priced per GB or covered by a Budget.
 //
-// A missing intermediate certificate is fetched through the same exit, if the client may reach its address. Those bytes count for the site. An
-// inspected site may renegotiate.
+// A missing intermediate certificate is fetched through the same exit, if the client may reach its
+// address. Those bytes count for the site. An inspected site may renegotiate.
 package transport
 
 import (
@@ -33,32 +35,38 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// socketClock times idle connections and what a proxy does with them. As for the deadlines of sockets, the peer knows no injected clock.
+// socketClock is the real clock, which times idle connections and a proxy's reactions to them. As
+// with the deadlines of sockets, an injected clock would not affect the peer.
 var socketClock clock.RealClock
 
 // Options configure a Transport.
 type Options struct {
-	// SiteRoots verify sites. Nil means the system's.
+	// SiteRoots are the root certificates that verify sites. Nil means the system's roots.
 	SiteRoots *x509.CertPool
-	// Via is as in upstream.Dialer.
+	// Via, unless it is nil, is the proxy through which the other proxies are reached, as in
+	// upstream.Dialer.
 	Via *upstream.Via
 	// ConnectTimeout bounds connecting to a proxy.
 	ConnectTimeout time.Duration
 	// IdleTime is how long an unused connection is kept. Zero means the default.
 	IdleTime time.Duration
-	// Unused is told of the bytes of spare connections that have carried no request. It must not block.
+	// Unused is called with the bytes of spare connections that have carried no request. It must
+	// not block.
 	Unused func(up, down int64)
-	// Backlog bounds what HTTP/2 responses hold for slow clients, so that the other streams of those clients can go on.
+	// Backlog bounds the memory in which HTTP/2 responses are buffered for slow clients. That
+	// buffering lets the other streams of those clients go on.
 	Backlog *fair.Quota
 	Clock   clock.WithDelayedExecution
 }
 
-// Sender sends requests. It is what the callers of a Transport need, so that they can also be run against a simulated site.
+// Sender sends requests. It is what the callers of a Transport need, so that they can also be run
+// against a simulated site.
 type Sender interface {
 	RoundTrip(ctx context.Context, req *message.Request, a *Attempt) (*message.Response, *Fault)
 }
 
-// Transport is safe for concurrent use.
+// Transport sends requests through proxies, and owns the connections to them. It is safe for
+// concurrent use.
 type Transport struct {
 	o      Options
 	dialer upstream.Dialer
@@ -91,7 +99,8 @@ func New(o Options) *Transport {
 	return t
 }
 
-// AllowExternal sets the internal networks in which External proxies may be. It closes the spares that were opened under other rules.
+// AllowExternal sets the internal networks in which External proxies may be. It closes the spares
+// that were opened under other rules.
 func (t *Transport) AllowExternal(allowed []netip.Prefix) {
 	t.external.Store(new(upstream.RefuseInternal(allowed)))
 	t.spares.discardAll()
@@ -110,22 +119,28 @@ func (t *Transport) Close() {
 
 // Route is the way from the gateway to a site.
 type Route struct {
-	// ProxyID differs between two instances of a proxy. Exit is empty unless the proxy rotates, and Proxy then has its credentials.
+	// ProxyID differs between two instances of a proxy. Exit is empty unless the proxy rotates, and
+	// Proxy then has its credentials.
 	ProxyID, Exit string
 	Proxy         *proxyspec.Proxy
-	// List is equal for the entries of one list, whose vendor may count their connections together. It is empty for other proxies.
+	// List is equal for the entries of one list, whose vendor may count their connections together.
+	// It is empty for other proxies.
 	List string
-	// Authorization is Proxy.Authorization().
+	// Authorization caches the result of Proxy.Authorization().
 	Authorization string
-	// Owner is who may reuse the connection, or zero for everybody. A site can tell the requests on one connection together.
+	// Owner is who may reuse the connection, or zero for everybody. A site can tell that the
+	// requests on one connection belong together.
 	Owner Owner
 	// Trust says which certificates of the site are accepted.
 	Trust sitecert.Trust
-	// Mirrors says that the site is shown the Mirror of the request, if that has one.
+	// Mirrors says that the site sees a copy of the client's handshake, if the request has a
+	// Mirror.
 	Mirrors bool
-	// Capped says that each request needs a connection of its own, because the proxy's leases count those.
+	// Capped says that each request needs a connection of its own, because the proxy's leases count
+	// connections.
 	Capped bool
-	// Stock is nil unless the proxy may have spare connections, and Failing says that it has just failed.
+	// Stock is nil unless the proxy may have spare connections, and Failing says that it has just
+	// failed.
 	Stock   *Stock
 	Failing bool
 	User    User
@@ -145,28 +160,33 @@ type Stream interface {
 // SharedStream is a Stream on a connection that other requests use too.
 type SharedStream interface {
 	Stream
-	// Overdue keeps further requests from the connection if that has been silent since this request was sent.
+	// Overdue stops further requests from using the connection, if the connection has received
+	// nothing since this request was sent.
 	Overdue()
 }
 
 // User is the try that a request is sent for. Its methods do not block.
 type User interface {
-	// Attach gives the try its stream, in place of any earlier one. It reports false if the try has been cut.
+	// Attach gives the try its stream, in place of any earlier stream. It reports false if the try
+	// has been cut.
 	Attach(Stream) bool
-	// Detach takes the stream back after a complete response. If another request may use its connection, Detach calls keep and reports true.
+	// Detach takes the stream back after a complete response. If another request may use its
+	// connection, Detach calls keep and reports true.
 	Detach(keep func()) bool
 	// WasCut reports whether the try has cut its stream.
 	WasCut() bool
-	// Received is told when a part of the response arrives.
+	// Received is called when a part of the response arrives.
 	Received()
-	// Account returns what counts traffic for the try's exit after the try has ended. That does not block.
+	// Account returns a function that counts traffic for the try's exit after the try has ended.
+	// The function does not block.
 	Account() func(up, down int64)
 }
 
-// Pool keeps connections apart. Through an endpoint that rotates, each has an address of its own.
+// Pool names a separate set of reusable connections. Through a proxy endpoint that rotates, each
+// connection has an exit address of its own.
 type Pool uint8
 
-// CommonPool is for the requests of clients. RejectedPool has connections that a site has rejected.
+// These are the pools of connections.
 const (
 	CommonPool Pool = iota
 	RejectedPool
@@ -175,26 +195,32 @@ const (
 // Attempt is one use of a Route.
 type Attempt struct {
 	Route
-	// ConnectTimeout bounds all that precedes the request. ResponseTimeout then bounds the wait for the response's head, unless it is 0.
+	// ConnectTimeout bounds all that precedes the request. ResponseTimeout then bounds the wait for
+	// the response's head, unless it is 0.
 	ConnectTimeout, ResponseTimeout time.Duration
-	// Reuse allows an idle connection. Spare allows a spare one, for which there must be time in case it is dead.
+	// Reuse allows an idle connection. Spare allows a spare one, for which there must be time in
+	// case it is dead.
 	Reuse, Spare bool
-	// Filter allows fetching a missing intermediate, for which the time to connect starts again. If it is nil, only known ones are used.
+	// Filter allows fetching a missing intermediate certificate, after which the connect timeout
+	// starts again. If Filter is nil, only intermediates that are known already are used.
 	Filter Filter
 
-	// Connected, unless it is nil, is called right before the request is sent, and when a tunnel is open. It may cut the stream.
+	// Connected, unless it is nil, is called right before the request is sent, and when a tunnel is
+	// open. It may cut the stream.
 	Connected func()
-	// TakeFrom has the connections that the attempt may reuse. KeepIn gets its connection, and may be set until the body is closed.
+	// TakeFrom has the connections that the attempt may reuse. KeepIn gets its connection, and may
+	// be set until the body is closed.
 	TakeFrom, KeepIn Pool
 	// Reused is set by RoundTrip. It says that the connection has carried an earlier request.
 	Reused bool
-	// MadeRoom is set if unused connections were closed because the proxy may have refused this request for lack of room.
+	// MadeRoom is set if unused connections were closed because the proxy may have refused this
+	// request for lack of room.
 	MadeRoom    bool
 	Persistence Persistence
 
 	idle *idleConnections
 	key  idleKey
-	// mirror is nil unless the site is shown that.
+	// mirror is the client's handshake if the site sees a copy of it, and otherwise nil.
 	mirror *message.Mirror
 	// unshared says that an HTTP/2 connection is opened for this request alone, and closed after it.
 	unshared bool
@@ -208,8 +234,9 @@ type Attempt struct {
 	refusals refusals
 }
 
-// RoundTrip sends req, or opens its tunnel. It blocks until the head of the response has arrived, and returns soon after ctx ends or the
-// stream is cut. a must not change until the response's body is closed.
+// RoundTrip sends req, or opens its tunnel. It blocks until the head of the response has arrived,
+// and returns soon after ctx ends or the stream is cut. The attempt a must not change until the
+// response's body is closed.
 func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Attempt) (*message.Response, *Fault) {
 	// An HTTP proxy gets a plain request as it is. Everything else needs a tunnel.
 	viaTunnel := req.IsTunnel() || req.Inside != message.NoTunnel || a.Proxy.Scheme == proxyspec.SOCKS5
@@ -221,6 +248,7 @@ func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Atte
 		a.key.mirror = req.Mirror.ID
 		a.unshared = a.Capped || req.BindsConnection()
 	}
+
 	a.refusals = refusals{}
 	for {
 		resp, fault := t.send(ctx, req, a, viaTunnel)
@@ -233,6 +261,7 @@ func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Atte
 			}
 			return resp, nil
 		}
+
 		if !t.room.makeFor(ctx, req, a, fault) {
 			a.releaseSlot()
 			return nil, fault
@@ -241,12 +270,13 @@ func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Atte
 	}
 }
 
-// acquire returns the connection for req, which the user of a has been given.
+// acquire finds or opens a connection for req, attaches it to a.User, and returns it.
 func (t *Transport) acquire(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (connection, error) {
 	a.Reused = false
 	if err := t.browsers.admit(ctx, req, a); err != nil {
 		return connection{}, err
 	}
+
 	switch {
 	case !a.Reuse || req.IsTunnel():
 	case a.mayMultiplex() && !a.unshared:
@@ -260,7 +290,9 @@ func (t *Transport) acquire(ctx context.Context, req *message.Request, a *Attemp
 	return t.acquireNew(ctx, req, a, viaTunnel)
 }
 
-func (t *Transport) acquireNew(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (connection, error) {
+func (t *Transport) acquireNew(
+	ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool,
+) (connection, error) {
 	a.opened = socketClock.Now()
 	opening := t.room.begin(a, t.o.ConnectTimeout/2)
 	conn, err := t.connect(ctx, req, a, viaTunnel)
@@ -271,14 +303,17 @@ func (t *Transport) acquireNew(ctx context.Context, req *message.Request, a *Att
 	return connection{exclusive: conn}, err
 }
 
-// send is RoundTrip without regard to a proxy that is full.
-func (t *Transport) send(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (*message.Response, *Fault) {
+// send does the work of RoundTrip, except for making room at a proxy that is full and trying again.
+func (t *Transport) send(
+	ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool,
+) (*message.Response, *Fault) {
 	for sends := 1; ; sends++ {
 		conn, err := t.acquire(ctx, req, a, viaTunnel)
 		if err != nil && t.completeChain(ctx, a, err) {
 			a.progress = Dialing
 			conn, err = t.acquire(ctx, req, a, viaTunnel)
 		}
+
 		if err != nil {
 			return nil, a.fault(err)
 		}
@@ -288,10 +323,14 @@ func (t *Transport) send(ctx context.Context, req *message.Request, a *Attempt, 
 		if req.IsTunnel() {
 			return wire.Established(conn.exclusive), nil
 		}
+
 		resp, failed := t.sendOn(ctx, conn, req, a, viaTunnel)
 		if failed == nil && resp.Informed || failed != nil && failed.Progress == message.Informed {
-			req.Inform = nil // some clients accept only a few interim responses, so they get those of one try
+			// Some clients accept only a few interim responses, so they get the interim responses
+			// of only one try.
+			req.Inform = nil
 		}
+
 		switch {
 		case failed == nil:
 			a.progress = Sent
@@ -299,7 +338,8 @@ func (t *Transport) send(ctx context.Context, req *message.Request, a *Attempt, 
 		case failed.Progress != message.NotSent || !errors.Is(failed.Err, http2.ErrRefused):
 			a.progress = progressOf[failed.Progress]
 			return nil, a.fault(failed.Err)
-		case errors.Is(failed.Err, http2.ErrNeedsHTTP1): // the client's own handshake would offer HTTP/2 again
+		case errors.Is(failed.Err, http2.ErrNeedsHTTP1):
+			// Stop mirroring, because the client's own handshake would offer HTTP/2 again.
 			a.mirror = nil
 			a.key.mirror = ""
 		case sends == maxRefusedStreams: // the site is the cause, and not the proxy or an idle connection
@@ -313,14 +353,22 @@ func (t *Transport) send(ctx context.Context, req *message.Request, a *Attempt, 
 	}
 }
 
-var progressOf = [...]Progress{message.NotSent: Connected, message.Sent: Sent, message.Informed: Sent, message.Answered: Answered}
+var progressOf = [...]Progress{
+	message.NotSent:  Connected,
+	message.Sent:     Sent,
+	message.Informed: Sent,
+	message.Answered: Answered,
+}
 
-// sendOn speaks the HTTP version of conn.
-func (t *Transport) sendOn(ctx context.Context, conn connection, req *message.Request, a *Attempt, viaTunnel bool) (*message.Response, *message.RoundTripError) {
+// sendOn sends req on conn, in the HTTP version of that connection.
+func (t *Transport) sendOn(
+	ctx context.Context, conn connection, req *message.Request, a *Attempt, viaTunnel bool,
+) (*message.Response, *message.RoundTripError) {
 	if conn.shared != nil {
 		a.releaseSlot()
 		return t.sendStream(ctx, req, a, conn)
 	}
+
 	if req.Style != (message.Style{}) {
 		req = http2.ForHTTP1(req)
 	}
@@ -333,7 +381,8 @@ func (t *Transport) sendOn(ctx context.Context, conn connection, req *message.Re
 	return http1.RoundTrip(ctx, req, hop)
 }
 
-// exchange is an attempt whose request is on its connection.
+// exchange is a view of an Attempt whose request is being sent. It has the callbacks that the HTTP
+// packages need.
 type exchange Attempt
 
 // Moved implements wire.Meter.
@@ -354,6 +403,7 @@ func (x *exchange) explain(conn *wire.Conn, response *message.Head) error {
 	if response.Status < http.StatusBadRequest {
 		return nil
 	}
+
 	err := x.Proxy.Explain(response, upstream.ErrorBody(conn, response))
 	if err == nil && upstream.SaysFull(response) {
 		return &upstream.RefusedError{Status: response.Status, Busy: true}
@@ -367,7 +417,8 @@ func (x *exchange) explain(conn *wire.Conn, response *message.Head) error {
 // No standard assigns the statuses in this range, and proxies use them for their own errors.
 const firstProxyStatus, lastProxyStatus = 590, 599
 
-// IsProxysError reports whether an HTTP proxy has marked the response to a plain request as its own, because it could not reach the site.
+// IsProxysError reports whether an HTTP proxy has marked the response to a plain request as its
+// own, because it could not reach the site.
 func (r *Route) IsProxysError(req *message.Request, response *message.Head) bool {
 	if r.IsSurelySites(req, response) || response.Status < http.StatusInternalServerError {
 		return false
@@ -382,7 +433,9 @@ func (r *Route) IsProxysError(req *message.Request, response *message.Head) bool
 // IsFailedLookup reports whether a proxy's own error page says that it has not found the site's address.
 func IsFailedLookup(response *message.Head) bool { return upstream.SaysUnresolved(response) }
 
-// IsSurelySites reports whether the response to req cannot be the proxy's own. Outside a tunnel, an error status can be.
+// IsSurelySites reports whether the response to req is certainly from the site and not from the
+// proxy. Outside a tunnel, an error status can come from the proxy.
 func (r *Route) IsSurelySites(req *message.Request, response *message.Head) bool {
-	return req.Inside != message.NoTunnel || r.Proxy.Scheme == proxyspec.SOCKS5 || response.Status < http.StatusBadRequest
+	return req.Inside != message.NoTunnel || r.Proxy.Scheme == proxyspec.SOCKS5 ||
+		response.Status < http.StatusBadRequest
 }

@@ -2,10 +2,12 @@ package transport
 
 import "k8s.io/utils/lru"
 
-// A site that is forgotten costs the requests that arrive together one more wait for a handshake.
+// maxKnownVersions bounds the sites that are remembered as speaking only HTTP/1.1. If a site is
+// forgotten, the requests that arrive together wait for one more handshake.
 const maxKnownVersions = 4096
 
-// siteVersions remembers the sites that have chosen HTTP/1.1 when they were last offered HTTP/2. It is safe for concurrent use.
+// siteVersions remembers the sites that have chosen HTTP/1.1 when they were last offered HTTP/2. It
+// is safe for concurrent use.
 type siteVersions struct{ onlyHTTP1 *lru.Cache }
 
 type versionKey struct{ principal, address, serverName string }
@@ -21,7 +23,8 @@ func (v siteVersions) hasOnlyHTTP1(k *idleKey) bool {
 	return found
 }
 
-// note takes a new connection that has offered HTTP/2. It is zero if it has failed.
+// note records which HTTP version the site has chosen on a new connection that offered HTTP/2. c is
+// zero if connecting has failed.
 func (v siteVersions) note(k *idleKey, c connection) {
 	switch {
 	case c.exclusive != nil:

@@ -11,15 +11,19 @@ import (
 )
 
 const (
-	// crowdFactor is how many times as long a third try waits as a second. If two tries are silent, the page is probably slow itself.
-	crowdFactor = 3
+	// thirdTryFactor is how many times as long a race waits before it starts a third try as before a
+	// second. If two tries are silent, the page itself is probably slow.
+	thirdTryFactor = 3
 	// hopelessAfter is the shortest silence for which a try is given up.
-	// It outlasts the 30 seconds after which many servers give up themselves, and leaves most of the default wait for other tries.
+	// It outlasts the 30 seconds after which many servers give up themselves, and leaves most of
+	// the default wait for other tries.
 	hopelessAfter = 45 * time.Second
-	// hopelessPollAfter replaces it for a request that may be a long poll. Those last up to a minute.
+	// hopelessPollAfter replaces hopelessAfter for a request that may be a long poll. Long polls
+	// last up to a minute.
 	hopelessPollAfter = 70 * time.Second
-	// longestStall bounds the hold of a body that has fallen silent, while another try may still replace it.
-	// A longer hold would keep the part that has arrived from a client that may be reading a slow stream.
+	// longestStall bounds how long a body that has stopped arriving is held back from the client,
+	// while another try may still replace it. A longer hold would withhold the part that has
+	// arrived from a client that may be reading a slow stream.
 	longestStall = 30 * time.Second
 )
 
@@ -30,19 +34,21 @@ type progress struct {
 	age, inStep time.Duration
 	// checked says that the exit has been checked because of this try.
 	checked bool
-	// body is set if held is.
+	// held says that the response's body is held back from the client. body is set only in that
+	// case.
 	held bool
 	body quality.Transfer
 }
 
-// situation is a race at one moment.
+// situation is a snapshot of a race, that is, of the concurrent tries of one request.
 type situation struct {
 	quality.Expectation
 	// running has the tries that have an exit, the oldest first. It is not empty.
 	running []progress
 	// waited is how long the client has waited.
 	holdTime, waited time.Duration
-	// mayConnect says that another try may be started, and mayDuplicate that it may send the request although a try has done so.
+	// mayConnect says that another try may be started, and mayDuplicate that it may send the
+	// request although a try has done so.
 	mayConnect, mayDuplicate bool
 	// patience, mayGiveUp and overlap are as in Plan.
 	patience  time.Duration
@@ -53,7 +59,8 @@ type situation struct {
 // advice is what a race does next.
 type advice struct {
 	action action
-	// try is the position in situation.running of the body to release, or of the try whose exit is checked.
+	// try is the position in situation.running of the body to release, or of the try whose exit is
+	// checked.
 	try int
 }
 
@@ -61,23 +68,26 @@ type action uint8
 
 const (
 	keepWaiting action = iota
-	// connect starts a try beside those that are connecting. Only the first to connect sends the request.
+	// connect starts another try while the earlier tries are still connecting. Only the first try
+	// to connect sends the request.
 	connect
-	// duplicate starts a try beside one that has sent the request.
+	// duplicate starts another try although a running try has already sent the request.
 	duplicate
-	// release passes a body on that is not complete.
+	// release passes a held body on to the client although it is not complete.
 	release
 	// giveUp cuts the only try, so that the request is sent again.
 	giveUp
-	// checkExit sends a control request through the exit of a silent try. Without it, a request that gets no second try would wait until
-	// its client leaves whenever a firewall drops the packets of that exit.
+	// checkExit sends a control request through the exit of a silent try. Without it, a request
+	// that gets no second try would wait until its client leaves whenever a firewall drops the
+	// packets of that exit.
 	checkExit
 )
 
 // advise says what a race does next. It changes nothing.
 func advise(s situation) advice {
 	if i, due := s.bodyToRelease(); due {
-		if s.mayCutBody() && s.isStalled(s.running[0]) { // no second try has shown that the page pauses by itself
+		if s.mayCutBody() && s.isStalled(s.running[0]) {
+			// No second try has shown that the site itself pauses in this page.
 			return advice{action: giveUp}
 		}
 		return advice{action: release, try: i}
@@ -85,6 +95,7 @@ func advise(s situation) advice {
 	if i := slices.IndexFunc(s.running, s.isWorthACheck); i >= 0 {
 		return advice{action: checkExit, try: i}
 	}
+
 	sent := s.count(func(p progress) bool { return p.step > quality.Connecting })
 	newest := s.running[len(s.running)-1]
 	switch {
@@ -92,10 +103,11 @@ func advise(s situation) advice {
 		return advice{action: giveUp}
 	case !s.mayConnect, s.count(s.isLate) < len(s.running):
 	case newest.step == quality.Connecting && newest.age < s.Connect<<(len(s.running)-sent-1):
-	// A host that never accepts a connection gets them ever more rarely.
+		// The wait doubles with each connecting try, so a host that never accepts a connection gets new
+		// connections ever more rarely.
 	case sent == 0:
 		return advice{action: connect}
-	case sent > 1 && newest.age < crowdFactor*s.Silence*time.Duration(sent-1):
+	case sent > 1 && newest.age < thirdTryFactor*s.Silence*time.Duration(sent-1):
 	case s.mayDuplicate && !s.isTooEarly():
 		return advice{action: duplicate}
 	}
@@ -106,14 +118,17 @@ func (s *situation) isWorthACheck(p progress) bool {
 	return s.patience > 0 && !p.checked && p.step == quality.Waiting && p.inStep >= max(s.patience, s.Overdue)
 }
 
-// isTooEarly reports whether the request must not be sent again yet, because the site may still be working on the oldest try.
+// isTooEarly reports whether the request must not be sent again yet, because the site may still be
+// working on the oldest try.
 func (s *situation) isTooEarly() bool { return !s.overlap.AllowedAfter(s.running[0].age) }
 
-// isHopeless reports whether p has outlasted all second tries by far. The site has responded to those, so the page is hardly just slow.
-// For a request that gets no second try, it reports whether that silence is too long all the same.
+// isHopeless reports whether the try p has been silent for so long that it is given up. That is so
+// if p has outlasted all second tries by far: the site has responded to those tries, so the page is
+// hardly just slow. For a request that gets no second try, it reports whether the silence is too
+// long all the same.
 func (s *situation) isHopeless(p progress) bool {
 	isLast := len(s.running) == 1 && !s.mayDuplicate
-	if !s.mayGiveUp || !isLast || p.step != quality.Waiting || p.inStep < crowdFactor*s.Silence {
+	if !s.mayGiveUp || !isLast || p.step != quality.Waiting || p.inStep < thirdTryFactor*s.Silence {
 		return false
 	}
 	if s.overlap == ownership.CutIfFlaky {
@@ -134,8 +149,8 @@ func (s *situation) mayCutBody() bool {
 	return !mayBePoll && !s.clientsLeaveEarly()
 }
 
-// stallToCut returns how long a body that gets no second try must have been silent to be cut. Through reliable proxies, the page is
-// more likely to pause by itself.
+// stallToCut returns how long a body that gets no second try must have been silent to be cut.
+// Through reliable proxies, the page is more likely to pause by itself.
 func (s *situation) stallToCut() time.Duration {
 	if s.Flaky {
 		return ownership.LatePatience
@@ -143,7 +158,8 @@ func (s *situation) stallToCut() time.Duration {
 	return longestStall
 }
 
-// clientsLeaveEarly reports whether the principal's clients have been seen to leave while their bodies were held.
+// clientsLeaveEarly reports whether the principal's clients have been seen to leave while their
+// bodies were held.
 func (s *situation) clientsLeaveEarly() bool { return s.holdTime < responsebody.LongestHold }
 
 func (s *situation) isLate(p progress) bool {
@@ -165,17 +181,17 @@ func (s *situation) bodyToRelease() (position int, due bool) {
 		switch {
 		case !p.held, p.age < s.holdTime, p.inStep < responsebody.BriefHold:
 		case p.inStep < s.holdTime && responsebody.IsBetweenTimeouts(s.waited):
-		case p.age < s.holdTime+responsebody.BriefHold && s.isWorthAMoment(p):
+		case p.age < s.holdTime+responsebody.BriefHold && s.isWorthALongerHold(p):
 		case !s.isStalled(p) && p.body.Quiet > p.body.LongestGap+timing.Recheck:
-		// It is not clear yet whether the body is still arriving.
+			// It is not clear yet whether the body is still arriving.
 		case !s.isStalled(p):
 			return s.furthestBody(i), true
 		case s.pausesByItself(p):
 			return i, true
 		case !s.overlap.Allowed() && s.mayCutBody() && p.body.Quiet < s.stallToCut():
-		// It is too early to cut the body.
+			// It is too early to cut the body.
 		case s.count(s.isStalled) == len(s.running) && !s.mayDuplicate, p.body.Quiet >= longestStall:
-			// No other try will replace it.
+			// No other try will replace the stalled body.
 			return i, true
 		case s.isTooEarly() && s.clientsLeaveEarly():
 			// The client would leave before a second try may begin.
@@ -185,7 +201,8 @@ func (s *situation) bodyToRelease() (position int, due bool) {
 	return 0, false
 }
 
-// pausesByItself reports whether two bodies have fallen silent at about the same place as p, so that no proxy is the cause.
+// pausesByItself reports whether two bodies have fallen silent at about the same size as the body
+// of p, which shows that the site and not a proxy causes the pause.
 func (s *situation) pausesByItself(p progress) bool {
 	const tolerance = 1024
 	return s.count(func(other progress) bool {
@@ -194,15 +211,17 @@ func (s *situation) pausesByItself(p progress) bool {
 	}) > 1
 }
 
-// isWorthAMoment reports whether a slightly longer hold could save the client from an incomplete body.
-func (s *situation) isWorthAMoment(p progress) bool {
+// isWorthALongerHold reports whether a slightly longer hold could save the client from an
+// incomplete body.
+func (s *situation) isWorthALongerHold(p progress) bool {
 	hasRival := len(s.running) > 1
 	mayHaveStopped := p.body.Quiet > timing.Recheck
 	nearlyWhole := p.body.Length > 0 && p.body.Left() < responsebody.BriefHold
 	return hasRival || mayHaveStopped || nearlyWhole
 }
 
-// furthestBody returns the position of the largest body that is still arriving, as that at best is.
+// furthestBody returns the position of the largest held body that is still arriving. best is the
+// position of one such body.
 func (s *situation) furthestBody(best int) int {
 	for i, p := range s.running {
 		if p.held && !s.isStalled(p) && p.body.Size > s.running[best].body.Size {

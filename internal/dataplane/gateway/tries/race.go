@@ -17,16 +17,19 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// race is the tries of one Plan. The first runs on the goroutine of its request, so that a quick request costs only a timer.
+// race is the set of concurrent tries that carry out one Plan. The first try runs on the goroutine
+// of its request, so that a quick request costs only a timer.
 type race struct {
 	o     *Runner
 	plan  Plan
 	first RoundTrip
-	// ctx is the context of the request. firstCtx is the context of the first try, and ends with ctx until unwatch is called.
+	// ctx is the context of the request. firstCtx is the context of the first try, and ends with
+	// ctx until unwatch is called.
 	ctx, firstCtx context.Context //nolint:containedctx // a race lasts as long as its request
 	cancelFirst   context.CancelFunc
 	unwatch       func() bool
-	// late starts the supervisor. It is nil once it has done so.
+	// late is the timer that starts the supervisor when the first try is slow. It is nil once it
+	// has done so.
 	late clock.Timer
 	// template is the request as it was before the first try.
 	template message.Request
@@ -35,22 +38,27 @@ type race struct {
 	changed    timing.Signal
 
 	mu sync.Mutex
-	// running has the tries that have not ended, the oldest first. The newest may still be waiting for its exit.
+	// running has the tries that have not ended, the oldest first. The newest may still be waiting
+	// for its exit.
 	running []*RoundTrip
 	result  Result
-	// duplicates counts the tries that have sent the request after another try, and rejections counts the duplicates that the site has rejected.
+	// duplicates counts the tries that have sent the request after another try, and rejections
+	// counts the duplicates that the site has rejected.
 	duplicates, rejections int
 	// notBefore is the earliest time for another try.
 	notBefore time.Time
 }
 
-// connected follows the opening of the connection of t. It ends the tries that are still connecting, so that only one of them sends the request.
+// connected is called when the connection of t is open. It ends the tries that are still
+// connecting, so that only one of them sends the request.
 func (r *race) connected(t *RoundTrip) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if t.Stopped != NotStopped || t.Step != quality.Connecting {
 		return
 	}
+
 	t.Timing.Connect = r.enterLocked(t, quality.Waiting)
 	if t.duplicate {
 		r.duplicates++
@@ -58,7 +66,8 @@ func (r *race) connected(t *RoundTrip) {
 	r.stopOthersLocked(t, quality.Connecting)
 }
 
-// responded follows the head of the response to t, and returns the time.
+// responded is called when the head of the response to t has arrived, and returns the time of that
+// arrival.
 func (r *race) responded(t *RoundTrip) time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -81,7 +90,7 @@ func (r *race) enterLocked(t *RoundTrip, step quality.Step) time.Duration {
 	return took
 }
 
-// stopOthersLocked ends the tries beside winner that have got no further than a step.
+// stopOthersLocked ends all tries other than winner that have got no further than the step upTo.
 func (r *race) stopOthersLocked(winner *RoundTrip, upTo quality.Step) {
 	why := Overtaken
 	for _, t := range r.running {
@@ -93,7 +102,8 @@ func (r *race) stopOthersLocked(winner *RoundTrip, upTo quality.Step) {
 	}
 }
 
-// finish follows the run of t. Unless t ends the race, it gives its exit back.
+// finish is called after t has run. Unless t is the result of the race, finish gives back the exit
+// of t.
 func (r *race) finish(t *RoundTrip) {
 	defer r.changed.Send()
 	isResult := r.settle(t)
@@ -104,13 +114,16 @@ func (r *race) finish(t *RoundTrip) {
 	case t.Stopped != Overtaken:
 		t.Exit.SecondTries().Ended(isResult && t.Fault == nil)
 	}
+
 	if isResult {
 		return
 	}
+
 	t.Close()
 	if t.Exit == nil {
 		return
 	}
+
 	failed := t.Stopped == NotStopped && t.Fault != nil && t.Fault.Cause != transport.Withheld && !t.Exit.WasCut()
 	var found exits.Findings
 	var conclusion exits.Conclusion
@@ -137,6 +150,7 @@ func (r *race) addLoss(l Loss) {
 func (r *race) settle(t *RoundTrip) (isResult bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	switch isResult = r.endsRaceLocked(t); {
 	case isResult:
 		r.result.Trip = t
@@ -146,6 +160,7 @@ func (r *race) settle(t *RoundTrip) (isResult bool) {
 	default:
 		r.result.Others = append(r.result.Others, t)
 	}
+
 	if !isResult && t.Response != nil {
 		r.notBefore = r.o.Clock.Now().Add(max(quality.LeastSilence<<min(2*r.rejections, 4), t.Summary.RetryAfter))
 		r.rejections++
@@ -162,6 +177,7 @@ func (r *race) endsRaceLocked(t *RoundTrip) bool {
 	if t.Exit == nil || t.Stopped == Overtaken || t.Stopped == Needless || r.result.Trip != nil {
 		return false
 	}
+
 	isOlder := true
 	for _, other := range r.running {
 		isOlder = isOlder && other != t
@@ -170,12 +186,12 @@ func (r *race) endsRaceLocked(t *RoundTrip) bool {
 		case t.Fault != nil && (isOlder || other.Step > quality.Connecting):
 			// The other try may still succeed.
 			return false
-
 		case isOlder && t.isError():
-			// The site may be busy with the first, or the first may have used up the link.
+			// An error of the later try does not count. The site may be busy with the first try, or
+			// the first try may have used up a single-use link.
 			return false
 		case isOlder && other.held != nil && other.headStatus != t.Status:
-			// The first has used up the link.
+			// The statuses differ, so the first try has used up a single-use link.
 			return false
 		}
 	}

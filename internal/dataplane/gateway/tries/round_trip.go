@@ -1,6 +1,7 @@
-// Package tries carries out the tries of a request. A RoundTrip (round_trip.go) owns the exit, the connection, the
-// response and the cancellation of one try. A race (race.go) starts a second try beside a late one, and keeps the one
-// that ends first. The pure function advise (advise.go) says when.
+// Package tries carries out the tries of a request. A RoundTrip (round_trip.go) owns the exit, the
+// connection, the response and the cancellation of one try. A race (race.go) starts a second try
+// while a slow try is still running, and keeps the try that ends first. The pure function advise
+// (advise.go) decides when to start it.
 package tries
 
 import (
@@ -19,20 +20,22 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// RoundTrip is the network side of an exits.Try: it sends the request, and holds the response or the fault. Its exported
-// fields are final once Runner.Run has returned.
+// RoundTrip is the network side of an exits.Try: it sends the request, and holds the response or
+// the fault. Its exported fields are final once Runner.Run has returned.
 type RoundTrip struct {
 	Exit    *exits.Try
 	Kind    gatewayapi.TryKind
 	Attempt transport.Attempt
 
-	// Either Response or Fault is set. Summary and Status describe an inspected response, even if its body has then broken off.
+	// Either Response or Fault is set. Summary and Status describe an inspected response, even if
+	// its body has then broken off.
 	Response *message.Response
 	Fault    *transport.Fault
 	Summary  site.Summary
 	Status   int
 	Timing   quality.Timing
-	// Unfinished says that the body was held, and that the hold has ended before the body did.
+	// Unfinished says that the body was held back from the client, and that the hold ended before
+	// the body was complete.
 	Unfinished bool
 
 	race    *race
@@ -44,9 +47,9 @@ type RoundTrip struct {
 	// Step is how far the try has got, and Stopped why the race has ended it.
 	Step    quality.Step
 	Stopped Stop
-	// entered has when each step has begun.
+	// entered has the time at which each step began.
 	entered [quality.Receiving + 1]time.Time
-	// duplicate says that another try had sent the request when this one began.
+	// duplicate says that another try had sent the request when this try began.
 	duplicate bool
 	// checked says that the silence of the try has caused a check of its exit.
 	checked bool
@@ -73,30 +76,45 @@ const (
 func (t *RoundTrip) run(ctx context.Context) {
 	o, plan := t.race.o, &t.race.plan
 	t.Attempt.Connected = func() { t.race.connected(t) }
-	order := send.Order{Reason: plan.Reason, Request: t.request, Exit: t.Exit, Attempt: &t.Attempt, Page: t.request.Path, Overlap: plan.Overlap}
+	order := send.Order{
+		Reason:  plan.Reason,
+		Request: t.request,
+		Exit:    t.Exit,
+		Attempt: &t.Attempt,
+		Page:    t.request.Path,
+		Overlap: plan.Overlap,
+	}
 	if t.duplicate {
 		order.Reason = plan.Reason.Beside()
 	}
+
 	t.Response, t.Fault = o.Sender.Send(ctx, order)
 	t.Timing.Reused = t.Attempt.Reused
 	if t.Fault != nil || !plan.Inspected {
 		return
 	}
+
 	now := t.race.responded(t)
 	t.Status = t.Response.Status
 	t.summarize(now)
 	if t.Summary.Outcome != site.Normal || t.Response.Tunnel != nil {
 		return
 	}
+
 	if plan.Repeatable && t.hold(now) != nil {
 		t.Close()
 		t.Fault = &transport.Fault{Cause: transport.Closed, Progress: transport.Sent}
 		return
 	}
-	if t.held != nil && t.Timing.Size < site.BodyLimit { // a short body is held only if it was too slow for the rules
+
+	if t.held != nil && t.Timing.Size < site.BodyLimit {
+		// Classify the response again. A short body is held only if it arrived too slowly for the
+		// classification rules to see it.
 		t.summarize(now)
 	}
-	t.Summary = t.Exit.Site().CheckExpected(t.Summary, t.request, &t.Response.Head, func() message.Prefix { return t.page(now) })
+	t.Summary = t.Exit.Site().CheckExpected(t.Summary, t.request, &t.Response.Head, func() message.Prefix {
+		return t.page(now)
+	})
 }
 
 func (t *RoundTrip) summarize(now time.Time) {
@@ -104,7 +122,8 @@ func (t *RoundTrip) summarize(now time.Time) {
 	t.Summary.Unmirrored = t.Attempt.Unmirrored()
 }
 
-// page returns as much of the body as can be held. A page that will not be fetched again is held too, because it must still be marked.
+// page returns as much of the body as can be held. A page that will not be fetched again is held
+// too, because it must still be checked and marked.
 func (t *RoundTrip) page(began time.Time) message.Prefix {
 	if !t.race.plan.Repeatable {
 		_ = t.hold(began) // the client gets the body as far as it has come, and then the error
@@ -115,8 +134,8 @@ func (t *RoundTrip) page(began time.Time) message.Prefix {
 	return t.Response.Peek(site.BodyLimit)
 }
 
-// hold keeps the body from the client for as long as it may, and returns an error if it breaks off meanwhile. A body that passes
-// is not timed, because it may be a stream.
+// hold keeps the body from the client for as long as it may, and returns an error if it breaks off
+// meanwhile. A body that is passed on without a hold is not timed, because it may be a stream.
 func (t *RoundTrip) hold(began time.Time) error {
 	o, resp := t.race.o, t.Response
 	var peeked int64
@@ -128,9 +147,11 @@ func (t *RoundTrip) hold(began time.Time) error {
 			return prefix.Err
 		}
 	}
+
 	if !t.race.plan.Holds {
 		return nil
 	}
+
 	var timeout <-chan time.Time
 	switch responsebody.TreatmentOf(t.request, &resp.Head) {
 	case responsebody.Pass:
@@ -146,12 +167,15 @@ func (t *RoundTrip) hold(began time.Time) error {
 		timer := o.Clock.NewTimer(responsebody.BriefHold - o.Clock.Since(began))
 		defer timer.Stop()
 		timeout = timer.C()
-	case responsebody.HoldWhole: // the race releases it
+	case responsebody.HoldWhole: // the race's supervisor releases the body
 	}
+
 	held := o.Bodies.Hold(responsebody.Source{
-		Response: resp, Began: began, Peeked: peeked, Principal: t.race.plan.Principal, Client: t.request.Client, Interrupt: t.cancel,
+		Response: resp, Began: began, Peeked: peeked, Principal: t.race.plan.Principal,
+		Client: t.request.Client, Interrupt: t.cancel,
 	})
 	t.race.holds(t, held)
+
 	select {
 	case <-held.Over():
 		t.received(held.Transfer().Size, began)
@@ -175,9 +199,11 @@ func (t *RoundTrip) Close() {
 		t.Response.Body.Close()
 		t.Response = nil
 	}
-	if t.race == nil { // it has failed before it was run
+
+	if t.race == nil { // the try has failed before it was run
 		return
 	}
+
 	t.cancel()
 	if t == &t.race.first {
 		t.race.unwatch()

@@ -48,25 +48,31 @@ type Plan struct {
 	Inspected bool
 	// Patience is the shortest silence that causes a check of the exit. It is 0 if no silence does.
 	Patience time.Duration
-	// Repeatable says that the request is sent again if a short body breaks off, and Holds that longer bodies are held for that too.
+	// Repeatable says that the request is sent again if a short body breaks off, and Holds that
+	// longer bodies are held for that too.
 	Repeatable, Holds bool
-	// Races allows second tries. Duplicates is how many of them may send the request after another try has done so, and Overlap says when.
+	// Races allows second tries. Duplicates is how many of them may send the request after another
+	// try has done so, and Overlap says when.
 	Races      bool
 	Duplicates int
 	Overlap    ownership.Overlap
 	// MayGiveUp allows cutting a try that stays silent although all second tries have ended.
 	MayGiveUp bool
-	// WasCut says that an earlier try has been cut. Only a flaky proxy is then still a likelier cause than the page.
+	// WasCut says that an earlier try of the request has been cut. Another silent try is then cut
+	// only if the proxy is flaky, because the page is otherwise the likelier cause.
 	WasCut bool
 }
 
-// ExitSource is safe for one call at a time, from any goroutine.
+// ExitSource provides the exits of second tries. It is safe for one call at a time, from any
+// goroutine.
 type ExitSource interface {
-	// AcquireSecond returns the exit for a try beside the running tries, or nil. It can block for a turn. losses has the race's losses so far.
+	// AcquireSecond returns the exit for a try beside the running tries, or nil. It can block while
+	// the try is queued. losses has the race's losses so far.
 	AcquireSecond(ctx context.Context, beside []*exits.Try, losses []Loss) *exits.Try
 }
 
-// Loss is what a try that is not the result of its race means for further tries. One of its fields is set.
+// Loss is what further tries should know about a try that has failed or was overtaken. One of its
+// fields is set.
 type Loss struct {
 	Setback exits.Setback
 	// Dead is a try whose proxy has accepted no connection.
@@ -75,9 +81,11 @@ type Loss struct {
 
 // Result is the end of a race.
 type Result struct {
-	// Trip has the response or the fault that counts. Its receiver must close it, and give its exit back.
+	// Trip is the try whose response or fault counts. The caller must close it, and give its exit
+	// back.
 	Trip *RoundTrip
-	// Others have ended already. Losses is about the tries among them that have failed or were overtaken.
+	// Others have ended already. Losses is about the tries among them that have failed or were
+	// overtaken.
 	Others []*RoundTrip
 	Losses []Loss
 }
@@ -87,16 +95,19 @@ func (r Result) WasSent() bool {
 	return r.Trip.WasSent() || slices.ContainsFunc(r.Others, (*RoundTrip).WasSent)
 }
 
-// Run blocks until one try has a response that the client could get, or until none is worth waiting for. It returns soon after ctx ends.
+// Run blocks until one try has a response that the client could get, or until no try is worth
+// waiting for. It returns soon after ctx ends.
 func (o *Runner) Run(ctx context.Context, plan *Plan) Result {
 	r := o.newRace(ctx, plan)
 	r.supervised.Add(1)
 	if r.late == nil {
-		// A fake clock holds its own lock during the callback.
+		// The supervisor runs on a new goroutine, because a fake clock holds its own lock during
+		// the callback.
 		r.late = o.Clock.AfterFunc(quality.LeastSilence, func() { go (&supervisor{race: r}).run(r.ctx) })
 	} else {
 		r.late.Reset(quality.LeastSilence)
 	}
+
 	r.first.run(r.firstCtx)
 	r.finish(&r.first)
 	if r.late.Stop() {
@@ -105,19 +116,22 @@ func (o *Runner) Run(ctx context.Context, plan *Plan) Result {
 		r.supervised.Wait()
 		r.late = nil
 	}
+
 	if t := r.result.Trip; !t.duplicate {
 		plan.Request.Inform = t.request.Inform // the client gets the interim responses of one try
 	}
 	return r.result
 }
 
-// newRace reuses a race whose first try was quick, with its timer and its context. Making both again would take a tenth of the CPU time of a small page.
+// newRace reuses a race whose first try was quick, with its timer and its context. Making both
+// again would take a tenth of the CPU time of a small page.
 func (o *Runner) newRace(ctx context.Context, plan *Plan) *race {
 	r, _ := o.unused.Get().(*race)
 	if r == nil {
 		r = &race{o: o, changed: timing.NewSignal()}
 		r.firstCtx, r.cancelFirst = context.WithCancel(context.WithoutCancel(ctx))
 	}
+
 	r.ctx = ctx
 	r.unwatch = context.AfterFunc(ctx, r.cancelFirst)
 	if ctx.Err() != nil { // AfterFunc would be too late to keep the request from being sent
@@ -131,13 +145,15 @@ func (o *Runner) newRace(ctx context.Context, plan *Plan) *race {
 	return r
 }
 
-// Release follows the closing of the body by a receiver that has taken the response, or the opening of a tunnel. t must not be used afterwards.
+// Release lets the race of t be reused. It is called after the receiver of the response has closed
+// its body, or after a tunnel has been opened. t must not be used afterwards.
 func (t *RoundTrip) Release() {
 	r := t.race
 	if intact := r.unwatch() && r.firstCtx.Err() == nil; !intact || r.late == nil {
 		t.cancel()
 		return
 	}
+
 	r.plan = Plan{}
 	r.template = message.Request{}
 	r.result = Result{}

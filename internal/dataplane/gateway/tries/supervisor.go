@@ -16,7 +16,8 @@ import (
 // maxSecondTries bounds the second tries of one race, whether or not they get as far as the site.
 const maxSecondTries = 8
 
-// supervisor watches a race that has lasted longer than quality.LeastSilence, and carries out what advise says.
+// supervisor watches a race that has lasted longer than quality.LeastSilence, and carries out what
+// advise says.
 type supervisor struct {
 	*race
 	// started counts the second tries that have got an exit. The mutex of the race guards it.
@@ -29,16 +30,20 @@ func (s *supervisor) run(ctx context.Context) {
 	for ctx.Err() == nil && s.review(ctx) {
 		timing.Wait(ctx, s.o.Clock, s.changed, s.o.Clock.Now().Add(timing.Recheck))
 	}
-	if ctx.Err() != nil { // opening a tunnel does not end with the context
+	if ctx.Err() != nil {
+		// Stop the tries explicitly, because the opening of a tunnel does not end with the context.
 		s.abandon()
 	}
 }
 
-// review acts once, and reports whether there may be more to do.
+// review asks advise what to do next and does it. It reports whether there may be more to do.
 func (s *supervisor) review(ctx context.Context) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	live := slices.DeleteFunc(slices.Clone(s.running), func(t *RoundTrip) bool { return t.Exit == nil || t.Stopped != NotStopped })
+
+	live := slices.DeleteFunc(slices.Clone(s.running), func(t *RoundTrip) bool {
+		return t.Exit == nil || t.Stopped != NotStopped
+	})
 	switch {
 	case s.result.Trip != nil, len(live) == 0:
 		return false
@@ -71,14 +76,22 @@ func (s *supervisor) situationLocked(live []*RoundTrip, now time.Time) situation
 	mayConnect := s.plan.Races && s.started < maxSecondTries
 	found := situation{
 		Expectation: s.plan.Exit.SecondTries().Expectation(), holdTime: s.o.Bodies.Timeouts.HoldTime(s.plan.Principal),
-		waited: now.Sub(s.plan.Arrived), mayConnect: mayConnect, mayDuplicate: mayConnect && s.duplicates < s.plan.Duplicates, mayGiveUp: s.plan.MayGiveUp,
+		waited: now.Sub(s.plan.Arrived), mayConnect: mayConnect,
+		mayDuplicate: mayConnect && s.duplicates < s.plan.Duplicates, mayGiveUp: s.plan.MayGiveUp,
 		overlap: s.plan.Overlap, patience: s.plan.Patience,
 	}
 	if s.plan.WasCut && !found.Flaky {
 		found.mayGiveUp = false
 	}
+
 	for _, t := range live {
-		p := progress{step: t.Step, age: now.Sub(t.entered[quality.Connecting]), inStep: now.Sub(t.entered[t.Step]), checked: t.checked, held: t.held != nil}
+		p := progress{
+			step:    t.Step,
+			age:     now.Sub(t.entered[quality.Connecting]),
+			inStep:  now.Sub(t.entered[t.Step]),
+			checked: t.checked,
+			held:    t.held != nil,
+		}
 		if p.held {
 			p.body = t.held.Transfer()
 		}
@@ -99,6 +112,7 @@ func (s *supervisor) abandonLocked() {
 	if s.plan.Inspected && s.template.Client.Left() {
 		why = ClientLeft
 	}
+
 	for _, t := range s.running {
 		if t.held != nil && why == ClientLeft {
 			s.o.Bodies.Timeouts.ClientLeft(s.plan.Principal, s.o.Clock.Since(s.plan.Arrived))
@@ -109,11 +123,21 @@ func (s *supervisor) abandonLocked() {
 
 func (s *supervisor) startLocked(ctx context.Context, live []*RoundTrip, why action) {
 	ctx, cancel := context.WithCancel(ctx)
-	t := &RoundTrip{Kind: gatewayapi.SecondTry, Attempt: s.plan.Attempt, race: s.race, request: new(s.template), cancel: cancel, duplicate: why == duplicate}
-	if t.duplicate { // both belong to the try that has sent the request first
+	t := &RoundTrip{
+		Kind:      gatewayapi.SecondTry,
+		Attempt:   s.plan.Attempt,
+		race:      s.race,
+		request:   new(s.template),
+		cancel:    cancel,
+		duplicate: why == duplicate,
+	}
+	if t.duplicate {
+		// Interim responses and the flow-control window belong to the try that has sent the request
+		// first.
 		t.request.Inform = nil
 		t.request.Window = nil
 	}
+
 	var beside []*exits.Try
 	for _, other := range live {
 		beside = append(beside, other.Exit)
@@ -126,10 +150,13 @@ func (s *supervisor) startLocked(ctx context.Context, live []*RoundTrip, why act
 func (s *supervisor) runSecond(ctx context.Context, t *RoundTrip, beside []*exits.Try, losses []Loss) {
 	defer s.finish(t)
 	defer failure.Recover(s.o.Log, "a second try")
-	t.Fault = &transport.Fault{Progress: transport.Sent} // in case of a panic
+
+	t.Fault = &transport.Fault{Progress: transport.Sent} // This fault remains if the try panics.
 	exit := s.plan.Exits.AcquireSecond(ctx, beside, losses)
 	if exit != nil && s.admit(t, exit) {
-		t.Attempt.Reuse = !slices.ContainsFunc(beside, exit.SharesExit) // an HTTP/2 connection of that exit may be the silent one
+		// If a running try has the same exit, reuse no connection, because that exit's HTTP/2
+		// connection may be the silent connection.
+		t.Attempt.Reuse = !slices.ContainsFunc(beside, exit.SharesExit)
 		t.run(ctx)
 	} else if exit != nil {
 		exit.End(exits.Conclusion{}) // nothing was sent, so no check follows
@@ -140,9 +167,11 @@ func (s *supervisor) runSecond(ctx context.Context, t *RoundTrip, beside []*exit
 func (s *supervisor) admit(t *RoundTrip, exit *exits.Try) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if t.Stopped != NotStopped {
 		return false
 	}
+
 	s.started++
 	t.Exit = exit
 	t.entered[quality.Connecting] = s.o.Clock.Now()
