@@ -10,10 +10,14 @@ import (
 // Wiring connects a gateway to the installation on its host. Each field is the value of the flag
 // with the same name, and can be empty.
 type Wiring struct {
-	API, Listen, MetricsListen         string
-	TLSListen, TLSCertFile, TLSKeyFile string
-	SiteCAFile                         string
-	AllowDestinations                  []netip.Prefix
+	API               string
+	Listen            string
+	MetricsListen     string
+	TLSListen         string
+	TLSCertFile       string
+	TLSKeyFile        string
+	SiteCAFile        string
+	AllowDestinations []netip.Prefix
 }
 
 // Args returns the gateway's arguments, both for the program and for Embedded. They give open

@@ -19,8 +19,9 @@ import (
 
 // Embedded is a gateway inside another program.
 type Embedded struct {
-	// Args and Token are the arguments and the GATEWAY_TOKEN of egress-gateway.
-	Args  []string
+	// Args are the command-line arguments, as for egress-gateway.
+	Args []string
+	// Token is the value that egress-gateway reads from GATEWAY_TOKEN.
 	Token string
 	// Listener is already open at the address of --listen. Run closes it, unless Args are invalid.
 	Listener net.Listener

@@ -28,15 +28,21 @@ value as in the operator's environment. Clients get their password from the oper
 `
 
 type options struct {
-	listen, tlsListen, metricsListen string
-	certFile, keyFile, caFile        string
-	siteCAFile                       string
-	destinations                     string
-	drain, requestDrain              time.Duration
-	cacheMiB                         int
-	accessLog, version               bool
-	server                           forwardproxy.Config
-	gateway                          gateway.Options
+	listen        string
+	tlsListen     string
+	metricsListen string
+	certFile      string
+	keyFile       string
+	caFile        string
+	siteCAFile    string
+	destinations  string
+	drain         time.Duration
+	requestDrain  time.Duration
+	cacheMiB      int
+	accessLog     bool
+	version       bool
+	server        forwardproxy.Config
+	gateway       gateway.Options
 }
 
 func (o *options) flags() *flag.FlagSet {

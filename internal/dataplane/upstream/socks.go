@@ -27,11 +27,16 @@ var (
 // These are the protocol values of SOCKS5 (RFC 1928 and RFC 1929). golang.org/x/net/proxy is not
 // used because its errors can be told apart only by their text.
 const (
-	socksVersion, authVersion                        = 5, 1
-	methodNone, methodPassword, methodRejected       = 0, 2, 0xff
-	replyGeneralFailure                              = 1
-	commandConnect                                   = 1
-	addressIPv4, addressName, addressIPv6      uint8 = 1, 3, 4
+	socksVersion              = 5
+	authVersion               = 1
+	methodNone                = 0
+	methodPassword            = 2
+	methodRejected            = 0xff
+	replyGeneralFailure       = 1
+	commandConnect            = 1
+	addressIPv4         uint8 = 1
+	addressName         uint8 = 3
+	addressIPv6         uint8 = 4
 )
 
 var socksReplies = map[byte]RefusedError{

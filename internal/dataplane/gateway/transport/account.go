@@ -20,10 +20,12 @@ const (
 	// account soon has another witness, whereas a list that refuses 12% of its connections by
 	// chance has one in about 600 connections.
 	witnessLife = 32
-	// A ceiling rises after each ceilingStep, and ends after ceilingLife.
-	// Each rise can cost a refused connection, but a ceiling that stayed would slow the crawl after
-	// the account's other users have left.
-	ceilingStep, ceilingLife = 2 * time.Minute, 10 * time.Minute
+	// ceilingStep is the interval at which an account's ceiling on connections rises. Each rise can
+	// cost a refused connection, but a fixed ceiling would slow the crawl after the account's other
+	// users have left.
+	ceilingStep = 2 * time.Minute
+	// ceilingLife is the time after which an account's ceiling on connections is lifted.
+	ceilingLife = 10 * time.Minute
 )
 
 // headroom is how many of an account's connections are left to the operator's probes.
@@ -57,9 +59,10 @@ func (c ceiling) height(now time.Time) int {
 // closed. An entry that accepts a connection only after they were closed is called a witness, and
 // several witnesses set a ceiling on the account's connections.
 type account struct {
-	// sockets counts all connections to the entries, and opening the connections that an entry has
-	// yet to accept for a request.
-	sockets, opening atomic.Int64
+	// sockets counts all connections to the list's entries.
+	sockets atomic.Int64
+	// opening counts the connections that an entry has yet to accept for a request.
+	opening atomic.Int64
 
 	mu sync.Mutex
 	// refusers are the entries that have lately refused a connection. Each accepted connection
@@ -71,9 +74,10 @@ type account struct {
 	// unconfirmed, unless it is nil, is an entry that has refused a plain request. It is added to
 	// witnesses when any entry accepts a connection.
 	unconfirmed *witness
-	// spent counts the connections that were closed on suspicion and that no new connection has
-	// replaced. freed is when it last grew.
-	spent   int
+	// spent counts the connections that were closed because the account may be full, and that no
+	// new connection has replaced.
+	spent int
+	// freed is when spent last grew.
 	freed   time.Time
 	ceiling ceiling
 }

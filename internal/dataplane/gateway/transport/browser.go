@@ -26,9 +26,9 @@ type browserKey struct {
 }
 
 type browserLimit struct {
-	// taken has an element for each slot that is in use. users also counts the requests that wait
-	// for a slot.
+	// taken has an element for each slot that is in use.
 	taken chan struct{}
+	// users counts the requests that have a slot or wait for a slot.
 	users int
 }
 

@@ -29,8 +29,9 @@ type Fault struct {
 	Unmirrored bool
 	// Busy says that the cause is Rejected, and that the proxy's load is the reason.
 	Busy bool
-	// Status is set for TunnelRefused, and Vendor for Explained.
+	// Status is the proxy's status if the cause is TunnelRefused.
 	Status int
+	// Vendor is the vendor's error if the cause is Explained.
 	Vendor *proxyspec.VendorError
 	// vague says that a proxy has refused a tunnel without indicating that the site is the cause.
 	vague bool
@@ -49,24 +50,27 @@ const (
 	// Rejected is for a proxy that serves no destination now, because of its credentials, its quota
 	// or its load.
 	Rejected
-	// TunnelRefused is for a proxy that cannot or will not reach the site, and Explained for one
-	// whose vendor's rules say why.
+	// TunnelRefused is for a proxy that cannot or will not reach the site.
 	TunnelRefused
+	// Explained is for a proxy's refusal whose reason is known from its vendor's error rules.
 	Explained
 	// Unroutable is for a proxy that has no route to the site, such as an IPv6 exit for a site that
 	// has only IPv4.
 	Unroutable
-	// Untrusted and the two causes after it are about TLS with the site.
+	// Untrusted is for a site whose TLS certificate was not accepted.
 	Untrusted
+	// HandshakeFailed is for a TLS handshake with the site that has failed for another reason.
 	HandshakeFailed
+	// HandshakeTimedOut is for a TLS handshake with the site that has timed out.
 	HandshakeTimedOut
 	// NeedsHTTP2 is for a site that speaks only HTTP/2, but was not offered HTTP/2.
 	NeedsHTTP2
 	// BadRequestBody is for a request body that could not be read, which is the client's fault.
 	BadRequestBody
-	// Unprocessed and NeedsHTTP1 are for a site that has refused the stream of a request whose body
-	// is not at hand any more.
+	// Unprocessed is for a site that has refused the stream of a request whose body is no longer
+	// available to be sent again.
 	Unprocessed
+	// NeedsHTTP1 is like Unprocessed, for a site that demands HTTP/1.1.
 	NeedsHTTP1
 	// Withheld is for a request that the gateway has decided not to send. No Transport returns it.
 	Withheld

@@ -17,24 +17,30 @@ const (
 	idleTime = 30 * time.Second
 	// maxIdle bounds the number of idle connections, each counted with its idleKey.weight.
 	maxIdle = 4096
-	// Vendors limit the connections of an account. A broad crawl never uses most of its connections
-	// again, so those that have carried only one request have a lower bound.
-	maxIdlePerProxy, maxUsedOncePerProxy = 256, 64
+	// maxIdlePerProxy bounds the idle connections to one proxy, because vendors limit the
+	// connections of an account.
+	maxIdlePerProxy = 256
+	// maxUsedOncePerProxy is a smaller limit for the idle connections that have carried only one
+	// request. A broad crawl never uses most of its connections again.
+	maxUsedOncePerProxy = 64
 )
 
 // idleKey is equal for requests that may share a connection.
 type idleKey struct {
-	// A vendor keeps a connection on the exit that it has opened it for.
-	proxyID, exit string
-	owner         Owner
+	proxyID string
+	// exit is part of the key because a vendor keeps a connection on the exit for which it was
+	// opened.
+	exit  string
+	owner Owner
 	// list identifies the proxy's list, as Route.List does.
 	list string
 	pool Pool
-	// The remaining fields are empty for a connection that an HTTP proxy gets everybody's plain
-	// requests on.
-	address, serverName string
-	inside              message.Enclosure
-	trust               sitecert.Trust
+	// The remaining fields are empty for a connection to an HTTP proxy that carries the plain
+	// requests of all clients.
+	address    string
+	serverName string
+	inside     message.Enclosure
+	trust      sitecert.Trust
 	// mirror is the ID of the client's handshake that was copied for the site, or "" if none was.
 	mirror string
 }

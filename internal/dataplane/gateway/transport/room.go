@@ -52,10 +52,10 @@ type refusals struct {
 	count int
 	// freedProxy says that unused connections to this same proxy have been closed.
 	freedProxy bool
-	// suspectsAccount says that the account of the proxy's list may be full. connections is the
-	// most that the list had at a refusal.
+	// suspectsAccount says that the vendor account of the proxy's list may be full.
 	suspectsAccount bool
-	connections     int
+	// connections is the most connections that the list had at any of the refusals.
+	connections int
 }
 
 func (r *refusals) beyondChance() bool { return r.count > chanceRefusals }
@@ -82,9 +82,15 @@ type room struct {
 	pruned  time.Time
 }
 
-// occupancy says when a proxy was last found full, and when unused connections to it were last
-// closed. wanted is when a refused connection last began to wait for that room.
-type occupancy struct{ full, freed, wanted time.Time }
+// occupancy is what is known about how full a proxy is.
+type occupancy struct {
+	// full is when the proxy was last found full.
+	full time.Time
+	// freed is when unused connections to the proxy were last closed.
+	freed time.Time
+	// wanted is when a refused connection last began to wait for the room that was freed.
+	wanted time.Time
+}
 
 func newRoom(idle *idleConnections, spares *spares) *room {
 	return &room{idle: idle, spares: spares, lists: newListRoom(idle, spares), byProxy: map[string]occupancy{}}

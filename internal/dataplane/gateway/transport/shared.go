@@ -30,10 +30,13 @@ func clientOf(req *message.Request) *message.Mirror {
 // request.
 type sharedConn struct {
 	*http2.Client
-	// key is that of its requests. users counts them, and served all that it has had. The mutex of
-	// sharedConnections guards all three.
-	key           sharedKey
-	users, served int
+	// key is the key of the connection's requests. The mutex of sharedConnections guards it, and
+	// also users and served.
+	key sharedKey
+	// users counts the connection's current requests.
+	users int
+	// served counts all requests that the connection has carried.
+	served int
 }
 
 // Quiet implements idler.

@@ -15,13 +15,18 @@ import (
 )
 
 const (
-	// maxSpares and maxSparesPerProxy include those that are still connecting.
-	maxSpares, maxSparesPerProxy = 1024, 8
+	// maxSpares bounds all spare connections, including those that are still connecting.
+	maxSpares = 1024
+	// maxSparesPerProxy bounds the spare connections to one proxy, including those that are still
+	// connecting.
+	maxSparesPerProxy = 8
 	// spareLife is how long an unused spare connection is kept. It is shorter than the time that a
 	// proxy waits for the first request: 10 seconds for egress-proxy, and 5 minutes for Squid.
 	spareLife = 8 * time.Second
-	// A proxy is busy after busyStreak tunnels in a row that are at most busyGap apart.
-	busyStreak, busyGap = 3, spareLife / 2
+	// busyStreak is after how many tunnels in a row a proxy counts as busy.
+	busyStreak = 3
+	// busyGap is how far apart two tunnels may be at most to count as in a row.
+	busyGap = spareLife / 2
 	// nearby is the connect time below which a spare connection is not worth its CPU time.
 	nearby = 5 * time.Millisecond
 )
@@ -46,9 +51,10 @@ type Stock struct {
 	proxy *proxyspec.Proxy
 	// spares has the oldest first.
 	spares []*spare
-	// streak counts the tunnels in a row, up to busyStreak, and last is when the last one began.
+	// streak counts the tunnels in a row, up to busyStreak.
 	streak int
-	last   time.Time
+	// last is when the last tunnel began.
+	last time.Time
 	// fastest is the shortest time that connecting has taken, if measured is set. Longer times can
 	// be due to the gateway's own load.
 	fastest  time.Duration

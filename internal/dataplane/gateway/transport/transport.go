@@ -119,10 +119,11 @@ func (t *Transport) Close() {
 
 // Route is the way from the gateway to a site.
 type Route struct {
-	// ProxyID differs between two instances of a proxy. Exit is empty unless the proxy rotates, and
-	// Proxy then has its credentials.
-	ProxyID, Exit string
-	Proxy         *proxyspec.Proxy
+	// ProxyID identifies the proxy. It differs between two instances of a proxy.
+	ProxyID string
+	// Exit is empty unless the proxy rotates. Proxy then has the credentials for that exit.
+	Exit  string
+	Proxy *proxyspec.Proxy
 	// List is equal for the entries of one list, whose vendor may count their connections together.
 	// It is empty for other proxies.
 	List string
@@ -139,9 +140,9 @@ type Route struct {
 	// Capped says that each request needs a connection of its own, because the proxy's leases count
 	// connections.
 	Capped bool
-	// Stock is nil unless the proxy may have spare connections, and Failing says that it has just
-	// failed.
-	Stock   *Stock
+	// Stock is nil unless the proxy may have spare connections.
+	Stock *Stock
+	// Failing says that the proxy has just failed.
 	Failing bool
 	User    User
 }
@@ -188,19 +189,24 @@ type Pool uint8
 
 // These are the pools of connections.
 const (
+	// CommonPool is for the requests of clients.
 	CommonPool Pool = iota
+	// RejectedPool has the connections on which a site has rejected a request.
 	RejectedPool
 )
 
 // Attempt is one use of a Route.
 type Attempt struct {
 	Route
-	// ConnectTimeout bounds all that precedes the request. ResponseTimeout then bounds the wait for
-	// the response's head, unless it is 0.
-	ConnectTimeout, ResponseTimeout time.Duration
-	// Reuse allows an idle connection. Spare allows a spare one, for which there must be time in
-	// case it is dead.
-	Reuse, Spare bool
+	// ConnectTimeout bounds all steps before the request is sent.
+	ConnectTimeout time.Duration
+	// ResponseTimeout bounds the wait for the response's head, unless it is 0.
+	ResponseTimeout time.Duration
+	// Reuse allows the use of an idle connection.
+	Reuse bool
+	// Spare allows the use of a spare connection. There must be time to connect again in case the
+	// spare is dead.
+	Spare bool
 	// Filter allows fetching a missing intermediate certificate, after which the connect timeout
 	// starts again. If Filter is nil, only intermediates that are known already are used.
 	Filter Filter
@@ -208,9 +214,11 @@ type Attempt struct {
 	// Connected, unless it is nil, is called right before the request is sent, and when a tunnel is
 	// open. It may cut the stream.
 	Connected func()
-	// TakeFrom has the connections that the attempt may reuse. KeepIn gets its connection, and may
-	// be set until the body is closed.
-	TakeFrom, KeepIn Pool
+	// TakeFrom is the pool whose connections the attempt may reuse.
+	TakeFrom Pool
+	// KeepIn is the pool that gets the attempt's connection. It may be set until the body is
+	// closed.
+	KeepIn Pool
 	// Reused is set by RoundTrip. It says that the connection has carried an earlier request.
 	Reused bool
 	// MadeRoom is set if unused connections were closed because the proxy may have refused this
@@ -415,7 +423,10 @@ func (x *exchange) explain(conn *wire.Conn, response *message.Head) error {
 }
 
 // No standard assigns the statuses in this range, and proxies use them for their own errors.
-const firstProxyStatus, lastProxyStatus = 590, 599
+const (
+	firstProxyStatus = 590
+	lastProxyStatus  = 599
+)
 
 // IsProxysError reports whether an HTTP proxy has marked the response to a plain request as its
 // own, because it could not reach the site.

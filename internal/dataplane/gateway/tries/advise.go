@@ -30,8 +30,10 @@ const (
 // progress is how far a running try has got.
 type progress struct {
 	step quality.Step
-	// age is the time since the try began, and inStep since its step began.
-	age, inStep time.Duration
+	// age is the time since the try began.
+	age time.Duration
+	// inStep is the time since the try's current step began.
+	inStep time.Duration
 	// checked says that the exit has been checked because of this try.
 	checked bool
 	// held says that the response's body is held back from the client. body is set only in that
@@ -45,15 +47,21 @@ type situation struct {
 	quality.Expectation
 	// running has the tries that have an exit, the oldest first. It is not empty.
 	running []progress
+	// holdTime is how long after the beginning of its try a body is passed on although it is still
+	// arriving.
+	holdTime time.Duration
 	// waited is how long the client has waited.
-	holdTime, waited time.Duration
-	// mayConnect says that another try may be started, and mayDuplicate that it may send the
-	// request although a try has done so.
-	mayConnect, mayDuplicate bool
-	// patience, mayGiveUp and overlap are as in Plan.
-	patience  time.Duration
+	waited time.Duration
+	// mayConnect says that another try may be started.
+	mayConnect bool
+	// mayDuplicate says that another try may send the request although a try has sent it already.
+	mayDuplicate bool
+	// patience is the shortest silence that causes a check of the exit, as in Plan.
+	patience time.Duration
+	// mayGiveUp allows cutting a try that stays silent, as in Plan.
 	mayGiveUp bool
-	overlap   ownership.Overlap
+	// overlap says when two tries may be at the site at once, as in Plan.
+	overlap ownership.Overlap
 }
 
 // advice is what a race does next.

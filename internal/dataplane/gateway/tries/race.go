@@ -23,28 +23,31 @@ type race struct {
 	o     *Runner
 	plan  Plan
 	first RoundTrip
-	// ctx is the context of the request. firstCtx is the context of the first try, and ends with
-	// ctx until unwatch is called.
-	ctx, firstCtx context.Context //nolint:containedctx // a race lasts as long as its request
-	cancelFirst   context.CancelFunc
-	unwatch       func() bool
+	// ctx is the context of the request.
+	ctx context.Context //nolint:containedctx // a race lasts as long as its request
+	// firstCtx is the context of the first try. It ends with ctx until unwatch is called.
+	firstCtx    context.Context //nolint:containedctx // a race lasts as long as its request
+	cancelFirst context.CancelFunc
+	unwatch     func() bool
 	// late is the timer that starts the supervisor when the first try is slow. It is nil once it
 	// has done so.
 	late clock.Timer
 	// template is the request as it was before the first try.
 	template message.Request
-	// supervised waits for the supervisor and its tries, and changed wakes the supervisor.
+	// supervised waits for the supervisor and the tries that it has started.
 	supervised sync.WaitGroup
-	changed    timing.Signal
+	// changed wakes the supervisor.
+	changed timing.Signal
 
 	mu sync.Mutex
 	// running has the tries that have not ended, the oldest first. The newest may still be waiting
 	// for its exit.
 	running []*RoundTrip
 	result  Result
-	// duplicates counts the tries that have sent the request after another try, and rejections
-	// counts the duplicates that the site has rejected.
-	duplicates, rejections int
+	// duplicates counts the tries that have sent the request after another try had sent it.
+	duplicates int
+	// rejections counts the duplicate tries that the site has rejected.
+	rejections int
 	// notBefore is the earliest time for another try.
 	notBefore time.Time
 }

@@ -44,8 +44,9 @@ type RoundTrip struct {
 
 	// The mutex of the race guards the remaining fields.
 
-	// Step is how far the try has got, and Stopped why the race has ended it.
-	Step    quality.Step
+	// Step is how far the try has got.
+	Step quality.Step
+	// Stopped is why the race has ended the try.
 	Stopped Stop
 	// entered has the time at which each step began.
 	entered [quality.Receiving + 1]time.Time
@@ -53,8 +54,9 @@ type RoundTrip struct {
 	duplicate bool
 	// checked says that the silence of the try has caused a check of its exit.
 	checked bool
-	// held is nil unless the body is held, and headStatus is the status of that response.
-	held       *responsebody.Held
+	// held is nil unless the body is held back from the client.
+	held *responsebody.Held
+	// headStatus is the status of the response.
 	headStatus int
 }
 
@@ -64,8 +66,9 @@ type Stop uint8
 // The reasons.
 const (
 	NotStopped Stop = iota
-	// Overtaken means that a later try was quicker, and Needless that an earlier one was.
+	// Overtaken means that a later try was quicker.
 	Overtaken
+	// Needless means that an earlier try was quicker.
 	Needless
 	ClientLeft
 	// Cancelled means that the try was given up, or that the context of the request has ended.

@@ -38,8 +38,9 @@ type Plan struct {
 	Reason    send.Reason
 	// Arrived is when the client has begun to wait.
 	Arrived time.Time
-	// Exit is the exit of the first try, and Exits gives out the exits of second tries.
-	Exit  *exits.Try
+	// Exit is the exit of the first try.
+	Exit *exits.Try
+	// Exits provides the exits of second tries.
 	Exits ExitSource
 	// Attempt has the limits of each try, without its route.
 	Attempt transport.Attempt
@@ -48,14 +49,17 @@ type Plan struct {
 	Inspected bool
 	// Patience is the shortest silence that causes a check of the exit. It is 0 if no silence does.
 	Patience time.Duration
-	// Repeatable says that the request is sent again if a short body breaks off, and Holds that
-	// longer bodies are held for that too.
-	Repeatable, Holds bool
-	// Races allows second tries. Duplicates is how many of them may send the request after another
-	// try has done so, and Overlap says when.
-	Races      bool
+	// Repeatable says that the request is sent again if a short body breaks off.
+	Repeatable bool
+	// Holds says that longer bodies are held back too, so that the request can be sent again if
+	// they break off.
+	Holds bool
+	// Races allows second tries, which run while an earlier try is still running.
+	Races bool
+	// Duplicates is how many second tries may send the request after another try has sent it.
 	Duplicates int
-	Overlap    ownership.Overlap
+	// Overlap says when a second try may send the request while another try is at the site.
+	Overlap ownership.Overlap
 	// MayGiveUp allows cutting a try that stays silent although all second tries have ended.
 	MayGiveUp bool
 	// WasCut says that an earlier try of the request has been cut. Another silent try is then cut
@@ -84,9 +88,9 @@ type Result struct {
 	// Trip is the try whose response or fault counts. The caller must close it, and give its exit
 	// back.
 	Trip *RoundTrip
-	// Others have ended already. Losses is about the tries among them that have failed or were
-	// overtaken.
+	// Others are the remaining tries, which have ended already.
 	Others []*RoundTrip
+	// Losses describes the tries in Others that have failed or were overtaken.
 	Losses []Loss
 }
 
