@@ -12,7 +12,8 @@ import (
 type BudgetAccount struct {
 	mu      sync.Mutex
 	balance budget.Balance
-	// reported says that the operator has been asked for an allowance. Until then, requests wait and open connections stay.
+	// reported says that the operator has been asked for an allowance. Until then, requests wait
+	// and open connections stay.
 	reported bool
 }
 
@@ -68,7 +69,8 @@ func (a *BudgetAccount) fund(s budget.Spending, allowances map[string]budget.All
 	}
 }
 
-// Coverage has the accounts of the Budgets that cover a proxy. Proxies with the same Budgets share one, and those without any have nil.
+// Coverage has the accounts of the Budgets that cover a proxy. Proxies with the same Budgets share
+// one, and those without any have nil.
 type Coverage struct {
 	accounts []*BudgetAccount
 	// reserving makes one step of Reserve.
@@ -82,7 +84,8 @@ func (c *Coverage) all() []*BudgetAccount {
 	return c.accounts
 }
 
-// Closed returns an account that keeps principal from beginning a request, or nil. It prefers one that is spent.
+// Closed returns an account that keeps principal from beginning a request, or nil. It prefers one
+// that is spent.
 func (c *Coverage) Closed(principal string, now time.Time) (closed *BudgetAccount) {
 	for _, a := range c.all() {
 		switch s := a.Status(now); {

@@ -39,10 +39,12 @@ func NewBudgets(place string) *Budgets {
 	return &Budgets{place: place, byID: map[string]*budgetEntry{}}
 }
 
-// Set replaces the Budgets, and outdates every Coverage. A Budget that remains or returns keeps its account.
+// Set replaces the Budgets, and outdates every Coverage. A Budget that remains or returns keeps its
+// account.
 func (b *Budgets) Set(set *budget.Set, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	entries := make([]*budgetEntry, len(set.All))
 	for i, spec := range set.All {
 		e := b.byID[spec.ID]
@@ -54,6 +56,7 @@ func (b *Budgets) Set(set *budget.Set, now time.Time) {
 		e.account.setSpec(spec, e.absentSince.IsZero())
 		entries[i] = e
 	}
+
 	for _, e := range b.entries {
 		e.absentSince = now
 	}
@@ -79,6 +82,7 @@ func (b *Budgets) Any() bool {
 func (b *Budgets) Covering(namespace string, attributes map[string]string) *Coverage {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	var ids strings.Builder
 	var accounts []*BudgetAccount
 	for _, e := range b.entries {
@@ -87,6 +91,7 @@ func (b *Budgets) Covering(namespace string, attributes map[string]string) *Cove
 			accounts = append(accounts, &e.account)
 		}
 	}
+
 	if len(accounts) > 0 && b.coverages[ids.String()] == nil {
 		b.coverages[ids.String()] = &Coverage{accounts: accounts}
 	}
@@ -105,13 +110,16 @@ func (b *Budgets) Bars(principal string, now time.Time) (bars policy.Bars) {
 	return bars
 }
 
-// Spending returns what a report says about the Budgets. If onlyIfDue is set, that is nothing unless they have just changed.
+// Spending returns what a report says about the Budgets. If onlyIfDue is set, that is nothing
+// unless they have just changed.
 func (b *Budgets) Spending(onlyIfDue bool, now time.Time) (all []budget.Spending) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	if onlyIfDue && !b.due {
 		return nil
 	}
+
 	b.due = false
 	for _, e := range b.entries {
 		s := e.account.spending(now)
@@ -142,6 +150,7 @@ type Change struct {
 func (b *Budgets) Changes(now time.Time) (changes []Change) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	for _, e := range b.entries {
 		if state := e.account.Status(now).State; state != e.announced {
 			e.announced = state

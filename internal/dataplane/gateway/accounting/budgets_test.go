@@ -39,21 +39,33 @@ func TestBudgets_StopAPrincipalOnlyOnceTheOperatorWasAsked(t *testing.T) {
 		closed, stops bool
 	}{
 		"a new Budget holds requests back, and cuts nothing": {principal: "team", closed: true},
-		"a report without a response stops traffic":          {asked: true, principal: "team", closed: true, stops: true},
-		"traffic within the allowance goes on":               {asked: true, left: map[string]int64{"b": 100}, principal: "team", bytes: 99},
-		"the last byte of the allowance stops traffic":       {asked: true, left: map[string]int64{"b": 100}, principal: "team", bytes: 100, closed: true, stops: true},
-		"a spent Budget does not bind another principal":     {asked: true, left: map[string]int64{"b": 0}, principal: "other", bytes: 100},
+		"a report without a response stops traffic": {
+			asked: true, principal: "team", closed: true, stops: true,
+		},
+		"traffic within the allowance goes on": {
+			asked: true, left: map[string]int64{"b": 100}, principal: "team", bytes: 99,
+		},
+		"the last byte of the allowance stops traffic": {
+			asked: true, left: map[string]int64{"b": 100}, principal: "team",
+			bytes: 100, closed: true, stops: true,
+		},
+		"a spent Budget does not bind another principal": {
+			asked: true, left: map[string]int64{"b": 0}, principal: "other", bytes: 100,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBudgets(budgetOfTeam("b"))
 			if c.asked {
 				fund(b, c.left)
 			}
+
 			coverage := b.Covering("ns", nil)
 			coverage.Charge(c.principal, budget.Spend{Bytes: c.bytes})
-			closed, stops, bars := coverage.Closed(c.principal, start) != nil, coverage.Stops(c.principal, start), b.Bars(c.principal, start)
+			closed, stops, bars := coverage.Closed(c.principal, start) != nil, coverage.Stops(c.principal,
+				start), b.Bars(c.principal, start)
 			if closed != c.closed || stops != c.stops || (len(bars) > 0) != c.stops {
-				t.Errorf("closed is %t, stops is %t and the bars are %v, want %t and %t", closed, stops, bars, c.closed, c.stops)
+				t.Errorf("closed is %t, stops is %t and the bars are %v, want %t and %t",
+					closed, stops, bars, c.closed, c.stops)
 			}
 		})
 	}
@@ -115,6 +127,7 @@ func TestBudgets_AnnounceEachChangeOfStateOnce(t *testing.T) {
 			t.Errorf("the changes are %v, want %v", got, states)
 		}
 	}
+
 	want()
 	fund(b, map[string]int64{"b": 100})
 	want(budget.Open)
@@ -136,6 +149,7 @@ func TestReservation_IsSettledOnceAndOnlyInTheBudgetsThatHoldIt(t *testing.T) {
 	free.Release()
 	billed.Charge()
 	billed.Release()
+
 	got := b.Spending(false, start)
 	if got[0].Total.Cost != 10 || got[0].Pending != 100 || got[1].Total.Cost != 0 || got[1].Pending != 0 {
 		t.Errorf("the spending is %+v, want 10 spent and 100 pending in the first Budget alone", got)

@@ -7,25 +7,29 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/money"
 )
 
-// Reservation is the price of a request, which counts as spent until it is charged or released. Only the first of those calls has an
-// effect. It is not safe for concurrent use.
+// Reservation is the price of a request, which counts as spent until it is charged or released.
+// Only the first of those calls has an effect. It is not safe for concurrent use.
 type Reservation struct {
 	price money.Amount
 	// accounts hold the price. The Budgets of the proxy and of the principal can change meanwhile.
 	accounts []*BudgetAccount
 }
 
-// Reserve holds price in each Budget of principal. It reports false and holds nothing if one of them stops principal.
+// Reserve holds price in each Budget of principal. It reports false and holds nothing if one of
+// them stops principal.
 func (c *Coverage) Reserve(principal string, price money.Amount, now time.Time) (_ Reservation, isOpen bool) {
 	r := Reservation{price: price}
 	if c == nil {
 		return r, true
 	}
+
 	c.reserving.Lock()
 	defer c.reserving.Unlock()
+
 	if c.Stops(principal, now) {
 		return r, false
 	}
+
 	for _, a := range c.accounts {
 		if a.hold(principal, price) {
 			r.accounts = append(r.accounts, a)

@@ -1,5 +1,5 @@
-// Package accounting counts the gateway's traffic: as usage for the operator, and against Budgets. Its types are safe for concurrent use,
-// and none of their methods blocks.
+// Package accounting counts the gateway's traffic: as usage for the operator, and against Budgets.
+// Its types are safe for concurrent use, and none of their methods blocks.
 package accounting
 
 import (
@@ -17,7 +17,8 @@ import (
 // maxRows bounds the rows of one report that name their target, and also the rows that do not.
 const maxRows = 10_000
 
-// Key names a row of the usage. Group is as in gatewayapi.Usage. Proxy and Group are empty for a request that got none.
+// Key names a row of the usage. Group is as in gatewayapi.Usage. Proxy and Group are empty for a
+// request that got none.
 type Key struct{ Proxy, Group, Principal, Target string }
 
 // Totals only grow.
@@ -37,8 +38,9 @@ type Usage struct {
 	rows map[Key]*gatewayapi.Usage
 	// counts has the rows of each principal that name their target, and overflow has its other rows.
 	counts, overflow fair.Counts
-	// sent has the rows that have been reported without a response so far. The operator may have counted them, so they are sent again
-	// unchanged and with the same numbers. confirmed counts the rows before them.
+	// sent has the rows that have been reported without a response so far. The operator may have
+	// counted them, so they are sent again unchanged and with the same numbers. confirmed counts
+	// the rows before them.
 	sent      []gatewayapi.Usage
 	confirmed uint64
 	till      money.Till
@@ -51,7 +53,8 @@ func NewUsage(shared func() bool) *Usage {
 	return &Usage{shared: shared, rows: map[Key]*gatewayapi.Usage{}, moves: map[gatewayapi.MoveCause]int64{}}
 }
 
-// rowLocked returns the row for key. If its principal has too many, it is one that several targets or proxies share.
+// rowLocked returns the row for key. If its principal has too many, it is one that several targets
+// or proxies share.
 func (u *Usage) rowLocked(key Key) *gatewayapi.Usage {
 	row, counts := u.rows[key], &u.counts
 	if row == nil && !counts.HasRoom(key.Principal, maxRows, u.shared()) {
@@ -63,18 +66,27 @@ func (u *Usage) rowLocked(key Key) *gatewayapi.Usage {
 		}
 		row = u.rows[key]
 	}
+
 	if row == nil {
-		row = &gatewayapi.Usage{Proxy: key.Proxy, Group: key.Group, Principal: key.Principal, Target: key.Target, OfProxy: &gatewayapi.Tries{}}
+		row = &gatewayapi.Usage{
+			Proxy:     key.Proxy,
+			Group:     key.Group,
+			Principal: key.Principal,
+			Target:    key.Target,
+			OfProxy:   &gatewayapi.Tries{},
+		}
 		u.rows[key] = row
 		counts.Add(key.Principal, 1)
 	}
 	return row
 }
 
-// AddTraffic counts bytes on the socket to a proxy, because that is what a vendor bills. It returns their cost.
+// AddTraffic counts bytes on the socket to a proxy, because that is what a vendor bills. It returns
+// their cost.
 func (u *Usage) AddTraffic(key Key, up, down int64, perGB money.Amount) money.Amount {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	cost := u.till.Bytes(up+down, perGB)
 	row := u.rowLocked(key)
 	row.BytesUp += up
@@ -85,7 +97,8 @@ func (u *Usage) AddTraffic(key Key, up, down int64, perGB money.Amount) money.Am
 	return cost
 }
 
-// AddTunnelUse notes that an uninspected tunnel has carried data. It has been counted as a request when it was opened.
+// AddTunnelUse notes that an uninspected tunnel has carried data. It has been counted as a request
+// when it was opened.
 func (u *Usage) AddTunnelUse(key Key) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -151,7 +164,8 @@ func (u *Usage) SessionMoves() map[gatewayapi.MoveCause]int64 {
 	return maps.Clone(u.moves)
 }
 
-// AddTry counts an inspected try, whether or not the client gets its response. responded is false if it has none.
+// AddTry counts an inspected try, whether or not the client gets its response. responded is false
+// if it has none.
 func (u *Usage) AddTry(key Key, s site.Summary, responded bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -169,8 +183,8 @@ func (u *Usage) AddControl(key Key, s site.Summary, responded bool) {
 	u.totals.Controls++
 }
 
-// AddPaidFailure counts an inspected try that was sent at a price per request, and has got no response of the site. It is among the
-// tries all the same, so that those explain the vendor's bill.
+// AddPaidFailure counts an inspected try that was sent at a price per request, and has got no response
+// of the site. It is among the tries all the same, so that those explain the vendor's bill.
 func (u *Usage) AddPaidFailure(key Key, sign string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -200,6 +214,7 @@ func (u *Usage) addTryLocked(row *gatewayapi.Usage, s site.Summary, responded bo
 	if !responded {
 		return
 	}
+
 	counted := gatewayapi.Results{Tries: 1}
 	switch s.Result {
 	case site.OK:
@@ -210,6 +225,7 @@ func (u *Usage) addTryLocked(row *gatewayapi.Usage, s site.Summary, responded bo
 		counted.BlockedTries = 1
 		row.Rule = cmp.Or(s.Rule, row.Rule)
 	}
+
 	row.Results.Add(counted)
 	u.totals.Results.Add(counted)
 }
@@ -235,11 +251,13 @@ type Request struct {
 func (u *Usage) AddRequest(key Key, r Request) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	row := u.rowLocked(key)
 	row.Connections++
 	if key.Proxy != "" && !r.Blamed {
 		row.OfProxy.Connections++
 	}
+
 	took := gatewayapi.MillisOf(r.Took.Round(time.Millisecond))
 	var counted gatewayapi.Results
 	switch r.Result {
@@ -267,16 +285,20 @@ func (u *Usage) AddRequest(key Key, r Request) {
 	case gatewayapi.RateLimited:
 		counted.RateLimited = 1
 	}
+
 	row.Latency += took
-	row.FetchTime += gatewayapi.MillisOf(r.LastTry + time.Millisecond - 1) // It is rounded up, because 0 stands for an unknown time.
+	// It is rounded up, because 0 stands for an unknown time.
+	row.FetchTime += gatewayapi.MillisOf(r.LastTry + time.Millisecond - 1)
 	row.Results.Add(counted)
 	u.totals.Results.Add(counted)
 }
 
-// Fill puts the rows into r. While earlier ones are not confirmed, newer traffic stays in the bounded table, unless the gateway is exiting.
+// Fill puts the rows into r. While earlier ones are not confirmed, newer traffic stays in the
+// bounded table, unless the gateway is exiting.
 func (u *Usage) Fill(r *gatewayapi.Report) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	if len(u.sent) == 0 || r.Leaving {
 		for _, row := range u.rows {
 			u.sent = append(u.sent, *row)
@@ -285,6 +307,7 @@ func (u *Usage) Fill(r *gatewayapi.Report) {
 		u.counts = fair.Counts{}
 		u.overflow = fair.Counts{}
 	}
+
 	r.Usage = u.sent
 	r.FirstUsage = u.confirmed + 1
 }

@@ -30,8 +30,10 @@ func wantRows(t *testing.T, r *gatewayapi.Report, first uint64, bytesDown ...int
 	for _, row := range r.Usage {
 		got = append(got, row.BytesDown)
 	}
+
 	if r.FirstUsage != first || !slices.Equal(got, bytesDown) {
-		t.Errorf("the report has the bytes %v from row %d on, want %v from row %d on", got, r.FirstUsage, bytesDown, first)
+		t.Errorf("the report has the bytes %v from row %d on, want %v from row %d on",
+			got, r.FirstUsage, bytesDown, first)
 	}
 }
 
@@ -75,11 +77,13 @@ func TestUsage_BoundsTheRowsOfAPrincipalAndLosesNoByte(t *testing.T) {
 				vary(&key, strconv.Itoa(n))
 				u.AddTraffic(key, 0, 1, 0)
 			}
+
 			var rows, bytes int64
 			for _, row := range fill(u).Usage {
 				rows++
 				bytes += row.BytesDown
 			}
+
 			if rows > mostRows || bytes != keys {
 				t.Errorf("%d rows have %d bytes, want at most %d rows with %d bytes", rows, bytes, mostRows, keys)
 			}
@@ -94,6 +98,7 @@ func TestUsage_KeepsRowsForOnePrincipalWhileAnotherHasManyTargetsAndProxies(t *t
 		key.Proxy = key.Target
 		u.AddTraffic(key, 0, 1, 0)
 	}
+
 	u.AddRefusal("small", "news.test")
 	isOwnRow := func(row gatewayapi.Usage) bool {
 		return row.Principal == "small" && row.Target == "news.test" && row.Refused == 1
@@ -133,15 +138,25 @@ func TestUsage_CountsEachEventInItsOwnColumns(t *testing.T) {
 		r.Took = 40 * time.Millisecond
 		return func(u *accounting.Usage) { u.AddRequest(shop, r) }
 	}
-	banned := site.Summary{Classification: site.Classification{Result: site.Banned, Rule: "rules[0]"}, Sign: site.Sign{Outcome: site.Refused, Name: "403"}}
-	limited := site.Summary{Classification: site.Classification{Result: site.RateLimited}, Sign: site.Sign{Outcome: site.Limited, Name: "429"}}
+
+	banned := site.Summary{
+		Classification: site.Classification{Result: site.Banned, Rule: "rules[0]"},
+		Sign:           site.Sign{Outcome: site.Refused, Name: "403"},
+	}
+
+	limited := site.Summary{
+		Classification: site.Classification{Result: site.RateLimited},
+		Sign:           site.Sign{Outcome: site.Limited, Name: "429"},
+	}
 	for name, c := range map[string]struct {
 		add     func(*accounting.Usage)
 		want    usage
 		ofProxy gatewayapi.Tries
 	}{
 		"a page has a latency": {
-			ended(accounting.Request{Ending: gatewayapi.Ending{Result: gatewayapi.OK}, LastTry: 200 * time.Microsecond}),
+			ended(accounting.Request{
+				Ending: gatewayapi.Ending{Result: gatewayapi.OK}, LastTry: 200 * time.Microsecond,
+			}),
 			usage{Connections: 1, Latency: 40, FetchTime: 1, Results: results{OK: 1}}, gatewayapi.Tries{Connections: 1},
 		},
 		"a tunnel has no result": {
@@ -154,38 +169,55 @@ func TestUsage_CountsEachEventInItsOwnColumns(t *testing.T) {
 		},
 		"a forbidden URL is also banned": {
 			ended(accounting.Request{Ending: gatewayapi.Ending{Result: gatewayapi.Banned}, Forbidden: true}),
-			usage{Connections: 1, Latency: 40, Forbidden: 1, Results: results{Banned: 1}}, gatewayapi.Tries{Connections: 1},
+			usage{Connections: 1, Latency: 40, Forbidden: 1, Results: results{Banned: 1}},
+			gatewayapi.Tries{Connections: 1},
 		},
 		"a server error is no failure of the proxy": {
 			ended(accounting.Request{Ending: gatewayapi.Ending{Result: gatewayapi.Failed, Status: 500}}),
 			usage{Connections: 1, Failures: 1, ServerErrors: 1}, gatewayapi.Tries{Connections: 1},
 		},
 		"an inspected failure has a latency of its own": {
-			ended(accounting.Request{Ending: gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeClientLeft}, Inspected: true}),
-			usage{Connections: 1, Failures: 1, InspectedFailures: 1, FailureLatency: 40}, gatewayapi.Tries{Connections: 1},
+			ended(accounting.Request{
+				Ending:    gatewayapi.Ending{Result: gatewayapi.Failed, Error: gatewayapi.CodeClientLeft},
+				Inspected: true,
+			}),
+			usage{Connections: 1, Failures: 1, InspectedFailures: 1, FailureLatency: 40},
+			gatewayapi.Tries{Connections: 1},
 		},
 		"a blamed try counts once for its proxy": {
 			func(u *accounting.Usage) {
 				u.AddFailedTry(shop)
-				u.AddRequest(shop, accounting.Request{Ending: gatewayapi.Ending{Result: gatewayapi.Failed, Error: "upstream_failed"}, Blamed: true})
+				u.AddRequest(shop, accounting.Request{
+					Ending: gatewayapi.Ending{Result: gatewayapi.Failed, Error: "upstream_failed"},
+					Blamed: true,
+				})
 			},
 			usage{Connections: 1, Failures: 1}, gatewayapi.Tries{Connections: 1, Failures: 1},
 		},
 		"a banned try names its rule": {
-			add:  func(u *accounting.Usage) { u.AddTry(shop, banned, true) },
-			want: usage{Rule: "rules[0]", Rejections: map[string]int64{"403": 1}, Results: results{Tries: 1, BlockedTries: 1}},
+			add: func(u *accounting.Usage) { u.AddTry(shop, banned, true) },
+			want: usage{
+				Rule: "rules[0]", Rejections: map[string]int64{"403": 1},
+				Results: results{Tries: 1, BlockedTries: 1},
+			},
 		},
 		"a limited try is blocked": {
-			add:  func(u *accounting.Usage) { u.AddTry(shop, limited, true) },
-			want: usage{RateLimitedTries: 1, Rejections: map[string]int64{"429": 1}, Results: results{Tries: 1, BlockedTries: 1}},
+			add: func(u *accounting.Usage) { u.AddTry(shop, limited, true) },
+			want: usage{
+				RateLimitedTries: 1, Rejections: map[string]int64{"429": 1},
+				Results: results{Tries: 1, BlockedTries: 1},
+			},
 		},
 		"a try without a response has only its sign": {
 			add:  func(u *accounting.Usage) { u.AddTry(shop, site.Summary{Sign: site.Reset}, false) },
 			want: usage{Rejections: map[string]int64{site.Reset.Name: 1}},
 		},
 		"a control request names no rule": {
-			add:  func(u *accounting.Usage) { u.AddControl(shop, banned, true) },
-			want: usage{Controls: 1, Rejections: map[string]int64{"403": 1}, Results: results{Tries: 1, BlockedTries: 1}},
+			add: func(u *accounting.Usage) { u.AddControl(shop, banned, true) },
+			want: usage{
+				Controls: 1, Rejections: map[string]int64{"403": 1},
+				Results: results{Tries: 1, BlockedTries: 1},
+			},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -208,6 +240,7 @@ func TestUsage_BoundsTheSignsOfARowAndKeepsCountingTheKnownOnes(t *testing.T) {
 			u.AddTry(shop, site.Summary{Sign: site.Sign{Outcome: site.Refused, Name: fmt.Sprint(400 + n)}}, false)
 		}
 	}
+
 	if got := fill(u).Usage[0].Rejections; len(got) != gatewayapi.MaxRejections || got["400"] != 2 {
 		t.Errorf("the rejections are %v, want %d signs that were counted twice", got, gatewayapi.MaxRejections)
 	}

@@ -1,10 +1,12 @@
-// Package affinity keeps the inspected requests that belong together on one exit, as one connection through a tunnel would: a redirect
-// with the request that follows it, a login with the requests that carry its cookies, and the requests of a connection whose links are
-// tied to an address (connection.go). All other requests rotate. It also tells a session of its moves (moves.go), and notices a browser
-// that needs a session (browsers.go) and a login that reaches several replicas (split_logins.go).
+// Package affinity keeps the inspected requests that belong together on one exit, as one connection
+// through a tunnel would: a redirect with the request that follows it, a login with the requests
+// that carry its cookies, and the requests of a connection whose links are tied to an address
+// (connection.go). All other requests rotate. It also tells a session of its moves (moves.go), and
+// notices a browser that needs a session (browsers.go) and a login that reaches several replicas
+// (split_logins.go).
 //
-// Repeatable POSTs, subresources and the known cookies of load balancers and CDNs, such as AWSALB, start no login. A replica remembers the last
-// 65,536 URLs and cookies, and forgets them at a restart.
+// Repeatable POSTs, subresources and the known cookies of load balancers and CDNs, such as AWSALB, start
+// no login. A replica remembers the last 65,536 URLs and cookies, and forgets them at a restart.
 package affinity
 
 import (
@@ -47,8 +49,10 @@ type Stage struct {
 func New(c clock.PassiveClock, next pipeline.Stage) *Stage {
 	found := &findings{}
 	return &Stage{
-		next: next, clock: c, redirects: newTable(maxEntries, redirectTime, fromCreation), cookies: newTable(maxEntries, loginTime, fromLastUse),
-		browsers: browsers{salt: maphash.MakeSeed(), findings: found}, split: splitLogins{findings: found}, findings: found,
+		next: next, clock: c, redirects: newTable(maxEntries, redirectTime, fromCreation),
+		cookies:  newTable(maxEntries, loginTime, fromLastUse),
+		browsers: browsers{salt: maphash.MakeSeed(), findings: found},
+		split:    splitLogins{findings: found}, findings: found,
 	}
 }
 
@@ -60,20 +64,24 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	case !req.Inspected, req.From.Pin != "":
 		return s.next.RoundTrip(ctx, req)
 	}
+
 	login, redirect, conn := s.findLogin(req), s.findRedirect(req), connectionOf(req)
 	req.Affinity = cmp.Or(login.affinity, redirect)
 	if conn != nil && req.Affinity == nil {
 		conn.direct(req, req.Record.Arrived)
 	}
+
 	resp, failed := s.next.RoundTrip(ctx, req)
 	if failed != nil {
 		return nil, failed
 	}
+
 	s.browsers.observe(req, &resp.Head)
 	s.split.observe(req, login.names)
 	if req.Classification.Result != site.OK {
 		return resp, nil
 	}
+
 	s.learn(req, &resp.Head, login, redirect.IsLogin())
 	// A crawler can ask for robots.txt between a page and its links, and that file has no signed links.
 	if conn != nil && !blocks.IsRobots(req.Path) {
@@ -101,12 +109,14 @@ func (s *Stage) Report(r *gatewayapi.Report) {
 // Delivered takes the response to a report.
 func (s *Stage) Delivered(resp *gatewayapi.ReportResponse) { s.split.compare(resp, s.clock.Now()) }
 
-// learn remembers where the response leads, and the cookies of a login. afterPost says that redirects have led from a POST to req.
+// learn remembers where the response leads, and the cookies of a login. afterPost says that
+// redirects have led from a POST to req.
 func (s *Stage) learn(req *pipeline.Request, resp *message.Head, login login, afterPost bool) {
 	location, setsCookie := resp.Find("Location"), resp.Find("Set-Cookie") != nil
 	if location == nil && !setsCookie {
 		return
 	}
+
 	now, t := s.clock.Now(), req.LastTry
 	logsIn := !req.IsThirdParty() && (afterPost || req.Method == http.MethodPost && !t.Site().RepeatsPost(req.Path))
 	var leadsTo *exits.Affinity
@@ -118,6 +128,7 @@ func (s *Stage) learn(req *pipeline.Request, resp *message.Head, login login, af
 	default:
 		leadsTo = t.Ref().Affinity(time.Time{})
 	}
+
 	if location != nil {
 		s.addRedirect(req, location.Value, leadsTo, now)
 	}

@@ -15,8 +15,9 @@ import (
 // maxBrowserCookies is for one principal.
 const maxBrowserCookies = 4096
 
-// browsers notices the browsers without a session whose cookies go through several exits. It ties nothing to an exit, because one
-// tracking cookie would then put a whole crawl on that exit. It is safe for concurrent use.
+// browsers notices the browsers without a session whose cookies go through several exits. It ties
+// nothing to an exit, because one tracking cookie would then put a whole crawl on that exit. It is
+// safe for concurrent use.
 type browsers struct {
 	salt     maphash.Seed
 	findings *findings
@@ -35,23 +36,30 @@ func (b *browsers) observe(req *pipeline.Request, resp *message.Head) {
 	if browser == noBrowser || req.IsThirdParty() {
 		return
 	}
+
 	site := browsedSite{req.From.Principal, message.RegisteredDomain(req.SiteHost)}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	hasChangedExit := b.addCookiesLocked(site, req.LastTry.Ref(), &req.Head, "Cookie")
 	b.addCookiesLocked(site, req.LastTry.Ref(), resp, "Set-Cookie")
+
 	// A login keeps its exit, although its older cookies have seen others.
 	if hasChangedExit && browser == surelyBrowser && !req.Affinity.IsLogin() {
 		b.findings.note(gatewayapi.NeedsSession, sightingOf(req))
 	}
 }
 
-// addCookiesLocked remembers the new cookies in a field of h, and reports whether another one was first seen through another exit.
-func (b *browsers) addCookiesLocked(site browsedSite, exit exits.Ref, h *message.Head, field string) (hasChangedExit bool) {
+// addCookiesLocked remembers the new cookies in a field of h, and reports whether another one was
+// first seen through another exit.
+func (b *browsers) addCookiesLocked(
+	site browsedSite, exit exits.Ref, h *message.Head, field string,
+) (hasChangedExit bool) {
 	for name, value := range cookies(h, field) {
 		if isInfrastructureCookie(name) {
 			continue
 		}
+
 		cookie := key(maphash.Comparable(b.salt, [...]string{site.principal, site.domain, name, value}))
 		if first := b.firstExits.Get(cookie); first != (exits.Ref{}) {
 			hasChangedExit = hasChangedExit || first != exit
@@ -68,7 +76,8 @@ type evidence uint8
 
 const (
 	noBrowser evidence = iota
-	// maybeBrowser is for a page whose address was given to the client. Many scripts copy the fields of such a request.
+	// maybeBrowser is for a page whose address was given to the client. Many scripts copy the
+	// fields of such a request.
 	maybeBrowser
 	// surelyBrowser is for a request that a browser makes by itself.
 	surelyBrowser
@@ -78,6 +87,7 @@ func browserEvidence(req *message.Request) evidence {
 	if req.Inside != message.TLSTunnel {
 		return plainBrowserEvidence(req)
 	}
+
 	switch from := req.Find("Sec-Fetch-Site"); {
 	case req.IsPartOfPage():
 		return surelyBrowser

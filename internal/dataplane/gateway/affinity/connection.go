@@ -10,22 +10,26 @@ import (
 )
 
 const (
-	// returnsToTie is how many links in a row must be refused elsewhere and served through the connection's last exit before the connection
-	// keeps that exit. One is too few, because some sites refuse requests by chance.
+	// returnsToTie is how many links in a row must be refused elsewhere and served through the
+	// connection's last exit before the connection keeps that exit. One is too few, because some
+	// sites refuse requests by chance.
 	returnsToTie = 2
-	// linksPerTest is after how many links a connection that keeps its exit tests another. A false conclusion would otherwise keep a
-	// long crawl on a few exits.
+	// linksPerTest is after how many links a connection that keeps its exit tests another. A false
+	// conclusion would otherwise keep a long crawl on a few exits.
 	linksPerTest = 32
 )
 
-// connection is what one connection of a client has shown about links that are tied to an address. It is safe for concurrent use.
+// connection is what one connection of a client has shown about links that are tied to an address.
+// It is safe for concurrent use.
 type connection struct {
 	mu sync.Mutex
-	// owner has made the last request. The plain requests on one connection can have different credentials.
+	// owner has made the last request. The plain requests on one connection can have different
+	// credentials.
 	owner owner
 	// last is the exit that has served the last request.
 	last exits.Ref
-	// returns counts the links in a row that only last has served, and links those that it has been given since the last test.
+	// returns counts the links in a row that only last has served, and links those that it has been
+	// given since the last test.
 	returns, links int
 }
 
@@ -52,13 +56,16 @@ func connectionOf(req *pipeline.Request) *connection {
 func (c *connection) direct(req *pipeline.Request, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.owner != ownerOf(req) {
 		return
 	}
+
 	isTied, isLink := c.returns >= returnsToTie, req.Traits.MayBeSigned()
 	if isTied && isLink {
 		c.links++
 	}
+
 	switch isTest := c.links > linksPerTest; {
 	case isTied && !isTest:
 		req.Affinity = c.last.Affinity(now.Add(redirectTime))
@@ -72,6 +79,7 @@ func (c *connection) direct(req *pipeline.Request, now time.Time) {
 func (c *connection) served(req *pipeline.Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	exit := req.LastTry.Ref()
 	switch {
 	case c.owner != ownerOf(req), exit != c.last:

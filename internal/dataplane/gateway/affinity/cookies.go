@@ -21,13 +21,14 @@ type login struct {
 	names []string
 }
 
-// findLogin prefers a cookie that only one login has got. Many sites also set one such as logged_in=yes. A login is often on a host of
-// its own, so a cookie counts for its whole registered domain.
+// findLogin prefers a cookie that only one login has got. Many sites also set one such as logged_in=yes.
+// A login is often on a host of its own, so a cookie counts for its whole registered domain.
 func (s *Stage) findLogin(req *pipeline.Request) (found login) {
 	now := req.Record.Arrived
 	if s.cookies.isEmpty(now) || req.Find("Cookie") == nil {
 		return found
 	}
+
 	domain, best := message.RegisteredDomain(req.SiteHost), unknown
 	for name, value := range cookies(&req.Head, "Cookie") {
 		a, quality := s.cookies.get(s.cookies.key(req.From, domain, name, value), now)
@@ -42,8 +43,8 @@ func (s *Stage) findLogin(req *pipeline.Request) (found login) {
 	return found
 }
 
-// addCookies binds the cookies that resp sets to a, except those of load balancers and CDNs. Unless only is nil, it binds none with
-// another name.
+// addCookies binds the cookies that resp sets to a, except those of load balancers and CDNs. Unless
+// only is nil, it binds none with another name.
 func (s *Stage) addCookies(req *pipeline.Request, resp *message.Head, a *exits.Affinity, only []string, now time.Time) {
 	domain := message.RegisteredDomain(req.SiteHost)
 	for name, value := range cookies(resp, "Set-Cookie") {
@@ -54,7 +55,8 @@ func (s *Stage) addCookies(req *pipeline.Request, resp *message.Head, a *exits.A
 	}
 }
 
-// cookies yields the names and values in the fields of that name, which is Cookie or Set-Cookie. Some clients add or remove quotes.
+// cookies yields the names and values in the fields of that name, which is Cookie or Set-Cookie.
+// Some clients add or remove quotes.
 func cookies(h *message.Head, field string) iter.Seq2[string, string] {
 	return func(yield func(name, value string) bool) {
 		count := 0
@@ -62,10 +64,12 @@ func cookies(h *message.Head, field string) iter.Seq2[string, string] {
 			if !h.Fields[i].Is(field) {
 				continue
 			}
+
 			pairs := h.Fields[i].Value
 			if field == "Set-Cookie" { // its attributes follow
 				pairs, _, _ = strings.Cut(pairs, ";")
 			}
+
 			for pair := range strings.SplitSeq(pairs, ";") {
 				name, value, _ := strings.Cut(pair, "=")
 				count++

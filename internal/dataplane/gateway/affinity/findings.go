@@ -26,7 +26,12 @@ type sighting struct {
 
 func sightingOf(req *pipeline.Request) sighting {
 	host := strings.Clone(req.SiteHost) // it is a part of the request's head
-	return sighting{principal: req.From.Principal, namespace: req.LastTry.Proxy().Namespace, host: host, at: req.Record.Arrived}
+	return sighting{
+		principal: req.From.Principal,
+		namespace: req.LastTry.Proxy().Namespace,
+		host:      host,
+		at:        req.Record.Arrived,
+	}
 }
 
 // findings has the crawls that need a session. It is safe for concurrent use.
@@ -50,6 +55,7 @@ func (all *findings) note(c gatewayapi.Conclusion, seen sighting) {
 	key := findingKey{c, seen.principal, message.RegisteredDomain(seen.host)}
 	all.mu.Lock()
 	defer all.mu.Unlock()
+
 	if known := all.byKey.Get(key); known != nil {
 		known.last = seen.at
 		return
@@ -61,6 +67,7 @@ func (all *findings) note(c gatewayapi.Conclusion, seen sighting) {
 func (all *findings) report(r *gatewayapi.Report, now time.Time) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
+
 	for key, f := range all.byKey.All() {
 		switch {
 		case now.Sub(f.last) > findingTime:

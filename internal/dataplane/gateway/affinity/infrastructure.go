@@ -5,11 +5,12 @@ import (
 	"strings"
 )
 
-// infrastructureCookies are the names, in lower case, of the cookies that load balancers and CDNs give every visitor. A final * stands
-// for any ending. Many are renewed with each response, so one POST would otherwise keep a whole crawl on its exit.
+// infrastructureCookies are the names, in lower case, of the cookies that load balancers and CDNs
+// give every visitor. A final * stands for any ending. Many are renewed with each response, so one
+// POST would otherwise keep a whole crawl on its exit.
 //
-// A cookie that proves a login or a solved challenge does not belong here, because it may be valid for only one address. Examples are
-// AWSELBAuthSessionCookie, NSC_AAAC, cf_clearance, _abck and datadome.
+// A cookie that proves a login or a solved challenge does not belong here, because it may be valid for
+// only one address. Examples are AWSELBAuthSessionCookie, NSC_AAAC, cf_clearance, _abck and datadome.
 var infrastructureCookies = []string{
 	"awsalb", "awsalbcors", "awsalbtg", "awsalbtgcors", "awsalbapp-*", "awselb", "awselbcors", // AWS
 	"gclb", "gcilb", // Google Cloud
@@ -20,8 +21,9 @@ var infrastructureCookies = []string{
 	"ak_bmsc", "bm_sv", "bm_mi", "bm_sz", "aka_a2", "akaalb_*", // Akamai
 	"nlbi_*", "visid_incap_*", // Imperva
 	"bigipserver*", "ts01*", "f5avr*", // F5
-	"x-mapping-*",                                                        // Virtual Traffic Manager
-	"serverid", "srvname", "routeid", "route", "srv_id", "ingresscookie", // the usual names in HAProxy, Apache and nginx
+	"x-mapping-*", // Virtual Traffic Manager
+	// the usual names in HAProxy, Apache and nginx
+	"serverid", "srvname", "routeid", "route", "srv_id", "ingresscookie",
 }
 
 func isInfrastructureCookie(name string) bool {

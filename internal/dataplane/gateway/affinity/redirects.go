@@ -24,6 +24,7 @@ func (s *Stage) addRedirect(req *pipeline.Request, location string, a *exits.Aff
 	if err != nil {
 		return
 	}
+
 	path, query, _ := strings.Cut(req.Path, "?")
 	host := req.SiteHost
 	if to.Host != "" {
@@ -33,7 +34,8 @@ func (s *Stage) addRedirect(req *pipeline.Request, location string, a *exits.Aff
 	s.redirects.put(req.From.Principal, s.urlKey(req.From, host, resolved.RequestURI()), a, now)
 }
 
-// urlKey ignores the scheme, the port and the escaping, because clients normalize a Location in different ways.
+// urlKey ignores the scheme, the port and the escaping, because clients normalize a Location in
+// different ways.
 func (s *Stage) urlKey(c *exits.Client, host, target string) key {
 	return s.redirects.key(c, host, unescape(strings.TrimSuffix(target, "?")), "")
 }
@@ -43,7 +45,8 @@ func unescape(text string) string {
 	return plain
 }
 
-// escapeStrayPercents escapes each percent sign that begins no escape. Clients accept those, but net/url does not.
+// escapeStrayPercents escapes each percent sign that begins no escape. Clients accept those, but
+// net/url does not.
 func escapeStrayPercents(text string) string {
 	parts := strings.Split(text, "%")
 	for i, part := range parts[1:] {

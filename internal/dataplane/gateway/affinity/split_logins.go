@@ -19,36 +19,43 @@ import (
 const (
 	// shortestLoginID keeps out the cookies that many logins share, such as lang=en.
 	shortestLoginID = 16
-	// maxOwnCookies and maxOtherCookies are for one principal. A sample is enough, because a Service that splits one login splits most.
+	// maxOwnCookies and maxOtherCookies are for one principal. A sample is enough, because a
+	// Service that splits one login splits most.
 	maxOwnCookies, maxOtherCookies = 16, 1024
-	// comparisonTime is how long a cookie is compared after its last use. It covers several reports of both replicas.
+	// comparisonTime is how long a cookie is compared after its last use. It covers several reports
+	// of both replicas.
 	comparisonTime = 10 * time.Second
 )
 
-// splitLogins notices the logins that another replica has made, and whose requests therefore lose their exit here. Each replica reports
-// digests of its logins' cookies, and the operator passes them on. It is safe for concurrent use.
+// splitLogins notices the logins that another replica has made, and whose requests therefore lose
+// their exit here. Each replica reports digests of its logins' cookies, and the operator passes
+// them on. It is safe for concurrent use.
 type splitLogins struct {
 	findings *findings
 	// hasPeers spares a single gateway the digests.
 	hasPeers atomic.Bool
 
 	mu sync.Mutex
-	// own has the cookies of this replica's logins, and other has the remaining cookies of recent requests.
+	// own has the cookies of this replica's logins, and other has the remaining cookies of recent
+	// requests.
 	own, other fair.LRU[gatewayapi.CookieDigest, sighting]
 }
 
-// digestOf is the same in every replica. Only a party that knows the principal's password can test a guess of the cookie against it.
+// digestOf is the same in every replica. Only a party that knows the principal's password can test
+// a guess of the cookie against it.
 func digestOf(req *pipeline.Request, domain, name, value string) gatewayapi.CookieDigest {
 	mac := hmac.New(sha256.New, req.From.Password[:])
 	mac.Write([]byte(strings.Join([]string{domain, name, value}, ";")))
 	return gatewayapi.CookieDigest(binary.BigEndian.Uint64(mac.Sum(nil)))
 }
 
-// observe follows a request without a session, whose cookies with those names belong to a login of this replica.
+// observe follows a request without a session, whose cookies with those names belong to a login of
+// this replica.
 func (s *splitLogins) observe(req *pipeline.Request, ofLogin []string) {
 	if !s.hasPeers.Load() {
 		return
 	}
+
 	for name, value := range cookies(&req.Head, "Cookie") {
 		if slices.Contains(ofLogin, name) {
 			s.addOwn(req, name, value)
@@ -63,7 +70,9 @@ func (s *splitLogins) addOwn(req *pipeline.Request, name, value string) {
 	s.add(&s.own, maxOwnCookies, req, name, value)
 }
 
-func (s *splitLogins) add(to *fair.LRU[gatewayapi.CookieDigest, sighting], limit int, req *pipeline.Request, name, value string) {
+func (s *splitLogins) add(
+	to *fair.LRU[gatewayapi.CookieDigest, sighting], limit int, req *pipeline.Request, name, value string,
+) {
 	if len(value) < shortestLoginID || !s.hasPeers.Load() {
 		return
 	}
@@ -74,10 +83,12 @@ func (s *splitLogins) add(to *fair.LRU[gatewayapi.CookieDigest, sighting], limit
 	to.Trim(seen.principal, limit)
 }
 
-// report adds the cookies of this replica's logins to r. If they do not all fit, each report has other ones.
+// report adds the cookies of this replica's logins to r. If they do not all fit, each report has
+// other ones.
 func (s *splitLogins) report(r *gatewayapi.Report, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for digest, seen := range s.own.All() {
 		switch {
 		case now.Sub(seen.at) > comparisonTime:

@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// key is a hash with a salt that only its table has, so that neither a cookie nor a signed URL stays in memory.
+// key is a hash with a salt that only its table has, so that neither a cookie nor a signed URL
+// stays in memory.
 type key uint64
 
 // expiry says from when the lifetime of an entry counts.
@@ -40,8 +41,8 @@ type entry struct {
 	expires   time.Time
 }
 
-// table is a bounded map whose entries expire. When it is full, the principal that has the most loses its oldest. It is safe for
-// concurrent use.
+// table is a bounded map whose entries expire. When it is full, the principal that has the most
+// loses its oldest. It is safe for concurrent use.
 type table struct {
 	salt     maphash.Seed
 	limit    int
@@ -57,7 +58,14 @@ type table struct {
 }
 
 func newTable(limit int, lifetime time.Duration, e expiry) *table {
-	return &table{salt: maphash.MakeSeed(), limit: limit, lifetime: lifetime, expiry: e, entries: map[key]*list.Element{}, byPrincipal: map[string]*list.List{}}
+	return &table{
+		salt:        maphash.MakeSeed(),
+		limit:       limit,
+		lifetime:    lifetime,
+		expiry:      e,
+		entries:     map[key]*list.Element{},
+		byPrincipal: map[string]*list.List{},
+	}
 }
 
 func (t *table) key(c *exits.Client, site, name, value string) key {
@@ -69,6 +77,7 @@ func (t *table) isEmpty(now time.Time) bool { return now.UnixNano() >= t.lastExp
 func (t *table) get(k key, now time.Time) (*exits.Affinity, quality) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	element := t.entries[k]
 	if element == nil || !entryOf(element).expires.After(now) {
 		return nil, unknown
@@ -82,6 +91,7 @@ func (t *table) get(k key, now time.Time) (*exits.Affinity, quality) {
 func (t *table) put(principal string, k key, a *exits.Affinity, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for own := t.byPrincipal[principal]; own != nil && own.Len() > 0 && !entryOf(own.Front()).expires.After(now); {
 		t.remove(own.Front())
 	}
@@ -89,6 +99,7 @@ func (t *table) put(principal string, k key, a *exits.Affinity, now time.Time) {
 	if element == nil {
 		element = t.add(&entry{key: k, principal: principal, affinity: a, quality: unique})
 	}
+
 	if e := entryOf(element); e.affinity != a {
 		e.affinity = a
 		e.quality = ambiguous

@@ -16,11 +16,13 @@ func TestTable_AFloodOfOnePrincipalDisplacesOnlyItsOwnEntries(t *testing.T) {
 		all.put("busy", k+1, login, now)
 		all.get(1, now)
 	}
+
 	for k, want := range map[key]quality{0: unique, 1: unique, 2: unknown, 1000: unique} {
 		if _, got := all.get(k, now); got != want {
 			t.Errorf("entry %d has the quality %d, want %d", k, got, want)
 		}
 	}
+
 	if len(all.entries) > 100 {
 		t.Errorf("the table has %d entries", len(all.entries))
 	}

@@ -1,6 +1,6 @@
-// Package breadth tells a broad crawl, which takes a few URLs from each of many hosts, from the crawl of a site. A quarter of all hosts
-// never give a page, so the cost of a failure sets the speed of a broad crawl. The package does no I/O and is given the time. Nothing in
-// it is safe for concurrent use.
+// Package breadth tells a broad crawl, which takes a few URLs from each of many hosts, from the crawl of
+// a site. A quarter of all hosts never give a page, so the cost of a failure sets the speed of a broad
+// crawl. The package does no I/O and is given the time. Nothing in it is safe for concurrent use.
 package breadth
 
 import (
@@ -14,15 +14,18 @@ import (
 )
 
 const (
-	// A crawl is broad while it has met manyHosts new hosts within memory. A host that has had no request for that long is new again.
-	// The crawl of one site, with its few hosts for images and APIs, should stay below that.
+	// A crawl is broad while it has met manyHosts new hosts within memory. A host that has had no
+	// request for that long is new again. The crawl of one site, with its few hosts for images and
+	// APIs, should stay below that.
 	manyHosts, memory = 8, 5 * time.Minute
-	// fewURLs is how many URLs a host of a broad crawl can have before it counts as a site that is crawled.
-	// Beyond that, giving up on the host would lose more than a front page and its links.
+	// fewURLs is how many URLs a host of a broad crawl can have before it counts as a site that is
+	// crawled. Beyond that, giving up on the host would lose more than a front page and its links.
 	fewURLs = 30
-	// urlsPerConnection is how many of the first URLs of such a host may follow each other through one proxy. Few limits per address are lower.
+	// urlsPerConnection is how many of the first URLs of such a host may follow each other through
+	// one proxy. Few limits per address are lower.
 	urlsPerConnection = 5
-	// crawlGap is how long after its last try a host still counts as being crawled. It is shorter than the time that it takes to confirm a ban.
+	// crawlGap is how long after its last try a host still counts as being crawled. It is shorter
+	// than the time that it takes to confirm a ban.
 	crawlGap = 10 * time.Second
 	// lackMemory spans the time between two turns at a low rate.
 	lackMemory = 30 * time.Second
@@ -60,11 +63,13 @@ type Host struct {
 	tried, served time.Time
 	// lackedExits is when a request last left a queue that more exits would have shortened.
 	lackedExits time.Time
-	// givenUp says that a brief effort has failed, and exhausted that its request was free to try other exits.
+	// givenUp says that a brief effort has failed, and exhausted that its request was free to try
+	// other exits.
 	givenUp, exhausted bool
 	// connected names a proxy that probably has an idle connection to the host, or is empty.
 	connected string
-	// Pending counts the tries of brief efforts that are under way, and Rejected those that were. The caller keeps both.
+	// Pending counts the tries of brief efforts that are under way, and Rejected those that were.
+	// The caller keeps both.
 	Pending, Rejected int
 	// Membership is kept by the caller too.
 	Membership platforms.Host
@@ -78,6 +83,7 @@ func (t *Table) Request(principal, host string, now time.Time) *Host {
 		h.crawl.met[h.crawl.next] = now
 		h.crawl.next = (h.crawl.next + 1) % manyHosts
 	}
+
 	h.urls++
 	h.tried = now
 	t.hosts.Put(principal, hostKey{principal, h.name}, h, 1)
@@ -114,7 +120,8 @@ func (t *Table) Findings(now time.Time) (all []gatewayapi.Finding) {
 	for principal, c := range t.crawls {
 		if c.givenUp > 0 && c.isBroad(now) {
 			all = append(all, gatewayapi.Finding{
-				Namespace: c.example.namespace, Host: c.example.host, Principal: principal, Conclusion: gatewayapi.NeverServed, Hosts: c.givenUp,
+				Namespace: c.example.namespace, Host: c.example.host, Principal: principal,
+				Conclusion: gatewayapi.NeverServed, Hosts: c.givenUp,
 			})
 		}
 	}
@@ -130,7 +137,8 @@ const (
 	Full Effort = iota
 	// Brief tries a few exits without a pause, and concludes nothing.
 	Brief
-	// Single sends one try, because a brief effort has already failed at that host although it could change its exit.
+	// Single sends one try, because a brief effort has already failed at that host although it
+	// could change its exit.
 	Single
 )
 
@@ -172,7 +180,8 @@ func (h *Host) NoteLackOfExits(now time.Time) {
 // every client has got its turn.
 func (h *Host) LacksExits(now time.Time) bool { return h != nil && now.Sub(h.lackedExits) < lackMemory }
 
-// IsStillCrawled reports whether a new exit would get requests for h, of which so many wait now. A small host is usually done by then.
+// IsStillCrawled reports whether a new exit would get requests for h, of which so many wait now. A
+// small host is usually done by then.
 func (h *Host) IsStillCrawled(waiting int, now time.Time) bool {
 	switch {
 	case h == nil:
@@ -197,8 +206,9 @@ func (h *Host) Connected(proxy string) {
 	}
 }
 
-// TakeConnected returns the name of a proxy that would save a URL of a small host its handshakes, or nothing. Those take twice as long as
-// a small page. Each response is good for one request, so that requests at the same time get different proxies.
+// TakeConnected returns the name of a proxy that would save a URL of a small host its handshakes,
+// or nothing. Those take twice as long as a small page. Each response is good for one request, so
+// that requests at the same time get different proxies.
 func (h *Host) TakeConnected(now time.Time) (proxy string) {
 	if !h.IsSmall(now) || h.urls > urlsPerConnection {
 		return ""
@@ -225,7 +235,8 @@ type Reach uint8
 
 // The kinds of reach.
 const (
-	// OwnExit is that of a session, or of a request that cannot be repeated. Its failure says little about the other exits.
+	// OwnExit is that of a session, or of a request that cannot be repeated. Its failure says
+	// little about the other exits.
 	OwnExit Reach = iota
 	AnyExit
 )

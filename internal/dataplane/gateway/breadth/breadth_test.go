@@ -20,6 +20,7 @@ func TestTheEffortFollowsTheCrawl(t *testing.T) {
 	for n := range manyHosts {
 		table.Request("team", fmt.Sprint(n), now)
 	}
+
 	want("among many hosts", h, now, Brief, 0)
 	want("for another principal", table.Request("other", "shop.test", now), now, Full, 0)
 	h.GiveUp("ns", AnyExit)
@@ -40,9 +41,11 @@ func TestEverNewHostsDisplaceOnlyThoseOfTheirPrincipal(t *testing.T) {
 	for n := range 3 * maxHosts {
 		table.Request("team", fmt.Sprint(n), now)
 	}
+
 	if table.hosts.Size() != maxHosts+1 || table.Find("other", "shop.test") == nil {
 		t.Errorf("the table has %d hosts, or has lost the other principal's", table.hosts.Size())
 	}
+
 	table.Sweep(now.Add(2 * memory))
 	if table.hosts.Size()+len(table.crawls) > 0 {
 		t.Error("a sweep has left records")
@@ -54,6 +57,7 @@ func TestHasOtherWork_NeedsARecentPageOfAnotherSite(t *testing.T) {
 	now := time.Now()
 	table.AddWork("team", "news.test", now)
 	table.AddWork("team", "shop.test", now.Add(time.Second))
+
 	for name, c := range map[string]struct {
 		principal, site string
 		after           time.Duration

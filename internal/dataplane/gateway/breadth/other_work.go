@@ -24,8 +24,9 @@ func (t *Table) AddWork(principal, site string, now time.Time) {
 	t.work[principal] = work{site: site, last: now, other: w.other}
 }
 
-// HasOtherWork reports whether another site than that one has recently served principal, whose connections should then not wait long for
-// that one. This does not ask whether the crawl is broad: two sites are enough for it, and both are still worth the full effort.
+// HasOtherWork reports whether another site than that one has recently served principal, whose
+// connections should then not wait long for that one. This does not ask whether the crawl is broad:
+// two sites are enough for it, and both are still worth the full effort.
 func (t *Table) HasOtherWork(principal, site string, now time.Time) bool {
 	w := t.work[principal]
 	if w.site != site {

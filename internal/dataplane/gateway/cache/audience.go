@@ -25,8 +25,9 @@ func visitorOf(req *pipeline.Request) visitor {
 // script can be personal without saying so, and a validator can track a visitor. The audience
 // therefore grows only when the site sends another visitor the same body and validator.
 //
-// Sessions and cookies count separately. A session gets its own script again after its cookies have changed, which does not show that
-// another session would get it. Nor do two sessions with the same login show what another login would get.
+// Sessions and cookies count separately. A session gets its own script again after its cookies have
+// changed, which does not show that another session would get it. Nor do two sessions with the same
+// login show what another login would get.
 type audience struct {
 	first                  visitor
 	anySession, anyCookies bool

@@ -1,6 +1,7 @@
-// Package cache keeps the scripts, styles and fonts of browsers in memory, so that a vendor bills each once or twice. It is a shared cache as
-// in RFC 9111, except that it ignores a request's no-cache, which Playwright sends with every request. A response that is not fresh
-// is revalidated through the exit of each request.
+// Package cache keeps the scripts, styles and fonts of browsers in memory, so that a vendor bills
+// each once or twice. It is a shared cache as in RFC 9111, except that it ignores a request's
+// no-cache, which Playwright sends with every request. A response that is not fresh is revalidated
+// through the exit of each request.
 //
 // The Stage decides by the rules in request.go and response.go. A body is copied on its way to the
 // first client (recording.go), kept in the store (store.go), and replayed from there (entry.go) to
@@ -26,13 +27,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// longestWait bounds the wait for the fetches of other requests, whose clients may stop reading. It leaves half of the 30 seconds that
-// browser libraries allow for a page.
+// longestWait bounds the wait for the fetches of other requests, whose clients may stop reading. It
+// leaves half of the 30 seconds that browser libraries allow for a page.
 const longestWait = 15 * time.Second
 
 // Options configure a Stage. All are required.
 type Options struct {
-	// Size bounds the bytes of all principals, including the bodies that are being received or sent. With 0, nothing is stored.
+	// Size bounds the bytes of all principals, including the bodies that are being received or
+	// sent. With 0, nothing is stored.
 	Size int
 	// Authenticate is that of exits.Manager.
 	Authenticate func(*exits.Client) (exits.Login, *exits.Refusal)
@@ -72,7 +74,8 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	return s.next.RoundTrip(ctx, req)
 }
 
-// authorize returns the key of req. A tunnel can outlast its token, and a hit never reaches the stage that would notice that.
+// authorize returns the key of req. A tunnel can outlast its token, and a hit never reaches the
+// stage that would notice that.
 func (s *Stage) authorize(req *pipeline.Request) (key, *message.Failure) {
 	login, refusal := s.o.Authenticate(req.From)
 	if refusal != nil {
@@ -81,21 +84,30 @@ func (s *Stage) authorize(req *pipeline.Request) (key, *message.Failure) {
 	return keyOf(req, login.Filter), nil
 }
 
-// serve responds from the store or asks the site, after it has waited for as many fetches of other requests as the store advises.
+// serve responds from the store or asks the site, after it has waited for as many fetches of other
+// requests as the store advises.
 func (s *Stage) serve(ctx context.Context, req *pipeline.Request) (*message.Response, *message.Failure) {
 	for q := (query{head: &req.Head, visitor: visitorOf(req)}); ; q.waits++ {
 		var rejected *message.Failure
 		if q.key, rejected = s.authorize(req); rejected != nil {
 			return nil, rejected
 		}
+
 		now := s.o.Clock.Now()
 		found := s.store.find(q, now)
 		if found.hit != nil {
 			return s.replay(req, found.hit, now), nil
 		}
 		if found.awaited == nil {
-			return s.askSite(ctx, req, found.stale, &fill{store: s.store, key: q.key, request: req.Request, visitor: q.visitor, done: found.led})
+			return s.askSite(ctx, req, found.stale, &fill{
+				store:   s.store,
+				key:     q.key,
+				request: req.Request,
+				visitor: q.visitor,
+				done:    found.led,
+			})
 		}
+
 		if failed := s.await(ctx, req, found.awaited); failed != nil {
 			return nil, failed
 		}
@@ -106,6 +118,7 @@ func (s *Stage) serve(ctx context.Context, req *pipeline.Request) (*message.Resp
 func (s *Stage) await(ctx context.Context, req *pipeline.Request, fetched <-chan struct{}) *message.Failure {
 	req.Client.Suspend()
 	defer req.Client.Touch()
+
 	deadline := req.Record.Arrived.Add(longestWait)
 	for !isClosed(fetched) && !req.Client.Left() && timing.Wait(ctx, s.o.Clock, fetched, deadline) {
 	}
@@ -134,7 +147,9 @@ func (s *Stage) replay(req *pipeline.Request, e *entry, now time.Time) *message.
 }
 
 // askSite revalidates stale, or fetches the file if that is nil.
-func (s *Stage) askSite(ctx context.Context, req *pipeline.Request, stale *entry, f *fill) (*message.Response, *message.Failure) {
+func (s *Stage) askSite(
+	ctx context.Context, req *pipeline.Request, stale *entry, f *fill,
+) (*message.Response, *message.Failure) {
 	defer func() {
 		if !f.isRecording { // also after a panic, so that no request waits in vain
 			f.end()
@@ -163,12 +178,14 @@ func (s *Stage) collect(req *pipeline.Request, resp *message.Response, f *fill) 
 		}
 		return resp
 	}
+
 	try := req.LastTry
 	f.expect(resp.Length)
 	f.isRecording = true
 	record(resp, f.append, func(got received) {
 		defer f.end()
-		// The rest of a resumed body has come through another try, whose certificate has not been judged.
+		// The rest of a resumed body has come through another try, whose certificate has not been
+		// judged.
 		if got.isWhole && req.LastTry == try {
 			e.cost = costOf(try, got.size)
 			f.keep(e, s.o.Clock.Now())
@@ -183,6 +200,7 @@ func (s *Stage) entryOf(req *pipeline.Request, resp *message.Response, f *fill) 
 	if !isStorable {
 		return nil
 	}
+
 	stored := message.Head{Fields: storedFields(&resp.Head)}
 	e := &entry{
 		terms: reuse, principal: f.key.principal, fields: stored.Fields, group: req.LastTry.UsageKey().Group,
@@ -195,7 +213,8 @@ func (s *Stage) entryOf(req *pipeline.Request, resp *message.Response, f *fill) 
 	return e
 }
 
-// judge reports whether the response that an exit has got may be stored. asked is the head that the client has sent.
+// judge reports whether the response that an exit has got may be stored. asked is the head that the
+// client has sent.
 func (s *Stage) judge(req *pipeline.Request, asked *message.Head, resp *message.Response) (_ terms, isStorable bool) {
 	if !isTrusted(req) || resp.Length > int64(s.store.maxBody) {
 		return terms{}, false
@@ -240,10 +259,12 @@ func (s *Stage) countIfAvoidable(req *pipeline.Request, resp *message.Response) 
 	if setsCookie(&resp.Head) {
 		return
 	}
+
 	reuse, isStorable := s.judge(req, &req.Head, resp)
 	if !isStorable || !reuse.arrivedFresh {
 		return
 	}
+
 	k, from, try := keyOf(req, gatewayapi.Filter{}), visitorOf(req), req.LastTry
 	record(resp, func([]byte) {}, func(got received) {
 		if got.isWhole && got.size <= int64(s.store.maxBody) && s.estimate.repeats(k, from, &reuse, s.o.Clock.Now()) {

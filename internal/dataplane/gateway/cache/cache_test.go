@@ -29,7 +29,8 @@ const (
 	fresh = "Cache-Control: max-age=600"
 )
 
-// rig is a cache in front of a function that stands for the exits and the site. The tests over sockets are in package gateway.
+// rig is a cache in front of a function that stands for the exits and the site. The tests over
+// sockets are in package gateway.
 type rig struct {
 	stage *cache.Stage
 	try   *exits.Try
@@ -96,9 +97,13 @@ func linesOf(h *message.Head) (lines []string) {
 func (r *rig) request(principal, path string, lines ...string) *pipeline.Request {
 	m := &message.Request{
 		Head:        message.Head{Method: http.MethodGet, Fields: fieldsOf(append(lines, "Sec-Fetch-Dest: script")...)},
-		Destination: message.Destination{Address: exitstest.Address, Inside: message.TLSTunnel}, Path: path, Client: message.NoClient{},
+		Destination: message.Destination{Address: exitstest.Address, Inside: message.TLSTunnel},
+		Path:        path, Client: message.NoClient{},
 	}
-	req := &pipeline.Request{Request: m, From: &exits.Client{Principal: principal, Session: "only", Cache: true}, Inspected: true, Filters: r}
+	req := &pipeline.Request{
+		Request: m, From: &exits.Client{Principal: principal, Session: "only", Cache: true},
+		Inspected: true, Filters: r,
+	}
 	req.Record.Arrived = time.Now()
 	return req
 }
@@ -127,10 +132,14 @@ func TestRequestsThatMissTogether_CauseOneFetchOrGoOnByThemselves(t *testing.T) 
 		refusal         *message.Failure
 		fetches, served int64
 	}{
-		"the response is stored":        {first: response("script", fresh), fetches: 1, served: requests},
-		"the response is private":       {first: response("secret", fresh+", private"), fetches: requests, served: requests - 1},
-		"the fetch fails":               {fetches: requests, served: requests - 1},
-		"a Site refuses them meanwhile": {first: response("script", fresh), refusal: failure.RefusedBySite, fetches: 1, served: 1},
+		"the response is stored": {first: response("script", fresh), fetches: 1, served: requests},
+		"the response is private": {
+			first: response("secret", fresh+", private"), fetches: requests, served: requests - 1,
+		},
+		"the fetch fails": {fetches: requests, served: requests - 1},
+		"a Site refuses them meanwhile": {
+			first: response("script", fresh), refusal: failure.RefusedBySite, fetches: 1, served: 1,
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			first, later := make(chan struct{}), make(chan struct{})
@@ -142,6 +151,7 @@ func TestRequestsThatMissTogether_CauseOneFetchOrGoOnByThemselves(t *testing.T) 
 				<-later
 				return response("script", fresh)
 			})
+
 			var served atomic.Int64
 			var clients sync.WaitGroup
 			for range requests {
@@ -151,6 +161,7 @@ func TestRequestsThatMissTogether_CauseOneFetchOrGoOnByThemselves(t *testing.T) 
 					}
 				})
 			}
+
 			synctest.Wait()
 			r.refusal.Store(c.refusal)
 			close(first)
@@ -159,7 +170,8 @@ func TestRequestsThatMissTogether_CauseOneFetchOrGoOnByThemselves(t *testing.T) 
 			close(later)
 			clients.Wait()
 			if fetches != c.fetches || served.Load() != c.served {
-				t.Errorf("if %s, %d fetches serve %d requests; want %d and %d", name, fetches, served.Load(), c.fetches, c.served)
+				t.Errorf("if %s, %d fetches serve %d requests; want %d and %d",
+					name, fetches, served.Load(), c.fetches, c.served)
 			}
 		})
 	}
@@ -167,7 +179,9 @@ func TestRequestsThatMissTogether_CauseOneFetchOrGoOnByThemselves(t *testing.T) 
 
 func TestAClientThatDoesNotRead_KeepsNoOtherFromItsScript(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, clock.RealClock{}, func(fetch int64) *message.Response { return response(fmt.Sprint(fetch), fresh) })
+		r := newRig(t, clock.RealClock{}, func(fetch int64) *message.Response {
+			return response(fmt.Sprint(fetch), fresh)
+		})
 		unread, _ := r.stage.RoundTrip(t.Context(), r.request("a", "/app.js"))
 		defer unread.Body.Close()
 		if got := r.get("a", "/app.js") + r.get("a", "/app.js"); got != "22" {
@@ -180,6 +194,7 @@ func TestRequestsForAFileThatCannotBeStored_DoNotWaitForEachOther(t *testing.T) 
 	synctest.Test(t, func(t *testing.T) {
 		later := make(chan struct{})
 		defer close(later)
+
 		r := newRig(t, clock.RealClock{}, func(fetch int64) *message.Response {
 			if fetch > 1 {
 				<-later
@@ -208,6 +223,7 @@ func TestManyURLs_StayWithinTheSizeAndDisplaceNoOtherPrincipal(t *testing.T) {
 	if tier.All() && !tier.Race {
 		urls = 1_000_000
 	}
+
 	r := newRig(t, clock.RealClock{}, func(fetch int64) *message.Response { return response(fmt.Sprint(fetch), fresh) })
 	kept, before := r.get("modest", "/app.js"), liveHeap()
 	for n := range urls {
@@ -215,6 +231,7 @@ func TestManyURLs_StayWithinTheSizeAndDisplaceNoOtherPrincipal(t *testing.T) {
 			t.Fatalf("URL %d got the fetch %s, and the cache uses %d bytes", n, got, r.stage.Used())
 		}
 	}
+
 	grown := liveHeap() - before
 	t.Logf("the cache counts %d of %d bytes, and the heap has grown by %d", r.stage.Used(), size, grown)
 	if grown > size {
@@ -233,6 +250,7 @@ func TestUnreadBodies_StayWithinTheSizeAndLeaveRoomForAnotherPrincipal(t *testin
 		_, head := r.send(r.request(principal, path))
 		return head.Find("Cache-Status") != nil
 	}
+
 	var unread []message.Body
 	for n := range 200 {
 		path := fmt.Sprint("/", n)
@@ -242,9 +260,11 @@ func TestUnreadBodies_StayWithinTheSizeAndLeaveRoomForAnotherPrincipal(t *testin
 		resp, _ := r.stage.RoundTrip(t.Context(), r.request("greedy", path))
 		unread = append(unread, resp.Body)
 	}
+
 	if r.stage.Used() > size || isStored("greedy", "/app.js") || !isStored("modest", "/app.js") {
 		t.Errorf("only the other principal should have room, but the cache uses %d bytes", r.stage.Used())
 	}
+
 	for _, body := range unread {
 		body.Close()
 	}

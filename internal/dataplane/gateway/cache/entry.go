@@ -94,7 +94,12 @@ func fieldsWhere(all []message.Field, isWanted func(message.Field) bool) (fields
 func (e *entry) head(further ...message.Field) message.Head {
 	size := len(e.body.content)
 	length := []message.Field{{Name: "Content-Length", Value: strconv.Itoa(size), Kind: message.Framing}}
-	return message.Head{Status: http.StatusOK, Reason: "OK", Fields: slices.Concat(e.fields, length, further), Length: int64(size)}
+	return message.Head{
+		Status: http.StatusOK,
+		Reason: "OK",
+		Fields: slices.Concat(e.fields, length, further),
+		Length: int64(size),
+	}
 }
 
 // headAt returns the head of a response for which the site has not been asked.

@@ -10,7 +10,8 @@ import (
 // maxEstimated is about the number of files that a cache of the default size holds.
 const maxEstimated = 2048
 
-// estimate remembers which responses a cache would hold. It is safe for concurrent use, and the zero value is empty.
+// estimate remembers which responses a cache would hold. It is safe for concurrent use, and the
+// zero value is empty.
 type estimate struct {
 	mu    sync.Mutex
 	files fair.LRU[variantKey, estimated]
@@ -27,7 +28,8 @@ type variantKey struct {
 	variant digest
 }
 
-// repeats notes a response that could be stored, and reports whether an earlier one would have served its request.
+// repeats notes a response that could be stored, and reports whether an earlier one would have
+// served its request.
 func (e *estimate) repeats(k key, from visitor, t *terms, now time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -61,6 +61,7 @@ func (f *fill) end() {
 	if f.ended {
 		return
 	}
+
 	f.ended = true
 	f.store.inTransit.Of(f.key.principal).Release(cap(f.content))
 	f.content = nil

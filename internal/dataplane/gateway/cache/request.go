@@ -20,18 +20,20 @@ type digest [sha256.Size]byte
 type key struct {
 	principal string
 	url       digest
-	// origin is zero for a request without that field. S3 and others send their CORS fields and Vary only if a request has it, and a
-	// browser refuses a script with crossorigin that lacks them.
+	// origin is zero for a request without that field. S3 and others send their CORS fields and Vary
+	// only if a request has it, and a browser refuses a script with crossorigin that lacks them.
 	origin digest
 }
 
 func (k key) withoutOrigin() key { return key{principal: k.principal, url: k.url} }
 
-// keyOf includes all that selects exits, because a site can send each country its own file without saying so. allowed is the token's filter.
+// keyOf includes all that selects exits, because a site can send each country its own file without
+// saying so. allowed is the token's filter.
 func keyOf(req *pipeline.Request, allowed gatewayapi.Filter) key {
 	barred := slices.Compact(slices.Sorted(slices.Values(req.Barred)))
 	target := []string{req.Address, req.ServerName, req.Authority, req.Path}
-	text := fmt.Appendf(nil, "%q %q %q %q %q %q", req.From.Selector, allowed.Namespaces, allowed.Selector, barred, target, valuesOf(&req.Head, "Host"))
+	text := fmt.Appendf(nil, "%q %q %q %q %q %q",
+		req.From.Selector, allowed.Namespaces, allowed.Selector, barred, target, valuesOf(&req.Head, "Host"))
 	k := key{principal: req.From.Principal, url: sha256.Sum256(text)}
 	if origin := valuesOf(&req.Head, "Origin"); origin != nil {
 		k.origin = sha256.Sum256(fmt.Appendf(text[:0], "%q", origin))
@@ -63,7 +65,8 @@ func mayUseCache(req *pipeline.Request) bool {
 	if destination == nil || req.Method != http.MethodGet || req.Length != 0 {
 		return false
 	}
-	return slices.Contains([]string{"script", "style", "font"}, destination.Value) && !slices.ContainsFunc(req.Fields, needsSite)
+	return slices.Contains([]string{"script", "style", "font"}, destination.Value) &&
+		!slices.ContainsFunc(req.Fields, needsSite)
 }
 
 // needsSite reports whether only the site can respond to a request with that field.

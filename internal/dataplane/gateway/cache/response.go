@@ -45,25 +45,31 @@ func (t *terms) withCookie() terms {
 	return terms{vary: t.vary, variant: t.variant, generated: t.generated, setsCookie: true}
 }
 
-// termsOf applies RFC 9111 to a response that was requested and received at those times. Whatever is malformed or ambiguous is not stored.
-// A response can be storable although it is not fresh.
+// termsOf applies RFC 9111 to a response that was requested and received at those times. Whatever
+// is malformed or ambiguous is not stored. A response can be storable although it is not fresh.
 func termsOf(req, resp *message.Head, requested, received time.Time) (_ terms, isStorable bool) {
 	directives, isValid := directivesOf(resp)
 	if !isValid || !isShareableFile(resp, directives) {
 		return terms{}, false
 	}
+
 	vary := itemsOf(resp, "Vary")
-	if len(vary) > maxVary || slices.ContainsFunc(vary, func(name string) bool { return name == "*" || !httpguts.ValidHeaderFieldName(name) }) {
+	if len(vary) > maxVary || slices.ContainsFunc(vary, func(name string) bool {
+		return name == "*" || !httpguts.ValidHeaderFieldName(name)
+	}) {
 		return terms{}, false
 	}
+
 	date, hasDate := timeOf(resp, "Date")
 	if !hasDate {
 		date = received
 	}
+
 	age, isValid := ageOf(resp)
 	if !isValid {
 		return terms{}, false
 	}
+
 	t := terms{vary: vary, variant: variantOf(req, vary), generated: requested.Add(-age)}
 	if date.Before(t.generated) {
 		t.generated = date
@@ -71,6 +77,7 @@ func termsOf(req, resp *message.Head, requested, received time.Time) (_ terms, i
 	if setsCookie(resp) {
 		return t.withCookie(), true
 	}
+
 	if _, mustAsk := directives["no-cache"]; !mustAsk {
 		t.expires = t.generated.Add(lifetimeOf(resp, directives, date))
 		t.arrivedFresh = t.isFresh(received)
@@ -86,6 +93,7 @@ func isShareableFile(resp *message.Head, directives map[string]string) bool {
 			return false
 		}
 	}
+
 	switch {
 	case resp.Status != http.StatusOK, resp.Find("Content-Range") != nil:
 		return false
@@ -95,8 +103,9 @@ func isShareableFile(resp *message.Head, directives map[string]string) bool {
 	return !site.IsHTML(resp) // it may be a block page that no rule knows
 }
 
-// directivesOf returns the arguments in Cache-Control by the names of their directives, which are in lower case. Only private and no-cache
-// need a quoted list, so any argument that is no token makes the field invalid.
+// directivesOf returns the arguments in Cache-Control by the names of their directives, which are
+// in lower case. Only private and no-cache need a quoted list, so any argument that is no token
+// makes the field invalid.
 func directivesOf(resp *message.Head) (_ map[string]string, isValid bool) {
 	directives := map[string]string{}
 	for _, item := range itemsOf(resp, "Cache-Control") {
@@ -104,6 +113,7 @@ func directivesOf(resp *message.Head) (_ map[string]string, isValid bool) {
 		if !httpguts.ValidHeaderFieldName(name) || hasArgument && !httpguts.ValidHeaderFieldName(argument) {
 			return nil, false
 		}
+
 		name = strings.ToLower(name)
 		if earlier, isRepeated := directives[name]; isRepeated && earlier != argument {
 			return nil, false
@@ -133,6 +143,7 @@ func lifetimeOf(resp *message.Head, directives map[string]string, date time.Time
 			return lifetime
 		}
 	}
+
 	if expires, has := timeOf(resp, "Expires"); has {
 		return min(max(expires.Sub(date), 0), math.MaxInt32*time.Second) // no longer than the largest Age
 	}

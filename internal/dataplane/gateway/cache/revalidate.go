@@ -13,15 +13,18 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// revalidate asks the site, through the exit that req would use anyway, whether stale is still current. It releases stale, unless the
-// response has its body.
-func (s *Stage) revalidate(ctx context.Context, req *pipeline.Request, stale *entry, f *fill) (*message.Response, *message.Failure) {
+// revalidate asks the site, through the exit that req would use anyway, whether stale is still
+// current. It releases stale, unless the response has its body.
+func (s *Stage) revalidate(
+	ctx context.Context, req *pipeline.Request, stale *entry, f *fill,
+) (*message.Response, *message.Failure) {
 	var served *message.Response
 	defer func() {
 		if served == nil {
 			s.store.release(stale)
 		}
 	}()
+
 	// The front end keeps using the client's own request, so the later stages get a copy.
 	req.Request = stale.validator.addTo(f.request, stale.conditions)
 	resp, failed := s.next.RoundTrip(ctx, req)
@@ -42,12 +45,13 @@ func (s *Stage) revalidate(ctx context.Context, req *pipeline.Request, stale *en
 		req.Reason = req.Reason.Again()
 		return s.fetch(ctx, req, f)
 	}
+
 	served = s.confirm(req, stale, resp, f)
 	return served, nil
 }
 
-// discard ends a 304. Its connection is only used again once the empty body has been read. Copy bounds that reading, because an HTTP/2
-// site can send content all the same, or leave the stream open.
+// discard ends a 304. Its connection is only used again once the empty body has been read. Copy bounds
+// that reading, because an HTTP/2 site can send content all the same, or leave the stream open.
 func discard(notModified *message.Response) {
 	notModified.Copy(1)
 	notModified.Body.Close()
@@ -73,13 +77,15 @@ func (s *Stage) confirm(req *pipeline.Request, stale *entry, notModified *messag
 	return &message.Response{Head: head, Body: &replayed{store: s.store, entry: stale}, Informed: informed}
 }
 
-// renew stores e on the terms of the head that a 304 has given it, or drops it if that head forbids storing it.
+// renew stores e on the terms of the head that a 304 has given it, or drops it if that head forbids
+// storing it.
 func (s *Stage) renew(e entry, head *message.Head, requested time.Time, f *fill) {
 	reuse, isStorable := termsOf(&f.request.Head, head, requested, s.o.Clock.Now())
 	if !isStorable || sizeOf(e.fields) > maxFieldsSize {
 		s.store.remove(f.key, &e)
 		return
 	}
+
 	if e.setsCookie { // a site can leave its cookie out for a client that has it, but the next client needs one
 		reuse = reuse.withCookie()
 	}
@@ -87,8 +93,9 @@ func (s *Stage) renew(e entry, head *message.Head, requested time.Time, f *fill)
 	s.store.update(f.key, e)
 }
 
-// updatedFields returns the fields of e with those of a 304 in their places, as in RFC 9111, section 3.2. The 304 can add to Vary but
-// not take from it, because servers leave out what only their compression adds.
+// updatedFields returns the fields of e with those of a 304 in their places, as in RFC 9111,
+// section 3.2. The 304 can add to Vary but not take from it, because servers leave out what only
+// their compression adds.
 func updatedFields(e *entry, notModified *message.Head) []message.Field {
 	fresh := message.Head{Fields: slices.DeleteFunc(storedFields(notModified), describesContent)}
 	var updated message.Head
@@ -97,9 +104,11 @@ func updatedFields(e *entry, notModified *message.Head) []message.Field {
 		case fresh.Find(old.Name) == nil && !old.Is("Date"): // a 304 without a date is as old as its arrival
 			updated.Fields = append(updated.Fields, old)
 		case updated.Find(old.Name) == nil:
-			updated.Fields = append(updated.Fields, fieldsWhere(fresh.Fields, func(f message.Field) bool { return f.Is(old.Name) })...)
+			updated.Fields = append(updated.Fields,
+				fieldsWhere(fresh.Fields, func(f message.Field) bool { return f.Is(old.Name) })...)
 		}
 	}
+
 	added := fieldsWhere(fresh.Fields, func(f message.Field) bool { return updated.Find(f.Name) == nil })
 	for _, name := range itemsOf(notModified, "Vary") {
 		if !slices.ContainsFunc(e.vary, func(known string) bool { return strings.EqualFold(known, name) }) {
@@ -111,5 +120,7 @@ func updatedFields(e *entry, notModified *message.Head) []message.Field {
 
 // describesContent reports whether the stored body depends on a field, so that no 304 may replace it.
 func describesContent(f message.Field) bool {
-	return slices.ContainsFunc([]string{"Content-Encoding", "Content-Range", "Content-Type", "ETag", "Last-Modified", "Vary"}, f.Is)
+	return slices.ContainsFunc([]string{
+		"Content-Encoding", "Content-Range", "Content-Type", "ETag", "Last-Modified", "Vary",
+	}, f.Is)
 }

@@ -51,8 +51,8 @@ func (f file) respond(req *pipeline.Request) *message.Response {
 	return notModified(f.notModified...)
 }
 
-// visit sends a request for each visitor, which has the form SESSION/COOKIE, and returns what the site has seen of them. That is the
-// conditions of each request, or "-" if a visitor has caused none.
+// visit sends a request for each visitor, which has the form SESSION/COOKIE, and returns what the site
+// has seen of them. That is the conditions of each request, or "-" if a visitor has caused none.
 func (r *rig) visit(t *testing.T, site func(*pipeline.Request) *message.Response, visitors string) string {
 	var all []string
 	for visitor := range strings.FieldsSeq(visitors) {
@@ -61,7 +61,9 @@ func (r *rig) visit(t *testing.T, site func(*pipeline.Request) *message.Response
 			seen = append(seen, conditionsOf(req))
 			return site(req)
 		}
-		if body, head := r.send(r.requestOf(visitor)); !strings.HasPrefix(body, "script") || head.Status != http.StatusOK {
+
+		if body, head := r.send(r.requestOf(visitor)); !strings.HasPrefix(body, "script") ||
+			head.Status != http.StatusOK {
 			t.Errorf("%s has got %q with %+v", visitor, body, head)
 		}
 		all = append(all, cmp.Or(strings.Join(seen, "+"), "-"))
@@ -85,28 +87,55 @@ func TestAFileThatIsNotFresh_IsRevalidatedInTheWayThatItsSiteUnderstands(t *test
 		file file
 		want string
 	}{
-		"only an ETag":                    {file{fields: []string{tag}}, "none tag tag"},
-		"only a date":                     {file{fields: []string{modified}}, "none date date"},
-		"max-age=0":                       {file{fields: []string{tag, "Cache-Control: max-age=0"}}, "none tag tag"},
-		"no-cache":                        {file{fields: []string{tag, fresh + ", no-cache"}}, "none tag tag"},
-		"an Age beyond the lifetime":      {file{fields: []string{tag, fresh, "Age: 601"}}, "none tag -"},
-		"a cookie only with the 200":      {file{fields: []string{tag, fresh, "Set-Cookie: id=1"}}, "none tag tag"},
-		"private":                         {file{fields: []string{tag, "Cache-Control: private"}}, "none none none"},
-		"no-store":                        {file{fields: []string{tag, "Cache-Control: no-store"}}, "none none none"},
-		"a 304 that says private":         {file{fields: both, notModified: []string{"Cache-Control: private"}}, "none both none"},
+		"only an ETag":               {file{fields: []string{tag}}, "none tag tag"},
+		"only a date":                {file{fields: []string{modified}}, "none date date"},
+		"max-age=0":                  {file{fields: []string{tag, "Cache-Control: max-age=0"}}, "none tag tag"},
+		"no-cache":                   {file{fields: []string{tag, fresh + ", no-cache"}}, "none tag tag"},
+		"an Age beyond the lifetime": {file{fields: []string{tag, fresh, "Age: 601"}}, "none tag -"},
+		"a cookie only with the 200": {file{fields: []string{tag, fresh, "Set-Cookie: id=1"}}, "none tag tag"},
+		"private":                    {file{fields: []string{tag, "Cache-Control: private"}}, "none none none"},
+		"no-store":                   {file{fields: []string{tag, "Cache-Control: no-store"}}, "none none none"},
+		"a 304 that says private": {
+			file{fields: both, notModified: []string{"Cache-Control: private"}},
+			"none both none",
+		},
 		"no validator":                    {file{fields: []string{"Last-Modified: today"}}, "none none none"},
 		"an ETag that matches everything": {file{fields: []string{"ETag: *"}}, "none none none"},
 		"a list as the ETag":              {file{fields: []string{tag, `ETag: "2"`}}, "none none none"},
-		"the longest ETag":                {file{fields: []string{"ETag: " + strings.Repeat("x", 256)}}, "none tag tag"},
-		"too long an ETag":                {file{fields: []string{"ETag: " + strings.Repeat("x", 257), modified}}, "none date date"},
-		"too large a head":                {file{fields: []string{tag, "Link: " + strings.Repeat("x", 64<<10)}}, "none none none"},
-		"too large a head in the 304":     {file{fields: both, notModified: []string{"Link: " + strings.Repeat("x", 64<<10)}}, "none both none"},
-		"the weak ETag of nginx":          {file{fields: []string{`ETag: W/"1"`}, notModified: []string{tag}}, "none tag tag"},
-		"the ETag of mod_deflate":         {file{fields: []string{`ETag: "1-gzip"`, modified}, notModified: []string{tag}}, "none date date"},
-		"a site that ignores its ETag":    {file{fields: both, ignores: "both"}, "none both date"},
-		"the same without a date":         {file{fields: []string{tag}, ignores: "tag"}, "none tag tag"},
-		"a 304 with another ETag":         {file{fields: both, notModified: []string{`ETag: "2"`, modified}}, "none both+none none"},
-		"a 304 with another date":         {file{fields: both, notModified: []string{strings.Replace(modified, ":00 ", ":01 ", 1)}}, "none both+none none"},
+		"the longest ETag": {
+			file{fields: []string{"ETag: " + strings.Repeat("x", 256)}},
+			"none tag tag",
+		},
+		"too long an ETag": {
+			file{fields: []string{"ETag: " + strings.Repeat("x", 257), modified}},
+			"none date date",
+		},
+		"too large a head": {
+			file{fields: []string{tag, "Link: " + strings.Repeat("x", 64<<10)}},
+			"none none none",
+		},
+		"too large a head in the 304": {
+			file{fields: both, notModified: []string{"Link: " + strings.Repeat("x", 64<<10)}},
+			"none both none",
+		},
+		"the weak ETag of nginx": {
+			file{fields: []string{`ETag: W/"1"`}, notModified: []string{tag}},
+			"none tag tag",
+		},
+		"the ETag of mod_deflate": {
+			file{fields: []string{`ETag: "1-gzip"`, modified}, notModified: []string{tag}},
+			"none date date",
+		},
+		"a site that ignores its ETag": {file{fields: both, ignores: "both"}, "none both date"},
+		"the same without a date":      {file{fields: []string{tag}, ignores: "tag"}, "none tag tag"},
+		"a 304 with another ETag": {
+			file{fields: both, notModified: []string{`ETag: "2"`, modified}},
+			"none both+none none",
+		},
+		"a 304 with another date": {
+			file{fields: both, notModified: []string{strings.Replace(modified, ":00 ", ":01 ", 1)}},
+			"none both+none none",
+		},
 	} {
 		if got := newRig(t, clock.RealClock{}, nil).visit(t, c.file.respond, "a a a"); got != c.want {
 			t.Errorf("with %s, the site has seen %q, want %q", name, got, c.want)
@@ -122,6 +151,7 @@ func TestAValidator_ReachesAnotherVisitorOnlyAfterTwoHaveGotTheSameFile(t *testi
 		}
 		return response("script for "+req.Find("Cookie").Value, tag)
 	}
+
 	tagBySession := func(req *pipeline.Request) *message.Response {
 		return file{fields: []string{"ETag: " + req.From.Session}}.respond(req)
 	}
@@ -151,8 +181,11 @@ func TestAChangedFile_ReplacesTheStoredOneAndNeedsTwoVisitorsAgain(t *testing.T)
 		changed file
 		want    string
 	}{
-		"a 200":                     {file{fields: []string{`ETag: "2"`, modified}, ignores: "both"}, "both none both"},
-		"a 304 that does not match": {file{fields: []string{`ETag: "2"`, modified}, notModified: []string{`ETag: "2"`}}, "both+none none both"},
+		"a 200": {file{fields: []string{`ETag: "2"`, modified}, ignores: "both"}, "both none both"},
+		"a 304 that does not match": {
+			file{fields: []string{`ETag: "2"`, modified}, notModified: []string{`ETag: "2"`}},
+			"both+none none both",
+		},
 	} {
 		r := newRig(t, clock.RealClock{}, nil)
 		r.visit(t, file{fields: []string{tag, modified}}.respond, "a b")
@@ -171,10 +204,14 @@ func TestARevalidation_HasTheFieldsOfABrowsersOwn(t *testing.T) {
 		got = linesOf(&req.Head)
 		return site.respond(req)
 	}
+
 	req := r.requestOf("a", "Pragma: no-cache", "Cache-Control: no-cache")
 	req.Fields = append(req.Fields, fieldsOf("priority: u=1")...)
 	r.send(req)
-	want := []string{"Sec-Fetch-Dest: script", `If-None-Match: "1"`, "If-Modified-Since: Mon, 01 Jan 1990 00:00:00 GMT", "priority: u=1"}
+	want := []string{
+		"Sec-Fetch-Dest: script", `If-None-Match: "1"`,
+		"If-Modified-Since: Mon, 01 Jan 1990 00:00:00 GMT", "priority: u=1",
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the site has got %q", got)
 	}
@@ -183,12 +220,19 @@ func TestARevalidation_HasTheFieldsOfABrowsersOwn(t *testing.T) {
 func TestA304_UpdatesTheFieldsThatTheBodyDoesNotDependOn(t *testing.T) {
 	r := newRig(t, clock.RealClock{}, nil)
 	r.visit(t, file{
-		fields:      []string{"Server: old", "Content-Encoding: gzip", "Vary: Accept-Encoding", "Set-Cookie: id=1", tag},
-		notModified: []string{"Set-Cookie: id=2", "Link: a", "Content-Length: 0", "Content-Encoding: br", "Vary: Origin", "Server: new"},
+		fields: []string{
+			"Server: old", "Content-Encoding: gzip", "Vary: Accept-Encoding", "Set-Cookie: id=1", tag,
+		},
+		notModified: []string{
+			"Set-Cookie: id=2", "Link: a", "Content-Length: 0",
+			"Content-Encoding: br", "Vary: Origin", "Server: new",
+		},
 	}.respond, "a")
+
 	_, head := r.send(r.requestOf("a"))
 	want := []string{
-		"Server: new", "Content-Encoding: gzip", "Vary: Accept-Encoding", tag, "Link: a", "Vary: Origin", "Content-Length: 6", "Set-Cookie: id=2",
+		"Server: new", "Content-Encoding: gzip", "Vary: Accept-Encoding", tag,
+		"Link: a", "Vary: Origin", "Content-Length: 6", "Set-Cookie: id=2",
 		"Cache-Status: egress-gateway; fwd=stale; fwd-status=304",
 	}
 	if got := linesOf(head); !slices.Equal(got, want) {
@@ -233,10 +277,13 @@ func TestAFailedRevalidation_ServesNoStoredBodyAndGivesItsRoomBack(t *testing.T)
 		case 1:
 			return response("script", tag)
 		case 2:
-			return &message.Response{Head: message.Head{Status: http.StatusNotFound}, Body: &message.Buffer{Content: []byte("gone")}}
+			return &message.Response{
+				Head: message.Head{Status: http.StatusNotFound}, Body: &message.Buffer{Content: []byte("gone")},
+			}
 		}
 		return nil
 	})
+
 	r.send(r.requestOf("a"))
 	used := r.stage.Used()
 	for range 2 {
@@ -246,8 +293,8 @@ func TestAFailedRevalidation_ServesNoStoredBodyAndGivesItsRoomBack(t *testing.T)
 	}
 }
 
-// together sends a request for each of 20 sessions at once to a site that takes a second. It returns how many bodies the site has sent,
-// and how many seconds have passed in simulated time.
+// together sends a request for each of 20 sessions at once to a site that takes a second. It
+// returns how many bodies the site has sent, and how many seconds have passed in simulated time.
 func (r *rig) together(site func(*pipeline.Request) *message.Response) string {
 	var bodies atomic.Int64
 	r.site = func(req *pipeline.Request) *message.Response {
@@ -258,6 +305,7 @@ func (r *rig) together(site func(*pipeline.Request) *message.Response) string {
 		}
 		return resp
 	}
+
 	began := time.Now()
 	var clients sync.WaitGroup
 	for session := range 20 {

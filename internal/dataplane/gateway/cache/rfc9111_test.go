@@ -18,13 +18,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// exchange is a request, and the response that the site gives if it is asked. Its methods follow RFC 9111, and share no code with the cache.
+// exchange is a request, and the response that the site gives if it is asked. Its methods follow
+// RFC 9111, and share no code with the cache.
 type exchange struct {
 	method, path, session string
 	status                int
 	body                  string
 	request, response     []string
-	// notModified has the fields of the 304 that the site sends to any conditional request. If it is nil, the site ignores conditions.
+	// notModified has the fields of the 304 that the site sends to any conditional request. If it
+	// is nil, the site ignores conditions.
 	notModified         []string
 	requested, received time.Time
 	invalidated         bool
@@ -41,7 +43,8 @@ func field(lines []string, name string) (values []string) {
 
 var directivePattern = regexp.MustCompile(`([^\s,="]+)(?:=("[^"]*"|[^,\s]*))?`)
 
-// directive returns the seconds of the first directive with that name, which are 0 if its argument is no number.
+// directive returns the seconds of the first directive with that name, which are 0 if its argument
+// is no number.
 func directive(lines []string, name string) (seconds float64, has bool) {
 	for _, match := range directivePattern.FindAllStringSubmatch(strings.Join(field(lines, "Cache-Control"), ","), -1) {
 		if strings.EqualFold(match[1], name) {
@@ -86,7 +89,8 @@ func (x *exchange) age(now time.Time) float64 {
 	return max(apparent, corrected) + now.Sub(x.received).Seconds()
 }
 
-// forbidsSelecting returns the section that forbids a shared cache to keep the response of x for a later request, even with a validation.
+// forbidsSelecting returns the section that forbids a shared cache to keep the response of x for a
+// later request, even with a validation.
 func (x *exchange) forbidsSelecting(later *exchange) string {
 	switch {
 	case x.method != http.MethodGet, x.status != http.StatusOK, hasDirective(x.response, "no-store", "private"):
@@ -100,16 +104,19 @@ func (x *exchange) forbidsSelecting(later *exchange) string {
 	case hasDirective(x.request, "no-store"):
 		return "5.2.1"
 	}
+
 	// Origin counts although the RFC does not ask for that.
 	for name := range strings.SplitSeq(strings.Join(append(field(x.response, "Vary"), "Origin"), ","), ",") {
-		if name = strings.TrimSpace(name); name == "*" || !slices.Equal(field(x.request, name), field(later.request, name)) {
+		if name = strings.TrimSpace(name); name == "*" ||
+			!slices.Equal(field(x.request, name), field(later.request, name)) {
 			return "4.1"
 		}
 	}
 	return ""
 }
 
-// forbidsHit returns the section that forbids giving the response of x to a later request without a validation, and with that head.
+// forbidsHit returns the section that forbids giving the response of x to a later request without a
+// validation, and with that head.
 func (x *exchange) forbidsHit(later *exchange, head []string) string {
 	age := x.age(later.requested)
 	maxAge, limitsAge := directive(later.request, "max-age")
@@ -130,10 +137,12 @@ func (x *exchange) forbidsHit(later *exchange, head []string) string {
 // hasValidators reports whether all conditions in a request name the response of x, as in section 4.3.1.
 func (x *exchange) hasValidators(request []string) bool {
 	tag, date := field(request, "If-None-Match"), field(request, "If-Modified-Since")
-	return (tag == nil || slices.Equal(tag, field(x.response, "ETag"))) && (date == nil || slices.Equal(date, field(x.response, "Last-Modified")))
+	return (tag == nil || slices.Equal(tag, field(x.response, "ETag"))) &&
+		(date == nil || slices.Equal(date, field(x.response, "Last-Modified")))
 }
 
-// isSelectedBy reports whether a 304 with those fields is about the response of x, as in section 4.3.4 but with the weak comparison.
+// isSelectedBy reports whether a 304 with those fields is about the response of x, as in section
+// 4.3.4 but with the weak comparison.
 func (x *exchange) isSelectedBy(notModified []string) bool {
 	for _, name := range []string{"ETag", "Last-Modified"} {
 		if stored, sent := field(x.response, name), field(notModified, name); stored != nil && sent != nil {
@@ -143,15 +152,18 @@ func (x *exchange) isSelectedBy(notModified []string) bool {
 	return field(notModified, "ETag") == nil && field(notModified, "Last-Modified") == nil
 }
 
-// freshen applies the 304 of a later exchange to the response of x, as in section 3.2. The fields that the body depends on stay.
+// freshen applies the 304 of a later exchange to the response of x, as in section 3.2. The fields
+// that the body depends on stay.
 func (x *exchange) freshen(later *exchange) {
 	isKept := func(line string) bool {
 		return field([]string{line}, "ETag") != nil || field([]string{line}, "Last-Modified") != nil
 	}
 	x.response = slices.DeleteFunc(x.response, func(line string) bool {
 		name, _, _ := strings.Cut(strings.ToLower(line), ": ")
-		return name == "date" || name == "age" || name != "vary" && !isKept(line) && field(later.notModified, name) != nil
+		return name == "date" || name == "age" ||
+			name != "vary" && !isKept(line) && field(later.notModified, name) != nil
 	})
+
 	x.response = append(x.response, slices.DeleteFunc(slices.Clone(later.notModified), isKept)...)
 	x.request, x.requested, x.received = later.request, later.requested, later.received
 }
@@ -171,7 +183,8 @@ const (
 type checkedCache struct {
 	*rig
 	clock *clocktesting.FakeClock
-	// sources has the exchanges that have got a body from the site, by the field X-Fetch of their response.
+	// sources has the exchanges that have got a body from the site, by the field X-Fetch of their
+	// response.
 	sources map[string]*exchange
 }
 
@@ -180,24 +193,30 @@ func newCheckedCache(t *testing.T) *checkedCache {
 	return &checkedCache{rig: newRig(t, stopped, nil), clock: stopped, sources: map[string]*exchange{}}
 }
 
-// run returns the response that the client of x gets, and the request to which the site has responded with 304, if any.
+// run returns the response that the client of x gets, and the request to which the site has
+// responded with 304, if any.
 func (c *checkedCache) run(x *exchange) (body string, head *message.Head, validation []string) {
 	c.site = func(req *pipeline.Request) *message.Response {
 		c.clock.Step(2 * time.Second)
 		x.received = c.clock.Now()
-		if isConditional := req.Find("If-None-Match") != nil || req.Find("If-Modified-Since") != nil; isConditional && x.notModified != nil {
+		if isConditional := req.Find("If-None-Match") != nil ||
+			req.Find("If-Modified-Since") != nil; isConditional && x.notModified != nil {
 			validation = linesOf(&req.Head)
 			return notModified(x.notModified...)
 		}
+
 		for _, old := range c.sources {
-			old.invalidated = old.invalidated || old.path == x.path && x.method == http.MethodPost && x.status < http.StatusBadRequest
+			old.invalidated = old.invalidated ||
+				old.path == x.path && x.method == http.MethodPost && x.status < http.StatusBadRequest
 		}
+
 		id := fmt.Sprint(len(c.sources))
 		c.sources[id] = x
 		resp := response(x.body, append(slices.Clone(x.response), "X-Fetch: "+id)...)
 		resp.Status = x.status
 		return resp
 	}
+
 	x.requested = c.clock.Now()
 	req := c.request("a", x.path, x.request...)
 	req.Method = x.method
@@ -220,12 +239,14 @@ func (c *checkedCache) check(t *testing.T, x *exchange) outcome {
 	if source == x {
 		return fetched
 	}
+
 	forbid := func(section string) {
 		if section != "" {
 			t.Fatalf("section %s forbids reusing\n%+v for\n%+v as\n%q after %q", section, source, x, got, validation)
 		}
 	}
 	forbid(source.forbidsSelecting(x))
+
 	result, ownCookies := hit, []string(nil)
 	switch {
 	case validation == nil:
@@ -238,11 +259,13 @@ func (c *checkedCache) check(t *testing.T, x *exchange) outcome {
 		source.freshen(x)
 		result, ownCookies = revalidated, field(x.notModified, "Set-Cookie")
 	}
+
 	for _, name := range []string{"Cache-Control", "Expires", "Date", "ETag"} {
 		if !slices.Equal(field(got, name), field(source.response, name)) {
 			forbid("3.2")
 		}
 	}
+
 	if !slices.Equal(field(got, "Set-Cookie"), ownCookies) {
 		t.Fatalf("the client of\n%+v has got other cookies than its own in %q", x, got)
 	}
@@ -272,10 +295,14 @@ func (c chance) validators() []string {
 func (c chance) responseFields(now time.Time) []string {
 	at := func(seconds int) string { return now.Add(time.Duration(seconds) * time.Second).Format(http.TimeFormat) }
 	return append(c.validators(),
-		c.oneIn(2, "Cache-Control: ", "max-age=30", "public, MAX-AGE=10", "max-age=0", "max-age=-5", "max-age=+60", "max-age", "max-age=99999999999999999999", `x="a, max-age=60, b"`),
-		c.oneIn(3, "cache-control: ", "s-maxage=8", "s-maxage=x", "max-age=60", "Private", `private="a"`, "no-store", "no-cache", "must-revalidate", "immutable"),
-		c.oneIn(2, "Expires: ", at(40), at(15), at(-5), "0"), c.oneIn(2, "Date: ", at(0), at(-20), at(10), "today"), c.oneIn(4, "Age: ", "0", "7", "100", "old"),
-		c.oneIn(2, "Vary: ", "Accept-Encoding", "cookie, accept-encoding", "Origin"), c.oneIn(6, "vary: ", "*", "Origin, *", "Cookie"),
+		c.oneIn(2, "Cache-Control: ", "max-age=30", "public, MAX-AGE=10", "max-age=0", "max-age=-5",
+			"max-age=+60", "max-age", "max-age=99999999999999999999", `x="a, max-age=60, b"`),
+		c.oneIn(3, "cache-control: ", "s-maxage=8", "s-maxage=x", "max-age=60", "Private",
+			`private="a"`, "no-store", "no-cache", "must-revalidate", "immutable"),
+		c.oneIn(2, "Expires: ", at(40), at(15), at(-5), "0"),
+		c.oneIn(2, "Date: ", at(0), at(-20), at(10), "today"), c.oneIn(4, "Age: ", "0", "7", "100", "old"),
+		c.oneIn(2, "Vary: ", "Accept-Encoding", "cookie, accept-encoding", "Origin"),
+		c.oneIn(6, "vary: ", "*", "Origin, *", "Cookie"),
 		c.oneIn(8, "Set-Cookie: id=", fmt.Sprint(c.Uint64())),
 	)
 }
@@ -283,13 +310,17 @@ func (c chance) responseFields(now time.Time) []string {
 func (c chance) exchange(now time.Time) *exchange {
 	status, _ := strconv.Atoi(cmp.Or(c.oneIn(8, "", "206", "304", "404", "500"), "200"))
 	x := &exchange{
-		method: cmp.Or(c.oneIn(10, "", http.MethodPost, http.MethodHead), http.MethodGet), path: c.oneIn(1, "/", "a", "A", "a?1"), session: cmp.Or(c.oneIn(8, "", "b", ""), "a"),
+		method: cmp.Or(c.oneIn(10, "", http.MethodPost, http.MethodHead), http.MethodGet),
+		path:   c.oneIn(1, "/", "a", "A", "a?1"), session: cmp.Or(c.oneIn(8, "", "b", ""), "a"),
 		status: status, body: "script" + c.oneIn(10, "", "2"), response: c.responseFields(now),
 		request: []string{
-			c.oneIn(2, "Accept-Encoding: ", "gzip", "br", ""), c.oneIn(6, "accept-encoding: ", "br"), c.oneIn(6, "Cookie: ", "a=1", "a=2"), c.oneIn(10, "Authorization: ", "Basic YTpi"),
-			c.oneIn(4, "Cache-Control: ", "no-cache", "no-store", "no-cache, no-store", "max-age=3", "min-fresh=20"), c.oneIn(6, "Origin: https://", "a.test", "b.test"),
+			c.oneIn(2, "Accept-Encoding: ", "gzip", "br", ""), c.oneIn(6, "accept-encoding: ", "br"),
+			c.oneIn(6, "Cookie: ", "a=1", "a=2"), c.oneIn(10, "Authorization: ", "Basic YTpi"),
+			c.oneIn(4, "Cache-Control: ", "no-cache", "no-store", "no-cache, no-store", "max-age=3", "min-fresh=20"),
+			c.oneIn(6, "Origin: https://", "a.test", "b.test"),
 		},
 	}
+
 	if c.IntN(8) > 0 || status == http.StatusNotModified {
 		x.notModified = c.responseFields(now)
 	}
@@ -306,7 +337,9 @@ func TestRandomExchanges_ReuseNothingThatRFC9111Forbids(t *testing.T) {
 			counts[c.check(t, random.exchange(c.clock.Now()))]++
 		}
 	}
-	t.Logf("of %d requests, %d were hits, %d were revalidated, and %d were fetched again after a 304", seeds*steps, counts[hit], counts[revalidated], counts[refetched])
+
+	t.Logf("of %d requests, %d were hits, %d were revalidated, and %d were fetched again after a 304",
+		seeds*steps, counts[hit], counts[revalidated], counts[refetched])
 	if counts[hit] < 1000 || counts[revalidated] < 400 || counts[refetched] < 40 {
 		t.Error("those are too few to show anything")
 	}
@@ -319,8 +352,13 @@ func FuzzResponseFields(f *testing.F) {
 	f.Fuzz(func(t *testing.T, control, vary, age, expires string) {
 		c := newCheckedCache(t)
 		for _, cookie := range []string{"Cookie: a", "Cookie: b", "Cookie: a", "Cookie: b"} {
-			fields := []string{"Cache-Control: " + control, "Vary: " + vary, "Age: " + age, "Expires: " + expires, `ETag: "1"`}
-			c.check(t, &exchange{method: http.MethodGet, path: "/", status: http.StatusOK, request: []string{cookie}, response: fields, notModified: slices.Clone(fields)})
+			fields := []string{
+				"Cache-Control: " + control, "Vary: " + vary, "Age: " + age, "Expires: " + expires, `ETag: "1"`,
+			}
+			c.check(t, &exchange{
+				method: http.MethodGet, path: "/", status: http.StatusOK,
+				request: []string{cookie}, response: fields, notModified: slices.Clone(fields),
+			})
 			c.clock.Step(5 * time.Second)
 		}
 	})

@@ -10,19 +10,22 @@ import (
 )
 
 const (
-	// transitParts and bodyParts divide the size: a quarter is for bodies that are being received or sent, and one body may have an eighth.
+	// transitParts and bodyParts divide the size: a quarter is for bodies that are being received
+	// or sent, and one body may have an eighth.
 	transitParts, bodyParts = 4, 8
 	// maxVariants bounds the responses for one URL, which a Vary on Cookie would otherwise multiply.
 	maxVariants = 16
-	// unsharedTime is for how long the requests for a URL do not wait for each other after a response that was of no use to others.
+	// unsharedTime is for how long the requests for a URL do not wait for each other after a
+	// response that was of no use to others.
 	unsharedTime = time.Minute
 )
 
-// store has the responses, and the fetches that are under way. When it is full, the principal with the most bytes loses its least recently
-// used URL. It is safe for concurrent use.
+// store has the responses, and the fetches that are under way. When it is full, the principal with
+// the most bytes loses its least recently used URL. It is safe for concurrent use.
 type store struct {
 	maxStored, maxBody int
-	// inTransit also counts an entry while it has readers, because they keep it in memory after it has been dropped.
+	// inTransit also counts an entry while it has readers, because they keep it in memory after it
+	// has been dropped.
 	inTransit fair.Quota
 
 	mu        sync.Mutex
@@ -37,8 +40,9 @@ type resource struct {
 	// variants has the newest response first.
 	variants      []*entry
 	unsharedUntil time.Time
-	// generation ties the resources of one URL together. Those with an origin count only while the one without has their generation, so
-	// that deleting that one forgets them all. It is 0 for an unknown URL.
+	// generation ties the resources of one URL together. Those with an origin count only while the
+	// one without has their generation, so that deleting that one forgets them all. It is 0 for an
+	// unknown URL.
 	generation uint64
 }
 
@@ -127,10 +131,12 @@ func (s *store) endFetch(k key) {
 	delete(s.fetches, k)
 }
 
-// put stores a response that its first visitor has just got. If the same file is stored, e takes over what is known about it.
+// put stores a response that its first visitor has just got. If the same file is stored, e takes
+// over what is known about it.
 func (s *store) put(k key, e *entry, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	old := s.getLocked(k).variants
 	var unsharedUntil time.Time
 	if i := slices.IndexFunc(old, func(other *entry) bool { return other.isSameVariant(&e.terms) }); i >= 0 {
@@ -139,6 +145,7 @@ func (s *store) put(k key, e *entry, now time.Time) {
 			e.audience = old[i].audience.with(e.audience.first)
 			e.conditions = old[i].conditions
 		}
+
 		// A new file for a visitor of the old one is only a new version.
 		mayBePersonal := !isSame && !old[i].audience.has(e.audience.first)
 		if mayBePersonal || !e.isReusable() {
@@ -148,7 +155,8 @@ func (s *store) put(k key, e *entry, now time.Time) {
 	s.setLocked(k, resource{variants: withVariant(old, e), unsharedUntil: unsharedUntil})
 }
 
-// withVariant returns variants with e in place of the response for the same variant, and of those that vary by other fields.
+// withVariant returns variants with e in place of the response for the same variant, and of those
+// that vary by other fields.
 func withVariant(variants []*entry, e *entry) []*entry {
 	kept := []*entry{e}
 	for _, old := range variants {
@@ -167,7 +175,8 @@ func (s *store) update(k key, updated entry) {
 	})
 }
 
-// limitConditions follows a revalidation of stale that has cost a whole body. The limit c lasts only if that body is the same file.
+// limitConditions follows a revalidation of stale that has cost a whole body. The limit c lasts
+// only if that body is the same file.
 func (s *store) limitConditions(k key, stale *entry, c conditions) {
 	s.replace(k, stale.body, func(stored *entry) *entry {
 		limited := *stored
@@ -180,16 +189,18 @@ func (s *store) remove(k key, e *entry) {
 	s.replace(k, e.body, func(*entry) *entry { return nil })
 }
 
-// replace stores the result of change, unless that is nil, in place of the entry with the body b. It does nothing if that entry has
-// been dropped meanwhile.
+// replace stores the result of change, unless that is nil, in place of the entry with the body b.
+// It does nothing if that entry has been dropped meanwhile.
 func (s *store) replace(k key, b *body, change func(stored *entry) *entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	known := s.getLocked(k)
 	i := slices.IndexFunc(known.variants, func(e *entry) bool { return e.body == b })
 	if i < 0 {
 		return
 	}
+
 	changed := change(known.variants[i])
 	known.variants = slices.Delete(known.variants, i, i+1)
 	if changed != nil {
@@ -219,6 +230,7 @@ func (s *store) setLocked(k key, r resource) {
 		r.generation = s.generations
 		s.resources.Put(k.principal, plain, resource{generation: r.generation}, entryOverhead)
 	}
+
 	size := entryOverhead
 	for _, e := range r.variants {
 		size += e.size()

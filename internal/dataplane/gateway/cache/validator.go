@@ -10,17 +10,20 @@ import (
 // maxTag bounds an ETag that is sent back, because servers reject a request with a long field.
 const maxTag = 256
 
-// validator has the ETag and the Last-Modified of a response. A field that is missing or unusable is empty.
+// validator has the ETag and the Last-Modified of a response. A field that is missing or unusable
+// is empty.
 type validator struct{ tag, modified string }
 
-// conditions say which parts of a validator are sent to the site. Each value sends less than those before it.
+// conditions say which parts of a validator are sent to the site. Each value sends less than those
+// before it.
 type conditions uint8
 
 const (
 	tagAndDate conditions = iota
 	// onlyDate is for a site that does not recognize its own ETag.
 	onlyDate
-	// noConditions is for a response without a validator, and for a site whose 304 does not match an unchanged file.
+	// noConditions is for a response without a validator, and for a site whose 304 does not match
+	// an unchanged file.
 	noConditions
 )
 
@@ -64,11 +67,13 @@ func withoutEncoding(tag string) string {
 	return tag
 }
 
-// matches reports whether a 304 is about the response that had v. A 304 need not repeat the validator that was sent. The comparison is
-// weak, because nginx marks the ETag of a compressed 200 as weak, but not that of its 304.
+// matches reports whether a 304 is about the response that had v. A 304 need not repeat the
+// validator that was sent. The comparison is weak, because nginx marks the ETag of a compressed 200
+// as weak, but not that of its 304.
 func (v validator) matches(notModified *message.Head) bool {
 	stored := strings.TrimPrefix(v.tag, "W/")
-	tag, modified := strings.TrimPrefix(joinedValues(notModified, "ETag"), "W/"), joinedValues(notModified, "Last-Modified")
+	tag, modified := strings.TrimPrefix(joinedValues(notModified, "ETag"),
+		"W/"), joinedValues(notModified, "Last-Modified")
 	switch {
 	case tag != "" && stored != "":
 		return tag == stored || tag == withoutEncoding(stored)
@@ -78,7 +83,8 @@ func (v validator) matches(notModified *message.Head) bool {
 	return tag == "" && modified == ""
 }
 
-// addTo returns a copy of req with the conditions c. It leaves out the request's no-cache, to which Express responds with the whole file.
+// addTo returns a copy of req with the conditions c. It leaves out the request's no-cache, to which
+// Express responds with the whole file.
 func (v validator) addTo(req *message.Request, c conditions) *message.Request {
 	var added []message.Field
 	if v.tag != "" && c == tagAndDate {
@@ -87,11 +93,15 @@ func (v validator) addTo(req *message.Request, c conditions) *message.Request {
 	if v.modified != "" {
 		added = append(added, message.Field{Name: "If-Modified-Since", Value: v.modified})
 	}
-	fields := slices.DeleteFunc(slices.Clone(req.Fields), func(f message.Field) bool { return f.Is("Cache-Control") || f.Is("Pragma") })
+
+	fields := slices.DeleteFunc(slices.Clone(req.Fields), func(f message.Field) bool {
+		return f.Is("Cache-Control") || f.Is("Pragma")
+	})
 	position := len(fields)
 	if position > 0 && fields[position-1].Is("Priority") { // browsers send their own conditions before that field
 		position--
 	}
+
 	conditional := *req
 	conditional.Fields = slices.Insert(fields, position, added...)
 	return &conditional

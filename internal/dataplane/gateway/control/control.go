@@ -1,5 +1,6 @@
-// Package control sends control requests: GETs of the gateway's own, with header fields of a client's request, that show whether a site
-// refuses an exit or a URL. Package exits asks for them and weighs their responses.
+// Package control sends control requests: GETs of the gateway's own, with header fields of a
+// client's request, that show whether a site refuses an exit or a URL. Package exits asks for them
+// and weighs their responses.
 package control
 
 import (
@@ -24,17 +25,19 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// maxDrained is up to what length a page is read although nothing needs it. The vendor has sent and billed it by then, and the
-// connection stays usable.
+// maxDrained is up to what length a page is read although nothing needs it. The vendor has sent and
+// billed it by then, and the connection stays usable.
 const maxDrained = 256 << 10
 
 // Options configure a Sender. All are required.
 type Options struct {
 	Sender *send.Sender
 	Usage  *accounting.Usage
-	// Allows reports whether robots.txt allows a request through an exit of that namespace. It must not block.
+	// Allows reports whether robots.txt allows a request through an exit of that namespace. It must
+	// not block.
 	Allows func(namespace string, req *message.Request) bool
-	// Timeout bounds the wait for the response, unless the site is known to be slow. Two thirds of it bound connecting.
+	// Timeout bounds the wait for the response, unless the site is known to be slow. Two thirds of
+	// it bound connecting.
 	Timeout time.Duration
 	Clock   clock.PassiveClock
 	Log     logr.Logger
@@ -56,20 +59,29 @@ func NewSender(o Options) *Sender {
 	return s
 }
 
-// Stop makes control requests fail from now on. cut must cut those that are connecting. Stop blocks until all have ended.
+// Stop makes control requests fail from now on. cut must cut those that are connecting. Stop blocks
+// until all have ended.
 func (s *Sender) Stop(cut func()) {
 	s.end()
 	cut()
 	s.running.Wait()
 }
 
-// Start carries out checks in the background. from is the request that has caused them, and is not used afterwards.
+// Start carries out checks in the background. from is the request that has caused them, and is not
+// used afterwards.
 func (s *Sender) Start(checks []*exits.Check, from *message.Request) {
 	if len(checks) == 0 {
 		return
 	}
-	template := &message.Request{Head: from.Clone(), Style: from.Style, Destination: from.Destination, Authority: from.Authority}
+
+	template := &message.Request{
+		Head:        from.Clone(),
+		Style:       from.Style,
+		Destination: from.Destination,
+		Authority:   from.Authority,
+	}
 	template.Fields = slices.DeleteFunc(template.Fields, ownership.IsPersonal)
+
 	for _, check := range checks {
 		s.running.Go(func() {
 			for c := check.Next(s.life); c != nil; c = check.Next(s.life) {
@@ -84,11 +96,13 @@ func (s *Sender) send(c *exits.ControlRequest, template *message.Request) (got e
 	defer func() {
 		// A fault that one site's bytes trigger must not end the process.
 		if v := recover(); v != nil {
-			s.o.Log.Error(nil, "panic during a control request", "panic", fmt.Sprintf("%T", v), "stack", string(debug.Stack()))
+			s.o.Log.Error(nil, "panic during a control request", "panic",
+				fmt.Sprintf("%T", v), "stack", string(debug.Stack()))
 			c.Try.Cut()
 			got = exits.ControlResult{}
 		}
 	}()
+
 	s.obeyRobots(c, template)
 	if c.Costly && c.Had == 0 {
 		// Some servers do not implement HEAD, and some refuse it. Only a clear success saves the GET.
@@ -101,7 +115,8 @@ func (s *Sender) send(c *exits.ControlRequest, template *message.Request) (got e
 	return s.fetch(c, controlRequest(template, c, http.MethodGet))
 }
 
-// obeyRobots changes c to the most similar request that robots.txt allows. That is at least the file itself, which shows less.
+// obeyRobots changes c to the most similar request that robots.txt allows. That is at least the
+// file itself, which shows less.
 func (s *Sender) obeyRobots(c *exits.ControlRequest, template *message.Request) {
 	allows := func() bool { return s.o.Allows(c.Try.Proxy().Namespace, controlRequest(template, c, http.MethodGet)) }
 	if c.Random && !allows() {
@@ -119,14 +134,18 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) exits.Cont
 		order.Reason = send.PageCheck
 	}
 	order.Attempt = s.attempt(c, !c.Fresh && c.Connection != quality.NewConnection)
+
 	resp, fault := s.o.Sender.Send(s.life, order)
-	if fault != nil && fault.Reused && fault.Cause != transport.TimedOut { // the site may have closed the idle connection just then
+	if fault != nil && fault.Reused && fault.Cause != transport.TimedOut {
+		// the site may have closed the idle connection just then
 		order.Attempt = s.attempt(c, false)
 		resp, fault = s.o.Sender.Send(s.life, order)
 	}
+
 	if fault != nil && fault.Cause == transport.Withheld {
 		return exits.ControlResult{}
 	}
+
 	attempt := order.Attempt
 	if fault != nil {
 		summary := site.Summary{Sign: fault.Sign()}
@@ -138,14 +157,19 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) exits.Cont
 		}
 	}
 	defer resp.Body.Close()
+
 	s.awaitBody(c, resp)
 	summary := Summarize(t, attempt, req, resp, s.o.Clock.Now())
 	if c.Had != 0 {
-		checked := t.Site().CheckExpected(summary, req, &resp.Head, func() message.Prefix { return resp.Peek(maxDrained) })
-		if checked.Lacks == 0 || checked.Lacks == c.Had { // otherwise the Site was edited, and the page may never have had the new text
+		checked := t.Site().CheckExpected(summary, req, &resp.Head, func() message.Prefix {
+			return resp.Peek(maxDrained)
+		})
+		if checked.Lacks == 0 || checked.Lacks == c.Had {
+			// otherwise the Site was edited, and the page may never have had the new text
 			summary = checked
 		}
 	}
+
 	s.o.Usage.AddControl(t.UsageKey(), summary, true)
 	if resp.Length <= maxDrained {
 		resp.Copy(maxDrained)
@@ -169,7 +193,11 @@ func (s *Sender) awaitBody(c *exits.ControlRequest, resp *message.Response) {
 }
 
 func (s *Sender) attempt(c *exits.ControlRequest, reuse bool) *transport.Attempt {
-	a := &transport.Attempt{ConnectTimeout: s.o.Timeout * 2 / 3, ResponseTimeout: max(s.o.Timeout, 2*c.Slowest), Reuse: reuse}
+	a := &transport.Attempt{
+		ConnectTimeout:  s.o.Timeout * 2 / 3,
+		ResponseTimeout: max(s.o.Timeout, 2*c.Slowest),
+		Reuse:           reuse,
+	}
 	if c.Connection == quality.RejectedConnection {
 		a.TakeFrom = transport.RejectedPool
 		a.KeepIn = transport.RejectedPool
@@ -177,13 +205,18 @@ func (s *Sender) attempt(c *exits.ControlRequest, reuse bool) *transport.Attempt
 	return a
 }
 
-// Summarize says what the response to req shows, which has come through t. The error page of a proxy shows that the site is unreachable.
-func Summarize(t *exits.Try, a *transport.Attempt, req *message.Request, resp *message.Response, now time.Time) site.Summary {
+// Summarize says what the response to req shows, which has come through t. The error page of a
+// proxy shows that the site is unreachable.
+func Summarize(
+	t *exits.Try, a *transport.Attempt, req *message.Request, resp *message.Response, now time.Time,
+) site.Summary {
 	summary := t.Site().Summarize(req.Path, resp, now)
 	if summary.Result == site.OK && a.IsProxysError(req, &resp.Head) {
 		return site.Summary{Classification: summary.Classification, Sign: site.NoConnection}
 	}
-	// A 304 has no Content-Type that would show that it is about a file which many sites also serve to a banned exit.
+
+	// A 304 has no Content-Type that would show that it is about a file which many sites also serve
+	// to a banned exit.
 	if resp.Status == http.StatusNotModified && summary.Outcome == site.Normal && ownership.IsForStaticFile(req) {
 		summary.Static = true
 	}

@@ -33,7 +33,9 @@ type call struct {
 
 type responder func(call) (*message.Response, *transport.Fault)
 
-func (f responder) RoundTrip(ctx context.Context, req *message.Request, a *transport.Attempt) (*message.Response, *transport.Fault) {
+func (f responder) RoundTrip(
+	ctx context.Context, req *message.Request, a *transport.Attempt,
+) (*message.Response, *transport.Fault) {
 	return f(call{req, a, ctx.Done()})
 }
 
@@ -41,8 +43,8 @@ func withStatus(status int) (*message.Response, *transport.Fault) {
 	return &message.Response{Head: message.Head{Status: status}, Body: &message.Buffer{}}, nil
 }
 
-// scene is a crawl that has got the page /known, and then a 403 for /secret. The zero value has a free exit, and a site that accepts
-// every control request.
+// scene is a crawl that has got the page /known, and then a 403 for /secret. The zero value has a
+// free exit, and a site that accepts every control request.
 type scene struct {
 	perGB     money.Amount
 	largePage bool
@@ -93,18 +95,26 @@ func (s scene) play(t *testing.T) (o outcome) {
 			return s.respond(c)
 		})
 		sender := control.NewSender(control.Options{
-			Sender: send.New(recorder, fleet.History), Usage: fleet.Usage, Timeout: 15 * time.Second, Clock: clock.RealClock{}, Log: logr.Discard(),
+			Sender: send.New(recorder, fleet.History), Usage: fleet.Usage,
+			Timeout: 15 * time.Second, Clock: clock.RealClock{}, Log: logr.Discard(),
 			Allows: func(_ string, req *message.Request) bool { return s.disallows == nil || !s.disallows(req.Path) },
 		})
 
 		served := fleet.Try(t, "", "/known")
-		served.Report(&exits.Outcome{Kind: exits.Inspected, Earlier: &exits.Need{}, Summary: &site.Summary{Grade: site.Served, Large: s.largePage}})
+		served.Report(&exits.Outcome{
+			Kind: exits.Inspected, Earlier: &exits.Need{},
+			Summary: &site.Summary{Grade: site.Served, Large: s.largePage},
+		})
 		served.End(exits.Conclusion{})
-		rejected, suspect := fleet.Try(t, "", "/secret"), &exits.Suspect{Sign: site.Sign{Outcome: site.Refused, Name: "403"}}
+		rejected, suspect := fleet.Try(t, "", "/secret"), &exits.Suspect{
+			Sign: site.Sign{Outcome: site.Refused, Name: "403"},
+		}
 		sender.Start(rejected.End(exits.Conclusion{Suspect: suspect}), &message.Request{
-			Head:        message.Head{Method: http.MethodPost, Fields: s.fields, Length: 2},
-			Destination: message.Destination{Host: exitstest.Host, Address: exitstest.Address, Inside: message.TLSTunnel},
-			Authority:   exitstest.Host, Path: "/secret", Body: &message.Buffer{Content: []byte("{}")},
+			Head: message.Head{Method: http.MethodPost, Fields: s.fields, Length: 2},
+			Destination: message.Destination{
+				Host: exitstest.Host, Address: exitstest.Address, Inside: message.TLSTunnel,
+			},
+			Authority: exitstest.Host, Path: "/secret", Body: &message.Buffer{Content: []byte("{}")},
 		})
 		synctest.Wait()
 		sender.Stop(fleet.Manager.CutChecks)
@@ -120,6 +130,7 @@ func TestSender_KeepsTheFieldsThatDescribeTheClientAndSendsNoSecretAndNoBody(t *
 		{Name: "User-Agent", Value: "crawler"},
 		{Name: "accept-LANGUAGE", Value: "de"},
 	}
+
 	dropped := []message.Field{
 		{Name: "Cookie", Value: "id=1"},
 		{Name: "Authorization", Value: "Bearer 1"},
@@ -132,12 +143,14 @@ func TestSender_KeepsTheFieldsThatDescribeTheClientAndSendsNoSecretAndNoBody(t *
 		{Name: "Content-Type", Value: "application/json"},
 		{Name: "Content-Length", Value: "2", Kind: message.Framing},
 	}
+
 	fields := slices.Concat(dropped, kept)
 	got := scene{fields: fields}.play(t)
 	if len(got.sent) != 1 {
 		t.Fatalf("the site has got %q, want one request", got.lines())
 	}
-	if req := got.sent[0]; !slices.Equal(req.Fields, kept) || req.Body != nil || req.Length != 0 || req.Address != exitstest.Address {
+	if req := got.sent[0]; !slices.Equal(req.Fields, kept) || req.Body != nil ||
+		req.Length != 0 || req.Address != exitstest.Address {
 		t.Errorf("the control request is %+v, want one to the same server with only the fields %v", req, kept)
 	}
 	if !slices.Equal(fields, slices.Concat(dropped, kept)) {
@@ -151,8 +164,10 @@ func TestSender_SendsTheMostSimilarRequestThatRobotsTxtAllows(t *testing.T) {
 		want      string
 	}{
 		"a random parameter bypasses caches": {nil, "GET /known?_=*"},
-		"no parameter if queries are barred": {func(path string) bool { return strings.Contains(path, "?") }, "GET /known"},
-		"the file itself if all is barred":   {func(string) bool { return true }, "GET /robots.txt"},
+		"no parameter if queries are barred": {
+			func(path string) bool { return strings.Contains(path, "?") }, "GET /known",
+		},
+		"the file itself if all is barred": {func(string) bool { return true }, "GET /robots.txt"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scene{disallows: c.disallows}.play(t).wantLines(t, c.want)
@@ -175,15 +190,17 @@ func TestSender_TriesHEADFirstOnlyIfTheBodyIsCostly(t *testing.T) {
 		"a refused HEAD is not the exit's ban": {money.Unit, true, http.StatusForbidden, []string{head, get}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := scene{perGB: c.perGB, largePage: c.largePage, respond: func(req call) (*message.Response, *transport.Fault) {
-				if req.Method == http.MethodHead {
-					return withStatus(c.headStatus)
-				}
-				return withStatus(http.StatusOK)
-			}}.play(t)
+			got := scene{perGB: c.perGB, largePage: c.largePage,
+				respond: func(req call) (*message.Response, *transport.Fault) {
+					if req.Method == http.MethodHead {
+						return withStatus(c.headStatus)
+					}
+					return withStatus(http.StatusOK)
+				}}.play(t)
 			got.wantLines(t, c.want...)
 			if got.verdict != blocks.Forbidden || got.counted != int64(len(c.want)) {
-				t.Errorf("the verdict is %d and %d requests are counted, want the URL to be blamed and every request counted", got.verdict, got.counted)
+				t.Errorf("the verdict is %d and %d requests are counted, want the URL to be blamed and every request counted",
+					got.verdict, got.counted)
 			}
 		})
 	}
@@ -227,9 +244,12 @@ func TestSender_ReportsWhatTheControlRequestHasShown(t *testing.T) {
 func TestSummarize_A304ForAScriptIsStaticLikeTheScript(t *testing.T) {
 	try := exitstest.NewFleet(exitstest.Proxy("a")).Try(t, "", "/")
 	for destination, want := range map[string]bool{"script": true, "document": false} {
-		req := &message.Request{Head: message.Head{Method: http.MethodGet, Fields: []message.Field{{Name: "Sec-Fetch-Dest", Value: destination}}}, Path: "/a"}
+		req := &message.Request{Head: message.Head{
+			Method: http.MethodGet, Fields: []message.Field{{Name: "Sec-Fetch-Dest", Value: destination}},
+		}, Path: "/a"}
 		resp, _ := withStatus(http.StatusNotModified)
-		if got := control.Summarize(try, &transport.Attempt{Route: try.Route()}, req, resp, time.Now()).Static; got != want {
+		if got := control.Summarize(try, &transport.Attempt{Route: try.Route()},
+			req, resp, time.Now()).Static; got != want {
 			t.Errorf("the 304 for a %s is static: %t, want %t", destination, got, want)
 		}
 	}

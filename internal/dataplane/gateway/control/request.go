@@ -24,12 +24,15 @@ func controlRequest(template *message.Request, c *exits.ControlRequest, method s
 		}
 		path += separator + "_=" + strings.ToLower(rand.Text()[:8])
 	}
+
 	req := &message.Request{
 		Head:  message.Head{Method: method, Target: "http://" + template.Authority + path},
-		Style: template.Style, Destination: template.Destination, Authority: template.Authority, Path: path, Client: message.NoClient{},
+		Style: template.Style, Destination: template.Destination,
+		Authority: template.Authority, Path: path, Client: message.NoClient{},
 	}
 	for _, f := range template.Fields {
-		if f.Kind == message.Host || f.Kind == message.Connection || f.Kind == message.EndToEnd && (c.AsSent || !isSpecific(f)) {
+		if f.Kind == message.Host || f.Kind == message.Connection ||
+			f.Kind == message.EndToEnd && (c.AsSent || !isSpecific(f)) {
 			req.Fields = append(req.Fields, f)
 		}
 	}

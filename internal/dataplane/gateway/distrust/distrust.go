@@ -1,5 +1,5 @@
-// Package distrust notices that a principal's clients keep rejecting the certificates of inspection. Such a client gets no page, and
-// makes no request that the usage could show.
+// Package distrust notices that a principal's clients keep rejecting the certificates of
+// inspection. Such a client gets no page, and makes no request that the usage could show.
 package distrust
 
 import (
@@ -10,10 +10,12 @@ import (
 )
 
 const (
-	// A finding needs enough rejections, with less than memory between two. It ends when there has been none for that long.
+	// A finding needs enough rejections, with less than memory between two. It ends when there has
+	// been none for that long.
 	enough = 3
 	memory = time.Minute
-	// promptly is how soon a client leaves if it rejects a certificate after the handshake. Browsers keep unused connections for longer.
+	// promptly is how soon a client leaves if it rejects a certificate after the handshake.
+	// Browsers keep unused connections for longer.
 	promptly = 5 * time.Second
 )
 
@@ -48,7 +50,8 @@ func (t *Table) recordLocked(principal string) *record {
 	return t.byPrincipal[principal]
 }
 
-// Accepted notes that a client trusts the CA. The principal's other connections may simply not have been needed.
+// Accepted notes that a client trusts the CA. The principal's other connections may simply not have
+// been needed.
 func (t *Table) Accepted(principal string, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -57,7 +60,8 @@ func (t *Table) Accepted(principal string, now time.Time) {
 	r.departures = 0
 }
 
-// Rejected notes that a client has ended its handshake with an alert. That counts even while other clients of the principal work.
+// Rejected notes that a client has ended its handshake with an alert. That counts even while other
+// clients of the principal work.
 func (t *Table) Rejected(tunnel Tunnel, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -66,7 +70,8 @@ func (t *Table) Rejected(tunnel Tunnel, now time.Time) {
 	r.alerts++
 }
 
-// Left notes that a client has left without a reason. That counts only if it has done so at once, and no client of the principal works.
+// Left notes that a client has left without a reason. That counts only if it has done so at once,
+// and no client of the principal works.
 func (t *Table) Left(tunnel Tunnel, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -85,19 +90,23 @@ func (r *record) note(tunnel Tunnel, now time.Time) {
 	r.last = now
 }
 
-// AddFindings adds one finding for each principal that keeps rejecting, and forgets the principals that have been quiet.
+// AddFindings adds one finding for each principal that keeps rejecting, and forgets the principals
+// that have been quiet.
 func (t *Table) AddFindings(report *gatewayapi.Report, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for principal, r := range t.byPrincipal {
 		isCurrent := now.Sub(r.last) < memory
 		if !isCurrent && now.Sub(r.accepted) >= memory {
 			delete(t.byPrincipal, principal)
 		}
+
 		// A client that sends an alert also leaves, so the counts overlap.
 		if isCurrent && max(r.alerts, r.departures) >= enough && len(report.Findings) < gatewayapi.MaxFindings {
 			report.Findings = append(report.Findings, gatewayapi.Finding{
-				Namespace: r.example.Namespace, Host: r.example.Host, Principal: principal, Conclusion: gatewayapi.RejectsCA,
+				Namespace: r.example.Namespace, Host: r.example.Host,
+				Principal: principal, Conclusion: gatewayapi.RejectsCA,
 				Unsure: r.alerts < enough, For: gatewayapi.MillisOf(now.Sub(r.first)),
 			})
 		}

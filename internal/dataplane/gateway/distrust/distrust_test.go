@@ -43,12 +43,14 @@ func TestTable_FindsOnlyClientsThatKeepRejecting(t *testing.T) {
 			}
 			table.Accepted("bob", now)
 		}
+
 		var report gatewayapi.Report
 		table.AddFindings(&report, now)
 		got := ""
 		for _, f := range report.Findings {
 			got += map[bool]string{true: "unsure", false: "certain"}[f.Unsure]
 		}
+
 		if got != c.want {
 			t.Errorf("%s: got %q, want %q", c.reason, got, c.want)
 		}

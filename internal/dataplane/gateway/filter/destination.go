@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// publicDestination rejects a host that is local or private without a DNS lookup. The upstream proxy judges what other names resolve to.
+// publicDestination rejects a host that is local or private without a DNS lookup. The upstream
+// proxy judges what other names resolve to.
 func publicDestination(internal func(netip.Addr) bool) Filter {
 	return func(req *pipeline.Request) *message.Failure {
 		if isInternal(message.CanonicalHost(req.Host), internal) {
@@ -24,6 +25,7 @@ func isInternal(host string, internal func(netip.Addr) bool) bool {
 	if last == "localhost" {
 		return internal(netip.AddrFrom4([4]byte{127, 0, 0, 1}))
 	}
+
 	// Resolvers read a name that ends in a number, such as 127.1 or 0x7f000001, as an address.
 	digits := "0123456789"
 	if hex, is := strings.CutPrefix(last, "0x"); is {

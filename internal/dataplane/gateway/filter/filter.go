@@ -1,4 +1,5 @@
-// Package filter decides what a client may fetch. A request that a filter rejects costs no exit, turn or Budget.
+// Package filter decides what a client may fetch. A request that a filter rejects costs no exit,
+// turn or Budget.
 package filter
 
 import (
@@ -41,7 +42,8 @@ func New(o Options, next pipeline.Stage) *Stage {
 	}}
 }
 
-// Check returns the response of the first filter that rejects req, or nil. It is also for a tunnel that is opened only to be inspected.
+// Check returns the response of the first filter that rejects req, or nil. It is also for a tunnel
+// that is opened only to be inspected.
 func (s *Stage) Check(req *pipeline.Request) *message.Failure {
 	for _, filter := range s.filters {
 		if rejected := filter(req); rejected != nil {

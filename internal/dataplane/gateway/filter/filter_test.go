@@ -34,7 +34,8 @@ type rules struct {
 	namespaces   []string
 }
 
-// apply returns the rejection of req, or nil. It checks that the next stage gets exactly the requests that are not rejected.
+// apply returns the rejection of req, or nil. It checks that the next stage gets exactly the
+// requests that are not rejected.
 func (r rules) apply(t *testing.T, req *pipeline.Request) *message.Failure {
 	t.Helper()
 	sites := &site.Holder{}
@@ -81,21 +82,39 @@ func TestStage_RejectsInternalDestinationsInEveryNotation(t *testing.T) {
 		allow string
 		want  *message.Failure
 	}{
-		"names of the loopback address":    {hosts: []string{"localhost", "a.LOCALHOST."}, want: failure.Prohibited},
-		"IPv4 addresses":                   {hosts: []string{"127.0.0.1", "127.0.0.1.", "10.0.0.1", "192.168.0.1", "169.254.1.1", "0.0.0.0"}, want: failure.Prohibited},
-		"numbers that resolvers accept":    {hosts: []string{"127.1", "0x7f000001", "0X7F.0.0.0X1", "2130706433", "0177.0.0.1"}, want: failure.Prohibited},
-		"IPv6 addresses":                   {hosts: []string{"::1", "::", "fd00::a", "fe80::1%eth0"}, want: failure.Prohibited},
-		"IPv4 inside IPv6":                 {hosts: []string{"::ffff:10.0.0.1", "::ffff:a00:1", "64:ff9b::a00:1", "2002:a00:1::"}, want: failure.Prohibited},
-		"other addresses pass":             {hosts: []string{"203.0.113.7", "2001:db8::1"}},
-		"names that resemble them pass":    {hosts: []string{"1.shop.test", "x.cafe", "localhost.shop.test", "10.0.0.1.shop.test"}},
-		"an allowed network passes":        {hosts: []string{"127.0.0.1", "localhost", "::ffff:127.0.0.1"}, allow: "127.0.0.0/8"},
-		"an allowed network opens no more": {hosts: []string{"10.0.0.1", "::1"}, allow: "127.0.0.0/8", want: failure.Prohibited},
+		"names of the loopback address": {hosts: []string{"localhost", "a.LOCALHOST."}, want: failure.Prohibited},
+		"IPv4 addresses": {
+			hosts: []string{"127.0.0.1", "127.0.0.1.", "10.0.0.1", "192.168.0.1", "169.254.1.1", "0.0.0.0"},
+			want:  failure.Prohibited,
+		},
+		"numbers that resolvers accept": {
+			hosts: []string{"127.1", "0x7f000001", "0X7F.0.0.0X1", "2130706433", "0177.0.0.1"},
+			want:  failure.Prohibited,
+		},
+		"IPv6 addresses": {
+			hosts: []string{"::1", "::", "fd00::a", "fe80::1%eth0"}, want: failure.Prohibited,
+		},
+		"IPv4 inside IPv6": {
+			hosts: []string{"::ffff:10.0.0.1", "::ffff:a00:1", "64:ff9b::a00:1", "2002:a00:1::"},
+			want:  failure.Prohibited,
+		},
+		"other addresses pass": {hosts: []string{"203.0.113.7", "2001:db8::1"}},
+		"names that resemble them pass": {
+			hosts: []string{"1.shop.test", "x.cafe", "localhost.shop.test", "10.0.0.1.shop.test"},
+		},
+		"an allowed network passes": {
+			hosts: []string{"127.0.0.1", "localhost", "::ffff:127.0.0.1"}, allow: "127.0.0.0/8",
+		},
+		"an allowed network opens no more": {
+			hosts: []string{"10.0.0.1", "::1"}, allow: "127.0.0.0/8", want: failure.Prohibited,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var r rules
 			if c.allow != "" {
 				r.destinations.Allow = []netip.Prefix{netip.MustParsePrefix(c.allow)}
 			}
+
 			for _, host := range c.hosts {
 				if got := r.apply(t, get(host, "/")); got != c.want {
 					t.Errorf("%s got %v, want %v", host, got, c.want)
@@ -111,15 +130,17 @@ func TestStage_RejectsAHostThatTheTokenDoesNotAllowWhereverItIsNamed(t *testing.
 		// rejected is the host under which the rejection is recorded. It is empty if the request passes.
 		rejected string
 	}{
-		"an allowed host passes":       {host: "shop.test", serverName: "shop.test", authority: "shop.test"},
-		"its subdomain passes":         {host: "WWW.shop.test.", authority: "WWW.shop.test.:443"},
-		"another destination":          {host: "news.test", rejected: "news.test"},
-		"a name with the same ending":  {host: "myshop.test", rejected: "myshop.test"},
-		"a denied subdomain":           {host: "ADS.shop.test.", rejected: "ads.shop.test"},
-		"an address":                   {host: "192.0.2.1", rejected: "192.0.2.1"},
-		"another TLS server name":      {host: "shop.test", serverName: "news.test", rejected: "news.test"},
-		"another Host field":           {host: "shop.test", authority: "news.test", rejected: "news.test"},
-		"another host in the target":   {host: "shop.test", authority: "shop.test", target: "https://news.test/", rejected: "news.test"},
+		"an allowed host passes":      {host: "shop.test", serverName: "shop.test", authority: "shop.test"},
+		"its subdomain passes":        {host: "WWW.shop.test.", authority: "WWW.shop.test.:443"},
+		"another destination":         {host: "news.test", rejected: "news.test"},
+		"a name with the same ending": {host: "myshop.test", rejected: "myshop.test"},
+		"a denied subdomain":          {host: "ADS.shop.test.", rejected: "ads.shop.test"},
+		"an address":                  {host: "192.0.2.1", rejected: "192.0.2.1"},
+		"another TLS server name":     {host: "shop.test", serverName: "news.test", rejected: "news.test"},
+		"another Host field":          {host: "shop.test", authority: "news.test", rejected: "news.test"},
+		"another host in the target": {
+			host: "shop.test", authority: "shop.test", target: "https://news.test/", rejected: "news.test",
+		},
 		"a Host field that is no host": {host: "shop.test", authority: "shop.test@news.test", rejected: "shop.test"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -128,6 +149,7 @@ func TestStage_RejectsAHostThatTheTokenDoesNotAllowWhereverItIsNamed(t *testing.
 			if c.authority != "" {
 				req.Fields = []message.Field{{Name: "Host", Value: c.authority, Kind: message.Host}}
 			}
+
 			switch got := (rules{hosts: shopOnly(t)}).apply(t, req); {
 			case c.rejected == "" && got != nil:
 				t.Errorf("got %v, want the request to pass", got)
@@ -167,10 +189,13 @@ func TestStage_RejectsWhatASiteRefusesByPurposeOrElseByExtension(t *testing.T) {
 }
 
 func TestStage_RejectsARequestThatIsNotInspectedOnlyIfTheSiteRefusesEverything(t *testing.T) {
-	for kind, want := range map[site.Resource]*message.Failure{site.Image: nil, site.Everything: failure.RefusedBySite} {
+	for kind, want := range map[site.Resource]*message.Failure{
+		site.Image: nil, site.Everything: failure.RefusedBySite,
+	} {
 		req := get("shop.test", "/a.png")
 		req.Inspected = false
-		if got := (rules{sites: []*site.Spec{refusing("ns", kind)}, namespaces: []string{"ns"}}).apply(t, req); got != want {
+		if got := (rules{sites: []*site.Spec{refusing("ns", kind)}, namespaces: []string{"ns"}}).apply(t,
+			req); got != want {
 			t.Errorf("a Site that refuses %s gives %v, want %v", kind, got, want)
 		}
 	}
@@ -180,7 +205,8 @@ func TestStage_BarsOnlyTheNamespaceOfTheRefusingSite(t *testing.T) {
 	req := get("shop.test", "/a.png")
 	got := rules{sites: []*site.Spec{refusing("ns", site.Image)}, namespaces: []string{"ns", "other"}}.apply(t, req)
 	if got != nil || !slices.Equal(req.Barred, []string{"ns"}) || req.BarredBy != failure.RefusedBySite {
-		t.Errorf("got %v, with %v barred by %v, want the request to pass without the exits of ns", got, req.Barred, req.BarredBy)
+		t.Errorf("got %v, with %v barred by %v, want the request to pass without the exits of ns",
+			got, req.Barred, req.BarredBy)
 	}
 }
 

@@ -10,17 +10,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// AllowedHosts rejects a request that names a host which its token does not allow. The request is then recorded under that host.
+// AllowedHosts rejects a request that names a host which its token does not allow. The request is
+// then recorded under that host.
 func AllowedHosts(hostsOf func(*exits.Client) *hostlist.List) Filter {
 	return func(req *pipeline.Request) *message.Failure {
 		hosts := hostsOf(req.From)
 		if hosts == nil {
 			return nil
 		}
+
 		named := hostlist.Request{Address: req.Address, ServerName: req.ServerName, Target: req.Path}
 		if field := req.Find("Host"); field != nil {
 			named.Authority = field.Value
 		}
+
 		host, refused := hosts.Refuses(named)
 		if !refused {
 			return nil

@@ -15,10 +15,12 @@ func refusedBySite(sites *site.Holder, namespacesOf func(*exits.Client) []string
 		if !index.RefusesAny() {
 			return nil
 		}
+
 		var kind site.Resource
 		if req.Inspected {
 			kind = site.ResourceOf(req.Request)
 		}
+
 		refusing := index.RefusingNamespaces(req.SiteHost, kind)
 		if len(refusing) == 0 {
 			return nil

@@ -1,5 +1,6 @@
-// Package losses defines a page and a loss (outcome.go), and remembers which URLs a run has asked for and not got. It keeps whole URLs,
-// whose queries can be secret, so only epx run has a Ledger, and only that user's summary shows it.
+// Package losses defines a page and a loss (outcome.go), and remembers which URLs a run has asked
+// for and not got. It keeps whole URLs, whose queries can be secret, so only epx run has a Ledger,
+// and only that user's summary shows it.
 package losses
 
 import (
@@ -11,23 +12,28 @@ import (
 
 // The limits keep a Ledger below about 100 MiB.
 const (
-	// MaxListed and MaxListedBytes bound the losses whose URLs are kept, and maxUnlisted those that are kept as hashes.
+	// MaxListed and MaxListedBytes bound the losses whose URLs are kept, and maxUnlisted those that
+	// are kept as hashes.
 	MaxListed      = 100_000
 	MaxListedBytes = 16 << 20
 	maxUnlisted    = 1_000_000
 	// The losses that are listed apart get one part in apartDivisor of each limit.
 	apartDivisor = 10
-	// maxUnknownPages bounds the unknown pages that are described. The copies of further ones still count.
+	// maxUnknownPages bounds the unknown pages that are described. The copies of further ones still
+	// count.
 	maxUnknownPages = 100
-	// maxHeads bounds the URLs whose page was the response to a HEAD. A further URL counts twice if a GET follows.
+	// maxHeads bounds the URLs whose page was the response to a HEAD. A further URL counts twice if
+	// a GET follows.
 	maxHeads = 100_000
 )
 
 // Progress counts the requests that can be pages.
 type Progress struct {
-	// Waiting requests have no response yet. Receiving counts the open tunnels and the pages that are on their way to the client.
+	// Waiting requests have no response yet. Receiving counts the open tunnels and the pages that
+	// are on their way to the client.
 	Waiting, Receiving int64
-	// Pages and Failures count the requests that have ended. Pages falls when some of them turn out to be an unknown block page.
+	// Pages and Failures count the requests that have ended. Pages falls when some of them turn out
+	// to be an unknown block page.
 	Pages, Failures int64
 }
 
@@ -43,7 +49,8 @@ type Ledger struct {
 	statuses        statuses
 }
 
-// heads remembers the pages that were responses to HEAD, so that a later GET for the URL can count in their place.
+// heads remembers the pages that were responses to HEAD, so that a later GET for the URL can count
+// in their place.
 type heads struct {
 	// pages counts them by the key of their request.
 	pages map[uint64]headPages
@@ -83,7 +90,11 @@ func NewLedger() *Ledger {
 		heads:    heads{pages: map[uint64]headPages{}},
 		statuses: statuses{serving: map[uint64]struct{}{}, doubtful: map[uint64]int64{}},
 		lost:     newList(bounds{listed: MaxListed, listedBytes: MaxListedBytes, unlisted: maxUnlisted}),
-		apart:    newList(bounds{listed: MaxListed / apartDivisor, listedBytes: MaxListedBytes / apartDivisor, unlisted: maxUnlisted / apartDivisor}),
+		apart: newList(bounds{
+			listed:      MaxListed / apartDivisor,
+			listedBytes: MaxListedBytes / apartDivisor,
+			unlisted:    maxUnlisted / apartDivisor,
+		}),
 	}
 }
 
@@ -108,6 +119,7 @@ func (l *Ledger) Add(o Outcome) {
 	loss := Loss{URL: o.URL, Method: o.Method, Cause: causeOf(o.Ending), Status: o.Status, Error: o.Error}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if o.showsServingHost() {
 		l.statuses.markServing(l.keyOfHost(o.Host))
 	}
@@ -117,6 +129,7 @@ func (l *Ledger) Add(o Outcome) {
 		}
 		return
 	}
+
 	l.clearForerunners(&o, verdict)
 	l.apart.remove(key)
 	if verdict == Lost {
@@ -124,6 +137,7 @@ func (l *Ledger) Add(o Outcome) {
 		l.lost.add(key, loss)
 		return
 	}
+
 	l.lost.remove(key)
 	if verdict == Page {
 		l.addPage(&o, key)
@@ -151,17 +165,21 @@ func (l *Ledger) clearForerunners(o *Outcome, verdict Verdict) {
 			l.statuses.add(l.keyOfHost(o.Host), l.heads.replace(head).negated())
 		}
 	}
+
 	if o.Body.Hash == 0 {
 		return
 	}
+
 	l.lost.remove(l.keyOf(o.Method, o.URL, Body{Length: o.Body.Length}))
-	// With Digest or NTLM, a client first sends its request without the body in order to get the challenge.
+	// With Digest or NTLM, a client first sends its request without the body in order to get the
+	// challenge.
 	if challenged := l.keyOf(o.Method, o.URL, Body{}); l.lost.listed[challenged].Cause == Denied {
 		l.lost.remove(challenged)
 	}
 }
 
-// Revoke turns responses that count as pages into losses. A negative number turns copies back into pages.
+// Revoke turns responses that count as pages into losses. A negative number turns copies back into
+// pages.
 func (l *Ledger) Revoke(c Copies) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -193,11 +211,13 @@ func (l *Ledger) AddUnlisted(count int64) {
 func (l *Ledger) Progress() Progress {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return Progress{Pages: max(l.pages, 0), Failures: l.failures} // Revoke can precede the end of a response that it covers.
+	// Revoke can precede the end of a response that it covers.
+	return Progress{Pages: max(l.pages, 0), Failures: l.failures}
 }
 
-// Pages returns the pages that the client has got. It leaves out a HEAD that a GET has followed. Progress does not, because a crawl
-// that fetches URLs which it has checked earlier would seem to stand still.
+// Pages returns the pages that the client has got. It leaves out a HEAD that a GET has followed.
+// Progress does not, because a crawl that fetches URLs which it has checked earlier would seem to
+// stand still.
 func (l *Ledger) Pages() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -48,6 +48,7 @@ func TestLedger_TheLastEndingOfAURLDecidesWhetherItIsLost(t *testing.T) {
 		for _, loss := range l.Report().URLs {
 			got += loss.Cause
 		}
+
 		if got != c.want {
 			t.Errorf("%+v: the cause is %q, want %q", c.last, got, c.want)
 		}
@@ -73,27 +74,43 @@ func TestLedger_CountsPagesAndLosses(t *testing.T) {
 	}
 	head := Outcome{Method: "HEAD", URL: "/a", Ending: banned}
 	first, second := Body{Length: 9, Hash: 1}, Body{Length: 9, Hash: 3}
+
 	for name, c := range map[string]struct {
 		outcomes           []Outcome
 		pages, lost, apart int64
 	}{
-		"a script":                          {outcomes: []Outcome{as(Subresource, page)}},
-		"a dead tracker":                    {outcomes: []Outcome{as(Subresource, banned)}, apart: 1},
-		"a tracker that works later":        {outcomes: []Outcome{as(Subresource, banned), as(Subresource, page)}},
-		"a call":                            {outcomes: []Outcome{as(Call, page)}, pages: 1},
-		"a blocked call":                    {outcomes: []Outcome{as(Call, banned)}, lost: 1},
-		"a cancelled call":                  {outcomes: []Outcome{as(Call, left)}, apart: 1},
-		"a cancelled retry of a call":       {outcomes: []Outcome{as(Call, banned), as(Call, left)}, lost: 1},
-		"a tunnel":                          {outcomes: []Outcome{{Method: "CONNECT", Ending: gatewayapi.Ending{Result: gatewayapi.Relayed}}}},
-		"a GET after a HEAD":                {outcomes: []Outcome{head, get("/a", page)}, pages: 1},
-		"a GET that fails like its HEAD":    {outcomes: []Outcome{head, get("/a", banned)}, lost: 1},
-		"a HEAD after a GET":                {outcomes: []Outcome{get("/a", banned), {Method: "HEAD", URL: "/a", Ending: page}}, pages: 1, lost: 1},
-		"another query":                     {outcomes: []Outcome{get("/a?1", banned), get("/a?2", page)}, pages: 1, lost: 1},
-		"another body":                      {outcomes: []Outcome{post(first, banned), post(second, page)}, pages: 1, lost: 1},
-		"the same body in chunks":           {outcomes: []Outcome{post(first, banned), post(Body{Length: -1, Hash: 1}, page)}, pages: 1},
-		"a body that was not sent at first": {outcomes: []Outcome{post(Body{Length: 9}, banned), post(first, page)}, pages: 1},
-		"a challenge without the body":      {outcomes: []Outcome{post(Body{}, denied), post(first, page)}, pages: 1},
-		"a block without a body":            {outcomes: []Outcome{post(Body{}, banned), post(first, page)}, pages: 1, lost: 1},
+		"a script":                    {outcomes: []Outcome{as(Subresource, page)}},
+		"a dead tracker":              {outcomes: []Outcome{as(Subresource, banned)}, apart: 1},
+		"a tracker that works later":  {outcomes: []Outcome{as(Subresource, banned), as(Subresource, page)}},
+		"a call":                      {outcomes: []Outcome{as(Call, page)}, pages: 1},
+		"a blocked call":              {outcomes: []Outcome{as(Call, banned)}, lost: 1},
+		"a cancelled call":            {outcomes: []Outcome{as(Call, left)}, apart: 1},
+		"a cancelled retry of a call": {outcomes: []Outcome{as(Call, banned), as(Call, left)}, lost: 1},
+		"a tunnel": {
+			outcomes: []Outcome{{Method: "CONNECT", Ending: gatewayapi.Ending{Result: gatewayapi.Relayed}}},
+		},
+		"a GET after a HEAD":             {outcomes: []Outcome{head, get("/a", page)}, pages: 1},
+		"a GET that fails like its HEAD": {outcomes: []Outcome{head, get("/a", banned)}, lost: 1},
+		"a HEAD after a GET": {
+			outcomes: []Outcome{get("/a", banned), {Method: "HEAD", URL: "/a", Ending: page}},
+			pages:    1, lost: 1,
+		},
+		"another query": {
+			outcomes: []Outcome{get("/a?1", banned), get("/a?2", page)}, pages: 1, lost: 1,
+		},
+		"another body": {
+			outcomes: []Outcome{post(first, banned), post(second, page)}, pages: 1, lost: 1,
+		},
+		"the same body in chunks": {
+			outcomes: []Outcome{post(first, banned), post(Body{Length: -1, Hash: 1}, page)}, pages: 1,
+		},
+		"a body that was not sent at first": {
+			outcomes: []Outcome{post(Body{Length: 9}, banned), post(first, page)}, pages: 1,
+		},
+		"a challenge without the body": {outcomes: []Outcome{post(Body{}, denied), post(first, page)}, pages: 1},
+		"a block without a body": {
+			outcomes: []Outcome{post(Body{}, banned), post(first, page)}, pages: 1, lost: 1,
+		},
 	} {
 		l := NewLedger()
 		for _, o := range c.outcomes {
@@ -113,10 +130,12 @@ func TestLedger_AGETCountsInPlaceOfItsHEAD(t *testing.T) {
 		pages, progress int64
 		percent         float64
 	}{
-		"only HEADs":        {outcomes: []Outcome{head("/a"), head("/b")}, pages: 2, progress: 2},
-		"a GET that works":  {outcomes: []Outcome{head("/a"), head("/b"), get("/a", page)}, pages: 2, progress: 3},
-		"a GET that fails":  {outcomes: []Outcome{head("/a"), get("/a", banned)}, progress: 1, percent: 100},
-		"a retried GET":     {outcomes: []Outcome{head("/a"), get("/a", banned), get("/a", page)}, pages: 1, progress: 2},
+		"only HEADs":       {outcomes: []Outcome{head("/a"), head("/b")}, pages: 2, progress: 2},
+		"a GET that works": {outcomes: []Outcome{head("/a"), head("/b"), get("/a", page)}, pages: 2, progress: 3},
+		"a GET that fails": {outcomes: []Outcome{head("/a"), get("/a", banned)}, progress: 1, percent: 100},
+		"a retried GET": {
+			outcomes: []Outcome{head("/a"), get("/a", banned), get("/a", page)}, pages: 1, progress: 2,
+		},
 		"a GET of a script": {outcomes: []Outcome{head("/a"), script}, pages: 1, progress: 1},
 	} {
 		l := NewLedger()
@@ -124,7 +143,8 @@ func TestLedger_AGETCountsInPlaceOfItsHEAD(t *testing.T) {
 			l.Add(o)
 		}
 		if r := l.Report(); l.Pages() != c.pages || l.Progress().Pages != c.progress || r.Percent != c.percent {
-			t.Errorf("%s: there are %d pages, the progress is %+v, and the losses are %+v", name, l.Pages(), l.Progress(), r)
+			t.Errorf("%s: there are %d pages, the progress is %+v, and the losses are %+v",
+				name, l.Pages(), l.Progress(), r)
 		}
 	}
 }
@@ -141,13 +161,18 @@ func TestLedger_RemembersABoundedNumberOfHEADs(t *testing.T) {
 
 func TestRoleOf(t *testing.T) {
 	for fields, want := range map[string]Role{
-		"": Document, "document cross-site": Document, "empty": Call, "empty same-origin": Call, "empty same-site": Call,
-		"empty cross-site": Subresource, "empty none": Subresource, "script same-origin": Subresource, "iframe same-origin": Subresource,
+		"": Document, "document cross-site": Document, "empty": Call,
+		"empty same-origin": Call, "empty same-site": Call,
+		"empty cross-site": Subresource, "empty none": Subresource,
+		"script same-origin": Subresource, "iframe same-origin": Subresource,
 	} {
 		m := &message.Request{}
 		for i, value := range strings.Fields(fields) {
-			m.Fields = append(m.Fields, message.Field{Name: []string{"sec-fetch-dest", "Sec-Fetch-Site"}[i], Value: value})
+			m.Fields = append(m.Fields, message.Field{
+				Name: []string{"sec-fetch-dest", "Sec-Fetch-Site"}[i], Value: value,
+			})
 		}
+
 		if got := RoleOf(m); got != want {
 			t.Errorf("%q gives the role %q, want %q", fields, got, want)
 		}
@@ -155,7 +180,10 @@ func TestRoleOf(t *testing.T) {
 }
 
 func TestURLOf_HasOnlyPrintableCharacters(t *testing.T) {
-	m := &message.Request{Destination: message.Destination{Address: "shop.test:443", Inside: message.TLSTunnel}, Path: "/a?q=\xff\x1b"}
+	m := &message.Request{
+		Destination: message.Destination{Address: "shop.test:443", Inside: message.TLSTunnel},
+		Path:        "/a?q=\xff\x1b",
+	}
 	if got := URLOf(m); got != "https://shop.test/a?q=%FF%1B" {
 		t.Error(got)
 	}
@@ -168,8 +196,10 @@ func TestLedger_TheCopiesOfAnUnknownPageAreLossesAndNoPages(t *testing.T) {
 	}
 	l.Revoke(Copies{UnknownPage: captcha, Responses: 5})
 	l.Add(Outcome{Method: "GET", URL: "/late", Ending: page, Unknown: &captcha})
+
 	r := l.Report()
-	if got := fmt.Sprint(l.Progress(), r.Count, r.Unlisted, r.Percent, l.UnknownPages()[0].Responses); got != "{0 0 2 6} 6 6 75 6" {
+	if got := fmt.Sprint(l.Progress(), r.Count, r.Unlisted, r.Percent,
+		l.UnknownPages()[0].Responses); got != "{0 0 2 6} 6 6 75 6" {
 		t.Error(got)
 	}
 }
@@ -181,6 +211,7 @@ func TestLedger_AMillionLossesCostBoundedMemory(t *testing.T) {
 		runtime.ReadMemStats(&stats)
 		return int64(stats.HeapAlloc)
 	}
+
 	const urls = MaxListed + maxUnlisted + 10
 	before, l := heap(), NewLedger()
 	for i := range urls {
@@ -191,13 +222,17 @@ func TestLedger_AMillionLossesCostBoundedMemory(t *testing.T) {
 		l.Add(Outcome{Method: "POST", URL: "https://shop.test/api", Body: Body{Hash: uint64(i + 1)}, Ending: banned})
 		l.Add(Outcome{Method: "GET", URL: "https://tracker.test/" + strconv.Itoa(i), Role: Subresource, Ending: banned})
 	}
+
 	if grown := heap() - before; grown > 80<<20 {
 		t.Errorf("the ledger takes %d MiB", grown>>20)
 	}
+
 	l.Add(Outcome{Method: "POST", URL: "https://shop.test/api", Body: Body{Hash: MaxListed + 1}, Ending: page})
 	r := l.Report()
-	if r.Count != urls-1 || len(r.URLs) != MaxListed || r.Unlisted != r.Count-MaxListed || len(r.Other.URLs) != MaxListed/apartDivisor {
-		t.Errorf("%d are lost, %d listed, %d unlisted and %d listed apart", r.Count, len(r.URLs), r.Unlisted, len(r.Other.URLs))
+	if r.Count != urls-1 || len(r.URLs) != MaxListed || r.Unlisted != r.Count-MaxListed ||
+		len(r.Other.URLs) != MaxListed/apartDivisor {
+		t.Errorf("%d are lost, %d listed, %d unlisted and %d listed apart",
+			r.Count, len(r.URLs), r.Unlisted, len(r.Other.URLs))
 	}
 }
 

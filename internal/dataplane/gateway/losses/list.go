@@ -10,7 +10,8 @@ import (
 type bounds struct {
 	// listed and listedBytes bound the losses whose URLs are kept.
 	listed, listedBytes int
-	// unlisted bounds the further losses that are kept as hashes. Beyond it, each failed request counts, even if a retry succeeds.
+	// unlisted bounds the further losses that are kept as hashes. Beyond it, each failed request
+	// counts, even if a retry succeeds.
 	unlisted int
 }
 
@@ -79,7 +80,9 @@ type List struct {
 func (l *list) report() List {
 	r := List{Unlisted: int64(len(l.unlisted)) + max(l.untracked, 0), URLs: make([]Loss, 0, len(l.listed))}
 	r.Count = int64(len(l.listed)) + r.Unlisted
-	for _, item := range slices.SortedFunc(maps.Values(l.listed), func(a, b listing) int { return cmp.Compare(a.order, b.order) }) {
+	for _, item := range slices.SortedFunc(maps.Values(l.listed), func(a, b listing) int {
+		return cmp.Compare(a.order, b.order)
+	}) {
 		r.URLs = append(r.URLs, item.Loss)
 	}
 	return r

@@ -17,7 +17,8 @@ func (l *Loss) size() int { return len(l.URL) + len(l.Method) }
 // Cause says how the last request for a lost URL has ended.
 type Cause string
 
-// The causes. Denied is for 401 and 451, and Failed for a request without a whole response from the site.
+// The causes. Denied is for 401 and 451, and Failed for a request without a whole response from the
+// site.
 const (
 	Banned      Cause = "banned"
 	RateLimited Cause = "rate_limited"

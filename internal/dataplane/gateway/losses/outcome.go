@@ -10,7 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// Outcome is a request that has ended. A gateway can send it to a run of another release, so fields are only ever added.
+// Outcome is a request that has ended. A gateway can send it to a run of another release, so fields
+// are only ever added.
 type Outcome struct {
 	Method string `json:"method"`
 	// URL is as in Loss, and Host is the canonical name of its site.
@@ -19,7 +20,8 @@ type Outcome struct {
 	Role Role   `json:"role,omitzero"`
 	Body Body   `json:"body,omitzero"`
 	gatewayapi.Ending
-	// Overtaken says that the request has failed, but that the same request has succeeded since this one began.
+	// Overtaken says that the request has failed, but that the same request has succeeded since
+	// this one began.
 	Overtaken bool `json:"overtaken,omitzero"`
 	// Unknown is nil unless the response was a copy of a block page that no rule knows.
 	Unknown *UnknownPage `json:"unknown,omitzero"`
@@ -46,7 +48,8 @@ type Role string
 const (
 	// Document is what a browser navigates to, and every request of a client that is no browser.
 	Document Role = ""
-	// Call is a script's request to the site of its page. Pages cancel such requests as a matter of course.
+	// Call is a script's request to the site of its page. Pages cancel such requests as a matter of
+	// course.
 	Call Role = "call"
 	// Subresource is any other request of a browser, such as one for an image, a frame or a tracker.
 	Subresource Role = "subresource"
@@ -58,6 +61,7 @@ func RoleOf(m *message.Request) Role {
 	if purpose == nil || purpose.Value == "document" {
 		return Document
 	}
+
 	// The value "none" is for what a browser asks of its own maker.
 	from := m.Find("Sec-Fetch-Site")
 	isSameSite := from == nil || from.Value == "same-origin" || from.Value == "same-site"
@@ -77,7 +81,8 @@ const (
 	// Lost counts against --max-lost. LostApart is only listed.
 	Lost
 	LostApart
-	// Unrecognized is a copy of an UnknownPage. It is lost, but has no entry, because earlier copies have passed as pages.
+	// Unrecognized is a copy of an UnknownPage. It is lost, but has no entry, because earlier
+	// copies have passed as pages.
 	Unrecognized
 	// Settled is neither a page nor a loss, and leaves nothing to fetch again.
 	Settled
@@ -93,7 +98,8 @@ func (o *Outcome) Verdict() Verdict {
 		return Settled
 	case o.Overtaken:
 		return Settled
-	case o.lacksRobotsFile() && (hasFailed || o.Unknown != nil): // RFC 9309 takes any 4xx to mean that there are no rules.
+	case o.lacksRobotsFile() && (hasFailed || o.Unknown != nil):
+		// RFC 9309 takes any 4xx to mean that there are no rules.
 		return Settled
 	case hasFailed && counts:
 		return Lost
@@ -150,7 +156,8 @@ func causeOf(e gatewayapi.Ending) Cause {
 	case e.Result == gatewayapi.OK, isRelayed:
 		return ""
 	case e.Status == http.StatusNotFound:
-		// It counts as failed if a proxy may have sent it for an unknown host. Either way, fetching the URL again would not help.
+		// It counts as failed if a proxy may have sent it for an unknown host. Either way, fetching
+		// the URL again would not help.
 		return ""
 	}
 	return Failed

@@ -7,7 +7,10 @@ import (
 )
 
 func response(host, path string, status int) Outcome {
-	return Outcome{Method: "GET", Host: host, URL: "https://" + host + path, Ending: gatewayapi.Ending{Result: gatewayapi.OK, Status: status}}
+	return Outcome{
+		Method: "GET", Host: host, URL: "https://" + host + path,
+		Ending: gatewayapi.Ending{Result: gatewayapi.OK, Status: status},
+	}
 }
 
 func TestLedger_TellsWhichPagesDoNotCountForTheMinimum(t *testing.T) {

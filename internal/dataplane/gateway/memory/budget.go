@@ -1,14 +1,17 @@
 // Package memory divides the memory of a gateway among its inspected traffic. One Budget has three uses:
 //
 //   - Connections: each inspected client connection, and each HTTP/2 stream.
-//   - Requests (requests.go): the buffers of a running request, including the first 64 KiB of its response.
-//   - Optional data, without which a request still works: held responses, request bodies that are kept for another try, the larger windows
-//     of HTTP/2, and the samples of pages (cache.go).
+//   - Requests (requests.go): the buffers of a running request, including the first 64 KiB of its
+//     response.
+//   - Optional data, without which a request still works: held responses, request bodies that are
+//     kept for another try, the larger windows of HTTP/2, and the samples of pages (cache.go).
 //
-// As the Budget fills, optional data is refused first. New requests wait only once it is full. A request that runs never waits for
-// memory, and the gateway's own requests for it need none, so nothing can deadlock. Each principal gets its share of each use.
+// As the Budget fills, optional data is refused first. New requests wait only once it is full. A
+// request that runs never waits for memory, and the gateway's own requests for it need none, so
+// nothing can deadlock. Each principal gets its share of each use.
 //
-// The costs of a connection and of a request are estimates. The rows inspected_slow and http2_slow of hack/bench/gateway check them.
+// The costs of a connection and of a request are estimates. The rows inspected_slow and http2_slow
+// of hack/bench/gateway check them.
 package memory
 
 import (
@@ -21,11 +24,14 @@ import (
 )
 
 const (
-	// ConnectionCost covers the TLS state and the goroutine of a connection that is idle, or whose request waits for memory.
+	// ConnectionCost covers the TLS state and the goroutine of a connection that is idle, or whose
+	// request waits for memory.
 	ConnectionCost = 24 << 10
-	// RequestCost covers the connection to the site, the beginning of the body that the rules read, and the buffers that pass the body on.
+	// RequestCost covers the connection to the site, the beginning of the body that the rules read,
+	// and the buffers that pass the body on.
 	RequestCost = 160 << 10
-	// HTTP2RequestCost takes its place for a stream. That also holds the frames that the site has sent ahead, and those for the client's socket.
+	// HTTP2RequestCost takes its place for a stream. That also holds the frames that the site has
+	// sent ahead, and those for the client's socket.
 	HTTP2RequestCost = 288 << 10
 	// unlimited is a total that is never reached, and whose shares do not overflow.
 	unlimited = math.MaxInt / 4
@@ -33,7 +39,8 @@ const (
 
 // Budget is safe for concurrent use.
 type Budget struct {
-	// Connections may take three quarters of the total, so that idle ones always leave room for requests.
+	// Connections may take three quarters of the total, so that idle ones always leave room for
+	// requests.
 	Connections *fair.Quota
 	Requests    *Requests
 	// Optional refuses a principal whose requests have less than an eighth of the total left.

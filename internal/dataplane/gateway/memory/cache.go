@@ -5,8 +5,8 @@ import "github.com/egress-proxies/egress-proxies-operator/internal/platform/fair
 // cacheOwner stands for all principals. No principal has an empty name.
 const cacheOwner = ""
 
-// Cache is the part of a Budget for optional data that outlasts its requests. It gets at most a quarter of the room for optional data,
-// so that bodies can still be held. It is not safe for concurrent use.
+// Cache is the part of a Budget for optional data that outlasts its requests. It gets at most a quarter
+// of the room for optional data, so that bodies can still be held. It is not safe for concurrent use.
 type Cache struct {
 	account       fair.Account
 	size, maxSize int

@@ -15,9 +15,10 @@ type Limits struct {
 	Total, Optional int
 }
 
-// LimitsOf gives the Budget half of the memory of a process. The rest is for garbage, for the view of the fleet, and for connections that
-// are not inspected or that wait for reuse. Only GOMEMLIMIT raises the room for optional data above its default, because the process
-// may share a large cgroup with its crawler.
+// LimitsOf gives the Budget half of the memory of a process. The rest is for garbage, for the view
+// of the fleet, and for connections that are not inspected or that wait for reuse. Only GOMEMLIMIT
+// raises the room for optional data above its default, because the process may share a large cgroup
+// with its crawler.
 func LimitsOf(process memorylimit.Limits) Limits {
 	limit := process.Lowest()
 	if process.Go == 0 {
@@ -26,6 +27,6 @@ func LimitsOf(process memorylimit.Limits) Limits {
 	return Limits{Total: limit / 2, Optional: limit / 8}
 }
 
-// BoundCache returns how much of size the cache of responses may have. That cache is outside the Budget, and gets at most an eighth of the
-// memory of the process.
+// BoundCache returns how much of size the cache of responses may have. That cache is outside the
+// Budget, and gets at most an eighth of the memory of the process.
 func (l Limits) BoundCache(size int) int { return min(size, cmp.Or(l.Total, unlimited)/4) }

@@ -51,6 +51,7 @@ func TestBudget_RefusesOptionalDataBeforeItRefusesRequests(t *testing.T) {
 				t.Fatal("a request was refused while a body could be held")
 			}
 		}
+
 		if further := fill(b, "a"); further < 30 || b.Used() > 64*mib {
 			t.Errorf("shared: %v; %d further requests were admitted, and %d bytes are used", shared, further, b.Used())
 		}
@@ -85,6 +86,7 @@ func TestBudget_WithoutALimitBoundsOnlyOptionalData(t *testing.T) {
 			t.Fatal("a request was refused")
 		}
 	}
+
 	if account := b.Optional.Of("a"); account.Take(defaultOptional+1) || !account.Take(defaultOptional) {
 		t.Error("optional data does not have its default room")
 	}
@@ -103,6 +105,7 @@ func TestRequests_AreAdmittedInTheirOrderAsOthersEnd(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
+
 		for i := range cap(admitted) {
 			b.Requests.Release("a", RequestCost)
 			if reserveAtOnce(b, "a") {
@@ -127,6 +130,7 @@ func TestRequests_ASmallerOneDoesNotOvertakeAStreamThatWaits(t *testing.T) {
 		if reserveAtOnce(b, "a") || b.Requests.Waiting() != 1 {
 			t.Error("the room for one smaller request has been given away")
 		}
+
 		b.Requests.Release("a", RequestCost)
 		if b.Requests.Waiting() != 0 || b.Used() != before {
 			t.Errorf("%d requests wait and %d bytes are used, want none and %d", b.Requests.Waiting(), b.Used(), before)
@@ -140,7 +144,8 @@ func TestRequests_NoticeTheRoomThatConnectionsLeave(t *testing.T) {
 		b.Connections.Of("a").Take(mib)
 		fill(b, "a")
 		time.AfterFunc(time.Second, func() { b.Connections.Of("a").Release(mib) })
-		if !b.Requests.Reserve(t.Context(), "a", RequestCost, stayingClient{}, time.Now().Add(time.Second+2*timing.Recheck)) {
+		if !b.Requests.Reserve(t.Context(), "a", RequestCost, stayingClient{},
+			time.Now().Add(time.Second+2*timing.Recheck)) {
 			t.Error("the request was not admitted")
 		}
 	})
@@ -152,6 +157,7 @@ func TestCache_GetsAQuarterOfTheOptionalRoomAndCanAlwaysShrink(t *testing.T) {
 	if cache.Resize(4*mib+1) || !cache.Resize(4*mib) {
 		t.Error("the cache does not end at a quarter")
 	}
+
 	fill(b, "a")
 	fill(b, "b")
 	if !cache.Resize(mib) || cache.Resize(4*mib) || b.Optional.Used() != mib {

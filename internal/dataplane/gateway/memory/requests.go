@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// Requests admits requests while there is memory for them, and queues the others. It is safe for concurrent use.
+// Requests admits requests while there is memory for them, and queues the others. It is safe for
+// concurrent use.
 type Requests struct {
 	// limit returns what the other uses of the Budget leave.
 	limit  func() int
@@ -35,13 +36,14 @@ type Client interface {
 	Left() bool
 }
 
-// Reserve blocks until a request of principal has cost bytes, which must then be given back with Release. It reports false if the deadline
-// passes, the client leaves or ctx ends before that.
+// Reserve blocks until a request of principal has cost bytes, which must then be given back with
+// Release. It reports false if the deadline passes, the client leaves or ctx ends before that.
 func (r *Requests) Reserve(ctx context.Context, principal string, cost int, client Client, deadline time.Time) bool {
 	w := r.reserveOrQueue(principal, cost)
 	if w == nil {
 		return true
 	}
+
 	for waits := true; waits; {
 		waits = timing.Wait(ctx, r.clock, w.woken, deadline) && !client.Left()
 		if r.isAdmitted(w, waits) {
@@ -64,6 +66,7 @@ type waiter struct {
 func (r *Requests) reserveOrQueue(principal string, cost int) *waiter {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.admitWaitersLocked()
 	if r.queues[principal] == nil && r.reserveLocked(principal, cost) {
 		return nil
@@ -71,12 +74,14 @@ func (r *Requests) reserveOrQueue(principal string, cost int) *waiter {
 	if r.queues[principal] == nil {
 		r.queues[principal] = list.New()
 	}
+
 	w := &waiter{principal: principal, cost: cost, woken: timing.NewSignal()}
 	w.element = r.queues[principal].PushBack(w)
 	return w
 }
 
-// isAdmitted takes w out of its queue unless it waits on. It looks for room itself, because the other uses of the Budget wake no request.
+// isAdmitted takes w out of its queue unless it waits on. It looks for room itself, because the
+// other uses of the Budget wake no request.
 func (r *Requests) isAdmitted(w *waiter, waits bool) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -118,7 +123,8 @@ func (r *Requests) removeLocked(w *waiter) {
 	}
 }
 
-// reserveLocked always admits the only request of a principal, because the requests of others can last for hours.
+// reserveLocked always admits the only request of a principal, because the requests of others can
+// last for hours.
 func (r *Requests) reserveLocked(principal string, cost int) bool {
 	if r.reserved.Held(principal) > 0 && !r.hasRoomLocked(principal, cost) {
 		return false

@@ -8,17 +8,19 @@ import (
 )
 
 var (
-	// A name says that its value is a credential if one of its words contains one of credentialParts, ends in one of
-	// credentialEndings, or is one of credentialWords. The shorter ones also occur inside harmless words, such as keyword and author.
+	// A name says that its value is a credential if one of its words contains one of
+	// credentialParts, ends in one of credentialEndings, or is one of credentialWords. The shorter
+	// ones also occur inside harmless words, such as keyword and author.
 	credentialParts = []string{
-		"token", "secret", "session", "sessid", "signature", "passw", "credential", "authoriz", "authenticat", "bearer", "csrf", "xsrf", "apikey", "keyid",
+		"token", "secret", "session", "sessid", "signature", "passw", "credential",
+		"authoriz", "authenticat", "bearer", "csrf", "xsrf", "apikey", "keyid",
 	}
 	credentialEndings = []string{"key", "auth"}
 	credentialWords   = []string{"sig", "sid", "jwt", "hmac", "pass", "pwd", "otp"}
 )
 
-// namesCredentials reports whether the name of a header field or a parameter says that its value is a key, a token, a secret, a session
-// or a signature.
+// namesCredentials reports whether the name of a header field or a parameter says that its value is
+// a key, a token, a secret, a session or a signature.
 func namesCredentials(name string) bool {
 	word := make([]byte, 0, 32)
 	for i := range len(name) {
@@ -36,14 +38,19 @@ func namesCredentials(name string) bool {
 
 func isCredentialWord(word []byte) bool {
 	return slices.ContainsFunc(credentialParts, func(part string) bool { return bytes.Contains(word, []byte(part)) }) ||
-		slices.ContainsFunc(credentialEndings, func(ending string) bool { return bytes.HasSuffix(word, []byte(ending)) }) ||
+		slices.ContainsFunc(credentialEndings, func(ending string) bool {
+			return bytes.HasSuffix(word, []byte(ending))
+		}) ||
 		slices.ContainsFunc(credentialWords, func(whole string) bool { return string(word) == whole })
 }
 
-// mayChangeWithEachRequest reports whether the credential in a field of that name does not tell one user from another.
+// mayChangeWithEachRequest reports whether the credential in a field of that name does not tell one
+// user from another.
 func mayChangeWithEachRequest(name string) bool {
 	lower := strings.ToLower(name)
-	return slices.ContainsFunc([]string{"sig", "hmac", "idempotency", "csrf", "xsrf", "otp"}, func(part string) bool { return strings.Contains(lower, part) })
+	return slices.ContainsFunc([]string{"sig", "hmac", "idempotency", "csrf", "xsrf", "otp"}, func(part string) bool {
+		return strings.Contains(lower, part)
+	})
 }
 
 var loginSeed = maphash.MakeSeed()

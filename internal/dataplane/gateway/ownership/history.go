@@ -12,17 +12,21 @@ import (
 )
 
 const (
-	// repeatWindow is how soon after getting a URL its principal must ask again for the URL to be repeated.
-	// A client that polls usually returns within a minute, and a crawl that revisits its pages takes longer.
+	// repeatWindow is how soon after getting a URL its principal must ask again for the URL to be
+	// repeated. A client that polls usually returns within a minute, and a crawl that revisits its
+	// pages takes longer.
 	repeatWindow = time.Minute
-	// repeatMemory is how long such a URL is kept from the gateway's own requests. It outlasts the controls and samples that may name it.
+	// repeatMemory is how long such a URL is kept from the gateway's own requests. It outlasts the
+	// controls and samples that may name it.
 	repeatMemory = time.Hour
-	// generationSize bounds each of the four maps of a principal, which together take about 5 MiB at most. Above 500 pages a second,
-	// a URL is therefore forgotten within less than repeatWindow, unless it is known to be repeated.
+	// generationSize bounds each of the four maps of a principal, which together take about 5 MiB
+	// at most. Above 500 pages a second, a URL is therefore forgotten within less than
+	// repeatWindow, unless it is known to be repeated.
 	generationSize = 1 << 15
 )
 
-// History remembers the URLs that each principal has got recently, as hashes. It is safe for concurrent use, and none of its methods blocks.
+// History remembers the URLs that each principal has got recently, as hashes. It is safe for
+// concurrent use, and none of its methods blocks.
 type History struct {
 	seed maphash.Seed
 
@@ -47,10 +51,12 @@ func (h *History) Describe(principal string, req *message.Request, now time.Time
 	t, url := traitsOf(req), h.hash(req.Method, req.Address, req.Path)
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	own := h.byPrincipal[principal]
 	if own == nil {
 		return t
 	}
+
 	t.JustWorked = own.got.has(url, now.Add(-repeatWindow))
 	t.Repeated = t.JustWorked || own.repeated.has(url, now.Add(-repeatWindow))
 	if t.Repeated {
@@ -59,14 +65,17 @@ func (h *History) Describe(principal string, req *message.Request, now time.Time
 	return t
 }
 
-// Got notes that the client of req gets a response with that status from the site. A client that asks again after an error only retries.
+// Got notes that the client of req gets a response with that status from the site. A client that
+// asks again after an error only retries.
 func (h *History) Got(principal string, req *message.Request, status int, now time.Time) {
 	if status >= http.StatusBadRequest {
 		return
 	}
+
 	url := h.hash(req.Method, req.Address, req.Path)
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	own := h.byPrincipal[principal]
 	if own == nil {
 		own = &recentURLs{}
@@ -75,8 +84,9 @@ func (h *History) Got(principal string, req *message.Request, status int, now ti
 	own.got.add(url, now, repeatWindow)
 }
 
-// MayRefetch reports whether the gateway may still fetch a page of a principal on its own, as far as the URL shows. The first request
-// for a cursor looks like any other, so a page that was fit when it was served may not be any more.
+// MayRefetch reports whether the gateway may still fetch a page of a principal on its own, as far
+// as the URL shows. The first request for a cursor looks like any other, so a page that was fit
+// when it was served may not be any more.
 func (h *History) MayRefetch(principal, address, path string) bool {
 	switch t := traitsOfURL(path); {
 	case t.isFrontPage:
@@ -84,6 +94,7 @@ func (h *History) MayRefetch(principal, address, path string) bool {
 	case t.mayBeUsedUp():
 		return false
 	}
+
 	url := h.hash(http.MethodGet, address, path)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -102,7 +113,8 @@ func (h *History) Sweep(now time.Time) {
 	})
 }
 
-// generations is a bounded set that knows when each member was last added. It forgets a whole map at a time, which needs no list of ages.
+// generations is a bounded set that knows when each member was last added. It forgets a whole map
+// at a time, which needs no list of ages.
 type generations struct {
 	// The values are Unix times in milliseconds. current was begun at since.
 	current, previous map[uint64]int64

@@ -1,8 +1,10 @@
-// Package ownership answers whose a request is. A request that belongs to a user, or to an exchange of several requests, can change
-// something at its site although it is a GET: it can advance a cursor, use up a link or show an account from a second address.
+// Package ownership answers whose a request is. A request that belongs to a user, or to an exchange
+// of several requests, can change something at its site although it is a GET: it can advance a
+// cursor, use up a link or show an account from a second address.
 //
-// History.Describe finds the Traits of a request once, when it arrives. Two tables follow from them. Traits.Overlap says whether a
-// second try may join the first at the site, and Traits.Refetch whether the gateway may fetch the page again on its own.
+// History.Describe finds the Traits of a request once, when it arrives. Two tables follow from
+// them. Traits.Overlap says whether a second try may join the first at the site, and Traits.Refetch
+// whether the gateway may fetch the page again on its own.
 package ownership
 
 import (
@@ -20,8 +22,8 @@ type Traits struct {
 	Login uint64
 	// Key is the same without the cookies, which many sites change with each response.
 	Key uint64
-	// Repeated says that the principal has asked for the URL again within a minute of getting it, as with a cursor or polling.
-	// JustWorked says that the last of those responses is still that recent.
+	// Repeated says that the principal has asked for the URL again within a minute of getting it, as
+	// with a cursor or polling. JustWorked says that the last of those responses is still that recent.
 	Repeated, JustWorked bool
 
 	purpose purpose
@@ -44,7 +46,12 @@ const (
 )
 
 func traitsOf(req *message.Request) Traits {
-	t := Traits{purpose: purposeOf(req), mayAct: req.Method != http.MethodGet || req.Length != 0, url: traitsOfURL(req.Path)}
+	t := Traits{
+		purpose: purposeOf(req),
+		mayAct:  req.Method != http.MethodGet || req.Length != 0,
+		url:     traitsOfURL(req.Path),
+	}
+
 	var login uint64
 	for i := range req.Fields {
 		switch f := &req.Fields[i]; {
@@ -62,13 +69,15 @@ func traitsOf(req *message.Request) Traits {
 			}
 		}
 	}
+
 	t.Login = cmp.Or(login, t.Key)
 	return t
 }
 
 func purposeOf(req *message.Request) purpose {
 	// The parameter is that of socket.io.
-	if req.Upgrades() || contains(req, "Accept", "text/event-stream") || strings.Contains(req.Path, "transport=polling") {
+	if req.Upgrades() || contains(req, "Accept", "text/event-stream") ||
+		strings.Contains(req.Path, "transport=polling") {
 		return forEvents
 	}
 	if destination := req.Find("Sec-Fetch-Dest"); destination != nil {
@@ -83,8 +92,11 @@ func purposeOf(req *message.Request) purpose {
 	if req.Inside == message.TLSTunnel {
 		return forPage
 	}
-	// Browsers send that field only to HTTPS sites. Elsewhere, only a page can be told from a script's request.
-	isBrowser := contains(req, "User-Agent", "Mozilla/") && cmp.Or(req.Find("Accept-Language"), req.Find("Referer"), req.Find("Origin")) != nil
+
+	// Browsers send that field only to HTTPS sites. Elsewhere, only a page can be told from a
+	// script's request.
+	isBrowser := contains(req, "User-Agent", "Mozilla/") &&
+		cmp.Or(req.Find("Accept-Language"), req.Find("Referer"), req.Find("Origin")) != nil
 	if isBrowser && !contains(req, "Accept", "application/xhtml+xml") {
 		return forEvents
 	}
@@ -112,8 +124,9 @@ type Overlap uint8
 const (
 	// Never waits for the first try, however long that takes.
 	Never Overlap = iota
-	// CutIfFlaky and Cut allow no second try either. But a try that stays silent for long is cut, and the request is then repeated. With
-	// CutIfFlaky, that happens only through proxies that often fail, because the site is otherwise the likelier cause of the silence.
+	// CutIfFlaky and Cut allow no second try either. But a try that stays silent for long is cut,
+	// and the request is then repeated. With CutIfFlaky, that happens only through proxies that
+	// often fail, because the site is otherwise the likelier cause of the silence.
 	CutIfFlaky
 	Cut
 	// Late allows a second try after LatePatience, and Prompt as soon as the first is slower than usual.
@@ -121,7 +134,8 @@ const (
 	Prompt
 )
 
-// LatePatience is when a crawler's own retry loop would usually give up a try, so that a site must put up with a second one anyway.
+// LatePatience is when a crawler's own retry loop would usually give up a try, so that a site must
+// put up with a second one anyway.
 const LatePatience = 10 * time.Second
 
 // Allowed reports whether two tries may be at the site at once, sooner or later.
@@ -132,7 +146,8 @@ func (o Overlap) AllowedAfter(running time.Duration) bool {
 	return o == Prompt || o == Late && running >= LatePatience
 }
 
-// Overlap returns the rule for the request. keepsExit says that it has a session or a login, or follows a redirect.
+// Overlap returns the rule for the request. keepsExit says that it has a session or a login, or
+// follows a redirect.
 func (t *Traits) Overlap(keepsExit bool) Overlap {
 	switch {
 	case t.purpose == forEvents:
@@ -147,22 +162,26 @@ func (t *Traits) Overlap(keepsExit bool) Overlap {
 	case keepsExit:
 		return Cut
 	case t.hasCookies, t.url.isRandom:
-		// The cookie may name a cursor, and the link may work once. But most cookies only track, and most UUIDs only name an item.
+		// The cookie may name a cursor, and the link may work once. But most cookies only track,
+		// and most UUIDs only name an item.
 		return Late
 	}
 	return Prompt
 }
 
-// Refetch says whether the gateway may fetch a page again that has worked, as a control request or for a page check.
+// Refetch says whether the gateway may fetch a page again that has worked, as a control request or
+// for a page check.
 type Refetch uint8
 
 // The values of Refetch.
 const (
 	NoRefetch Refetch = iota
-	// AsLastChoice is for a random URL, which may work only once. The exit that has fetched it may fetch it again, once the site has refused
-	// that exit several other URLs in a row. A page then clears the exit, but a refusal alone proves nothing.
+	// AsLastChoice is for a random URL, which may work only once. The exit that has fetched it may
+	// fetch it again, once the site has refused that exit several other URLs in a row. A page then
+	// clears the exit, but a refusal alone proves nothing.
 	AsLastChoice
-	// WithoutLogin is for a page that was fetched with cookies or credentials. It may not work without them.
+	// WithoutLogin is for a page that was fetched with cookies or credentials. It may not work
+	// without them.
 	WithoutLogin
 	AsSent
 )
@@ -170,7 +189,8 @@ const (
 // IsRoutine reports whether the page may be fetched again as soon as there is a reason.
 func (r Refetch) IsRoutine() bool { return r >= WithoutLogin }
 
-// Refetch returns the rule for the page. That of a session or a login may moreover be fetched only through its own exit.
+// Refetch returns the rule for the page. That of a session or a login may moreover be fetched only
+// through its own exit.
 func (t *Traits) Refetch() Refetch {
 	isPersonal := t.hasCookies || t.hasCredentials
 	switch {

@@ -22,7 +22,10 @@ var start = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // get returns a request over HTTPS. Each field has the form "Name: value".
 func get(path string, fields ...string) *message.Request {
-	req := &message.Request{Head: message.Head{Method: http.MethodGet}, Destination: message.Destination{Address: address, Inside: message.TLSTunnel}, Path: path}
+	req := &message.Request{
+		Head:        message.Head{Method: http.MethodGet},
+		Destination: message.Destination{Address: address, Inside: message.TLSTunnel}, Path: path,
+	}
 	for _, field := range fields {
 		name, value, _ := strings.Cut(field, ": ")
 		req.Fields = append(req.Fields, message.Field{Name: name, Value: value})
@@ -42,22 +45,47 @@ func TestTheFirstRowThatFitsApplies(t *testing.T) {
 		overlap             ownership.Overlap
 		refetch             ownership.Refetch
 	}{
-		"a page":                     {req: get("/page/1"), overlap: ownership.Prompt, refetch: ownership.AsSent},
-		"a search":                   {req: get("/search?keyword=a&author=b&monkeys=2"), overlap: ownership.Prompt, refetch: ownership.AsSent},
-		"a script's request":         {req: get("/api", "Sec-Fetch-Dest: empty"), overlap: ownership.Never, refetch: ownership.AsSent},
-		"an event stream":            {req: get("/events", "Accept: text/event-stream"), keepsExit: true, overlap: ownership.Never, refetch: ownership.AsSent},
-		"a session's style sheet":    {req: get("/a.css", "Sec-Fetch-Dest: style", cookie), keepsExit: true, repeated: true, overlap: ownership.Prompt},
-		"authorization":              {req: get("/page", "Authorization: Basic YQ=="), overlap: ownership.CutIfFlaky, refetch: ownership.WithoutLogin},
-		"a key in a field":           {req: get("/page", "x-RapidAPI-KEY: 1"), keepsExit: true, overlap: ownership.CutIfFlaky, refetch: ownership.WithoutLogin},
-		"a token in the query":       {req: get("/page?n=1&pageToken=2"), overlap: ownership.CutIfFlaky},
-		"a session in the path":      {req: get("/page;jsessionid=1"), overlap: ownership.CutIfFlaky},
-		"a signed link":              {req: get("/file?X-Amz-Signature=1"), overlap: ownership.CutIfFlaky},
-		"polling":                    {req: get("/latest"), repeated: true, overlap: ownership.CutIfFlaky},
-		"polling of the front page":  {req: get("/"), repeated: true, overlap: ownership.CutIfFlaky, refetch: ownership.AsSent},
-		"a session":                  {req: get("/page"), keepsExit: true, overlap: ownership.Cut, refetch: ownership.AsSent},
-		"a cookie":                   {req: get("/page", cookie), overlap: ownership.Late, refetch: ownership.WithoutLogin},
-		"a cookie and a query":       {req: get("/cursor?id=a", cookie), overlap: ownership.Late},
-		"a UUID":                     {req: get("/item/" + uuid), overlap: ownership.Late, refetch: ownership.AsLastChoice},
+		"a page": {req: get("/page/1"), overlap: ownership.Prompt, refetch: ownership.AsSent},
+		"a search": {
+			req:     get("/search?keyword=a&author=b&monkeys=2"),
+			overlap: ownership.Prompt, refetch: ownership.AsSent,
+		},
+		"a script's request": {
+			req: get("/api", "Sec-Fetch-Dest: empty"), overlap: ownership.Never, refetch: ownership.AsSent,
+		},
+		"an event stream": {
+			req: get("/events", "Accept: text/event-stream"), keepsExit: true,
+			overlap: ownership.Never, refetch: ownership.AsSent,
+		},
+		"a session's style sheet": {
+			req: get("/a.css", "Sec-Fetch-Dest: style", cookie), keepsExit: true,
+			repeated: true, overlap: ownership.Prompt,
+		},
+		"authorization": {
+			req:     get("/page", "Authorization: Basic YQ=="),
+			overlap: ownership.CutIfFlaky, refetch: ownership.WithoutLogin,
+		},
+		"a key in a field": {
+			req: get("/page", "x-RapidAPI-KEY: 1"), keepsExit: true,
+			overlap: ownership.CutIfFlaky, refetch: ownership.WithoutLogin,
+		},
+		"a token in the query":  {req: get("/page?n=1&pageToken=2"), overlap: ownership.CutIfFlaky},
+		"a session in the path": {req: get("/page;jsessionid=1"), overlap: ownership.CutIfFlaky},
+		"a signed link":         {req: get("/file?X-Amz-Signature=1"), overlap: ownership.CutIfFlaky},
+		"polling":               {req: get("/latest"), repeated: true, overlap: ownership.CutIfFlaky},
+		"polling of the front page": {
+			req: get("/"), repeated: true, overlap: ownership.CutIfFlaky, refetch: ownership.AsSent,
+		},
+		"a session": {
+			req: get("/page"), keepsExit: true, overlap: ownership.Cut, refetch: ownership.AsSent,
+		},
+		"a cookie": {
+			req: get("/page", cookie), overlap: ownership.Late, refetch: ownership.WithoutLogin,
+		},
+		"a cookie and a query": {req: get("/cursor?id=a", cookie), overlap: ownership.Late},
+		"a UUID": {
+			req: get("/item/" + uuid), overlap: ownership.Late, refetch: ownership.AsLastChoice,
+		},
 		"a UUID in the query":        {req: get("/item?id=" + uuid), overlap: ownership.Late},
 		"a UUID that is asked again": {req: get("/scroll/" + uuid), repeated: true, overlap: ownership.CutIfFlaky},
 	} {
@@ -65,9 +93,12 @@ func TestTheFirstRowThatFitsApplies(t *testing.T) {
 		if c.repeated {
 			h.Got("team", c.req, http.StatusOK, start)
 		}
+
 		traits := h.Describe("team", c.req, start)
-		if overlap, refetch := traits.Overlap(c.keepsExit), traits.Refetch(); overlap != c.overlap || refetch != c.refetch {
-			t.Errorf("%s: got the overlap %d and the refetch %d, want %d and %d", name, overlap, refetch, c.overlap, c.refetch)
+		if overlap, refetch := traits.Overlap(c.keepsExit), traits.Refetch(); overlap != c.overlap ||
+			refetch != c.refetch {
+			t.Errorf("%s: got the overlap %d and the refetch %d, want %d and %d",
+				name, overlap, refetch, c.overlap, c.refetch)
 		}
 	}
 }
@@ -79,8 +110,10 @@ func isRandom(path string) bool {
 
 func TestWordsAndNumbersAreNotRandom(t *testing.T) {
 	for _, path := range []string{
-		"/2024/05/17/the-10-best-running-shoes-of-2024", "/wiki/Donaudampfschifffahrtsgesellschaft", "/status/1790000000000000000", "/dp/B08N5WRWNW",
-		"/products/iphone-15-pro-256gb", "/wiki/%E4%B8%AD%E5%8D%8E%E4%BA%BA%E6%B0%91", "/api/ProductCategories", "/" + uuid[:35],
+		"/2024/05/17/the-10-best-running-shoes-of-2024", "/wiki/Donaudampfschifffahrtsgesellschaft",
+		"/status/1790000000000000000", "/dp/B08N5WRWNW",
+		"/products/iphone-15-pro-256gb", "/wiki/%E4%B8%AD%E5%8D%8E%E4%BA%BA%E6%B0%91",
+		"/api/ProductCategories", "/" + uuid[:35],
 	} {
 		if isRandom(path) {
 			t.Errorf("%s counts as random", path)
@@ -96,8 +129,10 @@ func TestNearlyAllTokensAreRandom(t *testing.T) {
 		size       int
 		mostMissed int
 	}{
-		"16 hexadecimal digits": {hex.EncodeToString, 8, tokens / 20}, "32 hexadecimal digits": {hex.EncodeToString, 16, tokens / 500},
-		"16 characters of Base64": {base64.RawURLEncoding.EncodeToString, 12, tokens / 10}, "32 characters of Base64": {base64.RawURLEncoding.EncodeToString, 24, tokens / 500},
+		"16 hexadecimal digits":   {hex.EncodeToString, 8, tokens / 20},
+		"32 hexadecimal digits":   {hex.EncodeToString, 16, tokens / 500},
+		"16 characters of Base64": {base64.RawURLEncoding.EncodeToString, 12, tokens / 10},
+		"32 characters of Base64": {base64.RawURLEncoding.EncodeToString, 24, tokens / 500},
 	} {
 		missed := 0
 		for range tokens {
@@ -107,6 +142,7 @@ func TestNearlyAllTokensAreRandom(t *testing.T) {
 				missed++
 			}
 		}
+
 		if missed > c.mostMissed {
 			t.Errorf("%s: %d of %d tokens do not count as random", name, missed, tokens)
 		}
@@ -115,7 +151,8 @@ func TestNearlyAllTokensAreRandom(t *testing.T) {
 
 func TestALoginIsNamedByWhatStaysTheSame(t *testing.T) {
 	login := func(fields ...string) uint64 { return describe(get("/", fields...)).Login }
-	if login("X-Api-Key: a", "X-Signature: 1") != login("X-Api-Key: a", "X-Signature: 2") || login("Cookie: a", "X-Csrf-Token: 1") != login("Cookie: a") {
+	if login("X-Api-Key: a", "X-Signature: 1") != login("X-Api-Key: a", "X-Signature: 2") ||
+		login("Cookie: a", "X-Csrf-Token: 1") != login("Cookie: a") {
 		t.Error("a signature or a token beside a cookie changes the login")
 	}
 	if login("X-Api-Key: a") == login("X-Api-Key: b") || login("Accept: */*") != 0 {
@@ -125,7 +162,8 @@ func TestALoginIsNamedByWhatStaysTheSame(t *testing.T) {
 
 func TestCommonNamesOfCredentialsArePersonal(t *testing.T) {
 	for name, want := range map[string]bool{
-		"Authentication": true, "X-Bearer": true, "X-Pass": true, "X-Pwd": true, "X-OTP": true, "X-CSRF": true, "X-XSRF": true,
+		"Authentication": true, "X-Bearer": true, "X-Pass": true, "X-Pwd": true,
+		"X-OTP": true, "X-CSRF": true, "X-XSRF": true,
 		"X-Cache-Bypass": false, "X-Passenger-Count": false, "X-Author": false, "X-App-Version": false,
 	} {
 		if got := ownership.IsPersonal(get("/", name+": 1").Fields[0]); got != want {
@@ -135,7 +173,9 @@ func TestCommonNamesOfCredentialsArePersonal(t *testing.T) {
 }
 
 func TestARefererWithCredentialsIsPersonal(t *testing.T) {
-	for referer, want := range map[string]bool{"https://shop.test/?q=shoes": false, "https://shop.test/?access_token=1": true} {
+	for referer, want := range map[string]bool{
+		"https://shop.test/?q=shoes": false, "https://shop.test/?access_token=1": true,
+	} {
 		if got := ownership.IsPersonal(message.Field{Name: "Referer", Value: referer}); got != want {
 			t.Errorf("%s: got %t, want %t", referer, got, want)
 		}
@@ -150,12 +190,14 @@ func TestAURLIsRepeatedForAsLongAsItsPrincipalKeepsAsking(t *testing.T) {
 			t.Errorf("after %d seconds, %s repeats the URL: %t, want %t", seconds, principal, got, repeated)
 		}
 	}
+
 	h.Got("team", req, http.StatusServiceUnavailable, start)
 	want("team", 1, false)
 	h.Got("team", req, http.StatusOK, start)
 	if !h.MayRefetch("team", address, req.Path) {
 		t.Error("a page that was fetched once may not be a control")
 	}
+
 	want("other", 1, false)
 	want("team", 59, true)
 	want("team", 118, true)
@@ -163,6 +205,7 @@ func TestAURLIsRepeatedForAsLongAsItsPrincipalKeepsAsking(t *testing.T) {
 	if h.MayRefetch("team", address, req.Path) || !h.MayRefetch("other", address, req.Path) {
 		t.Error("a cursor that has paused may be a control, or counts for another principal")
 	}
+
 	h.Sweep(start.Add(2 * time.Hour))
 	h.Sweep(start.Add(4 * time.Hour))
 	if !h.MayRefetch("team", address, req.Path) {
@@ -185,11 +228,13 @@ func TestAMillionURLsAndFieldNamesTakeBoundedMemoryAndPushOutNoCursor(t *testing
 		h.Got(principal, cursor, http.StatusOK, start)
 	}
 	h.Describe("team", cursor, start)
+
 	for n := range urls {
 		req := get(fmt.Sprint("/page/", n), fmt.Sprint("X-", n, ": 1"))
 		h.Describe("team", req, start)
 		h.Got("team", req, http.StatusOK, start)
 	}
+
 	if grown := heapBytes() - before; grown > 4<<20 {
 		t.Errorf("the history takes %d bytes", grown)
 	}

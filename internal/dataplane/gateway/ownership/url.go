@@ -11,7 +11,8 @@ type urlTraits struct{ isFrontPage, hasQuery, hasCredentials, isRandom bool }
 
 func traitsOfURL(url string) urlTraits {
 	return urlTraits{
-		isFrontPage: url == "/", hasQuery: strings.Contains(url, "?"), hasCredentials: hasCredentialParameter(url), isRandom: hasRandomPart(url),
+		isFrontPage: url == "/", hasQuery: strings.Contains(url, "?"),
+		hasCredentials: hasCredentialParameter(url), isRandom: hasRandomPart(url),
 	}
 }
 
@@ -31,8 +32,8 @@ func hasCredentialParameter(url string) bool {
 	return false
 }
 
-// A part of a URL is random if randomLength characters in a row have leastChanges changes between digits, small letters and capitals.
-// A random token has about seven, and words have next to none.
+// A part of a URL is random if randomLength characters in a row have leastChanges changes between
+// digits, small letters and capitals. A random token has about seven, and words have next to none.
 const randomLength, leastChanges = 16, 4
 
 type characterClass uint8
@@ -78,6 +79,7 @@ func hasRandomPart(url string) bool {
 		case class >= digit && previous >= digit && class != previous && !beginsWord:
 			changes |= 1
 		}
+
 		if length >= randomLength && bits.OnesCount16(changes) >= leastChanges {
 			return true
 		}
@@ -95,6 +97,7 @@ func beginsWithUUID(text string) bool {
 	if len(text) < uuidLength {
 		return false
 	}
+
 	for i := range uuidLength {
 		allowed := "0123456789abcdefABCDEF"
 		if slices.Contains(uuidHyphens, i) {

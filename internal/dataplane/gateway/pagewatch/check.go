@@ -47,9 +47,11 @@ func (c *check) cost() int {
 func (s *Stage) start(c *check) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.life.Err() != nil {
 		return
 	}
+
 	s.checks.Go(func() {
 		defer failure.Recover(s.o.Log, "checking a page")
 		if c.repeats != nil {
@@ -78,6 +80,7 @@ func (s *Stage) run(c *check) *gatewayapi.Page {
 	if c.page.target != "" {
 		return &gatewayapi.Page{Redirect: true, RuleText: c.page.ruleTarget(c.host.host)}
 	}
+
 	var good []*page
 	for _, taken := range c.samples {
 		if p := pageOf(&taken.response, taken.body); p.text != c.page.text && p.content != "" {
@@ -87,7 +90,8 @@ func (s *Stage) run(c *check) *gatewayapi.Page {
 	return &gatewayapi.Page{Title: c.page.title, RuleText: c.page.ruleText(second, good)}
 }
 
-// mayLackLogin reports whether the check may have got the suspected page only because it has sent no cookies.
+// mayLackLogin reports whether the check may have got the suspected page only because it has sent
+// no cookies.
 func (s *Stage) mayLackLogin(c *check) bool {
 	if c.everywhere { // no exit is left to compare with
 		return c.page.mayAskForLogin()
@@ -96,36 +100,49 @@ func (s *Stage) mayLackLogin(c *check) bool {
 	return status == 0 || other.text == c.page.text
 }
 
-// fetch sends a pinned request for the earlier page. That is paced and billed, is never repeated, and is no evidence against its exit.
-// The status is 0 without a normal response.
+// fetch sends a pinned request for the earlier page. That is paced and billed, is never repeated,
+// and is no evidence against its exit. The status is 0 without a normal response.
 func (s *Stage) fetch(c *check, through exit) (_ *page, status int) {
 	ctx, cancel := context.WithCancel(s.life)
 	defer cancel()
 	defer s.o.Clock.AfterFunc(fetchTime, cancel).Stop()
+
 	m := c.earlier.request
 	m.Head = m.Clone()
 	client := exits.Client{
-		Principal: c.client.Principal, Password: c.client.Password, Filter: c.client.Filter, Selector: c.client.Selector, Mirror: c.client.Mirror,
+		Principal: c.client.Principal, Password: c.client.Password, Filter: c.client.Filter,
+		Selector: c.client.Selector, Mirror: c.client.Mirror,
 		Pin: through.proxy, Wait: turnWait,
 	}
-	req := &pipeline.Request{Request: &m, From: &client, SiteHost: c.host.host, Inspected: true, Affinity: through.id, Filters: c.filters}
+	req := &pipeline.Request{
+		Request:   &m,
+		From:      &client,
+		SiteHost:  c.host.host,
+		Inspected: true,
+		Affinity:  through.id,
+		Filters:   c.filters,
+	}
 	req.Reason = send.PageCheck
 	req.Record.Begin(m.Method, m.Path, s.o.Clock.Now())
 	if c.filters.Check(req) != nil {
 		return nil, 0
 	}
+
 	resp, failed := s.next.RoundTrip(ctx, req)
 	if req.LastTry != nil && failed != failure.NothingFree { // otherwise the request has not been sent
 		c.sent++
 		s.o.Usage.AddControl(req.LastTry.UsageKey(), site.Summary{Classification: req.Classification}, failed == nil)
 	}
+
 	if failed != nil {
 		return nil, 0
 	}
 	defer resp.Body.Close()
+
 	if req.Classification.Result != site.OK || resp.Status >= http.StatusInternalServerError {
 		return nil, 0
 	}
+
 	p := pageOf(&resp.Head, resp.Peek(site.BodyLimit).Content)
 	resp.Copy(site.BodyLimit) // a body that has been read leaves its connection usable
 	return p, resp.Status
@@ -134,18 +151,29 @@ func (s *Stage) fetch(c *check, through exit) (_ *page, status int) {
 func (s *Stage) finish(c *check, found *gatewayapi.Page) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	h, g := c.host, c.group
 	h.checking = false
 	if c.sent == 0 {
 		return
 	}
+
 	h.lastCheck = h.responses
 	if found == nil { // soft 404s and empty results go on for the whole crawl, so they get ever fewer checks
 		g.nextReading = g.urls + min(g.urls, longestGap)
 		return
 	}
+
 	described := &losses.UnknownPage{Host: h.host, Status: g.status, Page: *found}
 	g.shares.revoke(described)
-	h.unknown = &unknownPage{shape: g.shape, text: c.page.text, described: described, responses: g.alike, since: g.since, last: h.seen, recovery: newRecovery(c)}
+	h.unknown = &unknownPage{
+		shape:     g.shape,
+		text:      c.page.text,
+		described: described,
+		responses: g.alike,
+		since:     g.since,
+		last:      h.seen,
+		recovery:  newRecovery(c),
+	}
 	s.flagged[h.key] = true
 }

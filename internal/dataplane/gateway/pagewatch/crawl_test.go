@@ -34,10 +34,17 @@ func titled(title, text string) page {
 func (p page) response(path string, id int) *message.Response {
 	if p.location != "" {
 		location := message.Field{Name: "Location", Value: p.location + "?from=" + path}
-		return &message.Response{Head: message.Head{Status: http.StatusFound, Fields: []message.Field{location}}, Body: &message.Buffer{}}
+		return &message.Response{
+			Head: message.Head{Status: http.StatusFound, Fields: []message.Field{location}},
+			Body: &message.Buffer{},
+		}
 	}
+
 	content := fmt.Appendf(nil, "%s<p>%08d</p>", p.html, id)
-	head := message.Head{Status: http.StatusOK, Fields: []message.Field{{Name: "Content-Type", Value: "text/html"}}, Length: int64(len(content))}
+	head := message.Head{
+		Status: http.StatusOK, Fields: []message.Field{{Name: "Content-Type", Value: "text/html"}},
+		Length: int64(len(content)),
+	}
 	return &message.Response{Head: head, Body: &message.Buffer{Content: content}}
 }
 
@@ -54,7 +61,8 @@ type filters struct{ rejection *message.Failure }
 
 func (f filters) Check(*pipeline.Request) *message.Failure { return f.rejection }
 
-// crawl is the client before the stage, and everything behind it. The client's requests take turns on two exits.
+// crawl is the client before the stage, and everything behind it. The client's requests take turns
+// on two exits.
 type crawl struct {
 	t     *testing.T
 	fleet *exitstest.Fleet
@@ -71,10 +79,15 @@ type crawl struct {
 
 func withCrawl(t *testing.T, serve func(visit) page, run func(*testing.T, *crawl)) {
 	synctest.Test(t, func(t *testing.T) {
-		cr := &crawl{t: t, fleet: exitstest.NewFleet(exitstest.Proxy("a"), exitstest.Proxy("b")), clock: clocktesting.NewFakeClock(time.Now()), serve: serve}
+		cr := &crawl{
+			t: t, fleet: exitstest.NewFleet(exitstest.Proxy("a"), exitstest.Proxy("b")),
+			clock: clocktesting.NewFakeClock(time.Now()), serve: serve,
+		}
+
 		shared := func() bool { return false }
 		cr.stage = pagewatch.New(pagewatch.Options{
-			Sites: cr.fleet.Sites, Usage: cr.fleet.Usage, Memory: memory.NewBudget(memory.Limits{}, shared, cr.clock).NewCache(),
+			Sites: cr.fleet.Sites, Usage: cr.fleet.Usage,
+			Memory: memory.NewBudget(memory.Limits{}, shared, cr.clock).NewCache(),
 			Shared: shared, Clock: cr.clock, Log: logr.Discard(),
 		}, cr)
 		defer cr.stage.Stop()
@@ -83,23 +96,31 @@ func withCrawl(t *testing.T, serve func(visit) page, run func(*testing.T, *crawl
 }
 
 func (cr *crawl) RoundTrip(_ context.Context, req *pipeline.Request) (*message.Response, *message.Failure) {
-	v := visit{proxy: []string{"ns/a", "ns/b"}[cr.requests%2], earlier: cr.requests, hasCookie: req.Find("Cookie") != nil}
+	v := visit{
+		proxy: []string{"ns/a", "ns/b"}[cr.requests%2], earlier: cr.requests,
+		hasCookie: req.Find("Cookie") != nil,
+	}
 	v.number, _ = strconv.Atoi(strings.TrimPrefix(req.Path, "/page/"))
 	isCheck := req.Reason == send.PageCheck
 	if isCheck {
 		v.proxy = req.From.Pin
 		cr.checks = append(cr.checks, req)
 	}
+
 	served := cr.serve(v)
 	if !isCheck && served != product {
 		cr.otherPages++
 	}
+
 	resp := served.response(req.Path, cr.requests+len(cr.checks))
 	req.LastTry = cr.fleet.Try(cr.t, v.proxy, req.Path)
 	defer req.LastTry.End(exits.Conclusion{})
+
 	governing := req.LastTry.Site()
 	summary := governing.Summarize(req.Path, resp, cr.clock.Now())
-	summary = governing.CheckExpected(summary, req.Request, &resp.Head, func() message.Prefix { return resp.Peek(int(resp.Length)) })
+	summary = governing.CheckExpected(summary, req.Request, &resp.Head, func() message.Prefix {
+		return resp.Peek(int(resp.Length))
+	})
 	req.Classification = summary.Classification
 	req.Responses = 1
 	req.Received = resp.Length
@@ -113,10 +134,13 @@ func (cr *crawl) get(path string, fields ...message.Field) {
 		Destination: message.Destination{Host: exitstest.Host, Address: exitstest.Address, Inside: message.TLSTunnel},
 		Authority:   exitstest.Host, Path: path, Client: message.NoClient{},
 	}
-	req := &pipeline.Request{Request: m, From: exitstest.Client(), SiteHost: exitstest.Host, Inspected: true, Filters: filters{}}
+	req := &pipeline.Request{
+		Request: m, From: exitstest.Client(), SiteHost: exitstest.Host, Inspected: true, Filters: filters{},
+	}
 	if cr.change != nil {
 		cr.change(req)
 	}
+
 	req.Traits = cr.fleet.History.Describe(exitstest.Principal, m, cr.clock.Now())
 	req.Record.Begin(m.Method, m.Path, cr.clock.Now())
 	resp, _ := cr.stage.RoundTrip(cr.t.Context(), req)

@@ -51,7 +51,8 @@ type ruleMatches struct {
 	since     time.Time
 	// refuted says that the rule has let a page pass.
 	refuted bool
-	// texts is set if the rule is an expected text, and has those of the rejected page. found has those of the pages that have passed.
+	// texts is set if the rule is an expected text, and has those of the rejected page. found has
+	// those of the pages that have passed.
 	texts, found site.TextSet
 }
 
@@ -70,8 +71,10 @@ func (s *Stage) countBlocked(req *pipeline.Request) {
 	if !site.IsOwnRule(name) {
 		return
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	h := s.hostLocked(req)
 	if h.rule.name != name {
 		h.rule = ruleMatches{name: name, since: h.seen, refuted: h.rule.refuted, found: h.rule.found}
@@ -79,6 +82,7 @@ func (s *Stage) countBlocked(req *pipeline.Request) {
 			h.rule.texts = h.spec.TextsAt(req.Path)
 		}
 	}
+
 	h.rule.responses += req.Responses
 	if h.rule.matchesAll() {
 		s.flagged[h.key] = true
@@ -100,9 +104,11 @@ func (s *Stage) AddFindings(r *gatewayapi.Report) {
 	for i := range r.Findings {
 		counts.Add(r.Findings[i].Principal, 1)
 	}
+
 	now, shared := s.o.Clock.Now(), s.o.Shared()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for k := range s.flagged {
 		f, found := s.findingLocked(k, now)
 		if !found {
@@ -118,11 +124,13 @@ func (s *Stage) findingLocked(k key, now time.Time) (f gatewayapi.Finding, found
 	if h == nil {
 		return f, false
 	}
+
 	h.setSpec(s.o.Sites.Index().Find(k.namespace, k.host).Spec)
 	if h.unknown != nil && now.Sub(h.unknown.last) > retention {
 		h.unknown = nil
 		h.groups = nil // the next warning counts from its own beginning
 	}
+
 	f = gatewayapi.Finding{Namespace: k.namespace, Host: k.host, Principal: k.principal}
 	switch {
 	case h.unknown != nil:

@@ -11,15 +11,19 @@ import (
 const (
 	// requestsPerCheck is how many watched responses pay for one request of a check.
 	requestsPerCheck = 20
-	// manyURLs is from how many URLs on a group is read, and longestGap how many can then pass unread.
-	// Fewer pages are often alike by chance. Reading costs CPU time, so the gaps grow, but a block that begins late must still be found.
+	// manyURLs is from how many URLs on a group is read, and longestGap how many can then pass
+	// unread. Fewer pages are often alike by chance. Reading costs CPU time, so the gaps grow, but
+	// a block that begins late must still be found.
 	manyURLs, longestGap = 8, 1024
-	// groupsPerHost bounds the groups. A host that has manyShapes of them shows that its real pages differ.
+	// groupsPerHost bounds the groups. A host that has manyShapes of them shows that its real pages
+	// differ.
 	groupsPerHost, manyShapes = 32, 6
-	// The sizes in a group differ by sameSize percent. A page that has been found is looked for within similarSize percent.
+	// The sizes in a group differ by sameSize percent. A page that has been found is looked for
+	// within similarSize percent.
 	sameSize, similarSize = 3, 25
-	// A host gets samples from response firstSample on, which spares most hosts of a broad crawl. After sampleGap responses, it gets only
-	// one in that many. A sample is replaced after sampleAge, because its page may be deleted.
+	// A host gets samples from response firstSample on, which spares most hosts of a broad crawl.
+	// After sampleGap responses, it gets only one in that many. A sample is replaced after
+	// sampleAge, because its page may be deleted.
 	firstSample, sampleGap, sampleAge = 3, 32, time.Minute
 )
 
@@ -45,10 +49,12 @@ type group struct {
 	shape
 	// first is the number of its first response at the host.
 	first int
-	// urls counts the responses, apart from those that repeat lastURL. The next page is read when it reaches nextReading.
+	// urls counts the responses, apart from those that repeat lastURL. The next page is read when
+	// it reaches nextReading.
 	urls, nextReading int
 	lastURL           uint64
-	// text and textURL are the hashes for the page that was read last. varies says that the page before had another text.
+	// text and textURL are the hashes for the page that was read last. varies says that the page
+	// before had another text.
 	text, textURL uint64
 	varies        bool
 	// alike counts the responses since a reading last found another text, and since is when they began.
@@ -69,12 +75,14 @@ func (h *host) add(s shape, path string) *group {
 		i = min(len(h.groups), groupsPerHost-1)
 		h.groups = append(h.groups[:i], &group{shape: s, first: h.responses, since: h.seen, nextReading: manyURLs})
 	}
+
 	g := h.groups[i]
 	if i > 0 {
 		copy(h.groups[1:], h.groups[:i])
 		h.groups[0] = g
 		h.run = 0
 	}
+
 	h.run++
 	g.alike++
 	if url := hash(path); url != g.lastURL {
@@ -87,7 +95,8 @@ func (h *host) add(s shape, path string) *group {
 // needs says what to do with a body. An ordinary response needs nothing.
 type needs struct {
 	sample, reading bool
-	// unknown is the page whose copies are counted by reading, or nil. One that is found later has counted this response by its shape.
+	// unknown is the page whose copies are counted by reading, or nil. One that is found later has
+	// counted this response by its shape.
 	unknown *unknownPage
 }
 
@@ -99,6 +108,7 @@ func (h *host) needsOf(g *group) (n needs) {
 		g.sampled = h.seen
 		h.lastSample = h.responses
 	}
+
 	switch {
 	case g.size == large:
 	case h.unknown != nil && h.unknown.isWithin(similarSize, g.shape):
@@ -130,13 +140,14 @@ func (g *group) read(p *page, path string, now time.Time) (repeated bool) {
 		g.alike = 1
 		g.since = now
 	}
+
 	g.text = p.text
 	g.textURL = url
 	return repeated
 }
 
-// mayBeBlock reports whether g is the likelier block page, if one URL gets the responses of both groups. A check cannot tell: a URL that
-// was blocked also changes when a working exit asks for it.
+// mayBeBlock reports whether g is the likelier block page, if one URL gets the responses of both
+// groups. A check cannot tell: a URL that was blocked also changes when a working exit asks for it.
 func (h *host) mayBeBlock(g, other *group) bool {
 	switch {
 	case g.status != http.StatusOK, other.size == large, other.varies: // only the other group looks like real pages
@@ -153,8 +164,8 @@ func (h *host) mayBeBlock(g, other *group) bool {
 	return g.size < other.size
 }
 
-// isBetterThan reports whether a check should fetch the sample of g rather than that of other, which can be nil. Samples take turns,
-// because a cache can serve one to a blocked exit.
+// isBetterThan reports whether a check should fetch the sample of g rather than that of other,
+// which can be nil. Samples take turns, because a cache can serve one to a blocked exit.
 func (g *group) isBetterThan(other *group) bool {
 	switch {
 	case other == nil:

@@ -30,7 +30,8 @@ type page struct {
 	// content is what a rule reads, and visible the part of it that a person does.
 	content, visible    string
 	title, titleElement string
-	// text is a hash that is equal for two copies of a block page, although each has its own IDs, times and URL.
+	// text is a hash that is equal for two copies of a block page, although each has its own IDs,
+	// times and URL.
 	text uint64
 }
 
@@ -39,6 +40,7 @@ func pageOf(resp *message.Head, body []byte) *page {
 	if target := targetOf(resp); target != "" {
 		return &page{target: strings.Clone(target), text: hash(target)}
 	}
+
 	p := &page{content: string(site.Content(resp, body))}
 	p.title, p.titleElement = site.Title(p.content)
 	p.visible = visibleText(p.content)
@@ -72,11 +74,13 @@ func visibleText(content string) string {
 
 func (p *page) mayAskForLogin() bool { return loginWords.MatchString(p.target + p.content) }
 
-// ruleText returns a text that p and its second copy have, and that no good page has. It is empty if there is none.
+// ruleText returns a text that p and its second copy have, and that no good page has. It is empty
+// if there is none.
 func (p *page) ruleText(second *page, good []*page) string {
 	if len(good) == 0 {
 		return ""
 	}
+
 	isInGoodPage := func(text string) bool {
 		return slices.ContainsFunc(good, func(g *page) bool { return strings.Contains(g.content, text) })
 	}
@@ -84,6 +88,7 @@ func (p *page) ruleText(second *page, good []*page) string {
 	if !isInGoodPage(p.title) { // the site's name is also the title of some good page
 		candidates = append(candidates, p.titleElement)
 	}
+
 	candidates = append(candidates, phrase.FindAllString(p.visible, maxPhrases)...)
 	candidates = append(candidates, phrase.FindAllString(p.content, maxPhrases)...)
 	for _, text := range candidates {
@@ -94,13 +99,14 @@ func (p *page) ruleText(second *page, good []*page) string {
 	return ""
 }
 
-// ruleTarget returns a part of the redirect's Location that the ordinary redirects of host lack. It is empty if there is none, or if it
-// could be a secret.
+// ruleTarget returns a part of the redirect's Location that the ordinary redirects of host lack. It
+// is empty if there is none, or if it could be a secret.
 func (p *page) ruleTarget(host string) string {
 	u, err := url.Parse(p.target)
 	if err != nil {
 		return ""
 	}
+
 	text := u.EscapedPath()
 	if len(text) <= len("/en/") { // a home page is the beginning of every other URL
 		if strings.HasSuffix(host, strings.TrimPrefix(u.Hostname(), "www.")) {
@@ -108,6 +114,7 @@ func (p *page) ruleTarget(host string) string {
 		}
 		text = "//" + u.Host
 	}
+
 	if !gatewayapi.IsRuleText(text) || mayBeSecret.MatchString(text) {
 		return ""
 	}

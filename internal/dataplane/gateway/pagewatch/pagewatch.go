@@ -1,9 +1,11 @@
-// Package pagewatch warns when the rules misjudge a site's pages. It changes no response, and bans nothing. It has two findings:
+// Package pagewatch warns when the rules misjudge a site's pages. It changes no response, and bans
+// nothing. It has two findings:
 //
-//   - A block page that no rule knows. Each response has a shape, which costs no reading (shape.go), and a host's responses are grouped by
-//     that (host.go). If a group is large, a few of its pages are read (page.go). If different URLs have the same text, a check fetches an
-//     earlier page of another shape through the same exit (check.go). If that has the text too, the URL is not the cause.
-//     The check is repeated once the host serves other pages again (recovery.go).
+//   - A block page that no rule knows. Each response has a shape, which costs no reading (shape.go), and
+//     a host's responses are grouped by that (host.go). If a group is large, a few of its pages are read
+//     (page.go). If different URLs have the same text, a check fetches an earlier page of another shape
+//     through the same exit (check.go). If that has the text too, the URL is not the cause. The check is
+//     repeated once the host serves other pages again (recovery.go).
 //   - A rule of the user's that matches every response (findings.go).
 //
 // Each principal has its own records, so none learns anything about another's pages.
@@ -120,6 +122,7 @@ func (s *Stage) count(req *pipeline.Request, resp *message.Response) (*host, *gr
 	form, watched := shapeOf(req, &resp.Head)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	h := s.hostLocked(req)
 	if !h.rule.refuted && resp.Status/100 == 2 { // a rule for pages matches no image or redirect, however wrong it is
 		h.rule.refuted = watched || !site.Static(req.Path, &resp.Head)
@@ -130,6 +133,7 @@ func (s *Stage) count(req *pipeline.Request, resp *message.Response) (*host, *gr
 	if !watched {
 		return h, nil, needs{}
 	}
+
 	g := h.add(form, req.Path)
 	g.shares.add(req.Tracked.RunOfPage(req.Record.Ending), 1)
 	return h, g, h.needsOf(g)
@@ -162,16 +166,19 @@ func (s *Stage) keep(h *host, g *group, taken *sample) {
 func (s *Stage) compare(h *host, g *group, req *pipeline.Request, p *page) *check {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	run := req.Tracked.RunOfPage(req.Record.Ending)
 	repeated := g.read(p, req.Path, h.seen)
 	if g.varies {
 		g.shares = nil
 		g.shares.add(run, 1)
 	}
+
 	// A host has one warning at a time, so a further check would add nothing.
 	if !repeated || h.unknown != nil || !h.mayCheck(1) {
 		return nil
 	}
+
 	c := &check{host: h, group: g, page: p, client: req.From, filters: req.Filters, exit: exitOf(req)}
 	var chosen *group
 	for _, other := range h.groups {
@@ -179,15 +186,18 @@ func (s *Stage) compare(h *host, g *group, req *pipeline.Request, p *page) *chec
 		if taken == nil || other == g {
 			continue
 		}
+
 		c.samples = append(c.samples, taken)
 		if taken.mayFetchThrough(c.exit) && h.mayBeBlock(g, other) && other.isBetterThan(chosen) {
 			chosen = other
 			c.earlier = taken
 		}
 	}
+
 	if chosen == nil || !h.mayCheck(c.cost()) {
 		return nil
 	}
+
 	chosen.checks++
 	c.everywhere = h.run >= requestsPerCheck
 	h.checking = true
@@ -199,11 +209,13 @@ func (s *Stage) Sweep() {
 	now := s.o.Clock.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for k, h := range s.hosts.All() {
 		if now.Sub(h.seen) > retention {
 			s.hosts.Delete(k)
 		}
 	}
+
 	for g := range s.samples.All() {
 		if now.Sub(g.sampled) > retention {
 			s.samples.Delete(g)
@@ -212,7 +224,8 @@ func (s *Stage) Sweep() {
 	s.o.Memory.Resize(s.samples.Size())
 }
 
-// closeHook delays a check until the response has given its exit back, which may allow only one connection.
+// closeHook delays a check until the response has given its exit back, which may allow only one
+// connection.
 type closeHook struct {
 	message.Body
 	closed func()

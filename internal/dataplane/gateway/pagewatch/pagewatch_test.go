@@ -48,26 +48,46 @@ func TestStage_ReportsABlockPageWithATextThatNoGoodPageHas(t *testing.T) {
 		fields []message.Field
 		want   gatewayapi.Page
 	}{
-		"one exit is blocked":               {serve: forExitA(holdOn), want: holdOnFound},
-		"all exits are blocked later":       {serve: afterTenPages(holdOn), want: holdOnFound},
-		"one exit of a login is blocked":    {serve: forExitA(holdOn), fields: []message.Field{cookie}, want: holdOnFound},
-		"all exits of a login are blocked":  {serve: afterTenPages(holdOn), fields: []message.Field{cookie}, want: holdOnFound},
-		"it has the title of good pages":    {serve: forExitA(titled("Shop", "We are checking")), want: gatewayapi.Page{Title: "Shop", RuleText: "We are checking"}},
-		"it has only a script":              {serve: forExitA(page{html: "<html><script>startTheChallenge()</script>"}), want: gatewayapi.Page{RuleText: "startTheChallenge"}},
-		"its title has control characters":  {serve: forExitA(titled("'$(x)\x1b\n&lt;b>", "We are checking")), want: gatewayapi.Page{Title: "'$(x) <b>", RuleText: "We are checking"}},
-		"it is a redirect":                  {serve: forExitA(page{location: "/verify"}), want: gatewayapi.Page{Redirect: true, RuleText: "/verify"}},
-		"its redirect may contain a secret": {serve: forExitA(page{location: "/verify/0123456789abcdef"}), want: gatewayapi.Page{Redirect: true}},
+		"one exit is blocked":         {serve: forExitA(holdOn), want: holdOnFound},
+		"all exits are blocked later": {serve: afterTenPages(holdOn), want: holdOnFound},
+		"one exit of a login is blocked": {
+			serve: forExitA(holdOn), fields: []message.Field{cookie}, want: holdOnFound,
+		},
+		"all exits of a login are blocked": {
+			serve: afterTenPages(holdOn), fields: []message.Field{cookie}, want: holdOnFound,
+		},
+		"it has the title of good pages": {
+			serve: forExitA(titled("Shop", "We are checking")),
+			want:  gatewayapi.Page{Title: "Shop", RuleText: "We are checking"},
+		},
+		"it has only a script": {
+			serve: forExitA(page{html: "<html><script>startTheChallenge()</script>"}),
+			want:  gatewayapi.Page{RuleText: "startTheChallenge"},
+		},
+		"its title has control characters": {
+			serve: forExitA(titled("'$(x)\x1b\n&lt;b>", "We are checking")),
+			want:  gatewayapi.Page{Title: "'$(x) <b>", RuleText: "We are checking"},
+		},
+		"it is a redirect": {
+			serve: forExitA(page{location: "/verify"}),
+			want:  gatewayapi.Page{Redirect: true, RuleText: "/verify"},
+		},
+		"its redirect may contain a secret": {
+			serve: forExitA(page{location: "/verify/0123456789abcdef"}), want: gatewayapi.Page{Redirect: true},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withCrawl(t, c.serve, func(t *testing.T, cr *crawl) {
 				cr.getPages(100, c.fields...)
 				want := gatewayapi.Finding{
-					Namespace: exitstest.Namespace, Host: exitstest.Host, Principal: exitstest.Principal, Conclusion: gatewayapi.UnknownPage,
+					Namespace: exitstest.Namespace, Host: exitstest.Host,
+					Principal: exitstest.Principal, Conclusion: gatewayapi.UnknownPage,
 					Sign: "200", Responses: cr.otherPages, Page: c.want,
 				}
 				if c.want.Redirect {
 					want.Sign = "302"
 				}
+
 				if got := cr.finding(); got != want {
 					t.Errorf("got %+v\nwant %+v", got, want)
 				}
@@ -81,12 +101,16 @@ func TestStage_ChecksOrdinarySitesRarelyAndReportsNothing(t *testing.T) {
 		common page
 		fields []message.Field
 	}{
-		"a single-page app":         {common: page{html: `<html><title>App</title><div id="root"></div>`}},
-		"soft 404s":                 {common: titled("Not found", "This product is gone")},
-		"empty search results":      {common: titled("Search", "Nothing matches your search")},
-		"an article about captchas": {common: titled("How a captcha works", "Access denied. Verify that you are human.")},
-		"a login page":              {common: titled("Members", `<input type="password">`), fields: []message.Field{cookie}},
-		"a redirect to a login":     {common: page{location: "/login"}, fields: []message.Field{cookie}},
+		"a single-page app":    {common: page{html: `<html><title>App</title><div id="root"></div>`}},
+		"soft 404s":            {common: titled("Not found", "This product is gone")},
+		"empty search results": {common: titled("Search", "Nothing matches your search")},
+		"an article about captchas": {
+			common: titled("How a captcha works", "Access denied. Verify that you are human."),
+		},
+		"a login page": {
+			common: titled("Members", `<input type="password">`), fields: []message.Field{cookie},
+		},
+		"a redirect to a login": {common: page{location: "/login"}, fields: []message.Field{cookie}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			const pages = 200
@@ -118,6 +142,7 @@ func TestStage_ChecksThroughTheBlockedExitWithoutSecretsAndCountsTheCheck(t *tes
 				t.Errorf("a check has the fields %v", check.Fields)
 			}
 		}
+
 		// The second request shows that the missing login is not the cause.
 		if counted := cr.fleet.Usage.Totals().Controls; !slices.Equal(pins, []string{"ns/a", "ns/b"}) || counted != 2 {
 			t.Errorf("the checks have used %v and %d are counted, want one through each exit", pins, counted)
@@ -130,13 +155,25 @@ func TestStage_SendsNoCheckThatItMustNot(t *testing.T) {
 		site   site.Spec
 		change func(*pipeline.Request)
 	}{
-		"the Site allows one try":                            {site: site.Spec{MaxTries: 1}},
-		"a rule says that it is fine":                        {site: site.Spec{Rules: []site.Rule{{Match: site.Match{BodyContains: "Hold on"}, Result: site.OK}}}},
-		"the requests are POSTs":                             {change: func(req *pipeline.Request) { req.Method = http.MethodPost }},
-		"the client has pinned a proxy":                      {change: func(req *pipeline.Request) { req.From.Pin = "ns/a" }},
-		"the URLs have credentials":                          {change: func(req *pipeline.Request) { req.Path += "?token=1" }},
-		"a filter rejects the check":                         {change: func(req *pipeline.Request) { req.Filters = filters{failure.HostNotAllowed} }},
-		"the good pages belong to a session on another exit": {change: func(req *pipeline.Request) { req.From.Session = "s" }},
+		"the Site allows one try": {site: site.Spec{MaxTries: 1}},
+		"a rule says that it is fine": {
+			site: site.Spec{Rules: []site.Rule{{Match: site.Match{BodyContains: "Hold on"}, Result: site.OK}}},
+		},
+		"the requests are POSTs": {
+			change: func(req *pipeline.Request) { req.Method = http.MethodPost },
+		},
+		"the client has pinned a proxy": {
+			change: func(req *pipeline.Request) { req.From.Pin = "ns/a" },
+		},
+		"the URLs have credentials": {
+			change: func(req *pipeline.Request) { req.Path += "?token=1" },
+		},
+		"a filter rejects the check": {
+			change: func(req *pipeline.Request) { req.Filters = filters{failure.HostNotAllowed} },
+		},
+		"the good pages belong to a session on another exit": {
+			change: func(req *pipeline.Request) { req.From.Session = "s" },
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withCrawl(t, forExitA(holdOn), func(t *testing.T, cr *crawl) {
@@ -189,9 +226,11 @@ func TestStage_ReportsARuleThatMatchesEveryResponseUntilAPagePasses(t *testing.T
 		cr.getPages(site.DefaultMaxTries - 1)
 		cr.wantConclusion("")
 		cr.getPages(1)
-		if got := cr.finding(); got.Conclusion != gatewayapi.RuleMatchesAll || got.Sign != "rules[0]" || got.Responses != site.DefaultMaxTries {
+		if got := cr.finding(); got.Conclusion != gatewayapi.RuleMatchesAll ||
+			got.Sign != "rules[0]" || got.Responses != site.DefaultMaxTries {
 			t.Errorf("got %+v, want a finding that names the rule and counts its matches", got)
 		}
+
 		served = titled("About", "This page passes")
 		cr.getPages(1)
 		served = product

@@ -36,7 +36,10 @@ func newRecovery(c *check) recovery {
 	earlier.body = nil
 
 	h := c.host
-	r := recovery{checked: h.seen, check: check{host: h, group: c.group, exit: c.exit, client: c.client, filters: c.filters, earlier: &earlier}}
+	r := recovery{
+		checked: h.seen,
+		check:   check{host: h, group: c.group, exit: c.exit, client: c.client, filters: c.filters, earlier: &earlier},
+	}
 	if len(h.groups) > 0 && h.groups[0] == c.group {
 		r.streak = h.run
 		r.wasDown = h.run >= manyURLs
@@ -144,10 +147,12 @@ func (s *Stage) Unban(orders []gatewayapi.Unban) {
 		if h == nil || h.unknown == nil {
 			continue
 		}
+
 		isMeant := proxies[h.unknown.recovery.check.exit.proxy]
 		for name := range (policy.Target{Host: k.host, Site: sites.Find(k.namespace, k.host).Key}).Names() {
 			isMeant = isMeant || targets[namespacedName{k.namespace, name}]
 		}
+
 		if isMeant {
 			h.endUnknown()
 		}

@@ -12,10 +12,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// sample is an earlier page. It does not change, and shares no memory with the heads that it was taken from, which have secrets.
+// sample is an earlier page. It does not change, and shares no memory with the heads that it was
+// taken from, which have secrets.
 type sample struct {
-	// request has the page's own fields, because one URL can give JSON to a script and an app's shell to a browser.
-	// Its path is the Site's controlPath if there is one, and empty if the page must not be fetched again.
+	// request has the page's own fields, because one URL can give JSON to a script and an app's
+	// shell to a browser. Its path is the Site's controlPath if there is one, and empty if the page
+	// must not be fetched again.
 	request message.Request
 	// use says whether a check may fetch the page again. With ownExit, it may do so only through exit.
 	use     ownership.Refetch
@@ -54,12 +56,15 @@ func sampleOf(req *pipeline.Request, resp *message.Response) *sample {
 			Head:  message.Head{Method: http.MethodGet, Fields: copyFields(req.Fields, isRepeated)},
 			Style: req.Style, Destination: to, Authority: strings.Clone(req.Authority), Client: message.NoClient{},
 		},
-		use:      req.Traits.Refetch(),
-		ownExit:  req.BelongsToExit(),
-		exit:     exitOf(req),
-		response: message.Head{Fields: copyFields(resp.Fields, func(f message.Field) bool { return f.Is("Content-Encoding") })},
-		body:     slices.Clone(bodyOf(req, resp)),
+		use:     req.Traits.Refetch(),
+		ownExit: req.BelongsToExit(),
+		exit:    exitOf(req),
+		response: message.Head{
+			Fields: copyFields(resp.Fields, func(f message.Field) bool { return f.Is("Content-Encoding") }),
+		},
+		body: slices.Clone(bodyOf(req, resp)),
 	}
+
 	switch stated := req.LastTry.Site().ControlPath(); {
 	case stated != "": // the user has said that the page works for every exit
 		taken.use = ownership.AsSent
@@ -95,7 +100,12 @@ func isRepeated(f message.Field) bool {
 func copyFields(fields []message.Field, wanted func(message.Field) bool) (copied []message.Field) {
 	for _, f := range fields {
 		if wanted(f) {
-			copied = append(copied, message.Field{Line: strings.Clone(f.Line), Name: strings.Clone(f.Name), Value: strings.Clone(f.Value), Kind: f.Kind})
+			copied = append(copied, message.Field{
+				Line:  strings.Clone(f.Line),
+				Name:  strings.Clone(f.Name),
+				Value: strings.Clone(f.Value),
+				Kind:  f.Kind,
+			})
 		}
 	}
 	return copied
@@ -108,6 +118,7 @@ func (s *sample) size() int {
 	for _, f := range slices.Concat(s.request.Fields, s.response.Fields) {
 		size += perField + len(f.Line) + len(f.Name) + len(f.Value)
 	}
+
 	if mirror := s.request.Mirror; mirror != nil {
 		size += len(mirror.Hello)
 	}

@@ -35,18 +35,22 @@ func shapeOf(req *pipeline.Request, resp *message.Head) (_ shape, watched bool) 
 		return shape{}, false
 	case req.Classification.Rule != "": // the user has said what the response means
 		return shape{}, false
-	case resp.Status >= http.StatusInternalServerError, resp.Status == http.StatusNotModified, resp.Status == http.StatusPartialContent:
+	case resp.Status >= http.StatusInternalServerError,
+		resp.Status == http.StatusNotModified, resp.Status == http.StatusPartialContent:
 		return shape{}, false
 	case req.LastTry.Site().MaxTries() == 1: // that turns the gateway's own requests off
 		return shape{}, false
 	}
+
 	if target := targetOf(resp); target != "" {
 		return shape{status: resp.Status, target: hash(target)}, true
 	}
+
 	kind := resp.Find("Content-Type")
 	if kind == nil {
 		return shape{}, false
 	}
+
 	s := shape{status: resp.Status, size: large, isHTML: strings.Contains(kind.Value, "html")}
 	if size := max(resp.Length, req.Received); size <= smallPage {
 		s.size = int(size)
@@ -55,11 +59,13 @@ func shapeOf(req *pipeline.Request, resp *message.Head) (_ shape, watched bool) 
 	return s, hasArrived && (s.isHTML || strings.Contains(kind.Value, "json"))
 }
 
-// targetOf returns where a redirect leads, without the query, which usually has the URL that was asked for.
+// targetOf returns where a redirect leads, without the query, which usually has the URL that was
+// asked for.
 func targetOf(resp *message.Head) string {
 	if resp.Status/100 != 3 {
 		return ""
 	}
+
 	location := resp.Find("Location")
 	if location == nil {
 		return ""

@@ -7,10 +7,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 )
 
-// maxShares bounds the runs of one group. It is more than a principal can have at once, so only one that has ended is likely to be dropped.
+// maxShares bounds the runs of one group. It is more than a principal can have at once, so only one
+// that has ended is likely to be dropped.
 const maxShares = 128
 
-// shares says which runs have got the responses of a group as pages. The run that has got one last comes last.
+// shares says which runs have got the responses of a group as pages. The run that has got one last
+// comes last.
 type shares []share
 
 type share struct {
@@ -23,10 +25,12 @@ func (s *shares) add(run *runs.Run, responses int64) {
 	if run == nil {
 		return
 	}
+
 	if i := slices.IndexFunc(*s, func(known share) bool { return known.run == run }); i >= 0 {
 		responses += (*s)[i].responses
 		*s = slices.Delete(*s, i, i+1)
 	}
+
 	if len(*s) == maxShares {
 		*s = slices.Delete(*s, 0, 1)
 	}

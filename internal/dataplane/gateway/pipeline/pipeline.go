@@ -1,4 +1,5 @@
-// Package pipeline has the interface that the stages of the gateway share. Package gateway builds their chain.
+// Package pipeline has the interface that the stages of the gateway share. Package gateway builds
+// their chain.
 package pipeline
 
 import (
@@ -15,8 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 )
 
-// Stage handles a request, usually by passing it on to the next stage. It is safe for concurrent use, and otherwise like
-// message.RoundTripper. The response to a CONNECT has the tunnel.
+// Stage handles a request, usually by passing it on to the next stage. It is safe for concurrent
+// use, and otherwise like message.RoundTripper. The response to a CONNECT has the tunnel.
 type Stage interface {
 	RoundTrip(ctx context.Context, req *Request) (*message.Response, *message.Failure)
 }
@@ -25,7 +26,8 @@ type Stage interface {
 type Request struct {
 	*message.Request
 	From *exits.Client
-	// SiteHost is the canonical name of the site: the TLS server name if there is one, and otherwise the host.
+	// SiteHost is the canonical name of the site: the TLS server name if there is one, and
+	// otherwise the host.
 	SiteHost string
 	// Inspected says that the responses are classified, and blocked ones retried.
 	Inspected bool
@@ -34,16 +36,20 @@ type Request struct {
 	Traits ownership.Traits
 	// Affinity, unless it is nil, keeps the request on the exit of an earlier one.
 	Affinity *exits.Affinity
-	// LastExit, unless it is zero, is where a refused request is tried next, because its URL may be signed for that exit.
+	// LastExit, unless it is zero, is where a refused request is tried next, because its URL may be
+	// signed for that exit.
 	LastExit exits.Ref
-	// Barred has the namespaces whose exits a Site has taken from the request, and BarredBy the response that says why.
+	// Barred has the namespaces whose exits a Site has taken from the request, and BarredBy the
+	// response that says why.
 	Barred   []string
 	BarredBy *message.Failure
 	// Undelayed says that no Crawl-delay applies.
 	Undelayed bool
-	// Continues is nil unless the request is sent to complete or replace the body which that try has begun.
+	// Continues is nil unless the request is sent to complete or replace the body which that try
+	// has begun.
 	Continues *exits.Try
-	// MaxTries, unless it is 0, is what earlier requests for the same body have left of the Site's maxTries.
+	// MaxTries, unless it is 0, is what earlier requests for the same body have left of the Site's
+	// maxTries.
 	MaxTries int
 	// Filters are those that have let the request pass.
 	Filters Filters
@@ -58,10 +64,12 @@ func (r *Request) Overlap() ownership.Overlap {
 	return r.Traits.Overlap(r.From.Session != "" || r.Affinity != nil)
 }
 
-// BelongsToExit reports whether r has a session or a login, so that its site must not see its page fetched from another address.
+// BelongsToExit reports whether r has a session or a login, so that its site must not see its page
+// fetched from another address.
 func (r *Request) BelongsToExit() bool { return r.From.Session != "" || r.Affinity.IsLogin() }
 
-// Bar takes the exits of some namespaces from r. It returns the response to r if that leaves none of those in which its client has exits.
+// Bar takes the exits of some namespaces from r. It returns the response to r if that leaves none
+// of those in which its client has exits.
 func (r *Request) Bar(namespaces, available []string, why *message.Failure) *message.Failure {
 	r.Barred = append(r.Barred, namespaces...)
 	if slices.ContainsFunc(available, func(own string) bool { return slices.Contains(namespaces, own) }) {
@@ -75,13 +83,19 @@ func (r *Request) Bar(namespaces, available []string, why *message.Failure) *mes
 
 // Filters decide what a client may fetch.
 type Filters interface {
-	// Check returns the response to a request that must not be sent, and otherwise nil. It does not block.
+	// Check returns the response to a request that must not be sent, and otherwise nil. It does not
+	// block.
 	Check(*Request) *message.Failure
 }
 
-// Allows reports whether the client of r may also send further, which the gateway needs in order to serve r.
+// Allows reports whether the client of r may also send further, which the gateway needs in order to
+// serve r.
 func (r *Request) Allows(further *message.Request) bool {
-	return r.Filters.Check(&Request{Request: further, From: r.From, SiteHost: message.CanonicalHost(further.Host)}) == nil
+	return r.Filters.Check(&Request{
+		Request:  further,
+		From:     r.From,
+		SiteHost: message.CanonicalHost(further.Host),
+	}) == nil
 }
 
 // Progress is what has happened to a request, for the usage and the logs.
@@ -93,14 +107,17 @@ type Progress struct {
 	Returned bool
 	// FailedTries counts those since the last response.
 	FailedTries int
-	// PaidFailures counts the inspected tries that were sent at a price per request, and have got no response of the site.
+	// PaidFailures counts the inspected tries that were sent at a price per request, and have got
+	// no response of the site.
 	PaidFailures int
 	// Spent counts the tries before the relayed response that have counted against the Site's maxTries.
 	Spent int
-	// Responses counts those to an inspected request, and Classification is that of the last, or of the one that the client has got.
+	// Responses counts those to an inspected request, and Classification is that of the last, or of
+	// the one that the client has got.
 	Responses      int
 	Classification site.Classification
-	// Received is how many bytes of the last response's body had arrived when its hold ended. It is 0 if the body was not held.
+	// Received is how many bytes of the last response's body had arrived when its hold ended. It is
+	// 0 if the body was not held.
 	Received int64
 	// Unfinished says that the body was still arriving when its hold ended.
 	Unfinished bool

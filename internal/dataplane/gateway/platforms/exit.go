@@ -7,17 +7,20 @@ import (
 )
 
 const (
-	// An exit counts as rejected by a platform once the hosts that have rejected it since the platform's last page weigh enoughWeight.
-	// That takes two members, or any three hosts.
+	// An exit counts as rejected by a platform once the hosts that have rejected it since the
+	// platform's last page weigh enoughWeight. That takes two members, or any three hosts.
 	memberWeight, guestWeight, enoughWeight = 3, 2, 6
-	// A limit without a block lets pages pass between its rejections. It shows once manyMembers have rejected the exit within together.
+	// A limit without a block lets pages pass between its rejections. It shows once manyMembers
+	// have rejected the exit within together.
 	manyMembers, together = 4, time.Minute
 	// recently is for how long one other host is enough once the platform is known to limit.
 	recently = 10 * time.Second
-	// refutationsToLeave is how often a guest may be rejected alone. It probably rejects everybody then, and is not worth a pause.
+	// refutationsToLeave is how often a guest may be rejected alone. It probably rejects everybody
+	// then, and is not worth a pause.
 	refutationsToLeave = 3
-	// reopeningsToLeave is how often a guest may be rejected again after the platform has reopened an exit that had rejected it. The URLs of
-	// a host that rejects everybody would otherwise come to hold every client. Under a tight limit, a shop can miss three by chance.
+	// reopeningsToLeave is how often a guest may be rejected again after the platform has reopened
+	// an exit that had rejected it. The URLs of a host that rejects everybody would otherwise come
+	// to hold every client. Under a tight limit, a shop can miss three by chance.
 	reopeningsToLeave = 6
 	// maxRejections bounds the hosts that one exit remembers.
 	maxRejections = 16
@@ -41,24 +44,30 @@ type rejection struct {
 	weight     int
 	at         time.Time
 	retryAfter time.Duration
-	// isOver says that the platform has served the exit since, and wasShared that the rejection has counted for the platform.
+	// isOver says that the platform has served the exit since, and wasShared that the rejection has
+	// counted for the platform.
 	isOver, wasShared bool
 }
 
-// served notes a normal response from a host of p, which can be nil, for a request that was sent at that time.
+// served notes a normal response from a host of p, which can be nil, for a request that was sent at
+// that time.
 func (x *exit) served(p *Platform, sent time.Time) {
 	x.last = p
 	if p == nil { // hosts that reject everybody must not add up to a suggestion
-		if i := slices.IndexFunc(x.rejections, func(r rejection) bool { return r.platform == nil && !r.host.served }); i >= 0 {
+		if i := slices.IndexFunc(x.rejections, func(r rejection) bool {
+			return r.platform == nil && !r.host.served
+		}); i >= 0 {
 			x.rejections = slices.Delete(x.rejections, i, i+1)
 		}
 		return
 	}
+
 	for i := range x.rejections {
 		r := &x.rejections[i]
 		if r.platform != p || r.isOver || sent.Before(r.at) {
 			continue
 		}
+
 		r.isOver = true
 		switch {
 		case r.host.served:
@@ -70,7 +79,8 @@ func (x *exit) served(p *Platform, sent time.Time) {
 	}
 }
 
-// refute follows a page for a request that was sent at that time, which shows that the guest has been rejected alone.
+// refute follows a page for a request that was sent at that time, which shows that the guest has
+// been rejected alone.
 func (r *rejection) refute(sent time.Time) {
 	const clearlyEarly = 2 * time.Second // servers round their ends up
 	h := r.host
@@ -83,7 +93,8 @@ func (r *rejection) refute(sent time.Time) {
 	}
 }
 
-// attribute returns the platform whose limit r may be, or nil. named is the platform whose field r has, or nil.
+// attribute returns the platform whose limit r may be, or nil. named is the platform whose field r
+// has, or nil.
 func (x *exit) attribute(r *Response, named *Platform, now time.Time) *Platform {
 	switch {
 	case r.Host.served:
@@ -93,11 +104,13 @@ func (x *exit) attribute(r *Response, named *Platform, now time.Time) *Platform 
 	case named != nil:
 		return named
 	}
+
 	for _, earlier := range slices.Backward(x.rejections) {
 		if earlier.platform != nil && earlier.sign == r.Sign.Name && earlier.holds(now) {
 			return earlier.platform
 		}
 	}
+
 	if saysLimit(r.Sign) {
 		return x.last
 	}
@@ -114,17 +127,28 @@ func (r *rejection) holds(now time.Time) bool {
 }
 
 func (x *exit) add(r *Response, p *Platform, now time.Time) {
-	added := rejection{host: r.Host, name: strings.Clone(strings.TrimPrefix(r.Name, "www.")), sign: r.Sign.Name, platform: p, at: now, retryAfter: r.RetryAfter}
+	added := rejection{
+		host:       r.Host,
+		name:       strings.Clone(strings.TrimPrefix(r.Name, "www.")),
+		sign:       r.Sign.Name,
+		platform:   p,
+		at:         now,
+		retryAfter: r.RetryAfter,
+	}
+
 	switch {
 	case r.Host.served:
 		added.weight = memberWeight
 	case saysLimit(r.Sign) && r.Host.refuted < refutationsToLeave:
 		added.weight = guestWeight
 	}
+
 	x.rejections = slices.DeleteFunc(x.rejections, func(earlier rejection) bool { return earlier.name == added.name })
 	if len(x.rejections) == maxRejections {
 		lightest := slices.MinFunc(x.rejections, func(a, b rejection) int { return a.weight - b.weight })
-		x.rejections = slices.DeleteFunc(x.rejections, func(earlier rejection) bool { return earlier.name == lightest.name })
+		x.rejections = slices.DeleteFunc(x.rejections, func(earlier rejection) bool {
+			return earlier.name == lightest.name
+		})
 	}
 	x.rejections = append(x.rejections, added)
 }
@@ -134,6 +158,7 @@ func (x *exit) corroborate(r *Response, p *Platform, now time.Time) *Rejection {
 	if p == nil {
 		return nil
 	}
+
 	var holding []*rejection
 	weight, witnesses, members, shared := 0, 0, 0, Rejection{RetryAfter: r.RetryAfter}
 	for i := range x.rejections {
@@ -147,6 +172,7 @@ func (x *exit) corroborate(r *Response, p *Platform, now time.Time) *Rejection {
 		if !other.holds(now) {
 			continue
 		}
+
 		holding = append(holding, other)
 		shared.RetryAfter = min(shared.RetryAfter, other.retryAfter)
 		if !other.isOver {
@@ -156,13 +182,16 @@ func (x *exit) corroborate(r *Response, p *Platform, now time.Time) *Rejection {
 			witnesses++
 		}
 	}
+
 	repeatsKnownLimit := witnesses > 0 && p.IsLimiting(now) && p.sign == r.Sign.Name
 	if weight < enoughWeight && members < manyMembers && !repeatsKnownLimit {
 		return nil
 	}
+
 	for _, other := range holding {
 		other.wasShared = true
-		if !other.isOver && !other.host.served && !other.host.rejectsEverybody() { // its request may still be waiting for another exit
+		if !other.isOver && !other.host.served && !other.host.rejectsEverybody() {
+			// its request may still be waiting for another exit
 			other.host.platform = p
 		}
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// Fields carries the header fields of a response through the packages that know no HTTP. The zero value has none.
+// Fields carries the header fields of a response through the packages that know no HTTP. The zero
+// value has none.
 type Fields struct{ list []message.Field }
 
 // FieldsOf returns the fields of a response, without copying them.
@@ -22,27 +23,37 @@ func (all Fields) Platform(sites *site.Index, namespace string) string {
 
 // commonplace has the beginnings of the fields that hosts of any kind send, in lower case.
 var commonplace = []string{
-	"accept-", "access-control-", "age:", "alt-svc", "cache-", "cdn-cache-", "cf-", "connection", "content-", "cross-origin-", "date", "etag", "expires",
-	"keep-alive", "last-modified", "link", "location", "nel", "p3p", "permissions-policy", "pragma", "referrer-policy", "report", "server-timing", "set-cookie",
-	"strict-transport-", "transfer-encoding", "upgrade", "vary", "via", "x-amz-", "x-cache", "x-content-", "x-dns-", "x-download-", "x-frame-", "x-permitted-",
+	"accept-", "access-control-", "age:", "alt-svc", "cache-", "cdn-cache-", "cf-",
+	"connection", "content-", "cross-origin-", "date", "etag", "expires",
+	"keep-alive", "last-modified", "link", "location", "nel", "p3p", "permissions-policy",
+	"pragma", "referrer-policy", "report", "server-timing", "set-cookie",
+	"strict-transport-", "transfer-encoding", "upgrade", "vary", "via", "x-amz-",
+	"x-cache", "x-content-", "x-dns-", "x-download-", "x-frame-", "x-permitted-",
 	"x-request-id", "x-robots-", "x-runtime", "x-served-by", "x-timer", "x-ua-", "x-xss-",
-	"server:apache", "server:caddy", "server:cloudflare", "server:litespeed", "server:microsoft", "server:nginx", "server:openresty",
+	"server:apache", "server:caddy", "server:cloudflare", "server:litespeed",
+	"server:microsoft", "server:nginx", "server:openresty",
 	"x-powered-by:asp", "x-powered-by:express", "x-powered-by:next", "x-powered-by:php",
 }
 
-// telltale returns the fields that could name a platform, in lower case. A value that is unfit for a command is left out.
+// telltale returns the fields that could name a platform, in lower case. A value that is unfit for
+// a command is left out.
 func (all Fields) telltale() (fields []string) {
 	const longestCompared = 100
 	for _, f := range all.list {
 		name := strings.ToLower(f.Name[:min(len(f.Name), longestCompared)])
 		field := name + ":" + strings.ToLower(f.Value[:min(len(f.Value), longestCompared)])
-		if slices.ContainsFunc(commonplace, func(beginning string) bool { return strings.HasPrefix(field, beginning) }) {
+		if slices.ContainsFunc(commonplace, func(beginning string) bool {
+			return strings.HasPrefix(field, beginning)
+		}) {
 			continue
 		}
+
 		if !gatewayapi.IsHeaderText(field) {
 			field = strings.Clone(name)
 		}
-		isNew := !slices.ContainsFunc(fields, func(other string) bool { return other == name || strings.HasPrefix(other, name+":") })
+		isNew := !slices.ContainsFunc(fields, func(other string) bool {
+			return other == name || strings.HasPrefix(other, name+":")
+		})
 		if isNew && field != "server" && gatewayapi.IsHeaderText(field) && len(fields) < maxFields {
 			fields = append(fields, field)
 		}

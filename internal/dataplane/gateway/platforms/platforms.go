@@ -1,12 +1,15 @@
-// Package platforms finds out when the hosts of a platform reject an exit together, because they share one limit for each address. Such
-// rejections go to one record of package blocks for the whole platform, whose pauses and learned rate then apply to all of its hosts.
+// Package platforms finds out when the hosts of a platform reject an exit together, because they
+// share one limit for each address. Such rejections go to one record of package blocks for the
+// whole platform, whose pauses and learned rate then apply to all of its hosts.
 //
-// A host is a member once a page has had the platform's header field. Any host can forge that, and a shop can have rules of its own, so a
-// rejection counts for the platform only if other hosts have just rejected the same exit (exit.go). A rejection may lack the field, so a
-// new host that joins in waits with the platform as a guest. If hosts of no known platform reject together, the package only names the field that
-// their pages have in common (suggestion.go).
+// A host is a member once a page has had the platform's header field. Any host can forge that, and
+// a shop can have rules of its own, so a rejection counts for the platform only if other hosts have
+// just rejected the same exit (exit.go). A rejection may lack the field, so a new host that joins
+// in waits with the platform as a guest. If hosts of no known platform reject together, the package
+// only names the field that their pages have in common (suggestion.go).
 //
-// Each principal has its own records. The package does no I/O and is given the time. Nothing in it is safe for concurrent use.
+// Each principal has its own records. The package does no I/O and is given the time. Nothing in it
+// is safe for concurrent use.
 package platforms
 
 import (
@@ -24,8 +27,8 @@ const (
 	memory = 10 * time.Minute
 	// maxExits bounds the exits of one crawl that are watched.
 	maxExits = 4096
-	// runToPresume is how many new hosts in a row must be members of a platform that limits for the next to be taken for one. Their first
-	// requests would otherwise ignore its pauses and its rate.
+	// runToPresume is how many new hosts in a row must be members of a platform that limits for the next
+	// to be taken for one. Their first requests would otherwise ignore its pauses and its rate.
 	runToPresume = 8
 )
 
@@ -52,8 +55,8 @@ func (p *Platform) KeyIn(namespace string) string {
 // IsLimiting reports whether the hosts of p, which can be nil, have recently rejected an exit together.
 func (p *Platform) IsLimiting(now time.Time) bool { return p != nil && now.Sub(p.limited) < memory }
 
-// Interpret returns what the sign of one host of p means. p can be nil. In a crawl of many of its hosts, 430 is a limit and no refusal,
-// so that the first host to meet the limit is not given up.
+// Interpret returns what the sign of one host of p means. p can be nil. In a crawl of many of its
+// hosts, 430 is a limit and no refusal, so that the first host to meet the limit is not given up.
 func (p *Platform) Interpret(sign site.Sign) site.Sign {
 	if p != nil && p.members >= manyMembers && saysLimit(sign) {
 		sign.Outcome = site.Limited
@@ -63,21 +66,23 @@ func (p *Platform) Interpret(sign site.Sign) site.Sign {
 
 // Host is what is known about one host. The zero value knows nothing.
 type Host struct {
-	// platform is that of a member once the host has served a page, and that of a guest before. isPresumed says that the host has not
-	// responded yet.
+	// platform is that of a member once the host has served a page, and that of a guest before.
+	// isPresumed says that the host has not responded yet.
 	platform           *Platform
 	served, isPresumed bool
-	// refuted counts the rejections of a guest after which the platform has served the exit, without other hosts having rejected it.
+	// refuted counts the rejections of a guest after which the platform has served the exit,
+	// without other hosts having rejected it.
 	refuted int
-	// hasSeenReopening says that the platform has served an exit again that had rejected the guest with others. missedReopenings counts
-	// how often the guest's next request was rejected all the same.
+	// hasSeenReopening says that the platform has served an exit again that had rejected the guest with
+	// others. missedReopenings counts how often the guest's next request was rejected all the same.
 	hasSeenReopening bool
 	missedReopenings int
 	// fields are those of the first page that could name a platform.
 	fields []string
 }
 
-// Platform returns the platform of which h is a member or a guest, or is presumed to be a member. It returns nil if there is none.
+// Platform returns the platform of which h is a member or a guest, or is presumed to be a member.
+// It returns nil if there is none.
 func (h *Host) Platform() *Platform { return h.platform }
 
 // IsGuest reports whether h has served no page, and has responded like a host of its platform.
@@ -152,6 +157,7 @@ func (t *Table) open(r *Response, now time.Time) (*crawl, *exit) {
 		}
 		t.crawls[key] = c
 	}
+
 	c.seen = now
 	x := c.exits[r.Exit]
 	if x == nil {
@@ -160,6 +166,7 @@ func (t *Table) open(r *Response, now time.Time) (*crawl, *exit) {
 			c.exits[r.Exit] = x
 		}
 	}
+
 	x.seen = now
 	return c, x
 }
@@ -167,18 +174,25 @@ func (t *Table) open(r *Response, now time.Time) (*crawl, *exit) {
 // named returns the platform that r names, or nil.
 func (c *crawl) named(r *Response) *Platform {
 	if r.Named != "" && c.platforms[r.Named] == nil {
-		c.platforms[r.Named] = &Platform{name: r.Named, namespace: r.Namespace, key: site.PlatformKey(r.Named, r.Principal), Example: strings.Clone(r.Name)}
+		c.platforms[r.Named] = &Platform{
+			name:      r.Named,
+			namespace: r.Namespace,
+			key:       site.PlatformKey(r.Named, r.Principal),
+			Example:   strings.Clone(r.Name),
+		}
 	}
 	return c.platforms[r.Named]
 }
 
-// Served takes a normal response. isPage says that it is neither a redirect nor an error, which often come from another server.
+// Served takes a normal response. isPage says that it is neither a redirect nor an error, which
+// often come from another server.
 func (t *Table) Served(r *Response, isPage bool, now time.Time) {
 	h := r.Host
 	isFirstPage := isPage && !h.served
 	if !isFirstPage && h.platform == nil && r.Named == "" { // most responses end here
 		return
 	}
+
 	c, x := t.open(r, now)
 	switch named := c.named(r); {
 	case named != nil && isFirstPage, named != nil && h.served && named != h.platform:
@@ -191,6 +205,7 @@ func (t *Table) Served(r *Response, isPage bool, now time.Time) {
 		h.fields = r.Fields.telltale()
 		c.suggester.served(h)
 	}
+
 	if isFirstPage {
 		t.extendRun(r.Principal, h.platform)
 	}
@@ -200,12 +215,13 @@ func (t *Table) Served(r *Response, isPage bool, now time.Time) {
 
 // Rejection is a rejection that counts for a platform.
 type Rejection struct {
-	// RetryAfter is the nearest end that the hosts have stated, so that one host cannot pause the others for long. It is 0 unless each has
-	// stated one.
+	// RetryAfter is the nearest end that the hosts have stated, so that one host cannot pause the
+	// others for long. It is 0 unless each has stated one.
 	RetryAfter time.Duration
 }
 
-// Rejected takes a rejection that may be a limit. It returns nil unless that counts for the platform of its host.
+// Rejected takes a rejection that may be a limit. It returns nil unless that counts for the
+// platform of its host.
 func (t *Table) Rejected(r *Response, now time.Time) *Rejection {
 	c, x := t.open(r, now)
 	h := r.Host
@@ -213,11 +229,13 @@ func (t *Table) Rejected(r *Response, now time.Time) *Rejection {
 		h.hasSeenReopening = false
 		h.missedReopenings++
 	}
+
 	p := x.attribute(r, c.named(r), now)
 	x.add(r, p, now)
 	if p == nil && !h.rejectsEverybody() {
 		c.suggester.rejected(r, x, now)
 	}
+
 	shared := x.corroborate(r, p, now)
 	h.isPresumed = false
 	switch {
@@ -234,14 +252,17 @@ func (t *Table) Rejected(r *Response, now time.Time) *Rejection {
 	return shared
 }
 
-// saysLimit reports whether a sign is so rare on the open web that a limit is a likelier cause than a host which rejects everybody.
+// saysLimit reports whether a sign is so rare on the open web that a limit is a likelier cause than
+// a host which rejects everybody.
 func saysLimit(sign site.Sign) bool {
 	return sign.Outcome == site.Limited || sign.Name == "430"
 }
 
-// Complete gives the findings about platforms their hosts, drops those about single hosts that they cover, and adds the suggestions.
-// hostOf returns the record of the host of a finding, or nil.
-func (t *Table) Complete(findings []gatewayapi.Finding, hostOf func(*gatewayapi.Finding) *Host, now time.Time) []gatewayapi.Finding {
+// Complete gives the findings about platforms their hosts, drops those about single hosts that they
+// cover, and adds the suggestions. hostOf returns the record of the host of a finding, or nil.
+func (t *Table) Complete(
+	findings []gatewayapi.Finding, hostOf func(*gatewayapi.Finding) *Host, now time.Time,
+) []gatewayapi.Finding {
 	findings = slices.DeleteFunc(findings, func(f gatewayapi.Finding) bool {
 		if f.Platform != "" {
 			return f.Conclusion != gatewayapi.Limits
@@ -249,6 +270,7 @@ func (t *Table) Complete(findings []gatewayapi.Finding, hostOf func(*gatewayapi.
 		h := hostOf(&f)
 		return h != nil && h.isCovered(&f, now)
 	})
+
 	for i := range findings {
 		f := &findings[i]
 		if c := t.crawls[crawlKey{f.Principal, f.Namespace}]; c != nil && c.platforms[f.Platform] != nil {
@@ -256,6 +278,7 @@ func (t *Table) Complete(findings []gatewayapi.Finding, hostOf func(*gatewayapi.
 			f.Hosts = c.platforms[f.Platform].members
 		}
 	}
+
 	for key, c := range t.crawls {
 		if f, found := c.suggester.finding(now); found {
 			f.Principal = key.principal
@@ -266,7 +289,8 @@ func (t *Table) Complete(findings []gatewayapi.Finding, hostOf func(*gatewayapi.
 	return findings
 }
 
-// isCovered reports whether the finding about the platform of h, or that about the hosts which have never served, says all that f does.
+// isCovered reports whether the finding about the platform of h, or that about the hosts which have
+// never served, says all that f does.
 func (h *Host) isCovered(f *gatewayapi.Finding, now time.Time) bool {
 	if !h.served && h.refuted >= refutationsToLeave {
 		return f.Conclusion != gatewayapi.NeverServed
@@ -276,7 +300,9 @@ func (h *Host) isCovered(f *gatewayapi.Finding, now time.Time) bool {
 
 // Sweep forgets the crawls and the exits that have not been used for a long time.
 func (t *Table) Sweep(now time.Time) {
-	maps.DeleteFunc(t.runs, func(principal string, r run) bool { return t.crawls[crawlKey{principal, r.platform.namespace}] == nil })
+	maps.DeleteFunc(t.runs, func(principal string, r run) bool {
+		return t.crawls[crawlKey{principal, r.platform.namespace}] == nil
+	})
 	maps.DeleteFunc(t.crawls, func(_ crawlKey, c *crawl) bool {
 		maps.DeleteFunc(c.exits, func(_ string, x *exit) bool { return now.Sub(x.seen) > memory })
 		return now.Sub(c.seen) > memory

@@ -47,8 +47,8 @@ func (s *scene) reject(name string, sign site.Sign, end time.Duration) *Rejectio
 	return s.Rejected(r, s.now)
 }
 
-// play returns whether the last rejection has counted for the platform. A small letter is a page of that shop, a capital its rejection, and
-// a digit a page of a host of no platform.
+// play returns whether the last rejection has counted for the platform. A small letter is a page of
+// that shop, a capital its rejection, and a digit a page of a host of no platform.
 func (s *scene) play(sign site.Sign, script string) (counts bool) {
 	for _, step := range script {
 		switch name := strings.ToLower(string(step)); {
@@ -108,7 +108,8 @@ func TestRejected_OneHostCannotLengthenThePause(t *testing.T) {
 
 func TestHost_WaitsWithThePlatformOnlyWhileThatIsLikelyToHelp(t *testing.T) {
 	for script, want := range map[string]string{
-		"aX": "guest", "a1X": "none", "aXaXaXa": "none", "aXx": "member", "abcdefghAB": "presumed", "abcdefgh": "none", "abcdefghAB1": "none",
+		"aX": "guest", "a1X": "none", "aXaXaXa": "none", "aXx": "member",
+		"abcdefghAB": "presumed", "abcdefgh": "none", "abcdefghAB1": "none",
 	} {
 		s := newScene()
 		s.play(tooMany, script)
@@ -121,6 +122,7 @@ func TestHost_WaitsWithThePlatformOnlyWhileThatIsLikelyToHelp(t *testing.T) {
 		case h.Platform() != nil:
 			got = "member"
 		}
+
 		if got != want {
 			t.Errorf("after %s, the host is %q, want %q", script, got, want)
 		}
@@ -144,6 +146,7 @@ func TestComplete_SuggestsOnlyAFieldThatTellsTheHostsFromOthers(t *testing.T) {
 			}
 			s.serve(fmt.Sprint("served-", n), "", own...)
 		}
+
 		for n := range manyHosts {
 			s.reject(fmt.Sprint("new-", n), tooMany, 0)
 		}
@@ -151,6 +154,7 @@ func TestComplete_SuggestsOnlyAFieldThatTellsTheHostsFromOthers(t *testing.T) {
 		for _, f := range s.Complete(nil, nil, s.now) {
 			got += f.Header
 		}
+
 		if got != want {
 			t.Errorf("for the fields %q, the suggestion is %q, want %q", fields, got, want)
 		}
@@ -160,15 +164,21 @@ func TestComplete_SuggestsOnlyAFieldThatTellsTheHostsFromOthers(t *testing.T) {
 func TestTable_EverNewHostsAndExitsCostBoundedMemory(t *testing.T) {
 	s := newScene()
 	for n := range 50_000 {
-		r := &Response{Principal: "crawler", Exit: fmt.Sprint(n % 2 * n), Host: &Host{}, Name: fmt.Sprint(n), Sign: tooMany}
+		r := &Response{
+			Principal: "crawler", Exit: fmt.Sprint(n % 2 * n), Host: &Host{},
+			Name: fmt.Sprint(n), Sign: tooMany,
+		}
 		s.Rejected(r, s.now)
 		r.Named = []string{"", site.Shopify, ""}[n%3]
 		s.Served(r, true, s.now)
 	}
+
 	c := s.crawls[crawlKey{principal: "crawler"}]
-	if len(c.exits) > maxExits || len(c.exits["0"].rejections) > maxRejections || len(c.suggester.latest) > maxWitnesses {
+	if len(c.exits) > maxExits || len(c.exits["0"].rejections) > maxRejections ||
+		len(c.suggester.latest) > maxWitnesses {
 		t.Errorf("%d exits are watched, and one has %d rejections", len(c.exits), len(c.exits["0"].rejections))
 	}
+
 	for range 2 {
 		s.Sweep(s.now.Add(memory + time.Second))
 	}

@@ -10,17 +10,18 @@ import (
 )
 
 const (
-	// A Site is suggested once an exit has been rejected within together by manyMembers hosts that have served, or by manyHosts of any kind
-	// that say it is a limit.
+	// A Site is suggested once an exit has been rejected within together by manyMembers hosts that
+	// have served, or by manyHosts of any kind that say it is a limit.
 	manyHosts = 8
-	// fewestWitnesses is how many hosts must have a field for it to be suggested. They must also be three quarters of those compared.
+	// fewestWitnesses is how many hosts must have a field for it to be suggested. They must also be
+	// three quarters of those compared.
 	fewestWitnesses = 3
 	// maxWitnesses bounds the latest hosts that are compared, and maxFields the fields of each.
 	maxWitnesses, maxFields = 8, 8
 )
 
-// suggester looks for the field of an unknown platform. Grouping hosts by their rejections alone would make each hopeless URL of an
-// unrelated host cost a minute, so only the user can make them a platform.
+// suggester looks for the field of an unknown platform. Grouping hosts by their rejections alone would
+// make each hopeless URL of an unrelated host cost a minute, so only the user can make them a platform.
 type suggester struct {
 	// latest has the last hosts that have served their first page.
 	latest []*Host
@@ -47,6 +48,7 @@ func (s *suggester) rejected(r *Response, x *exit, now time.Time) {
 			witnesses = append(witnesses, other.host)
 		}
 	}
+
 	switch {
 	case len(witnesses) >= manyMembers:
 	case hosts >= manyHosts && saysLimit(r.Sign): // the hosts that have used up the limit are done by now
@@ -54,11 +56,18 @@ func (s *suggester) rejected(r *Response, x *exit, now time.Time) {
 	default:
 		return
 	}
+
 	if field := commonField(witnesses); field != "" {
 		if now.Sub(s.last) > memory || field != s.found.Header {
-			s.found = gatewayapi.Finding{Host: strings.Clone(r.Name), Conclusion: gatewayapi.SharedLimit, Sign: r.Sign.Name, Header: field}
+			s.found = gatewayapi.Finding{
+				Host:       strings.Clone(r.Name),
+				Conclusion: gatewayapi.SharedLimit,
+				Sign:       r.Sign.Name,
+				Header:     field,
+			}
 			s.first = now
 		}
+
 		s.found.Hosts = max(s.found.Hosts, hosts)
 		s.last = now
 	}
@@ -70,7 +79,8 @@ func (s *suggester) finding(now time.Time) (_ gatewayapi.Finding, found bool) {
 	return f, f.Header != "" && now.Sub(s.last) <= memory
 }
 
-// commonField returns the field that best tells the hosts from others, as a gatewayapi.Finding.Header, or "".
+// commonField returns the field that best tells the hosts from others, as a
+// gatewayapi.Finding.Header, or "".
 func commonField(hosts []*Host) string {
 	counts := map[string]int{}
 	for _, h := range hosts {
@@ -81,16 +91,21 @@ func commonField(hosts []*Host) string {
 			}
 		}
 	}
+
 	var common []string
 	for field, n := range counts {
 		if n >= fewestWitnesses && 4*n >= 3*len(hosts) {
 			common = append(common, field)
 		}
 	}
+
 	if len(common) == 0 {
 		return ""
 	}
-	return slices.MinFunc(common, func(a, b string) int { return cmp.Or(cmp.Compare(vagueness(a), vagueness(b)), cmp.Compare(a, b)) })
+
+	return slices.MinFunc(common, func(a, b string) int {
+		return cmp.Or(cmp.Compare(vagueness(a), vagueness(b)), cmp.Compare(a, b))
+	})
 }
 
 // vagueness orders fields by how many unrelated hosts are likely to have them too.

@@ -3,24 +3,30 @@ package quality
 import "math/bits"
 
 const (
-	// escapesToProve is how many limited requests in a row must be served at once by a new ID to show that the limit is per address.
+	// escapesToProve is how many limited requests in a row must be served at once by a new ID to
+	// show that the limit is per address.
 	escapesToProve = 3
-	// limitedToDisprove is how many of the last 32 new IDs must meet the limit with their first request to show that it is on the total.
+	// limitedToDisprove is how many of the last 32 new IDs must meet the limit with their first
+	// request to show that it is on the total.
 	limitedToDisprove = 2
-	// probeEvery is how many IDs use up the quota until one goes beyond it, in case the site allows more.
+	// probeEvery is how many IDs use up the quota until one goes beyond it, in case the site allows
+	// more.
 	probeEvery = 8
 )
 
-// AddressLimit finds out whether a site limits each ID of a rotating vendor separately. A new ID is then quicker than any pace.
+// AddressLimit finds out whether a site limits each ID of a rotating vendor separately. A new ID is
+// then quicker than any pace.
 //
-// It is the only test that can take a new address at will. Fixed exits raise two other questions. Package blocks asks whether a limit is on
-// most exits or on one, which may share its address with strangers (limitsMostExits). The operator asks whether buying further exits has
-// raised the rate of all gateways together (scaling in package pace).
+// It is the only test that can take a new address at will. Fixed exits raise two other questions.
+// Package blocks asks whether a limit is on most exits or on one, which may share its address with
+// strangers (limitsMostExits). The operator asks whether buying further exits has raised the rate
+// of all gateways together (scaling in package pace).
 type AddressLimit struct {
 	escapes int
 	// newIDs has a bit for each recent new ID, which is set if its first request was limited.
 	newIDs uint32
-	// quota is about how many pages an ID gets before the limit, and usedUp counts the IDs that have got so many.
+	// quota is about how many pages an ID gets before the limit, and usedUp counts the IDs that
+	// have got so many.
 	quota, usedUp int
 }
 
@@ -49,7 +55,8 @@ func (l *AddressLimit) Escaped() {
 	}
 }
 
-// Served notes that an ID has now got so many pages. It reports whether the ID should be dropped before it meets the limit.
+// Served notes that an ID has now got so many pages. It reports whether the ID should be dropped
+// before it meets the limit.
 func (l *AddressLimit) Served(pages int) (usedUp bool) {
 	if pages == 1 {
 		l.newIDs <<= 1

@@ -3,13 +3,16 @@ package quality
 import "time"
 
 const (
-	// LeastSilence is the shortest time after which a try counts as silent. On a busy machine, one second would be met by healthy proxies.
+	// LeastSilence is the shortest time after which a try counts as silent. On a busy machine, one
+	// second would be met by healthy proxies.
 	LeastSilence = 2 * time.Second
-	// firstSilence applies to a site that has not responded yet. It leaves a second try the time to beat a timeout of ten seconds.
+	// firstSilence applies to a site that has not responded yet. It leaves a second try the time to
+	// beat a timeout of ten seconds.
 	firstSilence = 5 * time.Second
 	// verySlow is the part of the median rate below which a body is worth a second try.
 	verySlow = 0.25
-	// leastRatedBody is the smallest body that shows a rate. Smaller ones arrive together with their head.
+	// leastRatedBody is the smallest body that shows a rate. Smaller ones arrive together with
+	// their head.
 	leastRatedBody = 16 << 10
 )
 
@@ -36,8 +39,8 @@ func (s *Site) Served(t Timing, now time.Time) {
 	}
 }
 
-// Slowest returns the longest time that a recent normal response has taken, from the beginning of its try. It returns 0 if there was none.
-// s can be nil.
+// Slowest returns the longest time that a recent normal response has taken, from the beginning of
+// its try. It returns 0 if there was none. s can be nil.
 func (s *Site) Slowest() time.Duration {
 	if s == nil {
 		return 0
@@ -47,11 +50,14 @@ func (s *Site) Slowest() time.Duration {
 
 // Expectation says how long a try usually takes. All rules on late tries go by it.
 type Expectation struct {
-	// Connect and Silence are the times after which a try is late that is connecting, or is waiting for data.
+	// Connect and Silence are the times after which a try is late that is connecting, or is waiting
+	// for data.
 	Connect, Silence time.Duration
-	// Overdue is the time after which a try has taken clearly longer than any recent page. It is 0 if there was no page.
+	// Overdue is the time after which a try has taken clearly longer than any recent page. It is 0
+	// if there was no page.
 	Overdue time.Duration
-	// Restart is about how long a new try takes until its body begins. Rate is the median of bodies in bytes per second, or 0 if it is unknown.
+	// Restart is about how long a new try takes until its body begins. Rate is the median of bodies
+	// in bytes per second, or 0 if it is unknown.
 	Restart time.Duration
 	Rate    float64
 	// Flaky says that such proxies often fail by chance.
@@ -78,7 +84,8 @@ func lateAfter(times *window) time.Duration { return max(seconds(2*times.quantil
 type Transfer struct {
 	// Size counts the bytes so far. Length is that of the whole body, or negative if it is unknown.
 	Size, Length int64
-	// Elapsed is the time spent waiting for them, Quiet the time since the last, and LongestGap the longest wait that has ended.
+	// Elapsed is the time spent waiting for them, Quiet the time since the last, and LongestGap the
+	// longest wait that has ended.
 	Elapsed, Quiet, LongestGap time.Duration
 }
 

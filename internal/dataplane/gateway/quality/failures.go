@@ -2,12 +2,14 @@ package quality
 
 import "math"
 
-// Step is a part of a try. Proxies fail at each with another frequency, and a try on a kept connection skips the first.
+// Step is a part of a try. Proxies fail at each with another frequency, and a try on a kept
+// connection skips the first.
 type Step uint8
 
 // The steps.
 const (
-	// Connecting lasts until the request can be sent, Waiting until the head of the response, and Receiving until the end of its body.
+	// Connecting lasts until the request can be sent, Waiting until the head of the response, and
+	// Receiving until the end of its body.
 	Connecting Step = iota
 	Waiting
 	Receiving
@@ -15,7 +17,8 @@ const (
 )
 
 const (
-	// Failures are not taken for chance if their probability is below unlikely. Flaky proxies have so many that it must be below veryUnlikely.
+	// Failures are not taken for chance if their probability is below unlikely. Flaky proxies have
+	// so many that it must be below veryUnlikely.
 	unlikely, veryUnlikely = 2e-3, 2e-5
 	// leastUsual makes a single failure ordinary.
 	leastUsual = 0.01
@@ -25,10 +28,16 @@ const (
 	historyLength = 16
 )
 
-// assumed is added to what a group has shown, so that new proxies are taken to be as flaky as a poor residential pool.
-var assumed = [steps]share{Connecting: {failed: 1, all: 10}, Waiting: {failed: 0.2, all: 10}, Receiving: {failed: 0.5, all: 10}}
+// assumed is added to what a group has shown, so that new proxies are taken to be as flaky as a
+// poor residential pool.
+var assumed = [steps]share{
+	Connecting: {failed: 1, all: 10},
+	Waiting:    {failed: 0.2, all: 10},
+	Receiving:  {failed: 0.5, all: 10},
+}
 
-// mostUsual keeps a site that rejects many requests from teaching that this is usual. Sites close connections mostly once they have a request.
+// mostUsual keeps a site that rejects many requests from teaching that this is usual. Sites close
+// connections mostly once they have a request.
 var mostUsual = [steps]float64{Connecting: 0.2, Waiting: 0.04, Receiving: 0.2}
 
 // share counts the failures among the recent tries.
@@ -50,7 +59,8 @@ func (s *share) addTry() {
 // history has a bit for each recent try, which is set if it has failed. The lowest bit is the latest.
 type history uint16
 
-// standsOut reports whether some run of the latest tries has more failures than chance explains, if that share of failures is usual.
+// standsOut reports whether some run of the latest tries has more failures than chance explains, if
+// that share of failures is usual.
 func (h history) standsOut(usual, significance float64) bool {
 	failed := 0
 	for tries := 1; tries <= historyLength; tries++ {
@@ -62,7 +72,8 @@ func (h history) standsOut(usual, significance float64) bool {
 	return false
 }
 
-// chanceOfAtLeast returns the probability that k or more of n tries fail, if each does so with the probability p.
+// chanceOfAtLeast returns the probability that k or more of n tries fail, if each does so with the
+// probability p.
 func chanceOfAtLeast(k, n int, p float64) float64 {
 	chance, exactly := 1.0, math.Pow(1-p, float64(n))
 	for i := range k {
@@ -86,8 +97,8 @@ func (s *Site) Passed(g *Group, proxy string, step Step) {
 	}
 }
 
-// Failed notes that such a try has failed at a step. It reports whether that is ordinary: neither the proxy nor all proxies together fail
-// more often at this site than the group usually does.
+// Failed notes that such a try has failed at a step. It reports whether that is ordinary: neither
+// the proxy nor all proxies together fail more often at this site than the group usually does.
 func (s *Site) Failed(g *Group, proxy string, step Step) (ordinary bool) {
 	own := open(&s.byProxy, proxy)
 	own[step] = own[step]<<1 | 1
@@ -103,10 +114,12 @@ func (s *Site) Failed(g *Group, proxy string, step Step) (ordinary bool) {
 	return !s.recent[step].standsOut(usual, significance)
 }
 
-// MostProxiesFail reports whether more than half of the proxies that have served s have also failed lately.
+// MostProxiesFail reports whether more than half of the proxies that have served s have also failed
+// lately.
 func (s *Site) MostProxiesFail() bool { return 2*len(s.byProxy) > len(s.Speeds.byExit) }
 
-// AddFailure counts an ordinary failure once its request has succeeded, which shows that the URL was not the cause.
+// AddFailure counts an ordinary failure once its request has succeeded, which shows that the URL
+// was not the cause.
 func (g *Group) AddFailure(step Step) { g.usual[step].addFailure() }
 
 // IsFlaky reports whether connections through g have recently failed although their site worked.

@@ -7,7 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 )
 
-// A proxy is flaky if at least flakyShare of its recent tries have failed, and at least flakyFailures of them.
+// A proxy is flaky if at least flakyShare of its recent tries have failed, and at least
+// flakyFailures of them.
 const flakyShare, flakyFailures = 0.05, 3
 
 // Proxy is what is known about one proxy, whatever the site.
@@ -15,9 +16,11 @@ type Proxy struct {
 	Rotation Rotation
 
 	tries share
-	// slowAt and forgedAt are the sites at which it was last found slow, and has last shown a false certificate.
+	// slowAt and forgedAt are the sites at which it was last found slow, and has last shown a false
+	// certificate.
 	slowAt, forgedAt string
-	// shutOutAt is the last host to which its connections have failed beyond chance, until that responds again.
+	// shutOutAt is the last host to which its connections have failed beyond chance, until that
+	// responds again.
 	shutOutAt string
 	// slowUntil, flakyUntil and forgingUntil are when those findings expire.
 	slowUntil, flakyUntil, forgingUntil time.Time
@@ -64,7 +67,8 @@ func (p *Proxy) Forged(host string, now time.Time) {
 	p.forgingUntil = now.Add(memory)
 }
 
-// Verified notes that p has shown a good certificate. Only the same host clears it, because some proxies forge only some hosts.
+// Verified notes that p has shown a good certificate. Only the same host clears it, because some
+// proxies forge only some hosts.
 func (p *Proxy) Verified(host string) {
 	if host == p.forgedAt {
 		p.forgingUntil = time.Time{}

@@ -32,6 +32,7 @@ func TestRotationTest(t *testing.T) {
 			}
 			got = test.Take(replies[reply])
 		}
+
 		if got != c.want {
 			t.Errorf("%s: got %d, want %d", name, got, c.want)
 		}
@@ -75,10 +76,12 @@ func TestFailures_ChanceRarelyStandsOutAndAnOutageSoonDoes(t *testing.T) {
 				alarms++
 			}
 		}
+
 		unnoticed := 0
 		for unnoticed < 100 && s.Failed(g, fmt.Sprint(unnoticed), Connecting) {
 			unnoticed++
 		}
+
 		if alarms > 10 || unnoticed > 6 {
 			t.Errorf("with a share of %g, %d failures stood out, and an outage took %d", share, alarms, unnoticed)
 		}
@@ -97,6 +100,7 @@ func TestSecondTries(t *testing.T) {
 			t.Errorf("%s: %d tries are allowed, want %d", what, allowed, want)
 		}
 	}
+
 	want("a full budget", 2*time.Second, 10)
 	for range 25 {
 		b.Earn()
@@ -106,6 +110,7 @@ func TestSecondTries(t *testing.T) {
 	for range lossesToStop {
 		s.SecondTryLost()
 	}
+
 	want("where they do not win", 2*time.Second, 0)
 	s.SecondTryWon()
 	want("after a win", 2*time.Second, 1)
@@ -127,6 +132,7 @@ func TestSpeeds_PagesThatDifferMakeNoExitClearlySlow(t *testing.T) {
 			named++
 		}
 	}
+
 	if passedOver > 100 || named > 0 {
 		t.Errorf("equal exits were passed over %d times, and named %d times", passedOver, named)
 	}
@@ -138,9 +144,11 @@ func TestAddressLimit_EndsWhenNewIDsAreLimitedToo(t *testing.T) {
 		l.Limited(10)
 		l.Escaped()
 	}
+
 	if !l.Holds() || l.Served(9) || !l.Served(10) {
 		t.Errorf("%+v does not drop an ID after ten pages", l)
 	}
+
 	l.Limited(0)
 	l.Limited(0)
 	if l.Holds() || l.Served(10) {

@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	// shortList is the longest list whose entries are tested, because a vendor that rotates needs only one line. A limit asks for fewer
-	// requests, and takes no entry away for good, so only a tinyList is tested for it.
+	// shortList is the longest list whose entries are tested, because a vendor that rotates needs
+	// only one line. A limit asks for fewer requests, and takes no entry away for good, so only a
+	// tinyList is tested for it.
 	shortList, tinyList = 5, 2
 
 	// testsPerList is after how many tests without a rotating entry a list is not tested for a while.
@@ -24,7 +25,8 @@ type Connection uint8
 const (
 	// AnyConnection is for a proxy that is taken to have one address.
 	AnyConnection Connection = iota
-	// RejectedConnection has got a rejection, and ServedConnection is the last one that has not, if there is one.
+	// RejectedConnection has got a rejection, and ServedConnection is the last one that has not, if
+	// there is one.
 	RejectedConnection
 	ServedConnection
 	NewConnection
@@ -33,7 +35,8 @@ const (
 // RotationResult is what a RotationTest has found.
 type RotationResult uint8
 
-// The results. An entry that MayRotate is treated like one that does for as long as that helps, but users are not told.
+// The results. An entry that MayRotate is treated like one that does for as long as that helps, but
+// users are not told.
 const (
 	Testing RotationResult = iota
 	Fixed
@@ -68,17 +71,21 @@ const (
 var testSteps = [...][]Connection{
 	// A site can refuse many of a vendor's addresses from the start.
 	searching: {NewConnection, ServedConnection, NewConnection},
-	// A limit on one fixed address can serve every second request, but it does not reject two in a row and then serve two at the same pace.
+	// A limit on one fixed address can serve every second request, but it does not reject two in a
+	// row and then serve two at the same pace.
 	comparing: {RejectedConnection, RejectedConnection, ServedConnection, ServedConnection, RejectedConnection},
-	// Nothing can be compared if the site closes a rejected connection, or if its limit per address is very short or very low.
+	// Nothing can be compared if the site closes a rejected connection, or if its limit per address
+	// is very short or very low.
 	sampling: {NewConnection, NewConnection},
 }
 
-// RotationTest asks whether new connections through an entry are served while an old one is still rejected.
+// RotationTest asks whether new connections through an entry are served while an old one is still
+// rejected.
 type RotationTest struct {
 	// ListSize counts the entries. Only a list with hardly another entry needs one that MayRotate.
 	ListSize int
-	// NeverServed says that the site has served nothing yet, so that a fixed proxy has little to lose by a longer search.
+	// NeverServed says that the site has served nothing yet, so that a fixed proxy has little to
+	// lose by a longer search.
 	NeverServed bool
 
 	phase          testPhase
@@ -94,6 +101,7 @@ func (t *RotationTest) Take(reply Reply) RotationResult {
 	if t.Next() == RejectedConnection {
 		expected = Rejected
 	}
+
 	switch {
 	case t.phase == searching && reply == Served:
 		return t.enter(comparing)
@@ -127,8 +135,8 @@ func (t *RotationTest) advance(atEnd RotationResult) RotationResult {
 	return Testing
 }
 
-// Occasion is a kind of rejection that causes tests. Each has its own budget, so that random errors, or hosts that refuse everybody, do not
-// use up the tests that a ban needs.
+// Occasion is a kind of rejection that causes tests. Each has its own budget, so that random
+// errors, or hosts that refuse everybody, do not use up the tests that a ban needs.
 type Occasion struct {
 	Outcome       site.Outcome
 	SiteHasWorked bool

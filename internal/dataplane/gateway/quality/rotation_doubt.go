@@ -6,18 +6,19 @@ import (
 )
 
 const (
-	// An entry that Rotates counts as fixed again after provenStreak rejections of new connections without a page between them, and one that
-	// MayRotate after unprovenStreak.
+	// An entry that Rotates counts as fixed again after provenStreak rejections of new connections
+	// without a page between them, and one that MayRotate after unprovenStreak.
 	provenStreak, unprovenStreak = 48, 3
-	// An entry that MayRotate earns a credit with each new connection that is served, up to mostCredit. It pays falseRejectionCost for each
-	// that is rejected although the URL works.
+	// An entry that MayRotate earns a credit with each new connection that is served, up to
+	// mostCredit. It pays falseRejectionCost for each that is rejected although the URL works.
 	mostCredit, falseRejectionCost = 24, 8
 	// slowStartTime bounds how long the load of a proxy is limited once it counts as fixed again.
 	slowStartTime = 15 * time.Second
 )
 
-// Rotation says whether a proxy that is not declared as rotating is treated so. A limited proxy with a fixed address often passes for one
-// that MayRotate, so that result is dropped as soon as new connections are limited too.
+// Rotation says whether a proxy that is not declared as rotating is treated so. A limited proxy
+// with a fixed address often passes for one that MayRotate, so that result is dropped as soon as
+// new connections are limited too.
 type Rotation struct {
 	result RotationResult
 	// site has shown it, and only its rejections count.
@@ -31,7 +32,8 @@ type Rotation struct {
 	Generation int
 }
 
-// Accept takes the result of a test at that site, and reports whether the proxy is treated as rotating from now on.
+// Accept takes the result of a test at that site, and reports whether the proxy is treated as
+// rotating from now on.
 func (r *Rotation) Accept(result RotationResult, site string, now time.Time) bool {
 	if result < MayRotate || result == MayRotate && now.Sub(r.disproved) < memory {
 		return false
@@ -46,8 +48,9 @@ func (r *Rotation) Found() bool { return r.result >= MayRotate }
 // Unproven reports whether that is only assumed.
 func (r *Rotation) Unproven() bool { return r.result == MayRotate }
 
-// HasRoom reports whether the proxy may get another request beside so many. After a test that has not shown it to rotate, that number grows
-// with each page, so that a fixed proxy does not meet its limit again with all waiting requests at once.
+// HasRoom reports whether the proxy may get another request beside so many. After a test that has
+// not shown it to rotate, that number grows with each page, so that a fixed proxy does not meet its
+// limit again with all waiting requests at once.
 func (r *Rotation) HasRoom(open int, now time.Time) bool {
 	startsSlowly := r.Unproven() || now.Sub(r.disproved) < slowStartTime
 	return !startsSlowly || open < unprovenStreak+r.pages
@@ -65,7 +68,8 @@ func (r *Rotation) Served(responses int) {
 // AddPage notes a page through any connection.
 func (r *Rotation) AddPage() { r.pages++ }
 
-// RejectedOld notes that a site has rejected a connection that it had served. A fixed proxy has then met its limit again.
+// RejectedOld notes that a site has rejected a connection that it had served. A fixed proxy has
+// then met its limit again.
 func (r *Rotation) RejectedOld(open int) { r.pages = min(r.pages, open) * 3 / 4 }
 
 // RejectedNew notes that a site has rejected the first request of a connection.

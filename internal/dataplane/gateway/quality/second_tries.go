@@ -3,14 +3,17 @@ package quality
 import "time"
 
 const (
-	// A principal can send budgetSize second tries at once, and earns one more with every pagesPerSecondTry pages.
-	// So the budget adds only about a tenth to its traffic, even if a whole site slows down.
+	// A principal can send budgetSize second tries at once, and earns one more with every
+	// pagesPerSecondTry pages. So the budget adds only about a tenth to its traffic, even if a
+	// whole site slows down.
 	budgetSize, pagesPerSecondTry = 10, 10
-	// lossesToStop is how many second tries in a row must lose before a site gets no more. One loss is forgotten after pagesPerLoss pages.
-	// If the first try keeps winning, the pages are slow and not the exits, and second tries only load the site.
+	// lossesToStop is how many second tries in a row must lose before a site gets no more. One loss
+	// is forgotten after pagesPerLoss pages. If the first try keeps winning, the pages are slow and
+	// not the exits, and second tries only load the site.
 	lossesToStop, pagesPerLoss = 4, 100
 	// leastOverdue is the shortest time after which a request gets a second try without a budget.
-	// Few working pages take that long, and a client with a timeout of 30 seconds can still use the second response.
+	// Few working pages take that long, and a client with a timeout of 30 seconds can still use the
+	// second response.
 	leastOverdue = 6 * time.Second
 	// overdueInterval spaces those tries while a site responds to nobody.
 	overdueInterval = 10 * time.Second
@@ -54,7 +57,8 @@ func (s *Site) SecondTryLost() {
 	s.seconds.losses = min(s.seconds.losses+pagesPerLoss, lossesToStop*pagesPerLoss)
 }
 
-// AllowSecondTry reports whether a request may be sent again beside a late try that was sent at that time, and charges b for it.
+// AllowSecondTry reports whether a request may be sent again beside a late try that was sent at
+// that time, and charges b for it.
 func (s *Site) AllowSecondTry(b *Budget, sent, now time.Time) bool {
 	pointless := s.seconds.losses > (lossesToStop-1)*pagesPerLoss
 	switch overdue := max(s.overdueAfter(), leastOverdue); {

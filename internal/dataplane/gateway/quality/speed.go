@@ -8,18 +8,22 @@ import (
 )
 
 const (
-	// An exit is slow if its pages take slowFactor times as long as those of the better quarter of exits, and at least slowMargin longer.
-	// The factor is above the usual spread among equal exits, and the margin keeps jitter from counting on a fast network.
+	// An exit is slow if its pages take slowFactor times as long as those of the better quarter of
+	// exits, and at least slowMargin longer. The factor is above the usual spread among equal
+	// exits, and the margin keeps jitter from counting on a fast network.
 	slowFactor, slowMargin = 1.75, 100 * time.Millisecond
-	// A page can be slow itself, so the difference must also be that many standard errors. Users are told only of a clearer one.
+	// A page can be slow itself, so the difference must also be that many standard errors. Users
+	// are told only of a clearer one.
 	errorsToPassOver, errorsToTell = 2.5, 4.5
-	// pagesAveraged is about how many pages of an exit count, and deviationsAveraged how many of all exits show how much pages differ.
+	// pagesAveraged is about how many pages of an exit count, and deviationsAveraged how many of
+	// all exits show how much pages differ.
 	pagesAveraged, deviationsAveraged = 8, 100
 	// firstVariance is assumed until pages have been compared.
 	firstVariance = 0.5
 	// usualPage is the size to which the time for a larger body is scaled down.
 	usualPage = 100 << 10
-	// A slow exit gets a request after firstRetest, and then after ever longer times, so that it can recover.
+	// A slow exit gets a request after firstRetest, and then after ever longer times, so that it
+	// can recover.
 	firstRetest, slowestRetest = 15 * time.Second, 2 * time.Minute
 	// comparedExits bounds the exits from which the better quarter is taken.
 	comparedExits = 64
@@ -27,8 +31,8 @@ const (
 
 var logSlowFactor = math.Log(slowFactor)
 
-// Speeds compares the exits at one site. It only tells slow exits from ordinary ones, because favouring the fastest invites bans. Its times
-// are logarithms of seconds, so that one late page weighs little.
+// Speeds compares the exits at one site. It only tells slow exits from ordinary ones, because favouring
+// the fastest invites bans. Its times are logarithms of seconds, so that one late page weighs little.
 type Speeds struct {
 	byExit map[string]*exitSpeed
 	// reference is the time of the better quarter of exits. It is computed again after stale more pages.
@@ -41,7 +45,8 @@ type Speeds struct {
 type exitSpeed struct {
 	time     average
 	measured time.Time
-	// retest is when the exit gets a request although it is slow. slowSince is zero unless its last page has left it slow.
+	// retest is when the exit gets a request although it is slow. slowSince is zero unless its last
+	// page has left it slow.
 	retest, slowSince time.Time
 }
 
@@ -53,7 +58,8 @@ func (a *average) add(value, span float64) {
 	a.value += (value - a.value) / a.count
 }
 
-// Add notes the timing of a page through an exit. Connecting is left out, because only some tries need it.
+// Add notes the timing of a page through an exit. Connecting is left out, because only some tries
+// need it.
 func (s *Speeds) Add(exit string, t Timing, now time.Time) {
 	scaled := t.Wait.Seconds() + t.Receive.Seconds()*usualPage/float64(max(t.Size, usualPage))
 	x, took := open(&s.byExit, exit), math.Log(max(scaled, time.Millisecond.Seconds()))
@@ -66,6 +72,7 @@ func (s *Speeds) Add(exit string, t Timing, now time.Time) {
 	if recovered := !x.slowSince.IsZero() && !isLonger(took, s.reference) && isLonger(x.time.value, took); recovered {
 		x.time = average{}
 	}
+
 	x.time.add(took, pagesAveraged)
 	x.measured = now
 	s.stale--
@@ -95,10 +102,12 @@ func isLonger(took, than float64) bool {
 	return took-than > logSlowFactor && math.Exp(took)-math.Exp(than) > slowMargin.Seconds()
 }
 
-// exceeds reports whether x is slower than a time, by at least so many standard errors. A single page must have taken over a second.
+// exceeds reports whether x is slower than a time, by at least so many standard errors. A single
+// page must have taken over a second.
 func (s *Speeds) exceeds(x *exitSpeed, than, errors float64) bool {
 	hasEvidence := x.time.count > 1 || x.time.value > 0
-	return hasEvidence && isLonger(x.time.value, than) && x.time.value-than > errors*math.Sqrt(s.variance.value/x.time.count)
+	return hasEvidence && isLonger(x.time.value, than) &&
+		x.time.value-than > errors*math.Sqrt(s.variance.value/x.time.count)
 }
 
 // Used notes that a request goes through an exit. If that is slow, the request is its test.
@@ -109,7 +118,8 @@ func (s *Speeds) Used(exit string, now time.Time) {
 	}
 }
 
-// Slowness returns how many times as long a slow exit takes as the better ones. It is 0 for any other exit, and for one that is due for a test.
+// Slowness returns how many times as long a slow exit takes as the better ones. It is 0 for any
+// other exit, and for one that is due for a test.
 func (s *Speeds) Slowness(exit string, now time.Time) float64 {
 	if x := s.byExit[exit]; x == nil || !x.retest.After(now) {
 		return 0
@@ -126,7 +136,8 @@ func (s *Speeds) KnownSlowness(exit string) float64 {
 	return math.Exp(x.time.value - s.reference)
 }
 
-// IsClearlySlow reports whether an exit is so certain to be slow that users can be told, or that a vendor's ID is worth a new handshake.
+// IsClearlySlow reports whether an exit is so certain to be slow that users can be told, or that a
+// vendor's ID is worth a new handshake.
 func (s *Speeds) IsClearlySlow(exit string) bool {
 	x := s.byExit[exit]
 	return x != nil && x.time.count > 1 && s.exceeds(x, s.reference, errorsToTell)

@@ -10,17 +10,20 @@ import (
 )
 
 const (
-	// maxTableBytes bounds the estimate for the sites of a Table. A site takes about siteBytes, and exitBytes for each of its exits.
+	// maxTableBytes bounds the estimate for the sites of a Table. A site takes about siteBytes, and
+	// exitBytes for each of its exits.
 	maxTableBytes, siteBytes, exitBytes = 4 << 20, 1024, 192
 	// memory is how long a record or a conclusion lasts without new evidence.
 	memory = 10 * time.Minute
 )
 
-// Key names a site as the exits of one tier see it, because tiers differ in speed. Site is a site.Site.Key.
+// Key names a site as the exits of one tier see it, because tiers differ in speed. Site is a
+// site.Site.Key.
 type Key struct {
 	Namespace, Site string
 	Tier            policy.Tier
-	// Vendor is the ID of a rotating proxy, whose exits are compared only with each other. It is empty for fixed proxies.
+	// Vendor is the ID of a rotating proxy, whose exits are compared only with each other. It is
+	// empty for fixed proxies.
 	Vendor string
 }
 
@@ -33,11 +36,12 @@ type Site struct {
 	BoundSpeeds  Speeds
 	AddressLimit AddressLimit
 
-	// recent has the results through all proxies, and byProxy those of the proxies that have failed lately, by ID.
+	// recent has the results through all proxies, and byProxy those of the proxies that have failed
+	// lately, by ID.
 	recent  results
 	byProxy map[string]*results
-	// waits has the seconds from recent requests to the heads of their responses, totals has the seconds of their whole tries, and rates has
-	// the bytes per second of their bodies.
+	// waits has the seconds from recent requests to the heads of their responses, totals has the
+	// seconds of their whole tries, and rates has the bytes per second of their bodies.
 	waits, totals, rates window
 	seconds              secondTries
 	// seen is when the record was last opened, and responded when the site last responded.
@@ -54,8 +58,8 @@ type Group struct {
 	seen     time.Time
 }
 
-// Table has the records that were used recently. When it is full, the principal that has added the most loses its least recently used
-// sites. The zero value is empty.
+// Table has the records that were used recently. When it is full, the principal that has added the
+// most loses its least recently used sites. The zero value is empty.
 type Table struct {
 	sites   fair.LRU[Key, *Site]
 	groups  map[string]*Group
@@ -75,6 +79,7 @@ func (t *Table) Site(key Key, principal string, now time.Time) *Site {
 		key.Site = strings.Clone(key.Site)
 		s = &Site{}
 	}
+
 	s.seen = now
 	t.sites.Put(principal, key, s, siteBytes+exitBytes*(len(s.byProxy)+len(s.Speeds.byExit)+len(s.BoundSpeeds.byExit)))
 	return s
@@ -99,6 +104,7 @@ func open[K comparable, T any](records *map[K]*T, key K) *T {
 	if *records == nil {
 		*records = map[K]*T{}
 	}
+
 	record = new(T)
 	(*records)[key] = record
 	return record

@@ -19,18 +19,21 @@ type Store struct {
 	timeout time.Duration
 }
 
-// NewStore returns a Store that waits for one body until timeout, and keeps bodies only while memory has room.
+// NewStore returns a Store that waits for one body until timeout, and keeps bodies only while
+// memory has room.
 func NewStore(memory *fair.Quota, timeout time.Duration) *Store {
 	return &Store{memory: memory, timeout: timeout}
 }
 
-// Buffer replaces the body of req by a message.Buffer, unless it is too large, too slow or finds no room. It returns the bytes that must be
-// passed to Release once the request is over, also after an error. That means that the client has garbled the body.
+// Buffer replaces the body of req by a message.Buffer, unless it is too large, too slow or finds no
+// room. It returns the bytes that must be passed to Release once the request is over, also after an
+// error. That means that the client has garbled the body.
 func (s *Store) Buffer(principal string, req *message.Request) (held int, _ error) {
 	if _, buffered := req.Body.(*message.Buffer); buffered || req.Body == nil {
 		dropExpectation(req)
 		return 0, nil
 	}
+
 	size := int(min(req.Length, MaxSize+1))
 	if size < 0 {
 		size = MaxSize
@@ -38,30 +41,36 @@ func (s *Store) Buffer(principal string, req *message.Request) (held int, _ erro
 	if size > MaxSize || !s.memory.Of(principal).Take(size) {
 		return 0, nil
 	}
+
 	if dropExpectation(req) && req.Inform != nil {
 		if err := req.Inform(&message.Head{Status: http.StatusContinue, Reason: "Continue"}); err != nil {
 			return size, err
 		}
 	}
+
 	prefix := req.Body.Peek(MaxSize+1, s.timeout)
 	if !prefix.Complete || len(prefix.Content) > MaxSize {
 		return size, prefix.Err
 	}
+
 	body := &message.Buffer{Content: make([]byte, 0, len(prefix.Content))}
 	if err := req.Body.Stream(body); err != nil {
 		return size, err
 	}
+
 	req.Body.Close()
 	req.Body = body
 	s.Release(principal, size-len(body.Content))
 	return len(body.Content), nil
 }
 
-// dropExpectation removes Expect: 100-continue, and reports whether req had it. The site's interim response would reach the client, after
-// which no try can be kept from it.
+// dropExpectation removes Expect: 100-continue, and reports whether req had it. The site's interim
+// response would reach the client, after which no try can be kept from it.
 func dropExpectation(req *message.Request) bool {
 	before := len(req.Fields)
-	req.Fields = slices.DeleteFunc(req.Fields, func(f message.Field) bool { return f.Is("Expect") && f.Lists("100-continue") })
+	req.Fields = slices.DeleteFunc(req.Fields, func(f message.Field) bool {
+		return f.Is("Expect") && f.Lists("100-continue")
+	})
 	return len(req.Fields) < before
 }
 

@@ -15,7 +15,9 @@ var content = make([]byte, MaxSize)
 // fill buffers the largest bodies until one finds no room, and returns their bytes.
 func fill(t *testing.T, s *Store, principal string) (total int) {
 	for {
-		req := &message.Request{Head: message.Head{Length: message.Chunked}, Body: &arriving{message.Buffer{Content: content}}}
+		req := &message.Request{
+			Head: message.Head{Length: message.Chunked}, Body: &arriving{message.Buffer{Content: content}},
+		}
 		held, err := s.Buffer(principal, req)
 		if err != nil || req.IsWhole() != (held > 0) {
 			t.Fatalf("%d bytes are held, whole: %v, error: %v", held, req.IsWhole(), err)
@@ -34,6 +36,7 @@ func TestStore_HasATotalOfWhichOnePrincipalCannotTakeAll(t *testing.T) {
 	if first < total/2 || second < total/8 || first+second > total {
 		t.Errorf("the principals hold %d and %d of %d bytes", first, second, total)
 	}
+
 	s.Release("first", first)
 	if again := fill(t, s, "second"); again < total/2 {
 		t.Errorf("only %d bytes were free again", again)

@@ -24,7 +24,8 @@ type Log struct {
 	last uint64
 }
 
-// recent has the last requests of one principal. Those that had trouble are kept apart, so that a fast crawl does not push them out.
+// recent has the last requests of one principal. Those that had trouble are kept apart, so that a
+// fast crawl does not push them out.
 type recent struct{ smooth, troubled ring }
 
 // ring has at most gatewayapi.MaxRecent entries. Once it is full, next is the oldest.
@@ -33,7 +34,8 @@ type ring struct {
 	next    int
 }
 
-// entry is a request that has ended. Its successor in the ring reuses its slices, so that keeping a request allocates nothing.
+// entry is a request that has ended. Its successor in the ring reuses its slices, so that keeping a
+// request allocates nothing.
 type entry struct {
 	number         uint64
 	arrived, ended time.Time
@@ -60,6 +62,7 @@ func (r *ring) push() *entry {
 func (l *Log) Add(principal, session, host string, r *Record, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	own := l.byPrincipal[principal]
 	if own == nil {
 		own = &recent{}
@@ -68,12 +71,14 @@ func (l *Log) Add(principal, session, host string, r *Record, now time.Time) {
 		}
 		l.byPrincipal[principal] = own
 	}
+
 	kept := &own.troubled
 	hasSucceeded := r.Ending.Result == gatewayapi.OK || r.Ending.Result == gatewayapi.Relayed
 	if hasSucceeded && len(r.tries) == 1 && r.Moved == "" {
 		kept = &own.smooth
 	}
 	l.last++
+
 	e := kept.push()
 	e.number = l.last
 	e.arrived = r.Arrived
@@ -89,7 +94,8 @@ func (l *Log) Add(principal, session, host string, r *Record, now time.Time) {
 	e.omitted = r.omitted
 }
 
-// matches also accepts a request of which only a try has the result, so that blocks show although retries have hidden them from the client.
+// matches also accepts a request of which only a try has the result, so that blocks show although
+// retries have hidden them from the client.
 func (e *entry) matches(q *gatewayapi.RecentQuery) bool {
 	subdomain, within := bytes.CutSuffix(e.host, []byte(q.Site))
 	switch {
@@ -98,7 +104,10 @@ func (e *entry) matches(q *gatewayapi.RecentQuery) bool {
 	case q.Session != "" && q.Session != string(e.session):
 		return false
 	}
-	return q.Result == "" || e.ending.Result == q.Result || slices.ContainsFunc(e.tries, func(t try) bool { return t.Result == q.Result })
+
+	return q.Result == "" || e.ending.Result == q.Result || slices.ContainsFunc(e.tries, func(t try) bool {
+		return t.Result == q.Result
+	})
 }
 
 func (t *try) verdictName() string {
@@ -109,20 +118,25 @@ func (t *try) verdictName() string {
 }
 
 var verdictNames = map[blocks.Verdict]string{
-	blocks.ExitRefused: "refused", blocks.Paused: "paused", blocks.PausedOnSuspicion: "paused", blocks.Forbidden: "forbidden",
+	blocks.ExitRefused: "refused", blocks.Paused: "paused",
+	blocks.PausedOnSuspicion: "paused", blocks.Forbidden: "forbidden",
 	blocks.ProbablyOccasional: "occasional", blocks.Occasional: "occasional", blocks.Unknown: "unknown",
 }
 
 func (e *entry) describe(principal string, now time.Time) gatewayapi.RecentRequest {
 	text := func(b []byte) string { return strings.ToValidUTF8(string(b), "\uFFFD") }
 	out := gatewayapi.RecentRequest{
-		Age: gatewayapi.MillisOf(now.Sub(e.ended)), Took: gatewayapi.MillisOf(e.ended.Sub(e.arrived)), Principal: principal, Session: string(e.session),
-		Method: text(e.method), Host: text(e.host), Path: text(e.path), Ending: e.ending, Omitted: e.omitted, Moved: e.moved,
+		Age: gatewayapi.MillisOf(now.Sub(e.ended)), Took: gatewayapi.MillisOf(e.ended.Sub(e.arrived)),
+		Principal: principal, Session: string(e.session),
+		Method: text(e.method), Host: text(e.host), Path: text(e.path),
+		Ending: e.ending, Omitted: e.omitted, Moved: e.moved,
 		Waited: gatewayapi.MillisOf(e.waited),
 	}
+
 	for _, t := range e.tries {
 		out.Tries = append(out.Tries, gatewayapi.RecentTry{
-			Proxy: t.proxy.Name, Group: t.proxy.Group, Exit: t.exit, Tier: t.proxy.Tier, Ending: t.Ending, Verdict: t.verdictName(), Kind: t.kind,
+			Proxy: t.proxy.Name, Group: t.proxy.Group, Exit: t.exit, Tier: t.proxy.Tier,
+			Ending: t.Ending, Verdict: t.verdictName(), Kind: t.kind,
 		})
 	}
 	return out
@@ -143,6 +157,7 @@ func (l *Log) Search(q gatewayapi.RecentQuery, now time.Time) *gatewayapi.Recent
 		if q.Principal != "" && q.Principal != principal {
 			continue
 		}
+
 		found = append(found, l.recentOf(principal, &q, last, now)...)
 		slices.SortFunc(found, func(a, b match) int { return cmp.Compare(a.number, b.number) })
 		if surplus := len(found) - q.Limit; surplus > 0 {
@@ -150,6 +165,7 @@ func (l *Log) Search(q gatewayapi.RecentQuery, now time.Time) *gatewayapi.Recent
 			found = found[surplus:]
 		}
 	}
+
 	resp := &gatewayapi.RecentResponse{ID: q.ID, Last: last}
 	for _, f := range found {
 		resp.Requests = append(resp.Requests, f.RecentRequest)
@@ -164,10 +180,12 @@ func (l *Log) principals() (names []string, last uint64) {
 	return slices.Collect(maps.Keys(l.byPrincipal)), l.last
 }
 
-// recentOf returns the newest requests of principal that match q, up to the number last. It can return twice the limit.
+// recentOf returns the newest requests of principal that match q, up to the number last. It can
+// return twice the limit.
 func (l *Log) recentOf(principal string, q *gatewayapi.RecentQuery, last uint64, now time.Time) (found []match) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	all := l.byPrincipal[principal]
 	for _, r := range []*ring{&all.smooth, &all.troubled} {
 		most := len(found) + q.Limit

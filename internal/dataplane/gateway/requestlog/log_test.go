@@ -24,6 +24,7 @@ func TestRecent_AFastCrawlPushesOutOnlyItsOwnSmoothRequests(t *testing.T) {
 	for range 2500 {
 		remember("fast", "news.example", gatewayapi.OK)
 	}
+
 	for _, tc := range []struct {
 		query gatewayapi.RecentQuery
 		want  string

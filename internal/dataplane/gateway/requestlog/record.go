@@ -1,4 +1,5 @@
-// Package requestlog keeps the last requests of each principal, with their tries, until the operator asks for them.
+// Package requestlog keeps the last requests of each principal, with their tries, until the
+// operator asks for them.
 package requestlog
 
 import (
@@ -11,11 +12,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
-// Record is what has happened to one request. It is not safe for concurrent use, and must not be copied after Begin.
+// Record is what has happened to one request. It is not safe for concurrent use, and must not be
+// copied after Begin.
 type Record struct {
 	Arrived      time.Time
 	method, path string
-	// tries are the last ones, and omitted counts those before them. first saves an allocation for most requests.
+	// tries are the last ones, and omitted counts those before them. first saves an allocation for
+	// most requests.
 	tries   []try
 	first   [1]try
 	omitted int
@@ -25,9 +28,11 @@ type Record struct {
 	Ending gatewayapi.Ending
 	// Moved is set if the session has moved for the request.
 	Moved gatewayapi.MoveCause
-	// LastTry is how long the last try has taken until it had a response or a fault. A second try beside it counts as a part of it.
+	// LastTry is how long the last try has taken until it had a response or a fault. A second try
+	// beside it counts as a part of it.
 	LastTry time.Duration
-	// waited adds up the times without a try, of which the last has begun at waitingSince. That is zero during a try.
+	// waited adds up the times without a try, of which the last has begun at waitingSince. That is
+	// zero during a try.
 	waited       time.Duration
 	waitingSince time.Time
 }
@@ -69,8 +74,8 @@ func (r *Record) EndTry(began, now time.Time) {
 	r.waitingSince = now
 }
 
-// AddTry notes how a try has ended. The client gets the same unless something else follows. proxy must not change, and exit is empty
-// unless it rotates.
+// AddTry notes how a try has ended. The client gets the same unless something else follows. proxy
+// must not change, and exit is empty unless it rotates.
 func (r *Record) AddTry(proxy *gatewayapi.Proxy, exit string, kind gatewayapi.TryKind, e gatewayapi.Ending) {
 	r.add(try{proxy: proxy, exit: exit, kind: kind, Ending: e})
 	r.Ending = e
@@ -97,7 +102,8 @@ func (r *Record) AddResumed(rest *Record) {
 	r.Moved = cmp.Or(rest.Moved, r.Moved)
 }
 
-// FailBody notes that the body of the last successful try was not read to its end, for the reason that code names.
+// FailBody notes that the body of the last successful try was not read to its end, for the reason
+// that code names.
 func (r *Record) FailBody(code string) {
 	for i, t := range slices.Backward(r.tries) {
 		if t.Result == gatewayapi.OK || t.Result == gatewayapi.Relayed {
@@ -107,7 +113,8 @@ func (r *Record) FailBody(code string) {
 	}
 }
 
-// LeftWhileQueued reports whether the client has left while no try was under way, and no page was on its way to it.
+// LeftWhileQueued reports whether the client has left while no try was under way, and no page was
+// on its way to it.
 func (r *Record) LeftWhileQueued() bool {
 	leftDuringTry := len(r.tries) > 0 && r.tries[len(r.tries)-1].Error == gatewayapi.CodeClientLeft
 	return r.Ending.Error == gatewayapi.CodeClientLeft && !leftDuringTry
@@ -116,7 +123,8 @@ func (r *Record) LeftWhileQueued() bool {
 // SetVerdict notes what the response to the last try has turned out to mean.
 func (r *Record) SetVerdict(v blocks.Verdict) { r.tries[len(r.tries)-1].verdict = v }
 
-// BlameOldCookies notes that the last try was probably refused for cookies that belong to another address, and not for its URL.
+// BlameOldCookies notes that the last try was probably refused for cookies that belong to another
+// address, and not for its URL.
 func (r *Record) BlameOldCookies() { r.tries[len(r.tries)-1].oldCookies = true }
 
 // Forbidden reports whether the last verdict was that the site refuses the URL.

@@ -34,8 +34,8 @@ type Source struct {
 	Interrupt func()
 }
 
-// Held is a body that is read into memory in the background. Once the hold is over, it is read only as fast as it is streamed. It implements
-// message.Body, and any goroutine may call its other methods.
+// Held is a body that is read into memory in the background. Once the hold is over, it is read only as
+// fast as it is streamed. It implements message.Body, and any goroutine may call its other methods.
 type Held struct {
 	store  *Store
 	source Source
@@ -47,7 +47,8 @@ type Held struct {
 	changed sync.Cond
 	queue   []*block
 	meter   Meter
-	// released says that the hold is over, closed that nobody wants the rest, and ended that the source has returned with err.
+	// released says that the hold is over, closed that nobody wants the rest, and ended that the
+	// source has returned with err.
 	released, closed, ended bool
 	err                     error
 	// complete says that the source has delivered all content, and the trailer.
@@ -57,7 +58,13 @@ type Held struct {
 
 // Hold replaces the body of the response, and begins to read it.
 func (s *Store) Hold(from Source) *Held {
-	h := &Held{store: s, source: from, body: from.Response.Body, over: make(chan struct{}), meter: NewMeter(from.Response.Length, from.Began)}
+	h := &Held{
+		store:  s,
+		source: from,
+		body:   from.Response.Body,
+		over:   make(chan struct{}),
+		meter:  NewMeter(from.Response.Length, from.Began),
+	}
 	h.changed.L = &h.mu
 	from.Response.Body = h
 	go h.read()
@@ -122,6 +129,7 @@ func (h *Held) Transfer() quality.Transfer {
 func (h *Held) Peek(limit int, _ time.Duration) message.Prefix {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	var content []byte
 	for _, b := range h.queue {
 		if len(content) >= limit {
@@ -142,6 +150,7 @@ func (h *Held) Stream(sink message.Sink) error {
 			sink.Append(b.content)
 			h.recycle(b)
 		}
+
 		if next.last && next.err == nil {
 			sink.End(h.trailer)
 		}
@@ -179,6 +188,7 @@ func (h *Held) takeLocked() (next piece) {
 		h.queue[0] = nil
 		h.queue = h.queue[1:]
 	}
+
 	if len(h.queue) == 0 {
 		next.last = h.ended || h.complete
 		next.err = h.err
@@ -204,11 +214,13 @@ func (h *Held) Close() {
 func (h *Held) stopReading() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	h.closed = true
 	h.changed.Broadcast()
 	if !h.complete && !h.ended {
 		h.source.Interrupt()
 	}
+
 	for !h.ended {
 		h.changed.Wait()
 	}
@@ -228,11 +240,13 @@ func (*filler) Begin(int64) {}
 func (f *filler) Append(content []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if f.meter.done.Size < f.source.Peeked { // these bytes do not show that the body is still arriving
 		f.meter.done.Size += int64(len(content))
 	} else {
 		f.meter.Arrived(len(content), f.store.clock.Now())
 	}
+
 	for len(content) > 0 {
 		b := f.openBlockLocked()
 		n := min(len(content), blockSize-len(b.content))
@@ -241,11 +255,13 @@ func (f *filler) Append(content []byte) {
 	}
 }
 
-// openBlockLocked returns a block with room. If the body may not grow, the hold ends, and the next Flush waits for the receiver.
+// openBlockLocked returns a block with room. If the body may not grow, the hold ends, and the next
+// Flush waits for the receiver.
 func (f *filler) openBlockLocked() *block {
 	if n := len(f.queue); n > 0 && len(f.queue[n-1].content) < blockSize {
 		return f.queue[n-1]
 	}
+
 	b, _ := freeBlocks.Get().(*block)
 	b.charged = !f.released && len(f.queue) < MaxSize/blockSize && f.store.memory.Of(f.source.Principal).Take(blockSize)
 	if !b.charged {
@@ -268,13 +284,16 @@ func (f *filler) Flush() error {
 	f.source.Client.Touch()
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if f.complete {
 		return nil
 	}
+
 	f.changed.Broadcast()
 	for f.released && len(f.queue) > 0 && !f.closed {
 		f.changed.Wait()
 	}
+
 	if f.closed {
 		return errAbandoned
 	}

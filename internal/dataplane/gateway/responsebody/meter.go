@@ -7,7 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
 
-// Meter measures how a body arrives. Time in which it waits for its receiver does not count. It is not safe for concurrent use.
+// Meter measures how a body arrives. Time in which it waits for its receiver does not count. It is
+// not safe for concurrent use.
 type Meter struct {
 	done quality.Transfer
 	// waitingSince is zero while the body waits for its receiver.

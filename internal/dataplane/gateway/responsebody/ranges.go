@@ -10,8 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// settledAfter is how old a Last-Modified must be to count as a strong validator. A file can change twice within one second, and the
-// two dates may come from different clocks (RFC 9110, section 8.8.2.2).
+// settledAfter is how old a Last-Modified must be to count as a strong validator. A file can change
+// twice within one second, and the two dates may come from different clocks (RFC 9110, section 8.8.2.2).
 const settledAfter = time.Minute
 
 // Version is equal for responses whose bytes may be joined.
@@ -28,15 +28,18 @@ type Part struct {
 	Start, End int64
 }
 
-// PartOf returns what the response to req has. It reports false unless the site offers ranges and a strong validator for it.
+// PartOf returns what the response to req has. It reports false unless the site offers ranges and a
+// strong validator for it.
 func PartOf(req *message.Request, resp *message.Head) (_ Part, resumable bool) {
 	if req.Method != http.MethodGet || req.Length != 0 || resp.Length <= 0 {
 		return Part{}, false
 	}
+
 	ranges := resp.Find("Accept-Ranges")
 	if resp.Status == http.StatusOK && (ranges == nil || !ranges.Lists("bytes")) {
 		return Part{}, false
 	}
+
 	part, valid := rangeOf(resp)
 	if !valid {
 		return Part{}, false
@@ -45,12 +48,13 @@ func PartOf(req *message.Request, resp *message.Head) (_ Part, resumable bool) {
 	return part, part.Validator != ""
 }
 
-// PartIn returns what resp has of v, if it is the response to a request with the validator of v in If-Range. It reports false unless resp
-// is of that version.
+// PartIn returns what resp has of v, if it is the response to a request with the validator of v in
+// If-Range. It reports false unless resp is of that version.
 func (v Version) PartIn(resp *message.Head) (_ Part, sameVersion bool) {
 	part, valid := rangeOf(resp)
 	part.Validator = statedValidator(resp)
-	// After If-Range, a 206 must repeat an ETag, but need not repeat Last-Modified (RFC 9110, section 15.3.7).
+	// After If-Range, a 206 must repeat an ETag, but need not repeat Last-Modified (RFC 9110,
+	// section 15.3.7).
 	if part.Validator == "" && resp.Status == http.StatusPartialContent && !isStrongTag(v.Validator) {
 		part.Validator = v.Validator
 	}
@@ -98,6 +102,7 @@ func strongValidator(resp *message.Head) string {
 	case tag != "":
 		return ""
 	}
+
 	modified, errModified := http.ParseTime(value(resp, "Last-Modified"))
 	date, errDate := http.ParseTime(value(resp, "Date"))
 	if errModified != nil || errDate != nil || date.Sub(modified) < settledAfter {

@@ -32,9 +32,13 @@ func (b *blockwise) Stream(sink message.Sink) error {
 }
 
 func TestHold_PassesBodiesOnWholeWhileTheMemoryIsUsedUp(t *testing.T) {
-	s := NewStore(&fair.Quota{Limit: 10 * blockSize, Shared: func() bool { return false }}, clock.RealClock{}, logr.Discard())
+	s := NewStore(&fair.Quota{Limit: 10 * blockSize, Shared: func() bool { return false }},
+		clock.RealClock{}, logr.Discard())
 	hold := func() (_ *Held, blocks int64) {
-		h := s.Hold(Source{Response: &message.Response{Body: &blockwise{blocks: 8}}, Client: message.NoClient{}, Interrupt: func() {}})
+		h := s.Hold(Source{
+			Response: &message.Response{Body: &blockwise{blocks: 8}},
+			Client:   message.NoClient{}, Interrupt: func() {},
+		})
 		<-h.Over()
 		return h, h.Transfer().Size / blockSize
 	}
@@ -44,6 +48,7 @@ func TestHold_PassesBodiesOnWholeWhileTheMemoryIsUsedUp(t *testing.T) {
 	if err := second.Stream(&got); err != nil || len(got.Content) != 8*blockSize {
 		t.Errorf("got %d bytes and the error %v", len(got.Content), err)
 	}
+
 	first.Close()
 	second.Close()
 	third, inThird := hold()
@@ -66,8 +71,13 @@ func TestHoldTime_IsShorterForAWhileAfterAClientHasLeft(t *testing.T) {
 }
 
 func TestStrongValidator_TrustsOnlyAnOldDate(t *testing.T) {
-	for modified, want := range map[string]bool{"Tue, 01 Jan 2030 11:00:00 GMT": true, "Tue, 01 Jan 2030 11:59:59 GMT": false, "yesterday": false} {
-		head := &message.Head{Fields: []message.Field{{Name: "Date", Value: "Tue, 01 Jan 2030 12:00:00 GMT"}, {Name: "Last-Modified", Value: modified}}}
+	for modified, want := range map[string]bool{
+		"Tue, 01 Jan 2030 11:00:00 GMT": true, "Tue, 01 Jan 2030 11:59:59 GMT": false, "yesterday": false,
+	} {
+		head := &message.Head{Fields: []message.Field{
+			{Name: "Date", Value: "Tue, 01 Jan 2030 12:00:00 GMT"},
+			{Name: "Last-Modified", Value: modified},
+		}}
 		if got := strongValidator(head) != ""; got != want {
 			t.Errorf("%s: got %t", modified, got)
 		}
@@ -75,9 +85,13 @@ func TestStrongValidator_TrustsOnlyAnOldDate(t *testing.T) {
 }
 
 func FuzzContentRange(f *testing.F) {
-	for _, seed := range []string{"bytes 0-9/10", "bytes 5-4/10", "bytes 0-10/10", "bytes */10", "bytes 0-9/*", "bytes -1-9/10", "bytes 0-9223372036854775807/1"} {
+	for _, seed := range []string{
+		"bytes 0-9/10", "bytes 5-4/10", "bytes 0-10/10", "bytes */10",
+		"bytes 0-9/*", "bytes -1-9/10", "bytes 0-9223372036854775807/1",
+	} {
 		f.Add(seed)
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		part, valid := parseContentRange(text)
 		if valid && (part.Start < 0 || part.End <= part.Start || part.End > part.size) {

@@ -1,5 +1,5 @@
-// Package responsebody holds the bodies of responses back until they are complete, so that a request can be repeated if its body breaks
-// off. It also says which bodies can be continued with Range instead.
+// Package responsebody holds the bodies of responses back until they are complete, so that a request can
+// be repeated if its body breaks off. It also says which bodies can be continued with Range instead.
 package responsebody
 
 import (

@@ -22,11 +22,12 @@ const (
 // usualTimeouts are how long clients commonly wait for a byte.
 var usualTimeouts = []time.Duration{ShortestTimeout, 15 * time.Second, 20 * time.Second, 30 * time.Second, time.Minute}
 
-// Timeouts says how long a client waits for the first byte of a response, which bounds how long its body may be held. It is safe for
-// concurrent use.
+// Timeouts says how long a client waits for the first byte of a response, which bounds how long its
+// body may be held. It is safe for concurrent use.
 //
-// Package pacing learns another time: how long a client waits for a whole page, including its queue. It needs several departures for that,
-// because a mistake reorders the queue. One departure is enough here, because a shorter hold costs little.
+// Package pacing learns another time: how long a client waits for a whole page, including its
+// queue. It needs several departures for that, because a mistake reorders the queue. One departure
+// is enough here, because a shorter hold costs little.
 type Timeouts struct {
 	clock clock.PassiveClock
 
@@ -39,7 +40,8 @@ type shortHold struct {
 	until time.Time
 }
 
-// HoldTime returns how long after the beginning of its try a body of principal is passed on, although it is still arriving.
+// HoldTime returns how long after the beginning of its try a body of principal is passed on,
+// although it is still arriving.
 func (t *Timeouts) HoldTime(principal string) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -50,7 +52,8 @@ func (t *Timeouts) HoldTime(principal string) time.Duration {
 	return LongestHold
 }
 
-// ClientLeft notes that a client of principal has given up after waiting so long, while its body was held.
+// ClientLeft notes that a client of principal has given up after waiting so long, while its body
+// was held.
 func (t *Timeouts) ClientLeft(principal string, waited time.Duration) {
 	hold := waited * 3 / 5
 	if hold >= t.HoldTime(principal) {
@@ -61,8 +64,8 @@ func (t *Timeouts) ClientLeft(principal string, waited time.Duration) {
 	t.shortened[principal] = shortHold{hold: hold, until: t.clock.Now().Add(timeoutMemory)}
 }
 
-// HoldLeft returns for how long a body may be held whose head has just arrived, if its client has waited so long. The hold crosses none of
-// the timeouts that clients commonly have. The result can be negative.
+// HoldLeft returns for how long a body may be held whose head has just arrived, if its client has waited
+// so long. The hold crosses none of the timeouts that clients commonly have. The result can be negative.
 func (t *Timeouts) HoldLeft(principal string, waited time.Duration) time.Duration {
 	holdTime := t.HoldTime(principal)
 	switch next, _ := slices.BinarySearch(usualTimeouts, waited); next {
@@ -75,7 +78,8 @@ func (t *Timeouts) HoldLeft(principal string, waited time.Duration) time.Duratio
 	}
 }
 
-// IsBetweenTimeouts reports whether a client that has waited so long has outlasted a usual timeout, and is not about to meet the next.
+// IsBetweenTimeouts reports whether a client that has waited so long has outlasted a usual timeout,
+// and is not about to meet the next.
 func IsBetweenTimeouts(waited time.Duration) bool {
 	next, _ := slices.BinarySearch(usualTimeouts, waited)
 	return next > 0 && next < len(usualTimeouts) && usualTimeouts[next]-waited > timeoutMargin

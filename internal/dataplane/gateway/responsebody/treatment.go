@@ -17,7 +17,8 @@ const (
 	// HoldBriefly holds a body for BriefHold, and HoldWhole for the HoldTime of its principal.
 	HoldBriefly
 	HoldWhole
-	// HoldJoined is like HoldWhole, but package resume holds the body, and first asks for the rest if it breaks off.
+	// HoldJoined is like HoldWhole, but package resume holds the body, and first asks for the rest
+	// if it breaks off.
 	HoldJoined
 )
 

@@ -21,6 +21,7 @@ func (d *download) resume(broken *exits.Try) *segment {
 			d.giveUp()
 		}
 	}
+
 	d.giveUp()
 	return nil
 }
@@ -31,8 +32,8 @@ func (d *download) maySend() bool {
 	return d.budget.allows() && d.ctx.Err() == nil && !d.req.Client.Left()
 }
 
-// ask requests the rest of the body, and counts the request unless it gets some of that. The request avoids the exit of broken, which can be
-// nil. ctx bounds only the wait for the response.
+// ask requests the rest of the body, and counts the request unless it gets some of that. The
+// request avoids the exit of broken, which can be nil. ctx bounds only the wait for the response.
 func (d *download) ask(ctx context.Context, broken *exits.Try) *segment {
 	next := &segment{seam: d.joiner.seam()}
 	next.request = d.requestFrom(next.seam.start)
@@ -41,11 +42,13 @@ func (d *download) ask(ctx context.Context, broken *exits.Try) *segment {
 	next.request.Responses = d.history.responses
 	next.response = d.send(ctx, next.request)
 	next.try = next.request.LastTry
+
 	tries := next.request.Responses - d.history.responses + next.request.FailedTries
 	d.history.responses = next.request.Responses
 	if next.isAnswered() {
 		d.locate(next)
 	}
+
 	if next.continues {
 		d.budget.addRetries(next.request)
 	} else {
@@ -67,6 +70,7 @@ func (d *download) send(ctx context.Context, req *pipeline.Request) *message.Res
 	own, cancel := context.WithCancel(d.requestCtx)
 	stopCancelling := context.AfterFunc(ctx, cancel)
 	defer stopCancelling()
+
 	resp, failed := d.stage.next.RoundTrip(own, req)
 	if failed != nil {
 		cancel()
@@ -84,9 +88,11 @@ func (d *download) locate(s *segment) {
 		d.hopeless = !s.continues
 		return
 	}
+
 	part, sameVersion := d.whole.PartIn(head)
 	hasSeam := part.Start <= s.seam.start && s.seam.start < part.End
 	isWithin := d.whole.Start <= part.Start && part.End <= d.whole.End
+
 	// A whole body costs the same whether it is joined or taken as it is, and only a join can go wrong.
 	isBetterAlone := d.held.Load() && d.isWholeBody(s)
 	s.continues = sameVersion && hasSeam && isWithin && !isBetterAlone

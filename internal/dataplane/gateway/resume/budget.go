@@ -2,7 +2,8 @@ package resume
 
 import "github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 
-// budget bounds the requests for one body. Each of them counts, except one that has continued the body by leastProgress.
+// budget bounds the requests for one body. Each of them counts, except one that has continued the
+// body by leastProgress.
 type budget struct {
 	limit, spent int
 	// stated says that the Site states its maxTries, which then covers the tries of the retry loop too.
@@ -22,7 +23,8 @@ func newBudget(req *pipeline.Request) *budget {
 	return b
 }
 
-// allows reports whether another request may be sent. A body goes on while each request advances it, even after the last try of the retry loop.
+// allows reports whether another request may be sent. A body goes on while each request advances
+// it, even after the last try of the retry loop.
 func (b *budget) allows() bool { return b.spent < b.limit || !b.wasted }
 
 // maxTries returns the pipeline.Request.MaxTries of the next request.

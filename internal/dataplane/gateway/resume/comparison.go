@@ -36,6 +36,7 @@ func (c *comparison) add(content []byte) (fits bool) {
 	if c.digest() != c.sent {
 		return false
 	}
+
 	c.write(content[known:])
 	c.sent = c.digest()
 	return true

@@ -24,7 +24,8 @@ type download struct {
 	// requestCtx is that of req. ctx ends with it, or once interrupt is called.
 	requestCtx, ctx context.Context //nolint:containedctx // the body belongs to its request
 	interrupt       context.CancelFunc
-	// req is a copy of original, because a held download runs while the earlier stages use the request. Only Close changes original.
+	// req is a copy of original, because a held download runs while the earlier stages use the
+	// request. Only Close changes original.
 	req, original *pipeline.Request
 	// status and whole describe the first response.
 	status int
@@ -41,7 +42,8 @@ type download struct {
 	// hopeless says that there is no point in asking for the rest, as when the file has changed.
 	hopeless bool
 
-	// held says that the client can still get another response instead. It is cleared once, by the end of the hold or by giveUp.
+	// held says that the client can still get another response instead. It is cleared once, by the
+	// end of the hold or by giveUp.
 	held atomic.Bool
 	// replacement is nil unless giveUp was given a response that the client can get.
 	replacement *segment
@@ -53,7 +55,18 @@ func (s *Stage) newDownload(ctx context.Context, req *pipeline.Request, resp *me
 	if !resumable {
 		whole = responsebody.Part{End: resp.Length}
 	}
-	d := &download{stage: s, requestCtx: ctx, req: new(*req), original: req, status: resp.Status, whole: whole, budget: b, hopeless: !resumable}
+
+	d := &download{
+		stage:      s,
+		requestCtx: ctx,
+		req:        new(*req),
+		original:   req,
+		status:     resp.Status,
+		whole:      whole,
+		budget:     b,
+		hopeless:   !resumable,
+	}
+
 	d.req.Request = new(*req.Request)
 	d.ctx, d.interrupt = context.WithCancel(ctx)
 	d.current = &segment{response: resp, try: req.LastTry, start: whole.Start}
@@ -95,6 +108,7 @@ func (d *download) Stream(sink message.Sink) error {
 	if d.page != nil {
 		j.page = newComparison()
 	}
+
 	for {
 		before := j.delivered
 		next, err := d.streamCurrent()
@@ -107,6 +121,7 @@ func (d *download) Stream(sink message.Sink) error {
 		if d.ctx.Err() != nil && next == nil {
 			return d.ctx.Err()
 		}
+
 		if j.delivered-before < leastProgress || d.page != nil { // each refetch costs the whole page
 			d.countFruitless(err)
 		}
@@ -120,6 +135,7 @@ func (d *download) Stream(sink message.Sink) error {
 			d.end(d.current, gatewayapi.CodeIncomplete)
 			next = d.resume(d.current.try)
 		}
+
 		if next == nil {
 			return cmp.Or(err, io.ErrUnexpectedEOF)
 		}
@@ -127,7 +143,8 @@ func (d *download) Stream(sink message.Sink) error {
 	}
 }
 
-// streamCurrent passes the current segment to the joiner. next is the segment that has overtaken it, or nil.
+// streamCurrent passes the current segment to the joiner. next is the segment that has overtaken
+// it, or nil.
 func (d *download) streamCurrent() (next *segment, err error) {
 	stopCutting := context.AfterFunc(d.ctx, d.current.try.Cut)
 	defer stopCutting()
@@ -137,12 +154,14 @@ func (d *download) streamCurrent() (next *segment, err error) {
 	return watching.stop(), err
 }
 
-// countFruitless follows a current segment that has delivered too little for its cost, and has ended with err.
+// countFruitless follows a current segment that has delivered too little for its cost, and has
+// ended with err.
 func (d *download) countFruitless(err error) {
 	if d.current.request == nil {
 		d.budget.waste(0)
 		return
 	}
+
 	d.budget.waste(1)
 	if isSitesDoing := err == nil || d.joiner.mismatch; isSitesDoing {
 		d.hopeless = d.hopeless || d.page != nil

@@ -10,18 +10,26 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// hold reads d, the body of resp, into memory for as long as its client can wait. It reports whether d was given up meanwhile, and has then
-// closed it.
+// hold reads d, the body of resp, into memory for as long as its client can wait. It reports
+// whether d was given up meanwhile, and has then closed it.
 func (s *Stage) hold(ctx context.Context, d *download, resp *message.Response) (givenUp bool) {
 	req, now := d.req, s.clock.Now()
 	deadline := now.Add(s.bodies.Timeouts.HoldLeft(req.From.Principal, now.Sub(req.Record.Arrived)))
 	d.held.Store(true)
-	held := s.bodies.Hold(responsebody.Source{Response: resp, Began: now, Principal: req.From.Principal, Client: req.Client, Interrupt: d.interrupt})
+	held := s.bodies.Hold(responsebody.Source{
+		Response:  resp,
+		Began:     now,
+		Principal: req.From.Principal,
+		Client:    req.Client,
+		Interrupt: d.interrupt,
+	})
+
 	for timing.Wait(ctx, s.clock, held.Over(), deadline) {
 		if isOver(held) || req.Client.Left() {
 			break
 		}
 	}
+
 	held.Release()
 	// A client that leaves sooner has hardly met its timeout. A browser cancels many requests.
 	mayHaveTimedOut := s.clock.Since(now) >= quality.LeastSilence
@@ -49,7 +57,8 @@ func (d *download) isWholeBody(s *segment) bool {
 	return s.isAnswered() && s.response.Status == http.StatusOK && d.status == http.StatusOK
 }
 
-// replaceWith ends the download in favour of s, if that has the whole body and the client has got nothing yet.
+// replaceWith ends the download in favour of s, if that has the whole body and the client has got
+// nothing yet.
 func (d *download) replaceWith(s *segment) (replaced bool) {
 	if !d.isWholeBody(s) || !d.held.CompareAndSwap(true, false) {
 		return false
@@ -59,7 +68,8 @@ func (d *download) replaceWith(s *segment) (replaced bool) {
 	return true
 }
 
-// giveUp ends the download in favour of a repetition of the request, if one may be sent and the client has got nothing yet.
+// giveUp ends the download in favour of a repetition of the request, if one may be sent and the
+// client has got nothing yet.
 func (d *download) giveUp() (givenUp bool) {
 	if !d.maySend() || !d.held.CompareAndSwap(true, false) {
 		return false

@@ -14,34 +14,39 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
 )
 
-// overlap is how many bytes are fetched again and compared, because a proxy or a cache can send other bytes than its head says.
+// overlap is how many bytes are fetched again and compared, because a proxy or a cache can send
+// other bytes than its head says.
 const overlap = 1024
 
 var errMismatch = errors.New("the rest of the body does not fit its beginning")
 
-// seam is the last bytes that a sink has of a file, and their position in the file. The next segment must have the same bytes there.
+// seam is the last bytes that a sink has of a file, and their position in the file. The next
+// segment must have the same bytes there.
 type seam struct {
 	start   int64
 	content []byte
 }
 
-// fits reports whether content, which begins at that position in the file, agrees with s wherever the two overlap.
+// fits reports whether content, which begins at that position in the file, agrees with s wherever
+// the two overlap.
 func (s seam) fits(content []byte, position int64) bool {
 	from := max(s.start, position)
 	to := min(s.start+int64(len(s.content)), position+int64(len(content)))
 	return from >= to || bytes.Equal(s.content[from-s.start:to-s.start], content[from-position:to-position])
 }
 
-// joiner passes the segments of one body to the client's sink. It implements message.Sink. Any goroutine may call seam, sent,
-// isTooLong and transfer.
+// joiner passes the segments of one body to the client's sink. It implements message.Sink. Any
+// goroutine may call seam, sent, isTooLong and transfer.
 type joiner struct {
 	sink  message.Sink
 	clock clock.PassiveClock
-	// end is the position in the file after the last byte of the body. It is never reached if the length is unknown.
+	// end is the position in the file after the last byte of the body. It is never reached if the
+	// length is unknown.
 	end int64
 
 	mu sync.Mutex
-	// delivered is the position up to which the sink has the file, and tail has the last bytes before it.
+	// delivered is the position up to which the sink has the file, and tail has the last bytes
+	// before it.
 	delivered int64
 	tail      []byte
 	// position is that of the current segment. It must fit expected, and mismatch says that it does not.
@@ -82,6 +87,7 @@ func (j *joiner) isTooLong() bool {
 func (j *joiner) switchTo(s *segment) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+
 	j.position = s.start
 	j.expected = s.seam
 	j.mismatch = false
@@ -113,6 +119,7 @@ func (j *joiner) Append(content []byte) {
 func (j *joiner) accept(content []byte) (unseen []byte) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+
 	j.meter.Arrived(len(content), j.clock.Now())
 	j.mismatch = j.mismatch || !j.expected.fits(content, j.position)
 	if j.page != nil && !j.mismatch {
@@ -121,6 +128,7 @@ func (j *joiner) accept(content []byte) (unseen []byte) {
 	if j.mismatch {
 		return nil
 	}
+
 	unseen = content[min(j.delivered-j.position, int64(len(content))):]
 	j.position += int64(len(content))
 	j.delivered += int64(len(unseen))

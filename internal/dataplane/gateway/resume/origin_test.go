@@ -36,11 +36,14 @@ func content(seed byte, size int) []byte {
 
 func newStage(next pipeline.Stage) *resume.Stage {
 	memory := &fair.Quota{Limit: 4 * responsebody.MaxSize, Shared: func() bool { return false }}
-	return resume.New(responsebody.NewStore(memory, clock.RealClock{}, logr.Discard()), clock.RealClock{}, logr.Discard(), next)
+	return resume.New(responsebody.NewStore(memory, clock.RealClock{}, logr.Discard()),
+		clock.RealClock{}, logr.Discard(), next)
 }
 
 func newRequest(fields ...message.Field) *pipeline.Request {
-	m := &message.Request{Head: message.Head{Method: http.MethodGet, Fields: fields}, Path: "/file", Client: message.NoClient{}}
+	m := &message.Request{
+		Head: message.Head{Method: http.MethodGet, Fields: fields}, Path: "/file", Client: message.NoClient{},
+	}
 	req := &pipeline.Request{Request: m, From: exitstest.Client(), SiteHost: exitstest.Host, Inspected: true}
 	req.Record.Begin(m.Method, m.Path, time.Now())
 	return req
@@ -56,7 +59,8 @@ type reply struct {
 	ignores, omits string
 	// longestRange and shiftsRange make the site send another range than it was asked for.
 	longestRange, shiftsRange int
-	// cutAfter, unless it is 0, is where the body breaks off. With fallsSilent, the body waits there until its try is cut.
+	// cutAfter, unless it is 0, is where the body breaks off. With fallsSilent, the body waits
+	// there until its try is cut.
 	cutAfter    int
 	fallsSilent bool
 	// pause, unless it is 0, is how long the body waits at cutAfter before it goes on.
@@ -85,6 +89,7 @@ func (r reply) serve(req *message.Request) (message.Head, []byte) {
 		}
 		asked.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", first+r.shiftsRange, last))
 	}
+
 	w := httptest.NewRecorder()
 	w.Body.Grow(len(r.file))
 	w.Header().Set("Date", time.Now().UTC().Format(http.TimeFormat))
@@ -92,6 +97,7 @@ func (r reply) serve(req *message.Request) (message.Head, []byte) {
 	if r.tag != "" {
 		w.Header().Set("ETag", r.tag)
 	}
+
 	var modified time.Time
 	if r.day != 0 {
 		modified = time.Date(1999, time.January, r.day, 0, 0, 0, 0, time.UTC) // the time of a bubble begins in 2000
@@ -101,10 +107,12 @@ func (r reply) serve(req *message.Request) (message.Head, []byte) {
 	if r.field.Name != "" {
 		w.Header().Set(r.field.Name, r.field.Value)
 	}
+
 	head := message.Head{Status: cmp.Or(r.status, w.Code), Length: int64(w.Body.Len())}
 	if r.chunked {
 		head.Length = message.Chunked
 	}
+
 	for name, values := range w.Header() {
 		head.Fields = append(head.Fields, message.Field{Name: name, Value: values[0]})
 	}
@@ -150,18 +158,21 @@ func (o *origin) RoundTrip(_ context.Context, req *pipeline.Request) (*message.R
 	return &message.Response{Head: head, Body: b}, nil
 }
 
-// download returns what the client gets, and checks that every response of the site is closed afterwards.
+// download returns what the client gets, and checks that every response of the site is closed
+// afterwards.
 func (o *origin) download(req *pipeline.Request) ([]byte, error) {
 	o.t.Helper()
 	resp, failed := newStage(o).RoundTrip(o.t.Context(), req)
 	if failed != nil {
 		o.t.Fatalf("the request has failed: %v", failed)
 	}
+
 	var got message.Buffer
 	err := resp.Body.Stream(&got)
 	if err == nil && resp.Length >= 0 && resp.Length != int64(len(got.Content)) {
 		o.t.Errorf("the head announces %d bytes, and the body has %d", resp.Length, len(got.Content))
 	}
+
 	resp.Body.Close()
 	if o.open != 0 {
 		o.t.Errorf("%d responses are still open", o.open)
@@ -196,21 +207,25 @@ func (b *body) Stream(sink message.Sink) error {
 	if err := sendPieces(sink, sent); err != nil {
 		return err
 	}
+
 	if b.reply.pause > 0 {
 		select {
 		case <-b.cut:
 			return io.ErrUnexpectedEOF
 		case <-time.After(b.reply.pause):
 		}
+
 		if err := sendPieces(sink, b.Content[len(sent):]); err != nil {
 			return err
 		}
 		sent = b.Content
 	}
+
 	if len(sent) == len(b.Content) {
 		sink.End(nil)
 		return sink.Flush()
 	}
+
 	if b.reply.fallsSilent {
 		<-b.cut
 	}

@@ -38,7 +38,8 @@ func inTurn(replies ...reply) func(int) reply {
 	return func(n int) reply { return replies[min(n, len(replies))-1] }
 }
 
-// forEachBreak runs f in simulated time for each way in which the small page can break. whole is the same page without the break.
+// forEachBreak runs f in simulated time for each way in which the small page can break. whole is
+// the same page without the break.
 func forEachBreak(t *testing.T, f func(t *testing.T, broken, whole reply)) {
 	for _, silent := range []bool{false, true} {
 		for _, chunked := range []bool{false, true} {
@@ -77,8 +78,10 @@ func TestPage_IsCompletedByAResponseWithTheSameBeginning(t *testing.T) {
 		whole.file = withOtherByteAt(cut)
 		o := newOrigin(t, inTurn(broken, whole))
 		o.wantDownload(newRequest(), whole.file, 2)
-		if again := o.requests[1]; again.Find("Range") != nil || again.Continues != o.tries[0] || again.Reason != send.Resume {
-			t.Errorf("the second request has the fields %v and the reason %d, or does not name the broken try", again.Fields, again.Reason)
+		if again := o.requests[1]; again.Find("Range") != nil ||
+			again.Continues != o.tries[0] || again.Reason != send.Resume {
+			t.Errorf("the second request has the fields %v and the reason %d, or does not name the broken try",
+				again.Fields, again.Reason)
 		}
 	})
 }
@@ -98,7 +101,9 @@ func TestPage_EndsWithAnErrorIfItHasChanged(t *testing.T) {
 		"the last byte that was passed": func(r *reply) { r.file = withOtherByteAt(cut - 1) },
 		"it ends before the break":      func(r *reply) { r.file = small[:cut-1] },
 		"its stated length":             func(r *reply) { r.chunked = !r.chunked },
-		"its encoding":                  func(r *reply) { r.field = message.Field{Name: "Content-Encoding", Value: "br"} },
+		"its encoding": func(r *reply) {
+			r.field = message.Field{Name: "Content-Encoding", Value: "br"}
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			forEachBreak(t, func(t *testing.T, broken, whole reply) {
@@ -114,7 +119,10 @@ func TestPage_IsCompletedOnlyWithTheSameCookiesAndValidators(t *testing.T) {
 		isCompleted          bool
 	}{
 		{"Set-Cookie", "csrftoken=a", "csrftoken=b", false},
-		{"Set-Cookie", "csrftoken=a; expires=Mon, 01 Jan 2001 00:00:00 GMT", "csrftoken=a; expires=Mon, 01 Jan 2001 00:00:07 GMT", true},
+		{
+			"Set-Cookie", "csrftoken=a; expires=Mon, 01 Jan 2001 00:00:00 GMT",
+			"csrftoken=a; expires=Mon, 01 Jan 2001 00:00:07 GMT", true,
+		},
 		{"ETag", `W/"1"`, `W/"2"`, false},
 		{"ETag", `W/"1"`, `W/"1"`, true},
 		{"Last-Modified", "Mon, 01 Jan 2001 00:00:00 GMT", "Mon, 01 Jan 2001 00:00:07 GMT", false},
@@ -148,7 +156,9 @@ func TestPage_ThatPausesByItselfKeepsItsResponse(t *testing.T) {
 		"each response pauses":           {pausing(small, 5*time.Minute), pausing(small, 5*time.Minute), 3},
 		"each version pauses":            {pausing(small, 5*time.Minute), pausing(otherSmall, 5*time.Minute), 3},
 		"another version is prompt":      {pausing(small, 25*time.Second), page(otherSmall), 2},
-		"its link works once":            {pausing(small, 5*time.Minute), page(small).with(func(r *reply) { r.status = http.StatusGone }), 2},
+		"its link works once": {
+			pausing(small, 5*time.Minute), page(small).with(func(r *reply) { r.status = http.StatusGone }), 2,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -1,7 +1,8 @@
-// Package resume continues a body with Range when it breaks off, falls silent or is very slow. A body that fits in memory is held meanwhile
-// (hold.go), so that the client can get another response if the body cannot be continued: the 200 that the site has sent in place of the
-// rest, or else the response to a repetition of the request. One budget (budget.go) bounds all of these requests. Each of them passes the
-// next stage like any other, so it is retried, paced and billed.
+// Package resume continues a body with Range when it breaks off, falls silent or is very slow. A
+// body that fits in memory is held meanwhile (hold.go), so that the client can get another response
+// if the body cannot be continued: the 200 that the site has sent in place of the rest, or else the
+// response to a repetition of the request. One budget (budget.go) bounds all of these requests.
+// Each of them passes the next stage like any other, so it is retried, paced and billed.
 //
 // A page without ranges is continued too if it breaks after the retry loop has passed it on. It is
 // then fetched again as a whole (page.go), and compared with what the client has (comparison.go).
@@ -43,13 +44,19 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	if failed != nil || !req.Inspected {
 		return resp, failed
 	}
+
 	_, resumable := responsebody.PartOf(req.Request, &resp.Head)
 	if !resumable && mayRefetch(req, resp) {
-		return &message.Response{Head: resp.Clone(), Body: s.newPageDownload(ctx, req, resp), Informed: resp.Informed}, nil
+		return &message.Response{
+			Head:     resp.Clone(),
+			Body:     s.newPageDownload(ctx, req, resp),
+			Informed: resp.Informed,
+		}, nil
 	}
 	if !resumable || !mayComplete(req, resp) {
 		return resp, nil
 	}
+
 	b := newBudget(req)
 	holds := responsebody.TreatmentOf(req.Request, &resp.Head) == responsebody.HoldJoined
 	for {
@@ -61,6 +68,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 			req.Took = s.clock.Since(req.Record.Arrived)
 			return resp, nil
 		}
+
 		resp, failed = s.startOver(ctx, d)
 		if failed != nil || !mayComplete(req, resp) {
 			return resp, failed
@@ -81,6 +89,7 @@ func (s *Stage) startOver(ctx context.Context, d *download) (*message.Response, 
 		req.Took = s.clock.Since(req.Record.Arrived)
 		return other.response, nil
 	}
+
 	req.Reason = req.Reason.Again()
 	req.Continues = req.LastTry
 	req.MaxTries = d.budget.maxTries()
@@ -90,7 +99,8 @@ func (s *Stage) startOver(ctx context.Context, d *download) (*message.Response, 
 	return resp, failed
 }
 
-// mayComplete reports whether some of the body of resp is still to come, and further requests may be sent for it.
+// mayComplete reports whether some of the body of resp is still to come, and further requests may
+// be sent for it.
 func mayComplete(req *pipeline.Request, resp *message.Response) bool {
 	return req.Received < resp.Length && mayRepeat(req)
 }
@@ -100,7 +110,8 @@ func mayRepeat(req *pipeline.Request) bool {
 		return false
 	}
 	governing := req.LastTry.Site()
-	return req.Classification.Result == site.OK && req.From.Pin == "" && governing.MaxTries() > 1 && !governing.Streams()
+	return req.Classification.Result == site.OK && req.From.Pin == "" &&
+		governing.MaxTries() > 1 && !governing.Streams()
 }
 
 // requestFor returns req for the bytes of a part from start on.
@@ -109,7 +120,9 @@ func requestFor(req *pipeline.Request, part responsebody.Part, start int64, now 
 	if m.Window != nil {
 		m.Window = &shiftedWindow{Window: m.Window, by: start - part.Start}
 	}
-	m.Fields = slices.DeleteFunc(slices.Clone(m.Fields), func(f message.Field) bool { return f.Is("Range") || f.Is("If-Range") })
+	m.Fields = slices.DeleteFunc(slices.Clone(m.Fields), func(f message.Field) bool {
+		return f.Is("Range") || f.Is("If-Range")
+	})
 	m.Fields = append(m.Fields,
 		message.Field{Name: "Range", Value: fmt.Sprintf("bytes=%d-%d", start, part.End-1)},
 		message.Field{Name: "If-Range", Value: part.Validator},

@@ -15,7 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 )
 
-// The client gets nothing of a small file until that is complete. It has the beginning of a large file when that breaks off.
+// The client gets nothing of a small file until that is complete. It has the beginning of a large
+// file when that breaks off.
 var (
 	small, otherSmall = content(1, 200_000), content(2, 200_000)
 	large, otherLarge = content(3, responsebody.MaxSize+1), content(4, responsebody.MaxSize+1)
@@ -23,7 +24,8 @@ var (
 
 const cut = 70_000
 
-// thenAlways gives the first request a response that breaks off, and all further requests the later response.
+// thenAlways gives the first request a response that breaks off, and all further requests the later
+// response.
 func thenAlways(first, later reply) func(int) reply {
 	first.cutAfter = cut
 	return func(n int) reply {
@@ -41,7 +43,8 @@ func TestStage_AsksForTheRestWithAnOverlapAndAwayFromTheBrokenTry(t *testing.T) 
 		o := newOrigin(t, thenAlways(reply{file: small, tag: `"1"`}, reply{file: small, tag: `"1"`}))
 		o.wantDownload(newRequest(), small, 2)
 		rest := o.requests[1]
-		if got, want := rest.Find("Range").Value+" "+rest.Find("If-Range").Value, `bytes=68976-199999 "1"`; got != want {
+		if got, want := rest.Find("Range").Value+" "+
+			rest.Find("If-Range").Value, `bytes=68976-199999 "1"`; got != want {
 			t.Errorf("the second request asks for %s, want %s", got, want)
 		}
 		if rest.Continues != o.tries[0] || rest.Reason != send.Resume {
@@ -63,7 +66,8 @@ func TestStage_JoinsEveryResponseThatHasTheRest(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				newOrigin(t, thenAlways(reply{file: large, day: 1}, c.later)).wantDownload(newRequest(), large, c.requests)
+				newOrigin(t, thenAlways(reply{file: large, day: 1}, c.later)).wantDownload(newRequest(),
+					large, c.requests)
 			})
 		})
 	}
@@ -110,7 +114,8 @@ func TestStage_ReplacesAHeldFileThatCannotBeContinued(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				newOrigin(t, thenAlways(reply{file: small, tag: `"1"`}, c.later)).wantDownload(newRequest(), c.later.file, c.requests)
+				newOrigin(t, thenAlways(reply{file: small, tag: `"1"`}, c.later)).wantDownload(newRequest(),
+					c.later.file, c.requests)
 			})
 		})
 	}
@@ -127,7 +132,8 @@ func TestStage_KeepsToTheRangeOfTheClient(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				req := newRequest(message.Field{Name: "Range", Value: "bytes=1000-99999"})
-				newOrigin(t, thenAlways(reply{file: small, tag: `"1"`}, c.later)).wantDownload(req, c.later.file[1000:100_000], c.requests)
+				newOrigin(t, thenAlways(reply{file: small, tag: `"1"`}, c.later)).wantDownload(req,
+					c.later.file[1000:100_000], c.requests)
 			})
 		})
 	}
@@ -138,10 +144,16 @@ func TestStage_CountsOnlyFruitlessRequestsAgainstAStatedMaxTries(t *testing.T) {
 		replies func(int) reply
 		arrives bool
 	}{
-		"each response is cut early":      {replies: always(reply{file: small, tag: `"1"`, cutAfter: 2000})},
-		"each response is a new version":  {replies: func(n int) reply { return reply{file: small, tag: fmt.Sprintf(`"%d"`, n), cutAfter: cut} }},
-		"the site ignores Range":          {replies: always(reply{file: small, tag: `"1"`, cutAfter: cut, ignores: "Range"})},
-		"each response advances the file": {replies: always(reply{file: small, tag: `"1"`, cutAfter: 30_000}), arrives: true},
+		"each response is cut early": {replies: always(reply{file: small, tag: `"1"`, cutAfter: 2000})},
+		"each response is a new version": {
+			replies: func(n int) reply { return reply{file: small, tag: fmt.Sprintf(`"%d"`, n), cutAfter: cut} },
+		},
+		"the site ignores Range": {
+			replies: always(reply{file: small, tag: `"1"`, cutAfter: cut, ignores: "Range"}),
+		},
+		"each response advances the file": {
+			replies: always(reply{file: small, tag: `"1"`, cutAfter: 30_000}), arrives: true,
+		},
 	} {
 		for _, maxTries := range []int{2, 3} {
 			t.Run(fmt.Sprint(name, " with ", maxTries), func(t *testing.T) {
@@ -153,7 +165,8 @@ func TestStage_CountsOnlyFruitlessRequestsAgainstAStatedMaxTries(t *testing.T) {
 						return
 					}
 					if _, err := o.download(newRequest()); err == nil || len(o.requests) != maxTries {
-						t.Errorf("got the error %v after %d requests, want an error after %d", err, len(o.requests), maxTries)
+						t.Errorf("got the error %v after %d requests, want an error after %d",
+							err, len(o.requests), maxTries)
 					}
 				})
 			})
@@ -182,8 +195,10 @@ func TestStage_SendsNothingAgainThatMustReachTheSiteOnce(t *testing.T) {
 				if c.change != nil {
 					c.change(req)
 				}
+
 				if got, err := o.download(req); err == nil || !bytes.Equal(got, small[:cut]) || len(o.requests) != 1 {
-					t.Errorf("got %d bytes and the error %v after %d requests, want the first response as it is", len(got), err, len(o.requests))
+					t.Errorf("got %d bytes and the error %v after %d requests, want the first response as it is",
+						len(got), err, len(o.requests))
 				}
 			})
 		})
@@ -200,7 +215,8 @@ func TestStage_ContinuesASilentFileAndOverlapsNoRequestsOfASession(t *testing.T)
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				o, req := newOrigin(t, thenAlways(reply{file: small, tag: `"1"`, fallsSilent: true}, reply{file: small, tag: `"1"`})), newRequest()
+				o, req := newOrigin(t, thenAlways(reply{file: small, tag: `"1"`, fallsSilent: true},
+					reply{file: small, tag: `"1"`})), newRequest()
 				req.From.Session = c.session
 				o.wantDownload(req, small, 2)
 				if o.mostOpen != c.mostOpen {

@@ -17,16 +17,19 @@ type segment struct {
 	try      *exits.Try
 	// request is nil for the first segment.
 	request *pipeline.Request
-	// continues says that the body has some of the rest of the download, from the position start in the file on.
+	// continues says that the body has some of the rest of the download, from the position start in
+	// the file on.
 	continues bool
 	start     int64
 	// seam is where the download stood when the segment was requested.
 	seam seam
 }
 
-// isAnswered reports whether the site has dealt with the request of s, so that the same request would hardly get a better response.
+// isAnswered reports whether the site has dealt with the request of s, so that the same request
+// would hardly get a better response.
 func (s *segment) isAnswered() bool {
-	return s.response != nil && s.request.Classification.Result == site.OK && s.response.Status < http.StatusInternalServerError
+	return s.response != nil && s.request.Classification.Result == site.OK &&
+		s.response.Status < http.StatusInternalServerError
 }
 
 func (s *segment) close() {

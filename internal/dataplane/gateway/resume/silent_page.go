@@ -77,6 +77,7 @@ func (w *watcher) watchPage(ctx context.Context) {
 		if action == keepWaiting || !try.SecondTries().Allow(c.Now().Add(-s.body.Elapsed)) {
 			continue
 		}
+
 		s.refetches++
 		next := d.ask(ctx, try)
 		content, isWhole := d.receive(ctx, next)
@@ -84,6 +85,7 @@ func (w *watcher) watchPage(ctx context.Context) {
 			w.offer(next)
 			return
 		}
+
 		s.changed = isWhole
 		d.hopeless = d.hopeless || s.changed
 		if next.continues {
@@ -98,13 +100,16 @@ func (d *download) receive(ctx context.Context, s *segment) (content []byte, isW
 	if !s.isAnswered() || s.response.Status != http.StatusOK {
 		return nil, false
 	}
+
 	c, usual := d.stage.clock, s.try.SecondTries().Expectation()
 	held := d.stage.bodies.Hold(responsebody.Source{
-		Response: s.response, Began: c.Now(), Principal: d.req.From.Principal, Client: d.req.Client, Interrupt: s.try.Cut,
+		Response: s.response, Began: c.Now(), Principal: d.req.From.Principal,
+		Client: d.req.Client, Interrupt: s.try.Cut,
 	})
 	for ctx.Err() == nil && !isOver(held) && !isSilent(usual, held.Transfer()) {
 		timing.Wait(ctx, c, held.Over(), c.Now().Add(timing.Recheck))
 	}
+
 	if !held.IsComplete() {
 		return nil, false
 	}

@@ -15,14 +15,17 @@ import (
 )
 
 const (
-	// maxSlowSwitches bounds the tries that one body gets for more speed, because the site may throttle its downloads.
+	// maxSlowSwitches bounds the tries that one body gets for more speed, because the site may
+	// throttle its downloads.
 	maxSlowSwitches = 2
-	// longestSilence is after how long a silent segment is given up if it can have no try beside it. That leaves the next segment time to begin.
+	// longestSilence is after how long a silent segment is given up if it can have no try beside
+	// it. That leaves the next segment time to begin.
 	longestSilence = responsebody.ShortestTimeout - 3*time.Second
 )
 
-// watcher asks for the rest of a body beside a segment that is silent or very slow, and cuts the segment once the rest is on its way. Until
-// it is stopped, only the watcher changes the budget and the history of the download.
+// watcher asks for the rest of a body beside a segment that is silent or very slow, and cuts the
+// segment once the rest is on its way. Until it is stopped, only the watcher changes the budget and
+// the history of the download.
 type watcher struct {
 	d       *download
 	timer   clock.Timer
@@ -57,6 +60,7 @@ func (w *watcher) run(ctx context.Context) {
 func (w *watcher) watchFile(ctx context.Context) {
 	d, c := w.d, w.d.stage.clock
 	try := d.current.try
+
 	// A capped proxy may have no second lease.
 	mayDuplicate := d.req.Overlap().Allowed() && !try.Proxy().Capped
 	for ; ctx.Err() == nil && d.mayAsk(); timing.Wait(ctx, c, nil, c.Now().Add(timing.Recheck)) {
@@ -74,6 +78,7 @@ func (w *watcher) watchFile(ctx context.Context) {
 		case !stalled:
 			d.slowSwitches++
 		}
+
 		next := d.ask(ctx, try)
 		if w.use(next, stalled) {
 			return
@@ -83,8 +88,8 @@ func (w *watcher) watchFile(ctx context.Context) {
 	}
 }
 
-// use reports whether next has ended the current segment, and otherwise closes next. A segment that is still arriving gives way only to
-// exactly its rest.
+// use reports whether next has ended the current segment, and otherwise closes next. A segment that
+// is still arriving gives way only to exactly its rest.
 func (w *watcher) use(next *segment, stalled bool) (used bool) {
 	d := w.d
 	if next.continues && (stalled || next.start == next.seam.start) {
@@ -95,6 +100,7 @@ func (w *watcher) use(next *segment, stalled bool) (used bool) {
 		d.current.try.Cut()
 		return true
 	}
+
 	cannotResume := next.isAnswered()
 	if next.continues {
 		d.budget.waste(1)

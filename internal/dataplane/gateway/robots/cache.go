@@ -27,8 +27,8 @@ type key struct {
 	reader
 }
 
-// reader is equal for the clients that have the same exits. All readers share known rules, but each has its own fetches and failures, so
-// that its exits and header fields affect no other.
+// reader is equal for the clients that have the same exits. All readers share known rules, but each
+// has its own fetches and failures, so that its exits and header fields affect no other.
 type reader struct{ principal, selector string }
 
 // shared returns the key under which known rules are kept.
@@ -51,8 +51,8 @@ type holding struct {
 	size    int
 }
 
-// Cache has the files that were fetched. When it is full, the principal that has caused the most loses its oldest. It is safe for concurrent
-// use, and none of its methods blocks.
+// Cache has the files that were fetched. When it is full, the principal that has caused the most
+// loses its oldest. It is safe for concurrent use, and none of its methods blocks.
 type Cache struct {
 	sites *site.Holder
 
@@ -66,17 +66,25 @@ type Cache struct {
 
 // NewCache returns an empty cache.
 func NewCache(sites *site.Holder) *Cache {
-	return &Cache{sites: sites, entries: map[key]*list.Element{}, byPrincipal: map[string]*holding{}, delaying: map[hostKey]*file{}}
+	return &Cache{
+		sites:       sites,
+		entries:     map[key]*list.Element{},
+		byPrincipal: map[string]*holding{},
+		delaying:    map[hostKey]*file{},
+	}
 }
 
-// get returns the known file, or else what the reader of k has found, or else nil. The file may have expired.
+// get returns the known file, or else what the reader of k has found, or else nil. The file may
+// have expired.
 func (c *Cache) get(k key) *file {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	element := cmp.Or(c.entries[k.shared()], c.entries[k])
 	if element == nil {
 		return nil
 	}
+
 	e := entryOf(element)
 	c.byPrincipal[e.owner].entries.MoveToBack(element)
 	if e.delay > 0 && k.isOwn() {
@@ -88,18 +96,27 @@ func (c *Cache) get(k key) *file {
 func (c *Cache) put(k key, f *file) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	principal := k.principal
 	c.remove(c.entries[k])
 	if f.state == known {
 		k = k.shared()
 		c.remove(c.entries[k])
 	}
+
 	k = k.clone()
-	e := &entry{key: k, file: f, owner: principal, size: entrySize + len(k.host) + len(k.address) + len(k.authority) + len(k.selector) + f.size()}
+	e := &entry{
+		key:   k,
+		file:  f,
+		owner: principal,
+		size:  entrySize + len(k.host) + len(k.address) + len(k.authority) + len(k.selector) + f.size(),
+	}
+
 	for c.size > 0 && c.size+e.size > maxCached {
 		largest := fair.Largest(c.byPrincipal, func(h *holding) int { return h.size }, principal)
 		c.remove(c.byPrincipal[largest].entries.Front())
 	}
+
 	if c.byPrincipal[principal] == nil {
 		c.byPrincipal[principal] = &holding{}
 	}
@@ -116,6 +133,7 @@ func (c *Cache) remove(element *list.Element) {
 	if element == nil {
 		return
 	}
+
 	e := entryOf(element)
 	own := c.byPrincipal[e.owner]
 	own.entries.Remove(element)
@@ -135,7 +153,8 @@ func entryOf(element *list.Element) *entry {
 	return e
 }
 
-// CrawlDelay returns the least time between two requests to a canonical host through the exits of a namespace, or 0.
+// CrawlDelay returns the least time between two requests to a canonical host through the exits of a
+// namespace, or 0.
 func (c *Cache) CrawlDelay(namespace, host string) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -145,7 +164,8 @@ func (c *Cache) CrawlDelay(namespace, host string) time.Duration {
 	return 0
 }
 
-// Allows reports whether the gateway may send req by itself through an exit of that namespace. It may if the file is not known.
+// Allows reports whether the gateway may send req by itself through an exit of that namespace. It
+// may if the file is not known.
 func (c *Cache) Allows(namespace string, req *message.Request) bool {
 	k := keyOf(c.sites.Index(), namespace, req)
 	if k.agent == "" {

@@ -24,16 +24,20 @@ import (
 const (
 	// maxRedirects is what RFC 9309 asks for. After more, the file counts as missing.
 	maxRedirects = 5
-	// fetchTime is how long a fetch may take beyond the wait of its client, and readTime how long the body may.
+	// fetchTime is how long a fetch may take beyond the wait of its client, and readTime how long
+	// the body may.
 	fetchTime, readTime = 30 * time.Second, 10 * time.Second
 )
 
-// fetch sends inspected requests for the file, so that blocked ones are retried. It returns a failure only if the site is not the cause.
-// through, unless it is nil, names the exit to try first.
-func (s *Stage) fetch(ctx context.Context, from *pipeline.Request, k key, through *exits.Affinity) (*file, *message.Failure) {
+// fetch sends inspected requests for the file, so that blocked ones are retried. It returns a failure
+// only if the site is not the cause. through, unless it is nil, names the exit to try first.
+func (s *Stage) fetch(
+	ctx context.Context, from *pipeline.Request, k key, through *exits.Affinity,
+) (*file, *message.Failure) {
 	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer s.o.Clock.AfterFunc(s.waitLeft(from)+fetchTime, cancel).Stop()
+
 	location := &url.URL{Scheme: "http", Host: k.authority, Path: filePath}
 	to := message.Destination{Host: from.Host, Address: k.address}
 	if k.secure && s.speaksTLS(limited, from, k) {
@@ -41,12 +45,14 @@ func (s *Stage) fetch(ctx context.Context, from *pipeline.Request, k key, throug
 		to.Inside = message.TLSTunnel
 		to.ServerName = k.host
 	}
+
 	for redirects := range maxRedirects + 1 {
 		req := s.requestFor(from, k, location, to)
 		req.Affinity = through
 		if rejected := from.Filters.Check(req); rejected != nil {
 			return nil, afterRedirects(rejected, redirects, to.Host)
 		}
+
 		resp, failed := s.next.RoundTrip(limited, req)
 		switch {
 		case ctx.Err() != nil && failed != nil:
@@ -58,6 +64,7 @@ func (s *Stage) fetch(ctx context.Context, from *pipeline.Request, k key, throug
 		case failed != nil:
 			return &file{state: failing}, nil
 		}
+
 		f, next := s.read(req, resp, k.agent, cancel)
 		if ctx.Err() != nil {
 			return nil, failure.NothingFree
@@ -65,8 +72,10 @@ func (s *Stage) fetch(ctx context.Context, from *pipeline.Request, k key, throug
 		if f != nil {
 			return f, nil
 		}
+
 		var err error
-		if location, err = location.Parse(next); err != nil || location.Scheme != "http" && location.Scheme != "https" || location.Hostname() == "" {
+		if location, err = location.Parse(next); err != nil ||
+			location.Scheme != "http" && location.Scheme != "https" || location.Hostname() == "" {
 			break
 		}
 		to = destinationOf(location)
@@ -79,11 +88,13 @@ func (s *Stage) waitLeft(req *pipeline.Request) time.Duration {
 	return max(req.From.Wait-s.o.Clock.Since(req.Record.Arrived), 0)
 }
 
-// speaksTLS tries a handshake if from is a tunnel whose port does not tell. That is not inspected, so its failure counts against no site.
+// speaksTLS tries a handshake if from is a tunnel whose port does not tell. That is not inspected,
+// so its failure counts against no site.
 func (s *Stage) speaksTLS(ctx context.Context, from *pipeline.Request, k key) bool {
 	if !from.IsTunnel() || strings.HasSuffix(k.address, ":443") {
 		return true
 	}
+
 	to := message.Destination{Host: from.Host, Address: k.address, Inside: message.TLSTunnel, ServerName: k.host}
 	probe := s.requestFor(from, k, &url.URL{}, to)
 	probe.Head = message.Head{Method: http.MethodConnect}
@@ -113,6 +124,7 @@ func destinationOf(u *url.URL) message.Destination {
 		to.Inside = message.TLSTunnel
 		to.ServerName = to.Host
 	}
+
 	if u.Port() == "" {
 		to.Address = strings.TrimSuffix(u.Host, ":") + port
 	}
@@ -125,25 +137,32 @@ func (s *Stage) requestFor(from *pipeline.Request, k key, location *url.URL, to 
 		to.Mirror = from.Mirror
 	}
 	client := exits.Client{
-		Principal: from.From.Principal, Password: from.From.Password, Filter: from.From.Filter, Selector: from.From.Selector + ",only " + k.namespace,
+		Principal: from.From.Principal, Password: from.From.Password,
+		Filter: from.From.Filter, Selector: from.From.Selector + ",only " + k.namespace,
 		Mirror: from.From.Mirror, Wait: s.waitLeft(from),
 	}
 	client.Filter.Namespaces = []string{k.namespace}
+
 	req := &pipeline.Request{
 		Request: &message.Request{
 			Head:  message.Head{Method: http.MethodGet, Fields: fieldsFor(&from.Head, location.Host, k.agent)},
-			Style: from.Style, Destination: to, Authority: location.Host, Path: strings.ReplaceAll(location.RequestURI(), " ", "%20"), Client: message.NoClient{},
+			Style: from.Style, Destination: to, Authority: location.Host,
+			Path: strings.ReplaceAll(location.RequestURI(), " ", "%20"), Client: message.NoClient{},
 		},
-		From: &client, SiteHost: message.CanonicalHost(cmp.Or(to.ServerName, to.Host)), Inspected: true, Undelayed: true, Filters: from.Filters,
+		From: &client, SiteHost: message.CanonicalHost(cmp.Or(to.ServerName, to.Host)),
+		Inspected: true, Undelayed: true, Filters: from.Filters,
 		Reason: send.Robots,
 	}
+
 	req.Target = "http://" + location.Host + req.Path
 	req.Record.Begin(req.Method, req.Path, s.o.Clock.Now())
 	return req
 }
 
 // read closes resp, and returns the file or else where it has moved. abort ends the request.
-func (s *Stage) read(req *pipeline.Request, resp *message.Response, agent string, abort func()) (_ *file, location string) {
+func (s *Stage) read(
+	req *pipeline.Request, resp *message.Response, agent string, abort func(),
+) (_ *file, location string) {
 	defer resp.Body.Close()
 	result, moved := req.Classification.Result, resp.Find("Location")
 	switch {
@@ -161,6 +180,7 @@ func (s *Stage) read(req *pipeline.Request, resp *message.Response, agent string
 		return &file{}, ""
 	}
 	defer s.o.Clock.AfterFunc(readTime, abort).Stop()
+
 	var body limitedBuffer
 	if err := resp.Body.Stream(&body); err != nil && !errors.Is(err, errFull) {
 		return &file{state: failing}, ""

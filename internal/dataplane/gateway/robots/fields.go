@@ -7,19 +7,22 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// describingFields are the names, in lower case, of the header fields that say what kind of client is asking. Some sites reject a request
-// without them.
+// describingFields are the names, in lower case, of the header fields that say what kind of client
+// is asking. Some sites reject a request without them.
 var describingFields = []string{"user-agent", "from", "accept-language", "upgrade-insecure-requests"}
 
-// fieldsFor returns the header fields of a request for the file, in the client's order. It takes only those that describe the client,
-// because a redirect can lead to another host, and because other principals will obey the response.
+// fieldsFor returns the header fields of a request for the file, in the client's order. It takes
+// only those that describe the client, because a redirect can lead to another host, and because
+// other principals will obey the response.
 func fieldsFor(client *message.Head, host, agent string) []message.Field {
 	own := message.Head{Fields: []message.Field{{Name: "Host", Value: host, Kind: message.Host}}}
 	for _, f := range client.Fields {
 		name := strings.ToLower(f.Name)
 		switch {
-		case slices.Contains(describingFields, name), strings.HasPrefix(name, "sec-ch-ua"), strings.HasPrefix(name, "sec-fetch-"):
-		case name == "accept" && strings.Contains(f.Value, "*/*"): // a narrower one could get 406 for a file that exists
+		case slices.Contains(describingFields, name),
+			strings.HasPrefix(name, "sec-ch-ua"), strings.HasPrefix(name, "sec-fetch-"):
+		case name == "accept" && strings.Contains(f.Value, "*/*"):
+			// a narrower one could get 406 for a file that exists
 		case name == "accept-encoding" && strings.Contains(f.Value, "gzip"):
 			f.Value = "gzip" // textOf undoes no other coding
 		default:
@@ -27,6 +30,7 @@ func fieldsFor(client *message.Head, host, agent string) []message.Field {
 		}
 		own.Fields = append(own.Fields, message.Field{Name: f.Name, Value: f.Value})
 	}
+
 	for _, f := range []message.Field{{Name: "User-Agent", Value: agent}, {Name: "Accept", Value: "*/*"}} {
 		if own.Find(f.Name) == nil {
 			own.Fields = append(own.Fields, f)

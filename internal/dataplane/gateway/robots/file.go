@@ -7,10 +7,11 @@ import (
 )
 
 const (
-	// fileLifetime is well within the day that RFC 9309 allows. Rules last only refusalLifetime if the site has refused the file, because
-	// that may have been a ban.
+	// fileLifetime is well within the day that RFC 9309 allows. Rules last only refusalLifetime if
+	// the site has refused the file, because that may have been a ban.
 	fileLifetime, refusalLifetime = time.Hour, 5 * time.Minute
-	// A file that could not be read is fetched again after firstRetry, and then at doubling intervals up to longestRetry.
+	// A file that could not be read is fetched again after firstRetry, and then at doubling
+	// intervals up to longestRetry.
 	firstRetry, longestRetry = 2 * time.Second, 30 * time.Second
 )
 
@@ -28,10 +29,12 @@ const (
 	unreachable
 	// failing means that the host has responded, but with an error. Requests wait for further fetches.
 	failing
-	// refused means that the file is forbidden to everyone or that the exits are banned, and that no control request could tell which.
-	// Only a client's page can, so requests are sent one at a time as trials.
+	// refused means that the file is forbidden to everyone or that the exits are banned, and that
+	// no control request could tell which. Only a client's page can, so requests are sent one at a
+	// time as trials.
 	refused
-	// pageServed means that a trial has got through. The next request fetches the file through the same exit.
+	// pageServed means that a trial has got through. The next request fetches the file through the
+	// same exit.
 	pageServed
 )
 
@@ -46,7 +49,8 @@ type file struct {
 	working *exits.Affinity
 }
 
-// after returns the file that follows old when a fetch has returned fetched. old is nil after the first fetch.
+// after returns the file that follows old when a fetch has returned fetched. old is nil after the
+// first fetch.
 func after(old, fetched *file, now time.Time) *file {
 	if old == nil {
 		old = &file{state: unreachable}
@@ -61,6 +65,7 @@ func after(old, fetched *file, now time.Time) *file {
 	case old.state == known:
 		return &file{rules: old.rules, expires: now.Add(longestRetry)}
 	}
+
 	next := &file{state: failing, retry: min(max(2*old.retry, firstRetry), longestRetry)}
 	next.expires = now.Add(next.retry)
 	if old.state == unreachable {

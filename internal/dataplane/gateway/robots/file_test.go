@@ -13,10 +13,14 @@ func TestAfter_FollowsEachFetch(t *testing.T) {
 		lifetime      time.Duration
 		disallows     bool
 	}{
-		"the file is missing":                   {nil, known, known, time.Hour, false},
-		"the host has never responded":          {&file{state: unreachable, retry: 2 * time.Second}, unreachable, unreachable, 4 * time.Second, false},
-		"the first response is an error":        {nil, failing, failing, 2 * time.Second, false},
-		"a failing host stops responding":       {&file{state: failing, retry: 16 * time.Second}, unreachable, failing, 30 * time.Second, false},
+		"the file is missing": {nil, known, known, time.Hour, false},
+		"the host has never responded": {
+			&file{state: unreachable, retry: 2 * time.Second}, unreachable, unreachable, 4 * time.Second, false,
+		},
+		"the first response is an error": {nil, failing, failing, 2 * time.Second, false},
+		"a failing host stops responding": {
+			&file{state: failing, retry: 16 * time.Second}, unreachable, failing, 30 * time.Second, false,
+		},
 		"the first response is a refusal":       {nil, refused, refused, 30 * time.Second, false},
 		"a second refusal shows no more":        {&file{state: refused}, refused, refused, 30 * time.Second, false},
 		"a refusal follows a page":              {&file{state: pageServed}, refused, known, 5 * time.Minute, false},

@@ -1,15 +1,17 @@
-// Package robots makes requests obey the robots.txt of their host (RFC 9309), where a Site asks for that. The Stage fetches each file
-// through the rest of the pipeline (fetch.go), keeps its state (file.go) and its rules (rules.go) in a Cache (cache.go), and refuses what
-// they disallow. If a site refuses the file, a trial (trial.go) finds out why. Package exits applies the Crawl-delay.
+// Package robots makes requests obey the robots.txt of their host (RFC 9309), where a Site asks for
+// that. The Stage fetches each file through the rest of the pipeline (fetch.go), keeps its state
+// (file.go) and its rules (rules.go) in a Cache (cache.go), and refuses what they disallow. If a
+// site refuses the file, a trial (trial.go) finds out why. Package exits applies the Crawl-delay.
 //
 // It follows these rules:
 //
-//   - Each replica fetches a host's robots.txt once an hour through an exit, with the fields that describe the client, such as User-Agent and
-//     Accept-Language. It follows five redirects and reads 512 KiB.
-//   - If the file gets a 4xx other than 429, every URL is allowed. If the refusal may be a ban, requests are sent one at a time until a page is
-//     served, and the file is then fetched again.
-//   - After a 5xx, a 429, a block or no response, the last rules stay. If there are none, a request waits up to 30 seconds for the file, and
-//     then gets 503 robots_unavailable.
+//   - Each replica fetches a host's robots.txt once an hour through an exit, with the fields that
+//     describe the client, such as User-Agent and Accept-Language. It follows five redirects and
+//     reads 512 KiB.
+//   - If the file gets a 4xx other than 429, every URL is allowed. If the refusal may be a ban,
+//     requests are sent one at a time until a page is served, and the file is then fetched again.
+//   - After a 5xx, a 429, a block or no response, the last rules stay. If there are none, a request
+//     waits up to 30 seconds for the file, and then gets 503 robots_unavailable.
 //   - Crawl-delay is a total rate for that host across all replicas. It is obeyed up to a year.
 //   - A URL is disallowed if matching it against the wildcards would search more than 8 MiB.
 package robots
@@ -47,7 +49,8 @@ type Stage struct {
 	next pipeline.Stage
 
 	mu sync.Mutex
-	// busy has a channel for each file for which a fetch or a trial is under way. It is closed afterwards.
+	// busy has a channel for each file for which a fetch or a trial is under way. It is closed
+	// afterwards.
 	busy map[key]chan struct{}
 }
 
@@ -62,11 +65,13 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	if len(index.RobotsNamespaces(req.SiteHost)) == 0 {
 		return s.next.RoundTrip(ctx, req)
 	}
+
 	purpose := req.Find("Sec-Fetch-Dest")
 	req.Undelayed = req.Path == filePath || req.Inspected && purpose != nil && purpose.Value != "document"
 	if req.Undelayed {
 		return s.next.RoundTrip(ctx, req)
 	}
+
 	barred, barredBy := req.Barred, req.BarredBy
 	for {
 		found := s.barNamespaces(ctx, req, index)
@@ -86,6 +91,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		case !s.wait(ctx, req, nil, min(req.From.Wait, longestRetry)):
 			return nil, failure.RobotsUnavailable
 		}
+
 		req.Barred = barred
 		req.BarredBy = barredBy
 	}
@@ -100,14 +106,15 @@ type barring struct {
 	failing bool
 }
 
-// barNamespaces takes from req the exits of each namespace whose file disallows it or is not known. Only the Crawl-delay applies to a request
-// that is not inspected.
+// barNamespaces takes from req the exits of each namespace whose file disallows it or is not known.
+// Only the Crawl-delay applies to a request that is not inspected.
 func (s *Stage) barNamespaces(ctx context.Context, req *pipeline.Request, index *site.Index) (found barring) {
 	available := s.o.NamespacesOf(req.From)
 	for _, namespace := range index.RobotsNamespaces(req.SiteHost) {
 		if slices.Contains(req.Barred, namespace) {
 			continue
 		}
+
 		why := failure.NothingFree // without an exit, the file cannot be read
 		if slices.Contains(available, namespace) {
 			k := keyOf(index, namespace, req.Request)
@@ -127,6 +134,7 @@ func (s *Stage) barNamespaces(ctx context.Context, req *pipeline.Request, index 
 				why = failure.RobotsDisallowed
 			}
 		}
+
 		if found.response = req.Bar([]string{namespace}, available, why); found.response != nil {
 			break
 		}
@@ -141,20 +149,22 @@ func (b *barring) add(k key, s state) {
 	b.failing = b.failing || s == failing
 }
 
-// wait blocks until woken is closed, or for a moment. It reports false if req has been waiting for the limit, or its client has left.
+// wait blocks until woken is closed, or for a moment. It reports false if req has been waiting for
+// the limit, or its client has left.
 func (s *Stage) wait(ctx context.Context, req *pipeline.Request, woken <-chan struct{}, limit time.Duration) bool {
 	req.Client.Suspend()
 	return timing.Wait(ctx, s.o.Clock, woken, req.Record.Arrived.Add(limit)) && !req.Client.Left()
 }
 
-// fileFor returns the file, or the failure that has kept the client from asking the site for it. While one request fetches a file again,
-// the others use the old rules.
+// fileFor returns the file, or the failure that has kept the client from asking the site for it.
+// While one request fetches a file again, the others use the old rules.
 func (s *Stage) fileFor(ctx context.Context, req *pipeline.Request, k key) (*file, *message.Failure) {
 	for {
 		old := s.o.Cache.get(k)
 		if old.isFresh(s.o.Clock.Now()) {
 			return old, nil
 		}
+
 		other := s.begin(k)
 		switch {
 		case other == nil:
@@ -167,8 +177,8 @@ func (s *Stage) fileFor(ctx context.Context, req *pipeline.Request, k key) (*fil
 	}
 }
 
-// begin returns nil if the caller may start a fetch or a trial, after which it must call end. Otherwise it returns the channel of the
-// request that has started one.
+// begin returns nil if the caller may start a fetch or a trial, after which it must call end.
+// Otherwise it returns the channel of the request that has started one.
 func (s *Stage) begin(k key) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -193,30 +203,40 @@ func (s *Stage) refresh(ctx context.Context, req *pipeline.Request, k key) (*fil
 	if old.isFresh(s.o.Clock.Now()) { // another request has just finished
 		return old, nil
 	}
+
 	var through *exits.Affinity
 	if old != nil {
 		through = old.working
 	}
+
 	fetched, failed := s.fetch(ctx, req, k, through)
 	if failed != nil {
 		return nil, failed
 	}
+
 	// Another reader may have got the rules meanwhile.
 	f := after(s.o.Cache.get(k), fetched, s.o.Clock.Now())
 	s.o.Cache.put(k, f)
 	return f, nil
 }
 
-// keyOf takes a tunnel for one with TLS unless it leads to port 80, also if its file has turned out to be plain.
+// keyOf takes a tunnel for one with TLS unless it leads to port 80, also if its file has turned out
+// to be plain.
 func keyOf(index *site.Index, namespace string, req *message.Request) key {
-	k := key{hostKey: hostKey{namespace, message.CanonicalHost(cmp.Or(req.ServerName, req.Host))}, address: req.Address, authority: req.Address}
+	k := key{
+		hostKey:   hostKey{namespace, message.CanonicalHost(cmp.Or(req.ServerName, req.Host))},
+		address:   req.Address,
+		authority: req.Address,
+	}
 	if spec := index.Find(namespace, k.host).Spec; spec != nil {
 		k.agent = spec.Robots
 	}
+
 	k.secure = req.Inside == message.TLSTunnel || req.IsTunnel() && !strings.HasSuffix(req.Address, ":80")
 	if host := req.Find("Host"); host != nil {
 		k.authority = host.Value
 	}
+
 	if k.secure {
 		k.authority = strings.TrimSuffix(strings.ToLower(k.authority), ":443")
 	} else {
@@ -234,8 +254,8 @@ func (k key) clone() key {
 	return k
 }
 
-// isOwn reports whether the file is that of the host itself. A client could otherwise slow a host down for everybody, by asking its server
-// for another name.
+// isOwn reports whether the file is that of the host itself. A client could otherwise slow a host
+// down for everybody, by asking its server for another name.
 func (k *key) isOwn() bool {
 	return message.CanonicalHost((&url.URL{Host: k.authority}).Hostname()) == k.host
 }

@@ -14,7 +14,8 @@ const (
 	maxFile = 512 << 10
 	// maxDelay keeps the arithmetic of rates in range.
 	maxDelay = 365 * 24 * time.Hour
-	// maxScanned bounds the bytes that the wildcards of a file may search for one URL. A URL that needs more is disallowed.
+	// maxScanned bounds the bytes that the wildcards of a file may search for one URL. A URL that
+	// needs more is disallowed.
 	maxScanned = 8 << 20
 	// filePath is always allowed.
 	filePath = "/robots.txt"
@@ -38,7 +39,8 @@ type audience struct{ named, everybody bool }
 // parser reads a file line by line.
 type parser struct {
 	agent string
-	// group is whom rules are for. Other lines do not end a group, so Crawl-delay has an audience of its own: the names just before it.
+	// group is whom rules are for. Other lines do not end a group, so Crawl-delay has an audience
+	// of its own: the names just before it.
 	group, delayed audience
 	// sawRule and sawOther say what has come since the last name.
 	sawRule, sawOther bool
@@ -48,7 +50,8 @@ type parser struct {
 	named, everybody rules
 }
 
-// parse reads the rules of file for the crawler with that product token, as RFC 9309 says. It skips what it does not understand.
+// parse reads the rules of file for the crawler with that product token, as RFC 9309 says. It skips
+// what it does not understand.
 func parse(file, agent string) rules {
 	for _, mark := range []byte("\xef\xbb\xbf") { // some editors leave only a part of the byte order mark
 		rest, found := strings.CutPrefix(file, string([]byte{mark}))
@@ -57,6 +60,7 @@ func parse(file, agent string) rules {
 		}
 		file = rest
 	}
+
 	p := parser{agent: agent}
 	for line := range strings.FieldsFuncSeq(file, func(r rune) bool { return r == '\n' || r == '\r' }) {
 		line, _, _ = strings.Cut(line, "#")
@@ -64,6 +68,7 @@ func parse(file, agent string) rules {
 			p.take(strings.ToLower(strings.Trim(key, " \t")), strings.Trim(value, " \t"))
 		}
 	}
+
 	result := p.everybody
 	if p.isNamed {
 		result = p.named
@@ -108,10 +113,12 @@ func (p *parser) takeName(value string) {
 	}
 	p.sawRule = false
 	p.sawOther = false
+
 	token := value
 	if end := strings.IndexAny(value, "/ \t;,("); end >= 0 {
 		token = value[:end]
 	}
+
 	named := strings.EqualFold(token, p.agent)
 	p.isNamed = p.isNamed || named
 	for _, a := range [...]*audience{&p.group, &p.delayed} {
@@ -136,6 +143,7 @@ func patternOf(value string) string {
 	for i := range parts {
 		parts[i] = normalize(parts[i])
 	}
+
 	if anchored {
 		return strings.Join(parts, "*") + "$"
 	}
@@ -154,7 +162,9 @@ func normalize(text string) string {
 				i += 2
 			}
 		}
-		unreserved := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.IndexByte("-._~", c) >= 0
+
+		unreserved := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' ||
+			c >= '0' && c <= '9' || strings.IndexByte("-._~", c) >= 0
 		if unreserved || !escaped && strings.IndexByte(":/?#[]@!&'()+,;=", c) >= 0 {
 			out.WriteByte(c)
 		} else {
@@ -170,6 +180,7 @@ func withoutDots(target string) string {
 	if !strings.Contains(path, "/.") {
 		return target
 	}
+
 	var kept []string
 	segments := strings.Split(path, "/")[1:]
 	for i, segment := range segments {
@@ -190,6 +201,7 @@ func (r *rules) allows(target string) bool {
 	if len(r.all) == 0 || target == filePath {
 		return true
 	}
+
 	target = withoutDots(normalize(target))
 	scanned := 0
 	for _, candidate := range r.all {
@@ -206,6 +218,7 @@ func (r *rules) allows(target string) bool {
 			scanned += len(rest) + len(pattern)
 			matches = matchesAfterWildcard(pattern, rest, anchored)
 		}
+
 		if matches {
 			return candidate.allows
 		}
@@ -220,6 +233,7 @@ func matchesAfterWildcard(pattern, text string, anchored bool) bool {
 		if !more && anchored {
 			return strings.HasSuffix(text, part)
 		}
+
 		_, after, found := strings.Cut(text, part)
 		if !found || !more {
 			return found

@@ -19,25 +19,59 @@ func TestRules(t *testing.T) {
 		allowed, disallowed string
 		delay               time.Duration
 	}{
-		"the longest rule wins":       {file: everybody + "Disallow: /a\nAllow: /a/b\nDisallow: /a/b/c", allowed: "/ /a/b /A", disallowed: "/a /ab /a/b/c"},
-		"allow wins a tie":            {file: everybody + "Disallow: /a\nAllow: /a", allowed: "/a"},
-		"wildcards and the end":       {file: everybody + "Disallow: /*.pdf$\nDisallow: /*?*id=", allowed: "/a.pdf?x /id=1", disallowed: "/a.pdf /a.pdf.pdf /a?b&id=1"},
-		"the file itself":             {file: everybody + "Disallow: /", allowed: "/robots.txt", disallowed: "/ /robots.txt.bak"},
-		"an empty rule":               {file: everybody + "Disallow:", allowed: "/"},
-		"rules before a name":         {file: "Disallow: /\n" + everybody, allowed: "/"},
-		"a group of its own":          {file: everybody + "Disallow: /\n\nuser-agent: MYBOT/2.1\ndisallow: /a", allowed: "/", disallowed: "/a"},
-		"an empty group of its own":   {file: everybody + "Disallow: /\nUser-agent: mybot", allowed: "/"},
-		"a longer name":               {file: "User-agent: mybot-news\nDisallow: /", allowed: "/"},
-		"groups are merged":           {file: "User-agent: mybot\nDisallow: /a\nUser-agent: x\nDisallow: /b\nUser-agent: x\nUser-agent: mybot\nDisallow: /c", allowed: "/b", disallowed: "/a /c"},
-		"comments, marks and returns": {file: "\ufeffUser-agent : * # all\rSitemap: /s\r\n\tDisallow:/a#b", allowed: "/b", disallowed: "/a"},
-		"spellings of a path":         {file: everybody + "Disallow: /caf%c3%a9\nDisallow: /~joe\nDisallow: /ü\nDisallow: /a%2Fb", allowed: "/a/b", disallowed: "/café /caf%C3%A9 /%7ejoe /%C3%BC /a%2fb"},
-		"special characters as text":  {file: everybody + "Disallow: /a%2A\nDisallow: /b$c", allowed: "/ax /b", disallowed: "/a* /b$c /b%24c"},
-		"dot segments":                {file: everybody + "Disallow: /a/\nAllow: /a/open/", allowed: "/a/../b /b?/../a/", disallowed: "/b/../a/ /a/open/.. /./a/x /b/%2e%2E/a/"},
-		"a delay":                     {file: everybody + "Crawl-delay: 2.5", allowed: "/", delay: 2500 * time.Millisecond},
-		"the delay of another":        {file: "User-agent: x\nCrawl-delay: 9\nUser-agent: mybot\nDisallow: /a\n" + everybody + "Crawl-delay: 5", disallowed: "/a"},
-		"a delay ends no group":       {file: "User-agent: mybot\nCrawl-delay: 1\nUser-agent: x\nCrawl-delay: 9\nDisallow: /", disallowed: "/", delay: time.Second},
-		"an absurd delay":             {file: everybody + "Crawl-delay: 1e999", delay: maxDelay},
-		"an invalid delay":            {file: everybody + "Crawl-delay: -1\nCrawl-delay: NaN\nCrawl-delay: soon"},
+		"the longest rule wins": {
+			file:    everybody + "Disallow: /a\nAllow: /a/b\nDisallow: /a/b/c",
+			allowed: "/ /a/b /A", disallowed: "/a /ab /a/b/c",
+		},
+		"allow wins a tie": {file: everybody + "Disallow: /a\nAllow: /a", allowed: "/a"},
+		"wildcards and the end": {
+			file:    everybody + "Disallow: /*.pdf$\nDisallow: /*?*id=",
+			allowed: "/a.pdf?x /id=1", disallowed: "/a.pdf /a.pdf.pdf /a?b&id=1",
+		},
+		"the file itself": {
+			file: everybody + "Disallow: /", allowed: "/robots.txt", disallowed: "/ /robots.txt.bak",
+		},
+		"an empty rule":       {file: everybody + "Disallow:", allowed: "/"},
+		"rules before a name": {file: "Disallow: /\n" + everybody, allowed: "/"},
+		"a group of its own": {
+			file:    everybody + "Disallow: /\n\nuser-agent: MYBOT/2.1\ndisallow: /a",
+			allowed: "/", disallowed: "/a",
+		},
+		"an empty group of its own": {file: everybody + "Disallow: /\nUser-agent: mybot", allowed: "/"},
+		"a longer name":             {file: "User-agent: mybot-news\nDisallow: /", allowed: "/"},
+		"groups are merged": {
+			file:    "User-agent: mybot\nDisallow: /a\nUser-agent: x\nDisallow: /b\nUser-agent: x\nUser-agent: mybot\nDisallow: /c",
+			allowed: "/b", disallowed: "/a /c",
+		},
+		"comments, marks and returns": {
+			file: "\ufeffUser-agent : * # all\rSitemap: /s\r\n\tDisallow:/a#b", allowed: "/b", disallowed: "/a",
+		},
+		"spellings of a path": {
+			file:    everybody + "Disallow: /caf%c3%a9\nDisallow: /~joe\nDisallow: /ü\nDisallow: /a%2Fb",
+			allowed: "/a/b", disallowed: "/café /caf%C3%A9 /%7ejoe /%C3%BC /a%2fb",
+		},
+		"special characters as text": {
+			file: everybody + "Disallow: /a%2A\nDisallow: /b$c", allowed: "/ax /b",
+			disallowed: "/a* /b$c /b%24c",
+		},
+		"dot segments": {
+			file: everybody + "Disallow: /a/\nAllow: /a/open/", allowed: "/a/../b /b?/../a/",
+			disallowed: "/b/../a/ /a/open/.. /./a/x /b/%2e%2E/a/",
+		},
+		"a delay": {
+			file: everybody + "Crawl-delay: 2.5", allowed: "/", delay: 2500 * time.Millisecond,
+		},
+		"the delay of another": {
+			file: "User-agent: x\nCrawl-delay: 9\nUser-agent: mybot\nDisallow: /a\n" +
+				everybody + "Crawl-delay: 5",
+			disallowed: "/a",
+		},
+		"a delay ends no group": {
+			file:       "User-agent: mybot\nCrawl-delay: 1\nUser-agent: x\nCrawl-delay: 9\nDisallow: /",
+			disallowed: "/", delay: time.Second,
+		},
+		"an absurd delay":  {file: everybody + "Crawl-delay: 1e999", delay: maxDelay},
+		"an invalid delay": {file: everybody + "Crawl-delay: -1\nCrawl-delay: NaN\nCrawl-delay: soon"},
 	} {
 		r := parse(c.file, "mybot")
 		for want, paths := range map[bool]string{true: c.allowed, false: c.disallowed} {
@@ -47,6 +81,7 @@ func TestRules(t *testing.T) {
 				}
 			}
 		}
+
 		if r.delay != c.delay {
 			t.Errorf("%s: the delay is %v", name, r.delay)
 		}
@@ -70,6 +105,7 @@ func TestRules_AgreeWithGoogleWhereThatFollowsTheRFC(t *testing.T) {
 	if err != nil {
 		t.Skip("ROBOTS_CASES names no file")
 	}
+
 	differing := 0
 	for line := range bytes.Lines(data) {
 		var c struct {
@@ -80,12 +116,16 @@ func TestRules_AgreeWithGoogleWhereThatFollowsTheRFC(t *testing.T) {
 		if err := json.Unmarshal(line, &c); err != nil {
 			t.Fatal(err)
 		}
+
 		path := "/" + strings.SplitN(c.URL+"/", "/", 4)[3]
 		if path != "/" {
 			path = strings.TrimSuffix(path, "/")
 		}
-		// Google compares octets, but section 2.2.2 says to escape those outside ASCII, and to unescape unreserved ones.
-		spelled := strings.ContainsRune(path, 'ツ') || bytes.Contains(c.RobotsBase64, []byte("%62")) && !strings.Contains(path, "%")
+
+		// Google compares octets, but section 2.2.2 says to escape those outside ASCII, and to
+		// unescape unreserved ones.
+		spelled := strings.ContainsRune(path, 'ツ') ||
+			bytes.Contains(c.RobotsBase64, []byte("%62")) && !strings.Contains(path, "%")
 		if spelled {
 			differing++
 		}
@@ -105,8 +145,10 @@ func FuzzRules(f *testing.F) {
 		if len(r.all) != 1 || r.all[0].allows || path == filePath || len(pattern) > 200 {
 			return
 		}
+
 		expression := strings.NewReplacer(`\*`, ".*", `\$`, "$").Replace(regexp.QuoteMeta(r.all[0].pattern))
-		if matches := regexp.MustCompile("^" + expression).MatchString(withoutDots(normalize(path))); matches == r.allows(path) {
+		if matches := regexp.MustCompile("^" +
+			expression).MatchString(withoutDots(normalize(path))); matches == r.allows(path) {
 			t.Errorf("%q matches %q: %v", pattern, path, matches)
 		}
 	})
@@ -121,7 +163,10 @@ func TestCache_IsBoundedAndKeepsTheFilesOfAQuietPrincipal(t *testing.T) {
 	for n := range 100_000 {
 		c.put(keyFor("busy", fmt.Sprint("host", n)), &file{rules: rules{delay: time.Second}})
 	}
-	if c.size > maxCached || len(c.entries) > maxCached/entrySize || len(c.delaying) != len(c.entries) || c.CrawlDelay("ns", "quiet.test") != time.Second {
-		t.Errorf("%d bytes, %d files and %d delays; the quiet one is %v", c.size, len(c.entries), len(c.delaying), c.CrawlDelay("ns", "quiet.test"))
+
+	if c.size > maxCached || len(c.entries) > maxCached/entrySize ||
+		len(c.delaying) != len(c.entries) || c.CrawlDelay("ns", "quiet.test") != time.Second {
+		t.Errorf("%d bytes, %d files and %d delays; the quiet one is %v",
+			c.size, len(c.entries), len(c.delaying), c.CrawlDelay("ns", "quiet.test"))
 	}
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// confirmTrial follows begin, and reports whether the file is still refused. If an earlier trial has changed that, it calls end.
+// confirmTrial follows begin, and reports whether the file is still refused. If an earlier trial
+// has changed that, it calls end.
 func (s *Stage) confirmTrial(k key) bool {
 	if f := s.o.Cache.get(k); f != nil && f.state == refused {
 		return true
@@ -19,8 +20,9 @@ func (s *Stage) confirmTrial(k key) bool {
 	return false
 }
 
-// trial sends req although the site has refused the files, as RFC 9309 allows, and calls end for the first of them. The other requests
-// wait meanwhile. If the exits were only banned, req is therefore the only one that reaches the site before the rules are read.
+// trial sends req although the site has refused the files, as RFC 9309 allows, and calls end for
+// the first of them. The other requests wait meanwhile. If the exits were only banned, req is
+// therefore the only one that reaches the site before the rules are read.
 func (s *Stage) trial(ctx context.Context, req *pipeline.Request, files []key) (*message.Response, *message.Failure) {
 	defer s.end(files[0])
 	req.Barred = slices.DeleteFunc(req.Barred, func(namespace string) bool { return indexOf(files, namespace) >= 0 })
@@ -28,6 +30,7 @@ func (s *Stage) trial(ctx context.Context, req *pipeline.Request, files []key) (
 	if failed != nil || req.Classification.Result != site.OK || resp.Status >= http.StatusInternalServerError {
 		return resp, failed
 	}
+
 	if i := indexOf(files, req.LastTry.Proxy().Namespace); i >= 0 {
 		served := &file{state: pageServed}
 		if req.From.Session == "" { // a vendor's exit belongs to its session

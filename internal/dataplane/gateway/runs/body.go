@@ -8,7 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// A body that no try has sent is read for its hash if it has at most maxUnsent bytes and arrives within unsentWait.
+// A body that no try has sent is read for its hash if it has at most maxUnsent bytes and arrives
+// within unsentWait.
 const maxUnsent, unsentWait = 64 << 10, time.Second
 
 // hashOf never returns 0, which stands for an unknown hash.

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// maxBacklog bounds the bytes of the messages that a run has not read yet. From promptBacklog on, they do not wait for the next State.
+	// maxBacklog bounds the bytes of the messages that a run has not read yet. From promptBacklog
+	// on, they do not wait for the next State.
 	maxBacklog, promptBacklog = 4 << 20, 64 << 10
 	// messageSize is the memory of a message without the strings that a client has chosen.
 	messageSize = 320
@@ -25,7 +26,8 @@ const (
 
 const tooSlow = "epx has not read the gateway's reports in time"
 
-// feed is the Listener of a run in a shared gateway. No request waits for it: a feed that is full breaks instead.
+// feed is the Listener of a run in a shared gateway. No request waits for it: a feed that is full
+// breaks instead.
 type feed struct {
 	clock clock.Clock
 	wake  timing.Signal
@@ -53,6 +55,7 @@ func (f *feed) Revoke(c losses.Copies) { f.push(Message{Revoked: &c}, messageSiz
 func (f *feed) push(m Message, size int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	switch {
 	case f.broken != "":
 	case f.writing+f.queued+size > maxBacklog:
@@ -133,7 +136,8 @@ func (s *stream) Stream(sink message.Sink) error {
 	return s.ctx.Err()
 }
 
-// isComplete reports whether the command has ended, its clients have gone, and the operator has the findings of their last requests.
+// isComplete reports whether the command has ended, its clients have gone, and the operator has the
+// findings of their last requests.
 func (s *stream) isComplete() bool {
 	f := s.run.shared
 	var ended, reported time.Time
@@ -160,6 +164,7 @@ func write(sink message.Sink, messages []Message) error {
 		if isLast := i == len(messages)-1; !isLast && lines.Len() < promptBacklog {
 			continue
 		}
+
 		sink.Begin(int64(lines.Len()))
 		sink.Append(lines.Bytes())
 		lines.Reset()

@@ -12,13 +12,15 @@ import (
 // stoppingWait is how long a request may wait while its command stops.
 const stoppingWait = time.Second
 
-// member is the client of a request in a shared gateway. Only such a gateway must count the traffic of a run and end its waits, because
-// otherwise the usage and exits.Options.ClientStopping do that. It implements message.Client and send.Observer.
+// member is the client of a request in a shared gateway. Only such a gateway must count the traffic
+// of a run and end its waits, because otherwise the usage and exits.Options.ClientStopping do that.
+// It implements message.Client and send.Observer.
 type member struct {
 	message.Client
 	run     *Run
 	arrived time.Time
-	// isSent says that a try is under way or has got a response, so that the request does not wait for the gateway.
+	// isSent says that a try is under way or has got a response, so that the request does not wait
+	// for the gateway.
 	isSent atomic.Bool
 }
 
@@ -32,7 +34,8 @@ func (r *Request) Join(m *message.Request, arrived time.Time) {
 	m.Client = &member{Client: m.Client, run: r.run, arrived: arrived}
 }
 
-// Left implements message.Client. A crawler ends only once all its requests have a response, so one that stops is not kept waiting.
+// Left implements message.Client. A crawler ends only once all its requests have a response, so one
+// that stops is not kept waiting.
 func (m *member) Left() bool {
 	isDismissed := !m.isSent.Load() && m.run.shared.dismisses(m.arrived)
 	return isDismissed || m.Client.Left()

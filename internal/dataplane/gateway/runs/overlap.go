@@ -9,15 +9,17 @@ import (
 // maxOvertakers bounds the bodies that an open request remembers.
 const maxOvertakers = 64
 
-// overlaps has the open requests of a run by their method and URL. A client that has timed out can get the page with its retry before the
-// gateway notices that it has left the first request. That late failure is no loss.
+// overlaps has the open requests of a run by their method and URL. A client that has timed out can
+// get the page with its retry before the gateway notices that it has left the first request. That
+// late failure is no loss.
 type overlaps map[resource][]*overlap
 
 type resource struct{ method, url string }
 
 // overlap is one open request.
 type overlap struct {
-	// overtakers has the bodies of the latest requests for the same resource that have succeeded meanwhile.
+	// overtakers has the bodies of the latest requests for the same resource that have succeeded
+	// meanwhile.
 	overtakers []losses.Body
 }
 
@@ -35,10 +37,12 @@ func (all overlaps) end(o *losses.Outcome, own *overlap) {
 	} else {
 		all[key] = others
 	}
+
 	if o.HasFailed() {
 		o.Overtaken = slices.Contains(own.overtakers, o.Body)
 		return
 	}
+
 	for _, other := range others {
 		if len(other.overtakers) == maxOvertakers {
 			other.overtakers = slices.Delete(other.overtakers, 0, 1)

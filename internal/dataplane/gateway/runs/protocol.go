@@ -8,12 +8,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 )
 
-// This file has the private protocol between epx run and a gateway that it shares with others. The two can be of different releases, so
-// fields are only ever added.
+// This file has the private protocol between epx run and a gateway that it shares with others. The
+// two can be of different releases, so fields are only ever added.
 //
-// epx run chooses an ID, and sends plain proxy requests for the paths below with FollowWord and the ID in its user name. The command's
-// user name has MemberWord and the ID. An ID belongs to its principal, so the same ID of another principal is another run. A gateway that
-// is too old rejects both words with invalid_parameter.
+// epx run chooses an ID, and sends plain proxy requests for the paths below with FollowWord and the
+// ID in its user name. The command's user name has MemberWord and the ID. An ID belongs to its
+// principal, so the same ID of another principal is another run. A gateway that is too old rejects
+// both words with invalid_parameter.
 
 // The beginnings of the words of a user name.
 const (
@@ -25,13 +26,15 @@ const (
 const (
 	// StreamPath begins the run. Its response has one Message per line, and the run ends with it.
 	StreamPath = "/stream"
-	// StopPath says that the command has been told to stop, so that its requests leave the queues for StoppingTime.
+	// StopPath says that the command has been told to stop, so that its requests leave the queues
+	// for StoppingTime.
 	StopPath = "/stop"
 	// EndPath says that the command has ended, and asks for the last Message.
 	EndPath = "/end"
 )
 
-// StoppingTime is for how long a command counts as stopping after a signal. It ends, because an interpreter or a shell survives Ctrl-C.
+// StoppingTime is for how long a command counts as stopping after a signal. It ends, because an
+// interpreter or a shell survives Ctrl-C.
 const StoppingTime = 2 * time.Minute
 
 // CodeSeveralGateways is the error code with which one of several gateways refuses a run.
@@ -42,7 +45,8 @@ type Message struct {
 	Outcome *losses.Outcome `json:"outcome,omitzero"`
 	Revoked *losses.Copies  `json:"revoked,omitzero"`
 	State   *State          `json:"state,omitzero"`
-	// Complete marks the last message of a stream that has left nothing out. Broken says why another stream ends.
+	// Complete marks the last message of a stream that has left nothing out. Broken says why
+	// another stream ends.
 	Complete bool   `json:"complete,omitzero"`
 	Broken   string `json:"broken,omitzero"`
 }
@@ -54,10 +58,12 @@ type State struct {
 	Receiving int64 `json:"receiving,omitzero"`
 	// WaitingFor has some hosts of the waiting requests.
 	WaitingFor []string `json:"waitingFor,omitempty"`
-	// LeftQueue counts the requests whose clients have timed out while they were queued, and LeftAfter is the age of the last of them.
+	// LeftQueue counts the requests whose clients have timed out while they were queued, and
+	// LeftAfter is the age of the last of them.
 	LeftQueue int64             `json:"leftQueue,omitzero"`
 	LeftAfter gatewayapi.Millis `json:"leftAfter,omitzero"`
-	// BareHost is the first host without a dot that a client has asked for, or empty. Such a name is usually one of the local network.
+	// BareHost is the first host without a dot that a client has asked for, or empty. Such a name
+	// is usually one of the local network.
 	BareHost string `json:"bareHost,omitzero"`
 	// Events counts the steps of the clients that have named the run.
 	Events [forwardproxy.NumEvents]int64 `json:"events"`

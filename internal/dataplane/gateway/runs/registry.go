@@ -18,13 +18,31 @@ import (
 const maxPerPrincipal = 64
 
 var (
-	severalGateways = &message.Failure{Status: http.StatusConflict, Code: CodeSeveralGateways, Text: "the operator has several gateways, and each sees only some of a run's requests"}
-	tooManyRuns     = &message.Failure{Status: http.StatusServiceUnavailable, Code: "overloaded", Text: "this principal already has 64 runs with a summary", RetryAfter: 2}
-	runExists       = &message.Failure{Status: http.StatusConflict, Code: "invalid_parameter", Text: "this principal already has a run with that ID"}
-	noSuchRun       = &message.Failure{Status: http.StatusNotFound, Code: "invalid_parameter", Text: "this principal has no run with that ID, or the path is unknown"}
+	severalGateways = &message.Failure{
+		Status: http.StatusConflict,
+		Code:   CodeSeveralGateways,
+		Text:   "the operator has several gateways, and each sees only some of a run's requests",
+	}
+	tooManyRuns = &message.Failure{
+		Status:     http.StatusServiceUnavailable,
+		Code:       "overloaded",
+		Text:       "this principal already has 64 runs with a summary",
+		RetryAfter: 2,
+	}
+	runExists = &message.Failure{
+		Status: http.StatusConflict,
+		Code:   "invalid_parameter",
+		Text:   "this principal already has a run with that ID",
+	}
+	noSuchRun = &message.Failure{
+		Status: http.StatusNotFound,
+		Code:   "invalid_parameter",
+		Text:   "this principal has no run with that ID, or the path is unknown",
+	}
 )
 
-// Registry has the runs whose streams are open. It is safe for concurrent use, and none of its methods blocks.
+// Registry has the runs whose streams are open. It is safe for concurrent use, and none of its
+// methods blocks.
 type Registry struct {
 	clock clock.Clock
 
@@ -52,10 +70,12 @@ func (r *Registry) Serve(ctx context.Context, principal, id, path string) (*mess
 	if path == StreamPath {
 		return r.open(ctx, strings.Clone(principal), strings.Clone(id))
 	}
+
 	run := r.Find(principal, id)
 	if run == nil || path != StopPath && path != EndPath {
 		return nil, noSuchRun
 	}
+
 	f := run.shared
 	f.update(func() {
 		f.stopped = r.clock.Now()
@@ -63,13 +83,18 @@ func (r *Registry) Serve(ctx context.Context, principal, id, path string) (*mess
 			f.ended = f.stopped
 		}
 	})
+
 	f.wake.Send()
-	return &message.Response{Head: message.Head{Status: http.StatusNoContent, Reason: "No Content"}, Body: &message.Buffer{}}, nil
+	return &message.Response{
+		Head: message.Head{Status: http.StatusNoContent, Reason: "No Content"},
+		Body: &message.Buffer{},
+	}, nil
 }
 
 func (r *Registry) open(ctx context.Context, principal, id string) (*message.Response, *message.Failure) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	switch {
 	case r.isOneOfSeveral:
 		return nil, severalGateways
@@ -80,12 +105,16 @@ func (r *Registry) open(ctx context.Context, principal, id string) (*message.Res
 	case r.runs[principal] == nil:
 		r.runs[principal] = map[string]*Run{}
 	}
+
 	f := &feed{clock: r.clock, wake: timing.NewSignal()}
 	run := New(f)
 	run.shared = f
 	r.runs[principal][id] = run
 	body := &stream{ctx: ctx, run: run, closed: func() { r.close(principal, id) }}
-	return &message.Response{Head: message.Head{Status: http.StatusOK, Reason: "OK", Length: message.UntilClose}, Body: body}, nil
+	return &message.Response{
+		Head: message.Head{Status: http.StatusOK, Reason: "OK", Length: message.UntilClose},
+		Body: body,
+	}, nil
 }
 
 func (r *Registry) close(principal, id string) {
@@ -99,14 +128,17 @@ func (r *Registry) close(principal, id string) {
 	}
 }
 
-// Reported takes a report that the operator has got, when it was composed, and the number of gateways in the response.
+// Reported takes a report that the operator has got, when it was composed, and the number of
+// gateways in the response.
 func (r *Registry) Reported(report *gatewayapi.Report, composed time.Time, gateways int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.isOneOfSeveral = gateways > 1
 	if report.Uncounted {
 		return
 	}
+
 	for principal, own := range r.runs {
 		findings := findingsAbout(principal, report.Findings)
 		for _, run := range own {

@@ -31,10 +31,16 @@ type Request struct {
 	isCached bool
 }
 
-// Begin notes a request for the site host before its body is read, and may wrap that body. End must follow.
+// Begin notes a request for the site host before its body is read, and may wrap that body. End must
+// follow.
 func (r *Run) Begin(m *message.Request, host string) *Request {
 	// The original strings would keep the whole head of the request in memory.
-	req := &Request{run: r, outcome: losses.Outcome{Method: strings.Clone(m.Method), URL: losses.URLOf(m), Host: strings.Clone(host), Role: losses.RoleOf(m)}}
+	req := &Request{run: r, outcome: losses.Outcome{
+		Method: strings.Clone(m.Method),
+		URL:    losses.URLOf(m),
+		Host:   strings.Clone(host),
+		Role:   losses.RoleOf(m),
+	}}
 	switch body := m.Body.(type) {
 	case nil:
 	case *message.Buffer:
@@ -44,8 +50,10 @@ func (r *Run) Begin(m *message.Request, host string) *Request {
 		req.body = &hashedBody{Body: body, seed: r.seed, awaitsContinue: m.Find("Expect") != nil}
 		m.Body = req.body
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.state.BareHost == "" && isBare(host) {
 		r.state.BareHost = req.outcome.Host
 	}
@@ -84,7 +92,8 @@ func (r *Request) verdictOn(e gatewayapi.Ending) losses.Verdict {
 	return r.outcome.Verdict()
 }
 
-// RunOfPage returns the run of r if a response with that ending counts as a page, and otherwise nil. r can be nil.
+// RunOfPage returns the run of r if a response with that ending counts as a page, and otherwise
+// nil. r can be nil.
 func (r *Request) RunOfPage(e gatewayapi.Ending) *Run {
 	if r == nil || r.verdictOn(e) != losses.Page {
 		return nil
@@ -107,15 +116,16 @@ func (r *Request) Respond(e gatewayapi.Ending) {
 	}
 }
 
-// Fail notes that the gateway will respond by itself. It can block for a second, to read a body that no try has sent.
+// Fail notes that the gateway will respond by itself. It can block for a second, to read a body
+// that no try has sent.
 func (r *Request) Fail() {
 	if r.body != nil {
 		r.body.hashUnsent()
 	}
 }
 
-// LeftQueue notes that the client has left a queued request of that age. A browser cancels requests for other reasons than a timeout, and
-// a client that closes its sending half seems to leave at once.
+// LeftQueue notes that the client has left a queued request of that age. A browser cancels requests for
+// other reasons than a timeout, and a client that closes its sending half seems to leave at once.
 func (r *Request) LeftQueue(age time.Duration) {
 	if r.outcome.Role != losses.Document || age < time.Second {
 		return
@@ -141,15 +151,18 @@ func (r *Request) MarkCached() {
 	}
 }
 
-// End notes what the client has got. tries counts only the inspected tries and the blocked ones among them.
+// End notes what the client has got. tries counts only the inspected tries and the blocked ones
+// among them.
 func (r *Request) End(e gatewayapi.Ending, tries gatewayapi.Results) {
 	r.outcome.Ending = e
 	if r.body != nil {
 		r.outcome.Body.Hash = r.body.sum.Load()
 	}
+
 	run := r.run
 	run.mu.Lock()
 	defer run.mu.Unlock()
+
 	addRequest(&run.state.Usage, e, r.isCached)
 	run.state.Usage.Results.Add(tries)
 	run.open.end(&r.outcome, &r.overlap)

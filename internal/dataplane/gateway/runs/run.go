@@ -1,6 +1,6 @@
-// Package runs follows the requests of one epx run through a gateway, and tells a Listener how each has ended. With a gateway of the
-// run's own, that is its ledger. A shared gateway has a Registry, and streams the same to epx run (protocol.go). A request that belongs to
-// no run costs nothing here.
+// Package runs follows the requests of one epx run through a gateway, and tells a Listener how each has
+// ended. With a gateway of the run's own, that is its ledger. A shared gateway has a Registry, and
+// streams the same to epx run (protocol.go). A request that belongs to no run costs nothing here.
 package runs
 
 import (
@@ -17,7 +17,8 @@ import (
 // maxNamed bounds State.WaitingFor and State.Findings.
 const maxNamed = 100
 
-// Listener is told what a run has got. It is safe for concurrent use, and does not block. A losses.Ledger is a Listener.
+// Listener is told what a run has got. It is safe for concurrent use, and does not block. A
+// losses.Ledger is a Listener.
 type Listener interface {
 	Add(losses.Outcome)
 	Revoke(losses.Copies)
@@ -50,6 +51,7 @@ func New(l Listener) *Run {
 func (r *Run) State() State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	s := r.state
 	s.Findings = slices.Clone(s.Findings)
 	for host := range r.waitingFor {
@@ -86,7 +88,8 @@ func (r *Run) Observe(e forwardproxy.Event) { r.update(func() { r.state.Events[e
 // Revoke says that some responses for which Request.RunOfPage has returned r were an unknown block page.
 func (r *Run) Revoke(c losses.Copies) { r.listener.Revoke(c) }
 
-// addRequest counts as accounting.Usage does, so that the summary of a run reads the same with either kind of gateway.
+// addRequest counts as accounting.Usage does, so that the summary of a run reads the same with
+// either kind of gateway.
 func addRequest(u *gatewayapi.Usage, e gatewayapi.Ending, isCached bool) {
 	switch {
 	case gatewayapi.IsRefusal(e.Error):
@@ -95,6 +98,7 @@ func addRequest(u *gatewayapi.Usage, e gatewayapi.Ending, isCached bool) {
 	case !isCached:
 		u.Connections++
 	}
+
 	switch e.Result {
 	case gatewayapi.Relayed:
 	case gatewayapi.Failed:

@@ -23,7 +23,10 @@ var (
 )
 
 func get(path string) *message.Request {
-	return &message.Request{Head: message.Head{Method: "GET"}, Destination: message.Destination{Address: "shop.test:80"}, Path: path, Client: message.NoClient{}}
+	return &message.Request{
+		Head: message.Head{Method: "GET"}, Destination: message.Destination{Address: "shop.test:80"},
+		Path: path, Client: message.NoClient{},
+	}
 }
 
 func fetch(r *Run, m *message.Request, e gatewayapi.Ending) {
@@ -57,6 +60,7 @@ func TestRun_ABodyHasOneHashHoweverItArrives(t *testing.T) {
 			read(r, m)
 			r.End(banned, gatewayapi.Results{})
 		}
+
 		fetch(run, post("page=2", false), page)
 		if lost := ledger.Report().Count; lost != 2 {
 			t.Errorf("%s: %d are lost, want 2", name, lost)
@@ -81,7 +85,8 @@ func TestRun_OnlyWhatCanBeAPageWaitsOrReceives(t *testing.T) {
 	script.Fields = []message.Field{{Name: "Sec-Fetch-Dest", Value: "script"}}
 	run.Begin(script, "shop.test").Respond(page)
 	run.Begin(get("/blocked"), "shop.test").Respond(banned)
-	run.Begin(&message.Request{Head: message.Head{Method: "CONNECT"}}, "other.test").Respond(gatewayapi.Ending{Result: gatewayapi.Relayed})
+	run.Begin(&message.Request{Head: message.Head{Method: "CONNECT"}},
+		"other.test").Respond(gatewayapi.Ending{Result: gatewayapi.Relayed})
 	if s := run.State(); fmt.Sprint(s.Waiting, s.Receiving, s.WaitingFor) != "1 1 [shop.test]" {
 		t.Errorf("the state is %+v", s)
 	}
@@ -114,6 +119,7 @@ func startReader(t *testing.T, registry *Registry, principal, id string) *reader
 	if failed != nil {
 		t.Fatal(failed.Text)
 	}
+
 	r := &reader{resume: make(chan struct{}), done: make(chan struct{})}
 	go func() {
 		defer close(r.done)
@@ -143,23 +149,30 @@ func TestRegistry_AnotherPrincipalCanNeitherReadNorEndARun(t *testing.T) {
 		registry := NewRegistry(clock.RealClock{})
 		ours := startReader(t, registry, "us", "id")
 		close(ours.resume)
-		if _, failed := registry.Serve(t.Context(), "them", "id", EndPath); failed != noSuchRun || registry.Find("them", "id") != nil {
+		if _, failed := registry.Serve(t.Context(), "them", "id", EndPath); failed != noSuchRun ||
+			registry.Find("them", "id") != nil {
 			t.Fatalf("another principal has found the run: %v", failed)
 		}
 		if _, failed := registry.Serve(t.Context(), "us", "id", StreamPath); failed != runExists {
 			t.Fatalf("a second stream gets %v", failed)
 		}
+
 		theirs := startReader(t, registry, "them", "id")
 		close(theirs.resume)
-		registry.Reported(&gatewayapi.Report{Findings: []gatewayapi.Finding{{Principal: "them", Host: "shop.test", Conclusion: gatewayapi.NeedsSession}}}, time.Now(), 1)
+		registry.Reported(&gatewayapi.Report{
+			Findings: []gatewayapi.Finding{{Principal: "them", Host: "shop.test", Conclusion: gatewayapi.NeedsSession}},
+		}, time.Now(), 1)
+
 		for principal, r := range map[string]*reader{"us": ours, "them": theirs} {
 			fetch(registry.Find(principal, "id"), get("/"+principal), banned)
 			registry.Serve(t.Context(), principal, "id", EndPath)
 			urls, last := r.all(t)
-			if fmt.Sprint(urls) != "[http://shop.test/"+principal+"]" || !last.Complete || (len(last.State.Findings) > 0) != (principal == "them") {
+			if fmt.Sprint(urls) != "[http://shop.test/"+principal+"]" || !last.Complete ||
+				(len(last.State.Findings) > 0) != (principal == "them") {
 				t.Errorf("%s has read %q and %+v", principal, urls, last.State)
 			}
 		}
+
 		if len(registry.runs) > 0 {
 			t.Errorf("the registry keeps %v", registry.runs)
 		}
@@ -176,9 +189,11 @@ func TestRegistry_ARunThatStopsReadingBreaksAndKeepsNothing(t *testing.T) {
 		for i := range 2 * maxBacklog / len(long) {
 			fetch(run, get("/"+strconv.Itoa(i)+long), banned)
 		}
+
 		if kept := len(run.shared.queue); kept > 0 {
 			t.Errorf("the feed keeps %d messages", kept)
 		}
+
 		close(r.resume)
 		if _, last := r.all(t); last.Broken != tooSlow || last.Complete {
 			t.Errorf("the last message is %+v", last)
@@ -204,7 +219,8 @@ func TestRegistry_OneOfSeveralGatewaysBreaksAndRefusesRuns(t *testing.T) {
 		close(r.resume)
 		registry.Reported(&gatewayapi.Report{}, time.Now(), 2)
 		_, last := r.all(t)
-		if _, failed := registry.Serve(t.Context(), "us", "next", StreamPath); last.Broken == "" || failed != severalGateways {
+		if _, failed := registry.Serve(t.Context(), "us", "next", StreamPath); last.Broken == "" ||
+			failed != severalGateways {
 			t.Errorf("the last message is %+v, and the next run gets %v", last, failed)
 		}
 	})
@@ -224,8 +240,10 @@ func TestRegistry_AStoppingRunLeavesOnlyItsOwnQueues(t *testing.T) {
 		registry.Serve(t.Context(), "us", "stops", StopPath)
 		<-time.After(stoppingWait)
 		if !queued.Left() || sent.Left() || other.Left() {
-			t.Errorf("the queued, the sent and the other request have left: %t, %t, %t", queued.Left(), sent.Left(), other.Left())
+			t.Errorf("the queued, the sent and the other request have left: %t, %t, %t",
+				queued.Left(), sent.Left(), other.Left())
 		}
+
 		<-time.After(StoppingTime)
 		if queued.Left() {
 			t.Error("a command that has survived its signal still counts as stopping")

@@ -22,7 +22,8 @@ const (
 	dimensions
 )
 
-// Class stands for the requests that a limit may cover. It has only hashes, because a path can be long or secret. The zero value is no class.
+// Class stands for the requests that a limit may cover. It has only hashes, because a path can be
+// long or secret. The zero value is no class.
 type Class struct {
 	dimension Dimension
 	// narrow is 0 for a wide class.
@@ -36,10 +37,15 @@ var seed = maphash.MakeSeed()
 
 // ClassOf returns the narrowest class of a request by its path.
 func ClassOf(host, path string) Class {
-	return Class{dimension: ByPath, wide: maphash.String(seed, host), narrow: maphash.String(seed, firstSegment(path)) | 1}
+	return Class{
+		dimension: ByPath,
+		wide:      maphash.String(seed, host),
+		narrow:    maphash.String(seed, firstSegment(path)) | 1,
+	}
 }
 
-// OwnerOf returns the narrowest class of a request by its owner. key is a hash of its credentials, or 0 if it has none.
+// OwnerOf returns the narrowest class of a request by its owner. key is a hash of its credentials,
+// or 0 if it has none.
 func OwnerOf(principal string, key uint64) Class {
 	return Class{dimension: ByOwner, wide: maphash.String(seed, principal), narrow: key}
 }
@@ -67,8 +73,8 @@ func (c Class) isWide() bool { return c.narrow == 0 }
 // contains reports whether a request of the narrowest class request belongs to c.
 func (c Class) contains(request Class) bool { return c == request || c == request.widened() }
 
-// isBeside reports whether such a request can show that a limit ends at c. For a narrow class, it must be of another one within the same
-// wide class.
+// isBeside reports whether such a request can show that a limit ends at c. For a narrow class, it
+// must be of another one within the same wide class.
 func (c Class) isBeside(request Class) bool {
 	switch {
 	case request.dimension != c.dimension:
@@ -81,7 +87,14 @@ func (c Class) isBeside(request Class) bool {
 
 // scope returns what c, to which r belongs, is called once it is separate.
 func (c Class) scope(r *Response) Scope {
-	s := Scope{Dimension: c.dimension, Host: strings.Clone(r.Host), Principal: r.Principal, Sign: r.Sign.Name, Proven: r.Sign.Outcome == site.Limited}
+	s := Scope{
+		Dimension: c.dimension,
+		Host:      strings.Clone(r.Host),
+		Principal: r.Principal,
+		Sign:      r.Sign.Name,
+		Proven:    r.Sign.Outcome == site.Limited,
+	}
+
 	switch {
 	case c.dimension == ByPath:
 		s.Section = c.name(r.URL)

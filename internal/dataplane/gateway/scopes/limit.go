@@ -10,15 +10,19 @@ import (
 )
 
 const (
-	// A class is separated when its score reaches scoreToSeparate, and joins its site again when the score is back at 0.
+	// A class is separated when its score reaches scoreToSeparate, and joins its site again when
+	// the score is back at 0.
 	scoreToSeparate, highestScore = 4, 16
 	// The class must also be rejected that many times as often as the others.
 	rejectedMoreOften = 4
-	// pagesOutweighChance is after how many pages beside a class a rejection there says nothing about the limit any more.
+	// pagesOutweighChance is after how many pages beside a class a rejection there says nothing
+	// about the limit any more.
 	pagesOutweighChance = 3
-	// clearlyEarly is how long before a stated end a page shows that the end is not for it. Servers round their ends up.
+	// clearlyEarly is how long before a stated end a page shows that the end is not for it. Servers
+	// round their ends up.
 	clearlyEarly = 2 * time.Second
-	// A closure without a stated end is evidence for closureLifetime. maxClosures bounds the closures of one class.
+	// A closure without a stated end is evidence for closureLifetime. maxClosures bounds the
+	// closures of one class.
 	closureLifetime, maxClosures = 30 * time.Second, 64
 	// briefClosure is how long an owner rather waits for the limit of another than test it.
 	briefClosure = 2 * time.Second
@@ -36,7 +40,8 @@ type phase uint8
 const (
 	suspected phase = iota
 	separate
-	// broken is for a path that is forbidden or out of order. It stays with its site, whose control requests show that no exit is to blame.
+	// broken is for a path that is forbidden or out of order. It stays with its site, whose control
+	// requests show that no exit is to blame.
 	broken
 )
 
@@ -44,17 +49,20 @@ const (
 type limit struct {
 	Scope
 	sign site.Sign
-	// rejected is when the class last got the sign, for a request of the class lastPath. servedBeside is when another class last got a page.
+	// rejected is when the class last got the sign, for a request of the class lastPath.
+	// servedBeside is when another class last got a page.
 	rejected, servedBeside time.Time
 	lastPath               Class
 	// failingSince is when the class was first rejected after its last page, or zero.
 	failingSince time.Time
-	// hadLogin says that the first rejected request had cookies or authorization. A request without them would also get past a limit on the login.
+	// hadLogin says that the first rejected request had cookies or authorization. A request without
+	// them would also get past a limit on the login.
 	hadLogin bool
 	score    int
 	// own and beside count the recent responses of the class and of the others.
 	own, beside tally
-	// lead is by how many pages the other classes have outnumbered this one since its last rejected URL has worked.
+	// lead is by how many pages the other classes have outnumbered this one since its last rejected
+	// URL has worked.
 	lead     int
 	phase    phase
 	closures map[string]*closure
@@ -77,7 +85,8 @@ func (t *tally) share() float64 { return t.rejected / max(t.pages+t.rejected, 1)
 
 // closure is about an exit whose last request of the class was rejected.
 type closure struct {
-	// began and since are when the first and the last of those rejections arrived. end is the end that the last has stated, or zero.
+	// began and since are when the first and the last of those rejections arrived. end is the end
+	// that the last has stated, or zero.
 	began, since, end time.Time
 
 	// pagesBeside counts the pages of other classes since then.
@@ -94,7 +103,8 @@ func (c *closure) isWorthATest(now time.Time) bool {
 	return policy.Later(c.end, now).Sub(c.began) >= briefClosure
 }
 
-// isPage reports whether r shows that the limit does not cover its request. An owner that gets only files must not wait for another either.
+// isPage reports whether r shows that the limit does not cover its request. An owner that gets only
+// files must not wait for another either.
 func (l *limit) isPage(r *Response) bool {
 	if l.Dimension == ByOwner {
 		return r.Sign.Outcome == site.Normal
@@ -149,6 +159,7 @@ func (l *limit) served(r *Response) {
 	if l.phase == separate && r.Sent.After(l.rejected) {
 		l.Proven = true
 	}
+
 	if r.WasRejected {
 		l.Proven = true
 		if l.lead > 0 && l.beside.rejected == 0 { // a limit on the whole site would more likely have met another class
@@ -158,14 +169,18 @@ func (l *limit) served(r *Response) {
 	} else {
 		l.lead--
 	}
+
 	c := l.closureFor(&r.Request)
 	if c == nil {
 		return
 	}
+
 	delete(l.closures, r.Exit)
-	if l.Dimension == ByOwner && r.Path != l.lastPath && c.end.Sub(r.Sent) >= clearlyEarly { // the limit is on a path that only this owner wants
+	if l.Dimension == ByOwner && r.Path != l.lastPath && c.end.Sub(r.Sent) >= clearlyEarly {
+		// the limit is on a path that only this owner wants
 		l.score = 0
 	}
+
 	mayHaveReopenedForAll := l.beside.rejected > 0 && c.pagesBeside < pagesOutweighChance
 	if mayBeURL := !l.Proven; l.phase == suspected && (mayHaveReopenedForAll || mayBeURL) {
 		l.add(-1)
@@ -180,6 +195,7 @@ func (l *limit) close(r *Response, now time.Time) {
 	if earlier == nil && len(l.closures) >= maxClosures {
 		return
 	}
+
 	c := &closure{began: now, since: now, lifetime: closureLifetime}
 	if l.Dimension == ByOwner {
 		c.lifetime = ownerLifetime
@@ -202,6 +218,7 @@ func (l *limit) takeBeside(r *Response, now time.Time) {
 	if l.isPage(r) && r.HasLogin == l.hadLogin {
 		l.lead++
 	}
+
 	switch c := l.closureFor(&r.Request); {
 	case c == nil:
 	case l.isPage(r) && r.Sent.Before(c.since): // a page takes longer than the next rejection
@@ -222,7 +239,8 @@ func (l *limit) nextPhase(now time.Time) phase {
 	switch {
 	case hasFailedForLong && l.phase != suspected && l.Dimension == ByPath:
 		return broken
-	case l.score >= scoreToSeparate && l.own.share() > rejectedMoreOften*l.beside.share(), l.score > 0 && l.phase == separate:
+	case l.score >= scoreToSeparate && l.own.share() > rejectedMoreOften*l.beside.share(),
+		l.score > 0 && l.phase == separate:
 		return separate
 	}
 	return suspected

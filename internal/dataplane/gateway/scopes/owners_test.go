@@ -13,13 +13,19 @@ type owners struct {
 }
 
 func (o *owners) request(principal string, key uint64, path string) Request {
-	return Request{Classes: Classes{Path: ClassOf("shop.test", path), Owner: OwnerOf(principal, key)}, Exit: "a", Sent: o.now}
+	return Request{
+		Classes: Classes{Path: ClassOf("shop.test", path), Owner: OwnerOf(principal, key)},
+		Exit:    "a", Sent: o.now,
+	}
 }
 
 // respond rejects the request for ten minutes, unless it is served.
 func (o *owners) respond(principal string, key uint64, path string, served bool) {
 	o.now = o.now.Add(10 * time.Millisecond)
-	r := Response{Request: o.request(principal, key, path), Site: "shop.test", Host: "shop.test", URL: path, Principal: principal}
+	r := Response{
+		Request: o.request(principal, key, path), Site: "shop.test",
+		Host: "shop.test", URL: path, Principal: principal,
+	}
 	if !served {
 		r.Sign = tooMany
 		r.RetryAfter = 10 * time.Minute
@@ -36,11 +42,15 @@ func TestAnOwnerIsSeparateOnlyWhileOthersAreServed(t *testing.T) {
 		then func(*owners)
 		want bool
 	}{
-		"nothing else happens":          {func(*owners) {}, true},
-		"the other is rejected too":     {func(o *owners) { o.respond("b", 0, "/api", false) }, false},
-		"its other paths are served":    {func(o *owners) { o.respond("a", 0, "/about", true) }, false},
-		"it has been alone for long":    {func(o *owners) { o.now = o.now.Add(ownerLifetime); o.respond("a", 0, "/api", false) }, false},
-		"the other's pages keep coming": {func(o *owners) { o.now = o.now.Add(ownerLifetime / 2); o.respond("b", 0, "/api", true) }, true},
+		"nothing else happens":       {func(*owners) {}, true},
+		"the other is rejected too":  {func(o *owners) { o.respond("b", 0, "/api", false) }, false},
+		"its other paths are served": {func(o *owners) { o.respond("a", 0, "/about", true) }, false},
+		"it has been alone for long": {
+			func(o *owners) { o.now = o.now.Add(ownerLifetime); o.respond("a", 0, "/api", false) }, false,
+		},
+		"the other's pages keep coming": {
+			func(o *owners) { o.now = o.now.Add(ownerLifetime / 2); o.respond("b", 0, "/api", true) }, true,
+		},
 	} {
 		o := &owners{}
 		o.respond("a", 0, "/api", false)
@@ -65,6 +75,7 @@ func TestOwnersTestALimitEverMoreRarelyAndEachOnlyOnce(t *testing.T) {
 			}
 		}
 	}
+
 	if got := fmt.Sprint(testers); got != "[0 1 2 3 4 5]" {
 		t.Errorf("these principals have tested the limit within a minute: %s", got)
 	}

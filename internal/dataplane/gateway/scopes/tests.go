@@ -8,10 +8,12 @@ import (
 )
 
 const (
-	// testInterval is the least time between two tests by path that are not served, and the longest between two such tests by owner.
+	// testInterval is the least time between two tests by path that are not served, and the longest
+	// between two such tests by owner.
 	testInterval = time.Minute
-	// firstOwnerInterval follows the first test by owner that is not served, and then doubles. Several owners can have used up their
-	// quotas, and must not keep the others from their tests. But a hundred owners must not each test a limit on the address.
+	// firstOwnerInterval follows the first test by owner that is not served, and then doubles.
+	// Several owners can have used up their quotas, and must not keep the others from their tests.
+	// But a hundred owners must not each test a limit on the address.
 	firstOwnerInterval = time.Second
 )
 
@@ -22,8 +24,8 @@ type tests struct {
 	unserved int
 }
 
-// NextTest says whether r may use its exit although that is held back, to show whether the limit is wider than the class that has met it.
-// The time is when it may do so.
+// NextTest says whether r may use its exit although that is held back, to show whether the limit is
+// wider than the class that has met it. The time is when it may do so.
 func (t *Tracker) NextTest(r *Request, by Dimension) (at time.Time, may bool) {
 	if t.testedBy(r, by) == nil {
 		return time.Time{}, false
@@ -31,12 +33,14 @@ func (t *Tracker) NextTest(r *Request, by Dimension) (at time.Time, may bool) {
 	return t.tests[by].next, true
 }
 
-// BeginTest reports whether that time has come, and counts the test. Unless TestServed follows, the next one waits.
+// BeginTest reports whether that time has come, and counts the test. Unless TestServed follows, the
+// next one waits.
 func (t *Tracker) BeginTest(r *Request, by Dimension) bool {
 	tested := t.testedBy(r, by)
 	if tested == nil || r.Sent.Before(t.tests[by].next) {
 		return false
 	}
+
 	const mostDoublings = 6
 	own := &t.tests[by]
 	own.next = policy.Later(r.Sent.Add(testInterval), tested.end)

@@ -1,10 +1,12 @@
-// Package scopes finds out whether a limit covers only a class of a site's requests (class.go): one of a Site's hosts, one first path segment,
-// one principal, or one key of a principal. Such a scope is separated from its site. Packages blocks and pace then treat it as a site of its
-// own, with its own pauses, stated ends and learned rate.
+// Package scopes finds out whether a limit covers only a class of a site's requests (class.go): one
+// of a Site's hosts, one first path segment, one principal, or one key of a principal. Such a scope
+// is separated from its site. Packages blocks and pace then treat it as a site of its own, with its
+// own pauses, stated ends and learned rate.
 //
-// The evidence (limit.go) is that an exit is served for other classes while it is rejected for this one. A request of another class may
-// ignore a pause to find that out (tests.go). If the other classes are rejected too, the scope joins its site again. The package does no I/O
-// and is given the time. Nothing in it is safe for concurrent use.
+// The evidence (limit.go) is that an exit is served for other classes while it is rejected for this
+// one. A request of another class may ignore a pause to find that out (tests.go). If the other
+// classes are rejected too, the scope joins its site again. The package does no I/O and is given
+// the time. Nothing in it is safe for concurrent use.
 package scopes
 
 import (
@@ -17,14 +19,18 @@ import (
 )
 
 const (
-	// maxClasses bounds the paths of one site that are counted, and maxLimits the classes of each dimension for which evidence is kept.
+	// maxClasses bounds the paths of one site that are counted, and maxLimits the classes of each
+	// dimension for which evidence is kept.
 	maxClasses, maxLimits = 24, 8
-	// pagesToCount is how many pages a path needs to be a section. On many sites, each page has a first segment of its own.
+	// pagesToCount is how many pages a path needs to be a section. On many sites, each page has a
+	// first segment of its own.
 	pagesToCount = 2
-	// A limit is forgotten after its last rejection: after doubtLifetime, or after sectionLifetime if its class is separate.
+	// A limit is forgotten after its last rejection: after doubtLifetime, or after sectionLifetime
+	// if its class is separate.
 	doubtLifetime, sectionLifetime = 2 * time.Minute, time.Hour
-	// ownerLifetime is how long an owner stays separate after the last page of another owner. Its scope bans no exit, which it must be able
-	// to do once it is alone at the site. It also replaces doubtLifetime, because a pause can last that long.
+	// ownerLifetime is how long an owner stays separate after the last page of another owner. Its
+	// scope bans no exit, which it must be able to do once it is alone at the site. It also
+	// replaces doubtLifetime, because a pause can last that long.
 	ownerLifetime = 6 * time.Minute
 )
 
@@ -55,7 +61,8 @@ type Response struct {
 	Request
 	// Site is a site.Site.Key, and URL is the path with its query.
 	Site, Host, URL, Principal string
-	// Sign is zero for a normal response. RetryAfter is as in site.Summary. Static is also set for a redirect or a missing page.
+	// Sign is zero for a normal response. RetryAfter is as in site.Summary. Static is also set for
+	// a redirect or a missing page.
 	Sign       site.Sign
 	RetryAfter time.Duration
 	Static     bool
@@ -76,7 +83,8 @@ type Separation struct {
 	Share float64
 }
 
-// Tracker has the most frequent paths of one site, and the owners that it has rejected. The zero value is empty, and a nil *Tracker has no scopes.
+// Tracker has the most frequent paths of one site, and the owners that it has rejected. The zero
+// value is empty, and a nil *Tracker has no scopes.
 type Tracker struct {
 	classes []record
 	// pages counts the pages of all classes.
@@ -89,7 +97,8 @@ type Tracker struct {
 type record struct {
 	class Class
 	pages int
-	// rank decides which class gives way to a new one. That inherits it, so that a class which has become frequent can stay.
+	// rank decides which class gives way to a new one. That inherits it, so that a class which has
+	// become frequent can stay.
 	rank int
 	// static says that the last response was no page.
 	static bool
@@ -105,8 +114,9 @@ func (t *Tracker) find(c Class) *record {
 	return nil
 }
 
-// ScopeOf returns the scope to which a request of those classes belongs, or nil if it belongs to the site itself. An owner comes before
-// a path, so that its limit holds back no other owner within a section.
+// ScopeOf returns the scope to which a request of those classes belongs, or nil if it belongs to
+// the site itself. An owner comes before a path, so that its limit holds back no other owner within
+// a section.
 func (t *Tracker) ScopeOf(r Classes) *Scope {
 	if t == nil {
 		return nil
@@ -119,6 +129,7 @@ func (t *Tracker) scopeIn(c Class) *Scope {
 	if t.limits[c.dimension] == 0 {
 		return nil
 	}
+
 	for _, r := range [...]*record{t.find(c), t.find(c.widened())} {
 		if r != nil && r.limit != nil && r.limit.phase == separate {
 			return &r.limit.Scope
@@ -161,14 +172,17 @@ func (t *Tracker) Observe(r *Response, now time.Time) (separated []Separation) {
 			t.suspect(c, r, now)
 		}
 	}
+
 	if r.Sign.Outcome != site.Normal && r.Owner != (Class{}) {
 		t.suspect(r.Owner.widened(), r, now)
 		t.suspect(r.Owner, r, now)
 	}
+
 	if r.isPage() {
 		t.pages++
 	}
 	t.expire(now)
+
 	own := t.ScopeOf(r.Classes)
 	for i := range t.classes {
 		if rec := &t.classes[i]; rec.limit != nil {
@@ -215,6 +229,7 @@ func (t *Tracker) separation(rec *record) Separation {
 	default:
 		s.Share = min(float64(rec.pages)/float64(t.find(rec.class.widened()).pages), 1)
 	}
+
 	if from != nil {
 		s.From = from.Key
 	}
@@ -228,6 +243,7 @@ func (t *Tracker) count(c Class, r *Response) {
 		rec = t.makeRoom()
 		*rec = record{class: c, rank: rec.rank}
 	}
+
 	rec.rank++
 	rec.static = r.Static
 	if r.isPage() {
@@ -241,6 +257,7 @@ func (t *Tracker) makeRoom() (rarest *record) {
 		t.classes = append(t.classes, record{})
 		return &t.classes[len(t.classes)-1]
 	}
+
 	for i := range t.classes {
 		switch rec := &t.classes[i]; {
 		case rec.limit != nil:
@@ -258,6 +275,7 @@ func (t *Tracker) suspect(c Class, r *Response, now time.Time) {
 		t.classes = append(t.classes, record{class: c})
 		rec = &t.classes[len(t.classes)-1]
 	}
+
 	switch {
 	case rec == nil, c.dimension == ByPath && rec.pages < pagesToCount:
 		return
@@ -266,8 +284,15 @@ func (t *Tracker) suspect(c Class, r *Response, now time.Time) {
 	case rec.limit == nil, rec.limit.score > 0, rec.limit.sign.Name == r.Sign.Name:
 		return
 	}
+
 	hadLogin := r.HasLogin && c.dimension == ByPath
-	rec.limit = &limit{Scope: c.scope(r), sign: r.Sign, rejected: now, hadLogin: hadLogin, closures: map[string]*closure{}}
+	rec.limit = &limit{
+		Scope:    c.scope(r),
+		sign:     r.Sign,
+		rejected: now,
+		hadLogin: hadLogin,
+		closures: map[string]*closure{},
+	}
 }
 
 // expire drops the limits that are old, and the owners with them.
@@ -275,13 +300,17 @@ func (t *Tracker) expire(now time.Time) {
 	if t.limits == [dimensions]int{} {
 		return
 	}
+
 	for i := range t.classes {
 		if rec := &t.classes[i]; rec.limit != nil && rec.limit.isOld(now) {
 			rec.limit = nil
 			t.limits[rec.class.dimension]--
 		}
 	}
-	t.classes = slices.DeleteFunc(t.classes, func(rec record) bool { return rec.class.dimension == ByOwner && rec.limit == nil })
+
+	t.classes = slices.DeleteFunc(t.classes, func(rec record) bool {
+		return rec.class.dimension == ByOwner && rec.limit == nil
+	})
 }
 
 // Bytes estimates the memory of t.

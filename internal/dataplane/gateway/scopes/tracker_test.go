@@ -9,8 +9,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// play passes responses through one exit to a new tracker, a second apart. The letters s and p are pages of /search and /product, and S and P
-// their rejections. E rejects /search with an end, i is an image, and a dot lets 20 seconds pass.
+// play passes responses through one exit to a new tracker, a second apart. The letters s and p are
+// pages of /search and /product, and S and P their rejections. E rejects /search with an end, i is
+// an image, and a dot lets 20 seconds pass.
 func play(sign site.Sign, script string) (*Tracker, time.Time) {
 	t, now := &Tracker{}, time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, step := range script {
@@ -19,6 +20,7 @@ func play(sign site.Sign, script string) (*Tracker, time.Time) {
 			now = now.Add(19 * time.Second)
 			continue
 		}
+
 		r := Response{Host: "shop.test", URL: "/product/1", Static: step == 'i'}
 		if strings.ContainsRune("sSE", step) {
 			r.URL = "/search?q=1"
@@ -29,6 +31,7 @@ func play(sign site.Sign, script string) (*Tracker, time.Time) {
 		if step == 'E' {
 			r.RetryAfter = 2 * time.Minute
 		}
+
 		r.Request = Request{Classes: Classes{Path: ClassOf(r.Host, r.URL)}, Exit: "a", Sent: now}
 		t.Observe(&r, now)
 	}
@@ -67,28 +70,37 @@ func TestAClassIsSeparateOnlyOnEvidence(t *testing.T) {
 func TestOnlyOneRequestOfAnotherClassTestsAStatedEnd(t *testing.T) {
 	tracker, now := play(tooMany, "ssE")
 	begins := func(path string, after time.Duration) bool {
-		return tracker.BeginTest(&Request{Classes: Classes{Path: ClassOf("shop.test", path)}, Exit: "a", Sent: now.Add(after)}, ByPath)
+		return tracker.BeginTest(&Request{
+			Classes: Classes{Path: ClassOf("shop.test", path)}, Exit: "a", Sent: now.Add(after),
+		}, ByPath)
 	}
-	if got := fmt.Sprint(begins("/search", 0), begins("/product", 0), begins("/about", 90*time.Second)); got != "false true false" {
+	if got := fmt.Sprint(begins("/search", 0), begins("/product", 0),
+		begins("/about", 90*time.Second)); got != "false true false" {
 		t.Error(got)
 	}
 }
 
 func TestEverNewSegmentsTakeNoMemoryAndDisplaceNoSection(t *testing.T) {
 	tracker, now := play(tooMany, "ssEpp")
-	r := Response{Host: "shop.test", Request: Request{Classes: Classes{Path: ClassOf("shop.test", "/")}, Exit: "b", Sent: now}}
+	r := Response{
+		Host:    "shop.test",
+		Request: Request{Classes: Classes{Path: ClassOf("shop.test", "/")}, Exit: "b", Sent: now},
+	}
 	for n := range uint64(30_000) {
 		r.Path.narrow = n/3 + 1
 		r.Sign = []site.Sign{{}, {}, forbidden}[n%3]
 		tracker.Observe(&r, now)
 	}
+
 	if tracker.Bytes() > 100<<10 || tracker.ScopeOf(Classes{Path: ClassOf("shop.test", "/search")}) == nil {
 		t.Errorf("the tracker takes %d bytes, or has lost its section", tracker.Bytes())
 	}
 }
 
 func TestASegmentThatMayBeASecretIsNotShown(t *testing.T) {
-	for path, shown := range map[string]bool{"/search?key=1": true, "/v2/a": true, "/bot123:AAbb/send": false, "/9f86d081884c": false, "/<b>": false} {
+	for path, shown := range map[string]bool{
+		"/search?key=1": true, "/v2/a": true, "/bot123:AAbb/send": false, "/9f86d081884c": false, "/<b>": false,
+	} {
 		if name := ClassOf("", path).name(path); strings.HasPrefix(path, name) != shown {
 			t.Errorf("%s is shown as %s", path, name)
 		}

@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	// A principal may cause checksAtOnce page checks at a host, and earns another with every requestsPerCheck requests. Several replicas
-	// divide checksOfAll among them instead, but each may send one.
+	// A principal may cause checksAtOnce page checks at a host, and earns another with every
+	// requestsPerCheck requests. Several replicas divide checksOfAll among them instead, but each
+	// may send one.
 	checksAtOnce, checksOfAll, requestsPerCheck = 5, 10, 20
 	// maxAccounts bounds the hosts at which the debt of one principal is remembered.
 	maxAccounts = 4096
@@ -24,13 +25,15 @@ func accountOf(t *exits.Try) account {
 	return account{principal: key.Principal, host: key.Target}
 }
 
-// checkBudget bounds the page checks of all rules together. It is safe for concurrent use, and the zero value is full.
+// checkBudget bounds the page checks of all rules together. It is safe for concurrent use, and the
+// zero value is full.
 type checkBudget struct {
 	// replicas counts the gateways, or is 0 if that is not known yet.
 	replicas atomic.Int64
 
 	mu sync.Mutex
-	// debts has the number of requests that would fill a budget again. A full one has no entry, so that a broad crawl needs no memory.
+	// debts has the number of requests that would fill a budget again. A full one has no entry, so
+	// that a broad crawl needs no memory.
 	debts fair.LRU[account, int]
 }
 
@@ -38,10 +41,12 @@ type checkBudget struct {
 func (b *checkBudget) spend(a account) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	debt := b.debts.Get(a) + requestsPerCheck
 	if debt > b.mostDebt() {
 		return false
 	}
+
 	a.host = strings.Clone(a.host) // it is a part of the request's head
 	b.debts.Put(a.principal, a, debt, 1)
 	b.debts.Trim(a.principal, maxAccounts)

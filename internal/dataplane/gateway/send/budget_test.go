@@ -10,6 +10,7 @@ func TestCheckBudget_ReplicasTogetherStayWithinThePromise(t *testing.T) {
 		for b.spend(account{"team", "shop.test"}) {
 			sent++
 		}
+
 		if sent != want {
 			t.Errorf("one of %d replicas may send %d checks at once, want %d", replicas, sent, want)
 		}

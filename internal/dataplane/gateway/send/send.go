@@ -1,9 +1,10 @@
-// Package send is the only way to a site. Tries, second tries, resumes, control requests, page checks and robots.txt all pass
-// Sender.Send, which withholds what the promises R55 to R57 forbid, takes the request's turn at a paced site, and counts it by its
-// reason. Its bytes and its price are billed to the exit that it is sent through.
+// Package send is the only way to a site. Tries, second tries, resumes, control requests, page
+// checks and robots.txt all pass Sender.Send, which withholds what the promises R55 to R57 forbid,
+// takes the request's turn at a paced site, and counts it by its reason. Its bytes and its price
+// are billed to the exit that it is sent through.
 //
-// The callers decide what is worth sending, and normally ask for nothing that is forbidden. This package keeps a mistake in one of their
-// rules from reaching the site.
+// The callers decide what is worth sending, and normally ask for nothing that is forbidden. This
+// package keeps a mistake in one of their rules from reaching the site.
 package send
 
 import (
@@ -22,13 +23,15 @@ type Reason uint8
 
 // The reasons. Those from Control on are for the gateway's own requests.
 const (
-	// First is the first try of a client's request that is sent. Retry follows one that has ended, and SecondTry joins one that has not.
+	// First is the first try of a client's request that is sent. Retry follows one that has ended,
+	// and SecondTry joins one that has not.
 	First Reason = iota
 	Retry
 	SecondTry
 	// Resume asks for the rest of a body, or for a whole page of which the client has the beginning.
 	Resume
-	// Control follows a rejection or a silence. PageCheck needs neither, so it can also go to a healthy site.
+	// Control follows a rejection or a silence. PageCheck needs neither, so it can also go to a
+	// healthy site.
 	Control
 	PageCheck
 	Robots
@@ -38,7 +41,8 @@ const (
 // reasonNames are the values of a metric's label.
 var reasonNames = [reasons]string{"first", "retry", "second_try", "resume", "control", "page_check", "robots"}
 
-// Again returns the reason for a further try of a request that was sent for r, after the earlier try has ended.
+// Again returns the reason for a further try of a request that was sent for r, after the earlier
+// try has ended.
 func (r Reason) Again() Reason {
 	if r == First {
 		return Retry
@@ -54,8 +58,8 @@ func (r Reason) Beside() Reason {
 	return r
 }
 
-// MayPayPerRequest reports whether a request with that reason may use a proxy with a price per request. Without robots.txt, a Site that
-// obeys that file would get no page.
+// MayPayPerRequest reports whether a request with that reason may use a proxy with a price per
+// request. Without robots.txt, a Site that obeys that file would get no page.
 func (r Reason) MayPayPerRequest() bool { return r == First || r == Retry || r == Robots }
 
 // Order is one request for Send.
@@ -87,21 +91,24 @@ func New(t transport.Sender, history *ownership.History) *Sender {
 // SetReplicas takes the number of gateways from the response to a report.
 func (s *Sender) SetReplicas(n int) { s.checks.replicas.Store(int64(n)) }
 
-// Send is like transport.Transport.RoundTrip. It also blocks for a turn, unless the exit has one that no request has used. The fault
-// of a request that it does not send has the cause transport.Withheld.
+// Send is like transport.Transport.RoundTrip. It also blocks for a turn, unless the exit has one that no
+// request has used. The fault of a request that it does not send has the cause transport.Withheld.
 func (s *Sender) Send(ctx context.Context, o Order) (*message.Response, *transport.Fault) {
 	if !s.admit(ctx, &o) {
 		return nil, &transport.Fault{Cause: transport.Withheld}
 	}
+
 	o.Attempt.Route = o.Exit.Route()
 	if !o.Request.IsTunnel() {
 		s.countOnceConnected(o.Attempt, o.Exit, o.Reason)
 	}
+
 	observer, isObserved := o.Request.Client.(Observer)
 	if isObserved {
 		observer.Sending()
 		o.Attempt.User = &observedUser{User: o.Attempt.User, observer: observer, perGB: o.Exit.Proxy().PerGB}
 	}
+
 	resp, fault := s.roundTrip(ctx, &o)
 	if cost := exits.FeeOf(o.Exit).Settle(fault); cost > 0 && isObserved {
 		observer.AddCost(cost)
@@ -160,7 +167,8 @@ func (s *Sender) mayFetch(o *Order) bool {
 	return s.history.MayRefetch(accountOf(o.Exit).principal, o.Request.Address, o.Page)
 }
 
-// countOnceConnected counts the request right before it is written, because the site may get it although it is cancelled afterwards.
+// countOnceConnected counts the request right before it is written, because the site may get it
+// although it is cancelled afterwards.
 func (s *Sender) countOnceConnected(a *transport.Attempt, exit *exits.Try, reason Reason) {
 	connected := a.Connected
 	a.Connected = func() {
@@ -171,6 +179,7 @@ func (s *Sender) countOnceConnected(a *transport.Attempt, exit *exits.Try, reaso
 		if exit.WasCut() { // another try has connected first, or a Budget is spent
 			return
 		}
+
 		s.sent[reason].Add(1)
 		if reason == First {
 			s.checks.earn(accountOf(exit))
@@ -179,7 +188,8 @@ func (s *Sender) countOnceConnected(a *transport.Attempt, exit *exits.Try, reaso
 	}
 }
 
-// Sent returns how many requests have been sent, by the name of their reason. It has every reason. The counts only grow.
+// Sent returns how many requests have been sent, by the name of their reason. It has every reason.
+// The counts only grow.
 func (s *Sender) Sent() map[string]int64 {
 	counts := make(map[string]int64, reasons)
 	for reason, name := range reasonNames {

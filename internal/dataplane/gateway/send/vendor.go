@@ -11,12 +11,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// withVendorsFields returns req with the fixed fields of p. It leaves req as it is, because the next try may use another proxy.
+// withVendorsFields returns req with the fixed fields of p. It leaves req as it is, because the
+// next try may use another proxy.
 func withVendorsFields(req *message.Request, p *gatewayapi.Proxy) *message.Request {
 	headers := p.Rotating.AddedHeaders()
 	if len(headers) == 0 || req.IsTunnel() {
 		return req
 	}
+
 	own := *req
 	own.Head = req.Clone()
 	for _, h := range headers {
@@ -26,10 +28,12 @@ func withVendorsFields(req *message.Request, p *gatewayapi.Proxy) *message.Reque
 	return &own
 }
 
-// vendorsError returns nil unless resp is the vendor's own error inside a tunnel. The transport finds such errors outside tunnels.
+// vendorsError returns nil unless resp is the vendor's own error inside a tunnel. The transport
+// finds such errors outside tunnels.
 func vendorsError(o *Order, resp *message.Response) *proxyspec.VendorError {
 	p := o.Exit.Proxy()
-	if resp.Status < http.StatusBadRequest || o.Request.Inside == message.NoTunnel || !p.Rotating.ReadsTunnels(p.SiteCA, p.PerRequest) {
+	if resp.Status < http.StatusBadRequest || o.Request.Inside == message.NoTunnel ||
+		!p.Rotating.ReadsTunnels(p.SiteCA, p.PerRequest) {
 		return nil
 	}
 	err := p.Upstream.Explain(&resp.Head, func() []byte { return resp.Peek(site.BodyLimit).Content })
