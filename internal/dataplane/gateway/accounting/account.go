@@ -12,8 +12,8 @@ import (
 type BudgetAccount struct {
 	mu      sync.Mutex
 	balance budget.Balance
-	// reported says that the operator has been asked for an allowance. Until then, requests wait
-	// and open connections stay.
+	// reported says that the gateway has asked the operator for an allowance from this Budget.
+	// Until then, new requests wait and open connections stay open.
 	reported bool
 }
 
@@ -26,14 +26,15 @@ type BudgetStatus struct {
 	Reported bool
 }
 
-// Status returns the present state.
+// Status returns the state of the account at the time now.
 func (a *BudgetAccount) Status(now time.Time) BudgetStatus {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return BudgetStatus{Spec: a.balance.Spec, At: now, State: a.balance.State(now), Reported: a.reported}
 }
 
-// stops reports whether the traffic of principal must end, or go elsewhere.
+// stops reports whether this Budget ends the traffic of principal, or forces it onto proxies that
+// the Budget does not cover.
 func (s BudgetStatus) stops(principal string) bool {
 	return s.Reported && s.State != budget.Open && s.Spec.Binds(principal)
 }
@@ -59,7 +60,8 @@ func (a *BudgetAccount) spending(now time.Time) budget.Spending {
 	return a.balance.Spending(now)
 }
 
-// fund takes the response to a report of s, which was sent at sent.
+// fund applies the operator's response to a report of the spending s: it marks the account as
+// reported, and grants its allowance if there is one. sent is when the report was sent.
 func (a *BudgetAccount) fund(s budget.Spending, allowances map[string]budget.Allowance, sent time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -70,10 +72,10 @@ func (a *BudgetAccount) fund(s budget.Spending, allowances map[string]budget.All
 }
 
 // Coverage has the accounts of the Budgets that cover a proxy. Proxies with the same Budgets share
-// one, and those without any have nil.
+// one Coverage, and a proxy without any Budget has a nil Coverage.
 type Coverage struct {
 	accounts []*BudgetAccount
-	// reserving makes one step of Reserve.
+	// reserving makes Reserve atomic, from checking the accounts to holding the price in them.
 	reserving sync.Mutex
 }
 
@@ -84,8 +86,8 @@ func (c *Coverage) all() []*BudgetAccount {
 	return c.accounts
 }
 
-// Closed returns an account that keeps principal from beginning a request, or nil. It prefers one
-// that is spent.
+// Closed returns an account that keeps principal from beginning a request, or nil if there is none.
+// It prefers an account whose Budget is spent.
 func (c *Coverage) Closed(principal string, now time.Time) (closed *BudgetAccount) {
 	for _, a := range c.all() {
 		switch s := a.Status(now); {
@@ -99,12 +101,12 @@ func (c *Coverage) Closed(principal string, now time.Time) (closed *BudgetAccoun
 	return closed
 }
 
-// Stops reports whether the open connections of principal must end.
+// Stops reports whether one of the Budgets requires the open connections of principal to be closed.
 func (c *Coverage) Stops(principal string, now time.Time) bool {
 	return slices.ContainsFunc(c.all(), func(a *BudgetAccount) bool { return a.Status(now).stops(principal) })
 }
 
-// StopsBytes is Stops for the Budgets that limit the volume.
+// StopsBytes is like Stops, but considers only the Budgets that limit the number of bytes.
 func (c *Coverage) StopsBytes(principal string, now time.Time) bool {
 	return slices.ContainsFunc(c.all(), func(a *BudgetAccount) bool {
 		s := a.Status(now)
@@ -112,12 +114,12 @@ func (c *Coverage) StopsBytes(principal string, now time.Time) bool {
 	})
 }
 
-// Charge counts traffic of principal.
+// Charge counts traffic of principal against each of the Budgets that applies to that principal.
 func (c *Coverage) Charge(principal string, s budget.Spend) {
 	for _, a := range c.all() {
 		a.charge(principal, s)
 	}
 }
 
-// Includes reports whether c has a.
+// Includes reports whether the account a is one of the accounts in c.
 func (c *Coverage) Includes(a *BudgetAccount) bool { return slices.Contains(c.all(), a) }

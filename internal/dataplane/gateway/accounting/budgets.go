@@ -12,35 +12,40 @@ import (
 
 // Budgets has an account for each Budget that the operator has published.
 type Budgets struct {
-	// place is budget.Spending.Place.
+	// place is sent in each report as budget.Spending.Place, which identifies gateways that cannot
+	// serve at the same time.
 	place string
 
 	mu      sync.Mutex
 	entries []*budgetEntry
-	// byID also has the Budgets that have left the published set recently.
+	// byID has the entries by the ID of their Budget. Unlike entries, it also has the Budgets that
+	// have recently left the published set.
 	byID map[string]*budgetEntry
-	// coverages are by the IDs of their Budgets.
+	// coverages caches each Coverage under the joined IDs of its Budgets.
 	coverages map[string]*Coverage
-	// due says that even a prompt report must ask for allowances.
+	// due says that the Budgets have just changed, so that even a prompt report, which otherwise
+	// leaves them out, must ask for allowances.
 	due bool
 }
 
 type budgetEntry struct {
 	account BudgetAccount
 	spec    *budget.Spec
-	// announced is the state that Changes has last seen.
+	// announced is the state that the account had at the last call of Changes.
 	announced budget.State
-	// absentSince is zero while the Budget is published.
+	// absentSince is when the Budget left the published set. It is zero while the Budget is
+	// published.
 	absentSince time.Time
 }
 
-// NewBudgets returns an empty set. place is budget.Spending.Place.
+// NewBudgets returns an empty set of Budgets. place is sent in each report as
+// budget.Spending.Place.
 func NewBudgets(place string) *Budgets {
 	return &Budgets{place: place, byID: map[string]*budgetEntry{}}
 }
 
-// Set replaces the Budgets, and outdates every Coverage. A Budget that remains or returns keeps its
-// account.
+// Set replaces the Budgets, after which every Coverage that was returned earlier is out of date. A
+// Budget that remains in the set, or returns to it, keeps its account.
 func (b *Budgets) Set(set *budget.Set, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -98,7 +103,8 @@ func (b *Budgets) Covering(namespace string, attributes map[string]string) *Cove
 	return b.coverages[ids.String()]
 }
 
-// Bars returns what the operator must leave out for principal.
+// Bars returns the restrictions of the Budgets that currently stop principal. The operator must
+// leave out the proxies that they match.
 func (b *Budgets) Bars(principal string, now time.Time) (bars policy.Bars) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -110,8 +116,8 @@ func (b *Budgets) Bars(principal string, now time.Time) (bars policy.Bars) {
 	return bars
 }
 
-// Spending returns what a report says about the Budgets. If onlyIfDue is set, that is nothing
-// unless they have just changed.
+// Spending returns the spending of each Budget, for a report to the operator. If onlyIfDue is set,
+// it returns nothing unless the Budgets have just changed.
 func (b *Budgets) Spending(onlyIfDue bool, now time.Time) (all []budget.Spending) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -129,7 +135,8 @@ func (b *Budgets) Spending(onlyIfDue bool, now time.Time) (all []budget.Spending
 	return all
 }
 
-// Fund takes the response to a report that was sent at sent. allowances is nil if there was none.
+// Fund applies the allowances from the operator's response to a report. sent is when the report was
+// sent. allowances is nil if there was no response.
 func (b *Budgets) Fund(reported []budget.Spending, allowances map[string]budget.Allowance, sent time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -140,7 +147,7 @@ func (b *Budgets) Fund(reported []budget.Spending, allowances map[string]budget.
 	}
 }
 
-// Change is an account whose state is new.
+// Change is an account whose state has changed, with its new state.
 type Change struct {
 	Account *BudgetAccount
 	State   budget.State

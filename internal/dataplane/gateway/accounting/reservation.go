@@ -8,15 +8,16 @@ import (
 )
 
 // Reservation is the price of a request, which counts as spent until it is charged or released.
-// Only the first of those calls has an effect. It is not safe for concurrent use.
+// Only the first call of Charge or Release has an effect. It is not safe for concurrent use.
 type Reservation struct {
 	price money.Amount
-	// accounts hold the price. The Budgets of the proxy and of the principal can change meanwhile.
+	// accounts are the accounts in which the price is held. They are remembered because the Budgets
+	// of the proxy and of the principal can change before the price is settled.
 	accounts []*BudgetAccount
 }
 
-// Reserve holds price in each Budget of principal. It reports false and holds nothing if one of
-// them stops principal.
+// Reserve holds price in each Budget that applies to principal. It reports false and holds nothing
+// if one of those Budgets stops the traffic of principal.
 func (c *Coverage) Reserve(principal string, price money.Amount, now time.Time) (_ Reservation, isOpen bool) {
 	r := Reservation{price: price}
 	if c == nil {
@@ -38,10 +39,10 @@ func (c *Coverage) Reserve(principal string, price money.Amount, now time.Time) 
 	return r, true
 }
 
-// Charge makes the price final.
+// Charge turns the reserved price into spent money.
 func (r *Reservation) Charge() { r.settle(r.price) }
 
-// Release gives the price back.
+// Release returns the reserved price to the Budgets without charging it.
 func (r *Reservation) Release() { r.settle(0) }
 
 func (r *Reservation) settle(billed money.Amount) {
@@ -51,7 +52,8 @@ func (r *Reservation) settle(billed money.Amount) {
 	r.accounts = nil
 }
 
-// hold reports whether the Budget applies to principal.
+// hold reserves price in the account if its Budget applies to principal, and reports whether the
+// Budget applies.
 func (a *BudgetAccount) hold(principal string, price money.Amount) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -62,7 +64,8 @@ func (a *BudgetAccount) hold(principal string, price money.Amount) bool {
 	return true
 }
 
-// settle is one step, so that neither a request nor a report sees a billed price as released.
+// settle releases the held amount and charges the billed amount under one lock, so that neither a
+// request nor a report can see a billed price as released.
 func (a *BudgetAccount) settle(held, billed money.Amount) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

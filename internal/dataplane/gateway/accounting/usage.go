@@ -14,14 +14,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// maxRows bounds the rows of one report that name their target, and also the rows that do not.
+// maxRows bounds the usage rows of one report that name their target. The overflow rows, which name
+// no target, have a separate bound of the same size.
 const maxRows = 10_000
 
-// Key names a row of the usage. Group is as in gatewayapi.Usage. Proxy and Group are empty for a
-// request that got none.
+// Key identifies a row of the usage. Group is as in gatewayapi.Usage. Proxy and Group are empty for
+// a request that got no proxy.
 type Key struct{ Proxy, Group, Principal, Target string }
 
-// Totals only grow.
+// Totals are the gateway's traffic counters since it started. They only grow.
 type Totals struct {
 	BytesUp, BytesDown, UpstreamFailures int64
 	// Results counts inspected requests, and Controls the gateway's own.
@@ -53,8 +54,8 @@ func NewUsage(shared func() bool) *Usage {
 	return &Usage{shared: shared, rows: map[Key]*gatewayapi.Usage{}, moves: map[gatewayapi.MoveCause]int64{}}
 }
 
-// rowLocked returns the row for key. If its principal has too many, it is one that several targets
-// or proxies share.
+// rowLocked returns the usage row for key. If the key's principal already has too many rows, it
+// returns an overflow row that several targets or proxies share.
 func (u *Usage) rowLocked(key Key) *gatewayapi.Usage {
 	row, counts := u.rows[key], &u.counts
 	if row == nil && !counts.HasRoom(key.Principal, maxRows, u.shared()) {
@@ -97,8 +98,8 @@ func (u *Usage) AddTraffic(key Key, up, down int64, perGB money.Amount) money.Am
 	return cost
 }
 
-// AddTunnelUse notes that an uninspected tunnel has carried data. It has been counted as a request
-// when it was opened.
+// AddTunnelUse notes that an uninspected tunnel has carried data. The tunnel was already counted as
+// a request when it was opened.
 func (u *Usage) AddTunnelUse(key Key) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -121,7 +122,7 @@ func (u *Usage) AddUnused(up, down int64) {
 	u.totals.BytesDown += down
 }
 
-// AddFailedTry counts a connection that its proxy is to blame for.
+// AddFailedTry counts a failed connection for which the proxy is to blame.
 func (u *Usage) AddFailedTry(key Key) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -145,7 +146,7 @@ func (u *Usage) AddCacheUse(key Key, use gatewayapi.CacheUse) {
 	u.rowLocked(key).Cache.Add(use)
 }
 
-// AddSessionMove counts a session that has left the proxy of key.
+// AddSessionMove counts a session that has moved away from the proxy in key.
 func (u *Usage) AddSessionMove(key Key, cause gatewayapi.MoveCause) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -157,7 +158,8 @@ func (u *Usage) AddSessionMove(key Key, cause gatewayapi.MoveCause) {
 	u.moves[cause]++
 }
 
-// SessionMoves returns the moves since the gateway began. A cause without any is missing.
+// SessionMoves returns the number of session moves since the gateway began, by cause. A cause
+// without any move has no entry.
 func (u *Usage) SessionMoves() map[gatewayapi.MoveCause]int64 {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -165,14 +167,14 @@ func (u *Usage) SessionMoves() map[gatewayapi.MoveCause]int64 {
 }
 
 // AddTry counts an inspected try, whether or not the client gets its response. responded is false
-// if it has none.
+// if the try got no response.
 func (u *Usage) AddTry(key Key, s site.Summary, responded bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.addTryLocked(u.rowLocked(key), s, responded)
 }
 
-// AddControl is AddTry for a control request.
+// AddControl is like AddTry, but for a control request, which is a request of the gateway's own.
 func (u *Usage) AddControl(key Key, s site.Summary, responded bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -183,8 +185,9 @@ func (u *Usage) AddControl(key Key, s site.Summary, responded bool) {
 	u.totals.Controls++
 }
 
-// AddPaidFailure counts an inspected try that was sent at a price per request, and has got no response
-// of the site. It is among the tries all the same, so that those explain the vendor's bill.
+// AddPaidFailure counts an inspected try that was sent through a proxy with a price per request,
+// and got no response from the site. It still counts as a try, so that the number of tries explains
+// the vendor's bill.
 func (u *Usage) AddPaidFailure(key Key, sign string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -230,18 +233,20 @@ func (u *Usage) addTryLocked(row *gatewayapi.Usage, s site.Summary, responded bo
 	u.totals.Results.Add(counted)
 }
 
-// Request is how the request of a client has ended.
+// Request describes how a client's request has ended.
 type Request struct {
 	// Ending is what the client got, and Took how long it was until then.
 	gatewayapi.Ending
 	Took time.Duration
-	// LastTry is how long its last try has taken.
+	// LastTry is how long the last try of the request took.
 	LastTry time.Duration
-	// Blamed says that its last try was passed to AddFailedTry.
+	// Blamed says that the last try of the request was passed to AddFailedTry, and so has been
+	// counted against its proxy.
 	Blamed bool
 	// Forbidden says that the URL was found to be the cause of a refusal.
 	Forbidden bool
-	// Inspected says that Took counts even if the request has failed.
+	// Inspected says that the request was inspected, so that Took is counted even if the request
+	// failed.
 	Inspected bool
 	// Tunnel says that the request is a tunnel that is not inspected.
 	Tunnel bool
@@ -287,14 +292,15 @@ func (u *Usage) AddRequest(key Key, r Request) {
 	}
 
 	row.Latency += took
-	// It is rounded up, because 0 stands for an unknown time.
+	// The time is rounded up to a millisecond, because 0 stands for an unknown time.
 	row.FetchTime += gatewayapi.MillisOf(r.LastTry + time.Millisecond - 1)
 	row.Results.Add(counted)
 	u.totals.Results.Add(counted)
 }
 
-// Fill puts the rows into r. While earlier ones are not confirmed, newer traffic stays in the
-// bounded table, unless the gateway is exiting.
+// Fill puts the usage rows into the report r. While the operator has not confirmed the rows of an
+// earlier report, only those rows are sent, and newer traffic stays in the bounded table, unless
+// the gateway is exiting.
 func (u *Usage) Fill(r *gatewayapi.Report) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -312,7 +318,7 @@ func (u *Usage) Fill(r *gatewayapi.Report) {
 	r.FirstUsage = u.confirmed + 1
 }
 
-// Confirm drops the rows of r, which has got a response.
+// Confirm drops the usage rows of the report r, to which the operator has responded.
 func (u *Usage) Confirm(r *gatewayapi.Report) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -1,9 +1,9 @@
 // Package affinity keeps the inspected requests that belong together on one exit, as one connection
 // through a tunnel would: a redirect with the request that follows it, a login with the requests
 // that carry its cookies, and the requests of a connection whose links are tied to an address
-// (connection.go). All other requests rotate. It also tells a session of its moves (moves.go), and
-// notices a browser that needs a session (browsers.go) and a login that reaches several replicas
-// (split_logins.go).
+// (connection.go). All other requests rotate. The package also tells the client of a session when
+// the session has moved to another exit (moves.go), and notices a browser that needs a session
+// (browsers.go) and a login that reaches several replicas (split_logins.go).
 //
 // Repeatable POSTs, subresources and the known cookies of load balancers and CDNs, such as AWSALB, start
 // no login. A replica remembers the last 65,536 URLs and cookies, and forgets them at a restart.
@@ -30,11 +30,12 @@ import (
 const (
 	// redirectTime is how long a redirect is remembered, and loginTime a cookie after its last use.
 	redirectTime, loginTime = 10 * time.Second, time.Hour
-	// maxEntries bounds each of the two tables.
+	// maxEntries bounds the table of redirects and the table of cookies, each separately.
 	maxEntries = 1 << 16
 )
 
-// Stage gives each request the Affinity of earlier responses.
+// Stage is the pipeline stage that sets the Affinity of each request from earlier responses, so
+// that related requests use the same exit.
 type Stage struct {
 	next      pipeline.Stage
 	clock     clock.PassiveClock
@@ -91,7 +92,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 }
 
 func (s *Stage) inSession(ctx context.Context, req *pipeline.Request) (*message.Response, *message.Failure) {
-	isClients := req.Reason == send.First // a later stage can change the reason
+	isClients := req.Reason == send.First // A later stage can change the reason, so it is read first.
 	resp, failed := s.next.RoundTrip(ctx, req)
 	if failed == nil && isClients {
 		tellMove(req, resp)
@@ -99,18 +100,20 @@ func (s *Stage) inSession(ctx context.Context, req *pipeline.Request) (*message.
 	return resp, failed
 }
 
-// Report adds the crawls that need a session to r, and the logins that other replicas should look for.
+// Report adds two things to the report r: findings about the crawls that need a session, and the
+// login cookies that other replicas should look for.
 func (s *Stage) Report(r *gatewayapi.Report) {
 	now := s.clock.Now()
 	s.findings.report(r, now)
 	s.split.report(r, now)
 }
 
-// Delivered takes the response to a report.
+// Delivered takes the operator's response to a report, and looks for the logins of other replicas
+// among the recent requests.
 func (s *Stage) Delivered(resp *gatewayapi.ReportResponse) { s.split.compare(resp, s.clock.Now()) }
 
-// learn remembers where the response leads, and the cookies of a login. afterPost says that
-// redirects have led from a POST to req.
+// learn remembers the target of a redirect and the cookies of a login, so that later requests for
+// them use the same exit. afterPost says that redirects have led from a POST to req.
 func (s *Stage) learn(req *pipeline.Request, resp *message.Head, login login, afterPost bool) {
 	location, setsCookie := resp.Find("Location"), resp.Find("Set-Cookie") != nil
 	if location == nil && !setsCookie {
@@ -135,7 +138,7 @@ func (s *Stage) learn(req *pipeline.Request, resp *message.Head, login login, af
 	switch {
 	case logsIn:
 		s.addCookies(req, resp, leadsTo, nil, now)
-	case login.affinity != nil: // many frameworks renew the cookie with each response
+	case login.affinity != nil: // Many frameworks renew the login's cookie with each response.
 		s.addCookies(req, resp, login.affinity, login.names, now)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// maxBrowserCookies is for one principal.
+// maxBrowserCookies bounds the browser cookies that are remembered for one principal.
 const maxBrowserCookies = 4096
 
 // browsers notices the browsers without a session whose cookies go through several exits. It ties
@@ -27,10 +27,12 @@ type browsers struct {
 	firstExits fair.LRU[key, exits.Ref]
 }
 
-// browsedSite is a registered domain, because the hosts of one page share its cookies.
+// browsedSite is a site that a principal browses. It is identified by its registered domain,
+// because the hosts of one page share the page's cookies.
 type browsedSite struct{ principal, domain string }
 
-// observe follows the response to a request without a session.
+// observe records the cookies of a request without a session and of its response. It notes a
+// finding if a browser's cookie has gone through several exits.
 func (b *browsers) observe(req *pipeline.Request, resp *message.Head) {
 	browser := browserEvidence(req.Request)
 	if browser == noBrowser || req.IsThirdParty() {
@@ -44,14 +46,15 @@ func (b *browsers) observe(req *pipeline.Request, resp *message.Head) {
 	hasChangedExit := b.addCookiesLocked(site, req.LastTry.Ref(), &req.Head, "Cookie")
 	b.addCookiesLocked(site, req.LastTry.Ref(), resp, "Set-Cookie")
 
-	// A login keeps its exit, although its older cookies have seen others.
+	// A login needs no finding, because it keeps its exit, although its older cookies have gone
+	// through other exits.
 	if hasChangedExit && browser == surelyBrowser && !req.Affinity.IsLogin() {
 		b.findings.note(gatewayapi.NeedsSession, sightingOf(req))
 	}
 }
 
-// addCookiesLocked remembers the new cookies in a field of h, and reports whether another one was
-// first seen through another exit.
+// addCookiesLocked remembers the new cookies in the named header field of h. It reports whether one
+// of the cookies that were already known was first seen through another exit.
 func (b *browsers) addCookiesLocked(
 	site browsedSite, exit exits.Ref, h *message.Head, field string,
 ) (hasChangedExit bool) {
@@ -76,10 +79,11 @@ type evidence uint8
 
 const (
 	noBrowser evidence = iota
-	// maybeBrowser is for a page whose address was given to the client. Many scripts copy the
-	// fields of such a request.
+	// maybeBrowser is for a request for a page whose address was given to the client, as when a
+	// user types it. Many scripts copy the header fields of such a request.
 	maybeBrowser
-	// surelyBrowser is for a request that a browser makes by itself.
+	// surelyBrowser is for a request that a browser makes by itself, such as a request for a part
+	// of a page.
 	surelyBrowser
 )
 

@@ -10,21 +10,21 @@ import (
 )
 
 const (
-	// returnsToTie is how many links in a row must be refused elsewhere and served through the
-	// connection's last exit before the connection keeps that exit. One is too few, because some
-	// sites refuse requests by chance.
+	// returnsToTie is how many links in a row must be refused through other exits and served
+	// through the connection's last exit before the connection keeps that exit. One is too few,
+	// because some sites refuse requests by chance.
 	returnsToTie = 2
-	// linksPerTest is after how many links a connection that keeps its exit tests another. A false
-	// conclusion would otherwise keep a long crawl on a few exits.
+	// linksPerTest is the number of links after which a client connection that keeps its exit tests
+	// another exit. A false conclusion would otherwise keep a long crawl on a few exits.
 	linksPerTest = 32
 )
 
-// connection is what one connection of a client has shown about links that are tied to an address.
-// It is safe for concurrent use.
+// connection holds the evidence that the links which one client connection requests work only from
+// the address that received them. It is safe for concurrent use.
 type connection struct {
 	mu sync.Mutex
-	// owner has made the last request. The plain requests on one connection can have different
-	// credentials.
+	// owner identifies the credentials of the last request. The plain HTTP requests on one
+	// connection can have different credentials.
 	owner owner
 	// last is the exit that has served the last request.
 	last exits.Ref
@@ -40,7 +40,8 @@ type owner struct {
 
 func ownerOf(req *pipeline.Request) owner { return owner{req.From.Password, req.From.Selector} }
 
-// connectionOf returns nil for a request of the gateway's own.
+// connectionOf returns the record of the client connection on which req arrived. It returns nil for
+// a request of the gateway's own.
 func connectionOf(req *pipeline.Request) *connection {
 	if req.Memo == nil {
 		return nil
@@ -52,7 +53,8 @@ func connectionOf(req *pipeline.Request) *connection {
 	return c
 }
 
-// direct keeps req on the exit of c, or names that exit for a retry of a link.
+// direct keeps req on the connection's last exit if the connection is tied to that exit. Otherwise,
+// if req is for a link that may be signed, it names that exit as the one to use for a retry.
 func (c *connection) direct(req *pipeline.Request, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -75,7 +77,7 @@ func (c *connection) direct(req *pipeline.Request, now time.Time) {
 	}
 }
 
-// served follows a normal response to req.
+// served updates the record of the connection after a normal response to req.
 func (c *connection) served(req *pipeline.Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

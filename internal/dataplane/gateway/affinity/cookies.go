@@ -11,18 +11,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// maxCookies bounds those that are looked at in one message. Chromium keeps 180 for a domain.
+// maxCookies bounds the cookies that are examined in one message. Chromium keeps 180 cookies for a
+// domain.
 const maxCookies = 200
 
-// login is what the cookies of a request belong to. It is zero if they belong to none.
+// login describes the login to which the cookies of a request belong. It is zero if they belong to
+// no login.
 type login struct {
 	affinity *exits.Affinity
-	// names are those of the request's cookies that belong to a login.
+	// names has the names of the request's cookies that belong to a login.
 	names []string
 }
 
-// findLogin prefers a cookie that only one login has got. Many sites also set one such as logged_in=yes.
-// A login is often on a host of its own, so a cookie counts for its whole registered domain.
+// findLogin returns the login to which the cookies of req belong. It prefers a cookie that only one
+// login has received, because many sites also give every login a cookie such as logged_in=yes. The
+// login page is often on a host of its own, so a cookie counts for its whole registered domain.
 func (s *Stage) findLogin(req *pipeline.Request) (found login) {
 	now := req.Record.Arrived
 	if s.cookies.isEmpty(now) || req.Find("Cookie") == nil {
@@ -43,8 +46,8 @@ func (s *Stage) findLogin(req *pipeline.Request) (found login) {
 	return found
 }
 
-// addCookies binds the cookies that resp sets to a, except those of load balancers and CDNs. Unless
-// only is nil, it binds none with another name.
+// addCookies binds the cookies that resp sets to the affinity a, except the cookies of load
+// balancers and CDNs. If only is not nil, it binds only the cookies with those names.
 func (s *Stage) addCookies(req *pipeline.Request, resp *message.Head, a *exits.Affinity, only []string, now time.Time) {
 	domain := message.RegisteredDomain(req.SiteHost)
 	for name, value := range cookies(resp, "Set-Cookie") {
@@ -55,8 +58,8 @@ func (s *Stage) addCookies(req *pipeline.Request, resp *message.Head, a *exits.A
 	}
 }
 
-// cookies yields the names and values in the fields of that name, which is Cookie or Set-Cookie.
-// Some clients add or remove quotes.
+// cookies yields the name and value of each cookie in the header fields named field, which is
+// Cookie or Set-Cookie. It strips quotes from the values, because some clients add or remove them.
 func cookies(h *message.Head, field string) iter.Seq2[string, string] {
 	return func(yield func(name, value string) bool) {
 		count := 0
@@ -66,7 +69,7 @@ func cookies(h *message.Head, field string) iter.Seq2[string, string] {
 			}
 
 			pairs := h.Fields[i].Value
-			if field == "Set-Cookie" { // its attributes follow
+			if field == "Set-Cookie" { // The cookie's attributes follow the first semicolon.
 				pairs, _, _ = strings.Cut(pairs, ";")
 			}
 

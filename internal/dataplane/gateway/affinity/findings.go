@@ -12,20 +12,21 @@ import (
 )
 
 const (
-	// maxFindings is for one principal.
+	// maxFindings bounds the findings that are kept for one principal.
 	maxFindings = 16
-	// findingTime is how long a finding outlasts the last request that has shown it.
+	// findingTime is how long a finding is still reported after the last request that gave evidence
+	// for it.
 	findingTime = 5 * time.Minute
 )
 
-// sighting is what a finding needs to know about a request.
+// sighting has the details of a request that are needed to report a finding about it.
 type sighting struct {
 	principal, namespace, host string
 	at                         time.Time
 }
 
 func sightingOf(req *pipeline.Request) sighting {
-	host := strings.Clone(req.SiteHost) // it is a part of the request's head
+	host := strings.Clone(req.SiteHost) // The copy keeps the request's head from staying in memory.
 	return sighting{
 		principal: req.From.Principal,
 		namespace: req.LastTry.Proxy().Namespace,
@@ -34,13 +35,14 @@ func sightingOf(req *pipeline.Request) sighting {
 	}
 }
 
-// findings has the crawls that need a session. It is safe for concurrent use.
+// findings has the findings about crawls that need a session. It is safe for concurrent use.
 type findings struct {
 	mu    sync.Mutex
 	byKey fair.LRU[findingKey, *finding]
 }
 
-// findingKey has a registered domain, because its hosts share their cookies.
+// findingKey identifies a finding. It has a registered domain and not a host, because the hosts of
+// a domain share their cookies.
 type findingKey struct {
 	conclusion        gatewayapi.Conclusion
 	principal, domain string

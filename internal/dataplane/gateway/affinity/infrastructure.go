@@ -22,7 +22,7 @@ var infrastructureCookies = []string{
 	"nlbi_*", "visid_incap_*", // Imperva
 	"bigipserver*", "ts01*", "f5avr*", // F5
 	"x-mapping-*", // Virtual Traffic Manager
-	// the usual names in HAProxy, Apache and nginx
+	// These are the usual names in HAProxy, Apache and nginx.
 	"serverid", "srvname", "routeid", "route", "srv_id", "ingresscookie",
 }
 

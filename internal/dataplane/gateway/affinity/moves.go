@@ -9,8 +9,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// tellMove says in resp that the session of req has moved. Inspected responses say so until one has
-// reached the client's own code. Any other response says so only if the session has moved for it.
+// tellMove adds a header field to resp if the session of req has moved to another exit. Inspected
+// responses carry the field until one of them has reached the client's own code. Any other response
+// carries it only if the session moved for that very request.
 func tellMove(req *pipeline.Request, resp *message.Response) {
 	cause := req.Record.Moved
 	if req.Inspected {
@@ -21,8 +22,9 @@ func tellMove(req *pipeline.Request, resp *message.Response) {
 	}
 }
 
-// reachesScript is false for a redirect and for a part of a browser's page, because clients handle
-// those by themselves. It is also false if the client has given up on the request.
+// reachesScript reports whether the client's own code will see resp. It is false for a redirect and
+// for a part of a browser's page, because clients handle those by themselves. It is also false if
+// the client has given up on the request.
 func reachesScript(req *pipeline.Request, resp *message.Head) bool {
 	isRedirect := resp.Status >= http.StatusMultipleChoices &&
 		resp.Status < http.StatusBadRequest && resp.Find("Location") != nil

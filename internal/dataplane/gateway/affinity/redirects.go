@@ -34,19 +34,20 @@ func (s *Stage) addRedirect(req *pipeline.Request, location string, a *exits.Aff
 	s.redirects.put(req.From.Principal, s.urlKey(req.From, host, resolved.RequestURI()), a, now)
 }
 
-// urlKey ignores the scheme, the port and the escaping, because clients normalize a Location in
-// different ways.
+// urlKey returns the key of a URL in the table of redirects. It ignores the scheme, the port and
+// the escaping, because clients normalize a Location in different ways.
 func (s *Stage) urlKey(c *exits.Client, host, target string) key {
 	return s.redirects.key(c, host, unescape(strings.TrimSuffix(target, "?")), "")
 }
 
 func unescape(text string) string {
-	plain, _ := url.PathUnescape(escapeStrayPercents(text)) // it fails only for a stray percent sign
+	// PathUnescape fails only for a stray percent sign, and those have been escaped.
+	plain, _ := url.PathUnescape(escapeStrayPercents(text))
 	return plain
 }
 
-// escapeStrayPercents escapes each percent sign that begins no escape. Clients accept those, but
-// net/url does not.
+// escapeStrayPercents escapes each percent sign that does not begin an escape sequence. Clients
+// accept such stray signs, but net/url does not.
 func escapeStrayPercents(text string) string {
 	parts := strings.Split(text, "%")
 	for i, part := range parts[1:] {

@@ -17,22 +17,24 @@ import (
 )
 
 const (
-	// shortestLoginID keeps out the cookies that many logins share, such as lang=en.
+	// shortestLoginID is the least length of a cookie value that can identify a login. It excludes
+	// the cookies that many logins share, such as lang=en.
 	shortestLoginID = 16
 	// maxOwnCookies and maxOtherCookies are for one principal. A sample is enough, because a
 	// Service that splits one login splits most.
 	maxOwnCookies, maxOtherCookies = 16, 1024
-	// comparisonTime is how long a cookie is compared after its last use. It covers several reports
-	// of both replicas.
+	// comparisonTime is how long after its last use a cookie is compared with the cookies of other
+	// replicas. That time covers several reports of both replicas.
 	comparisonTime = 10 * time.Second
 )
 
-// splitLogins notices the logins that another replica has made, and whose requests therefore lose
-// their exit here. Each replica reports digests of its logins' cookies, and the operator passes
-// them on. It is safe for concurrent use.
+// splitLogins notices the logins that went through another replica of the gateway, and whose
+// requests therefore lose their exit in this replica. Each replica reports digests of its logins'
+// cookies, and the operator passes them on. It is safe for concurrent use.
 type splitLogins struct {
 	findings *findings
-	// hasPeers spares a single gateway the digests.
+	// hasPeers says that there are other replicas. A single gateway need not compute digests of
+	// cookies.
 	hasPeers atomic.Bool
 
 	mu sync.Mutex
@@ -41,16 +43,16 @@ type splitLogins struct {
 	own, other fair.LRU[gatewayapi.CookieDigest, sighting]
 }
 
-// digestOf is the same in every replica. Only a party that knows the principal's password can test
-// a guess of the cookie against it.
+// digestOf returns a digest of a cookie that is the same in every replica. Only a party that knows
+// the principal's password can test a guess of the cookie against the digest.
 func digestOf(req *pipeline.Request, domain, name, value string) gatewayapi.CookieDigest {
 	mac := hmac.New(sha256.New, req.From.Password[:])
 	mac.Write([]byte(strings.Join([]string{domain, name, value}, ";")))
 	return gatewayapi.CookieDigest(binary.BigEndian.Uint64(mac.Sum(nil)))
 }
 
-// observe follows a request without a session, whose cookies with those names belong to a login of
-// this replica.
+// observe records the cookies of a request without a session. ofLogin has the names of the
+// request's cookies that belong to a login of this replica.
 func (s *splitLogins) observe(req *pipeline.Request, ofLogin []string) {
 	if !s.hasPeers.Load() {
 		return
@@ -65,7 +67,7 @@ func (s *splitLogins) observe(req *pipeline.Request, ofLogin []string) {
 	}
 }
 
-// addOwn takes a cookie of a login that this replica keeps on an exit.
+// addOwn records a cookie of a login that this replica keeps on an exit.
 func (s *splitLogins) addOwn(req *pipeline.Request, name, value string) {
 	s.add(&s.own, maxOwnCookies, req, name, value)
 }
@@ -83,8 +85,8 @@ func (s *splitLogins) add(
 	to.Trim(seen.principal, limit)
 }
 
-// report adds the cookies of this replica's logins to r. If they do not all fit, each report has
-// other ones.
+// report adds the digests of this replica's login cookies to r. If they do not all fit, each report
+// has a different selection.
 func (s *splitLogins) report(r *gatewayapi.Report, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

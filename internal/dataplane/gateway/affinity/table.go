@@ -11,8 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// key is a hash with a salt that only its table has, so that neither a cookie nor a signed URL
-// stays in memory.
+// key is the hash of a cookie or a URL, with a salt that only its table has. Hashing ensures that
+// neither a cookie nor a signed URL stays in memory.
 type key uint64
 
 // expiry says from when the lifetime of an entry counts.
@@ -23,12 +23,13 @@ const (
 	fromLastUse
 )
 
-// quality says how much a key tells about the exit.
+// quality says how reliably a key in the table identifies one exit.
 type quality uint8
 
 const (
 	unknown quality = iota
-	// ambiguous is for a key that has been put with different affinities. It has the last.
+	// ambiguous is for a key that has been stored with different affinities. Its entry has the last
+	// of them.
 	ambiguous
 	unique
 )
@@ -41,19 +42,20 @@ type entry struct {
 	expires   time.Time
 }
 
-// table is a bounded map whose entries expire. When it is full, the principal that has the most
-// loses its oldest. It is safe for concurrent use.
+// table is a bounded map from keys to affinities, whose entries expire. When it is full, the
+// principal with the most entries loses its oldest entry. It is safe for concurrent use.
 type table struct {
 	salt     maphash.Seed
 	limit    int
 	lifetime time.Duration
 	expiry   expiry
-	// lastExpiry, in nanoseconds since 1970, spares most requests the hash and the mutex.
+	// lastExpiry is when the last entry expires, in nanoseconds since 1970. It lets most requests
+	// see that the table is empty without computing a hash or taking the mutex.
 	lastExpiry atomic.Int64
 
 	mu      sync.Mutex
 	entries map[key]*list.Element
-	// byPrincipal has the entries in the order in which they expire.
+	// byPrincipal has the entries of each principal, in the order in which they expire.
 	byPrincipal map[string]*list.List
 }
 

@@ -21,13 +21,14 @@ const (
 	// fewURLs is how many URLs a host of a broad crawl can have before it counts as a site that is
 	// crawled. Beyond that, giving up on the host would lose more than a front page and its links.
 	fewURLs = 30
-	// urlsPerConnection is how many of the first URLs of such a host may follow each other through
-	// one proxy. Few limits per address are lower.
+	// urlsPerConnection is how many of the first URLs of a host in a broad crawl may be sent one
+	// after another through the same proxy. Few sites have a lower limit per address.
 	urlsPerConnection = 5
 	// crawlGap is how long after its last try a host still counts as being crawled. It is shorter
 	// than the time that it takes to confirm a ban.
 	crawlGap = 10 * time.Second
-	// lackMemory spans the time between two turns at a low rate.
+	// lackMemory is how long a host counts as lacking exits after a request was queued for lack of
+	// them. It spans the time between two requests that are paced at a low rate.
 	lackMemory = 30 * time.Second
 	// maxHosts bounds the hosts that are remembered for one principal.
 	maxHosts = 4096
@@ -42,9 +43,10 @@ type Table struct {
 
 type hostKey struct{ principal, host string }
 
-// crawl is what one principal does.
+// crawl is the record of one principal's crawl across all hosts.
 type crawl struct {
-	// met has when the latest new hosts were met. The oldest is at next.
+	// met is a ring of the times at which the latest new hosts were first requested. The oldest
+	// time is at the index next.
 	met  [manyHosts]time.Time
 	next int
 	// givenUp counts the hosts in that state, and example is the last of them.
@@ -54,7 +56,8 @@ type crawl struct {
 
 func (c *crawl) isBroad(now time.Time) bool { return now.Sub(c.met[c.next]) < memory }
 
-// Host is what one principal has asked of one host. A nil *Host has been forgotten.
+// Host records one principal's requests to one host. A nil *Host stands for a record that has been
+// forgotten.
 type Host struct {
 	crawl *crawl
 	name  string
@@ -71,11 +74,11 @@ type Host struct {
 	// Pending counts the tries of brief efforts that are under way, and Rejected those that were.
 	// The caller keeps both.
 	Pending, Rejected int
-	// Membership is kept by the caller too.
+	// Membership says to which hosting platform the host belongs. The caller updates it.
 	Membership platforms.Host
 }
 
-// Request counts a URL, and returns its host.
+// Request counts a URL that principal has asked of host, and returns the record of that host.
 func (t *Table) Request(principal, host string, now time.Time) *Host {
 	h := t.Find(principal, host)
 	if h == nil || now.Sub(h.tried) > memory {
@@ -104,7 +107,7 @@ func (t *Table) crawlOf(principal string) *crawl {
 // Find returns the record of a host, or nil.
 func (t *Table) Find(principal, host string) *Host { return t.hosts.Get(hostKey{principal, host}) }
 
-// Sweep forgets the hosts that would be new again.
+// Sweep forgets the hosts that have been idle for so long that they would count as new again.
 func (t *Table) Sweep(now time.Time) {
 	for key, h := range t.hosts.All() {
 		if now.Sub(h.tried) > memory {
@@ -115,7 +118,8 @@ func (t *Table) Sweep(now time.Time) {
 	maps.DeleteFunc(t.work, func(_ string, w work) bool { return now.Sub(w.last) > otherWorkTime })
 }
 
-// Findings returns one finding for each broad crawl that has given up hosts.
+// Findings returns one finding for each broad crawl in which the gateway has given up on some
+// hosts.
 func (t *Table) Findings(now time.Time) (all []gatewayapi.Finding) {
 	for principal, c := range t.crawls {
 		if c.givenUp > 0 && c.isBroad(now) {
@@ -135,10 +139,11 @@ type Effort uint8
 const (
 	// Full finds the cause of each rejection, and waits for as long as the request may.
 	Full Effort = iota
-	// Brief tries a few exits without a pause, and concludes nothing.
+	// Brief tries a few exits without a pause, and draws no conclusion about the cause of a
+	// rejection.
 	Brief
-	// Single sends one try, because a brief effort has already failed at that host although it
-	// could change its exit.
+	// Single sends only one try, because a request with the effort Brief has already failed at that
+	// host, although it was free to try other exits.
 	Single
 )
 
@@ -161,27 +166,31 @@ func (h *Host) Platform() *platforms.Platform {
 	return h.Membership.Platform()
 }
 
-// IsNew reports whether h has had only one URL.
+// IsNew reports whether only one URL of the host has been requested.
 func (h *Host) IsNew() bool { return h.urls == 1 }
 
-// IsSmall reports whether h has only a few URLs of a broad crawl.
+// IsSmall reports whether h is part of a broad crawl, and only a few of its URLs have been
+// requested.
 func (h *Host) IsSmall(now time.Time) bool {
 	return h != nil && h.urls <= fewURLs && h.crawl.isBroad(now)
 }
 
-// NoteLackOfExits follows a wait for a turn that more exits would have shortened. h can be nil.
+// NoteLackOfExits records that a request for h was queued by pacing, and that more exits would have
+// shortened its wait. h can be nil.
 func (h *Host) NoteLackOfExits(now time.Time) {
 	if h != nil {
 		h.lackedExits = now
 	}
 }
 
-// LacksExits reports whether a request has just had such a wait. The queue itself is empty whenever
-// every client has got its turn.
+// LacksExits reports whether a request for h has recently had a wait that more exits would have
+// shortened. The queue itself cannot show that, because it is empty whenever every client has got
+// its turn.
 func (h *Host) LacksExits(now time.Time) bool { return h != nil && now.Sub(h.lackedExits) < lackMemory }
 
-// IsStillCrawled reports whether a new exit would get requests for h, of which so many wait now. A
-// small host is usually done by then.
+// IsStillCrawled reports whether a new exit would still get requests for h. waiting is the number
+// of requests that wait for h now. The crawl of a small host is usually over by the time a new exit
+// is ready.
 func (h *Host) IsStillCrawled(waiting int, now time.Time) bool {
 	switch {
 	case h == nil:
@@ -199,16 +208,18 @@ func (h *Host) Tried(now time.Time) {
 	}
 }
 
-// Connected notes that the named proxy has got a normal response.
+// Connected notes that the named proxy has got a normal response from h, and so probably has an
+// open connection to it.
 func (h *Host) Connected(proxy string) {
 	if h != nil {
 		h.connected = proxy
 	}
 }
 
-// TakeConnected returns the name of a proxy that would save a URL of a small host its handshakes,
-// or nothing. Those take twice as long as a small page. Each response is good for one request, so
-// that requests at the same time get different proxies.
+// TakeConnected returns the name of a proxy that probably has an idle connection to the small host
+// h, or "". Reusing the connection saves the handshakes, which take twice as long as a small page.
+// The name is returned only once after each response, so that concurrent requests get different
+// proxies.
 func (h *Host) TakeConnected(now time.Time) (proxy string) {
 	if !h.IsSmall(now) || h.urls > urlsPerConnection {
 		return ""
@@ -218,7 +229,7 @@ func (h *Host) TakeConnected(now time.Time) (proxy string) {
 	return proxy
 }
 
-// Served notes a page.
+// Served notes that the host has served a page.
 func (h *Host) Served(now time.Time) {
 	if h == nil {
 		return
@@ -235,13 +246,14 @@ type Reach uint8
 
 // The kinds of reach.
 const (
-	// OwnExit is that of a session, or of a request that cannot be repeated. Its failure says
-	// little about the other exits.
+	// OwnExit is the reach of a request that has a session, or that cannot be repeated. The failure
+	// of such a request says little about the other exits.
 	OwnExit Reach = iota
 	AnyExit
 )
 
-// GiveUp notes that a brief effort through the exits of a namespace has failed.
+// GiveUp notes that a request with the effort Brief has failed at h, through the exits of a
+// namespace.
 func (h *Host) GiveUp(namespace string, reach Reach) {
 	h.exhausted = h.exhausted || reach == AnyExit
 	if h.givenUp || !h.served.IsZero() {

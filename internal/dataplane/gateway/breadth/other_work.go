@@ -2,10 +2,11 @@ package breadth
 
 import "time"
 
-// otherWorkTime is for how long a page of another site shows that a crawler has other work.
+// otherWorkTime is how long a crawler counts as having other work after another site has served it
+// a page.
 const otherWorkTime = time.Minute
 
-// work has the last pages of one principal.
+// work records which sites have most recently served pages to one principal.
 type work struct {
 	// site has served the last page, at last. other is when any other site last served a page.
 	site        string
@@ -24,9 +25,10 @@ func (t *Table) AddWork(principal, site string, now time.Time) {
 	t.work[principal] = work{site: site, last: now, other: w.other}
 }
 
-// HasOtherWork reports whether another site than that one has recently served principal, whose
-// connections should then not wait long for that one. This does not ask whether the crawl is broad:
-// two sites are enough for it, and both are still worth the full effort.
+// HasOtherWork reports whether a site other than the given site has recently served principal. If
+// so, the principal's connections should not wait long for the given site. It does not matter
+// whether the crawl is broad: two sites are enough to have other work, and both are still worth the
+// full effort.
 func (t *Table) HasOtherWork(principal, site string, now time.Time) bool {
 	w := t.work[principal]
 	if w.site != site {
