@@ -6,10 +6,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// visitor is who has sent a request, as far as the gateway can tell.
+// visitor identifies the sender of a request, as far as the gateway can tell.
 type visitor struct {
 	session string
-	// cookies is zero for a request that has none.
+	// cookies is the digest of the request's cookies. It is zero for a request without cookies.
 	cookies digest
 }
 
@@ -38,9 +38,11 @@ func newAudience(first visitor) audience {
 	return audience{first: first}
 }
 
-// with returns a after v has got the same body and validator.
+// with returns the audience as it is after the site has sent the visitor v the same body and
+// validator.
 func (a audience) with(v visitor) audience {
-	isAnonymous := v == visitor{} // each such request may come from a new browser context
+	// Each request without a session and cookies may come from a new browser context.
+	isAnonymous := v == visitor{}
 	a.anySession = a.anySession || v.session != a.first.session || isAnonymous
 	a.anyCookies = a.anyCookies || v.cookies != a.first.cookies
 	return a

@@ -1,7 +1,7 @@
 // Package cache keeps the scripts, styles and fonts of browsers in memory, so that a vendor bills
-// each once or twice. It is a shared cache as in RFC 9111, except that it ignores a request's
-// no-cache, which Playwright sends with every request. A response that is not fresh is revalidated
-// through the exit of each request.
+// each file only once or twice. It is a shared cache as in RFC 9111, except that it ignores a
+// request's no-cache, which Playwright sends with every request. A response that is not fresh is
+// revalidated through the exit of each request.
 //
 // The Stage decides by the rules in request.go and response.go. A body is copied on its way to the
 // first client (recording.go), kept in the store (store.go), and replayed from there (entry.go) to
@@ -27,8 +27,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// longestWait bounds the wait for the fetches of other requests, whose clients may stop reading. It
-// leaves half of the 30 seconds that browser libraries allow for a page.
+// longestWait bounds how long a request waits for other requests to fetch the same file, because
+// their clients may stop reading. It leaves half of the 30 seconds that browser libraries allow for
+// a page.
 const longestWait = 15 * time.Second
 
 // Options configure a Stage. All are required.
@@ -36,7 +37,8 @@ type Options struct {
 	// Size bounds the bytes of all principals, including the bodies that are being received or
 	// sent. With 0, nothing is stored.
 	Size int
-	// Authenticate is that of exits.Manager.
+	// Authenticate checks a client's credentials, like the method of the same name of
+	// exits.Manager.
 	Authenticate func(*exits.Client) (exits.Login, *exits.Refusal)
 	Usage        *accounting.Usage
 	// Shared reports whether the gateway serves more than one principal.
@@ -44,7 +46,8 @@ type Options struct {
 	Clock  clock.Clock
 }
 
-// Stage is safe for concurrent use.
+// Stage is the pipeline stage that serves requests from the cache and fills it. It is safe for
+// concurrent use.
 type Stage struct {
 	o        Options
 	next     pipeline.Stage
@@ -74,8 +77,9 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	return s.next.RoundTrip(ctx, req)
 }
 
-// authorize returns the key of req. A tunnel can outlast its token, and a hit never reaches the
-// stage that would notice that.
+// authorize checks the client's token again, and returns the cache key of req. The check is needed
+// because a tunnel can outlast its token, and a cache hit never reaches the later stage that would
+// notice that.
 func (s *Stage) authorize(req *pipeline.Request) (key, *message.Failure) {
 	login, refusal := s.o.Authenticate(req.From)
 	if refusal != nil {
@@ -84,8 +88,8 @@ func (s *Stage) authorize(req *pipeline.Request) (key, *message.Failure) {
 	return keyOf(req, login.Filter), nil
 }
 
-// serve responds from the store or asks the site, after it has waited for as many fetches of other
-// requests as the store advises.
+// serve responds from the store, or else asks the site. If the store says that another request is
+// fetching the same file, serve first waits for that fetch and looks again.
 func (s *Stage) serve(ctx context.Context, req *pipeline.Request) (*message.Response, *message.Failure) {
 	for q := (query{head: &req.Head, visitor: visitorOf(req)}); ; q.waits++ {
 		var rejected *message.Failure
@@ -114,7 +118,8 @@ func (s *Stage) serve(ctx context.Context, req *pipeline.Request) (*message.Resp
 	}
 }
 
-// await returns nil if req goes on after the wait.
+// await waits for another request's fetch, which closes the channel fetched. It returns nil if req
+// may continue after the wait.
 func (s *Stage) await(ctx context.Context, req *pipeline.Request, fetched <-chan struct{}) *message.Failure {
 	req.Client.Suspend()
 	defer req.Client.Touch()
@@ -125,7 +130,7 @@ func (s *Stage) await(ctx context.Context, req *pipeline.Request, fetched <-chan
 	if ctx.Err() != nil || req.Client.Left() {
 		return failure.NothingFree
 	}
-	return req.Filters.Check(req) // the token's hosts or the Site may have changed meanwhile
+	return req.Filters.Check(req) // The token's hosts or the Site may have changed during the wait.
 }
 
 func isClosed(c <-chan struct{}) bool {
@@ -146,12 +151,13 @@ func (s *Stage) replay(req *pipeline.Request, e *entry, now time.Time) *message.
 	return &message.Response{Head: e.headAt(now), Body: &replayed{store: s.store, entry: e}}
 }
 
-// askSite revalidates stale, or fetches the file if that is nil.
+// askSite revalidates the entry stale with the site, or fetches the file if stale is nil.
 func (s *Stage) askSite(
 	ctx context.Context, req *pipeline.Request, stale *entry, f *fill,
 ) (*message.Response, *message.Failure) {
 	defer func() {
-		if !f.isRecording { // also after a panic, so that no request waits in vain
+		if !f.isRecording {
+			// The fill ends even after a panic, so that no other request waits for it in vain.
 			f.end()
 		}
 	}()
@@ -169,11 +175,12 @@ func (s *Stage) fetch(ctx context.Context, req *pipeline.Request, f *fill) (*mes
 	return s.collect(req, resp, f), nil
 }
 
-// collect returns resp, and stores it once its client has all of it.
+// collect returns resp, and arranges for it to be stored once the client has received all of it.
 func (s *Stage) collect(req *pipeline.Request, resp *message.Response, f *fill) *message.Response {
 	e := s.entryOf(req, resp, f)
 	if e == nil {
-		if resp.Status == http.StatusOK { // an error may be gone with the next request
+		if resp.Status == http.StatusOK {
+			// An error does not mark the URL, because it may be gone with the next request.
 			s.store.markUnstorable(f.key, s.o.Clock.Now())
 		}
 		return resp
@@ -184,8 +191,8 @@ func (s *Stage) collect(req *pipeline.Request, resp *message.Response, f *fill) 
 	f.isRecording = true
 	record(resp, f.append, func(got received) {
 		defer f.end()
-		// The rest of a resumed body has come through another try, whose certificate has not been
-		// judged.
+		// A resumed body is not stored, because its rest came through another try, whose
+		// certificate the cache has not checked for trust.
 		if got.isWhole && req.LastTry == try {
 			e.cost = costOf(try, got.size)
 			f.keep(e, s.o.Clock.Now())
@@ -194,7 +201,8 @@ func (s *Stage) collect(req *pipeline.Request, resp *message.Response, f *fill) 
 	return resp
 }
 
-// entryOf returns an entry without a body, or nil if resp may not be stored or could never be reused.
+// entryOf returns the cache entry for resp, still without its body. It returns nil if resp may not
+// be stored or could never be reused.
 func (s *Stage) entryOf(req *pipeline.Request, resp *message.Response, f *fill) *entry {
 	reuse, isStorable := s.judge(req, &f.request.Head, resp)
 	if !isStorable {
@@ -213,8 +221,8 @@ func (s *Stage) entryOf(req *pipeline.Request, resp *message.Response, f *fill) 
 	return e
 }
 
-// judge reports whether the response that an exit has got may be stored. asked is the head that the
-// client has sent.
+// judge reports whether resp, which came through an exit, may be stored, and returns the terms of
+// its reuse. asked is the head of the request as the client sent it.
 func (s *Stage) judge(req *pipeline.Request, asked *message.Head, resp *message.Response) (_ terms, isStorable bool) {
 	if !isTrusted(req) || resp.Length > int64(s.store.maxBody) {
 		return terms{}, false
@@ -222,7 +230,8 @@ func (s *Stage) judge(req *pipeline.Request, asked *message.Head, resp *message.
 	return termsOf(asked, &resp.Head, req.Record.Arrived, s.o.Clock.Now())
 }
 
-// isTrusted reports whether the last response to req is the site's own, and no block.
+// isTrusted reports whether the last response to req surely comes from the site itself, and is not
+// a block page.
 func isTrusted(req *pipeline.Request) bool {
 	try := req.LastTry
 	mayBeForged := try.Proxy().SiteCA != "" || try.Site().SkipsVerification(req.SiteHost)
@@ -231,7 +240,8 @@ func isTrusted(req *pipeline.Request) bool {
 
 func isPaid(p *gatewayapi.Proxy) bool { return p.PerGB > 0 || p.PerRequest > 0 }
 
-// costOf returns what one more fetch of a body through the proxy of t would cost.
+// costOf returns what it would cost to fetch a body of that size once more through the proxy of the
+// try t.
 func costOf(t *exits.Try, size int64) money.Amount {
 	return new(money.Till).Bytes(size, t.Proxy().PerGB).Plus(t.Proxy().PerRequest)
 }
@@ -241,7 +251,7 @@ func (s *Stage) passAndInvalidate(ctx context.Context, req *pipeline.Request) (*
 	if rejected != nil {
 		return nil, rejected
 	}
-	defer s.store.forget(k) // the site may have acted even if the request fails
+	defer s.store.forget(k) // The site may have changed the resource even if the request fails.
 	return s.next.RoundTrip(ctx, req)
 }
 
@@ -253,8 +263,9 @@ func (s *Stage) passAndEstimate(ctx context.Context, req *pipeline.Request) (*me
 	return resp, failed
 }
 
-// countIfAvoidable adds resp to the usage if the cache would have had a fresh copy. It compares no
-// bodies, so it takes every fresh file for a public one, and leaves out what revalidation would save.
+// countIfAvoidable counts resp in the usage as avoidable traffic if the cache would have had a
+// fresh copy. It compares no bodies, so it assumes that every fresh file is public, and it leaves
+// out what revalidation would save.
 func (s *Stage) countIfAvoidable(req *pipeline.Request, resp *message.Response) {
 	if setsCookie(&resp.Head) {
 		return

@@ -15,9 +15,11 @@ import (
 const (
 	// entryOverhead and fieldOverhead cover the structures around the stored bytes.
 	entryOverhead, fieldOverhead = 640, 128
-	// maxFieldsSize bounds the fields of an entry, to which each 304 can add new ones.
+	// maxFieldsSize bounds the bytes of an entry's header fields, because each 304 response can add
+	// new fields.
 	maxFieldsSize = 64 << 10
-	// pieceSize bounds what the front end copies for a client that reads slowly.
+	// pieceSize is the size of the pieces in which a stored body is sent. It bounds what the front
+	// end copies for a client that reads slowly.
 	pieceSize = 32 << 10
 )
 
@@ -66,7 +68,8 @@ func sizeOf(fields []message.Field) (size int) {
 	return size
 }
 
-// isOwn reports whether a field is about one client, one try or one moment, so that it is never stored.
+// isOwn reports whether a header field applies only to one client, one try or one moment. Such a
+// field is never stored.
 func isOwn(f message.Field) bool {
 	name := strings.ToLower(f.Name)
 	return strings.HasPrefix(name, "set-cookie") || strings.HasPrefix(name, "x-egress-") || name == "age"
@@ -80,7 +83,8 @@ func storedFields(resp *message.Head) []message.Field {
 // ownFields returns the fields of resp that only its own client may get.
 func ownFields(resp *message.Head) []message.Field { return fieldsWhere(resp.Fields, isOwn) }
 
-// fieldsWhere copies the wanted end-to-end fields in their order. The copies outlast the response.
+// fieldsWhere copies the end-to-end fields that isWanted accepts, in their order. The copies share
+// no memory with the response, so they can outlast it.
 func fieldsWhere(all []message.Field, isWanted func(message.Field) bool) (fields []message.Field) {
 	for _, f := range all {
 		if f.Kind == message.EndToEnd && isWanted(f) {
@@ -102,18 +106,18 @@ func (e *entry) head(further ...message.Field) message.Head {
 	}
 }
 
-// headAt returns the head of a response for which the site has not been asked.
+// headAt returns the head of a cache hit at the time now, which is served without asking the site.
 func (e *entry) headAt(now time.Time) message.Head {
 	age := message.Field{Name: "Age", Value: strconv.FormatInt(int64(now.Sub(e.generated)/time.Second), 10)}
 	return e.head(age, cacheStatus("hit"))
 }
 
-// cacheStatus returns the field of RFC 9211.
+// cacheStatus returns a Cache-Status header field (RFC 9211) with those parameters.
 func cacheStatus(parameters string) message.Field {
 	return message.Field{Name: "Cache-Status", Value: "egress-gateway; " + parameters}
 }
 
-// replayed is the body of a hit.
+// replayed is the body of a response that is served from the cache.
 type replayed struct {
 	store *store
 	entry *entry

@@ -7,17 +7,18 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// maxEstimated is about the number of files that a cache of the default size holds.
+// maxEstimated bounds the files that the estimate of savings remembers. It is about the number of
+// files that a cache of the default size holds.
 const maxEstimated = 2048
 
-// estimate remembers which responses a cache would hold. It is safe for concurrent use, and the
-// zero value is empty.
+// estimate remembers which responses a cache would hold, in order to count what the cache would
+// save for clients that do not use it. It is safe for concurrent use, and the zero value is empty.
 type estimate struct {
 	mu    sync.Mutex
 	files fair.LRU[variantKey, estimated]
 }
 
-// estimated stands for a stored response.
+// estimated stands for a response that the cache would have stored.
 type estimated struct {
 	expires  time.Time
 	audience audience
@@ -28,8 +29,8 @@ type variantKey struct {
 	variant digest
 }
 
-// repeats notes a response that could be stored, and reports whether an earlier one would have
-// served its request.
+// repeats notes a response that could be stored, and reports whether the cache could have served
+// the request from an earlier response.
 func (e *estimate) repeats(k key, from visitor, t *terms, now time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()

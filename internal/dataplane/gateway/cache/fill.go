@@ -11,14 +11,18 @@ import (
 type fill struct {
 	store *store
 	key   key
-	// request is as the client has sent it, without the cache's conditions.
+	// request is the request as the client sent it, without the conditional fields that the cache
+	// adds.
 	request *message.Request
 	visitor visitor
-	// done is nil unless other requests may be waiting for this fetch.
+	// done is closed when the fill ends. It is nil unless other requests may be waiting for this
+	// fetch.
 	done chan struct{}
-	// isRecording says that a response's body feeds the fill, and ends it when it is closed.
+	// isRecording says that a response's body is being copied into the fill, and that closing the
+	// body will end the fill.
 	isRecording bool
-	// content has its whole capacity taken from the store's quota.
+	// content is the body so far. Its whole capacity, and not only its length, counts against the
+	// store's quota.
 	content []byte
 	ended   bool
 }
@@ -39,7 +43,7 @@ func (f *fill) append(content []byte) {
 	}
 }
 
-// grow ends f if there is no room for that capacity.
+// grow enlarges the buffer of f to that capacity. It ends f if there is no room.
 func (f *fill) grow(capacity int) {
 	if capacity > f.store.maxBody || !f.store.inTransit.Of(f.key.principal).Take(capacity-cap(f.content)) {
 		f.end()
@@ -48,10 +52,10 @@ func (f *fill) grow(capacity int) {
 	f.content = append(make([]byte, 0, capacity), f.content...)
 }
 
-// keep stores e with the content, unless f has ended for lack of room.
+// keep stores the entry e with the collected body, unless f has ended for lack of room.
 func (f *fill) keep(e *entry, now time.Time) {
 	if !f.ended {
-		e.body = &body{content: bytes.Clone(f.content)} // without the spare capacity
+		e.body = &body{content: bytes.Clone(f.content)} // The copy has no spare capacity.
 		f.store.put(f.key, e, now)
 	}
 }

@@ -9,7 +9,7 @@ type received struct {
 	isWhole bool
 }
 
-// recording is a body that shows its content to a function on the way to the client.
+// recording is a response body that also passes its content to a callback on the way to the client.
 type recording struct {
 	message.Body
 	message.Sink
@@ -19,7 +19,8 @@ type recording struct {
 	onClose   func(received)
 }
 
-// record replaces the body of resp.
+// record wraps the body of resp, so that onContent gets each piece of content, and onClose is
+// called when the body is closed.
 func record(resp *message.Response, onContent func([]byte), onClose func(received)) {
 	resp.Body = &recording{Body: resp.Body, announced: resp.Length, onContent: onContent, onClose: onClose}
 }

@@ -13,22 +13,26 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// digest stands for a text of any length, so that the cache keeps no URL and no cookie.
+// digest is a hash that stands for a text of any length, so that the cache keeps no URL and no
+// cookie.
 type digest [sha256.Size]byte
 
-// key is equal for the requests that may share a response, apart from what its Vary field asks for.
+// key is the cache key. Requests with equal keys may share a response, provided that they also
+// agree in the fields that its Vary field names.
 type key struct {
 	principal string
 	url       digest
-	// origin is zero for a request without that field. S3 and others send their CORS fields and Vary
-	// only if a request has it, and a browser refuses a script with crossorigin that lacks them.
+	// origin is the digest of the Origin field, or zero for a request without that field. S3 and
+	// other servers send their CORS fields and Vary only if a request has Origin, and a browser
+	// refuses a script with the attribute crossorigin if the CORS fields are missing.
 	origin digest
 }
 
 func (k key) withoutOrigin() key { return key{principal: k.principal, url: k.url} }
 
-// keyOf includes all that selects exits, because a site can send each country its own file without
-// saying so. allowed is the token's filter.
+// keyOf returns the cache key of req. The key includes everything that selects exits, because a
+// site can send each country its own file without saying so. allowed is the filter of the client's
+// token.
 func keyOf(req *pipeline.Request, allowed gatewayapi.Filter) key {
 	barred := slices.Compact(slices.Sorted(slices.Values(req.Barred)))
 	target := []string{req.Address, req.ServerName, req.Authority, req.Path}
@@ -41,7 +45,8 @@ func keyOf(req *pipeline.Request, allowed gatewayapi.Filter) key {
 	return k
 }
 
-// variantOf is equal for requests that agree in the fields with those names.
+// variantOf returns a digest that is equal for requests which agree in the header fields with those
+// names.
 func variantOf(req *message.Head, names []string) digest {
 	var text []byte
 	for _, name := range names {
@@ -69,11 +74,13 @@ func mayUseCache(req *pipeline.Request) bool {
 		!slices.ContainsFunc(req.Fields, needsSite)
 }
 
-// needsSite reports whether only the site can respond to a request with that field.
+// needsSite reports whether a request with the header field f must go to the site, and cannot be
+// served from the cache.
 func needsSite(f message.Field) bool {
 	switch {
 	case f.Is("Cookie"), f.Is("Referer"):
-		// Browsers send both with a site's own scripts, so the response decides.
+		// Browsers send both fields when they request a site's own scripts, so the response decides
+		// whether it can be shared.
 		return false
 	case f.Is("Cache-Control"):
 		return !strings.EqualFold(f.Value, "no-cache")
@@ -82,7 +89,8 @@ func needsSite(f message.Field) bool {
 	return isConditional || f.Is("Range") || f.Is("Upgrade") || f.Is("Authorization") || ownership.IsPersonal(f)
 }
 
-// mayChangeURL reports whether a request with that method outdates what is stored for its URL.
+// mayChangeURL reports whether a request with that method invalidates the responses that are stored
+// for its URL.
 func mayChangeURL(method string) bool {
 	return method != http.MethodGet && method != http.MethodHead && method != http.MethodOptions
 }

@@ -40,13 +40,15 @@ func (t *terms) isSameVariant(other *terms) bool {
 
 func (t *terms) isFresh(now time.Time) bool { return now.Before(t.expires) }
 
-// withCookie returns t for a file that comes with a cookie. Each client must get its own from the site.
+// withCookie returns the terms t for a response that sets a cookie. Such a response is never fresh,
+// because each client must get its own cookie from the site.
 func (t *terms) withCookie() terms {
 	return terms{vary: t.vary, variant: t.variant, generated: t.generated, setsCookie: true}
 }
 
-// termsOf applies RFC 9111 to a response that was requested and received at those times. Whatever
-// is malformed or ambiguous is not stored. A response can be storable although it is not fresh.
+// termsOf returns the terms on which RFC 9111 allows a response to be reused, given when it was
+// requested and received. A response that is malformed or ambiguous is not storable. A response can
+// be storable although it is not fresh.
 func termsOf(req, resp *message.Head, requested, received time.Time) (_ terms, isStorable bool) {
 	directives, isValid := directivesOf(resp)
 	if !isValid || !isShareableFile(resp, directives) {
@@ -97,15 +99,16 @@ func isShareableFile(resp *message.Head, directives map[string]string) bool {
 	switch {
 	case resp.Status != http.StatusOK, resp.Find("Content-Range") != nil:
 		return false
-	case resp.Length == message.UntilClose: // such a body looks whole when it is cut
+	case resp.Length == message.UntilClose:
+		// A body that ends with its connection looks complete even when it is cut off.
 		return false
 	}
-	return !site.IsHTML(resp) // it may be a block page that no rule knows
+	return !site.IsHTML(resp) // An HTML response may be a block page that no rule recognizes.
 }
 
-// directivesOf returns the arguments in Cache-Control by the names of their directives, which are
-// in lower case. Only private and no-cache need a quoted list, so any argument that is no token
-// makes the field invalid.
+// directivesOf returns the directives in Cache-Control as a map from their lower-case names to
+// their arguments. Only private and no-cache need a quoted list as their argument, so any argument
+// that is not an HTTP token makes the field invalid.
 func directivesOf(resp *message.Head) (_ map[string]string, isValid bool) {
 	directives := map[string]string{}
 	for _, item := range itemsOf(resp, "Cache-Control") {
@@ -135,7 +138,8 @@ func itemsOf(h *message.Head, name string) (items []string) {
 	return items
 }
 
-// lifetimeOf returns 0 unless the response states a valid lifetime.
+// lifetimeOf returns how long a response stays fresh. It returns 0 unless the response states a
+// valid lifetime.
 func lifetimeOf(resp *message.Head, directives map[string]string, date time.Time) time.Duration {
 	for _, name := range []string{"s-maxage", "max-age"} {
 		if argument, has := directives[name]; has {
@@ -145,7 +149,8 @@ func lifetimeOf(resp *message.Head, directives map[string]string, date time.Time
 	}
 
 	if expires, has := timeOf(resp, "Expires"); has {
-		return min(max(expires.Sub(date), 0), math.MaxInt32*time.Second) // no longer than the largest Age
+		// The lifetime is no longer than the largest possible Age.
+		return min(max(expires.Sub(date), 0), math.MaxInt32*time.Second)
 	}
 	return 0
 }
@@ -158,13 +163,15 @@ func ageOf(resp *message.Head) (_ time.Duration, isValid bool) {
 	return parseSeconds(strings.Join(values, ","))
 }
 
-// timeOf reports false unless there is exactly one such field, and it is valid.
+// timeOf returns the date in the header field with that name. It reports false unless there is
+// exactly one such field, and its date is valid.
 func timeOf(resp *message.Head, name string) (time.Time, bool) {
 	t, err := http.ParseTime(joinedValues(resp, name))
 	return t, err == nil
 }
 
-// parseSeconds takes a number that is too large as the largest valid one.
+// parseSeconds parses a number of seconds. It treats a number that is too large as the largest
+// valid number.
 func parseSeconds(text string) (_ time.Duration, isValid bool) {
 	if strings.Trim(text, "0123456789") != "" {
 		return 0, false

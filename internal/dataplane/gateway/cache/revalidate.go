@@ -13,8 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// revalidate asks the site, through the exit that req would use anyway, whether stale is still
-// current. It releases stale, unless the response has its body.
+// revalidate asks the site, through the exit that req would use anyway, whether the entry stale is
+// still current. It releases stale, unless the returned response uses the body of that entry.
 func (s *Stage) revalidate(
 	ctx context.Context, req *pipeline.Request, stale *entry, f *fill,
 ) (*message.Response, *message.Failure) {
@@ -50,8 +50,9 @@ func (s *Stage) revalidate(
 	return served, nil
 }
 
-// discard ends a 304. Its connection is only used again once the empty body has been read. Copy bounds
-// that reading, because an HTTP/2 site can send content all the same, or leave the stream open.
+// discard reads and closes a 304 response, because its connection is only reused once the empty
+// body has been read. Copy bounds the reading, because an HTTP/2 site can send content all the
+// same, or leave the stream open.
 func discard(notModified *message.Response) {
 	notModified.Copy(1)
 	notModified.Body.Close()
@@ -77,8 +78,8 @@ func (s *Stage) confirm(req *pipeline.Request, stale *entry, notModified *messag
 	return &message.Response{Head: head, Body: &replayed{store: s.store, entry: stale}, Informed: informed}
 }
 
-// renew stores e on the terms of the head that a 304 has given it, or drops it if that head forbids
-// storing it.
+// renew stores the entry e with the terms of reuse that follow from head, which a 304 response has
+// updated. It drops e if that head forbids storing it.
 func (s *Stage) renew(e entry, head *message.Head, requested time.Time, f *fill) {
 	reuse, isStorable := termsOf(&f.request.Head, head, requested, s.o.Clock.Now())
 	if !isStorable || sizeOf(e.fields) > maxFieldsSize {
@@ -86,22 +87,26 @@ func (s *Stage) renew(e entry, head *message.Head, requested time.Time, f *fill)
 		return
 	}
 
-	if e.setsCookie { // a site can leave its cookie out for a client that has it, but the next client needs one
+	if e.setsCookie {
+		// A site can omit its cookie for a client that already has it, but the next client needs a
+		// cookie.
 		reuse = reuse.withCookie()
 	}
 	e.terms = reuse
 	s.store.update(f.key, e)
 }
 
-// updatedFields returns the fields of e with those of a 304 in their places, as in RFC 9111,
-// section 3.2. The 304 can add to Vary but not take from it, because servers leave out what only
-// their compression adds.
+// updatedFields returns the header fields of e, updated in place with the fields of a 304 response
+// as in RFC 9111, section 3.2. The 304 can add names to Vary but not remove any, because servers
+// leave out the names that only their compression adds.
 func updatedFields(e *entry, notModified *message.Head) []message.Field {
 	fresh := message.Head{Fields: slices.DeleteFunc(storedFields(notModified), describesContent)}
 	var updated message.Head
 	for _, old := range e.fields {
 		switch {
-		case fresh.Find(old.Name) == nil && !old.Is("Date"): // a 304 without a date is as old as its arrival
+		case fresh.Find(old.Name) == nil && !old.Is("Date"):
+			// The old Date is dropped, because a 304 without a date counts as generated when it
+			// arrives.
 			updated.Fields = append(updated.Fields, old)
 		case updated.Find(old.Name) == nil:
 			updated.Fields = append(updated.Fields,
@@ -118,7 +123,8 @@ func updatedFields(e *entry, notModified *message.Head) []message.Field {
 	return append(updated.Fields, added...)
 }
 
-// describesContent reports whether the stored body depends on a field, so that no 304 may replace it.
+// describesContent reports whether the stored body depends on the header field f, in which case no
+// 304 response may replace the field.
 func describesContent(f message.Field) bool {
 	return slices.ContainsFunc([]string{
 		"Content-Encoding", "Content-Range", "Content-Type", "ETag", "Last-Modified", "Vary",

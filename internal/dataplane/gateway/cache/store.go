@@ -15,34 +15,36 @@ const (
 	transitParts, bodyParts = 4, 8
 	// maxVariants bounds the responses for one URL, which a Vary on Cookie would otherwise multiply.
 	maxVariants = 16
-	// unsharedTime is for how long the requests for a URL do not wait for each other after a
-	// response that was of no use to others.
+	// unsharedTime is how long the requests for a URL do not wait for each other's fetches after a
+	// response that other requests could not reuse.
 	unsharedTime = time.Minute
 )
 
-// store has the responses, and the fetches that are under way. When it is full, the principal with
-// the most bytes loses its least recently used URL. It is safe for concurrent use.
+// store has the cached responses, and the fetches that are under way. When it is full, the
+// principal with the most bytes loses its least recently used URL. It is safe for concurrent use.
 type store struct {
 	maxStored, maxBody int
-	// inTransit also counts an entry while it has readers, because they keep it in memory after it
-	// has been dropped.
+	// inTransit counts the bytes of the bodies that are being received or sent. A stored entry
+	// counts too while it has readers, because they keep it in memory even after it has been
+	// dropped.
 	inTransit fair.Quota
 
 	mu        sync.Mutex
 	resources fair.LRU[key, resource]
 	fetches   map[key]chan struct{}
-	// generations counts those that have begun.
+	// generations counts the generations of resources that have begun, so that each gets a new
+	// number.
 	generations uint64
 }
 
-// resource is what is known about one key.
+// resource is what the store knows about one cache key.
 type resource struct {
-	// variants has the newest response first.
+	// variants has the stored responses for the key, the newest first.
 	variants      []*entry
 	unsharedUntil time.Time
-	// generation ties the resources of one URL together. Those with an origin count only while the
-	// one without has their generation, so that deleting that one forgets them all. It is 0 for an
-	// unknown URL.
+	// generation ties together the resources of one URL. A resource whose key has an origin is
+	// valid only while the resource without an origin has the same generation, so deleting the
+	// resource without an origin invalidates them all. The generation is 0 for an unknown URL.
 	generation uint64
 }
 
@@ -53,22 +55,23 @@ func newStore(size int, shared func() bool) *store {
 	}
 }
 
-// query is a request for find.
+// query describes a request that find looks up in the store.
 type query struct {
 	key     key
 	head    *message.Head
 	visitor visitor
-	// waits counts the fetches of other requests that it has waited for.
+	// waits counts how often the request has already waited for the fetch of another request.
 	waits int
 }
 
-// lookup is the result of find. Without hit and awaited, the request goes to the site.
+// lookup is the result of find. If both hit and awaited are nil, the request goes to the site.
 type lookup struct {
 	// hit can be served as it is, and stale once the site has confirmed it. Either must be released.
 	hit, stale *entry
 	// awaited is closed when the fetch of another request has ended.
 	awaited <-chan struct{}
-	// led must be closed after endFetch. Other requests wait for it.
+	// led is set if this request makes the fetch that other requests wait for. The caller must
+	// close it after calling endFetch.
 	led chan struct{}
 }
 
@@ -90,7 +93,8 @@ func (s *store) find(q query, now time.Time) lookup {
 	mayRevalidate := isInAudience && e.conditions != noConditions
 	// A revalidation helps other requests only if it is likely to make the response fresh for them.
 	helpsOthers := !now.Before(known.unsharedUntil) && (!mayRevalidate || e.arrivedFresh)
-	// A response that needs a second visitor is worth a second wait.
+	// A request waits a second time if the stored response cannot be shared until the site has also
+	// sent it to a second visitor.
 	mayWait := q.waits == 0 || q.waits == 1 && e != nil && !isInAudience
 	var found lookup
 	switch running := s.fetches[q.key]; {
@@ -107,7 +111,8 @@ func (s *store) find(q query, now time.Time) lookup {
 	return found
 }
 
-// acquireLocked returns e, or nil if its principal has too much in transit.
+// acquireLocked adds a reader to e and returns e. It returns nil if the entry's principal already
+// has too many bytes in transit.
 func (s *store) acquireLocked(e *entry) *entry {
 	if e.body.readers == 0 && !s.inTransit.Of(e.principal).Take(len(e.body.content)) {
 		return nil
@@ -131,8 +136,8 @@ func (s *store) endFetch(k key) {
 	delete(s.fetches, k)
 }
 
-// put stores a response that its first visitor has just got. If the same file is stored, e takes
-// over what is known about it.
+// put stores the response e, which its first visitor has just received. If the same file is already
+// stored, e inherits its audience and its conditions.
 func (s *store) put(k key, e *entry, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,7 +151,8 @@ func (s *store) put(k key, e *entry, now time.Time) {
 			e.conditions = old[i].conditions
 		}
 
-		// A new file for a visitor of the old one is only a new version.
+		// If a visitor who could use the old file gets a different file, that is only a new
+		// version, and not a sign of a personal file.
 		mayBePersonal := !isSame && !old[i].audience.has(e.audience.first)
 		if mayBePersonal || !e.isReusable() {
 			unsharedUntil = now.Add(unsharedTime)
@@ -155,8 +161,8 @@ func (s *store) put(k key, e *entry, now time.Time) {
 	s.setLocked(k, resource{variants: withVariant(old, e), unsharedUntil: unsharedUntil})
 }
 
-// withVariant returns variants with e in place of the response for the same variant, and of those
-// that vary by other fields.
+// withVariant returns variants with e added. It drops the old response for the same variant, and
+// the responses that vary by other header fields than e.
 func withVariant(variants []*entry, e *entry) []*entry {
 	kept := []*entry{e}
 	for _, old := range variants {
@@ -175,8 +181,9 @@ func (s *store) update(k key, updated entry) {
 	})
 }
 
-// limitConditions follows a revalidation of stale that has cost a whole body. The limit c lasts
-// only if that body is the same file.
+// limitConditions restricts the conditions for later revalidations to c, after a revalidation of
+// stale has cost a whole body. The restriction lasts only if that body turns out to be the same
+// file.
 func (s *store) limitConditions(k key, stale *entry, c conditions) {
 	s.replace(k, stale.body, func(stored *entry) *entry {
 		limited := *stored
@@ -189,8 +196,8 @@ func (s *store) remove(k key, e *entry) {
 	s.replace(k, e.body, func(*entry) *entry { return nil })
 }
 
-// replace stores the result of change, unless that is nil, in place of the entry with the body b.
-// It does nothing if that entry has been dropped meanwhile.
+// replace finds the entry with the body b, and replaces it with the result of change, or removes it
+// if that result is nil. It does nothing if the entry has been dropped meanwhile.
 func (s *store) replace(k key, b *body, change func(stored *entry) *entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -236,7 +243,7 @@ func (s *store) setLocked(k key, r resource) {
 		size += e.size()
 	}
 	s.resources.Put(k.principal, k, r, size)
-	s.resources.Use(plain) // so that it outlasts the resources that depend on it
+	s.resources.Use(plain) // The resource without an origin must outlast the resources that depend on it.
 	s.resources.TrimLargest(k.principal, s.maxStored)
 }
 

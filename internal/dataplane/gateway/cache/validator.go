@@ -7,15 +7,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// maxTag bounds an ETag that is sent back, because servers reject a request with a long field.
+// maxTag bounds the length of an ETag that is sent back to the site, because servers reject a
+// request with a long field.
 const maxTag = 256
 
 // validator has the ETag and the Last-Modified of a response. A field that is missing or unusable
 // is empty.
 type validator struct{ tag, modified string }
 
-// conditions say which parts of a validator are sent to the site. Each value sends less than those
-// before it.
+// conditions say which parts of a validator are sent to the site. Each value sends less than the
+// values before it.
 type conditions uint8
 
 const (
@@ -28,7 +29,8 @@ const (
 )
 
 func validatorOf(resp *message.Head) (v validator) {
-	// A list or a star would also match other versions of the file.
+	// An ETag with a list or a star is not used, because it would also match other versions of the
+	// file.
 	if tag := joinedValues(resp, "ETag"); len(tag) <= maxTag && tag != "*" && !strings.Contains(tag, ",") {
 		v.tag = tag
 	}
@@ -43,7 +45,9 @@ func (v validator) firstConditions() conditions {
 	switch {
 	case v == validator{}:
 		return noConditions
-	case withoutEncoding(v.tag) != v.tag: // finding out whether Apache recognizes such a tag would cost a body
+	case withoutEncoding(v.tag) != v.tag:
+		// Finding out whether Apache recognizes an ETag with an encoding suffix would cost a whole
+		// body.
 		return v.afterIgnored()
 	}
 	return tagAndDate
@@ -67,9 +71,9 @@ func withoutEncoding(tag string) string {
 	return tag
 }
 
-// matches reports whether a 304 is about the response that had v. A 304 need not repeat the
-// validator that was sent. The comparison is weak, because nginx marks the ETag of a compressed 200
-// as weak, but not that of its 304.
+// matches reports whether a 304 response refers to the stored response whose validator is v. A 304
+// need not repeat the validator that was sent. The comparison of ETags is weak, because nginx marks
+// the ETag of a compressed 200 as weak, but not the ETag of its 304.
 func (v validator) matches(notModified *message.Head) bool {
 	stored := strings.TrimPrefix(v.tag, "W/")
 	tag, modified := strings.TrimPrefix(joinedValues(notModified, "ETag"),
@@ -83,8 +87,8 @@ func (v validator) matches(notModified *message.Head) bool {
 	return tag == "" && modified == ""
 }
 
-// addTo returns a copy of req with the conditions c. It leaves out the request's no-cache, to which
-// Express responds with the whole file.
+// addTo returns a copy of req with the conditional header fields that c allows. It leaves out the
+// request's no-cache, to which Express responds with the whole file.
 func (v validator) addTo(req *message.Request, c conditions) *message.Request {
 	var added []message.Field
 	if v.tag != "" && c == tagAndDate {
@@ -98,7 +102,8 @@ func (v validator) addTo(req *message.Request, c conditions) *message.Request {
 		return f.Is("Cache-Control") || f.Is("Pragma")
 	})
 	position := len(fields)
-	if position > 0 && fields[position-1].Is("Priority") { // browsers send their own conditions before that field
+	if position > 0 && fields[position-1].Is("Priority") {
+		// Browsers send their own conditional fields before Priority.
 		position--
 	}
 
