@@ -25,8 +25,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 )
 
-// maxDrained is up to what length a page is read although nothing needs it. The vendor has sent and
-// billed it by then, and the connection stays usable.
+// maxDrained is the length up to which a page is read although its content is not needed. The
+// vendor has already sent and billed that much, and reading it keeps the connection usable.
 const maxDrained = 256 << 10
 
 // Options configure a Sender. All are required.
@@ -36,17 +36,17 @@ type Options struct {
 	// Allows reports whether robots.txt allows a request through an exit of that namespace. It must
 	// not block.
 	Allows func(namespace string, req *message.Request) bool
-	// Timeout bounds the wait for the response, unless the site is known to be slow. Two thirds of
-	// it bound connecting.
+	// Timeout bounds the wait for the response, unless the site is known to be slow. Connecting may
+	// take two thirds of this time.
 	Timeout time.Duration
 	Clock   clock.PassiveClock
 	Log     logr.Logger
 }
 
-// Sender is safe for concurrent use.
+// Sender sends control requests in the background. It is safe for concurrent use.
 type Sender struct {
 	o Options
-	// life ends with Stop.
+	// life is the context of all control requests. Stop cancels it.
 	life    context.Context //nolint:containedctx // control requests outlive the requests that cause them
 	end     context.CancelFunc
 	running sync.WaitGroup
@@ -59,16 +59,16 @@ func NewSender(o Options) *Sender {
 	return s
 }
 
-// Stop makes control requests fail from now on. cut must cut those that are connecting. Stop blocks
-// until all have ended.
+// Stop makes control requests fail from now on, and blocks until all of them have ended. The
+// function cut must abort the control requests that are still connecting.
 func (s *Sender) Stop(cut func()) {
 	s.end()
 	cut()
 	s.running.Wait()
 }
 
-// Start carries out checks in the background. from is the request that has caused them, and is not
-// used afterwards.
+// Start carries out checks, each a series of control requests, in the background. from is the
+// client's request that caused the checks. It is not used after Start returns.
 func (s *Sender) Start(checks []*exits.Check, from *message.Request) {
 	if len(checks) == 0 {
 		return
@@ -91,7 +91,7 @@ func (s *Sender) Start(checks []*exits.Check, from *message.Request) {
 	}
 }
 
-// send returns what c shows.
+// send sends the control request c, and returns its result.
 func (s *Sender) send(c *exits.ControlRequest, template *message.Request) (got exits.ControlResult) {
 	defer func() {
 		// A fault that one site's bytes trigger must not end the process.
@@ -115,8 +115,8 @@ func (s *Sender) send(c *exits.ControlRequest, template *message.Request) (got e
 	return s.fetch(c, controlRequest(template, c, http.MethodGet))
 }
 
-// obeyRobots changes c to the most similar request that robots.txt allows. That is at least the
-// file itself, which shows less.
+// obeyRobots changes c to the most similar request that robots.txt allows. As a last resort, that
+// is a request for robots.txt itself, which gives weaker evidence.
 func (s *Sender) obeyRobots(c *exits.ControlRequest, template *message.Request) {
 	allows := func() bool { return s.o.Allows(c.Try.Proxy().Namespace, controlRequest(template, c, http.MethodGet)) }
 	if c.Random && !allows() {
@@ -137,7 +137,7 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) exits.Cont
 
 	resp, fault := s.o.Sender.Send(s.life, order)
 	if fault != nil && fault.Reused && fault.Cause != transport.TimedOut {
-		// the site may have closed the idle connection just then
+		// The site may have closed the idle connection just as the request was sent.
 		order.Attempt = s.attempt(c, false)
 		resp, fault = s.o.Sender.Send(s.life, order)
 	}
@@ -165,7 +165,8 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) exits.Cont
 			return resp.Peek(maxDrained)
 		})
 		if checked.Lacks == 0 || checked.Lacks == c.Had {
-			// otherwise the Site was edited, and the page may never have had the new text
+			// If the page lacks other texts than it had, the Site was edited, and the page may
+			// never have had the new text.
 			summary = checked
 		}
 	}
@@ -180,12 +181,14 @@ func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) exits.Cont
 	return exits.ControlResult{Summary: summary, Conclusive: true, Reused: attempt.Reused}
 }
 
-// awaitBody gives a slow body more time than the rules would, if c depends on it.
+// awaitBody waits longer for a slow body than the rules that classify responses would, if the
+// result of the control request c depends on the body.
 func (s *Sender) awaitBody(c *exits.ControlRequest, resp *message.Response) {
 	switch wait := s.o.Timeout / 3; {
 	case resp.Length > maxDrained:
 	case c.NeedsConnection, c.Had != 0:
-		// An unread body closes its connection, and lacks no text.
+		// A body that is left unread closes its connection, and cannot be found to lack an expected
+		// text.
 		resp.Body.Peek(maxDrained, wait)
 	case c.Full && resp.Length <= site.BodyLimit && site.IsHTML(&resp.Head):
 		resp.Body.Peek(site.BodyLimit, wait)
@@ -205,8 +208,8 @@ func (s *Sender) attempt(c *exits.ControlRequest, reuse bool) *transport.Attempt
 	return a
 }
 
-// Summarize says what the response to req shows, which has come through t. The error page of a
-// proxy shows that the site is unreachable.
+// Summarize classifies the response to req, which came through the try t. A proxy's own error page
+// is taken to mean that the site is unreachable.
 func Summarize(
 	t *exits.Try, a *transport.Attempt, req *message.Request, resp *message.Response, now time.Time,
 ) site.Summary {
@@ -215,8 +218,8 @@ func Summarize(
 		return site.Summary{Classification: summary.Classification, Sign: site.NoConnection}
 	}
 
-	// A 304 has no Content-Type that would show that it is about a file which many sites also serve
-	// to a banned exit.
+	// Many sites serve static files even to a banned exit. A 304 has no Content-Type that would
+	// identify such a file, so the request has to show it.
 	if resp.Status == http.StatusNotModified && summary.Outcome == site.Normal && ownership.IsForStaticFile(req) {
 		summary.Static = true
 	}

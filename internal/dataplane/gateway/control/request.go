@@ -14,7 +14,8 @@ func isSpecific(f message.Field) bool {
 	return name == "range" || name == "expect" || strings.HasPrefix(name, "if-") || strings.HasPrefix(name, "content-")
 }
 
-// controlRequest returns c for the server of template, which has no personal fields.
+// controlRequest builds the HTTP request for the control request c. It goes to the server of
+// template, which must have no personal header fields.
 func controlRequest(template *message.Request, c *exits.ControlRequest, method string) *message.Request {
 	path := c.Path
 	if c.Random {

@@ -1,5 +1,6 @@
-// Package distrust notices that a principal's clients keep rejecting the certificates of
-// inspection. Such a client gets no page, and makes no request that the usage could show.
+// Package distrust notices that a principal's clients keep rejecting the certificates that the
+// gateway presents in order to inspect TLS. Such a client gets no page, and makes no request that
+// the usage could show.
 package distrust
 
 import (
@@ -50,8 +51,8 @@ func (t *Table) recordLocked(principal string) *record {
 	return t.byPrincipal[principal]
 }
 
-// Accepted notes that a client trusts the CA. The principal's other connections may simply not have
-// been needed.
+// Accepted notes that a client of principal trusts the CA. It clears the suspected rejections,
+// because the principal's other connections may simply not have been needed.
 func (t *Table) Accepted(principal string, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -60,8 +61,8 @@ func (t *Table) Accepted(principal string, now time.Time) {
 	r.departures = 0
 }
 
-// Rejected notes that a client has ended its handshake with an alert. That counts even while other
-// clients of the principal work.
+// Rejected notes that a client has ended its TLS handshake with an alert. That counts as a
+// rejection of the CA even while other clients of the principal work.
 func (t *Table) Rejected(tunnel Tunnel, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -70,8 +71,8 @@ func (t *Table) Rejected(tunnel Tunnel, now time.Time) {
 	r.alerts++
 }
 
-// Left notes that a client has left without a reason. That counts only if it has done so at once,
-// and no client of the principal works.
+// Left notes that a client has closed its tunnel without giving a reason. That counts as a
+// rejection of the CA only if the client left at once, and no client of the principal works.
 func (t *Table) Left(tunnel Tunnel, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -82,7 +83,8 @@ func (t *Table) Left(tunnel Tunnel, now time.Time) {
 	}
 }
 
-// note keeps the example of a series, so that a broad crawl has one finding that stays the same.
+// note records the time of a rejection. It keeps the first tunnel of a series of rejections as the
+// example, so that a broad crawl has one finding that stays the same.
 func (r *record) note(tunnel Tunnel, now time.Time) {
 	if r.alerts+r.departures == 0 || now.Sub(r.last) >= memory {
 		*r = record{accepted: r.accepted, first: now, example: tunnel}
@@ -90,8 +92,8 @@ func (r *record) note(tunnel Tunnel, now time.Time) {
 	r.last = now
 }
 
-// AddFindings adds one finding for each principal that keeps rejecting, and forgets the principals
-// that have been quiet.
+// AddFindings adds one finding for each principal whose clients keep rejecting the CA, and forgets
+// the principals that have been inactive.
 func (t *Table) AddFindings(report *gatewayapi.Report, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

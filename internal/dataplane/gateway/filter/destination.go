@@ -9,8 +9,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// publicDestination rejects a host that is local or private without a DNS lookup. The upstream
-// proxy judges what other names resolve to.
+// publicDestination returns a filter that rejects a host which can be recognized as local or
+// private without a DNS lookup. For other names, the upstream proxy checks the addresses to which
+// they resolve.
 func publicDestination(internal func(netip.Addr) bool) Filter {
 	return func(req *pipeline.Request) *message.Failure {
 		if isInternal(message.CanonicalHost(req.Host), internal) {

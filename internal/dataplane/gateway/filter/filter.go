@@ -1,5 +1,5 @@
-// Package filter decides what a client may fetch. A request that a filter rejects costs no exit,
-// turn or Budget.
+// Package filter decides what a client may fetch. A request that a filter rejects uses no exit, no
+// turn at a paced site and nothing of a Budget.
 package filter
 
 import (
@@ -20,10 +20,10 @@ type Filter func(*pipeline.Request) *message.Failure
 type Options struct {
 	// Internal reports whether clients must not ask for an address.
 	Internal func(netip.Addr) bool
-	// HostsOf returns those that a client may reach.
+	// HostsOf returns the hosts that a client may reach.
 	HostsOf func(*exits.Client) *hostlist.List
 	Sites   *site.Holder
-	// NamespacesOf returns those in which a client has exits.
+	// NamespacesOf returns the namespaces in which a client has exits.
 	NamespacesOf func(*exits.Client) []string
 }
 
@@ -42,8 +42,8 @@ func New(o Options, next pipeline.Stage) *Stage {
 	}}
 }
 
-// Check returns the response of the first filter that rejects req, or nil. It is also for a tunnel
-// that is opened only to be inspected.
+// Check returns the response of the first filter that rejects req, or nil. It is also called
+// directly for a tunnel that is opened only to be inspected.
 func (s *Stage) Check(req *pipeline.Request) *message.Failure {
 	for _, filter := range s.filters {
 		if rejected := filter(req); rejected != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// AllowedHosts rejects a request that names a host which its token does not allow. The request is
-// then recorded under that host.
+// AllowedHosts returns a filter that rejects a request if it names a host which the client's token
+// does not allow. The request is then recorded under that host.
 func AllowedHosts(hostsOf func(*exits.Client) *hostlist.List) Filter {
 	return func(req *pipeline.Request) *message.Failure {
 		hosts := hostsOf(req.From)

@@ -8,7 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// refusedBySite takes the exits of a namespace from a request that its Site refuses.
+// refusedBySite returns a filter that bars a request from the exits of each namespace whose Site
+// refuses the request.
 func refusedBySite(sites *site.Holder, namespacesOf func(*exits.Client) []string) Filter {
 	return func(req *pipeline.Request) *message.Failure {
 		index := sites.Index()

@@ -17,17 +17,18 @@ const (
 	MaxListed      = 100_000
 	MaxListedBytes = 16 << 20
 	maxUnlisted    = 1_000_000
-	// The losses that are listed apart get one part in apartDivisor of each limit.
+	// apartDivisor divides each limit for the separate list of losses that do not count
+	// (LostApart).
 	apartDivisor = 10
-	// maxUnknownPages bounds the unknown pages that are described. The copies of further ones still
-	// count.
+	// maxUnknownPages bounds the unknown block pages that the Ledger describes. Copies of further
+	// unknown pages still count as losses.
 	maxUnknownPages = 100
-	// maxHeads bounds the URLs whose page was the response to a HEAD. A further URL counts twice if
-	// a GET follows.
+	// maxHeads bounds the URLs for which the Ledger remembers that a response to HEAD counted as a
+	// page. Beyond that bound, a URL counts twice if a GET follows.
 	maxHeads = 100_000
 )
 
-// Progress counts the requests that can be pages.
+// Progress counts the requests of a run whose responses can count as pages.
 type Progress struct {
 	// Waiting requests have no response yet. Receiving counts the open tunnels and the pages that
 	// are on their way to the client.
@@ -37,7 +38,8 @@ type Progress struct {
 	Pages, Failures int64
 }
 
-// Ledger is safe for concurrent use. Only Report takes long.
+// Ledger records the pages and the lost URLs of one run. It is safe for concurrent use. Of its
+// methods, only Report takes long.
 type Ledger struct {
 	seed maphash.Seed
 
@@ -52,9 +54,10 @@ type Ledger struct {
 // heads remembers the pages that were responses to HEAD, so that a later GET for the URL can count
 // in their place.
 type heads struct {
-	// pages counts them by the key of their request.
+	// pages counts the responses to HEAD by the key of their request.
 	pages map[uint64]headPages
-	// replaced counts the pages that a GET has followed.
+	// replaced counts the responses to HEAD that no longer count, because a GET for the same URL
+	// has followed.
 	replaced int64
 }
 
@@ -69,7 +72,8 @@ func (h *heads) add(key uint64, errors clientErrors) {
 	}
 }
 
-// replace returns the client errors among the pages that no longer count.
+// replace stops counting the responses to HEAD with that key as pages, and returns the client
+// errors among them.
 func (h *heads) replace(key uint64) clientErrors {
 	known := h.pages[key]
 	h.replaced += known.count
@@ -77,7 +81,7 @@ func (h *heads) replace(key uint64) clientErrors {
 	return known.errors
 }
 
-// Copies counts the responses that were one unknown page.
+// Copies counts the responses that were copies of the same unknown block page.
 type Copies struct {
 	UnknownPage
 	Responses int64 `json:"responses"`
@@ -113,7 +117,7 @@ func (l *Ledger) keyOf(method, url string, body Body) uint64 {
 
 func (l *Ledger) keyOfHost(host string) uint64 { return maphash.String(l.seed, host) }
 
-// Add notes what the client has got. It keeps the strings of o.
+// Add records the outcome of a client's request. It retains the strings of o without copying them.
 func (l *Ledger) Add(o Outcome) {
 	key, verdict := l.keyOf(o.Method, o.URL, o.Body), o.Verdict()
 	loss := Loss{URL: o.URL, Method: o.Method, Cause: causeOf(o.Ending), Status: o.Status, Error: o.Error}
@@ -156,7 +160,8 @@ func (l *Ledger) addPage(o *Outcome, key uint64) {
 	}
 }
 
-// clearForerunners removes the losses and the pages of other requests whose place o has taken.
+// clearForerunners removes the losses and the pages of earlier requests that the request of o
+// supersedes, such as a HEAD before a GET.
 func (l *Ledger) clearForerunners(o *Outcome, verdict Verdict) {
 	if o.Method == http.MethodGet { // A link checker asks again with GET, because many sites do not support HEAD.
 		head := l.keyOf(http.MethodHead, o.URL, Body{})
@@ -171,15 +176,15 @@ func (l *Ledger) clearForerunners(o *Outcome, verdict Verdict) {
 	}
 
 	l.lost.remove(l.keyOf(o.Method, o.URL, Body{Length: o.Body.Length}))
-	// With Digest or NTLM, a client first sends its request without the body in order to get the
-	// challenge.
+	// With Digest or NTLM authentication, a client first sends its request without the body in
+	// order to get the challenge.
 	if challenged := l.keyOf(o.Method, o.URL, Body{}); l.lost.listed[challenged].Cause == Denied {
 		l.lost.remove(challenged)
 	}
 }
 
-// Revoke turns responses that count as pages into losses. A negative number turns copies back into
-// pages.
+// Revoke turns responses that were counted as pages into losses, because they were copies of an
+// unknown block page. A negative c.Responses turns copies back into pages.
 func (l *Ledger) Revoke(c Copies) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -211,13 +216,14 @@ func (l *Ledger) AddUnlisted(count int64) {
 func (l *Ledger) Progress() Progress {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// Revoke can precede the end of a response that it covers.
+	// The count of pages can be negative for a moment, because Revoke can be called for a response
+	// that has not ended yet.
 	return Progress{Pages: max(l.pages, 0), Failures: l.failures}
 }
 
-// Pages returns the pages that the client has got. It leaves out a HEAD that a GET has followed.
-// Progress does not, because a crawl that fetches URLs which it has checked earlier would seem to
-// stand still.
+// Pages returns the number of pages that the client has got. It leaves out a HEAD that was followed
+// by a GET for the same URL. Progress counts both, because a crawl that fetches URLs which it has
+// checked earlier would otherwise seem to stand still.
 func (l *Ledger) Pages() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -226,7 +232,7 @@ func (l *Ledger) Pages() int64 {
 
 func (l *Ledger) pagesLocked() int64 { return max(l.pages-l.heads.replaced, 0) }
 
-// UnknownPages returns the unknown pages whose copies count as lost.
+// UnknownPages returns the unknown block pages whose copies count as lost.
 func (l *Ledger) UnknownPages() []Copies {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -236,9 +242,9 @@ func (l *Ledger) UnknownPages() []Copies {
 // Report describes the URLs that are lost.
 type Report struct {
 	List
-	// Percent is the share of Count in the sum of Count and the pages that the client has got.
+	// Percent is Count as a percentage of the sum of Count and the pages that the client has got.
 	Percent float64 `json:"percent"`
-	// Other has the failed requests of a browser that do not count.
+	// Other lists the failed requests of a browser that do not count as losses.
 	Other List `json:"other"`
 }
 

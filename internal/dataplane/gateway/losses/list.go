@@ -10,8 +10,8 @@ import (
 type bounds struct {
 	// listed and listedBytes bound the losses whose URLs are kept.
 	listed, listedBytes int
-	// unlisted bounds the further losses that are kept as hashes. Beyond it, each failed request
-	// counts, even if a retry succeeds.
+	// unlisted bounds the further losses that are kept only as hashes. Beyond that bound, each
+	// failed request counts as a loss, even if a retry succeeds.
 	unlisted int
 }
 
@@ -21,7 +21,8 @@ type list struct {
 	listed      map[uint64]listing
 	listedBytes int
 	unlisted    map[uint64]struct{}
-	// untracked counts the losses that no later request can clear.
+	// untracked counts the losses that are kept neither by URL nor by hash, so that no later
+	// request can clear them.
 	untracked int64
 	// additions counts the calls of add.
 	additions int64
@@ -29,7 +30,7 @@ type list struct {
 
 type listing struct {
 	Loss
-	// order is the number of the URL's first failure.
+	// order is the sequence number of the URL's first failure.
 	order int64
 }
 
@@ -71,9 +72,10 @@ func (l *list) remove(key uint64) {
 // List describes some lost URLs.
 type List struct {
 	Count int64 `json:"count"`
-	// Unlisted is the part of Count that URLs lacks.
+	// Unlisted is how many of the losses in Count have no entry in URLs.
 	Unlisted int64 `json:"unlisted"`
-	// URLs are in the order of their first failures, and each has the cause of its last one.
+	// URLs has the lost URLs in the order of their first failures. Each has the cause of its last
+	// failure.
 	URLs []Loss `json:"urls"`
 }
 

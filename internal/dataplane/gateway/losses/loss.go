@@ -11,14 +11,14 @@ type Loss struct {
 	Error  string `json:"error,omitzero"`
 }
 
-// size counts the bytes that the client has chosen.
+// size returns the bytes of the strings in l whose length the client controls.
 func (l *Loss) size() int { return len(l.URL) + len(l.Method) }
 
 // Cause says how the last request for a lost URL has ended.
 type Cause string
 
-// The causes. Denied is for 401 and 451, and Failed for a request without a whole response from the
-// site.
+// The causes of a loss. Denied is for the statuses 401 and 451. Failed is for a request without a
+// complete response from the site.
 const (
 	Banned      Cause = "banned"
 	RateLimited Cause = "rate_limited"

@@ -10,8 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// Outcome is a request that has ended. A gateway can send it to a run of another release, so fields
-// are only ever added.
+// Outcome describes a request that has ended. A gateway can send it to an epx run of another
+// release, so fields are only ever added.
 type Outcome struct {
 	Method string `json:"method"`
 	// URL is as in Loss, and Host is the canonical name of its site.
@@ -20,49 +20,53 @@ type Outcome struct {
 	Role Role   `json:"role,omitzero"`
 	Body Body   `json:"body,omitzero"`
 	gatewayapi.Ending
-	// Overtaken says that the request has failed, but that the same request has succeeded since
-	// this one began.
+	// Overtaken says that the request has failed, but that an identical request has succeeded since
+	// this request began.
 	Overtaken bool `json:"overtaken,omitzero"`
 	// Unknown is nil unless the response was a copy of a block page that no rule knows.
 	Unknown *UnknownPage `json:"unknown,omitzero"`
 }
 
-// Body tells apart the calls of an API that has a single URL. It is zero for a request without a body.
+// Body identifies the body of a request, in order to tell apart the calls of an API that has a
+// single URL. It is zero for a request without a body.
 type Body struct {
 	// Length is what the client has announced. Hash is 0 if the gateway has not seen all of the body.
 	Length int64  `json:"length,omitzero"`
 	Hash   uint64 `json:"hash,omitzero"`
 }
 
-// UnknownPage describes the response of a finding with the conclusion unknown_page.
+// UnknownPage describes a block page that no rule recognizes, as reported in a finding with the
+// conclusion unknown_page.
 type UnknownPage struct {
 	Host   string `json:"host"`
 	Status int    `json:"status"`
 	gatewayapi.Page
 }
 
-// Role says what a request is to its client.
+// Role says what purpose a request has for its client.
 type Role string
 
 // The roles.
 const (
 	// Document is what a browser navigates to, and every request of a client that is no browser.
 	Document Role = ""
-	// Call is a script's request to the site of its page. Pages cancel such requests as a matter of
-	// course.
+	// Call is a request that a page's script sends to the page's own site. Pages routinely cancel
+	// such requests.
 	Call Role = "call"
 	// Subresource is any other request of a browser, such as one for an image, a frame or a tracker.
 	Subresource Role = "subresource"
 )
 
-// RoleOf reads the role from the fields that browsers send.
+// RoleOf returns the role of a request, which it reads from the Sec-Fetch fields that browsers
+// send.
 func RoleOf(m *message.Request) Role {
 	purpose := m.Find("Sec-Fetch-Dest")
 	if purpose == nil || purpose.Value == "document" {
 		return Document
 	}
 
-	// The value "none" is for what a browser asks of its own maker.
+	// The value "none" does not count as the same site, because it marks the requests that a
+	// browser sends to its own vendor.
 	from := m.Find("Sec-Fetch-Site")
 	isSameSite := from == nil || from.Value == "same-origin" || from.Value == "same-site"
 	if purpose.Value == "empty" && isSameSite {
@@ -71,30 +75,33 @@ func RoleOf(m *message.Request) Role {
 	return Subresource
 }
 
-// Verdict is what an Outcome counts as. docs/guides/unattended.md has these rules as a table.
+// Verdict says whether an Outcome counts as a page, as a loss or as neither.
+// docs/guides/unattended.md has these rules as a table.
 type Verdict uint8
 
 // The verdicts.
 const (
-	// Page is the site's real response, which a 404 is too.
+	// Page is for the site's real response. A 404 is a real response too.
 	Page Verdict = iota
 	// Lost counts against --max-lost. LostApart is only listed.
 	Lost
 	LostApart
-	// Unrecognized is a copy of an UnknownPage. It is lost, but has no entry, because earlier
-	// copies have passed as pages.
+	// Unrecognized is for a copy of an UnknownPage. It counts as lost, but its URL is not listed,
+	// because earlier copies have already passed as pages.
 	Unrecognized
 	// Settled is neither a page nor a loss, and leaves nothing to fetch again.
 	Settled
 )
 
-// Verdict judges o.
+// Verdict returns whether o counts as a page, as a loss or as neither.
 func (o *Outcome) Verdict() Verdict {
 	isCancelledCall := o.Role == Call && o.Error == gatewayapi.CodeClientLeft
 	counts := o.Role != Subresource && !isCancelledCall
 	hasFailed := o.HasFailed()
 	switch {
-	case gatewayapi.IsRefusal(o.Error): // An earlier failure, such as robots_unavailable, has turned out not to matter.
+	case gatewayapi.IsRefusal(o.Error):
+		// The URL is refused, so an earlier failure for it, such as robots_unavailable, does not
+		// matter.
 		return Settled
 	case o.Overtaken:
 		return Settled
@@ -125,8 +132,8 @@ func (o *Outcome) isForRobotsFile() bool {
 	return path == "robots.txt"
 }
 
-// showsServingHost reports whether the host has sent some content. A broken application often still
-// has its robots.txt.
+// showsServingHost reports whether the host has sent some content. robots.txt does not count,
+// because a broken application often still serves that file.
 func (o *Outcome) showsServingHost() bool {
 	hasContent := o.Status/100 == 2 || o.Status == http.StatusNotModified
 	return hasContent && !o.HasFailed() && o.Unknown == nil && !o.isForRobotsFile()
@@ -135,7 +142,8 @@ func (o *Outcome) showsServingHost() bool {
 // HasFailed reports whether the client lacks the site's real response.
 func (o *Outcome) HasFailed() bool { return causeOf(o.Ending) != "" }
 
-// causeOf returns "" if the client has got the site's real response.
+// causeOf returns the cause of the loss for a request with the ending e. It returns "" if the
+// client has got the site's real response.
 func causeOf(e gatewayapi.Ending) Cause {
 	// No rule has classified a relayed response, so only its status can show a rejection.
 	isRelayed := e.Result == gatewayapi.Relayed
@@ -156,14 +164,15 @@ func causeOf(e gatewayapi.Ending) Cause {
 	case e.Result == gatewayapi.OK, isRelayed:
 		return ""
 	case e.Status == http.StatusNotFound:
-		// It counts as failed if a proxy may have sent it for an unknown host. Either way, fetching
-		// the URL again would not help.
+		// A 404 has the result Failed if a proxy may have sent it for an unknown host. Whoever sent
+		// it, fetching the URL again would not help, so it is no loss.
 		return ""
 	}
 	return Failed
 }
 
-// URLOf returns a URL that shares no memory with m, and is the same for HTTP/1.1 and HTTP/2.
+// URLOf returns the URL of the request m. The string shares no memory with m, and is the same for
+// HTTP/1.1 and HTTP/2.
 func URLOf(m *message.Request) string {
 	if m.IsTunnel() {
 		return escape(m.Address)

@@ -6,7 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// maxHosts bounds each map of statuses. The 404s of a further host count for --min-pages.
+// maxHosts bounds each of the two maps of hosts in the type statuses. The 404s of a host beyond
+// that bound count as pages for --min-pages.
 const maxHosts = 100_000
 
 // clientErrors counts pages with a 4xx status.
@@ -38,12 +39,13 @@ func (c clientErrors) plus(other clientErrors) clientErrors {
 
 func (c clientErrors) negated() clientErrors { return clientErrors{-c.all, -c.missing, -c.rejected} }
 
-// statuses finds the pages that do not count for --min-pages. It knows a host by its hash.
+// statuses tracks the pages with a 4xx status, in order to find those that do not count for
+// --min-pages. It identifies each host by a hash.
 type statuses struct {
 	total clientErrors
 	// serving has the hosts that have sent a 2xx or 304, and whose 404s are therefore believed.
 	serving map[uint64]struct{}
-	// doubtful counts the missing pages of each other host.
+	// doubtful counts the responses with 404 or 410 of each host that is not in serving.
 	doubtful map[uint64]int64
 }
 
@@ -74,8 +76,8 @@ func (s *statuses) uncounted() int64 {
 	return pages
 }
 
-// ClientErrors returns how many of Pages have had a 4xx status, and how many of those do not count
-// for --min-pages.
+// ClientErrors returns how many of the pages that Pages counts had a 4xx status, and how many of
+// those 4xx pages do not count for --min-pages.
 func (l *Ledger) ClientErrors() (all, uncounted int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -24,26 +24,30 @@ import (
 )
 
 const (
-	// ConnectionCost covers the TLS state and the goroutine of a connection that is idle, or whose
-	// request waits for memory.
+	// ConnectionCost is the estimated memory in bytes for the TLS state and the goroutine of a
+	// connection that is idle, or whose request waits for memory.
 	ConnectionCost = 24 << 10
-	// RequestCost covers the connection to the site, the beginning of the body that the rules read,
-	// and the buffers that pass the body on.
+	// RequestCost is the estimated memory in bytes of a running request. It covers the connection
+	// to the site, the beginning of the body that the rules read, and the buffers that pass the
+	// body on.
 	RequestCost = 160 << 10
-	// HTTP2RequestCost takes its place for a stream. That also holds the frames that the site has
-	// sent ahead, and those for the client's socket.
+	// HTTP2RequestCost replaces RequestCost for a request on an HTTP/2 stream. A stream also holds
+	// the frames that the site has sent ahead, and the frames that wait for the client's socket.
 	HTTP2RequestCost = 288 << 10
-	// unlimited is a total that is never reached, and whose shares do not overflow.
+	// unlimited is a total that is never reached, but is small enough that computing shares of it
+	// does not overflow.
 	unlimited = math.MaxInt / 4
 )
 
-// Budget is safe for concurrent use.
+// Budget divides the gateway's memory among connections, requests and optional data. It is safe for
+// concurrent use.
 type Budget struct {
-	// Connections may take three quarters of the total, so that idle ones always leave room for
-	// requests.
+	// Connections may take three quarters of the total, so that idle connections always leave room
+	// for requests.
 	Connections *fair.Quota
 	Requests    *Requests
-	// Optional refuses a principal whose requests have less than an eighth of the total left.
+	// Optional is the quota for optional data. It refuses memory to a principal if less than an
+	// eighth of the total would be left for that principal's requests.
 	Optional *fair.Quota
 }
 
@@ -59,5 +63,5 @@ func NewBudget(limits Limits, shared func() bool, c clock.Clock) *Budget {
 	return b
 }
 
-// Used returns the bytes of all uses.
+// Used returns the bytes that connections, requests and optional data use together.
 func (b *Budget) Used() int { return b.Connections.Used() + b.Requests.used() + b.Optional.Used() }

@@ -2,7 +2,8 @@ package memory
 
 import "github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 
-// cacheOwner stands for all principals. No principal has an empty name.
+// cacheOwner is the name under which a Cache takes memory on behalf of all principals. It cannot
+// collide, because no principal has an empty name.
 const cacheOwner = ""
 
 // Cache is the part of a Budget for optional data that outlasts its requests. It gets at most a quarter
@@ -17,7 +18,8 @@ func (b *Budget) NewCache() *Cache {
 	return &Cache{account: b.Optional.Of(cacheOwner), maxSize: b.Optional.Limit / 4}
 }
 
-// Resize reports whether the cache may have size bytes. It may always shrink.
+// Resize changes the memory that the cache holds to size bytes, and reports whether that was
+// allowed. Shrinking is always allowed.
 func (c *Cache) Resize(size int) bool {
 	switch {
 	case size <= c.size:

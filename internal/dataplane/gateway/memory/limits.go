@@ -6,7 +6,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/memorylimit"
 )
 
-// defaultOptional is the room for optional data of a process without a limit.
+// defaultOptional is the number of bytes for optional data in a process without a memory limit.
 const defaultOptional = 64 << 20
 
 // Limits are the sizes of a Budget in bytes. The zero value is for a process without a memory limit.
@@ -27,6 +27,6 @@ func LimitsOf(process memorylimit.Limits) Limits {
 	return Limits{Total: limit / 2, Optional: limit / 8}
 }
 
-// BoundCache returns how much of size the cache of responses may have. That cache is outside the
-// Budget, and gets at most an eighth of the memory of the process.
+// BoundCache returns how many of the requested size bytes the response cache may have. That cache
+// is outside the Budget, and gets at most an eighth of the memory of the process.
 func (l Limits) BoundCache(size int) int { return min(size, cmp.Or(l.Total, unlimited)/4) }

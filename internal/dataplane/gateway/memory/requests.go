@@ -15,7 +15,7 @@ import (
 // Requests admits requests while there is memory for them, and queues the others. It is safe for
 // concurrent use.
 type Requests struct {
-	// limit returns what the other uses of the Budget leave.
+	// limit returns how many bytes the other uses of the Budget leave for requests.
 	limit  func() int
 	shared func() bool
 	clock  clock.Clock
@@ -36,8 +36,9 @@ type Client interface {
 	Left() bool
 }
 
-// Reserve blocks until a request of principal has cost bytes, which must then be given back with
-// Release. It reports false if the deadline passes, the client leaves or ctx ends before that.
+// Reserve blocks until cost bytes are reserved for a request of principal. The caller must give
+// them back with Release. It reports false if the deadline passes, the client leaves or ctx ends
+// first.
 func (r *Requests) Reserve(ctx context.Context, principal string, cost int, client Client, deadline time.Time) bool {
 	w := r.reserveOrQueue(principal, cost)
 	if w == nil {
@@ -62,7 +63,8 @@ type waiter struct {
 	woken     timing.Signal
 }
 
-// reserveOrQueue returns nil if the request need not wait. Earlier requests get any room first.
+// reserveOrQueue reserves the memory and returns nil, or else queues the request and returns its
+// waiter. Requests that were queued earlier get any free memory first.
 func (r *Requests) reserveOrQueue(principal string, cost int) *waiter {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -80,8 +82,9 @@ func (r *Requests) reserveOrQueue(principal string, cost int) *waiter {
 	return w
 }
 
-// isAdmitted takes w out of its queue unless it waits on. It looks for room itself, because the
-// other uses of the Budget wake no request.
+// isAdmitted reports whether w has got its memory. If waits is false, it takes w out of its queue.
+// Otherwise it checks for free memory itself, because the other uses of the Budget wake no request
+// when they release memory.
 func (r *Requests) isAdmitted(w *waiter, waits bool) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -93,7 +96,7 @@ func (r *Requests) isAdmitted(w *waiter, waits bool) bool {
 	return w.admitted
 }
 
-// Release ends a request for which Reserve has reported true.
+// Release gives back the memory of a request for which Reserve has reported true.
 func (r *Requests) Release(principal string, cost int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,8 +126,8 @@ func (r *Requests) removeLocked(w *waiter) {
 	}
 }
 
-// reserveLocked always admits the only request of a principal, because the requests of others can
-// last for hours.
+// reserveLocked reserves cost bytes for principal if there is room. It always admits the only
+// request of a principal, because the requests of other principals can last for hours.
 func (r *Requests) reserveLocked(principal string, cost int) bool {
 	if r.reserved.Held(principal) > 0 && !r.hasRoomLocked(principal, cost) {
 		return false

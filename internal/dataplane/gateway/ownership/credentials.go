@@ -9,8 +9,9 @@ import (
 
 var (
 	// A name says that its value is a credential if one of its words contains one of
-	// credentialParts, ends in one of credentialEndings, or is one of credentialWords. The shorter
-	// ones also occur inside harmless words, such as keyword and author.
+	// credentialParts, ends in one of credentialEndings, or is one of credentialWords. The last two
+	// lists need stricter matching, because their short entries also occur inside harmless words,
+	// such as keyword and author.
 	credentialParts = []string{
 		"token", "secret", "session", "sessid", "signature", "passw", "credential",
 		"authoriz", "authenticat", "bearer", "csrf", "xsrf", "apikey", "keyid",
@@ -44,8 +45,8 @@ func isCredentialWord(word []byte) bool {
 		slices.ContainsFunc(credentialWords, func(whole string) bool { return string(word) == whole })
 }
 
-// mayChangeWithEachRequest reports whether the credential in a field of that name does not tell one
-// user from another.
+// mayChangeWithEachRequest reports whether the credential in a header field of that name may differ
+// in each request, as a signature does, so that it cannot identify a user.
 func mayChangeWithEachRequest(name string) bool {
 	lower := strings.ToLower(name)
 	return slices.ContainsFunc([]string{"sig", "hmac", "idempotency", "csrf", "xsrf", "otp"}, func(part string) bool {
@@ -55,7 +56,7 @@ func mayChangeWithEachRequest(name string) bool {
 
 var loginSeed = maphash.MakeSeed()
 
-// addToHash never returns 0.
+// addToHash mixes value into hash. It never returns 0.
 func addToHash(hash uint64, value string) uint64 {
 	return (31*hash + maphash.String(loginSeed, value)) | 1
 }

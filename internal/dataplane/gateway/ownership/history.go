@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	// repeatWindow is how soon after getting a URL its principal must ask again for the URL to be
-	// repeated. A client that polls usually returns within a minute, and a crawl that revisits its
-	// pages takes longer.
+	// repeatWindow is how soon after getting a URL a principal must ask for it again for the URL to
+	// count as repeated. A client that polls usually returns within a minute, and a crawl that
+	// revisits its pages takes longer.
 	repeatWindow = time.Minute
-	// repeatMemory is how long such a URL is kept from the gateway's own requests. It outlasts the
-	// controls and samples that may name it.
+	// repeatMemory is how long the gateway avoids a repeated URL in its own requests. That is
+	// longer than the life of the control requests and page samples that may refer to the URL.
 	repeatMemory = time.Hour
 	// generationSize bounds each of the four maps of a principal, which together take about 5 MiB
 	// at most. Above 500 pages a second, a URL is therefore forgotten within less than
@@ -34,7 +34,8 @@ type History struct {
 	byPrincipal map[string]*recentURLs
 }
 
-// recentURLs keeps the repeated URLs apart, so that a fast crawl does not push its own cursor out.
+// recentURLs has the URLs that one principal has got recently. It keeps the repeated URLs in a
+// separate set, so that the many other URLs of a fast crawl do not evict the URL of its cursor.
 type recentURLs struct{ got, repeated generations }
 
 // NewHistory returns an empty History.
@@ -65,8 +66,8 @@ func (h *History) Describe(principal string, req *message.Request, now time.Time
 	return t
 }
 
-// Got notes that the client of req gets a response with that status from the site. A client that
-// asks again after an error only retries.
+// Got notes that the client of req gets a response with that status from the site. Errors are
+// ignored, because a client that asks again after an error is only retrying.
 func (h *History) Got(principal string, req *message.Request, status int, now time.Time) {
 	if status >= http.StatusBadRequest {
 		return
@@ -85,8 +86,8 @@ func (h *History) Got(principal string, req *message.Request, status int, now ti
 }
 
 // MayRefetch reports whether the gateway may still fetch a page of a principal on its own, as far
-// as the URL shows. The first request for a cursor looks like any other, so a page that was fit
-// when it was served may not be any more.
+// as the URL shows. The first request for a cursor looks like any other, so a page that seemed safe
+// to fetch again when it was served may have turned out not to be.
 func (h *History) MayRefetch(principal, address, path string) bool {
 	switch t := traitsOfURL(path); {
 	case t.isFrontPage:
@@ -114,7 +115,7 @@ func (h *History) Sweep(now time.Time) {
 }
 
 // generations is a bounded set that knows when each member was last added. It forgets a whole map
-// at a time, which needs no list of ages.
+// at a time, so that it needs no list of members by age.
 type generations struct {
 	// The values are Unix times in milliseconds. current was begun at since.
 	current, previous map[uint64]int64

@@ -1,10 +1,11 @@
-// Package ownership answers whose a request is. A request that belongs to a user, or to an exchange
-// of several requests, can change something at its site although it is a GET: it can advance a
-// cursor, use up a link or show an account from a second address.
+// Package ownership determines whether a request belongs to a particular user. A request that
+// belongs to a user, or to an exchange of several requests, can change something at its site
+// although it is a GET: it can advance a cursor, use up a link or show an account from a second
+// address.
 //
-// History.Describe finds the Traits of a request once, when it arrives. Two tables follow from
-// them. Traits.Overlap says whether a second try may join the first at the site, and Traits.Refetch
-// whether the gateway may fetch the page again on its own.
+// History.Describe finds the Traits of a request once, when it arrives. Two decisions follow from
+// the traits. Traits.Overlap says whether a second try may join the first at the site, and
+// Traits.Refetch whether the gateway may fetch the page again on its own.
 package ownership
 
 import (
@@ -16,18 +17,22 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// Traits are what shows whose a request is. The zero value is for a request of the gateway's own.
+// Traits are the properties of a request that show whether it belongs to a user or to an exchange
+// of several requests. The zero value is for a request of the gateway's own.
 type Traits struct {
-	// Login is a hash that is equal for the requests of one user, or 0 if the request names none.
+	// Login is a hash of the request's cookies and credentials, which is equal for the requests of
+	// one user. It is 0 if the request identifies no user.
 	Login uint64
-	// Key is the same without the cookies, which many sites change with each response.
+	// Key is a hash of the request's credentials. Unlike Login, it leaves out the cookies, which
+	// many sites change with each response.
 	Key uint64
 	// Repeated says that the principal has asked for the URL again within a minute of getting it, as
 	// with a cursor or polling. JustWorked says that the last of those responses is still that recent.
 	Repeated, JustWorked bool
 
 	purpose purpose
-	// mayAct says that the request is no GET, or has a body.
+	// mayAct says that the request may change something at the site, because it is not a GET or has
+	// a body.
 	mayAct bool
 	// hasCredentials is about the header fields. The credentials of the URL are in url.
 	hasCookies, hasCredentials bool
@@ -39,7 +44,8 @@ type purpose uint8
 
 const (
 	forPage purpose = iota
-	// forEvents is a request of a browser's script, or one that is meant to stay open.
+	// forEvents is for a request that a browser's script has made, or a request that is meant to
+	// stay open.
 	forEvents
 	// forStaticFile is a browser's request for a style, a script, an image or a font.
 	forStaticFile
@@ -75,7 +81,7 @@ func traitsOf(req *message.Request) Traits {
 }
 
 func purposeOf(req *message.Request) purpose {
-	// The parameter is that of socket.io.
+	// The query parameter transport=polling marks a long poll of socket.io.
 	if req.Upgrades() || contains(req, "Accept", "text/event-stream") ||
 		strings.Contains(req.Path, "transport=polling") {
 		return forEvents
@@ -93,8 +99,8 @@ func purposeOf(req *message.Request) purpose {
 		return forPage
 	}
 
-	// Browsers send that field only to HTTPS sites. Elsewhere, only a page can be told from a
-	// script's request.
+	// Browsers send Sec-Fetch-Dest only to HTTPS sites. Over plain HTTP, only a request for a page
+	// can be told apart from a script's request.
 	isBrowser := contains(req, "User-Agent", "Mozilla/") &&
 		cmp.Or(req.Find("Accept-Language"), req.Find("Referer"), req.Find("Origin")) != nil
 	if isBrowser && !contains(req, "Accept", "application/xhtml+xml") {
@@ -114,15 +120,17 @@ func contains(req *message.Request, field, text string) bool {
 // HasCookies reports whether the request has a Cookie field.
 func (t *Traits) HasCookies() bool { return t.hasCookies }
 
-// MayBeSigned reports whether a site may have made the URL for one address.
+// MayBeSigned reports whether the URL may be signed, so that it works only from the address for
+// which the site made it.
 func (t *Traits) MayBeSigned() bool { return t.url.isRandom || t.url.hasCredentials }
 
-// Overlap says whether a second try may be at the site beside a silent one.
+// Overlap says whether the gateway may send a second try of a request while the first try is still
+// waiting for the site's response.
 type Overlap uint8
 
 // The values of Overlap.
 const (
-	// Never waits for the first try, however long that takes.
+	// Never allows no second try. The request waits for the first try, however long that takes.
 	Never Overlap = iota
 	// CutIfFlaky and Cut allow no second try either. But a try that stays silent for long is cut,
 	// and the request is then repeated. With CutIfFlaky, that happens only through proxies that
@@ -134,54 +142,56 @@ const (
 	Prompt
 )
 
-// LatePatience is when a crawler's own retry loop would usually give up a try, so that a site must
-// put up with a second one anyway.
+// LatePatience is the time after which a crawler's own retry loop would usually give up a try, so
+// that a site must tolerate a second try by then anyway.
 const LatePatience = 10 * time.Second
 
 // Allowed reports whether two tries may be at the site at once, sooner or later.
 func (o Overlap) Allowed() bool { return o >= Late }
 
-// AllowedAfter reports whether a second try may join one that has been running for so long.
+// AllowedAfter reports whether a second try may be sent beside a first try that has been running
+// for the given time.
 func (o Overlap) AllowedAfter(running time.Duration) bool {
 	return o == Prompt || o == Late && running >= LatePatience
 }
 
-// Overlap returns the rule for the request. keepsExit says that it has a session or a login, or
-// follows a redirect.
+// Overlap returns the rule for second tries of the request. keepsExit says that the request must
+// keep its exit, because it has a session or a login, or follows a redirect.
 func (t *Traits) Overlap(keepsExit bool) Overlap {
 	switch {
 	case t.purpose == forEvents:
 		// A duplicate can break a long poll.
 		return Never
 	case t.purpose == forStaticFile:
-		// Such a file is the same for everybody, and its page does not load without it.
+		// A static file is the same for everybody, and its page does not load without it.
 		return Prompt
 	case t.hasCredentials, t.url.hasCredentials, t.Repeated:
-		// Each request may take the next batch of a cursor.
+		// A duplicate is unsafe, because each request may take the next batch of a cursor.
 		return CutIfFlaky
 	case keepsExit:
 		return Cut
 	case t.hasCookies, t.url.isRandom:
-		// The cookie may name a cursor, and the link may work once. But most cookies only track,
-		// and most UUIDs only name an item.
+		// The cookie may name a cursor, and the link may work only once. But most cookies only
+		// track visitors, and most UUIDs only name an item.
 		return Late
 	}
 	return Prompt
 }
 
-// Refetch says whether the gateway may fetch a page again that has worked, as a control request or
-// for a page check.
+// Refetch says whether the gateway may fetch a page that has worked once more on its own, as a
+// control request or for a page check.
 type Refetch uint8
 
 // The values of Refetch.
 const (
 	NoRefetch Refetch = iota
-	// AsLastChoice is for a random URL, which may work only once. The exit that has fetched it may
-	// fetch it again, once the site has refused that exit several other URLs in a row. A page then
-	// clears the exit, but a refusal alone proves nothing.
+	// AsLastChoice is for a URL with a random part, which may work only once. The exit that has
+	// fetched the URL may fetch it again, once the site has refused that exit several other URLs in
+	// a row. If the page is then served, the exit is not banned, but a refusal alone proves
+	// nothing.
 	AsLastChoice
-	// WithoutLogin is for a page that was fetched with cookies or credentials. It may not work
-	// without them.
+	// WithoutLogin is for a page that was fetched with cookies or credentials. The gateway fetches
+	// it again without them, which may not work.
 	WithoutLogin
 	AsSent
 )
@@ -189,8 +199,8 @@ const (
 // IsRoutine reports whether the page may be fetched again as soon as there is a reason.
 func (r Refetch) IsRoutine() bool { return r >= WithoutLogin }
 
-// Refetch returns the rule for the page. That of a session or a login may moreover be fetched only
-// through its own exit.
+// Refetch returns the rule for fetching the page again. In addition to that rule, the page of a
+// session or a login may be fetched only through the exit of that session or login.
 func (t *Traits) Refetch() Refetch {
 	isPersonal := t.hasCookies || t.hasCredentials
 	switch {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// urlTraits are what a path with its query shows.
+// urlTraits are the properties of a request that can be read from its path and query.
 type urlTraits struct{ isFrontPage, hasQuery, hasCredentials, isRandom bool }
 
 func traitsOfURL(url string) urlTraits {
@@ -16,10 +16,12 @@ func traitsOfURL(url string) urlTraits {
 	}
 }
 
-// mayBeUsedUp reports whether the URL probably is signed, or names a cursor.
+// mayBeUsedUp reports whether fetching the URL may use it up, because it is probably signed or
+// names a cursor.
 func (t urlTraits) mayBeUsedUp() bool { return t.hasCredentials || t.isRandom && t.hasQuery }
 
-// hasCredentialParameter also looks behind semicolons, where Java's servers put their session ID.
+// hasCredentialParameter reports whether a parameter of url is named like a credential. It also
+// looks after semicolons, where Java's servers put their session ID.
 func hasCredentialParameter(url string) bool {
 	const separators = "?&;"
 	for i := strings.IndexAny(url, separators); i >= 0; i = strings.IndexAny(url, separators) {
@@ -62,7 +64,8 @@ func classOf(c byte) characterClass {
 
 // hasRandomPart reports whether url has a UUID, or 16 or more random characters.
 func hasRandomPart(url string) bool {
-	// changes has a bit for each of the last randomLength characters.
+	// changes has a bit for each of the last randomLength characters, which is set if the
+	// character's class counts as a change.
 	var changes uint16
 	length, previous := 0, separator
 	for i := range len(url) {
