@@ -17,7 +17,8 @@ import (
 // A request of a check waits up to turnWait at a paced site, and takes at most fetchTime in all.
 const turnWait, fetchTime = time.Minute, 90 * time.Second
 
-// check asks for an earlier page through an exit that has got a suspected block page.
+// check is a test of a suspected block page. It requests an earlier page of the host through the
+// exit that got the suspected page.
 type check struct {
 	host    *host
 	group   *group
@@ -30,9 +31,10 @@ type check struct {
 	samples []*sample
 	// everywhere says that the crawl has lately got nothing but the suspected page.
 	everywhere bool
-	// repeats is the page whose check is repeated, or nil.
+	// repeats is the unknown page for which this check repeats an earlier check. It is nil for a
+	// first check.
 	repeats *unknownPage
-	// sent counts the requests so far.
+	// sent counts the requests that the check has sent so far.
 	sent int
 }
 
@@ -65,13 +67,15 @@ func (s *Stage) start(c *check) {
 	})
 }
 
-// run returns nil unless the URL is not the cause of the suspected page.
+// run carries out the check, and describes the suspected page if it turns out to be served whatever
+// the URL. Otherwise it returns nil.
 func (s *Stage) run(c *check) *gatewayapi.Page {
 	second, status := s.fetch(c, c.exit)
 	if status != c.group.status || second.text != c.page.text {
 		return nil
 	}
-	if pageOf(&c.earlier.response, c.earlier.body).text == c.page.text { // only its size was different
+	if pageOf(&c.earlier.response, c.earlier.body).text == c.page.text {
+		// The earlier page already had the same text, and only its size was different.
 		return nil
 	}
 	if c.earlier.hadLogin() && s.mayLackLogin(c) {
@@ -93,15 +97,16 @@ func (s *Stage) run(c *check) *gatewayapi.Page {
 // mayLackLogin reports whether the check may have got the suspected page only because it has sent
 // no cookies.
 func (s *Stage) mayLackLogin(c *check) bool {
-	if c.everywhere { // no exit is left to compare with
+	if c.everywhere { // Every exit gets the suspected page, so no exit is left to compare with.
 		return c.page.mayAskForLogin()
 	}
 	other, status := s.fetch(c, c.earlier.exit)
 	return status == 0 || other.text == c.page.text
 }
 
-// fetch sends a pinned request for the earlier page. That is paced and billed, is never repeated,
-// and is no evidence against its exit. The status is 0 without a normal response.
+// fetch requests the earlier page through the given exit. The request is pinned to that exit, so it
+// is paced and billed, is never repeated, and is no evidence against the exit. The status is 0 if
+// there was no normal response.
 func (s *Stage) fetch(c *check, through exit) (_ *page, status int) {
 	ctx, cancel := context.WithCancel(s.life)
 	defer cancel()
@@ -129,7 +134,8 @@ func (s *Stage) fetch(c *check, through exit) (_ *page, status int) {
 	}
 
 	resp, failed := s.next.RoundTrip(ctx, req)
-	if req.LastTry != nil && failed != failure.NothingFree { // otherwise the request has not been sent
+	if req.LastTry != nil && failed != failure.NothingFree {
+		// Only a request that was really sent is counted.
 		c.sent++
 		s.o.Usage.AddControl(req.LastTry.UsageKey(), site.Summary{Classification: req.Classification}, failed == nil)
 	}
@@ -144,7 +150,7 @@ func (s *Stage) fetch(c *check, through exit) (_ *page, status int) {
 	}
 
 	p := pageOf(&resp.Head, resp.Peek(site.BodyLimit).Content)
-	resp.Copy(site.BodyLimit) // a body that has been read leaves its connection usable
+	resp.Copy(site.BodyLimit) // Reading the body leaves its connection usable.
 	return p, resp.Status
 }
 
@@ -159,7 +165,7 @@ func (s *Stage) finish(c *check, found *gatewayapi.Page) {
 	}
 
 	h.lastCheck = h.responses
-	if found == nil { // soft 404s and empty results go on for the whole crawl, so they get ever fewer checks
+	if found == nil { // Soft 404s and empty results go on for the whole crawl, so they get ever fewer checks.
 		g.nextReading = g.urls + min(g.urls, longestGap)
 		return
 	}

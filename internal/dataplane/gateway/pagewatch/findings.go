@@ -13,7 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// unknownPage is a page that a check has found to be independent of the URL.
+// unknownPage is a block page that no rule recognizes. A check has found that the host serves it
+// whatever the URL.
 type unknownPage struct {
 	shape
 	text        uint64
@@ -23,7 +24,8 @@ type unknownPage struct {
 	recovery    recovery
 }
 
-// countCopy reports whether p, a page of g, is another copy of the host's unknown page u.
+// countCopy reports whether p, a page of the group g, is another copy of the host's unknown block
+// page u, and counts it if so.
 func (s *Stage) countCopy(h *host, g *group, u *unknownPage, req *pipeline.Request, p *page) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,7 +51,7 @@ type ruleMatches struct {
 	name      string
 	responses int
 	since     time.Time
-	// refuted says that the rule has let a page pass.
+	// refuted says that the rule has let a page pass, and so does not match every response.
 	refuted bool
 	// texts is set if the rule is an expected text, and has those of the rejected page. found has
 	// those of the pages that have passed.
@@ -60,7 +62,7 @@ func (r *ruleMatches) matchesAll() bool {
 	if r.responses < site.DefaultMaxTries {
 		return false
 	}
-	if r.texts != 0 { // a page outside the path of a text says nothing about that
+	if r.texts != 0 { // A page at a path where a text is not expected says nothing about that text.
 		return r.texts&^r.found != 0
 	}
 	return !r.refuted
@@ -89,7 +91,8 @@ func (s *Stage) countBlocked(req *pipeline.Request) {
 	}
 }
 
-// setSpec drops the findings once the user has changed the Site. They return if that has not helped.
+// setSpec stores the host's Site, and drops the host's findings if the user has changed the Site.
+// The findings return if the change has not helped.
 func (h *host) setSpec(spec *site.Spec) {
 	if h.spec != spec && !reflect.DeepEqual(h.spec, spec) {
 		h.rule = ruleMatches{}
@@ -98,7 +101,8 @@ func (h *host) setSpec(spec *site.Spec) {
 	h.spec = spec
 }
 
-// AddFindings adds them to r, within each principal's share of the room.
+// AddFindings adds the findings about misjudged pages to the report r. Each principal is limited to
+// its share of the findings that a report can hold.
 func (s *Stage) AddFindings(r *gatewayapi.Report) {
 	var counts fair.Counts
 	for i := range r.Findings {
@@ -128,7 +132,7 @@ func (s *Stage) findingLocked(k key, now time.Time) (f gatewayapi.Finding, found
 	h.setSpec(s.o.Sites.Index().Find(k.namespace, k.host).Spec)
 	if h.unknown != nil && now.Sub(h.unknown.last) > retention {
 		h.unknown = nil
-		h.groups = nil // the next warning counts from its own beginning
+		h.groups = nil // The groups are reset, so that the next warning counts only its own responses.
 	}
 
 	f = gatewayapi.Finding{Namespace: k.namespace, Host: k.host, Principal: k.principal}

@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// requestsPerCheck is how many watched responses pay for one request of a check.
+	// requestsPerCheck is how many watched responses a host must send for each request that a check
+	// may make.
 	requestsPerCheck = 20
 	// manyURLs is from how many URLs on a group is read, and longestGap how many can then pass
 	// unread. Fewer pages are often alike by chance. Reading costs CPU time, so the gaps grow, but
@@ -27,11 +28,12 @@ const (
 	firstSample, sampleGap, sampleAge = 3, 32, time.Minute
 )
 
-// host is what one principal has got from one host through the exits of one namespace.
+// host records the responses that one principal has got from one host through the exits of one
+// namespace.
 type host struct {
 	key
 	seen time.Time
-	// spec is the Site under which rule and unknown were seen, or nil.
+	// spec is the Site that applied when the fields rule and unknown were recorded, or nil.
 	spec    *site.Spec
 	rule    ruleMatches
 	unknown *unknownPage
@@ -44,10 +46,10 @@ type host struct {
 	checking                         bool
 }
 
-// group has the responses of one shape.
+// group describes the responses of one host that have the same shape.
 type group struct {
 	shape
-	// first is the number of its first response at the host.
+	// first is the position of the group's first response among all watched responses of the host.
 	first int
 	// urls counts the responses, apart from those that repeat lastURL. The next page is read when
 	// it reaches nextReading.
@@ -60,7 +62,7 @@ type group struct {
 	// alike counts the responses since a reading last found another text, and since is when they began.
 	alike int
 	since time.Time
-	// shares has the part of alike that runs count as pages.
+	// shares says, for each epx run, how many of the responses in alike it has counted as pages.
 	shares shares
 	// sampled is when its sample was taken, and checks counts how often a check has fetched that.
 	sampled time.Time
@@ -92,15 +94,18 @@ func (h *host) add(s shape, path string) *group {
 	return g
 }
 
-// needs says what to do with a body. An ordinary response needs nothing.
+// needs says whether the body of a response must be kept as a sample, or read. An ordinary response
+// needs neither.
 type needs struct {
 	sample, reading bool
-	// unknown is the page whose copies are counted by reading, or nil. One that is found later has
-	// counted this response by its shape.
+	// unknown is the known block page with which the body is compared, in order to count its
+	// copies, or nil. A block page that is found later has already counted this response by its
+	// shape.
 	unknown *unknownPage
 }
 
-// needsOf returns the needs of the latest response, and notes that they are met.
+// needsOf returns what must be done with the body of the latest response, which belongs to g, and
+// records it as done.
 func (h *host) needsOf(g *group) (n needs) {
 	n.unknown = h.unknown
 	if h.wantsSample(g) {
@@ -131,7 +136,8 @@ func (h *host) mayCheck(requests int) bool {
 	return !h.checking && h.responses-h.lastCheck >= requests*requestsPerCheck
 }
 
-// read reports whether the page that was read before p has the same text under another URL.
+// read records the text of the page p. It reports whether the page of the group that was read
+// before p had the same text under another URL.
 func (g *group) read(p *page, path string, now time.Time) (repeated bool) {
 	url := hash(path)
 	repeated = g.text == p.text && g.textURL != url
@@ -146,17 +152,20 @@ func (g *group) read(p *page, path string, now time.Time) (repeated bool) {
 	return repeated
 }
 
-// mayBeBlock reports whether g is the likelier block page, if one URL gets the responses of both
-// groups. A check cannot tell: a URL that was blocked also changes when a working exit asks for it.
+// mayBeBlock reports whether g is likelier than other to be the block page, if one URL gets the
+// responses of both groups. A check cannot tell that, because the response for a URL that was
+// blocked also changes when a working exit asks for it.
 func (h *host) mayBeBlock(g, other *group) bool {
 	switch {
-	case g.status != http.StatusOK, other.size == large, other.varies: // only the other group looks like real pages
+	case g.status != http.StatusOK, other.size == large, other.varies:
+		// Only the other group looks like real pages.
 		return true
-	case g.isHTML != other.isHTML: // a defence sends HTML in place of JSON, and not the reverse
+	case g.isHTML != other.isHTML: // A bot defence sends HTML in place of JSON, and not the reverse.
 		return g.isHTML
-	case len(h.groups) >= manyShapes: // one text for many URLs stands out
+	case len(h.groups) >= manyShapes: // Where the real pages differ, one text for many URLs stands out.
 		return true
-	case g.first > other.first+manyURLs: // a block begins during a crawl
+	case g.first > other.first+manyURLs:
+		// A block begins during a crawl, so the later group is the likelier block page.
 		return true
 	case other.first > g.first+manyURLs:
 		return false
@@ -164,8 +173,9 @@ func (h *host) mayBeBlock(g, other *group) bool {
 	return g.size < other.size
 }
 
-// isBetterThan reports whether a check should fetch the sample of g rather than that of other,
-// which can be nil. Samples take turns, because a cache can serve one to a blocked exit.
+// isBetterThan reports whether a check should fetch the sample of g rather than the sample of
+// other, which can be nil. The samples are used in turn, because a cache can serve the page of one
+// sample even to a blocked exit.
 func (g *group) isBetterThan(other *group) bool {
 	switch {
 	case other == nil:

@@ -14,18 +14,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// maxPhrases bounds the candidates for a rule from each part of a page.
+// maxPhrases bounds the phrases from each part of a page that are considered as the text of a
+// suggested rule.
 const maxPhrases = 200
 
 var (
-	// A phrase is long enough to be rare, and has no digits, which change.
+	// phrase matches text that could identify a page: it is long enough to be rare, and has no
+	// digits, which tend to change between copies.
 	phrase     = regexp.MustCompile(`\pL[\pL ,._-]{12,58}\pL`)
 	loginWords = regexp.MustCompile(`(?i)password|\b(log|sign)[ _-]?[io]n\b|\bo?auth|unauth|\bsso\b`)
 )
 
 // page is a response that has been read. It does not change.
 type page struct {
-	// target is as in targetOf. A redirect has no other field but text.
+	// target is where a redirect leads, as targetOf returns it. For a redirect, only target and
+	// text are set.
 	target string
 	// content is what a rule reads, and visible the part of it that a person does.
 	content, visible    string
@@ -35,7 +38,7 @@ type page struct {
 	text uint64
 }
 
-// pageOf takes the body as it was sent.
+// pageOf reads a response into a page. body is the body as the site sent it, before any decoding.
 func pageOf(resp *message.Head, body []byte) *page {
 	if target := targetOf(resp); target != "" {
 		return &page{target: strings.Clone(target), text: hash(target)}
@@ -74,8 +77,8 @@ func visibleText(content string) string {
 
 func (p *page) mayAskForLogin() bool { return loginWords.MatchString(p.target + p.content) }
 
-// ruleText returns a text that p and its second copy have, and that no good page has. It is empty
-// if there is none.
+// ruleText suggests a text for a Site's rule: a text that both p and its second copy contain, and
+// that no good page contains. It returns "" if there is none.
 func (p *page) ruleText(second *page, good []*page) string {
 	if len(good) == 0 {
 		return ""
@@ -85,7 +88,7 @@ func (p *page) ruleText(second *page, good []*page) string {
 		return slices.ContainsFunc(good, func(g *page) bool { return strings.Contains(g.content, text) })
 	}
 	var candidates []string
-	if !isInGoodPage(p.title) { // the site's name is also the title of some good page
+	if !isInGoodPage(p.title) { // A title that is only the site's name also occurs in some good page.
 		candidates = append(candidates, p.titleElement)
 	}
 
@@ -99,8 +102,8 @@ func (p *page) ruleText(second *page, good []*page) string {
 	return ""
 }
 
-// ruleTarget returns a part of the redirect's Location that the ordinary redirects of host lack. It
-// is empty if there is none, or if it could be a secret.
+// ruleTarget suggests a text for a Site's rule: a part of the redirect's Location that the ordinary
+// redirects of host lack. It returns "" if there is no such part, or if the part could be a secret.
 func (p *page) ruleTarget(host string) string {
 	u, err := url.Parse(p.target)
 	if err != nil {
@@ -108,7 +111,8 @@ func (p *page) ruleTarget(host string) string {
 	}
 
 	text := u.EscapedPath()
-	if len(text) <= len("/en/") { // a home page is the beginning of every other URL
+	if len(text) <= len("/en/") {
+		// The path of a home page is of no use, because every other URL begins with it.
 		if strings.HasSuffix(host, strings.TrimPrefix(u.Hostname(), "www.")) {
 			return ""
 		}

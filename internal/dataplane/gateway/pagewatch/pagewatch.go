@@ -1,14 +1,15 @@
 // Package pagewatch warns when the rules misjudge a site's pages. It changes no response, and bans
 // nothing. It has two findings:
 //
-//   - A block page that no rule knows. Each response has a shape, which costs no reading (shape.go), and
-//     a host's responses are grouped by that (host.go). If a group is large, a few of its pages are read
-//     (page.go). If different URLs have the same text, a check fetches an earlier page of another shape
-//     through the same exit (check.go). If that has the text too, the URL is not the cause. The check is
-//     repeated once the host serves other pages again (recovery.go).
+//   - A block page that no rule knows. Each response has a shape, such as its status and size,
+//     which is known without reading the body (shape.go). A host's responses are grouped by their
+//     shapes (host.go). If a group is large, a few of its pages are read (page.go). If different
+//     URLs have the same text, a check fetches an earlier page of another shape through the same
+//     exit (check.go). If that has the text too, the URL is not the cause. The check is repeated
+//     once the host serves other pages again (recovery.go).
 //   - A rule of the user's that matches every response (findings.go).
 //
-// Each principal has its own records, so none learns anything about another's pages.
+// Each principal has its own records, so no principal learns anything about another's pages.
 package pagewatch
 
 import (
@@ -48,16 +49,17 @@ type Options struct {
 	Log    logr.Logger
 }
 
-// Stage is safe for concurrent use.
+// Stage is the pipeline stage that watches responses for pages which the rules misjudge. It is safe
+// for concurrent use.
 type Stage struct {
 	o    Options
 	next pipeline.Stage
-	// life ends with Stop.
+	// life is the context of all checks. Stop cancels it.
 	life   context.Context //nolint:containedctx // checks outlive the requests that cause them
 	end    context.CancelFunc
 	checks sync.WaitGroup
 
-	// mu also guards the hosts and their groups.
+	// mu guards the fields below, and also the contents of each host and of its groups.
 	mu      sync.Mutex
 	hosts   fair.LRU[key, *host]
 	samples fair.LRU[*group, *sample]
@@ -95,7 +97,8 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	return resp, failed
 }
 
-// watch takes a response that counts as normal. It copies and reads bodies without the mutex.
+// watch examines a response that the rules have classified as normal. It copies and reads bodies
+// without holding the mutex.
 func (s *Stage) watch(req *pipeline.Request, resp *message.Response) {
 	h, g, needs := s.count(req, resp)
 	if needs.sample {
@@ -124,7 +127,9 @@ func (s *Stage) count(req *pipeline.Request, resp *message.Response) (*host, *gr
 	defer s.mu.Unlock()
 
 	h := s.hostLocked(req)
-	if !h.rule.refuted && resp.Status/100 == 2 { // a rule for pages matches no image or redirect, however wrong it is
+	if !h.rule.refuted && resp.Status/100 == 2 {
+		// A static file or a redirect does not refute a rule for pages, which would not match it
+		// however wrong the rule is.
 		h.rule.refuted = watched || !site.Static(req.Path, &resp.Head)
 	}
 	if h.spec != nil && resp.Status == http.StatusOK && site.IsHTML(&resp.Head) {
@@ -162,7 +167,8 @@ func (s *Stage) keep(h *host, g *group, taken *sample) {
 	}
 }
 
-// compare takes a page of g that has been read, and returns the check that it calls for, or nil.
+// compare compares p, a page of g that has just been read, with the group's previous page. It
+// returns the check that should be started, or nil.
 func (s *Stage) compare(h *host, g *group, req *pipeline.Request, p *page) *check {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -224,8 +230,8 @@ func (s *Stage) Sweep() {
 	s.o.Memory.Resize(s.samples.Size())
 }
 
-// closeHook delays a check until the response has given its exit back, which may allow only one
-// connection.
+// closeHook is a body that calls a function once it is closed. It delays a check until the response
+// has released its exit, because the exit may allow only one connection.
 type closeHook struct {
 	message.Body
 	closed func()

@@ -10,14 +10,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// repeatAfter is how often a check is repeated while a host sends both copies and other pages.
+// repeatAfter is the interval at which a check is repeated while a host sends both copies of its
+// block page and other pages.
 const repeatAfter = time.Minute
 
-// recovery decides when the check of an unknown page is repeated. Without that, the true 404s of a
-// site that once sent 404 for everything would renew its finding for ever.
+// recovery decides when the check of an unknown block page is repeated. Without such repetitions,
+// the true 404s of a site that once sent 404 for everything would keep its finding alive for ever.
 type recovery struct {
-	// check is the one that has found the page, but with the client and the exit of the last copy.
-	// Another exit may never have been blocked.
+	// check is a copy of the check that found the block page, but with the client and the exit that
+	// got the latest copy of the page. Another exit may never have been blocked.
 	check check
 	// checked is when the last check began. repeated says that it was not the first.
 	checked  time.Time
@@ -26,12 +27,14 @@ type recovery struct {
 	// the last check, so that another page is a sign of recovery.
 	streak  int
 	wasDown bool
-	// pending has the copies that runs have got since the running check began.
+	// pending counts the copies of the block page that each epx run has got since the running check
+	// began.
 	pending shares
 }
 
 func newRecovery(c *check) recovery {
-	// The finding outlasts the sample, whose body counts as memory only until then.
+	// The body is dropped, because the finding outlasts the sample, and the body is counted in the
+	// memory budget only while the sample is kept.
 	earlier := *c.earlier
 	earlier.body = nil
 
@@ -55,7 +58,8 @@ func (r *recovery) noteCopy(req *pipeline.Request) {
 	}
 }
 
-// noteOtherPage takes a page that is no copy of u, and returns the check that it calls for, or nil.
+// noteOtherPage records that the host has sent a page which is not a copy of the block page u. It
+// returns the check that should be repeated now, or nil.
 func (s *Stage) noteOtherPage(h *host, u *unknownPage) *check {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,7 +79,8 @@ func (s *Stage) noteOtherPage(h *host, u *unknownPage) *check {
 	return &c
 }
 
-// repeat ends the finding if the earlier page works again.
+// repeat repeats the check of an unknown block page, and ends the finding if the earlier page works
+// again.
 func (s *Stage) repeat(c *check) {
 	works := false
 	defer func() { s.finishRepeat(c, works) }()
@@ -102,14 +107,16 @@ func (s *Stage) finishRepeat(c *check, works bool) {
 	}
 
 	h.endUnknown()
-	// The copies that have overtaken the check are pages, unless a later check says otherwise.
+	// The copies that arrived while the check was running count as real pages, unless a later check
+	// says otherwise.
 	pending.restore(u.described)
 	for _, share := range pending {
 		c.group.shares.add(share.run, share.responses)
 	}
 }
 
-// endUnknown ends the finding. The page is looked for afresh, in case it is a block after all.
+// endUnknown ends the host's finding of an unknown block page. The search for that page starts
+// again from the beginning, in case it is a block after all.
 func (h *host) endUnknown() {
 	for _, g := range h.groups {
 		if h.unknown.isWithin(similarSize, g.shape) {
@@ -120,8 +127,8 @@ func (h *host) endUnknown() {
 	h.unknown = nil
 }
 
-// Unban ends the findings of unknown pages for the targets of the orders. An order without a target
-// ends those whose last copy has come through its proxy.
+// Unban ends the findings of unknown block pages for the targets that the orders name. An order
+// without a target ends the findings whose page last came through the order's proxy.
 func (s *Stage) Unban(orders []gatewayapi.Unban) {
 	if len(orders) == 0 {
 		return

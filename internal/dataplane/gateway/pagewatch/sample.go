@@ -12,12 +12,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// sample is an earlier page. It does not change, and shares no memory with the heads that it was
-// taken from, which have secrets.
+// sample is an earlier page of a host, kept for a later check. It does not change, and shares no
+// memory with the request and response heads that it was taken from, which contain secrets.
 type sample struct {
-	// request has the page's own fields, because one URL can give JSON to a script and an app's
-	// shell to a browser. Its path is the Site's controlPath if there is one, and empty if the page
-	// must not be fetched again.
+	// request is the request with which a check fetches the page again. It has the header fields of
+	// the original request, because one URL can give JSON to a script and an app's shell to a
+	// browser. Its path is the Site's controlPath if there is one, and is empty if the page must
+	// not be fetched again.
 	request message.Request
 	// use says whether a check may fetch the page again. With ownExit, it may do so only through exit.
 	use     ownership.Refetch
@@ -28,7 +29,7 @@ type sample struct {
 	body     []byte
 }
 
-// exit names a proxy, and the ID if that is a vendor.
+// exit names a proxy and, if the proxy is a rotating vendor, the ID of one of its exits.
 type exit struct {
 	proxy string
 	id    *exits.Affinity
@@ -66,7 +67,7 @@ func sampleOf(req *pipeline.Request, resp *message.Response) *sample {
 	}
 
 	switch stated := req.LastTry.Site().ControlPath(); {
-	case stated != "": // the user has said that the page works for every exit
+	case stated != "": // By setting controlPath, the user has said that this page works for every exit.
 		taken.use = ownership.AsSent
 		taken.ownExit = false
 		taken.setPath(stated)
@@ -89,7 +90,7 @@ func (s *sample) mayFetchThrough(e exit) bool {
 	return s.use.IsRoutine() && (!s.ownExit || s.exit.id.SharesExit(e.id))
 }
 
-// isRepeated reports whether a check sends f.
+// isRepeated reports whether a check sends the header field f of the original request again.
 func isRepeated(f message.Field) bool {
 	if ownership.IsPersonal(f) {
 		return false

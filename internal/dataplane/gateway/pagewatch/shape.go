@@ -23,22 +23,23 @@ func hash(text string) uint64 { return maphash.String(seed, text) }
 // shape is what a response looks like without its content.
 type shape struct {
 	status, size int
-	// target is the hash of where a redirect leads, and otherwise 0.
+	// target is the hash of where a redirect leads. It is 0 for any other response.
 	target uint64
 	isHTML bool
 }
 
-// shapeOf reports false for a response that is not watched.
+// shapeOf returns the shape of a response. It reports false for a response that is not watched for
+// block pages.
 func shapeOf(req *pipeline.Request, resp *message.Head) (_ shape, watched bool) {
 	switch {
 	case req.Method != http.MethodGet, req.Length != 0, req.IsThirdParty():
 		return shape{}, false
-	case req.Classification.Rule != "": // the user has said what the response means
+	case req.Classification.Rule != "": // A rule has matched, so the user has said what the response means.
 		return shape{}, false
 	case resp.Status >= http.StatusInternalServerError,
 		resp.Status == http.StatusNotModified, resp.Status == http.StatusPartialContent:
 		return shape{}, false
-	case req.LastTry.Site().MaxTries() == 1: // that turns the gateway's own requests off
+	case req.LastTry.Site().MaxTries() == 1: // A maxTries of 1 turns the gateway's own requests off.
 		return shape{}, false
 	}
 
@@ -55,12 +56,12 @@ func shapeOf(req *pipeline.Request, resp *message.Head) (_ shape, watched bool) 
 	if size := max(resp.Length, req.Received); size <= smallPage {
 		s.size = int(size)
 	}
-	hasArrived := req.Received > 0 || resp.Length == 0 // a stream or a download is no page
+	hasArrived := req.Received > 0 || resp.Length == 0 // A stream or a download is not a page.
 	return s, hasArrived && (s.isHTML || strings.Contains(kind.Value, "json"))
 }
 
-// targetOf returns where a redirect leads, without the query, which usually has the URL that was
-// asked for.
+// targetOf returns where a redirect leads, or "" for another response. It leaves out the query,
+// which usually contains the URL that was asked for.
 func targetOf(resp *message.Head) string {
 	if resp.Status/100 != 3 {
 		return ""

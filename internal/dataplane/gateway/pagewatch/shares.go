@@ -7,12 +7,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/runs"
 )
 
-// maxShares bounds the runs of one group. It is more than a principal can have at once, so only one
-// that has ended is likely to be dropped.
+// maxShares bounds the epx runs that are tracked for one group. It is more than a principal can
+// have at once, so only a run that has ended is likely to be dropped.
 const maxShares = 128
 
-// shares says which runs have got the responses of a group as pages. The run that has got one last
-// comes last.
+// shares says how many responses of a group each epx run has counted as pages. The run with the
+// most recent response comes last.
 type shares []share
 
 type share struct {
@@ -20,7 +20,7 @@ type share struct {
 	responses int64
 }
 
-// add changes the count of run, which can be nil.
+// add adds responses, which can be negative, to the count of run. It does nothing if run is nil.
 func (s *shares) add(run *runs.Run, responses int64) {
 	if run == nil {
 		return
@@ -47,7 +47,8 @@ func (s *shares) revoke(page *losses.UnknownPage) {
 	*s = nil
 }
 
-// restore tells each run that its copies of page were pages after all.
+// restore tells each run that the responses which it counted as copies of page were real pages
+// after all.
 func (s *shares) restore(page *losses.UnknownPage) {
 	for _, share := range *s {
 		share.run.Revoke(losses.Copies{UnknownPage: *page, Responses: -share.responses})

@@ -34,10 +34,10 @@ type Request struct {
 	// Reason is why the request is made. Traits are zero unless it is a client's, and inspected.
 	Reason send.Reason
 	Traits ownership.Traits
-	// Affinity, unless it is nil, keeps the request on the exit of an earlier one.
+	// Affinity, unless it is nil, keeps the request on the exit of an earlier request.
 	Affinity *exits.Affinity
-	// LastExit, unless it is zero, is where a refused request is tried next, because its URL may be
-	// signed for that exit.
+	// LastExit, unless it is zero, is the exit through which the request is tried next if it is
+	// refused, because its URL may be signed for that exit.
 	LastExit exits.Ref
 	// Barred has the namespaces whose exits a Site has taken from the request, and BarredBy the
 	// response that says why.
@@ -45,17 +45,18 @@ type Request struct {
 	BarredBy *message.Failure
 	// Undelayed says that no Crawl-delay applies.
 	Undelayed bool
-	// Continues is nil unless the request is sent to complete or replace the body which that try
-	// has begun.
+	// Continues is the try whose body this request is sent to complete or replace. It is nil for
+	// any other request.
 	Continues *exits.Try
-	// MaxTries, unless it is 0, is what earlier requests for the same body have left of the Site's
-	// maxTries.
+	// MaxTries, unless it is 0, is how many of the Site's maxTries are left after the earlier
+	// requests for the same body.
 	MaxTries int
-	// Filters are those that have let the request pass.
+	// Filters are the filters that have let the request pass.
 	Filters Filters
-	// Tracked is nil unless the request belongs to a run.
+	// Tracked is the record of the request in its epx run. It is nil unless the request belongs to
+	// a run.
 	Tracked *runs.Request
-	// The stages add what happens to the request.
+	// The stages record in Progress what happens to the request.
 	Progress
 }
 
@@ -64,12 +65,13 @@ func (r *Request) Overlap() ownership.Overlap {
 	return r.Traits.Overlap(r.From.Session != "" || r.Affinity != nil)
 }
 
-// BelongsToExit reports whether r has a session or a login, so that its site must not see its page
-// fetched from another address.
+// BelongsToExit reports whether r has a session or a login, in which case the site must not see the
+// page of r fetched from another address.
 func (r *Request) BelongsToExit() bool { return r.From.Session != "" || r.Affinity.IsLogin() }
 
-// Bar takes the exits of some namespaces from r. It returns the response to r if that leaves none
-// of those in which its client has exits.
+// Bar forbids r to use the exits of some namespaces. available has the namespaces in which the
+// client has exits. If all of those are now barred, Bar returns the error response to r, and
+// otherwise nil.
 func (r *Request) Bar(namespaces, available []string, why *message.Failure) *message.Failure {
 	r.Barred = append(r.Barred, namespaces...)
 	if slices.ContainsFunc(available, func(own string) bool { return slices.Contains(namespaces, own) }) {
@@ -88,8 +90,8 @@ type Filters interface {
 	Check(*Request) *message.Failure
 }
 
-// Allows reports whether the client of r may also send further, which the gateway needs in order to
-// serve r.
+// Allows reports whether the filters would also let the client of r send the request further, which
+// the gateway needs to send in order to serve r.
 func (r *Request) Allows(further *message.Request) bool {
 	return r.Filters.Check(&Request{
 		Request:  further,
@@ -101,11 +103,11 @@ func (r *Request) Allows(further *message.Request) bool {
 // Progress is what has happened to a request, for the usage and the logs.
 type Progress struct {
 	Record requestlog.Record
-	// LastTry is nil if the request has had none.
+	// LastTry is the latest try of the request, or nil if the request has had no try.
 	LastTry *exits.Try
-	// Returned says that the last try has asked for LastExit.
+	// Returned says that the last try asked to go back to the exit in Request.LastExit.
 	Returned bool
-	// FailedTries counts those since the last response.
+	// FailedTries counts the tries that have failed since the last response.
 	FailedTries int
 	// PaidFailures counts the inspected tries that were sent at a price per request, and have got
 	// no response of the site.
@@ -116,10 +118,11 @@ type Progress struct {
 	// the one that the client has got.
 	Responses      int
 	Classification site.Classification
-	// Received is how many bytes of the last response's body had arrived when its hold ended. It is
-	// 0 if the body was not held.
+	// Received is how many bytes of the last response's body had arrived when the gateway stopped
+	// holding the body back from the client. It is 0 if the body was not held.
 	Received int64
-	// Unfinished says that the body was still arriving when its hold ended.
+	// Unfinished says that the body was still arriving when the gateway stopped holding it back
+	// from the client.
 	Unfinished bool
 	// Took is how long it was until the client got the response to an inspected request.
 	Took time.Duration

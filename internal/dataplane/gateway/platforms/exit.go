@@ -13,14 +13,17 @@ const (
 	// A limit without a block lets pages pass between its rejections. It shows once manyMembers
 	// have rejected the exit within together.
 	manyMembers, together = 4, time.Minute
-	// recently is for how long one other host is enough once the platform is known to limit.
+	// recently is how long a rejection by one other host is enough to confirm a new rejection, once
+	// the platform is known to have a limit.
 	recently = 10 * time.Second
-	// refutationsToLeave is how often a guest may be rejected alone. It probably rejects everybody
-	// then, and is not worth a pause.
+	// refutationsToLeave is how often a guest may reject an exit that the platform's other hosts
+	// serve, before it no longer counts as a guest. It then probably rejects everybody, and is not
+	// worth a pause.
 	refutationsToLeave = 3
-	// reopeningsToLeave is how often a guest may be rejected again after the platform has reopened
-	// an exit that had rejected it. The URLs of a host that rejects everybody would otherwise come
-	// to hold every client. Under a tight limit, a shop can miss three by chance.
+	// reopeningsToLeave is how often a guest may reject a request again after the platform has
+	// resumed serving an exit that the guest had rejected. Without this bound, every client would
+	// end up waiting for the URLs of a host that rejects everybody. Under a tight limit, a shop on
+	// the platform can miss three reopenings by chance.
 	reopeningsToLeave = 6
 	// maxRejections bounds the hosts that one exit remembers.
 	maxRejections = 16
@@ -28,9 +31,9 @@ const (
 
 // exit has the recent rejections of one exit by the hosts of one crawl.
 type exit struct {
-	// rejections has the last one of each host, the oldest first.
+	// rejections has the last rejection by each host, the oldest first.
 	rejections []rejection
-	// last has served the last page that was taken in, or is nil.
+	// last is the platform that served the last page recorded for this exit, or nil.
 	last *Platform
 	seen time.Time
 }
@@ -49,11 +52,11 @@ type rejection struct {
 	isOver, wasShared bool
 }
 
-// served notes a normal response from a host of p, which can be nil, for a request that was sent at
-// that time.
+// served notes a normal response through the exit from a host of the platform p, which can be nil.
+// sent is when the request was sent.
 func (x *exit) served(p *Platform, sent time.Time) {
 	x.last = p
-	if p == nil { // hosts that reject everybody must not add up to a suggestion
+	if p == nil { // Hosts that reject everybody must not add up to the suggestion of a platform.
 		if i := slices.IndexFunc(x.rejections, func(r rejection) bool {
 			return r.platform == nil && !r.host.served
 		}); i >= 0 {
@@ -79,10 +82,10 @@ func (x *exit) served(p *Platform, sent time.Time) {
 	}
 }
 
-// refute follows a page for a request that was sent at that time, which shows that the guest has
-// been rejected alone.
+// refute records that a guest's rejection was its own and not the platform's, because the platform
+// has since served the exit a page. sent is when the request for that page was sent.
 func (r *rejection) refute(sent time.Time) {
-	const clearlyEarly = 2 * time.Second // servers round their ends up
+	const clearlyEarly = 2 * time.Second // Servers round up the end of a limit that they state.
 	h := r.host
 	h.refuted++
 	if r.at.Add(r.retryAfter).Sub(sent) > clearlyEarly {
@@ -93,8 +96,8 @@ func (r *rejection) refute(sent time.Time) {
 	}
 }
 
-// attribute returns the platform whose limit r may be, or nil. named is the platform whose field r
-// has, or nil.
+// attribute returns the platform whose limit may have caused the rejection r, or nil. named is the
+// platform that the header fields of r identify, or nil.
 func (x *exit) attribute(r *Response, named *Platform, now time.Time) *Platform {
 	switch {
 	case r.Host.served:
@@ -117,7 +120,7 @@ func (x *exit) attribute(r *Response, named *Platform, now time.Time) *Platform 
 	return nil
 }
 
-// holds reports whether r still says something about its exit.
+// holds reports whether the rejection r is still valid as evidence about its exit.
 func (r *rejection) holds(now time.Time) bool {
 	age := now.Sub(r.at)
 	if r.isOver {
@@ -153,7 +156,8 @@ func (x *exit) add(r *Response, p *Platform, now time.Time) {
 	x.rejections = append(x.rejections, added)
 }
 
-// corroborate follows add, and returns nil unless other hosts of p have rejected the exit like r.
+// corroborate decides whether the rejection r counts for the whole platform p. It returns nil
+// unless other hosts of p have rejected the exit in the same way. It must be called after add.
 func (x *exit) corroborate(r *Response, p *Platform, now time.Time) *Rejection {
 	if p == nil {
 		return nil
@@ -191,7 +195,8 @@ func (x *exit) corroborate(r *Response, p *Platform, now time.Time) *Rejection {
 	for _, other := range holding {
 		other.wasShared = true
 		if !other.isOver && !other.host.served && !other.host.rejectsEverybody() {
-			// its request may still be waiting for another exit
+			// The other host becomes a guest, because its request may still be waiting for another
+			// exit.
 			other.host.platform = p
 		}
 	}

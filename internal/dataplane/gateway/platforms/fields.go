@@ -9,19 +9,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// Fields carries the header fields of a response through the packages that know no HTTP. The zero
-// value has none.
+// Fields carries the header fields of a response through the packages that do not deal with HTTP.
+// The zero value has no fields.
 type Fields struct{ list []message.Field }
 
 // FieldsOf returns the fields of a response, without copying them.
 func FieldsOf(response *message.Head) Fields { return Fields{response.Fields} }
 
-// Platform returns the platform that the fields name in a namespace, or "".
+// Platform returns the name of the platform that these header fields identify according to the
+// Sites of a namespace, or "".
 func (all Fields) Platform(sites *site.Index, namespace string) string {
 	return sites.PlatformOf(namespace, &message.Head{Fields: all.list})
 }
 
-// commonplace has the beginnings of the fields that hosts of any kind send, in lower case.
+// commonplace has prefixes, in lower case, of the header fields that hosts of any kind send. Such
+// fields cannot identify a platform.
 var commonplace = []string{
 	"accept-", "access-control-", "age:", "alt-svc", "cache-", "cdn-cache-", "cf-",
 	"connection", "content-", "cross-origin-", "date", "etag", "expires",
@@ -35,8 +37,8 @@ var commonplace = []string{
 	"x-powered-by:asp", "x-powered-by:express", "x-powered-by:next", "x-powered-by:php",
 }
 
-// telltale returns the fields that could name a platform, in lower case. A value that is unfit for
-// a command is left out.
+// telltale returns the header fields that could identify a platform, in lower case. It leaves out a
+// field's value if that could not be used in a suggested command.
 func (all Fields) telltale() (fields []string) {
 	const longestCompared = 100
 	for _, f := range all.list {

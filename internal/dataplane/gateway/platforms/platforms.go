@@ -2,10 +2,11 @@
 // share one limit for each address. Such rejections go to one record of package blocks for the
 // whole platform, whose pauses and learned rate then apply to all of its hosts.
 //
-// A host is a member once a page has had the platform's header field. Any host can forge that, and
-// a shop can have rules of its own, so a rejection counts for the platform only if other hosts have
-// just rejected the same exit (exit.go). A rejection may lack the field, so a new host that joins
-// in waits with the platform as a guest. If hosts of no known platform reject together, the package
+// A host is a member of a platform once one of its pages has had the platform's header field. Any
+// host can forge that field, and a shop can have rules of its own, so a rejection counts for the
+// platform only if other hosts have just rejected the same exit (exit.go). A rejection may lack the
+// field, so a new host that rejects the exit along with the members becomes a guest: its requests
+// wait for the platform's pauses too. If hosts of no known platform reject together, the package
 // only names the field that their pages have in common (suggestion.go).
 //
 // Each principal has its own records. The package does no I/O and is given the time. Nothing in it
@@ -23,18 +24,19 @@ import (
 )
 
 const (
-	// memory is how long something is known without new evidence.
+	// memory is how long a record or a conclusion is kept without new evidence.
 	memory = 10 * time.Minute
 	// maxExits bounds the exits of one crawl that are watched.
 	maxExits = 4096
-	// runToPresume is how many new hosts in a row must be members of a platform that limits for the next
-	// to be taken for one. Their first requests would otherwise ignore its pauses and its rate.
+	// runToPresume is how many new hosts in a row must be members of a platform with a limit before
+	// the next new host is presumed to be a member too. The first requests to new hosts would
+	// otherwise ignore the platform's pauses and its rate.
 	runToPresume = 8
 )
 
 // Platform is what one principal has seen of one platform through the exits of one namespace.
 type Platform struct {
-	// Example is the first host that has served a page.
+	// Example is the first host of the platform that has served a page.
 	Example string
 
 	name, namespace, key string
@@ -44,7 +46,8 @@ type Platform struct {
 	limited time.Time
 }
 
-// KeyIn returns the site.PlatformKey of p. It returns "" if p is nil, or is about another namespace.
+// KeyIn returns the site.PlatformKey of p. It returns "" if p is nil, or is the record for another
+// namespace.
 func (p *Platform) KeyIn(namespace string) string {
 	if p == nil || p.namespace != namespace {
 		return ""
@@ -55,8 +58,9 @@ func (p *Platform) KeyIn(namespace string) string {
 // IsLimiting reports whether the hosts of p, which can be nil, have recently rejected an exit together.
 func (p *Platform) IsLimiting(now time.Time) bool { return p != nil && now.Sub(p.limited) < memory }
 
-// Interpret returns what the sign of one host of p means. p can be nil. In a crawl of many of its
-// hosts, 430 is a limit and no refusal, so that the first host to meet the limit is not given up.
+// Interpret returns the meaning of a sign of rejection from one host of p, which can be nil. In a
+// crawl of many of the platform's hosts, the status 430 counts as a rate limit and not as a
+// refusal, so that the gateway does not give up on the first host that meets the limit.
 func (p *Platform) Interpret(sign site.Sign) site.Sign {
 	if p != nil && p.members >= manyMembers && saysLimit(sign) {
 		sign.Outcome = site.Limited
@@ -64,20 +68,21 @@ func (p *Platform) Interpret(sign site.Sign) site.Sign {
 	return sign
 }
 
-// Host is what is known about one host. The zero value knows nothing.
+// Host is what is known about one host's membership of a platform. The zero value is for a host
+// about which nothing is known.
 type Host struct {
 	// platform is that of a member once the host has served a page, and that of a guest before.
 	// isPresumed says that the host has not responded yet.
 	platform           *Platform
 	served, isPresumed bool
-	// refuted counts the rejections of a guest after which the platform has served the exit,
-	// without other hosts having rejected it.
+	// refuted counts the rejections by a guest that turned out to be its own: the platform then
+	// served the same exit, and no other host had rejected that exit.
 	refuted int
 	// hasSeenReopening says that the platform has served an exit again that had rejected the guest with
 	// others. missedReopenings counts how often the guest's next request was rejected all the same.
 	hasSeenReopening bool
 	missedReopenings int
-	// fields are those of the first page that could name a platform.
+	// fields has the header fields of the host's first page that could identify a platform.
 	fields []string
 }
 
@@ -90,10 +95,11 @@ func (h *Host) IsGuest() bool { return h.platform != nil && !h.served && !h.isPr
 
 func (h *Host) rejectsEverybody() bool { return !h.served && h.missedReopenings >= reopeningsToLeave }
 
-// Table has the crawls. The zero value is empty.
+// Table has the records of platforms for each principal and namespace. The zero value is empty.
 type Table struct {
 	crawls map[crawlKey]*crawl
-	// runs has the last new hosts of each principal, if they were members of one platform.
+	// runs has, for each principal, how many of its latest new hosts in a row were members of the
+	// same platform.
 	runs map[string]run
 }
 
@@ -102,7 +108,8 @@ type run struct {
 	hosts    int
 }
 
-// Meet takes a host of principal before its first request.
+// Meet is called for a new host of principal before its first request. It presumes that the host
+// belongs to a platform with a limit if enough of the previous new hosts did.
 func (t *Table) Meet(principal string, h *Host, now time.Time) {
 	if last := t.runs[principal]; last.hosts >= runToPresume && last.platform.IsLimiting(now) {
 		h.platform = last.platform
@@ -110,7 +117,8 @@ func (t *Table) Meet(principal string, h *Host, now time.Time) {
 	}
 }
 
-// extendRun follows the first page of a host of p, which can be nil.
+// extendRun updates the principal's count of new hosts in a row on one platform, after a new host
+// has served its first page. p is the platform of that host, or nil.
 func (t *Table) extendRun(principal string, p *Platform) {
 	switch last := t.runs[principal]; p {
 	case nil:
@@ -137,7 +145,7 @@ type Response struct {
 	// Host is the record of the host with that Name.
 	Host *Host
 	Name string
-	// Named is the platform that Fields name, or "".
+	// Named is the name of the platform that the header fields in Fields identify, or "".
 	Named  string
 	Fields Fields
 	// Sign and RetryAfter are set for a rejection.
@@ -171,7 +179,8 @@ func (t *Table) open(r *Response, now time.Time) (*crawl, *exit) {
 	return c, x
 }
 
-// named returns the platform that r names, or nil.
+// named returns the record of the platform that the response r identifies, and adds the record if
+// it is new. It returns nil if r identifies no platform.
 func (c *crawl) named(r *Response) *Platform {
 	if r.Named != "" && c.platforms[r.Named] == nil {
 		c.platforms[r.Named] = &Platform{
@@ -184,12 +193,12 @@ func (c *crawl) named(r *Response) *Platform {
 	return c.platforms[r.Named]
 }
 
-// Served takes a normal response. isPage says that it is neither a redirect nor an error, which
-// often come from another server.
+// Served records a normal response. isPage says that the response is neither a redirect nor an
+// error, both of which often come from another server.
 func (t *Table) Served(r *Response, isPage bool, now time.Time) {
 	h := r.Host
 	isFirstPage := isPage && !h.served
-	if !isFirstPage && h.platform == nil && r.Named == "" { // most responses end here
+	if !isFirstPage && h.platform == nil && r.Named == "" { // Most responses need no further work.
 		return
 	}
 
@@ -213,15 +222,15 @@ func (t *Table) Served(r *Response, isPage bool, now time.Time) {
 	x.served(h.platform, r.Sent)
 }
 
-// Rejection is a rejection that counts for a platform.
+// Rejection is a rejection by one host that counts for its whole platform.
 type Rejection struct {
-	// RetryAfter is the nearest end that the hosts have stated, so that one host cannot pause the
-	// others for long. It is 0 unless each has stated one.
+	// RetryAfter is the shortest wait that the rejecting hosts have asked for, so that one host
+	// cannot pause the others for long. It is 0 unless each of those hosts has asked for a wait.
 	RetryAfter time.Duration
 }
 
-// Rejected takes a rejection that may be a limit. It returns nil unless that counts for the
-// platform of its host.
+// Rejected records a rejection that may be a rate limit. It returns nil unless the rejection counts
+// for the whole platform of its host.
 func (t *Table) Rejected(r *Response, now time.Time) *Rejection {
 	c, x := t.open(r, now)
 	h := r.Host
@@ -252,14 +261,15 @@ func (t *Table) Rejected(r *Response, now time.Time) *Rejection {
 	return shared
 }
 
-// saysLimit reports whether a sign is so rare on the open web that a limit is a likelier cause than
-// a host which rejects everybody.
+// saysLimit reports whether a sign of rejection is so rare on the open web that a rate limit is a
+// likelier cause than a host which rejects everybody.
 func saysLimit(sign site.Sign) bool {
 	return sign.Outcome == site.Limited || sign.Name == "430"
 }
 
-// Complete gives the findings about platforms their hosts, drops those about single hosts that they
-// cover, and adds the suggestions. hostOf returns the record of the host of a finding, or nil.
+// Complete fills in the hosts of the findings about platforms, drops the findings about single
+// hosts that those cover, and adds findings that suggest unknown platforms. hostOf returns the
+// record of the host of a finding, or nil.
 func (t *Table) Complete(
 	findings []gatewayapi.Finding, hostOf func(*gatewayapi.Finding) *Host, now time.Time,
 ) []gatewayapi.Finding {
@@ -289,8 +299,8 @@ func (t *Table) Complete(
 	return findings
 }
 
-// isCovered reports whether the finding about the platform of h, or that about the hosts which have
-// never served, says all that f does.
+// isCovered reports whether the finding f about the host h is redundant. It is if the finding about
+// the host's platform, or the finding about the hosts that have never served a page, says the same.
 func (h *Host) isCovered(f *gatewayapi.Finding, now time.Time) bool {
 	if !h.served && h.refuted >= refutationsToLeave {
 		return f.Conclusion != gatewayapi.NeverServed

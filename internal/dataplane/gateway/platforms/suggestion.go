@@ -10,18 +10,20 @@ import (
 )
 
 const (
-	// A Site is suggested once an exit has been rejected within together by manyMembers hosts that
-	// have served, or by manyHosts of any kind that say it is a limit.
+	// manyHosts is how many hosts of any kind must reject one exit with a sign of a limit, within
+	// the time together, for a Site to be suggested. manyMembers hosts are enough if they have
+	// served pages, whatever their sign.
 	manyHosts = 8
-	// fewestWitnesses is how many hosts must have a field for it to be suggested. They must also be
-	// three quarters of those compared.
+	// fewestWitnesses is how many hosts must send a header field before it is suggested as the mark
+	// of a platform. They must also be three quarters of the hosts that are compared.
 	fewestWitnesses = 3
 	// maxWitnesses bounds the latest hosts that are compared, and maxFields the fields of each.
 	maxWitnesses, maxFields = 8, 8
 )
 
-// suggester looks for the field of an unknown platform. Grouping hosts by their rejections alone would
-// make each hopeless URL of an unrelated host cost a minute, so only the user can make them a platform.
+// suggester looks for the header field that identifies an unknown platform. It only suggests the
+// field, and only the user can declare a platform. If hosts were grouped by their rejections alone,
+// each URL of an unrelated host that never works would cost a minute.
 type suggester struct {
 	// latest has the last hosts that have served their first page.
 	latest []*Host
@@ -35,7 +37,8 @@ func (s *suggester) served(h *Host) {
 	s.latest = slices.Delete(s.latest, 0, max(len(s.latest)-maxWitnesses, 0))
 }
 
-// rejected follows the rejection r of x by a host of no platform.
+// rejected records that a host of no known platform has rejected the exit x with the response r,
+// and updates the suggestion.
 func (s *suggester) rejected(r *Response, x *exit, now time.Time) {
 	var witnesses []*Host
 	hosts := 0
@@ -51,7 +54,9 @@ func (s *suggester) rejected(r *Response, x *exit, now time.Time) {
 
 	switch {
 	case len(witnesses) >= manyMembers:
-	case hosts >= manyHosts && saysLimit(r.Sign): // the hosts that have used up the limit are done by now
+	case hosts >= manyHosts && saysLimit(r.Sign):
+		// The hosts that used up the limit are no longer being crawled, so the latest hosts that
+		// served a page are compared.
 		witnesses = s.latest
 	default:
 		return
@@ -79,8 +84,8 @@ func (s *suggester) finding(now time.Time) (_ gatewayapi.Finding, found bool) {
 	return f, f.Header != "" && now.Sub(s.last) <= memory
 }
 
-// commonField returns the field that best tells the hosts from others, as a
-// gatewayapi.Finding.Header, or "".
+// commonField returns the header field that best distinguishes these hosts from others, in the form
+// of gatewayapi.Finding.Header. It returns "" if there is none.
 func commonField(hosts []*Host) string {
 	counts := map[string]int{}
 	for _, h := range hosts {
@@ -108,7 +113,8 @@ func commonField(hosts []*Host) string {
 	})
 }
 
-// vagueness orders fields by how many unrelated hosts are likely to have them too.
+// vagueness ranks a header field by how many unrelated hosts are likely to send it too. A lower
+// value is more specific.
 func vagueness(field string) int {
 	switch {
 	case strings.HasPrefix(field, "server:"):
