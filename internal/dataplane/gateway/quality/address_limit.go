@@ -3,24 +3,25 @@ package quality
 import "math/bits"
 
 const (
-	// escapesToProve is how many limited requests in a row must be served at once by a new ID to
-	// show that the limit is per address.
+	// escapesToProve is how many rate-limited requests in a row must be served at once through a
+	// new ID of a rotating vendor, to show that the limit is per address.
 	escapesToProve = 3
-	// limitedToDisprove is how many of the last 32 new IDs must meet the limit with their first
-	// request to show that it is on the total.
+	// limitedToDisprove is how many of a vendor's last 32 new IDs must meet the rate limit with
+	// their first request, to show that the limit is on all addresses together.
 	limitedToDisprove = 2
-	// probeEvery is how many IDs use up the quota until one goes beyond it, in case the site allows
-	// more.
+	// probeEvery says that one in this many IDs that use up the learned quota is allowed to go
+	// beyond it, in case the site allows more.
 	probeEvery = 8
 )
 
-// AddressLimit finds out whether a site limits each ID of a rotating vendor separately. A new ID is
-// then quicker than any pace.
+// AddressLimit finds out whether a site limits each ID of a rotating vendor separately. If so,
+// switching to a new ID is quicker than any pacing.
 //
-// It is the only test that can take a new address at will. Fixed exits raise two other questions.
-// Package blocks asks whether a limit is on most exits or on one, which may share its address with
-// strangers (limitsMostExits). The operator asks whether buying further exits has raised the rate
-// of all gateways together (scaling in package pace).
+// AddressLimit is the only test of limits that can take a new address at will. For fixed exits,
+// other packages ask two different questions. Package blocks asks whether a limit is on most exits
+// or on only one, which may share its address with strangers (limitsMostExits). The operator asks
+// whether buying further exits has raised the rate of all gateways together (scaling in package
+// pace).
 type AddressLimit struct {
 	escapes int
 	// newIDs has a bit for each recent new ID, which is set if its first request was limited.
@@ -36,7 +37,7 @@ func (l *AddressLimit) Holds() bool { return l.escapes >= escapesToProve }
 // IsPossible reports whether nothing suggests a limit on all addresses together.
 func (l *AddressLimit) IsPossible() bool { return bits.OnesCount32(l.newIDs) < limitedToDisprove }
 
-// Limited notes that an ID has met the limit after so many pages.
+// Limited notes that an ID has met the rate limit after it got the given number of pages.
 func (l *AddressLimit) Limited(pages int) {
 	if pages > 0 {
 		l.quota = max(pages, l.quota*3/4)
@@ -55,8 +56,8 @@ func (l *AddressLimit) Escaped() {
 	}
 }
 
-// Served notes that an ID has now got so many pages. It reports whether the ID should be dropped
-// before it meets the limit.
+// Served notes that an ID has now got the given number of pages. It reports whether the ID should
+// be dropped before it meets the limit.
 func (l *AddressLimit) Served(pages int) (usedUp bool) {
 	if pages == 1 {
 		l.newIDs <<= 1

@@ -1,6 +1,7 @@
 // Package quality keeps what the gateway's traffic shows about the speed and the failures of
 // proxies. Package blocks judges the site, and gets only the failures that this package cannot
-// explain. It does no I/O and is given the time. Nothing in it is safe for concurrent use.
+// explain. This package does no I/O and is given the time. Nothing in it is safe for concurrent
+// use.
 //
 // Each file answers one question:
 //

@@ -3,22 +3,23 @@ package quality
 import "time"
 
 const (
-	// LeastSilence is the shortest time after which a try counts as silent. On a busy machine, one
-	// second would be met by healthy proxies.
+	// LeastSilence is the shortest time without data after which a try counts as silent. On a busy
+	// machine, even healthy proxies would be silent for one second.
 	LeastSilence = 2 * time.Second
-	// firstSilence applies to a site that has not responded yet. It leaves a second try the time to
-	// beat a timeout of ten seconds.
+	// firstSilence is the time after which a try counts as silent at a site that has not responded
+	// yet. It leaves a second try enough time to finish before a timeout of ten seconds.
 	firstSilence = 5 * time.Second
-	// verySlow is the part of the median rate below which a body is worth a second try.
+	// verySlow is the fraction of the median transfer rate below which a body is worth a second
+	// try.
 	verySlow = 0.25
-	// leastRatedBody is the smallest body that shows a rate. Smaller ones arrive together with
-	// their head.
+	// leastRatedBody is the size of the smallest body from which a transfer rate is measured.
+	// Smaller bodies arrive together with their head.
 	leastRatedBody = 16 << 10
 )
 
 // Timing is how long the steps of a try have taken.
 type Timing struct {
-	// Reused says that the try had no need to connect.
+	// Reused says that the try used an existing connection.
 	Reused                 bool
 	Connect, Wait, Receive time.Duration
 	// Size counts the bytes of the body that have arrived during Receive.
@@ -40,7 +41,7 @@ func (s *Site) Served(t Timing, now time.Time) {
 }
 
 // Slowest returns the longest time that a recent normal response has taken, from the beginning of
-// its try. It returns 0 if there was none. s can be nil.
+// its try. It returns 0 if there was no such response. s can be nil.
 func (s *Site) Slowest() time.Duration {
 	if s == nil {
 		return 0
@@ -48,7 +49,7 @@ func (s *Site) Slowest() time.Duration {
 	return seconds(s.totals.largest())
 }
 
-// Expectation says how long a try usually takes. All rules on late tries go by it.
+// Expectation says how long a try usually takes. All rules about late tries are based on it.
 type Expectation struct {
 	// Connect and Silence are the times after which a try is late that is connecting, or is waiting
 	// for data.
@@ -60,11 +61,12 @@ type Expectation struct {
 	// in bytes per second, or 0 if it is unknown.
 	Restart time.Duration
 	Rate    float64
-	// Flaky says that such proxies often fail by chance.
+	// Flaky says that the proxies of the try's group often fail by chance.
 	Flaky bool
 }
 
-// Expect returns the expectation for a try through g to s, which can be nil.
+// Expect returns the expected times for a try through a proxy of the group g to the site s. s can
+// be nil.
 func Expect(g *Group, s *Site) Expectation {
 	e := Expectation{Connect: lateAfter(&g.connects), Silence: firstSilence, Flaky: g.IsFlaky()}
 	if s != nil && s.waits.added > 0 {
@@ -95,12 +97,14 @@ func (t Transfer) Left() time.Duration {
 	return seconds(min(t.Elapsed.Seconds()*float64(t.Length-t.Size)/float64(max(t.Size, 1)), longest.Seconds()))
 }
 
-// IsStalled reports whether t has fallen silent. A page that has paused before may do so again.
+// IsStalled reports whether the body t has stopped arriving. A body that has paused before is given
+// longer, because it may pause again.
 func (e Expectation) IsStalled(t Transfer) bool {
 	return t.Quiet >= max(LeastSilence, t.LongestGap*3/2)
 }
 
-// IsSlow reports whether a new try would probably get the whole body sooner than t.
+// IsSlow reports whether a new try would probably get the whole body sooner than the running
+// transfer t.
 func (e Expectation) IsSlow(t Transfer) bool {
 	switch {
 	case t.Elapsed < LeastSilence:

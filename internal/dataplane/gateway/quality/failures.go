@@ -2,8 +2,8 @@ package quality
 
 import "math"
 
-// Step is a part of a try. Proxies fail at each with another frequency, and a try on a kept
-// connection skips the first.
+// Step is a phase of a try. Proxies fail at a different rate in each step, and a try on a reused
+// connection skips the first step.
 type Step uint8
 
 // The steps.
@@ -20,24 +20,26 @@ const (
 	// Failures are not taken for chance if their probability is below unlikely. Flaky proxies have
 	// so many that it must be below veryUnlikely.
 	unlikely, veryUnlikely = 2e-3, 2e-5
-	// leastUsual makes a single failure ordinary.
+	// leastUsual is the lowest failure rate that is assumed to be usual, so that a single failure
+	// always counts as ordinary.
 	leastUsual = 0.01
-	// shareSpan is about how many tries a share covers.
+	// shareSpan is about how many recent tries are counted in a value of the type share.
 	shareSpan = 200
 	// historyLength is the number of bits in a history.
 	historyLength = 16
 )
 
-// assumed is added to what a group has shown, so that new proxies are taken to be as flaky as a
-// poor residential pool.
+// assumed has imaginary tries and failures that are added to the observed counts of each group, so
+// that new proxies are taken to be as flaky as a poor residential pool.
 var assumed = [steps]share{
 	Connecting: {failed: 1, all: 10},
 	Waiting:    {failed: 0.2, all: 10},
 	Receiving:  {failed: 0.5, all: 10},
 }
 
-// mostUsual keeps a site that rejects many requests from teaching that this is usual. Sites close
-// connections mostly once they have a request.
+// mostUsual is the highest failure rate of each step that can count as usual, so that the gateway
+// does not learn from a site which rejects many requests that this is normal. The bound for Waiting
+// is lower, because sites close connections mostly once they have a request.
 var mostUsual = [steps]float64{Connecting: 0.2, Waiting: 0.04, Receiving: 0.2}
 
 // share counts the failures among the recent tries.
@@ -59,8 +61,9 @@ func (s *share) addTry() {
 // history has a bit for each recent try, which is set if it has failed. The lowest bit is the latest.
 type history uint16
 
-// standsOut reports whether some run of the latest tries has more failures than chance explains, if
-// that share of failures is usual.
+// standsOut reports whether some run of the latest tries has more failures than chance explains.
+// usual is the expected failure rate, and significance is the probability below which chance is
+// ruled out.
 func (h history) standsOut(usual, significance float64) bool {
 	failed := 0
 	for tries := 1; tries <= historyLength; tries++ {
@@ -85,7 +88,8 @@ func chanceOfAtLeast(k, n int, p float64) float64 {
 
 type results [steps]history
 
-// Passed notes that a try through the proxy with that ID, which is in g, has got through a step.
+// Passed notes that a try has completed a step without failing. proxy is the ID of the try's proxy,
+// and g is the group of that proxy.
 func (s *Site) Passed(g *Group, proxy string, step Step) {
 	g.usual[step].addTry()
 	s.recent[step] <<= 1
@@ -97,8 +101,9 @@ func (s *Site) Passed(g *Group, proxy string, step Step) {
 	}
 }
 
-// Failed notes that such a try has failed at a step. It reports whether that is ordinary: neither
-// the proxy nor all proxies together fail more often at this site than the group usually does.
+// Failed notes that a try through the proxy with that ID, which is in the group g, has failed at a
+// step. It reports whether the failure is ordinary: neither the proxy nor all proxies together fail
+// more often at this site than the group usually does.
 func (s *Site) Failed(g *Group, proxy string, step Step) (ordinary bool) {
 	own := open(&s.byProxy, proxy)
 	own[step] = own[step]<<1 | 1
@@ -107,7 +112,9 @@ func (s *Site) Failed(g *Group, proxy string, step Step) (ordinary bool) {
 	if g.IsFlaky() {
 		significance = veryUnlikely
 	}
-	if own[step].standsOut(usual, significance) { // one dead proxy must not make the failures of the others stand out
+	if own[step].standsOut(usual, significance) {
+		// This failure is not recorded for the site, because one dead proxy must not make the
+		// failures of the others stand out.
 		return false
 	}
 	s.recent[step] = s.recent[step]<<1 | 1
@@ -130,7 +137,7 @@ func (g *Group) usualShare(step Step) float64 {
 	return min(max(usual, leastUsual), mostUsual[step])
 }
 
-// MayFailInARow reports whether chance can make so many connections through g fail in a row.
+// MayFailInARow reports whether n connections in a row through the group g can fail by chance.
 func (g *Group) MayFailInARow(n int) bool {
 	return g.IsFlaky() && math.Pow(g.usualShare(Connecting), float64(n)) >= veryUnlikely
 }

@@ -19,8 +19,8 @@ type Proxy struct {
 	// slowAt and forgedAt are the sites at which it was last found slow, and has last shown a false
 	// certificate.
 	slowAt, forgedAt string
-	// shutOutAt is the last host to which its connections have failed beyond chance, until that
-	// responds again.
+	// shutOutAt is the last host to which connections through the proxy have failed more often than
+	// chance explains. It is cleared when that host responds again.
 	shutOutAt string
 	// slowUntil, flakyUntil and forgingUntil are when those findings expire.
 	slowUntil, flakyUntil, forgingUntil time.Time
@@ -32,17 +32,19 @@ func (p *Proxy) Responded() { p.tries.addTry() }
 // ShutOut notes that connections through p to host have failed more often in a row than chance explains.
 func (p *Proxy) ShutOut(host string) { p.shutOutAt = strings.Clone(host) }
 
-// IsShutOut reports whether that still holds, so that one further failure is evidence enough.
+// IsShutOut reports whether ShutOut was called for host and still applies, in which case one
+// further failure is evidence enough.
 func (p *Proxy) IsShutOut(host string) bool { return host == p.shutOutAt }
 
-// Reached undoes ShutOut.
+// Reached notes that host has responded through p, which undoes ShutOut for that host.
 func (p *Proxy) Reached(host string) {
 	if p.IsShutOut(host) {
 		p.shutOutAt = ""
 	}
 }
 
-// Failed notes a try that has failed or was overtaken, although its request has then succeeded.
+// Failed notes that a try through p has failed or was overtaken by a second try, although its
+// request then succeeded.
 func (p *Proxy) Failed(now time.Time) {
 	p.tries.addFailure()
 	p.flakyUntil = now.Add(memory)
@@ -61,14 +63,15 @@ func (p *Proxy) FoundOrdinary(site string) {
 	}
 }
 
-// Forged notes that p has shown a bad certificate for a host that another proxy has then verified.
+// Forged notes that p has presented a bad certificate for a host whose certificate was then valid
+// through another proxy.
 func (p *Proxy) Forged(host string, now time.Time) {
 	p.forgedAt = strings.Clone(host)
 	p.forgingUntil = now.Add(memory)
 }
 
-// Verified notes that p has shown a good certificate. Only the same host clears it, because some
-// proxies forge only some hosts.
+// Verified notes that p has presented a good certificate for host. That clears a finding of forgery
+// only if it was for the same host, because some proxies forge the certificates of only some hosts.
 func (p *Proxy) Verified(host string) {
 	if host == p.forgedAt {
 		p.forgingUntil = time.Time{}
@@ -78,7 +81,7 @@ func (p *Proxy) Verified(host string) {
 // Forges reports whether p has recently shown a false certificate.
 func (p *Proxy) Forges(now time.Time) bool { return p.forgingUntil.After(now) }
 
-// Traits returns what users are told about p.
+// Traits returns the properties of p that are reported to users, such as being slow or flaky.
 func (p *Proxy) Traits(now time.Time) (traits []gatewayapi.ProxyTrait) {
 	if p.slowUntil.After(now) {
 		traits = append(traits, gatewayapi.Slow)

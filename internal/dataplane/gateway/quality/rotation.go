@@ -12,13 +12,15 @@ const (
 	// tinyList is tested for it.
 	shortList, tinyList = 5, 2
 
-	// testsPerList is after how many tests without a rotating entry a list is not tested for a while.
+	// testsPerList is how many tests may find no rotating entry before a list is not tested for a
+	// while.
 	testsPerList = 2
-	// longerSearch is how many more connections look for a first page through a list's only entry.
+	// longerSearch is how many extra connections a test may open in search of a first page, if the
+	// list has only one entry.
 	longerSearch = 5
 )
 
-// Connection says which connection through an entry a control request uses.
+// Connection says which of the connections through an entry of a proxy list a control request uses.
 type Connection uint8
 
 // The connections.
@@ -35,8 +37,8 @@ const (
 // RotationResult is what a RotationTest has found.
 type RotationResult uint8
 
-// The results. An entry that MayRotate is treated like one that does for as long as that helps, but
-// users are not told.
+// The results of a test. An entry with the result MayRotate is treated as rotating for as long as
+// that helps, but users are not told that it rotates.
 const (
 	Testing RotationResult = iota
 	Fixed
@@ -47,7 +49,8 @@ const (
 // Reply is what a request of a RotationTest has got.
 type Reply uint8
 
-// The replies. Lost means that the connection has failed, or was closed before the request.
+// The replies. Lost means that the connection has failed, or was closed before the request was
+// sent.
 const (
 	Lost Reply = iota
 	Served
@@ -69,20 +72,23 @@ const (
 )
 
 var testSteps = [...][]Connection{
-	// A site can refuse many of a vendor's addresses from the start.
+	// The search takes several connections, because a site can refuse many of a vendor's addresses
+	// from the start.
 	searching: {NewConnection, ServedConnection, NewConnection},
-	// A limit on one fixed address can serve every second request, but it does not reject two in a
-	// row and then serve two at the same pace.
+	// A rate limit on one fixed address can let every second request pass, but it does not reject
+	// two requests in a row and then serve two at the same pace.
 	comparing: {RejectedConnection, RejectedConnection, ServedConnection, ServedConnection, RejectedConnection},
-	// Nothing can be compared if the site closes a rejected connection, or if its limit per address
-	// is very short or very low.
+	// Sampling is the fallback, because connections cannot be compared if the site closes a
+	// rejected connection, or if its limit per address is very short or very low.
 	sampling: {NewConnection, NewConnection},
 }
 
-// RotationTest asks whether new connections through an entry are served while an old one is still
+// RotationTest finds out whether an entry of a proxy list gives each connection a new address. It
+// tests whether new connections through the entry are served while an old connection is still
 // rejected.
 type RotationTest struct {
-	// ListSize counts the entries. Only a list with hardly another entry needs one that MayRotate.
+	// ListSize is the number of entries in the proxy list. The result MayRotate is only useful for
+	// a list that has hardly any other entry.
 	ListSize int
 	// NeverServed says that the site has served nothing yet, so that a fixed proxy has little to
 	// lose by a longer search.
@@ -95,7 +101,7 @@ type RotationTest struct {
 // Next returns the connection for the next request.
 func (t *RotationTest) Next() Connection { return testSteps[t.phase][t.step] }
 
-// Take moves the test on by the reply to that request.
+// Take advances the test with the reply to the request on the connection that Next returned.
 func (t *RotationTest) Take(reply Reply) RotationResult {
 	expected := Served
 	if t.Next() == RejectedConnection {
@@ -126,7 +132,8 @@ func (t *RotationTest) enter(phase testPhase) RotationResult {
 	return Testing
 }
 
-// advance returns atEnd after the last step of the phase.
+// advance goes to the next step of the phase. It returns atEnd after the last step, and otherwise
+// Testing.
 func (t *RotationTest) advance(atEnd RotationResult) RotationResult {
 	t.step++
 	if t.step == len(testSteps[t.phase]) {
@@ -135,8 +142,9 @@ func (t *RotationTest) advance(atEnd RotationResult) RotationResult {
 	return Testing
 }
 
-// Occasion is a kind of rejection that causes tests. Each has its own budget, so that random
-// errors, or hosts that refuse everybody, do not use up the tests that a ban needs.
+// Occasion is a kind of rejection that causes rotation tests. Each occasion has its own budget of
+// tests, so that random errors, or hosts that refuse everybody, do not use up the tests that are
+// needed after a ban.
 type Occasion struct {
 	Outcome       site.Outcome
 	SiteHasWorked bool
@@ -150,10 +158,10 @@ func (o Occasion) LongestList() int {
 	return tinyList
 }
 
-// RotationBudget returns the budget of g for an occasion.
+// RotationBudget returns the budget for rotation tests that the group g has on the occasion o.
 func (g *Group) RotationBudget(o Occasion) *RotationBudget { return open(&g.rotationBudgets, o) }
 
-// RotationBudget bounds the extra requests that the tests cost a list of fixed proxies.
+// RotationBudget bounds the extra requests that rotation tests cost a list of fixed proxies.
 type RotationBudget struct {
 	spent    int
 	refilled time.Time
@@ -173,5 +181,6 @@ func (b *RotationBudget) Spend(now time.Time) {
 	b.spent++
 }
 
-// Refill follows a test that has found a rotating entry, because the other entries probably rotate too.
+// Refill restores the budget after a test has found a rotating entry, because the other entries
+// probably rotate too.
 func (b *RotationBudget) Refill() { b.spent = 0 }

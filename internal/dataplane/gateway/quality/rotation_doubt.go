@@ -16,17 +16,19 @@ const (
 	slowStartTime = 15 * time.Second
 )
 
-// Rotation says whether a proxy that is not declared as rotating is treated so. A limited proxy
-// with a fixed address often passes for one that MayRotate, so that result is dropped as soon as
-// new connections are limited too.
+// Rotation says whether a proxy that is not declared as rotating is treated as rotating. A
+// rate-limited proxy with a fixed address often gets the test result MayRotate by mistake, so that
+// result is dropped as soon as new connections are limited too.
 type Rotation struct {
 	result RotationResult
-	// site has shown it, and only its rejections count.
+	// site is the site at which the test found the result. Only rejections by that site count
+	// against the result.
 	site           string
 	streak, credit int
-	// pages counts those since the result has changed. Each rejection takes a part off.
+	// pages counts the pages since the result last changed. Each rejection reduces the count by a
+	// fraction.
 	pages int
-	// disproved is when a result was last dropped.
+	// disproved is when a test result was last dropped as wrong.
 	disproved time.Time
 	// Generation counts the results that have been accepted.
 	Generation int
@@ -42,21 +44,23 @@ func (r *Rotation) Accept(result RotationResult, site string, now time.Time) boo
 	return true
 }
 
-// Found reports whether each connection through the proxy counts as an exit.
+// Found reports whether the proxy is treated as rotating, so that each connection through it counts
+// as an exit.
 func (r *Rotation) Found() bool { return r.result >= MayRotate }
 
-// Unproven reports whether that is only assumed.
+// Unproven reports whether the proxy is only assumed to rotate, without proof.
 func (r *Rotation) Unproven() bool { return r.result == MayRotate }
 
-// HasRoom reports whether the proxy may get another request beside so many. After a test that has
-// not shown it to rotate, that number grows with each page, so that a fixed proxy does not meet its
-// limit again with all waiting requests at once.
+// HasRoom reports whether the proxy may get another request while it has open requests running.
+// After a test that has not proved that the proxy rotates, the allowed number grows with each page,
+// so that a fixed proxy does not meet its limit again with all waiting requests at once.
 func (r *Rotation) HasRoom(open int, now time.Time) bool {
 	startsSlowly := r.Unproven() || now.Sub(r.disproved) < slowStartTime
 	return !startsSlowly || open < unprovenStreak+r.pages
 }
 
-// Served notes that a connection has now got so many responses, of which the last is a page.
+// Served notes that a connection has got a page. responses is the number of responses on that
+// connection, including the page.
 func (r *Rotation) Served(responses int) {
 	r.streak = 0
 
@@ -68,8 +72,8 @@ func (r *Rotation) Served(responses int) {
 // AddPage notes a page through any connection.
 func (r *Rotation) AddPage() { r.pages++ }
 
-// RejectedOld notes that a site has rejected a connection that it had served. A fixed proxy has
-// then met its limit again.
+// RejectedOld notes that a site has rejected a connection that it had served before. If the proxy
+// is really fixed, it has met its rate limit again.
 func (r *Rotation) RejectedOld(open int) { r.pages = min(r.pages, open) * 3 / 4 }
 
 // RejectedNew notes that a site has rejected the first request of a connection.
@@ -83,7 +87,8 @@ func (r *Rotation) RejectedNew(site string, now time.Time) {
 	}
 }
 
-// URLWorks notes that such a request has been served later.
+// URLWorks notes that a request which was rejected on a new connection has been served later, so
+// its URL was not the cause.
 func (r *Rotation) URLWorks(site string, now time.Time) {
 	if site != r.site || !r.Unproven() {
 		return

@@ -11,24 +11,25 @@ const (
 	// is forgotten after pagesPerLoss pages. If the first try keeps winning, the pages are slow and
 	// not the exits, and second tries only load the site.
 	lossesToStop, pagesPerLoss = 4, 100
-	// leastOverdue is the shortest time after which a request gets a second try without a budget.
-	// Few working pages take that long, and a client with a timeout of 30 seconds can still use the
-	// second response.
+	// leastOverdue is the shortest time after which a request gets a second try although its
+	// principal's budget does not allow one. Few working pages take that long, and a client with a
+	// timeout of 30 seconds can still use the second response.
 	leastOverdue = 6 * time.Second
-	// overdueInterval spaces those tries while a site responds to nobody.
+	// overdueInterval is the least time between two second tries outside the budget, while a site
+	// responds to no request at all.
 	overdueInterval = 10 * time.Second
 )
 
 // Budget bounds the second tries of one principal. The zero value is full.
 type Budget struct {
-	// spent is the number of pages that would fill the budget again.
+	// spent is how much of the budget is used, as the number of pages that would fill it again.
 	spent int
 }
 
-// Earn follows each page.
+// Earn adds to the budget. It is called for each page.
 func (b *Budget) Earn() { b.spent = max(b.spent-1, 0) }
 
-// Refund follows a second try that has got no exit.
+// Refund gives back the cost of a second try that could not be sent because it got no exit.
 func (b *Budget) Refund() { b.spent = max(b.spent-pagesPerSecondTry, 0) }
 
 func (b *Budget) take() bool {
@@ -39,9 +40,10 @@ func (b *Budget) take() bool {
 	return true
 }
 
-// secondTries is what they have achieved at one site.
+// secondTries records how useful second tries have been at one site.
 type secondTries struct {
-	// losses is the number of pages after which the losses since the last win are forgotten.
+	// losses measures the second tries that have lost since the last win, as the number of pages
+	// after which they will all be forgotten.
 	losses int
 	// lastOverdue is when a second try was last allowed although the site responded to nobody.
 	lastOverdue time.Time
@@ -57,18 +59,19 @@ func (s *Site) SecondTryLost() {
 	s.seconds.losses = min(s.seconds.losses+pagesPerLoss, lossesToStop*pagesPerLoss)
 }
 
-// AllowSecondTry reports whether a request may be sent again beside a late try that was sent at
-// that time, and charges b for it.
+// AllowSecondTry reports whether a request may be sent again while its late first try is still
+// running, and charges the budget b for the second try. sent is when the first try was sent.
 func (s *Site) AllowSecondTry(b *Budget, sent, now time.Time) bool {
 	pointless := s.seconds.losses > (lossesToStop-1)*pagesPerLoss
 	switch overdue := max(s.overdueAfter(), leastOverdue); {
 	case !pointless && b.take():
 		return true
 	case now.Sub(sent) < overdue:
-		// Other pages have taken about as long.
+		// The try is not overdue yet, because other pages have taken about as long.
 		return false
 	case s.responded.After(sent.Add(LeastSilence)):
-		// The site works, so an empty budget must not strand the request.
+		// The site responds to other requests, so an empty budget must not leave this request
+		// stuck.
 		return true
 	case now.Sub(s.seconds.lastOverdue) >= overdueInterval && now.Sub(sent) >= overdueInterval:
 		// Either the site is in trouble, or every client is stuck. One try shows which.

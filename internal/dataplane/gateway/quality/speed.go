@@ -18,27 +18,29 @@ const (
 	// pagesAveraged is about how many pages of an exit count, and deviationsAveraged how many of
 	// all exits show how much pages differ.
 	pagesAveraged, deviationsAveraged = 8, 100
-	// firstVariance is assumed until pages have been compared.
+	// firstVariance is the variance of page times that is assumed until pages have been compared.
 	firstVariance = 0.5
-	// usualPage is the size to which the time for a larger body is scaled down.
+	// usualPage is a typical page size. The time to receive a larger body is scaled down to this
+	// size.
 	usualPage = 100 << 10
 	// A slow exit gets a request after firstRetest, and then after ever longer times, so that it
 	// can recover.
 	firstRetest, slowestRetest = 15 * time.Second, 2 * time.Minute
-	// comparedExits bounds the exits from which the better quarter is taken.
+	// comparedExits bounds the exits that are sampled to find the time of the fastest quarter.
 	comparedExits = 64
 )
 
 var logSlowFactor = math.Log(slowFactor)
 
-// Speeds compares the exits at one site. It only tells slow exits from ordinary ones, because favouring
-// the fastest invites bans. Its times are logarithms of seconds, so that one late page weighs little.
+// Speeds compares the speeds of the exits at one site. It only tells slow exits from ordinary
+// exits, because favouring the fastest exits invites bans. Its times are logarithms of seconds, so
+// that one late page weighs little.
 type Speeds struct {
 	byExit map[string]*exitSpeed
 	// reference is the time of the better quarter of exits. It is computed again after stale more pages.
 	reference float64
 	stale     int
-	// variance is that of the pages through one exit.
+	// variance is the variance of the times of pages that go through the same exit.
 	variance average
 }
 
@@ -50,7 +52,8 @@ type exitSpeed struct {
 	retest, slowSince time.Time
 }
 
-// average is the mean of the first values, and a moving one later.
+// average is the plain mean of its first values, and becomes a moving average once it has enough
+// values.
 type average struct{ value, count float64 }
 
 func (a *average) add(value, span float64) {
@@ -102,15 +105,16 @@ func isLonger(took, than float64) bool {
 	return took-than > logSlowFactor && math.Exp(took)-math.Exp(than) > slowMargin.Seconds()
 }
 
-// exceeds reports whether x is slower than a time, by at least so many standard errors. A single
-// page must have taken over a second.
+// exceeds reports whether the exit x is slower than the time than, by at least the given number of
+// standard errors. If x has had only one page, that page must have taken over a second.
 func (s *Speeds) exceeds(x *exitSpeed, than, errors float64) bool {
 	hasEvidence := x.time.count > 1 || x.time.value > 0
 	return hasEvidence && isLonger(x.time.value, than) &&
 		x.time.value-than > errors*math.Sqrt(s.variance.value/x.time.count)
 }
 
-// Used notes that a request goes through an exit. If that is slow, the request is its test.
+// Used notes that a request goes through an exit. If the exit is slow, the request serves as its
+// retest, and the next retest is scheduled.
 func (s *Speeds) Used(exit string, now time.Time) {
 	if x := s.byExit[exit]; x != nil {
 		slowFor := now.Sub(cmp.Or(x.slowSince, now))
@@ -118,8 +122,8 @@ func (s *Speeds) Used(exit string, now time.Time) {
 	}
 }
 
-// Slowness returns how many times as long a slow exit takes as the better ones. It is 0 for any
-// other exit, and for one that is due for a test.
+// Slowness returns how many times as long a slow exit takes as the faster exits. It is 0 for an
+// exit that is not slow, and for a slow exit that is due to be tested again.
 func (s *Speeds) Slowness(exit string, now time.Time) float64 {
 	if x := s.byExit[exit]; x == nil || !x.retest.After(now) {
 		return 0
@@ -127,7 +131,8 @@ func (s *Speeds) Slowness(exit string, now time.Time) float64 {
 	return s.KnownSlowness(exit)
 }
 
-// KnownSlowness is Slowness without the tests, for a choice that lasts longer than one request.
+// KnownSlowness is like Slowness, but also counts an exit as slow when it is due to be tested
+// again. It is for a choice of exit that lasts longer than one request.
 func (s *Speeds) KnownSlowness(exit string) float64 {
 	x := s.byExit[exit]
 	if x == nil || !s.exceeds(x, s.reference, errorsToPassOver) {
@@ -136,8 +141,8 @@ func (s *Speeds) KnownSlowness(exit string) float64 {
 	return math.Exp(x.time.value - s.reference)
 }
 
-// IsClearlySlow reports whether an exit is so certain to be slow that users can be told, or that a
-// vendor's ID is worth a new handshake.
+// IsClearlySlow reports whether an exit is so certain to be slow that users can be told, or that
+// replacing a vendor's ID is worth the cost of a new handshake.
 func (s *Speeds) IsClearlySlow(exit string) bool {
 	x := s.byExit[exit]
 	return x != nil && x.time.count > 1 && s.exceeds(x, s.reference, errorsToTell)

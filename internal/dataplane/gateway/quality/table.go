@@ -17,8 +17,8 @@ const (
 	memory = 10 * time.Minute
 )
 
-// Key names a site as the exits of one tier see it, because tiers differ in speed. Site is a
-// site.Site.Key.
+// Key identifies the record of a site for the exits of one tier. Each tier has its own record,
+// because tiers differ in speed. The field Site is a site.Site.Key.
 type Key struct {
 	Namespace, Site string
 	Tier            policy.Tier
@@ -29,10 +29,12 @@ type Key struct {
 
 // Site is what is known about the tries for one Key.
 type Site struct {
-	// Speeds is about the requests that may use any exit, so that all exits get similar pages.
+	// Speeds compares the exits by the requests that may use any exit, because all exits then get
+	// similar pages.
 	Speeds Speeds
-	// BoundSpeeds is about sessions and logins. Each of them has its own pages, which may be heavy,
-	// so BoundSpeeds only guides the choice for a new session.
+	// BoundSpeeds compares the exits by the requests of sessions and logins. Each session or login
+	// has its own pages, which may be heavy, so BoundSpeeds only guides the choice of an exit for a
+	// new session.
 	BoundSpeeds  Speeds
 	AddressLimit AddressLimit
 
@@ -51,7 +53,8 @@ type Site struct {
 // Group is what is known about the proxies of one pool, list or vendor, whatever the site.
 type Group struct {
 	rotationBudgets map[Occasion]*RotationBudget
-	// usual has the ordinary failures of each step.
+	// usual counts the tries and the ordinary failures in each step, which gives the group's usual
+	// failure rates.
 	usual [steps]share
 	// connects has the seconds that recent connections have taken to open.
 	connects window
@@ -59,7 +62,7 @@ type Group struct {
 }
 
 // Table has the records that were used recently. When it is full, the principal that has added the
-// most loses its least recently used sites. The zero value is empty.
+// most sites loses its least recently used sites. The zero value is empty.
 type Table struct {
 	sites   fair.LRU[Key, *Site]
 	groups  map[string]*Group

@@ -18,16 +18,16 @@ func (w *window) add(value float64) {
 	w.added++
 }
 
-// quantile returns 0 if w is empty.
+// quantile returns the quantile q of the measurements, or 0 if w is empty.
 func (w *window) quantile(q float64) float64 {
 	values := w.values
 	return quantile(values[:min(w.added, windowSize)], q)
 }
 
-// largest returns 0 if w is empty.
+// largest returns the largest measurement, or 0 if w is empty.
 func (w *window) largest() float64 { return float64(slices.Max(w.values[:])) }
 
-// quantile sorts values, and returns 0 if there are none.
+// quantile sorts values in place and returns their quantile q, or 0 if there are no values.
 func quantile(values []float32, q float64) float64 {
 	if len(values) == 0 {
 		return 0

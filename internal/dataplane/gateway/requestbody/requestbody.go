@@ -10,24 +10,25 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// MaxSize bounds one body.
+// MaxSize is the size in bytes of the largest request body that is kept.
 const MaxSize = 1 << 20
 
-// Store is safe for concurrent use.
+// Store keeps request bodies in memory within a quota. It is safe for concurrent use.
 type Store struct {
 	memory  *fair.Quota
 	timeout time.Duration
 }
 
-// NewStore returns a Store that waits for one body until timeout, and keeps bodies only while
-// memory has room.
+// NewStore returns a Store that waits at most timeout for a body to arrive, and keeps bodies only
+// while the quota memory has room.
 func NewStore(memory *fair.Quota, timeout time.Duration) *Store {
 	return &Store{memory: memory, timeout: timeout}
 }
 
-// Buffer replaces the body of req by a message.Buffer, unless it is too large, too slow or finds no
-// room. It returns the bytes that must be passed to Release once the request is over, also after an
-// error. That means that the client has garbled the body.
+// Buffer replaces the body of req by a message.Buffer, unless the body is too large, arrives too
+// slowly or finds no room in memory. It returns the number of bytes that must be passed to Release
+// once the request is over, even after an error. An error means that the client has garbled the
+// body.
 func (s *Store) Buffer(principal string, req *message.Request) (held int, _ error) {
 	if _, buffered := req.Body.(*message.Buffer); buffered || req.Body == nil {
 		dropExpectation(req)
@@ -64,8 +65,9 @@ func (s *Store) Buffer(principal string, req *message.Request) (held int, _ erro
 	return len(body.Content), nil
 }
 
-// dropExpectation removes Expect: 100-continue, and reports whether req had it. The site's interim
-// response would reach the client, after which no try can be kept from it.
+// dropExpectation removes Expect: 100-continue, and reports whether req had it. Otherwise the
+// site's interim response would reach the client, after which the gateway could no longer hide a
+// failed try from the client.
 func dropExpectation(req *message.Request) bool {
 	before := len(req.Fields)
 	req.Fields = slices.DeleteFunc(req.Fields, func(f message.Field) bool {
@@ -74,5 +76,5 @@ func dropExpectation(req *message.Request) bool {
 	return len(req.Fields) < before
 }
 
-// Release gives back bytes that Buffer has returned.
+// Release gives back the memory that Buffer has reported as held.
 func (s *Store) Release(principal string, held int) { s.memory.Of(principal).Release(held) }

@@ -16,26 +16,28 @@ import (
 // maxMethod bounds the method of a recent request, and maxHost its host.
 const maxMethod, maxHost = 16, 253
 
-// Log is safe for concurrent use. The zero value is empty.
+// Log keeps the recent requests of each principal. It is safe for concurrent use. The zero value is
+// empty.
 type Log struct {
 	mu          sync.Mutex
 	byPrincipal map[string]*recent
-	// last is the number of the last request that has ended.
+	// last is the sequence number of the last request that has ended.
 	last uint64
 }
 
-// recent has the last requests of one principal. Those that had trouble are kept apart, so that a
-// fast crawl does not push them out.
+// recent has the last requests of one principal. The requests that had trouble are kept in a
+// separate ring, so that the smooth requests of a fast crawl do not push them out.
 type recent struct{ smooth, troubled ring }
 
-// ring has at most gatewayapi.MaxRecent entries. Once it is full, next is the oldest.
+// ring is a ring buffer of at most gatewayapi.MaxRecent entries. Once it is full, next is the index
+// of the oldest entry.
 type ring struct {
 	entries []entry
 	next    int
 }
 
-// entry is a request that has ended. Its successor in the ring reuses its slices, so that keeping a
-// request allocates nothing.
+// entry is a request that has ended. The entry that overwrites it in the ring reuses its slices, so
+// that keeping a request allocates nothing.
 type entry struct {
 	number         uint64
 	arrived, ended time.Time
@@ -94,8 +96,9 @@ func (l *Log) Add(principal, session, host string, r *Record, now time.Time) {
 	e.omitted = r.omitted
 }
 
-// matches also accepts a request of which only a try has the result, so that blocks show although
-// retries have hidden them from the client.
+// matches reports whether the request e matches the query q. It is enough that one of the request's
+// tries has the result which q asks for, so that blocks show although retries have hidden them from
+// the client.
 func (e *entry) matches(q *gatewayapi.RecentQuery) bool {
 	subdomain, within := bytes.CutSuffix(e.host, []byte(q.Site))
 	switch {
@@ -148,7 +151,7 @@ type match struct {
 	gatewayapi.RecentRequest
 }
 
-// Search responds to q. It takes the mutex once for each principal.
+// Search returns the recent requests that match q. It takes the mutex once for each principal.
 func (l *Log) Search(q gatewayapi.RecentQuery, now time.Time) *gatewayapi.RecentResponse {
 	principals, last := l.principals()
 	q.Limit = min(max(q.Limit, 1), gatewayapi.MaxRecent)
@@ -173,15 +176,16 @@ func (l *Log) Search(q gatewayapi.RecentQuery, now time.Time) *gatewayapi.Recent
 	return resp
 }
 
-// principals returns those that have requests, and the number of the last request that has ended.
+// principals returns the principals that have requests in the log, and the sequence number of the
+// last request that has ended.
 func (l *Log) principals() (names []string, last uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Collect(maps.Keys(l.byPrincipal)), l.last
 }
 
-// recentOf returns the newest requests of principal that match q, up to the number last. It can
-// return twice the limit.
+// recentOf returns the newest requests of principal that match q, up to the sequence number last.
+// It can return twice as many as q.Limit.
 func (l *Log) recentOf(principal string, q *gatewayapi.RecentQuery, last uint64, now time.Time) (found []match) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

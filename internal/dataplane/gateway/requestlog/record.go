@@ -26,10 +26,11 @@ type Record struct {
 	BlockedTries int64
 	// Ending is what the client has got.
 	Ending gatewayapi.Ending
-	// Moved is set if the session has moved for the request.
+	// Moved says why the request's session has moved to another exit for this request. It is empty
+	// if the session has not moved.
 	Moved gatewayapi.MoveCause
-	// LastTry is how long the last try has taken until it had a response or a fault. A second try
-	// beside it counts as a part of it.
+	// LastTry is how long the last try took to get a response or a fault. A second try that ran at
+	// the same time counts as a part of the last try.
 	LastTry time.Duration
 	// waited adds up the times without a try, of which the last has begun at waitingSince. That is
 	// zero during a try.
@@ -37,25 +38,26 @@ type Record struct {
 	waitingSince time.Time
 }
 
-// try is one that has failed or got a response.
+// try is the record of a try that has failed or got a response.
 type try struct {
 	proxy *gatewayapi.Proxy
 	exit  string
 	gatewayapi.Ending
 	verdict blocks.Verdict
-	// oldCookies replaces the verdict for the user.
+	// oldCookies says that the try was probably refused for cookies that belong to another address.
+	// The user is shown that in place of the verdict.
 	oldCookies bool
 	kind       gatewayapi.TryKind
 }
 
-// Begin starts the record. It leaves the query of path out.
+// Begin starts the record of a request. The query is removed from path.
 func (r *Record) Begin(method, path string, now time.Time) {
 	r.Arrived = now
 	r.waitingSince = now
 	r.tries = r.first[:0]
 	r.method = method
 	r.path = path[:min(len(path), gatewayapi.MaxRecentPath)]
-	if i := strings.IndexAny(r.path, "?#;"); i >= 0 { // some servers put a session ID after a semicolon
+	if i := strings.IndexAny(r.path, "?#;"); i >= 0 { // Some servers put a session ID after a semicolon.
 		r.path = r.path[:i]
 	}
 }
@@ -68,14 +70,15 @@ func (r *Record) StopWaiting(now time.Time) {
 	}
 }
 
-// EndTry notes that a try has a response or a fault. Unless that is relayed, the request waits again.
+// EndTry notes that a try has got a response or a fault. Unless that result is relayed to the
+// client, the request counts as waiting again.
 func (r *Record) EndTry(began, now time.Time) {
 	r.LastTry = now.Sub(began)
 	r.waitingSince = now
 }
 
-// AddTry notes how a try has ended. The client gets the same unless something else follows. proxy
-// must not change, and exit is empty unless it rotates.
+// AddTry notes how a try has ended. That also becomes the ending of the request, unless a later one
+// replaces it. proxy must not be changed afterwards, and exit is empty unless the proxy rotates.
 func (r *Record) AddTry(proxy *gatewayapi.Proxy, exit string, kind gatewayapi.TryKind, e gatewayapi.Ending) {
 	r.add(try{proxy: proxy, exit: exit, kind: kind, Ending: e})
 	r.Ending = e
@@ -113,8 +116,8 @@ func (r *Record) FailBody(code string) {
 	}
 }
 
-// LeftWhileQueued reports whether the client has left while no try was under way, and no page was
-// on its way to it.
+// LeftWhileQueued reports whether the client left while the request had no running try, and no page
+// was on its way to the client.
 func (r *Record) LeftWhileQueued() bool {
 	leftDuringTry := len(r.tries) > 0 && r.tries[len(r.tries)-1].Error == gatewayapi.CodeClientLeft
 	return r.Ending.Error == gatewayapi.CodeClientLeft && !leftDuringTry

@@ -12,7 +12,8 @@ import (
 
 const blockSize = 32 << 10
 
-// block is a piece of a body. charged says that it counts against the Store's memory.
+// block is a piece of a body. Its field charged says that the block counts against the Store's
+// memory.
 type block struct {
 	content []byte
 	charged bool
@@ -34,8 +35,9 @@ type Source struct {
 	Interrupt func()
 }
 
-// Held is a body that is read into memory in the background. Once the hold is over, it is read only as
-// fast as it is streamed. It implements message.Body, and any goroutine may call its other methods.
+// Held is a response body that is read into memory in the background while it is held back from the
+// client. Once the hold is over, the body is read only as fast as it is streamed. Held implements
+// message.Body, and any goroutine may call its other methods.
 type Held struct {
 	store  *Store
 	source Source
@@ -56,7 +58,8 @@ type Held struct {
 	trailer  []message.Field
 }
 
-// Hold replaces the body of the response, and begins to read it.
+// Hold replaces the body of the response with a Held, and begins to read the body in the
+// background.
 func (s *Store) Hold(from Source) *Held {
 	h := &Held{
 		store:  s,
@@ -90,7 +93,7 @@ func (h *Held) end(err error) {
 // Over returns a channel that is closed when the body has ended, has no more room, or was released.
 func (h *Held) Over() <-chan struct{} { return h.over }
 
-// Release ends the hold.
+// Release ends the hold, after which the body is read only as fast as it is streamed.
 func (h *Held) Release() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -118,14 +121,15 @@ func (h *Held) IsComplete() bool {
 	return h.complete
 }
 
-// Transfer says how the body has arrived so far.
+// Transfer returns how much of the body has arrived so far, and how fast.
 func (h *Held) Transfer() quality.Transfer {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.meter.Transfer(h.store.clock.Now())
 }
 
-// Peek implements message.Body. It does not wait, because the hold has done that.
+// Peek implements message.Body. It does not wait for content, because the caller has already waited
+// during the hold.
 func (h *Held) Peek(limit int, _ time.Duration) message.Prefix {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -143,7 +147,8 @@ func (h *Held) Peek(limit int, _ time.Duration) message.Prefix {
 // Stream implements message.Body.
 func (h *Held) Stream(sink message.Sink) error {
 	h.Release()
-	// The head must not wait for the first content.
+	// The first step does not block, because the response's head must not wait for the first
+	// content.
 	for next := h.take(); ; next = h.await() {
 		if b := next.block; b != nil {
 			sink.Begin(int64(len(b.content)))
@@ -160,7 +165,8 @@ func (h *Held) Stream(sink message.Sink) error {
 	}
 }
 
-// piece is the next block of a body, if there is one. last says that nothing follows it but err.
+// piece is the next block of a body, if there is one. Its field last says that no further block
+// follows, and err is then the error with which the body ended, if any.
 type piece struct {
 	block *block
 	last  bool
@@ -230,7 +236,7 @@ func (h *Held) stopReading() {
 	h.queue = nil
 }
 
-// filler is a Held as the message.Sink of its source.
+// filler is the view of a Held as a message.Sink, into which the source streams its body.
 type filler Held
 
 // Begin implements message.Sink.
@@ -241,7 +247,9 @@ func (f *filler) Append(content []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	if f.meter.done.Size < f.source.Peeked { // these bytes do not show that the body is still arriving
+	if f.meter.done.Size < f.source.Peeked {
+		// These bytes had arrived before the hold, so they do not show that the body is still
+		// arriving.
 		f.meter.done.Size += int64(len(content))
 	} else {
 		f.meter.Arrived(len(content), f.store.clock.Now())
@@ -255,8 +263,8 @@ func (f *filler) Append(content []byte) {
 	}
 }
 
-// openBlockLocked returns a block with room. If the body may not grow, the hold ends, and the next
-// Flush waits for the receiver.
+// openBlockLocked returns a block with room for more content. If no more of the body may be kept in
+// memory, the hold ends, and the next Flush waits for the receiver.
 func (f *filler) openBlockLocked() *block {
 	if n := len(f.queue); n > 0 && len(f.queue[n-1].content) < blockSize {
 		return f.queue[n-1]

@@ -7,11 +7,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/quality"
 )
 
-// Meter measures how a body arrives. Time in which it waits for its receiver does not count. It is
-// not safe for concurrent use.
+// Meter measures how fast a body arrives. Time in which the body waits for its receiver does not
+// count. It is not safe for concurrent use.
 type Meter struct {
 	done quality.Transfer
-	// waitingSince is zero while the body waits for its receiver.
+	// waitingSince is when the current wait for more content began. It is zero while the body waits
+	// for its receiver instead.
 	waitingSince time.Time
 }
 
@@ -20,7 +21,7 @@ func NewMeter(length int64, began time.Time) Meter {
 	return Meter{done: quality.Transfer{Length: length}, waitingSince: began}
 }
 
-// Arrived counts n bytes, and stops the time until Await.
+// Arrived counts n bytes that have arrived, and stops measuring time until Await is called.
 func (m *Meter) Arrived(n int, now time.Time) {
 	m.done = m.Transfer(now)
 	m.done.Size += int64(n)
@@ -29,7 +30,7 @@ func (m *Meter) Arrived(n int, now time.Time) {
 	m.waitingSince = time.Time{}
 }
 
-// Await says that the receiver is ready for more.
+// Await notes that the receiver is ready for more content, and resumes measuring time.
 func (m *Meter) Await(now time.Time) { m.waitingSince = cmp.Or(m.waitingSince, now) }
 
 // Transfer returns what has been measured so far.

@@ -14,7 +14,8 @@ import (
 // twice within one second, and the two dates may come from different clocks (RFC 9110, section 8.8.2.2).
 const settledAfter = time.Minute
 
-// Version is equal for responses whose bytes may be joined.
+// Version identifies one version of a file. The bytes of responses with equal versions may be
+// joined.
 type Version struct {
 	// Validator is the value for If-Range.
 	Validator string
@@ -28,8 +29,8 @@ type Part struct {
 	Start, End int64
 }
 
-// PartOf returns what the response to req has. It reports false unless the site offers ranges and a
-// strong validator for it.
+// PartOf returns the part of a file that the response to req contains. It reports false unless the
+// site supports ranges for the file and has sent a strong validator.
 func PartOf(req *message.Request, resp *message.Head) (_ Part, resumable bool) {
 	if req.Method != http.MethodGet || req.Length != 0 || resp.Length <= 0 {
 		return Part{}, false
@@ -48,8 +49,8 @@ func PartOf(req *message.Request, resp *message.Head) (_ Part, resumable bool) {
 	return part, part.Validator != ""
 }
 
-// PartIn returns what resp has of v, if it is the response to a request with the validator of v in
-// If-Range. It reports false unless resp is of that version.
+// PartIn returns the part of the version v that resp contains. resp must be the response to a
+// request with the validator of v in If-Range. It reports false unless resp is of that version.
 func (v Version) PartIn(resp *message.Head) (_ Part, sameVersion bool) {
 	part, valid := rangeOf(resp)
 	part.Validator = statedValidator(resp)
@@ -68,7 +69,7 @@ func (v Version) IsOutdatedBy(resp *message.Head) bool {
 	return hasContent && stated != "" && stated != v.Validator
 }
 
-// rangeOf returns the part that resp has, without its validator.
+// rangeOf returns the part of a file that resp contains, without the validator.
 func rangeOf(resp *message.Head) (part Part, valid bool) {
 	switch resp.Status {
 	case http.StatusOK:
@@ -94,7 +95,8 @@ func parseContentRange(text string) (_ Part, valid bool) {
 	return Part{Version: Version{size: int64(size)}, Start: int64(first), End: int64(last) + 1}, true
 }
 
-// strongValidator returns "" if resp has none.
+// strongValidator returns the strong ETag of resp, or else a Last-Modified that is old enough to
+// count as strong. It returns "" if resp has no strong validator.
 func strongValidator(resp *message.Head) string {
 	switch tag := value(resp, "ETag"); {
 	case isStrongTag(tag):

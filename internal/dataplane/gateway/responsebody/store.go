@@ -9,10 +9,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// MaxSize bounds what is held of one body.
+// MaxSize is the most bytes of one response body that are held in memory.
 const MaxSize = 2 << 20
 
-// Store is safe for concurrent use.
+// Store holds response bodies in memory within a quota. It is safe for concurrent use.
 type Store struct {
 	Timeouts *Timeouts
 

@@ -11,11 +11,14 @@ import (
 const (
 	// ShortestTimeout is the shortest time for which clients commonly wait for a byte.
 	ShortestTimeout = 10 * time.Second
-	// LongestHold counts from the beginning of a try.
+	// LongestHold is the longest time for which a body is held back from its client, counted from
+	// the beginning of the try.
 	LongestHold = ShortestTimeout - 2*time.Second
-	// timeoutMargin is how long before a longer usual timeout a body is released.
+	// timeoutMargin is how long before a client's likely timeout a held body is released, for the
+	// usual timeouts above ShortestTimeout.
 	timeoutMargin = 1500 * time.Millisecond
-	// timeoutMemory is for how long a client that has left shortens the holds of its principal.
+	// timeoutMemory is how long the bodies of a principal are held for a shorter time after one of
+	// its clients has given up waiting.
 	timeoutMemory = 10 * time.Minute
 )
 
@@ -25,9 +28,9 @@ var usualTimeouts = []time.Duration{ShortestTimeout, 15 * time.Second, 20 * time
 // Timeouts says how long a client waits for the first byte of a response, which bounds how long its
 // body may be held. It is safe for concurrent use.
 //
-// Package pacing learns another time: how long a client waits for a whole page, including its
-// queue. It needs several departures for that, because a mistake reorders the queue. One departure
-// is enough here, because a shorter hold costs little.
+// Package pacing learns a different time: how long a client waits for a whole page, including the
+// time in the queue. That package needs to see several clients give up, because a mistake reorders
+// the queue. Here, one client that gives up is enough, because a shorter hold costs little.
 type Timeouts struct {
 	clock clock.PassiveClock
 
@@ -40,8 +43,8 @@ type shortHold struct {
 	until time.Time
 }
 
-// HoldTime returns how long after the beginning of its try a body of principal is passed on,
-// although it is still arriving.
+// HoldTime returns how long a body for principal may be held, counted from the beginning of its
+// try. After that time, the body is passed on although it is still arriving.
 func (t *Timeouts) HoldTime(principal string) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -52,8 +55,8 @@ func (t *Timeouts) HoldTime(principal string) time.Duration {
 	return LongestHold
 }
 
-// ClientLeft notes that a client of principal has given up after waiting so long, while its body
-// was held.
+// ClientLeft notes that a client of principal has given up after the time waited, while the body of
+// its response was being held.
 func (t *Timeouts) ClientLeft(principal string, waited time.Duration) {
 	hold := waited * 3 / 5
 	if hold >= t.HoldTime(principal) {
@@ -64,8 +67,9 @@ func (t *Timeouts) ClientLeft(principal string, waited time.Duration) {
 	t.shortened[principal] = shortHold{hold: hold, until: t.clock.Now().Add(timeoutMemory)}
 }
 
-// HoldLeft returns for how long a body may be held whose head has just arrived, if its client has waited
-// so long. The hold crosses none of the timeouts that clients commonly have. The result can be negative.
+// HoldLeft returns how much longer a body may be held whose head has just arrived. waited is how
+// long its client has waited so far. The hold ends before the next of the timeouts that clients
+// commonly have. The result can be negative.
 func (t *Timeouts) HoldLeft(principal string, waited time.Duration) time.Duration {
 	holdTime := t.HoldTime(principal)
 	switch next, _ := slices.BinarySearch(usualTimeouts, waited); next {
@@ -78,8 +82,8 @@ func (t *Timeouts) HoldLeft(principal string, waited time.Duration) time.Duratio
 	}
 }
 
-// IsBetweenTimeouts reports whether a client that has waited so long has outlasted a usual timeout,
-// and is not about to meet the next.
+// IsBetweenTimeouts reports whether a client that has waited for the given time has already passed
+// one of the usual timeouts, and is not about to reach the next.
 func IsBetweenTimeouts(waited time.Duration) bool {
 	next, _ := slices.BinarySearch(usualTimeouts, waited)
 	return next > 0 && next < len(usualTimeouts) && usualTimeouts[next]-waited > timeoutMargin

@@ -7,7 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// Treatment says for how long a body is held.
+// Treatment says for how long a response body is held back from the client.
 type Treatment uint8
 
 // The treatments.
@@ -17,12 +17,13 @@ const (
 	// HoldBriefly holds a body for BriefHold, and HoldWhole for the HoldTime of its principal.
 	HoldBriefly
 	HoldWhole
-	// HoldJoined is like HoldWhole, but package resume holds the body, and first asks for the rest
-	// if it breaks off.
+	// HoldJoined is like HoldWhole, but package resume holds the body. If the body breaks off, that
+	// package first asks the site for the rest.
 	HoldJoined
 )
 
-// BriefHold counts from the head of the response.
+// BriefHold is how long the treatment HoldBriefly holds a body, counted from the arrival of the
+// response's head.
 const BriefHold = time.Second
 
 // TreatmentOf returns the treatment of a normal response to a request that can be repeated.
@@ -32,16 +33,16 @@ func TreatmentOf(req *message.Request, resp *message.Head) Treatment {
 	_, resumable := PartOf(req, resp)
 	switch {
 	case resp.Length > MaxSize, mediaType == "text/event-stream":
-		// It would never be complete in memory.
+		// Such a body would never be complete in memory.
 		return Pass
 	case mediaType == "text/html", mediaType == "application/xhtml+xml":
 		// A page often changes with each request, even if it has a validator.
 		return HoldWhole
 	case resumable:
-		// Asking for the rest costs less than a repetition.
+		// Asking for the rest of a broken body costs less than repeating the request.
 		return HoldJoined
 	case resp.Length < 0:
-		// It may be a stream, whose client waits for each part.
+		// A body of unknown length may be a stream, whose client waits for each part.
 		return HoldBriefly
 	}
 	return HoldWhole
