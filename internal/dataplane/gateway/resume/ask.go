@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// resume returns the segment that follows the current one, or nil. broken is as in ask.
+// resume asks for the rest of the body, and returns the segment that follows the current segment,
+// or nil. Its requests avoid the exit of the try broken, which can be nil.
 func (d *download) resume(broken *exits.Try) *segment {
 	for d.mayAsk() {
 		next := d.ask(d.ctx, broken)
@@ -32,8 +33,9 @@ func (d *download) maySend() bool {
 	return d.budget.allows() && d.ctx.Err() == nil && !d.req.Client.Left()
 }
 
-// ask requests the rest of the body, and counts the request unless it gets some of that. The
-// request avoids the exit of broken, which can be nil. ctx bounds only the wait for the response.
+// ask requests the rest of the body. The request counts against the budget unless its response
+// continues the body. It avoids the exit of the try broken, which can be nil. ctx bounds only the
+// wait for the response.
 func (d *download) ask(ctx context.Context, broken *exits.Try) *segment {
 	next := &segment{seam: d.joiner.seam()}
 	next.request = d.requestFrom(next.seam.start)
@@ -65,7 +67,8 @@ func (d *download) requestFrom(start int64) *pipeline.Request {
 	return requestFor(d.req, d.whole, start, d.stage.clock.Now())
 }
 
-// send returns nil if req fails. The response does not end with ctx or with d, because it may replace d.
+// send passes req to the next stage, and returns nil if it fails. The response is not cancelled
+// when ctx or the download d ends, because it may replace the whole download.
 func (d *download) send(ctx context.Context, req *pipeline.Request) *message.Response {
 	own, cancel := context.WithCancel(d.requestCtx)
 	stopCancelling := context.AfterFunc(ctx, cancel)
@@ -80,7 +83,8 @@ func (d *download) send(ctx context.Context, req *pipeline.Request) *message.Res
 	return resp
 }
 
-// locate finds out whether the response of s continues the body.
+// locate finds out whether the response of the segment s continues the body, and records the result
+// in s.
 func (d *download) locate(s *segment) {
 	head := &s.response.Head
 	if d.page != nil {
@@ -93,7 +97,8 @@ func (d *download) locate(s *segment) {
 	hasSeam := part.Start <= s.seam.start && s.seam.start < part.End
 	isWithin := d.whole.Start <= part.Start && part.End <= d.whole.End
 
-	// A whole body costs the same whether it is joined or taken as it is, and only a join can go wrong.
+	// If the site has sent the whole body again, it is better to use it as it is. Joining it to the
+	// old beginning would cost the same, and could go wrong.
 	isBetterAlone := d.held.Load() && d.isWholeBody(s)
 	s.continues = sameVersion && hasSeam && isWithin && !isBetterAlone
 	s.start = part.Start

@@ -2,29 +2,31 @@ package resume
 
 import "github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 
-// budget bounds the requests for one body. Each of them counts, except one that has continued the
-// body by leastProgress.
+// budget bounds the requests for one body. Every request counts, except a request that has
+// continued the body by at least leastProgress bytes.
 type budget struct {
 	limit, spent int
-	// stated says that the Site states its maxTries, which then covers the tries of the retry loop too.
+	// stated says that the Site sets maxTries explicitly. The limit then covers the tries of the
+	// retry loop too.
 	stated bool
-	// wasted says that a request has been fruitless since the first response.
+	// wasted says that, since the first response, some request has failed to advance the body
+	// enough.
 	wasted bool
 }
 
-// newBudget follows the first response to req.
+// newBudget returns the budget for the body of the first response to req.
 func newBudget(req *pipeline.Request) *budget {
 	governing := req.LastTry.Site()
 	b := &budget{limit: governing.MaxTries(), spent: 1, stated: governing.StatesMaxTries()}
-	if !b.stated { // the retry loop has its last resort too
+	if !b.stated { // One more request is allowed, just as the retry loop has one try as a last resort.
 		b.limit++
 	}
 	b.addRetries(req)
 	return b
 }
 
-// allows reports whether another request may be sent. A body goes on while each request advances
-// it, even after the last try of the retry loop.
+// allows reports whether another request may be sent. As long as each request advances the body,
+// the download may continue, even after the last try of the retry loop.
 func (b *budget) allows() bool { return b.spent < b.limit || !b.wasted }
 
 // maxTries returns the pipeline.Request.MaxTries of the next request.
@@ -42,7 +44,8 @@ func (b *budget) addRetries(req *pipeline.Request) {
 	}
 }
 
-// waste follows something fruitless, for which n requests have not been counted yet.
+// waste records that a request has failed to advance the body enough. n is the number of requests
+// that have not been counted yet.
 func (b *budget) waste(n int) {
 	b.spent += n
 	b.wasted = true

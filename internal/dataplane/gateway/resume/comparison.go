@@ -5,8 +5,8 @@ import (
 	"hash"
 )
 
-// comparison checks that each response for a page begins with the bytes that the client has. It
-// keeps only hashes, and is not safe for concurrent use.
+// comparison checks that each new response for a page begins with the bytes that the client has
+// already received. It keeps only hashes, and is not safe for concurrent use.
 type comparison struct {
 	// sent is the digest of the bytes that the client has.
 	sent digest
@@ -19,14 +19,15 @@ func newComparison() *comparison {
 	return &comparison{sent: digest{sum: sha256.Sum256(nil)}, current: sha256.New()}
 }
 
-// restart precedes each response.
+// restart resets the hash of the current response. It is called before each new response.
 func (c *comparison) restart() {
 	c.current.Reset()
 	c.position = 0
 }
 
 // add takes the next content of the current response, and reports false if that response differs
-// from what the client has. Otherwise the client must get all content beyond what it has.
+// from the bytes that the client has received. Otherwise, the caller must send the client all of
+// the content that the client does not have yet.
 func (c *comparison) add(content []byte) (fits bool) {
 	known := min(c.sent.size-c.position, int64(len(content)))
 	c.write(content[:known])

@@ -14,14 +14,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
 )
 
-// leastProgress is how much a try must deliver not to count against the Site's maxTries.
-// Without a minimum, a server that breaks off after a few bytes would get a request for each of them.
+// leastProgress is how many bytes a try must deliver in order not to count against the Site's
+// maxTries. Without a minimum, a server that breaks off after a few bytes would get a request for
+// every few bytes.
 const leastProgress = 16 << 10
 
-// download is one version of a body, which consists of one or more segments. It implements message.Body.
+// download is one version of a response body, which is joined from one or more responses, called
+// segments. It implements message.Body.
 type download struct {
 	stage *Stage
-	// requestCtx is that of req. ctx ends with it, or once interrupt is called.
+	// requestCtx is the context of the client's request. ctx ends when requestCtx does, or once
+	// interrupt is called.
 	requestCtx, ctx context.Context //nolint:containedctx // the body belongs to its request
 	interrupt       context.CancelFunc
 	// req is a copy of original, because a held download runs while the earlier stages use the
@@ -31,25 +34,28 @@ type download struct {
 	status int
 	whole  responsebody.Part
 	budget *budget
-	// page is nil unless the body is continued by refetches.
+	// page is nil unless the body is continued by fetching the whole page again, instead of with
+	// ranges.
 	page *page
 
 	current *segment
 	joiner  joiner
 	history history
-	// slowSwitches counts the tries that were started for more speed.
+	// slowSwitches counts the tries that were started because the body was arriving too slowly.
 	slowSwitches int
 	// hopeless says that there is no point in asking for the rest, as when the file has changed.
 	hopeless bool
 
-	// held says that the client can still get another response instead. It is cleared once, by the
-	// end of the hold or by giveUp.
+	// held says that the body is still held back, so that the client can still be given another
+	// response instead. It is cleared once, by the end of the hold or by giveUp.
 	held atomic.Bool
-	// replacement is nil unless giveUp was given a response that the client can get.
+	// replacement is a response with the whole body that the client gets in place of this download,
+	// or nil.
 	replacement *segment
 }
 
-// newDownload takes over the body of resp, which has a stated length unless it is a page.
+// newDownload takes over the body of resp. The response must state its length, unless it is a page
+// that is continued by fetching it again.
 func (s *Stage) newDownload(ctx context.Context, req *pipeline.Request, resp *message.Response, b *budget) *download {
 	whole, resumable := responsebody.PartOf(req.Request, &resp.Head)
 	if !resumable {
@@ -74,12 +80,12 @@ func (s *Stage) newDownload(ctx context.Context, req *pipeline.Request, resp *me
 	return d
 }
 
-// newPageDownload takes over the body of resp, for which mayRefetch holds.
+// newPageDownload takes over the body of resp, a page for which mayRefetch has reported true.
 func (s *Stage) newPageDownload(ctx context.Context, req *pipeline.Request, resp *message.Response) *download {
 	d := s.newDownload(ctx, req, resp, newBudget(req))
 	d.page = new(pageOf(&resp.Head))
 	d.hopeless = false
-	d.budget.waste(0) // a page gets no request beyond the limit
+	d.budget.waste(0) // This keeps a page from getting any request beyond the limit.
 	if resp.Length < 0 {
 		d.whole.End = math.MaxInt64
 	}
@@ -122,13 +128,15 @@ func (d *download) Stream(sink message.Sink) error {
 			return d.ctx.Err()
 		}
 
-		if j.delivered-before < leastProgress || d.page != nil { // each refetch costs the whole page
+		if j.delivered-before < leastProgress || d.page != nil {
+			// Fetching a page again always counts, because it costs the whole page.
 			d.countFruitless(err)
 		}
 		switch {
 		case next != nil:
 			d.end(d.current, gatewayapi.CodeOvertaken)
-		case err == nil: // the site has sent a shorter range, which is no fault of the exit
+		case err == nil:
+			// The site has sent a shorter range than was asked for, which is no fault of the exit.
 			d.end(d.current, "")
 			next = d.resume(nil)
 		default:
@@ -143,8 +151,8 @@ func (d *download) Stream(sink message.Sink) error {
 	}
 }
 
-// streamCurrent passes the current segment to the joiner. next is the segment that has overtaken
-// it, or nil.
+// streamCurrent streams the current segment to the joiner. next is a segment that has replaced the
+// current segment meanwhile, or nil.
 func (d *download) streamCurrent() (next *segment, err error) {
 	stopCutting := context.AfterFunc(d.ctx, d.current.try.Cut)
 	defer stopCutting()
@@ -154,8 +162,8 @@ func (d *download) streamCurrent() (next *segment, err error) {
 	return watching.stop(), err
 }
 
-// countFruitless follows a current segment that has delivered too little for its cost, and has
-// ended with err.
+// countFruitless charges the budget for a current segment that has delivered too little for its
+// cost. err is the error with which that segment ended.
 func (d *download) countFruitless(err error) {
 	if d.current.request == nil {
 		d.budget.waste(0)
@@ -169,7 +177,7 @@ func (d *download) countFruitless(err error) {
 	}
 }
 
-// finish ends a body whose last segment may have broken off after its last byte.
+// finish completes the body for the client, even if its last segment broke off after the last byte.
 func (d *download) finish() error {
 	j := &d.joiner
 	if j.complete || j.sinkErr != nil {
@@ -179,7 +187,8 @@ func (d *download) finish() error {
 	return j.Flush()
 }
 
-// end closes s. problem is as in history.add.
+// end closes the segment s, and adds its tries to the history. problem is the error code for its
+// body, or empty.
 func (d *download) end(s *segment, problem string) {
 	s.close()
 	d.history.add(s, problem)

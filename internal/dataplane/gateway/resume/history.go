@@ -5,16 +5,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
 )
 
-// history collects what a download adds to its request when it is closed.
+// history collects the tries and errors of a download. They are added to the record of the client's
+// request when the download is closed.
 type history struct {
 	// firstProblem is the error code with which the first segment has ended, or empty.
 	firstProblem string
 	later        requestlog.Record
-	// responses is as in pipeline.Progress.
+	// responses counts the site's responses to the request, like pipeline.Progress.Responses.
 	responses int
 }
 
-// add notes the tries of s. problem is the error code for its body, or empty.
+// add notes the tries of the segment s. problem is the error code for the segment's body, or empty.
 func (h *history) add(s *segment, problem string) {
 	if s.request == nil {
 		h.firstProblem = problem

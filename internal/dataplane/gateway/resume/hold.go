@@ -11,7 +11,7 @@ import (
 )
 
 // hold reads d, the body of resp, into memory for as long as its client can wait. It reports
-// whether d was given up meanwhile, and has then closed it.
+// whether d was given up meanwhile, in which case it has closed d.
 func (s *Stage) hold(ctx context.Context, d *download, resp *message.Response) (givenUp bool) {
 	req, now := d.req, s.clock.Now()
 	deadline := now.Add(s.bodies.Timeouts.HoldLeft(req.From.Principal, now.Sub(req.Record.Arrived)))
@@ -31,7 +31,8 @@ func (s *Stage) hold(ctx context.Context, d *download, resp *message.Response) (
 	}
 
 	held.Release()
-	// A client that leaves sooner has hardly met its timeout. A browser cancels many requests.
+	// A client that leaves sooner than this has probably not timed out, because a browser cancels
+	// many requests.
 	mayHaveTimedOut := s.clock.Since(now) >= quality.LeastSilence
 	if mayHaveTimedOut && req.Client.Left() {
 		s.bodies.Timeouts.ClientLeft(req.From.Principal, s.clock.Since(req.Record.Arrived))
@@ -52,13 +53,14 @@ func isOver(held *responsebody.Held) bool {
 	}
 }
 
-// isWholeBody reports whether s has the response that a repetition of the client's request would get.
+// isWholeBody reports whether the segment s has the whole body, as a repetition of the client's
+// request would get it.
 func (d *download) isWholeBody(s *segment) bool {
 	return s.isAnswered() && s.response.Status == http.StatusOK && d.status == http.StatusOK
 }
 
-// replaceWith ends the download in favour of s, if that has the whole body and the client has got
-// nothing yet.
+// replaceWith ends the download so that the client gets the response of the segment s instead. It
+// does so only if s has the whole body and the client has got nothing yet.
 func (d *download) replaceWith(s *segment) (replaced bool) {
 	if !d.isWholeBody(s) || !d.held.CompareAndSwap(true, false) {
 		return false
@@ -68,8 +70,8 @@ func (d *download) replaceWith(s *segment) (replaced bool) {
 	return true
 }
 
-// giveUp ends the download in favour of a repetition of the request, if one may be sent and the
-// client has got nothing yet.
+// giveUp ends the download so that the client's request is repeated instead. It does so only if
+// another request may be sent and the client has got nothing yet.
 func (d *download) giveUp() (givenUp bool) {
 	if !d.maySend() || !d.held.CompareAndSwap(true, false) {
 		return false

@@ -14,14 +14,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
 )
 
-// overlap is how many bytes are fetched again and compared, because a proxy or a cache can send
-// other bytes than its head says.
+// overlap is how many bytes before a break are fetched again and compared, because a proxy or a
+// cache can send other bytes than the head of its response says.
 const overlap = 1024
 
 var errMismatch = errors.New("the rest of the body does not fit its beginning")
 
-// seam is the last bytes that a sink has of a file, and their position in the file. The next
-// segment must have the same bytes there.
+// seam has the last bytes of a file that were passed to the client, and their position in the file.
+// The next segment must have the same bytes at that position.
 type seam struct {
 	start   int64
 	content []byte
@@ -35,8 +35,8 @@ func (s seam) fits(content []byte, position int64) bool {
 	return from >= to || bytes.Equal(s.content[from-s.start:to-s.start], content[from-position:to-position])
 }
 
-// joiner passes the segments of one body to the client's sink. It implements message.Sink. Any
-// goroutine may call seam, sent, isTooLong and transfer.
+// joiner joins the segments of one body, and passes them to the client's sink. It implements
+// message.Sink. Any goroutine may call seam, sent, isTooLong and transfer.
 type joiner struct {
 	sink  message.Sink
 	clock clock.PassiveClock
@@ -54,7 +54,8 @@ type joiner struct {
 	expected seam
 	mismatch bool
 	meter    responsebody.Meter
-	// page is nil unless each segment must have all the bytes that the sink has.
+	// page is set if the body is a page that is fetched again as a whole. Each segment must then
+	// repeat all the bytes that the sink already has.
 	page *comparison
 
 	// complete says that the sink has been ended, and sinkErr is its error.
@@ -62,28 +63,30 @@ type joiner struct {
 	sinkErr  error
 }
 
-// seam returns where a segment would continue the body now.
+// seam returns the last bytes that have been delivered and their position, where a new segment
+// would have to begin now.
 func (j *joiner) seam() seam {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return seam{start: j.delivered - int64(len(j.tail)), content: slices.Clone(j.tail)}
 }
 
-// sent returns the digest of what the sink has of a page.
+// sent returns the digest of the bytes of a page that have been passed to the sink.
 func (j *joiner) sent() digest {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.page.sent
 }
 
-// isTooLong reports whether the body is a page that has outgrown what the gateway would hold.
+// isTooLong reports whether the body is a page of which more has been delivered than the gateway
+// would hold in memory.
 func (j *joiner) isTooLong() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.page != nil && j.delivered > responsebody.MaxSize
 }
 
-// switchTo precedes the streaming of s.
+// switchTo makes s the current segment. It must be called before s is streamed.
 func (j *joiner) switchTo(s *segment) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -97,7 +100,7 @@ func (j *joiner) switchTo(s *segment) {
 	}
 }
 
-// transfer says how the current segment arrives.
+// transfer returns how much of the current segment has arrived, and how fast.
 func (j *joiner) transfer() quality.Transfer {
 	j.mu.Lock()
 	defer j.mu.Unlock()

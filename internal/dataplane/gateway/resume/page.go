@@ -12,14 +12,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/responsebody"
 )
 
-// page describes a body that has no ranges, and whose hold has ended before it was complete. It is
-// continued by a refetch, which is a request for the whole page whose response must begin with the
-// bytes that the client has. The client then gets exactly the body of that response.
+// page describes a body that does not support ranges, and that was still incomplete when the
+// gateway stopped holding it back. It is continued by a refetch, which is a request for the whole
+// page whose response must begin with the bytes that the client has. The client then gets exactly
+// the body of that response.
 type page struct {
 	// length is as in message.Head.
 	length int64
-	// version stands for the encoding, the validators and the cookies. The client keeps the head of
-	// the first response, and a form in the rest of another body may need that body's cookie.
+	// version is a hash of the response's encoding, validators and cookies. The cookies must match
+	// because the client keeps the head of the first response, and a form in the rest of another
+	// response's body may need the cookie of that other response.
 	version [sha256.Size]byte
 }
 
@@ -30,7 +32,9 @@ func pageOf(resp *message.Head) page {
 			if !f.Is(name) {
 				continue
 			}
-			if name == "Set-Cookie" { // A site that renews a cookie sends a later expiry each time.
+			if name == "Set-Cookie" {
+				// The attributes are left out, because a site that renews a cookie sends a later
+				// expiry each time.
 				f.Value, _, _ = strings.Cut(f.Value, ";")
 			}
 			text = fmt.Appendf(text, "%s%q", name, f.Value)
@@ -51,17 +55,20 @@ func mayRefetch(req *pipeline.Request, resp *message.Response) bool {
 // refetchOf returns a request for the whole page of req.
 func refetchOf(req *pipeline.Request, now time.Time) *pipeline.Request {
 	m := *req.Request
-	m.Window = nil // the client's window does not grow while the refetch catches up
+	// The refetch ignores the client's flow-control window, which does not grow while the refetch
+	// catches up.
+	m.Window = nil
 	return furtherRequest(req, &m, now)
 }
 
-// digest stands for the first bytes of a page, which the gateway does not keep.
+// digest is the size and the hash of the first bytes of a page. The gateway does not keep the bytes
+// themselves.
 type digest struct {
 	size int64
 	sum  [sha256.Size]byte
 }
 
-// begins reports whether content begins with the bytes of d.
+// begins reports whether content begins with the bytes of which d is the digest.
 func (d digest) begins(content []byte) bool {
 	return int64(len(content)) >= d.size && sha256.Sum256(content[:d.size]) == d.sum
 }

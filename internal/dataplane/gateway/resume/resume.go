@@ -25,7 +25,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 )
 
-// Stage replaces the bodies that can be continued.
+// Stage is the pipeline stage that wraps each response body which can be continued, so that it is
+// resumed if it breaks off.
 type Stage struct {
 	next   pipeline.Stage
 	bodies *responsebody.Store
@@ -61,7 +62,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	holds := responsebody.TreatmentOf(req.Request, &resp.Head) == responsebody.HoldJoined
 	for {
 		d := s.newDownload(ctx, req, resp, b)
-		// The head must outlast the first body.
+		// The head is copied, because it must outlast the body of the first response.
 		resp = &message.Response{Head: resp.Clone(), Body: d, Informed: resp.Informed}
 		givenUp := holds && s.hold(ctx, d, resp)
 		if !givenUp {
@@ -73,7 +74,9 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		if failed != nil || !mayComplete(req, resp) {
 			return resp, failed
 		}
-		// The retry loop holds no long body for a request that continues another.
+		// After a restart, this stage also holds the bodies that the retry loop would normally
+		// hold, because the retry loop holds no long body for a request that continues another
+		// request.
 		holds = responsebody.TreatmentOf(req.Request, &resp.Head) != responsebody.Pass
 	}
 }
@@ -106,7 +109,9 @@ func mayComplete(req *pipeline.Request, resp *message.Response) bool {
 }
 
 func mayRepeat(req *pipeline.Request) bool {
-	if exits.FeeOf(req.LastTry).Applies() { // only the retry loop counts the paid tries
+	if exits.FeeOf(req.LastTry).Applies() {
+		// No further request is sent at a price per request, because only the retry loop counts
+		// paid tries.
 		return false
 	}
 	governing := req.LastTry.Site()
@@ -114,7 +119,8 @@ func mayRepeat(req *pipeline.Request) bool {
 		governing.MaxTries() > 1 && !governing.Streams()
 }
 
-// requestFor returns req for the bytes of a part from start on.
+// requestFor returns a copy of req that asks, with Range and If-Range, for the bytes of part from
+// the position start on.
 func requestFor(req *pipeline.Request, part responsebody.Part, start int64, now time.Time) *pipeline.Request {
 	m := *req.Request
 	if m.Window != nil {
@@ -130,7 +136,7 @@ func requestFor(req *pipeline.Request, part responsebody.Part, start int64, now 
 	return furtherRequest(req, &m, now)
 }
 
-// furtherRequest returns the request that sends m in order to continue the body of req.
+// furtherRequest wraps the HTTP request m in a pipeline request that continues the body of req.
 func furtherRequest(req *pipeline.Request, m *message.Request, now time.Time) *pipeline.Request {
 	m.Inform = nil
 	rest := *req
@@ -141,7 +147,8 @@ func furtherRequest(req *pipeline.Request, m *message.Request, now time.Time) *p
 	return &rest
 }
 
-// shiftedWindow is the client's window for a response that begins so many bytes into its body.
+// shiftedWindow adapts the client's flow-control window to a response that begins in the middle of
+// the client's body. The field by is the number of bytes before that beginning.
 type shiftedWindow struct {
 	message.Window
 	by int64

@@ -10,18 +10,19 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// segment is one response of a download, or a request for one that has failed.
+// segment is one of the responses from which a download is joined, or a failed request for such a
+// response.
 type segment struct {
 	// response is nil if the request has failed, and once the segment is closed.
 	response *message.Response
 	try      *exits.Try
-	// request is nil for the first segment.
+	// request is the request that was sent for this segment. It is nil for the first segment.
 	request *pipeline.Request
 	// continues says that the body has some of the rest of the download, from the position start in
 	// the file on.
 	continues bool
 	start     int64
-	// seam is where the download stood when the segment was requested.
+	// seam has the last bytes that the download had delivered when the segment was requested.
 	seam seam
 }
 

@@ -12,10 +12,12 @@ import (
 )
 
 const (
-	// maxRefetchesBeside bounds the refetches beside one response, because the page may pause by itself.
+	// maxRefetchesBeside bounds how often a page is fetched again while one silent response for it
+	// is still open, because the page may pause by itself.
 	maxRefetchesBeside = 2
-	// longestPause is how long a page may stay silent once another version of it has arrived whole.
-	// Only its own response can complete it, so that response gets much longer than longestSilence.
+	// longestPause is how long a page may stay silent once a different version of it has arrived
+	// complete. Only the original response can then complete the page, so that response is given
+	// much longer than longestSilence.
 	longestPause = 30 * time.Second
 )
 
@@ -23,9 +25,9 @@ const (
 type pageState struct {
 	usual quality.Expectation
 	body  quality.Transfer
-	// mayAsk says that another request may join the current response at the site.
+	// mayAsk says that another request may be sent while the current response is still open.
 	mayAsk bool
-	// refetches counts the requests that have joined it.
+	// refetches counts the requests that have been sent while the current response was open.
 	refetches int
 	// changed says that another version of the page has arrived whole.
 	changed bool
@@ -41,8 +43,8 @@ const (
 	cutPage
 )
 
-// next says what the watcher does. A page that is only slow is left alone, because a refetch
-// would have to begin at its first byte.
+// next returns what the watcher of the page should do now. A page that is only slow is left alone,
+// because fetching it again would have to begin at its first byte.
 func (s pageState) next() pageAction {
 	switch {
 	case !isSilent(s.usual, s.body):
@@ -59,8 +61,10 @@ func isSilent(usual quality.Expectation, body quality.Transfer) bool {
 	return body.Quiet >= longestSilence && usual.IsStalled(body)
 }
 
-// watchPage replaces a silent response only with one that has arrived whole and fits. The head of
-// a page does not show its version, and the silent response may still go on.
+// watchPage fetches a page again if its response falls silent. It replaces the silent response only
+// with a response that has arrived complete and begins with the bytes that the client has. It is
+// that strict because the head of a page does not show its version, and the silent response may
+// still continue.
 func (w *watcher) watchPage(ctx context.Context) {
 	d, c := w.d, w.d.stage.clock
 	try := d.current.try
@@ -95,7 +99,8 @@ func (w *watcher) watchPage(ctx context.Context) {
 	}
 }
 
-// receive holds the page of s until it is whole, breaks off, falls silent or has no more room.
+// receive reads the page of the segment s into memory until it is complete, breaks off, falls
+// silent or has no more room. It returns the content only if the page is complete.
 func (d *download) receive(ctx context.Context, s *segment) (content []byte, isWhole bool) {
 	if !s.isAnswered() || s.response.Status != http.StatusOK {
 		return nil, false

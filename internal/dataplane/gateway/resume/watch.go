@@ -15,17 +15,17 @@ import (
 )
 
 const (
-	// maxSlowSwitches bounds the tries that one body gets for more speed, because the site may
-	// throttle its downloads.
+	// maxSlowSwitches bounds the extra tries that one body gets because it arrives slowly. The site
+	// may throttle its downloads, in which case new tries do not help.
 	maxSlowSwitches = 2
-	// longestSilence is after how long a silent segment is given up if it can have no try beside
-	// it. That leaves the next segment time to begin.
+	// longestSilence is the time after which a silent segment is given up if no second try may run
+	// at the same time. It leaves the next segment time to begin before the client times out.
 	longestSilence = responsebody.ShortestTimeout - 3*time.Second
 )
 
-// watcher asks for the rest of a body beside a segment that is silent or very slow, and cuts the
-// segment once the rest is on its way. Until it is stopped, only the watcher changes the budget and
-// the history of the download.
+// watcher asks for the rest of a body while the current segment is silent or very slow, and aborts
+// that segment once the rest is on its way. Until the watcher is stopped, only the watcher changes
+// the budget and the history of the download.
 type watcher struct {
 	d       *download
 	timer   clock.Timer
@@ -34,7 +34,7 @@ type watcher struct {
 
 	mu      sync.Mutex
 	stopped bool
-	// next is the segment that replaces the current one, or nil.
+	// next is the segment that replaces the current segment, or nil.
 	next *segment
 }
 
@@ -42,7 +42,7 @@ func (d *download) watch() *watcher {
 	ctx, cancel := context.WithCancel(d.ctx)
 	w := &watcher{d: d, cancel: cancel}
 	w.running.Add(1)
-	// A fake clock holds its own lock during the callback.
+	// The callback starts a goroutine, because a fake clock holds its own lock during the callback.
 	w.timer = d.stage.clock.AfterFunc(quality.LeastSilence, func() { go w.run(ctx) })
 	return w
 }
@@ -61,7 +61,8 @@ func (w *watcher) watchFile(ctx context.Context) {
 	d, c := w.d, w.d.stage.clock
 	try := d.current.try
 
-	// A capped proxy may have no second lease.
+	// A capped proxy gets no second request at the same time, because a second lease may not be
+	// available.
 	mayDuplicate := d.req.Overlap().Allowed() && !try.Proxy().Capped
 	for ; ctx.Err() == nil && d.mayAsk(); timing.Wait(ctx, c, nil, c.Now().Add(timing.Recheck)) {
 		usual, body := try.SecondTries().Expectation(), d.joiner.transfer()
@@ -83,13 +84,15 @@ func (w *watcher) watchFile(ctx context.Context) {
 		if w.use(next, stalled) {
 			return
 		}
-		// The site may allow one download at a time.
+		// No further request is sent beside this segment, because the site may allow only one
+		// download at a time.
 		mayDuplicate = false
 	}
 }
 
-// use reports whether next has ended the current segment, and otherwise closes next. A segment that
-// is still arriving gives way only to exactly its rest.
+// use decides whether the response next takes the place of the current segment. It reports whether
+// the current segment was ended, and otherwise closes next. A segment that is still arriving is
+// replaced only by a response with exactly the requested rest.
 func (w *watcher) use(next *segment, stalled bool) (used bool) {
 	d := w.d
 	if next.continues && (stalled || next.start == next.seam.start) {
@@ -124,7 +127,8 @@ func (w *watcher) offer(next *segment) {
 	w.d.current.try.Cut()
 }
 
-// stop follows the end of the current segment. It returns the segment that has replaced it, or nil.
+// stop stops the watcher after the current segment has ended. It returns the segment that has
+// replaced the current segment, or nil.
 func (w *watcher) stop() *segment {
 	next := w.takeNext()
 	w.cancel()

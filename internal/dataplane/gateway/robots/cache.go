@@ -14,10 +14,11 @@ import (
 // maxCached bounds the bytes of all files, each of which counts at least entrySize.
 const maxCached, entrySize = 32 << 20, 600
 
-// hostKey is what a Crawl-delay applies to.
+// hostKey identifies a host as one namespace sees it, which is the unit to which a Crawl-delay
+// applies.
 type hostKey struct{ namespace, host string }
 
-// key names one file, as the crawler of one namespace reads it.
+// key identifies one robots.txt file, as the crawler of one namespace reads it.
 type key struct {
 	hostKey
 	agent string
@@ -27,11 +28,12 @@ type key struct {
 	reader
 }
 
-// reader is equal for the clients that have the same exits. All readers share known rules, but each
-// has its own fetches and failures, so that its exits and header fields affect no other.
+// reader identifies the clients that have the same exits. All readers share the rules of a file
+// once they are known. But each reader has its own fetches and failures, so that its exits and
+// header fields affect no other reader.
 type reader struct{ principal, selector string }
 
-// shared returns the key under which known rules are kept.
+// shared returns the key without its reader, under which the known rules are kept for all readers.
 func (k key) shared() key {
 	k.reader = reader{}
 	return k
@@ -40,19 +42,21 @@ func (k key) shared() key {
 type entry struct {
 	key
 	*file
-	// owner is the principal that has caused the entry.
+	// owner is the principal whose request has added the entry.
 	owner string
 	size  int
 }
 
-// holding has the entries that one principal has caused, the least recently used first.
+// holding has the cache entries that one principal's requests have added, the least recently used
+// first.
 type holding struct {
 	entries list.List
 	size    int
 }
 
-// Cache has the files that were fetched. When it is full, the principal that has caused the most
-// loses its oldest. It is safe for concurrent use, and none of its methods blocks.
+// Cache has the robots.txt files that were fetched. When it is full, the principal whose requests
+// have added the most bytes loses its oldest file. It is safe for concurrent use, and none of its
+// methods blocks.
 type Cache struct {
 	sites *site.Holder
 
@@ -60,7 +64,7 @@ type Cache struct {
 	entries     map[key]*list.Element
 	byPrincipal map[string]*holding
 	size        int
-	// delaying has a file with a Crawl-delay for each host that has one.
+	// delaying maps each host that has a Crawl-delay to a file that states the delay.
 	delaying map[hostKey]*file
 }
 
@@ -74,8 +78,8 @@ func NewCache(sites *site.Holder) *Cache {
 	}
 }
 
-// get returns the known file, or else what the reader of k has found, or else nil. The file may
-// have expired.
+// get returns the file whose rules are known to all readers, or else the result of the last fetch
+// by the reader in k, or else nil. The file may have expired.
 func (c *Cache) get(k key) *file {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,7 +132,7 @@ func (c *Cache) put(k key, f *file) {
 	}
 }
 
-// remove does nothing if element is nil.
+// remove drops an entry from the cache. It does nothing if element is nil.
 func (c *Cache) remove(element *list.Element) {
 	if element == nil {
 		return
@@ -164,8 +168,8 @@ func (c *Cache) CrawlDelay(namespace, host string) time.Duration {
 	return 0
 }
 
-// Allows reports whether the gateway may send req by itself through an exit of that namespace. It
-// may if the file is not known.
+// Allows reports whether robots.txt lets the gateway send req on its own through an exit of that
+// namespace. It reports true if the file is not known.
 func (c *Cache) Allows(namespace string, req *message.Request) bool {
 	k := keyOf(c.sites.Index(), namespace, req)
 	if k.agent == "" {

@@ -22,15 +22,17 @@ import (
 )
 
 const (
-	// maxRedirects is what RFC 9309 asks for. After more, the file counts as missing.
+	// maxRedirects is how many redirects are followed for robots.txt, as RFC 9309 asks. After more
+	// redirects, the file counts as missing.
 	maxRedirects = 5
 	// fetchTime is how long a fetch may take beyond the wait of its client, and readTime how long
 	// the body may.
 	fetchTime, readTime = 30 * time.Second, 10 * time.Second
 )
 
-// fetch sends inspected requests for the file, so that blocked ones are retried. It returns a failure
-// only if the site is not the cause. through, unless it is nil, names the exit to try first.
+// fetch gets a robots.txt file. It sends inspected requests, so that blocked requests are retried.
+// It returns a failure only if the site is not the cause. through, unless it is nil, names the exit
+// to try first.
 func (s *Stage) fetch(
 	ctx context.Context, from *pipeline.Request, k key, through *exits.Affinity,
 ) (*file, *message.Failure) {
@@ -88,8 +90,8 @@ func (s *Stage) waitLeft(req *pipeline.Request) time.Duration {
 	return max(req.From.Wait-s.o.Clock.Since(req.Record.Arrived), 0)
 }
 
-// speaksTLS tries a handshake if from is a tunnel whose port does not tell. That is not inspected,
-// so its failure counts against no site.
+// speaksTLS reports whether the server uses TLS. It tries a handshake if from is a tunnel whose
+// port does not show that. The handshake is not inspected, so its failure counts against no site.
 func (s *Stage) speaksTLS(ctx context.Context, from *pipeline.Request, k key) bool {
 	if !from.IsTunnel() || strings.HasSuffix(k.address, ":443") {
 		return true
@@ -106,7 +108,8 @@ func (s *Stage) speaksTLS(ctx context.Context, from *pipeline.Request, k key) bo
 	return failed != failure.SiteHandshake
 }
 
-// afterRedirects says that the client is refused for another host than it has asked for.
+// afterRedirects returns the failure rejected. If robots.txt was redirected, it adds to the text
+// that the client is refused because of the redirect's host, and not the host that it asked for.
 func afterRedirects(rejected *message.Failure, redirects int, host string) *message.Failure {
 	if redirects == 0 {
 		return rejected
@@ -131,7 +134,8 @@ func destinationOf(u *url.URL) message.Destination {
 	return to
 }
 
-// requestFor returns a request through the exits of one namespace.
+// requestFor returns a request for the robots.txt at location, which may use only the exits of the
+// namespace in k.
 func (s *Stage) requestFor(from *pipeline.Request, k key, location *url.URL, to message.Destination) *pipeline.Request {
 	if to.Inside == message.TLSTunnel {
 		to.Mirror = from.Mirror
@@ -159,7 +163,8 @@ func (s *Stage) requestFor(from *pipeline.Request, k key, location *url.URL, to 
 	return req
 }
 
-// read closes resp, and returns the file or else where it has moved. abort ends the request.
+// read reads and closes resp. It returns the file, or else the location to which the file is
+// redirected. abort cancels the request if reading takes too long.
 func (s *Stage) read(
 	req *pipeline.Request, resp *message.Response, agent string, abort func(),
 ) (_ *file, location string) {
@@ -168,7 +173,9 @@ func (s *Stage) read(
 	switch {
 	case resp.Status == http.StatusTooManyRequests && result != site.Banned:
 		return &file{state: failing}, ""
-	case resp.Status/100 == 4 && req.Record.Forbidden(): // a control request has got through, so the exit is not banned
+	case resp.Status/100 == 4 && req.Record.Forbidden():
+		// A control request has got through, so the exit is not banned, and the file itself is
+		// forbidden.
 		return &file{}, ""
 	case result == site.Banned, result != site.OK && resp.Status == http.StatusForbidden:
 		return &file{state: refused}, ""
@@ -190,7 +197,7 @@ func (s *Stage) read(
 
 var errFull = errors.New("enough of the file has arrived")
 
-// limitedBuffer stops a body after maxFile.
+// limitedBuffer is a buffer that stops a body once it has more than maxFile bytes.
 type limitedBuffer struct{ message.Buffer }
 
 // Flush implements message.Sink.
@@ -201,10 +208,12 @@ func (b *limitedBuffer) Flush() error {
 	return nil
 }
 
-// textOf undoes gzip, which some servers use unasked, and keeps the whole lines within maxFile.
+// textOf returns the text of a robots.txt body. It decompresses gzip, which some servers use
+// unasked, and keeps only the complete lines within the first maxFile bytes.
 func textOf(content []byte) string {
 	if compressed, err := gzip.NewReader(bytes.NewReader(content)); err == nil {
-		content, _ = io.ReadAll(io.LimitReader(compressed, maxFile+1)) // it may have been cut off
+		// The error is ignored, because the compressed body may have been cut off.
+		content, _ = io.ReadAll(io.LimitReader(compressed, maxFile+1))
 	}
 	if len(content) > maxFile {
 		content = content[:bytes.LastIndexAny(content[:maxFile], "\r\n")+1]

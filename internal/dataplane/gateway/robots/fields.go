@@ -11,9 +11,9 @@ import (
 // is asking. Some sites reject a request without them.
 var describingFields = []string{"user-agent", "from", "accept-language", "upgrade-insecure-requests"}
 
-// fieldsFor returns the header fields of a request for the file, in the client's order. It takes
-// only those that describe the client, because a redirect can lead to another host, and because
-// other principals will obey the response.
+// fieldsFor returns the header fields of a request for robots.txt, in the client's order. It copies
+// only the fields that describe the client, because a redirect can lead to another host, and
+// because other principals will obey the response.
 func fieldsFor(client *message.Head, host, agent string) []message.Field {
 	own := message.Head{Fields: []message.Field{{Name: "Host", Value: host, Kind: message.Host}}}
 	for _, f := range client.Fields {
@@ -22,9 +22,9 @@ func fieldsFor(client *message.Head, host, agent string) []message.Field {
 		case slices.Contains(describingFields, name),
 			strings.HasPrefix(name, "sec-ch-ua"), strings.HasPrefix(name, "sec-fetch-"):
 		case name == "accept" && strings.Contains(f.Value, "*/*"):
-			// a narrower one could get 406 for a file that exists
+			// A narrower Accept is not copied, because it could get 406 for a file that exists.
 		case name == "accept-encoding" && strings.Contains(f.Value, "gzip"):
-			f.Value = "gzip" // textOf undoes no other coding
+			f.Value = "gzip" // textOf can decode no other content coding.
 		default:
 			continue
 		}

@@ -23,18 +23,19 @@ const (
 type state uint8
 
 const (
-	// known means that the rules apply. A missing file has none.
+	// known means that the rules of the file are known and apply. A missing file counts as known,
+	// with no rules.
 	known state = iota
 	// unreachable means that the host has never responded. Requests fail at once.
 	unreachable
 	// failing means that the host has responded, but with an error. Requests wait for further fetches.
 	failing
 	// refused means that the file is forbidden to everyone or that the exits are banned, and that
-	// no control request could tell which. Only a client's page can, so requests are sent one at a
-	// time as trials.
+	// no control request could tell which. Only a client's request for a page can tell, so clients'
+	// requests are sent one at a time as trials.
 	refused
-	// pageServed means that a trial has got through. The next request fetches the file through the
-	// same exit.
+	// pageServed means that the file was refused, but a client's request that was sent as a trial
+	// has then got a page. The next request fetches the file through the same exit.
 	pageServed
 )
 
@@ -49,8 +50,8 @@ type file struct {
 	working *exits.Affinity
 }
 
-// after returns the file that follows old when a fetch has returned fetched. old is nil after the
-// first fetch.
+// after returns the new state of a robots.txt, from its old state and the result fetched of a new
+// fetch. old is nil for the first fetch.
 func after(old, fetched *file, now time.Time) *file {
 	if old == nil {
 		old = &file{state: unreachable}

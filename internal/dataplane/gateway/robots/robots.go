@@ -38,19 +38,19 @@ import (
 // Options configure a Stage. All are required.
 type Options struct {
 	Cache *Cache
-	// NamespacesOf returns those in which a client has exits.
+	// NamespacesOf returns the namespaces in which a client has exits.
 	NamespacesOf func(*exits.Client) []string
 	Clock        clock.WithDelayedExecution
 }
 
-// Stage is safe for concurrent use.
+// Stage is the pipeline stage that makes requests obey robots.txt. It is safe for concurrent use.
 type Stage struct {
 	o    Options
 	next pipeline.Stage
 
 	mu sync.Mutex
-	// busy has a channel for each file for which a fetch or a trial is under way. It is closed
-	// afterwards.
+	// busy has a channel for each file for which a fetch or a trial is under way. The channel is
+	// closed when the fetch or trial ends.
 	busy map[key]chan struct{}
 }
 
@@ -99,15 +99,16 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 
 // barring is the result of barNamespaces.
 type barring struct {
-	// response is nil if the request has exits left.
+	// response is the error for the client. It is nil if the request still has exits that it may
+	// use.
 	response *message.Failure
 	// refused has the files in that state, and failing says whether any file is in that state.
 	refused []key
 	failing bool
 }
 
-// barNamespaces takes from req the exits of each namespace whose file disallows it or is not known.
-// Only the Crawl-delay applies to a request that is not inspected.
+// barNamespaces bars req from the exits of each namespace whose robots.txt disallows the request or
+// is not known. Only the Crawl-delay applies to a request that is not inspected.
 func (s *Stage) barNamespaces(ctx context.Context, req *pipeline.Request, index *site.Index) (found barring) {
 	available := s.o.NamespacesOf(req.From)
 	for _, namespace := range index.RobotsNamespaces(req.SiteHost) {
@@ -115,7 +116,9 @@ func (s *Stage) barNamespaces(ctx context.Context, req *pipeline.Request, index 
 			continue
 		}
 
-		why := failure.NothingFree // without an exit, the file cannot be read
+		// This reason applies if the client has no exit in the namespace, because the file then
+		// cannot be read.
+		why := failure.NothingFree
 		if slices.Contains(available, namespace) {
 			k := keyOf(index, namespace, req.Request)
 			k.reader = reader{principal: req.From.Principal, selector: req.From.Selector}
@@ -149,15 +152,16 @@ func (b *barring) add(k key, s state) {
 	b.failing = b.failing || s == failing
 }
 
-// wait blocks until woken is closed, or for a moment. It reports false if req has been waiting for
-// the limit, or its client has left.
+// wait blocks until woken is closed, or for a short time. It reports false if the time limit has
+// passed since req arrived, or if its client has left.
 func (s *Stage) wait(ctx context.Context, req *pipeline.Request, woken <-chan struct{}, limit time.Duration) bool {
 	req.Client.Suspend()
 	return timing.Wait(ctx, s.o.Clock, woken, req.Record.Arrived.Add(limit)) && !req.Client.Left()
 }
 
-// fileFor returns the file, or the failure that has kept the client from asking the site for it.
-// While one request fetches a file again, the others use the old rules.
+// fileFor returns the robots.txt for k, and fetches it if needed. It returns a failure if something
+// has kept the client from asking the site for the file. While one request fetches a file again,
+// the other requests use the old rules.
 func (s *Stage) fileFor(ctx context.Context, req *pipeline.Request, k key) (*file, *message.Failure) {
 	for {
 		old := s.o.Cache.get(k)
@@ -177,8 +181,9 @@ func (s *Stage) fileFor(ctx context.Context, req *pipeline.Request, k key) (*fil
 	}
 }
 
-// begin returns nil if the caller may start a fetch or a trial, after which it must call end.
-// Otherwise it returns the channel of the request that has started one.
+// begin returns nil if the caller may start a fetch or a trial for the file k, after which the
+// caller must call end. If another request has already started one, begin returns a channel that is
+// closed when that request calls end.
 func (s *Stage) begin(k key) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -196,11 +201,11 @@ func (s *Stage) end(k key) {
 	delete(s.busy, k)
 }
 
-// refresh fetches the file, and calls end.
+// refresh fetches the file and caches the result. It must be called after begin, and calls end.
 func (s *Stage) refresh(ctx context.Context, req *pipeline.Request, k key) (*file, *message.Failure) {
 	defer s.end(k)
 	old := s.o.Cache.get(k)
-	if old.isFresh(s.o.Clock.Now()) { // another request has just finished
+	if old.isFresh(s.o.Clock.Now()) { // Another request has just fetched the file.
 		return old, nil
 	}
 
@@ -214,14 +219,14 @@ func (s *Stage) refresh(ctx context.Context, req *pipeline.Request, k key) (*fil
 		return nil, failed
 	}
 
-	// Another reader may have got the rules meanwhile.
+	// The cache is read again, because another reader may have got the rules meanwhile.
 	f := after(s.o.Cache.get(k), fetched, s.o.Clock.Now())
 	s.o.Cache.put(k, f)
 	return f, nil
 }
 
-// keyOf takes a tunnel for one with TLS unless it leads to port 80, also if its file has turned out
-// to be plain.
+// keyOf returns the key of the robots.txt that applies to req. It assumes that a tunnel uses TLS
+// unless it leads to port 80, even if its file has turned out to be served over plain HTTP.
 func keyOf(index *site.Index, namespace string, req *message.Request) key {
 	k := key{
 		hostKey:   hostKey{namespace, message.CanonicalHost(cmp.Or(req.ServerName, req.Host))},
@@ -245,7 +250,8 @@ func keyOf(index *site.Index, namespace string, req *message.Request) key {
 	return k
 }
 
-// clone lets go of the request's head.
+// clone returns k with copies of its strings, so that the key does not keep the request's head in
+// memory.
 func (k key) clone() key {
 	k.host = strings.Clone(k.host)
 	k.address = strings.Clone(k.address)
@@ -254,8 +260,9 @@ func (k key) clone() key {
 	return k
 }
 
-// isOwn reports whether the file is that of the host itself. A client could otherwise slow a host
-// down for everybody, by asking its server for another name.
+// isOwn reports whether the file was requested under the host's own name. Only then does its
+// Crawl-delay apply. A client could otherwise slow a host down for everybody, by asking the host's
+// server for the file of another name.
 func (k *key) isOwn() bool {
 	return message.CanonicalHost((&url.URL{Host: k.authority}).Hostname()) == k.host
 }

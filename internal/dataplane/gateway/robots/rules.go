@@ -17,13 +17,14 @@ const (
 	// maxScanned bounds the bytes that the wildcards of a file may search for one URL. A URL that
 	// needs more is disallowed.
 	maxScanned = 8 << 20
-	// filePath is always allowed.
+	// filePath is the path of robots.txt, which may always be fetched.
 	filePath = "/robots.txt"
 )
 
 // rules are what one robots.txt says to one crawler. The zero value allows everything.
 type rules struct {
-	// all has the most specific first, and among equals those that allow.
+	// all has the rules, the most specific first. Among equally specific rules, those that allow
+	// come first.
 	all   []rule
 	delay time.Duration
 }
@@ -33,10 +34,11 @@ type rule struct {
 	allows  bool
 }
 
-// audience says whom the lines of a group are for.
+// audience says whether the lines of a group in robots.txt are for the named crawler, for every
+// crawler, or both.
 type audience struct{ named, everybody bool }
 
-// parser reads a file line by line.
+// parser reads a robots.txt file line by line.
 type parser struct {
 	agent string
 	// group is whom rules are for. Other lines do not end a group, so Crawl-delay has an audience
@@ -45,7 +47,8 @@ type parser struct {
 	// sawRule and sawOther say what has come since the last name.
 	sawRule, sawOther bool
 
-	// isNamed says that the file has a group for the agent, so that those for everybody do not count.
+	// isNamed says that the file has a group that names the agent, so that the groups for every
+	// crawler do not count.
 	isNamed          bool
 	named, everybody rules
 }
@@ -53,7 +56,7 @@ type parser struct {
 // parse reads the rules of file for the crawler with that product token, as RFC 9309 says. It skips
 // what it does not understand.
 func parse(file, agent string) rules {
-	for _, mark := range []byte("\xef\xbb\xbf") { // some editors leave only a part of the byte order mark
+	for _, mark := range []byte("\xef\xbb\xbf") { // Some editors leave only a part of the byte order mark.
 		rest, found := strings.CutPrefix(file, string([]byte{mark}))
 		if !found {
 			break
@@ -97,7 +100,8 @@ func (p *parser) take(key, value string) {
 		}
 	case "crawl-delay":
 		p.sawOther = true
-		if seconds, _ := strconv.ParseFloat(value, 64); seconds > 0 { // one that is out of range is infinite
+		if seconds, _ := strconv.ParseFloat(value, 64); seconds > 0 {
+			// ParseFloat returns infinity for a number that is out of range.
 			delay := time.Duration(min(seconds, maxDelay.Seconds()) * float64(time.Second))
 			p.add(p.delayed, func(to *rules) { to.delay = max(to.delay, delay) })
 		}
@@ -136,7 +140,8 @@ func (p *parser) add(to audience, change func(*rules)) {
 	}
 }
 
-// patternOf leaves * and a final $ as the only special characters. It does not keep the file in memory.
+// patternOf normalizes the path pattern of a rule, so that * and a final $ are its only special
+// characters. The result is a copy, so it does not keep the file in memory.
 func patternOf(value string) string {
 	text, anchored := strings.CutSuffix(value, "$")
 	parts := strings.Split(text, "*")
@@ -226,7 +231,8 @@ func (r *rules) allows(target string) bool {
 	return true
 }
 
-// matchesAfterWildcard takes the first occurrence of each part, which never needs to be undone.
+// matchesAfterWildcard reports whether text matches pattern, which is the rest of a rule after its
+// first *. It takes the first occurrence of each literal part, which never requires backtracking.
 func matchesAfterWildcard(pattern, text string, anchored bool) bool {
 	for {
 		part, later, more := strings.Cut(pattern, "*")

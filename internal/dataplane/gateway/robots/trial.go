@@ -10,8 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 )
 
-// confirmTrial follows begin, and reports whether the file is still refused. If an earlier trial
-// has changed that, it calls end.
+// confirmTrial is called after begin, and reports whether the file is still in the state refused.
+// If an earlier trial has changed the state, it calls end.
 func (s *Stage) confirmTrial(k key) bool {
 	if f := s.o.Cache.get(k); f != nil && f.state == refused {
 		return true
@@ -20,9 +20,10 @@ func (s *Stage) confirmTrial(k key) bool {
 	return false
 }
 
-// trial sends req although the site has refused the files, as RFC 9309 allows, and calls end for
-// the first of them. The other requests wait meanwhile. If the exits were only banned, req is
-// therefore the only one that reaches the site before the rules are read.
+// trial sends req although the site has refused its robots.txt files, as RFC 9309 allows, and then
+// calls end for the first of those files. The other requests wait meanwhile. If the files were
+// refused only because the exits were banned, req is therefore the only request that reaches the
+// site before the rules are read.
 func (s *Stage) trial(ctx context.Context, req *pipeline.Request, files []key) (*message.Response, *message.Failure) {
 	defer s.end(files[0])
 	req.Barred = slices.DeleteFunc(req.Barred, func(namespace string) bool { return indexOf(files, namespace) >= 0 })
@@ -33,7 +34,8 @@ func (s *Stage) trial(ctx context.Context, req *pipeline.Request, files []key) (
 
 	if i := indexOf(files, req.LastTry.Proxy().Namespace); i >= 0 {
 		served := &file{state: pageServed}
-		if req.From.Session == "" { // a vendor's exit belongs to its session
+		if req.From.Session == "" {
+			// The exit of a session is not reused, because a vendor's exit belongs to its session.
 			served.working = req.LastTry.Ref().Affinity(s.o.Clock.Now().Add(fetchTime))
 		}
 		s.o.Cache.put(files[i], served)
