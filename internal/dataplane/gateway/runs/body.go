@@ -12,10 +12,11 @@ import (
 // within unsentWait.
 const maxUnsent, unsentWait = 64 << 10, time.Second
 
-// hashOf never returns 0, which stands for an unknown hash.
+// hashOf returns the hash of a request body. It never returns 0, which stands for an unknown hash.
 func hashOf(seed maphash.Seed, content []byte) uint64 { return maphash.Bytes(seed, content) | 1 }
 
-// hashedBody hashes the body of a request while that is relayed. It implements message.Rewinder.
+// hashedBody hashes the body of a request while the body is relayed. It implements
+// message.Rewinder.
 type hashedBody struct {
 	message.Body
 	seed maphash.Seed
@@ -23,7 +24,7 @@ type hashedBody struct {
 	awaitsContinue bool
 	// used says that the body has been streamed or closed.
 	used atomic.Bool
-	// sum is 0 until the whole body has been seen.
+	// sum is the hash of the body. It is 0 until the whole body has been seen.
 	sum atomic.Uint64
 }
 
@@ -65,7 +66,7 @@ type hashingSink struct {
 
 // Append implements message.Sink.
 func (s *hashingSink) Append(content []byte) {
-	_, _ = s.hash.Write(content) // It never fails.
+	_, _ = s.hash.Write(content) // Writing to a hash never fails.
 	s.Sink.Append(content)
 }
 

@@ -18,16 +18,18 @@ const (
 	// maxBacklog bounds the bytes of the messages that a run has not read yet. From promptBacklog
 	// on, they do not wait for the next State.
 	maxBacklog, promptBacklog = 4 << 20, 64 << 10
-	// messageSize is the memory of a message without the strings that a client has chosen.
+	// messageSize estimates the bytes of a message, without the strings whose length a client
+	// controls.
 	messageSize = 320
-	// endWait bounds each of the two waits before the last message.
+	// endWait bounds each of the two waits before the last message of a stream: for the run's
+	// clients to go, and then for the next report to the operator.
 	endWait = 3 * time.Second
 )
 
 const tooSlow = "epx has not read the gateway's reports in time"
 
-// feed is the Listener of a run in a shared gateway. No request waits for it: a feed that is full
-// breaks instead.
+// feed is the Listener of a run in a shared gateway. It queues the messages for epx run. No request
+// ever waits for it: if the queue is full, the feed ends with an error instead.
 type feed struct {
 	clock clock.Clock
 	wake  timing.Signal
@@ -40,7 +42,7 @@ type feed struct {
 	broken string
 	// stopped and ended are when epx run has said so, or zero.
 	stopped, ended time.Time
-	// reported is when the gateway has composed the last report that the operator has.
+	// reported is when the gateway composed the last report that the operator has received.
 	reported time.Time
 }
 
@@ -82,7 +84,8 @@ func (f *feed) update(change func()) {
 	change()
 }
 
-// take returns the queue. The messages of the previous call must have been written.
+// take empties the queue and returns its messages. The messages of the previous call must have been
+// written by then.
 func (f *feed) take() (_ []Message, broken string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -93,7 +96,8 @@ func (f *feed) take() (_ []Message, broken string) {
 	return queue, f.broken
 }
 
-// dismisses reports whether a request that has arrived then must stop waiting.
+// dismisses reports whether a request that arrived at the given time must stop waiting, because the
+// run's command is stopping.
 func (f *feed) dismisses(arrived time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -104,7 +108,7 @@ func (f *feed) dismisses(arrived time.Time) bool {
 type stream struct {
 	ctx context.Context //nolint:containedctx // It is that of the request, which lasts until the body is closed.
 	run *Run
-	// drained is when the last client of an ended run has gone, or zero.
+	// drained is when the last client of the run went away after its command had ended, or zero.
 	drained time.Time
 	closed  func()
 }
@@ -119,7 +123,8 @@ func (s *stream) Close() { s.closed() }
 func (s *stream) Stream(sink message.Sink) error {
 	f := s.run.shared
 	for s.ctx.Err() == nil {
-		// In this order, the queue has every request that the state counts as ended.
+		// The state is read before the queue is taken, so that the queue has every request that the
+		// state counts as ended.
 		isComplete := s.isComplete()
 		state := s.run.State()
 		messages, broken := f.take()

@@ -12,21 +12,23 @@ import (
 // stoppingWait is how long a request may wait while its command stops.
 const stoppingWait = time.Second
 
-// member is the client of a request in a shared gateway. Only such a gateway must count the traffic
-// of a run and end its waits, because otherwise the usage and exits.Options.ClientStopping do that.
-// It implements message.Client and send.Observer.
+// member wraps the client of a run's request in a shared gateway, in order to count the run's
+// traffic and to end the request's waits when the command stops. A gateway of the run's own needs
+// no such wrapper, because its usage and exits.Options.ClientStopping do both jobs. member
+// implements message.Client and send.Observer.
 type member struct {
 	message.Client
 	run     *Run
 	arrived time.Time
-	// isSent says that a try is under way or has got a response, so that the request does not wait
-	// for the gateway.
+	// isSent says that a try is under way or has got a response, which means that the request is
+	// not queued in the gateway.
 	isSent atomic.Bool
 }
 
 var _ send.Observer = (*member)(nil)
 
-// Join may replace the client of m, before the stages get it. r can be nil.
+// Join replaces the client of m with a wrapper that reports to the run, if the gateway is shared.
+// It must be called before the stages get m. r can be nil.
 func (r *Request) Join(m *message.Request, arrived time.Time) {
 	if r == nil || r.run.shared == nil {
 		return
@@ -34,8 +36,8 @@ func (r *Request) Join(m *message.Request, arrived time.Time) {
 	m.Client = &member{Client: m.Client, run: r.run, arrived: arrived}
 }
 
-// Left implements message.Client. A crawler ends only once all its requests have a response, so one
-// that stops is not kept waiting.
+// Left implements message.Client. It also reports true for a queued request of a command that is
+// stopping, because a crawler ends only once all its requests have a response.
 func (m *member) Left() bool {
 	isDismissed := !m.isSent.Load() && m.run.shared.dismisses(m.arrived)
 	return isDismissed || m.Client.Left()

@@ -6,20 +6,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 )
 
-// maxOvertakers bounds the bodies that an open request remembers.
+// maxOvertakers bounds how many bodies of successful requests for the same URL an open request
+// remembers.
 const maxOvertakers = 64
 
 // overlaps has the open requests of a run by their method and URL. A client that has timed out can
-// get the page with its retry before the gateway notices that it has left the first request. That
-// late failure is no loss.
+// get the page with its retry before the gateway notices that the client has left the first
+// request. The late failure of the first request is then no loss.
 type overlaps map[resource][]*overlap
 
 type resource struct{ method, url string }
 
-// overlap is one open request.
+// overlap is the record of one open request.
 type overlap struct {
 	// overtakers has the bodies of the latest requests for the same resource that have succeeded
-	// meanwhile.
+	// while this request was open.
 	overtakers []losses.Body
 }
 
@@ -28,7 +29,8 @@ func (all overlaps) begin(o *losses.Outcome, own *overlap) {
 	all[key] = append(all[key], own)
 }
 
-// end sets o.Overtaken.
+// end removes a request that has ended from the open requests. If the request has failed, end sets
+// o.Overtaken to whether an identical request has succeeded meanwhile.
 func (all overlaps) end(o *losses.Outcome, own *overlap) {
 	key := resource{o.Method, o.URL}
 	others := slices.DeleteFunc(all[key], func(open *overlap) bool { return open == own })

@@ -16,31 +16,34 @@ import (
 // principal, so the same ID of another principal is another run. A gateway that is too old rejects
 // both words with invalid_parameter.
 
-// The beginnings of the words of a user name.
+// These prefixes, followed by the ID of a run, are words in a proxy user name.
 const (
 	FollowWord = "follow/"
 	MemberWord = "run/"
 )
 
-// The paths, at any host.
+// These are the paths of the protocol's requests. The host in the URL does not matter.
 const (
-	// StreamPath begins the run. Its response has one Message per line, and the run ends with it.
+	// StreamPath begins the run. Its response has one Message per line, and the run ends when that
+	// response ends.
 	StreamPath = "/stream"
-	// StopPath says that the command has been told to stop, so that its requests leave the queues
-	// for StoppingTime.
+	// StopPath says that the command has been told to stop. For the next StoppingTime, the
+	// command's requests leave the gateway's queues instead of waiting.
 	StopPath = "/stop"
 	// EndPath says that the command has ended, and asks for the last Message.
 	EndPath = "/end"
 )
 
-// StoppingTime is for how long a command counts as stopping after a signal. It ends, because an
-// interpreter or a shell survives Ctrl-C.
+// StoppingTime is how long a command counts as stopping after a signal. The time is limited,
+// because an interpreter or a shell survives Ctrl-C and keeps running.
 const StoppingTime = 2 * time.Minute
 
-// CodeSeveralGateways is the error code with which one of several gateways refuses a run.
+// CodeSeveralGateways is the error code with which a gateway refuses a run because it is one of
+// several gateways.
 const CodeSeveralGateways = "several_gateways"
 
-// Message is one line of the stream. A State follows at least every quarter of a second.
+// Message is one line of the stream from the gateway to epx run. A message with a State is sent at
+// least every quarter of a second.
 type Message struct {
 	Outcome *losses.Outcome `json:"outcome,omitzero"`
 	Revoked *losses.Copies  `json:"revoked,omitzero"`
@@ -56,16 +59,17 @@ type State struct {
 	// Waiting and Receiving are as in losses.Progress.
 	Waiting   int64 `json:"waiting,omitzero"`
 	Receiving int64 `json:"receiving,omitzero"`
-	// WaitingFor has some hosts of the waiting requests.
+	// WaitingFor has some of the hosts for which requests are waiting.
 	WaitingFor []string `json:"waitingFor,omitempty"`
 	// LeftQueue counts the requests whose clients have timed out while they were queued, and
 	// LeftAfter is the age of the last of them.
 	LeftQueue int64             `json:"leftQueue,omitzero"`
 	LeftAfter gatewayapi.Millis `json:"leftAfter,omitzero"`
 	// BareHost is the first host without a dot that a client has asked for, or empty. Such a name
-	// is usually one of the local network.
+	// usually belongs to the local network.
 	BareHost string `json:"bareHost,omitzero"`
-	// Events counts the steps of the clients that have named the run.
+	// Events counts the connection events of the clients that have named the run, by the kind of
+	// event.
 	Events [forwardproxy.NumEvents]int64 `json:"events"`
 	// Usage has the requests, their results, bytes and cost, and the use of the cache.
 	Usage gatewayapi.Usage `json:"usage"`

@@ -14,7 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 )
 
-// maxPerPrincipal bounds the runs of one principal, and with maxBacklog their memory.
+// maxPerPrincipal bounds the runs of one principal. Together with maxBacklog, it also bounds their
+// memory.
 const maxPerPrincipal = 64
 
 var (
@@ -49,7 +50,7 @@ type Registry struct {
 	mu sync.Mutex
 	// runs has the runs of each principal by their IDs.
 	runs map[string]map[string]*Run
-	// isOneOfSeveral says that the operator has further gateways.
+	// isOneOfSeveral says that the operator has other gateways besides this gateway.
 	isOneOfSeveral bool
 }
 
@@ -58,14 +59,15 @@ func NewRegistry(c clock.Clock) *Registry {
 	return &Registry{clock: c, runs: map[string]map[string]*Run{}}
 }
 
-// Find returns nil if the principal has no such run.
+// Find returns the principal's run with that ID, or nil if there is none.
 func (r *Registry) Find(principal, id string) *Run {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.runs[principal][id]
 }
 
-// Serve responds to a request with FollowWord, like a message.RoundTripper.
+// Serve responds to a request from epx run whose user name has FollowWord. Its results are like
+// those of a message.RoundTripper.
 func (r *Registry) Serve(ctx context.Context, principal, id, path string) (*message.Response, *message.Failure) {
 	if path == StreamPath {
 		return r.open(ctx, strings.Clone(principal), strings.Clone(id))
@@ -121,15 +123,17 @@ func (r *Registry) close(principal, id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	f := r.runs[principal][id].shared
-	f.update(func() { f.breakLocked("the stream is closed") }) // Open tunnels still refer to the run.
+	// The feed is ended so that it queues nothing more, because open tunnels still refer to the
+	// run.
+	f.update(func() { f.breakLocked("the stream is closed") })
 	delete(r.runs[principal], id)
 	if len(r.runs[principal]) == 0 {
 		delete(r.runs, principal)
 	}
 }
 
-// Reported takes a report that the operator has got, when it was composed, and the number of
-// gateways in the response.
+// Reported tells the runs that the operator has received a report. composed is when the gateway
+// composed the report, and gateways is the number of gateways according to the operator's response.
 func (r *Registry) Reported(report *gatewayapi.Report, composed time.Time, gateways int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

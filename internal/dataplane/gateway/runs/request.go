@@ -13,28 +13,31 @@ import (
 type phase uint8
 
 const (
-	// uncounted is for a subresource, which says nothing about the progress of a crawl.
+	// uncounted is for a request that does not count in the State, such as a browser's subresource,
+	// which says nothing about the progress of a crawl.
 	uncounted phase = iota
 	waiting
 	receiving
 )
 
-// Request is a request of a run that has begun. It is not safe for concurrent use.
+// Request tracks one request of a run from Begin to End. It is not safe for concurrent use.
 type Request struct {
 	run     *Run
 	outcome losses.Outcome
 	phase   phase
 	overlap overlap
-	// body is nil unless the body was still arriving when the request began.
+	// body hashes the request's body as it is relayed. It is nil unless the body was still arriving
+	// when the request began.
 	body *hashedBody
-	// isCached says that the cache has responded without an exit.
+	// isCached says that the response came from the cache, without using an exit.
 	isCached bool
 }
 
-// Begin notes a request for the site host before its body is read, and may wrap that body. End must
-// follow.
+// Begin starts to track the request m for the site host. It must be called before the request's
+// body is read, and may wrap that body. The caller must call End on the result.
 func (r *Run) Begin(m *message.Request, host string) *Request {
-	// The original strings would keep the whole head of the request in memory.
+	// The strings are copied, because the originals would keep the whole head of the request in
+	// memory.
 	req := &Request{run: r, outcome: losses.Outcome{
 		Method: strings.Clone(m.Method),
 		URL:    losses.URLOf(m),
@@ -64,7 +67,8 @@ func (r *Run) Begin(m *message.Request, host string) *Request {
 	return req
 }
 
-// isBare leaves localhost out, because NO_PROXY has that already.
+// isBare reports whether host is a name without a dot. It leaves localhost out, because NO_PROXY
+// already lists that name.
 func isBare(host string) bool { return host != "localhost" && !strings.ContainsAny(host, ".:") }
 
 func (r *Request) enterLocked(next phase) {
@@ -108,7 +112,7 @@ func (r *Request) MarkUnknown(page *losses.UnknownPage) {
 	}
 }
 
-// Respond notes the head of the site's response, or that the tunnel is open.
+// Respond notes that the head of the site's response has arrived, or that the tunnel is open.
 func (r *Request) Respond(e gatewayapi.Ending) {
 	verdict := r.verdictOn(e)
 	if r.phase == waiting && (verdict == losses.Page || verdict == losses.Settled) {
@@ -116,16 +120,18 @@ func (r *Request) Respond(e gatewayapi.Ending) {
 	}
 }
 
-// Fail notes that the gateway will respond by itself. It can block for a second, to read a body
-// that no try has sent.
+// Fail notes that the gateway will respond with an error of its own. It can block for a second, in
+// order to hash a request body that no try has sent.
 func (r *Request) Fail() {
 	if r.body != nil {
 		r.body.hashUnsent()
 	}
 }
 
-// LeftQueue notes that the client has left a queued request of that age. A browser cancels requests for
-// other reasons than a timeout, and a client that closes its sending half seems to leave at once.
+// LeftQueue notes that the client has left while its request, of the given age, was queued. It
+// counts only documents that have waited for a second, because a browser cancels other requests for
+// other reasons than a timeout, and a client that half-closes its connection seems to leave at
+// once.
 func (r *Request) LeftQueue(age time.Duration) {
 	if r.outcome.Role != losses.Document || age < time.Second {
 		return
@@ -144,15 +150,15 @@ func (r *Request) AddCacheUse(use gatewayapi.CacheUse) {
 	r.run.update(func() { r.run.state.Usage.Cache.Add(use) })
 }
 
-// MarkCached says that the cache has responded without an exit. r can be nil.
+// MarkCached notes that the response came from the cache, without using an exit. r can be nil.
 func (r *Request) MarkCached() {
 	if r != nil {
 		r.isCached = true
 	}
 }
 
-// End notes what the client has got. tries counts only the inspected tries and the blocked ones
-// among them.
+// End notes that the request has ended, and what the client has got. In tries, only the counts of
+// inspected tries and of blocked tries are set.
 func (r *Request) End(e gatewayapi.Ending, tries gatewayapi.Results) {
 	r.outcome.Ending = e
 	if r.body != nil {

@@ -1,6 +1,7 @@
-// Package runs follows the requests of one epx run through a gateway, and tells a Listener how each has
-// ended. With a gateway of the run's own, that is its ledger. A shared gateway has a Registry, and
-// streams the same to epx run (protocol.go). A request that belongs to no run costs nothing here.
+// Package runs tracks the requests of one epx run through a gateway, and tells a Listener how each
+// request has ended. If the run has a gateway of its own, the Listener is the run's ledger of
+// losses. A shared gateway has a Registry, and streams the same information to epx run
+// (protocol.go). A request that belongs to no run costs nothing here.
 package runs
 
 import (
@@ -14,22 +15,24 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/losses"
 )
 
-// maxNamed bounds State.WaitingFor and State.Findings.
+// maxNamed bounds the lengths of State.WaitingFor and State.Findings.
 const maxNamed = 100
 
-// Listener is told what a run has got. It is safe for concurrent use, and does not block. A
-// losses.Ledger is a Listener.
+// Listener is told the outcome of each request of a run. It is safe for concurrent use, and does
+// not block. A losses.Ledger is a Listener.
 type Listener interface {
 	Add(losses.Outcome)
 	Revoke(losses.Copies)
 }
 
-// Run is safe for concurrent use, and none of its methods blocks.
+// Run tracks the requests of one epx run. It is safe for concurrent use, and none of its methods
+// blocks.
 type Run struct {
 	listener Listener
 	// seed is for the hashes of bodies.
 	seed maphash.Seed
-	// shared is nil unless the gateway has other clients too.
+	// shared streams the run's messages to epx run. It is nil unless the gateway has other clients
+	// too.
 	shared *feed
 
 	mu    sync.Mutex
@@ -70,10 +73,11 @@ func (r *Run) update(change func()) {
 	change()
 }
 
-// Admit notes a tunnel or a plain request. Dismiss must follow.
+// Admit notes that a tunnel or a plain request of the run has been admitted. The caller must call
+// Dismiss when it ends.
 func (r *Run) Admit() { r.update(func() { r.clients++ }) }
 
-// Dismiss follows Admit.
+// Dismiss notes the end of a tunnel or a plain request for which Admit was called.
 func (r *Run) Dismiss() { r.update(func() { r.clients-- }) }
 
 func (r *Run) hasClients() bool {
@@ -82,14 +86,14 @@ func (r *Run) hasClients() bool {
 	return r.clients > 0
 }
 
-// Observe counts a step of a client.
+// Observe counts an event on the connection of one of the run's clients.
 func (r *Run) Observe(e forwardproxy.Event) { r.update(func() { r.state.Events[e]++ }) }
 
 // Revoke says that some responses for which Request.RunOfPage has returned r were an unknown block page.
 func (r *Run) Revoke(c losses.Copies) { r.listener.Revoke(c) }
 
-// addRequest counts as accounting.Usage does, so that the summary of a run reads the same with
-// either kind of gateway.
+// addRequest counts a request in u in the same way as accounting.Usage does, so that the summary of
+// a run is the same with a shared gateway and with a gateway of the run's own.
 func addRequest(u *gatewayapi.Usage, e gatewayapi.Ending, isCached bool) {
 	switch {
 	case gatewayapi.IsRefusal(e.Error):

@@ -12,25 +12,28 @@ import (
 // Dimension is a way in which a site can tell requests apart, other than by their address.
 type Dimension uint8
 
-// The dimensions. In each, a request belongs to a wide class and perhaps to a narrow one within it.
+// The dimensions. In each dimension, a request belongs to a wide class, and perhaps also to a
+// narrow class within the wide class.
 const (
 	NoDimension Dimension = iota
-	// ByPath has a wide class for each host, and a narrow one for each first path segment.
+	// ByPath has a wide class for each host, and a narrow class for each first path segment.
 	ByPath
-	// ByOwner has a wide class for each principal, and a narrow one for each of its keys or tokens.
+	// ByOwner has a wide class for each principal, and a narrow class for each of the principal's
+	// keys or tokens.
 	ByOwner
 	dimensions
 )
 
-// Class stands for the requests that a limit may cover. It has only hashes, because a path can be
-// long or secret. The zero value is no class.
+// Class is a set of requests that a site's rate limit may cover. It has only hashes, because a path
+// can be long or secret. The zero value is no class.
 type Class struct {
 	dimension Dimension
 	// narrow is 0 for a wide class.
 	wide, narrow uint64
 }
 
-// Classes has the narrowest classes of one request. Owner is zero for a request of the gateway's own.
+// Classes has the narrowest class of one request in each dimension. Owner is zero for a request of
+// the gateway's own.
 type Classes struct{ Path, Owner Class }
 
 var seed = maphash.MakeSeed()
@@ -70,11 +73,13 @@ func (c Class) widened() Class { return Class{dimension: c.dimension, wide: c.wi
 
 func (c Class) isWide() bool { return c.narrow == 0 }
 
-// contains reports whether a request of the narrowest class request belongs to c.
+// contains reports whether a request belongs to the class c. The argument is the narrowest class of
+// that request.
 func (c Class) contains(request Class) bool { return c == request || c == request.widened() }
 
-// isBeside reports whether such a request can show that a limit ends at c. For a narrow class, it
-// must be of another one within the same wide class.
+// isBeside reports whether a request with the given narrowest class lies outside c, and so can show
+// that a limit covers only c. If c is narrow, the request must be of another narrow class within
+// the same wide class.
 func (c Class) isBeside(request Class) bool {
 	switch {
 	case request.dimension != c.dimension:
@@ -85,7 +90,8 @@ func (c Class) isBeside(request Class) bool {
 	return request.wide == c.wide && request != c && !request.isWide()
 }
 
-// scope returns what c, to which r belongs, is called once it is separate.
+// scope returns the Scope that describes the class c once it is separated from its site. r is a
+// response to a request of that class.
 func (c Class) scope(r *Response) Scope {
 	s := Scope{
 		Dimension: c.dimension,
@@ -108,7 +114,8 @@ func (c Class) scope(r *Response) Scope {
 	return s
 }
 
-// name returns gatewayapi.Finding.Section for c, to which path belongs. It is the same in every gateway.
+// name returns the name of the class c for gatewayapi.Finding.Section. path is a path that belongs
+// to c. The name is the same in every gateway.
 func (c Class) name(path string) string {
 	switch segment := firstSegment(path); {
 	case c.isWide():

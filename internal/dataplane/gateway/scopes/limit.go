@@ -13,24 +13,29 @@ const (
 	// A class is separated when its score reaches scoreToSeparate, and joins its site again when
 	// the score is back at 0.
 	scoreToSeparate, highestScore = 4, 16
-	// The class must also be rejected that many times as often as the others.
+	// rejectedMoreOften is how many times as often as the other classes a class must be rejected in
+	// order to be separated, in addition to its score.
 	rejectedMoreOften = 4
-	// pagesOutweighChance is after how many pages beside a class a rejection there says nothing
-	// about the limit any more.
+	// pagesOutweighChance is how many pages the other classes must get through an exit before a
+	// rejection of one of them no longer says anything about the suspected limit.
 	pagesOutweighChance = 3
-	// clearlyEarly is how long before a stated end a page shows that the end is not for it. Servers
-	// round their ends up.
+	// clearlyEarly is how long before the stated end of a limit a page must be served to show that
+	// the limit does not cover that page. The margin is needed because servers round their stated
+	// ends up.
 	clearlyEarly = 2 * time.Second
 	// A closure without a stated end is evidence for closureLifetime. maxClosures bounds the
 	// closures of one class.
 	closureLifetime, maxClosures = 30 * time.Second, 64
-	// briefClosure is how long an owner rather waits for the limit of another than test it.
+	// briefClosure is the duration below which one owner waits for the limit of another owner to
+	// end, rather than sending a request to test whom the limit covers.
 	briefClosure = 2 * time.Second
-	// brokenAfter outlasts the usual limits per minute.
+	// brokenAfter is how long a class must fail without any page before it counts as broken. It is
+	// longer than the usual limits per minute last.
 	brokenAfter = 75 * time.Second
 )
 
-// phase is where a class stands.
+// phase says whether a class is only suspected of having its own limit, is separated from its site,
+// or is broken.
 //
 //	suspected ── others are served meanwhile ──> separate ── no page for brokenAfter, and not Proven ──> broken
 //	    ^                                           │                                                      │
@@ -40,12 +45,13 @@ type phase uint8
 const (
 	suspected phase = iota
 	separate
-	// broken is for a path that is forbidden or out of order. It stays with its site, whose control
-	// requests show that no exit is to blame.
+	// broken is for a path that is forbidden or out of order. Such a path is not separated from its
+	// site, whose control requests show that no exit is to blame.
 	broken
 )
 
-// limit is the evidence that the rejections of a class do not apply to the requests beside it.
+// limit is the evidence that a class has a limit of its own, whose rejections do not apply to the
+// requests of other classes.
 type limit struct {
 	Scope
 	sign site.Sign
@@ -55,20 +61,22 @@ type limit struct {
 	lastPath               Class
 	// failingSince is when the class was first rejected after its last page, or zero.
 	failingSince time.Time
-	// hadLogin says that the first rejected request had cookies or authorization. A request without
-	// them would also get past a limit on the login.
+	// hadLogin says that the first rejected request had cookies or authorization. A page for a
+	// request without them is then no evidence, because such a request would also get past a limit
+	// on the login.
 	hadLogin bool
 	score    int
 	// own and beside count the recent responses of the class and of the others.
 	own, beside tally
-	// lead is by how many pages the other classes have outnumbered this one since its last rejected
-	// URL has worked.
+	// lead is how many more pages the other classes have got than this class, since a rejected URL
+	// of this class last worked on a retry.
 	lead     int
 	phase    phase
 	closures map[string]*closure
 }
 
-// tally counts pages, and rejections with one sign.
+// tally counts recent pages, and recent rejections that have one particular sign. Older responses
+// weigh less.
 type tally struct{ pages, rejected float64 }
 
 func (t *tally) add(r *Response, l *limit) {
@@ -83,15 +91,16 @@ func (t *tally) add(r *Response, l *limit) {
 
 func (t *tally) share() float64 { return t.rejected / max(t.pages+t.rejected, 1) }
 
-// closure is about an exit whose last request of the class was rejected.
+// closure records that the site has rejected the last request of a class through one exit.
 type closure struct {
 	// began and since are when the first and the last of those rejections arrived. end is the end
 	// that the last has stated, or zero.
 	began, since, end time.Time
 
-	// pagesBeside counts the pages of other classes since then.
+	// pagesBeside counts the pages that other classes have got through the exit since the last
+	// rejection.
 	pagesBeside int
-	// lifetime counts from since.
+	// lifetime is how long the closure counts as evidence after the last rejection.
 	lifetime time.Duration
 }
 
@@ -103,8 +112,9 @@ func (c *closure) isWorthATest(now time.Time) bool {
 	return policy.Later(c.end, now).Sub(c.began) >= briefClosure
 }
 
-// isPage reports whether r shows that the limit does not cover its request. An owner that gets only
-// files must not wait for another either.
+// isPage reports whether the response r shows that the limit does not cover its request. For a
+// limit by owner, any normal response does, because an owner that gets only static files must not
+// wait for another owner either.
 func (l *limit) isPage(r *Response) bool {
 	if l.Dimension == ByOwner {
 		return r.Sign.Outcome == site.Normal
@@ -125,7 +135,7 @@ func (l *limit) isOld(now time.Time) bool {
 	}
 }
 
-// closureFor returns the closure that r has met, or nil.
+// closureFor returns the closure that applied to the exit of the request r when r was sent, or nil.
 func (l *limit) closureFor(r *Request) *closure {
 	c := l.closures[r.Exit]
 	switch {
@@ -137,7 +147,7 @@ func (l *limit) closureFor(r *Request) *closure {
 
 func (l *limit) add(points int) { l.score = min(max(l.score+points, 0), highestScore) }
 
-// takeOwn takes a response to a request of the class.
+// takeOwn updates the evidence with a response to a request of the limit's own class.
 func (l *limit) takeOwn(r *Response, now time.Time) {
 	l.own.add(r, l)
 	switch {
@@ -147,7 +157,8 @@ func (l *limit) takeOwn(r *Response, now time.Time) {
 		l.rejected = now
 		l.lastPath = r.Path
 		l.failingSince = cmp.Or(l.failingSince, now)
-		if earlier := l.closureFor(&r.Request); earlier != nil { // other classes were served between two rejections
+		if earlier := l.closureFor(&r.Request); earlier != nil {
+			// Pages that other classes got between two rejections of this class add to the score.
 			l.add(min(earlier.pagesBeside, 2))
 		}
 		l.close(r, now)
@@ -162,7 +173,8 @@ func (l *limit) served(r *Response) {
 
 	if r.WasRejected {
 		l.Proven = true
-		if l.lead > 0 && l.beside.rejected == 0 { // a limit on the whole site would more likely have met another class
+		if l.lead > 0 && l.beside.rejected == 0 {
+			// A limit on the whole site would more likely have rejected a request of another class.
 			l.add(1)
 		}
 		l.lead = 0
@@ -177,7 +189,8 @@ func (l *limit) served(r *Response) {
 
 	delete(l.closures, r.Exit)
 	if l.Dimension == ByOwner && r.Path != l.lastPath && c.end.Sub(r.Sent) >= clearlyEarly {
-		// the limit is on a path that only this owner wants
+		// The owner was served another path before the stated end, so the limit is on a path that
+		// only this owner requests.
 		l.score = 0
 	}
 
@@ -209,7 +222,7 @@ func (l *limit) close(r *Response, now time.Time) {
 	l.closures[r.Exit] = c
 }
 
-// takeBeside takes a response to a request of another class.
+// takeBeside updates the evidence with a response to a request of another class.
 func (l *limit) takeBeside(r *Response, now time.Time) {
 	l.beside.add(r, l)
 	if l.isPage(r) {
@@ -221,7 +234,9 @@ func (l *limit) takeBeside(r *Response, now time.Time) {
 
 	switch c := l.closureFor(&r.Request); {
 	case c == nil:
-	case l.isPage(r) && r.Sent.Before(c.since): // a page takes longer than the next rejection
+	case l.isPage(r) && r.Sent.Before(c.since):
+		// The page was requested before the last rejection arrived, because a page takes longer
+		// than a rejection.
 		l.add(1)
 	case l.isPage(r):
 		c.pagesBeside++

@@ -8,24 +8,26 @@ import (
 )
 
 const (
-	// testInterval is the least time between two tests by path that are not served, and the longest
-	// between two such tests by owner.
+	// testInterval is the least time between two unsuccessful tests of a limit by path. It is also
+	// the longest time between two unsuccessful tests of a limit by owner.
 	testInterval = time.Minute
-	// firstOwnerInterval follows the first test by owner that is not served, and then doubles.
-	// Several owners can have used up their quotas, and must not keep the others from their tests.
-	// But a hundred owners must not each test a limit on the address.
+	// firstOwnerInterval is the wait after the first unsuccessful test of a limit by owner. The
+	// wait then doubles with each such test. It starts short because several owners can have used
+	// up their quotas, and must not keep the other owners from their tests. It grows because a
+	// hundred owners must not each test a limit that is on the address.
 	firstOwnerInterval = time.Second
 )
 
-// tests spaces the requests that ignore a pause, in one dimension.
+// tests schedules the test requests of one dimension. A test request ignores the pause of an exit,
+// to show which classes the limit covers.
 type tests struct {
 	next time.Time
-	// unserved counts the tests since one was last served.
+	// unserved counts the test requests since a test request was last served.
 	unserved int
 }
 
-// NextTest says whether r may use its exit although that is held back, to show whether the limit is
-// wider than the class that has met it. The time is when it may do so.
+// NextTest reports whether r may use its exit although the exit is held back, in order to show
+// whether the limit is wider than the class that has met it. at is the time from which r may do so.
 func (t *Tracker) NextTest(r *Request, by Dimension) (at time.Time, may bool) {
 	if t.testedBy(r, by) == nil {
 		return time.Time{}, false
@@ -33,8 +35,8 @@ func (t *Tracker) NextTest(r *Request, by Dimension) (at time.Time, may bool) {
 	return t.tests[by].next, true
 }
 
-// BeginTest reports whether that time has come, and counts the test. Unless TestServed follows, the
-// next one waits.
+// BeginTest reports whether the time that NextTest returns has come, and if so counts r as a test.
+// The next test has to wait, unless TestServed is called.
 func (t *Tracker) BeginTest(r *Request, by Dimension) bool {
 	tested := t.testedBy(r, by)
 	if tested == nil || r.Sent.Before(t.tests[by].next) {
@@ -51,10 +53,11 @@ func (t *Tracker) BeginTest(r *Request, by Dimension) bool {
 	return true
 }
 
-// TestServed allows the next test.
+// TestServed notes that a test request was served, which allows the next test at once.
 func (t *Tracker) TestServed(by Dimension) { t.tests[by] = tests{} }
 
-// testedBy returns the closure that r would test, or nil.
+// testedBy returns the closure, which is the recorded rejection of an exit, that the request r
+// would test. It returns nil if there is none.
 func (t *Tracker) testedBy(r *Request, by Dimension) *closure {
 	switch {
 	case t == nil, t.limits[by] == 0:
@@ -69,7 +72,7 @@ func (t *Tracker) closureOfOtherPath(r *Request) (tested *closure) {
 	for i := range t.classes {
 		switch rec := &t.classes[i]; {
 		case rec.class == r.Path && rec.static:
-			// The response would show nothing.
+			// This path serves static files, so the response would show nothing about the limit.
 			return nil
 		case rec.limit == nil:
 		case rec.class == r.Path && rec.limit.closureFor(r) != nil:
@@ -95,7 +98,8 @@ func (t *Tracker) closureOfOtherOwner(r *Request) *closure {
 	return nil
 }
 
-// hasMet reports whether the owner of r has been rejected like that of other, and has had no page since.
+// hasMet reports whether the owner of r has been rejected with the same sign as the owner in the
+// record other, and has had no page since.
 func (t *Tracker) hasMet(r *Request, other *record) bool {
 	class := r.Owner
 	if other.class.isWide() {

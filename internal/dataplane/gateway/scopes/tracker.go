@@ -3,10 +3,10 @@
 // is separated from its site. Packages blocks and pace then treat it as a site of its own, with its
 // own pauses, stated ends and learned rate.
 //
-// The evidence (limit.go) is that an exit is served for other classes while it is rejected for this
-// one. A request of another class may ignore a pause to find that out (tests.go). If the other
-// classes are rejected too, the scope joins its site again. The package does no I/O and is given
-// the time. Nothing in it is safe for concurrent use.
+// The evidence (limit.go) is that an exit is served for other classes while it is rejected for the
+// class in question. A request of another class may ignore a pause to find that out (tests.go). If
+// the other classes are rejected too, the scope joins its site again. The package does no I/O and
+// is given the time. Nothing in it is safe for concurrent use.
 package scopes
 
 import (
@@ -22,19 +22,21 @@ const (
 	// maxClasses bounds the paths of one site that are counted, and maxLimits the classes of each
 	// dimension for which evidence is kept.
 	maxClasses, maxLimits = 24, 8
-	// pagesToCount is how many pages a path needs to be a section. On many sites, each page has a
-	// first segment of its own.
+	// pagesToCount is how many pages a first path segment must have served to count as a section of
+	// the site. On many sites, each page has a first segment of its own.
 	pagesToCount = 2
 	// A limit is forgotten after its last rejection: after doubtLifetime, or after sectionLifetime
 	// if its class is separate.
 	doubtLifetime, sectionLifetime = 2 * time.Minute, time.Hour
-	// ownerLifetime is how long an owner stays separate after the last page of another owner. Its
-	// scope bans no exit, which it must be able to do once it is alone at the site. It also
-	// replaces doubtLifetime, because a pause can last that long.
+	// ownerLifetime is how long an owner stays separate after the last page of another owner. A
+	// separate owner's scope bans no exit, and bans must be possible again once the owner is alone
+	// at the site. For owners, this time also replaces doubtLifetime, because a pause can last that
+	// long.
 	ownerLifetime = 6 * time.Minute
 )
 
-// Scope is a class that has been separated from its site.
+// Scope is a class of requests that has been separated from its site, because it has a limit of its
+// own.
 type Scope struct {
 	Dimension Dimension
 	// Key takes the place of site.Site.Key. Section is as in gatewayapi.Finding, and empty for an owner.
@@ -43,7 +45,8 @@ type Scope struct {
 	IsCredentials bool
 	// Host, Principal and the name of Sign are those of the first rejection.
 	Host, Principal, Sign string
-	// Proven says that the site calls the rejections a limit, or that the class has worked since.
+	// Proven says that the rejections are surely a limit: the site has said so, or the class has
+	// been served again since.
 	Proven bool
 }
 
@@ -66,11 +69,12 @@ type Response struct {
 	Sign       site.Sign
 	RetryAfter time.Duration
 	Static     bool
-	// WasRejected says that an earlier try of the same request was.
+	// WasRejected says that an earlier try of the same request was rejected.
 	WasRejected bool
 }
 
-// isPage leaves out static files and cached responses, because most limits do.
+// isPage reports whether r is a normal page. Static files and cached responses do not count,
+// because most limits do not count them either.
 func (r *Response) isPage() bool { return r.Sign.Outcome == site.Normal && !r.Static }
 
 // Separation says that a scope has just been separated.
@@ -79,7 +83,8 @@ type Separation struct {
 	// From is the key of the scope to which the class has belonged so far, or empty for the site itself.
 	From string
 	Sign site.Sign
-	// Share is the class's part of the pages that were served there.
+	// Share is the fraction that the class had of the pages of the scope or site from which it is
+	// separated.
 	Share float64
 }
 
@@ -89,7 +94,7 @@ type Tracker struct {
 	classes []record
 	// pages counts the pages of all classes.
 	pages int
-	// limits counts the classes that have a limit.
+	// limits counts, for each dimension, the classes for which evidence of a limit is kept.
 	limits [dimensions]int
 	tests  [dimensions]tests
 }
@@ -97,10 +102,11 @@ type Tracker struct {
 type record struct {
 	class Class
 	pages int
-	// rank decides which class gives way to a new one. That inherits it, so that a class which has
-	// become frequent can stay.
+	// rank decides which class is evicted for a new class: the class with the lowest rank. The new
+	// class inherits that rank, so that a class which has become frequent can stay.
 	rank int
-	// static says that the last response was no page.
+	// static says that the last response for the class was not a page, but a static file or the
+	// like.
 	static bool
 	limit  *limit
 }
@@ -115,8 +121,8 @@ func (t *Tracker) find(c Class) *record {
 }
 
 // ScopeOf returns the scope to which a request of those classes belongs, or nil if it belongs to
-// the site itself. An owner comes before a path, so that its limit holds back no other owner within
-// a section.
+// the site itself. The scope of an owner takes precedence over the scope of a path, so that the
+// owner's limit holds back no other owner within a section.
 func (t *Tracker) ScopeOf(r Classes) *Scope {
 	if t == nil {
 		return nil
@@ -124,7 +130,8 @@ func (t *Tracker) ScopeOf(r Classes) *Scope {
 	return cmp.Or(t.scopeIn(r.Owner), t.scopeIn(r.Path))
 }
 
-// scopeIn is ScopeOf for the narrowest class of one dimension.
+// scopeIn is like ScopeOf, but looks at only one dimension. c is the request's narrowest class in
+// that dimension.
 func (t *Tracker) scopeIn(c Class) *Scope {
 	if t.limits[c.dimension] == 0 {
 		return nil
@@ -152,7 +159,8 @@ func (t *Tracker) SeparateKeys() iter.Seq[string] {
 // Knows reports whether c is among the classes that have been served.
 func (t *Tracker) Knows(c Class) bool { return t != nil && t.find(c) != nil }
 
-// MayBeSection reports whether c has been served and is not broken, and its host has other classes too.
+// MayBeSection reports whether the class c could be a section with a limit of its own: it has been
+// served, it is not broken, and its host has other classes too.
 func (t *Tracker) MayBeSection(c Class) bool {
 	if !t.Knows(c) || t.find(c).pages < pagesToCount {
 		return false
@@ -163,7 +171,8 @@ func (t *Tracker) MayBeSection(c Class) bool {
 	return slices.ContainsFunc(t.classes, func(r record) bool { return r.pages > 0 && c.isBeside(r.class) })
 }
 
-// Observe takes a response, and returns the scopes that it separates.
+// Observe records a response, and returns the scopes that are separated from their site as a
+// result.
 func (t *Tracker) Observe(r *Response, now time.Time) (separated []Separation) {
 	for _, c := range [...]Class{r.Path.widened(), r.Path} {
 		if r.Sign.Outcome == site.Normal {
@@ -193,10 +202,12 @@ func (t *Tracker) Observe(r *Response, now time.Time) (separated []Separation) {
 	return separated
 }
 
-// take passes r, which belongs to that scope or to none, to the limit of rec.
+// take passes the response r to the limit of rec as evidence. own is the scope to which r belongs,
+// or nil.
 func (rec *record) take(r *Response, own *Scope, now time.Time) {
 	class := r.in(rec.class)
-	// A rejection within another scope has its explanation.
+	// A rejection within another scope is explained by that scope's limit, so it is no evidence
+	// here.
 	isExplained := own != nil && own != &rec.limit.Scope && r.Sign.Outcome != site.Normal
 	switch {
 	case rec.class.contains(class):
@@ -206,7 +217,8 @@ func (rec *record) take(r *Response, own *Scope, now time.Time) {
 	}
 }
 
-// advance moves rec to the phase that its evidence calls for, and appends its separation if that is new.
+// advance moves rec to the phase that its evidence calls for. If that newly separates the class, it
+// appends the Separation to separated.
 func (t *Tracker) advance(rec *record, separated []Separation, now time.Time) []Separation {
 	l := rec.limit
 	next := l.nextPhase(now)
@@ -217,12 +229,13 @@ func (t *Tracker) advance(rec *record, separated []Separation, now time.Time) []
 	return separated
 }
 
-// separation must precede the change of the phase of rec.
+// separation describes the separation of the class of rec. It must be called before the phase of
+// rec is changed.
 func (t *Tracker) separation(rec *record) Separation {
 	l := rec.limit
 	s, from := Separation{Scope: l.Scope, Sign: l.sign, Share: 1}, t.scopeIn(rec.class)
 	switch {
-	case l.Dimension == ByOwner: // the pages of an owner are not counted
+	case l.Dimension == ByOwner: // Share stays 1, because the pages of an owner are not counted.
 		from = cmp.Or(from, t.scopeIn(l.lastPath))
 	case from == nil:
 		s.Share = float64(rec.pages) / float64(t.pages)
@@ -251,7 +264,8 @@ func (t *Tracker) count(c Class, r *Response) {
 	}
 }
 
-// makeRoom returns a new record, or else that of the rarest class without a limit.
+// makeRoom returns a record to use for a new class. That is a new record if there is room, and
+// otherwise the record of the rarest class without a limit.
 func (t *Tracker) makeRoom() (rarest *record) {
 	if len(t.classes)-t.limits[ByOwner] < maxClasses {
 		t.classes = append(t.classes, record{})
@@ -268,10 +282,13 @@ func (t *Tracker) makeRoom() (rarest *record) {
 	return rarest
 }
 
-// suspect begins to keep evidence about c, or begins again if an earlier sign has come to nothing.
+// suspect begins to collect evidence that the class c has a limit of its own. It starts again if
+// the evidence for an earlier, different sign has come to nothing.
 func (t *Tracker) suspect(c Class, r *Response, now time.Time) {
 	rec, hasRoom := t.find(c), t.limits[c.dimension] < maxLimits
-	if rec == nil && c.dimension == ByOwner && hasRoom { // an owner's quota can be used up before its first request
+	if rec == nil && c.dimension == ByOwner && hasRoom {
+		// An owner needs no earlier page, because its quota can be used up before its first
+		// request.
 		t.classes = append(t.classes, record{class: c})
 		rec = &t.classes[len(t.classes)-1]
 	}
@@ -295,7 +312,8 @@ func (t *Tracker) suspect(c Class, r *Response, now time.Time) {
 	}
 }
 
-// expire drops the limits that are old, and the owners with them.
+// expire drops the limits that are old, and the records of the owners that are left without a
+// limit.
 func (t *Tracker) expire(now time.Time) {
 	if t.limits == [dimensions]int{} {
 		return
@@ -315,7 +333,8 @@ func (t *Tracker) expire(now time.Time) {
 
 // Bytes estimates the memory of t.
 func (t *Tracker) Bytes() int {
-	// Each site that rejects a request has an owner's limit, which seldom has many closures.
+	// The estimate for an owner's limit is lower, because each site that rejects a request has such
+	// a limit, and it seldom has many closures.
 	const recordBytes, limitBytes, ownerBytes = 64, 128 * maxClosures, 1024
 	return recordBytes*cap(t.classes) + limitBytes*t.limits[ByPath] + ownerBytes*t.limits[ByOwner]
 }

@@ -14,7 +14,8 @@ const (
 	// requestsPerCheck requests. Several replicas divide checksOfAll among them instead, but each
 	// may send one.
 	checksAtOnce, checksOfAll, requestsPerCheck = 5, 10, 20
-	// maxAccounts bounds the hosts at which the debt of one principal is remembered.
+	// maxAccounts bounds the hosts for which one principal's use of the budget for page checks is
+	// remembered.
 	maxAccounts = 4096
 )
 
@@ -32,8 +33,8 @@ type checkBudget struct {
 	replicas atomic.Int64
 
 	mu sync.Mutex
-	// debts has the number of requests that would fill a budget again. A full one has no entry, so
-	// that a broad crawl needs no memory.
+	// debts has, for each principal and host, the number of requests that would fill the budget
+	// again. A full budget has no entry, so that a broad crawl needs no memory.
 	debts fair.LRU[account, int]
 }
 
@@ -47,7 +48,7 @@ func (b *checkBudget) spend(a account) bool {
 		return false
 	}
 
-	a.host = strings.Clone(a.host) // it is a part of the request's head
+	a.host = strings.Clone(a.host) // The copy keeps the request's head from staying in memory.
 	b.debts.Put(a.principal, a, debt, 1)
 	b.debts.Trim(a.principal, maxAccounts)
 	return true
@@ -58,7 +59,7 @@ func (b *checkBudget) mostDebt() int {
 	return min(max(share, requestsPerCheck), checksAtOnce*requestsPerCheck)
 }
 
-// earn follows each request of a client.
+// earn adds to the budget of the account a. It is called for each request of a client.
 func (b *checkBudget) earn(a account) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

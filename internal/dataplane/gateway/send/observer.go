@@ -14,7 +14,8 @@ type Observer interface {
 	AddCost(money.Amount)
 }
 
-// observedUser shows an Observer the traffic that a try takes from its streams.
+// observedUser wraps a transport.User, and also reports the traffic of the try's streams to an
+// Observer.
 type observedUser struct {
 	transport.User
 	observer Observer
@@ -35,7 +36,8 @@ func (u *observedUser) Account() func(up, down int64) {
 	}
 }
 
-// observedStream implements transport.SharedStream.
+// observedStream wraps a stream, and reports its traffic to the Observer of user. It implements
+// transport.SharedStream.
 type observedStream struct {
 	transport.Stream
 	user *observedUser

@@ -1,7 +1,8 @@
-// Package send is the only way to a site. Tries, second tries, resumes, control requests, page
-// checks and robots.txt all pass Sender.Send, which withholds what the promises R55 to R57 forbid,
-// takes the request's turn at a paced site, and counts it by its reason. Its bytes and its price
-// are billed to the exit that it is sent through.
+// Package send is the only path by which a request reaches a site. Tries, second tries, resumes,
+// control requests, page checks and requests for robots.txt all pass Sender.Send. That method
+// withholds the requests that the promises R55 to R57 forbid, takes the request's turn at a paced
+// site, and counts the request by its reason. The bytes and the price of a request are billed to
+// the exit that it is sent through.
 //
 // The callers decide what is worth sending, and normally ask for nothing that is forbidden. This
 // package keeps a mistake in one of their rules from reaching the site.
@@ -21,7 +22,7 @@ import (
 // Reason says why a request is sent.
 type Reason uint8
 
-// The reasons. Those from Control on are for the gateway's own requests.
+// The reasons. Control and the reasons after it are for the gateway's own requests.
 const (
 	// First is the first try of a client's request that is sent. Retry follows one that has ended,
 	// and SecondTry joins one that has not.
@@ -38,7 +39,7 @@ const (
 	reasons
 )
 
-// reasonNames are the values of a metric's label.
+// reasonNames has the name of each reason, for use as the value of a metric's label.
 var reasonNames = [reasons]string{"first", "retry", "second_try", "resume", "control", "page_check", "robots"}
 
 // Again returns the reason for a further try of a request that was sent for r, after the earlier
@@ -50,7 +51,7 @@ func (r Reason) Again() Reason {
 	return r
 }
 
-// Beside is Again for a try that joins one which is still running.
+// Beside is like Again, but for a further try that is sent while the earlier try is still running.
 func (r Reason) Beside() Reason {
 	if r <= Retry {
 		return SecondTry
@@ -59,7 +60,8 @@ func (r Reason) Beside() Reason {
 }
 
 // MayPayPerRequest reports whether a request with that reason may use a proxy with a price per
-// request. Without robots.txt, a Site that obeys that file would get no page.
+// request. A request for robots.txt may, because a Site that obeys that file would otherwise get no
+// page.
 func (r Reason) MayPayPerRequest() bool { return r == First || r == Retry || r == Robots }
 
 // Order is one request for Send.
@@ -71,11 +73,12 @@ type Order struct {
 	Attempt *transport.Attempt
 	// Page is the path of a control request or a page check, without the parameter that bypasses caches.
 	Page string
-	// Overlap is the rule for a SecondTry.
+	// Overlap says whether a request with the reason SecondTry may be sent while the first try is
+	// running.
 	Overlap ownership.Overlap
 }
 
-// Sender is safe for concurrent use.
+// Sender sends every request that goes to a site. It is safe for concurrent use.
 type Sender struct {
 	transport transport.Sender
 	history   *ownership.History
@@ -83,16 +86,17 @@ type Sender struct {
 	sent      [reasons]atomic.Int64
 }
 
-// New returns a Sender that nothing else shares its transport with.
+// New returns a Sender that uses the transport t. Nothing else may use that transport.
 func New(t transport.Sender, history *ownership.History) *Sender {
 	return &Sender{transport: t, history: history}
 }
 
-// SetReplicas takes the number of gateways from the response to a report.
+// SetReplicas sets the number of gateways, which the operator states in its response to a report.
 func (s *Sender) SetReplicas(n int) { s.checks.replicas.Store(int64(n)) }
 
-// Send is like transport.Transport.RoundTrip. It also blocks for a turn, unless the exit has one that no
-// request has used. The fault of a request that it does not send has the cause transport.Withheld.
+// Send is like transport.Transport.RoundTrip. At a paced site, it also blocks until the request's
+// turn, unless the exit already has a turn that no request has used. If Send does not send the
+// request, it returns a fault with the cause transport.Withheld.
 func (s *Sender) Send(ctx context.Context, o Order) (*message.Response, *transport.Fault) {
 	if !s.admit(ctx, &o) {
 		return nil, &transport.Fault{Cause: transport.Withheld}
@@ -116,11 +120,14 @@ func (s *Sender) Send(ctx context.Context, o Order) (*message.Response, *transpo
 	return resp, fault
 }
 
-// roundTrip returns the vendor's own errors as faults.
+// roundTrip sends the request through the transport. It returns an error response of the proxy's
+// vendor as a fault.
 func (s *Sender) roundTrip(ctx context.Context, o *Order) (*message.Response, *transport.Fault) {
 	req := withVendorsFields(o.Request, o.Exit.Proxy())
 	resp, fault := s.transport.RoundTrip(ctx, req, o.Attempt)
-	if req != o.Request { // the transport clears Inform once the client has had interim responses
+	if req != o.Request {
+		// Inform is copied back, because the transport clears it once the client has had interim
+		// responses.
 		o.Request.Inform = req.Inform
 	}
 	if fault != nil {
@@ -133,12 +140,13 @@ func (s *Sender) roundTrip(ctx context.Context, o *Order) (*message.Response, *t
 	return resp, nil
 }
 
-// admit reports whether o may be sent now, after its turn.
+// admit waits for the turn of the request o, and reports whether the request may then be sent.
 func (s *Sender) admit(ctx context.Context, o *Order) bool {
 	if !s.allows(o) || o.Reason == PageCheck && !s.checks.spend(accountOf(o.Exit)) {
 		return false
 	}
-	// A client can repeat the page while o waits for its turn.
+	// The rules are checked again after the wait, because a client can request the page again
+	// meanwhile, which makes it unsafe to fetch.
 	return o.Exit.TakeTurn(ctx) && s.allows(o)
 }
 
@@ -156,7 +164,7 @@ func (s *Sender) allows(o *Order) bool {
 	return o.Reason == Robots || s.mayFetch(o)
 }
 
-// mayFetch reports whether the gateway may use the page of o on its own.
+// mayFetch reports whether the gateway may fetch the page of o for a request of its own.
 func (s *Sender) mayFetch(o *Order) bool {
 	switch stated := o.Exit.Site().ControlPath(); {
 	case o.Page == "/robots.txt":
@@ -167,8 +175,8 @@ func (s *Sender) mayFetch(o *Order) bool {
 	return s.history.MayRefetch(accountOf(o.Exit).principal, o.Request.Address, o.Page)
 }
 
-// countOnceConnected counts the request right before it is written, because the site may get it
-// although it is cancelled afterwards.
+// countOnceConnected arranges for the request to be counted right before it is written, because the
+// site may get the request even if it is cancelled afterwards.
 func (s *Sender) countOnceConnected(a *transport.Attempt, exit *exits.Try, reason Reason) {
 	connected := a.Connected
 	a.Connected = func() {
@@ -176,7 +184,8 @@ func (s *Sender) countOnceConnected(a *transport.Attempt, exit *exits.Try, reaso
 			connected()
 		}
 		exits.FeeOf(exit).Reserve()
-		if exit.WasCut() { // another try has connected first, or a Budget is spent
+		if exit.WasCut() {
+			// The try was aborted, because another try has connected first or a Budget is spent.
 			return
 		}
 
@@ -184,7 +193,9 @@ func (s *Sender) countOnceConnected(a *transport.Attempt, exit *exits.Try, reaso
 		if reason == First {
 			s.checks.earn(accountOf(exit))
 		}
-		reason = reason.Again() // the transport repeats a request that the site has not processed
+		// A further call counts as a retry, because the transport repeats a request that the site
+		// has not processed.
+		reason = reason.Again()
 	}
 }
 

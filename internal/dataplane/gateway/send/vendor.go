@@ -11,8 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/site"
 )
 
-// withVendorsFields returns req with the fixed fields of p. It leaves req as it is, because the
-// next try may use another proxy.
+// withVendorsFields returns req with the fixed header fields that are configured for the proxy p.
+// It changes only a copy of req, because the next try may use another proxy.
 func withVendorsFields(req *message.Request, p *gatewayapi.Proxy) *message.Request {
 	headers := p.Rotating.AddedHeaders()
 	if len(headers) == 0 || req.IsTunnel() {
@@ -28,8 +28,8 @@ func withVendorsFields(req *message.Request, p *gatewayapi.Proxy) *message.Reque
 	return &own
 }
 
-// vendorsError returns nil unless resp is the vendor's own error inside a tunnel. The transport
-// finds such errors outside tunnels.
+// vendorsError returns the error that resp describes if resp is the proxy vendor's own error
+// response inside a tunnel, and otherwise nil. Outside tunnels, the transport finds such errors.
 func vendorsError(o *Order, resp *message.Response) *proxyspec.VendorError {
 	p := o.Exit.Proxy()
 	if resp.Status < http.StatusBadRequest || o.Request.Inside == message.NoTunnel ||
