@@ -20,13 +20,21 @@ const maxRows = 10_000
 
 // Key identifies a row of the usage. Group is as in gatewayapi.Usage. Proxy and Group are empty for
 // a request that got no proxy.
-type Key struct{ Proxy, Group, Principal, Target string }
+type Key struct {
+	Proxy     string
+	Group     string
+	Principal string
+	Target    string
+}
 
 // Totals are the gateway's traffic counters since it started. They only grow.
 type Totals struct {
-	BytesUp, BytesDown, UpstreamFailures int64
-	// Results counts inspected requests, and Controls the gateway's own.
-	Results  gatewayapi.Results
+	BytesUp          int64
+	BytesDown        int64
+	UpstreamFailures int64
+	// Results counts the inspected requests.
+	Results gatewayapi.Results
+	// Controls counts the gateway's own requests.
 	Controls int64
 }
 
@@ -37,12 +45,16 @@ type Usage struct {
 
 	mu   sync.Mutex
 	rows map[Key]*gatewayapi.Usage
-	// counts has the rows of each principal that name their target, and overflow has its other rows.
-	counts, overflow fair.Counts
-	// sent has the rows that have been reported without a response so far. The operator may have
-	// counted them, so they are sent again unchanged and with the same numbers. confirmed counts
-	// the rows before them.
-	sent      []gatewayapi.Usage
+	// counts has, for each principal, the number of its rows that name their target.
+	counts fair.Counts
+	// overflow has, for each principal, the number of its other rows.
+	overflow fair.Counts
+	// sent has the rows that have been reported to the operator without a response so far. The
+	// operator may have counted them, so they are sent again unchanged and with the same sequence
+	// numbers.
+	sent []gatewayapi.Usage
+	// confirmed counts the rows that the operator has confirmed, which come before the rows in
+	// sent.
 	confirmed uint64
 	till      money.Till
 	totals    Totals
@@ -235,8 +247,9 @@ func (u *Usage) addTryLocked(row *gatewayapi.Usage, s site.Summary, responded bo
 
 // Request describes how a client's request has ended.
 type Request struct {
-	// Ending is what the client got, and Took how long it was until then.
+	// Ending is what the client got.
 	gatewayapi.Ending
+	// Took is how long the client waited for that ending.
 	Took time.Duration
 	// LastTry is how long the last try of the request took.
 	LastTry time.Duration

@@ -28,8 +28,10 @@ import (
 )
 
 const (
-	// redirectTime is how long a redirect is remembered, and loginTime a cookie after its last use.
-	redirectTime, loginTime = 10 * time.Second, time.Hour
+	// redirectTime is how long a redirect is remembered.
+	redirectTime = 10 * time.Second
+	// loginTime is how long the cookie of a login is remembered after its last use.
+	loginTime = time.Hour
 	// maxEntries bounds the table of redirects and the table of cookies, each separately.
 	maxEntries = 1 << 16
 )

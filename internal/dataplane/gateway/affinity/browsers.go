@@ -29,7 +29,10 @@ type browsers struct {
 
 // browsedSite is a site that a principal browses. It is identified by its registered domain,
 // because the hosts of one page share the page's cookies.
-type browsedSite struct{ principal, domain string }
+type browsedSite struct {
+	principal string
+	domain    string
+}
 
 // observe records the cookies of a request without a session and of its response. It notes a
 // finding if a browser's cookie has gone through several exits.

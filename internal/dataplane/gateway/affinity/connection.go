@@ -28,9 +28,12 @@ type connection struct {
 	owner owner
 	// last is the exit that has served the last request.
 	last exits.Ref
-	// returns counts the links in a row that only last has served, and links those that it has been
-	// given since the last test.
-	returns, links int
+	// returns counts the links in a row that were refused through other exits and then served
+	// through the exit last.
+	returns int
+	// links counts the links that have been kept on the exit last since another exit was last
+	// tested.
+	links int
 }
 
 type owner struct {

@@ -21,8 +21,10 @@ const (
 
 // sighting has the details of a request that are needed to report a finding about it.
 type sighting struct {
-	principal, namespace, host string
-	at                         time.Time
+	principal string
+	namespace string
+	host      string
+	at        time.Time
 }
 
 func sightingOf(req *pipeline.Request) sighting {
@@ -44,8 +46,9 @@ type findings struct {
 // findingKey identifies a finding. It has a registered domain and not a host, because the hosts of
 // a domain share their cookies.
 type findingKey struct {
-	conclusion        gatewayapi.Conclusion
-	principal, domain string
+	conclusion gatewayapi.Conclusion
+	principal  string
+	domain     string
 }
 
 type finding struct {

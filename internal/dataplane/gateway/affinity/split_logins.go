@@ -20,9 +20,11 @@ const (
 	// shortestLoginID is the least length of a cookie value that can identify a login. It excludes
 	// the cookies that many logins share, such as lang=en.
 	shortestLoginID = 16
-	// maxOwnCookies and maxOtherCookies are for one principal. A sample is enough, because a
-	// Service that splits one login splits most.
-	maxOwnCookies, maxOtherCookies = 16, 1024
+	// maxOwnCookies bounds the cookies of this replica's logins that are kept for one principal. A
+	// sample is enough, because a Service that splits one login across replicas splits most logins.
+	maxOwnCookies = 16
+	// maxOtherCookies bounds the other cookies of recent requests that are kept for one principal.
+	maxOtherCookies = 1024
 	// comparisonTime is how long after its last use a cookie is compared with the cookies of other
 	// replicas. That time covers several reports of both replicas.
 	comparisonTime = 10 * time.Second
@@ -38,9 +40,10 @@ type splitLogins struct {
 	hasPeers atomic.Bool
 
 	mu sync.Mutex
-	// own has the cookies of this replica's logins, and other has the remaining cookies of recent
-	// requests.
-	own, other fair.LRU[gatewayapi.CookieDigest, sighting]
+	// own has the cookies of this replica's logins.
+	own fair.LRU[gatewayapi.CookieDigest, sighting]
+	// other has the cookies of recent requests that belong to no login of this replica.
+	other fair.LRU[gatewayapi.CookieDigest, sighting]
 }
 
 // digestOf returns a digest of a cookie that is the same in every replica. Only a party that knows

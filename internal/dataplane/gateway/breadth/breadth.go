@@ -14,10 +14,13 @@ import (
 )
 
 const (
-	// A crawl is broad while it has met manyHosts new hosts within memory. A host that has had no
-	// request for that long is new again. The crawl of one site, with its few hosts for images and
-	// APIs, should stay below that.
-	manyHosts, memory = 8, 5 * time.Minute
+	// manyHosts is how many new hosts a crawl must have met within the time memory to count as
+	// broad. The crawl of one site, with its few hosts for images and APIs, should stay below that
+	// number.
+	manyHosts = 8
+	// memory is the time over which new hosts are counted. A host that has had no request for that
+	// long counts as new again.
+	memory = 5 * time.Minute
 	// fewURLs is how many URLs a host of a broad crawl can have before it counts as a site that is
 	// crawled. Beyond that, giving up on the host would lose more than a front page and its links.
 	fewURLs = 30
@@ -41,7 +44,10 @@ type Table struct {
 	work   map[string]work
 }
 
-type hostKey struct{ principal, host string }
+type hostKey struct {
+	principal string
+	host      string
+}
 
 // crawl is the record of one principal's crawl across all hosts.
 type crawl struct {
@@ -49,8 +55,9 @@ type crawl struct {
 	// time is at the index next.
 	met  [manyHosts]time.Time
 	next int
-	// givenUp counts the hosts in that state, and example is the last of them.
+	// givenUp counts the hosts that the gateway has given up on.
 	givenUp int
+	// example is the last host that the gateway has given up on.
 	example struct{ namespace, host string }
 }
 
@@ -62,18 +69,22 @@ type Host struct {
 	crawl *crawl
 	name  string
 	urls  int
-	// tried and served are when the last try began, and when the last page arrived.
-	tried, served time.Time
+	// tried is when the last try for the host began.
+	tried time.Time
+	// served is when the last page from the host arrived.
+	served time.Time
 	// lackedExits is when a request last left a queue that more exits would have shortened.
 	lackedExits time.Time
-	// givenUp says that a brief effort has failed, and exhausted that its request was free to try
-	// other exits.
-	givenUp, exhausted bool
+	// givenUp says that a request with the effort Brief has failed at the host.
+	givenUp bool
+	// exhausted says that such a failed request was free to try other exits.
+	exhausted bool
 	// connected names a proxy that probably has an idle connection to the host, or is empty.
 	connected string
-	// Pending counts the tries of brief efforts that are under way, and Rejected those that were.
-	// The caller keeps both.
-	Pending, Rejected int
+	// Pending counts the running tries of requests with the effort Brief. The caller updates it.
+	Pending int
+	// Rejected counts the tries of such requests that the host has rejected. The caller updates it.
+	Rejected int
 	// Membership says to which hosting platform the host belongs. The caller updates it.
 	Membership platforms.Host
 }

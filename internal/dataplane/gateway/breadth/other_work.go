@@ -8,9 +8,12 @@ const otherWorkTime = time.Minute
 
 // work records which sites have most recently served pages to one principal.
 type work struct {
-	// site has served the last page, at last. other is when any other site last served a page.
-	site        string
-	last, other time.Time
+	// site is the key of the site that served the last page.
+	site string
+	// last is when that page was served.
+	last time.Time
+	// other is when any other site last served a page.
+	other time.Time
 }
 
 // AddWork notes that the site with that key has served a page to principal.

@@ -29,8 +29,9 @@ func visitorOf(req *pipeline.Request) visitor {
 // changed, which does not show that another session would get it. Nor do two sessions with the same
 // login show what another login would get.
 type audience struct {
-	first                  visitor
-	anySession, anyCookies bool
+	first      visitor
+	anySession bool
+	anyCookies bool
 }
 
 func newAudience(first visitor) audience {

@@ -13,8 +13,11 @@ import (
 )
 
 const (
-	// entryOverhead and fieldOverhead cover the structures around the stored bytes.
-	entryOverhead, fieldOverhead = 640, 128
+	// entryOverhead estimates the bytes that an entry takes in addition to its stored content.
+	entryOverhead = 640
+	// fieldOverhead estimates the bytes that a header field takes in addition to its name and
+	// value.
+	fieldOverhead = 128
 	// maxFieldsSize bounds the bytes of an entry's header fields, because each 304 response can add
 	// new fields.
 	maxFieldsSize = 64 << 10
@@ -29,9 +32,10 @@ type entry struct {
 	principal string
 	fields    []message.Field
 	body      *body
-	// group is that of the proxy which has fetched the response, and cost is what that has cost.
+	// group is the group of the proxy that fetched the response.
 	group string
-	cost  money.Amount
+	// cost is what that fetch cost.
+	cost money.Amount
 
 	audience   audience
 	validator  validator

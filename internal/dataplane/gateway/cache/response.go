@@ -20,8 +20,9 @@ const maxVary = 16
 
 // terms say for which requests, and until when, a response may be reused.
 type terms struct {
-	// vary has the names in the Vary field, and variant stands for their values in the request.
-	vary    []string
+	// vary has the names in the response's Vary field.
+	vary []string
+	// variant is the digest of the values that the request had in those fields.
 	variant digest
 	// generated is when the response had the age 0, by the gateway's clock.
 	generated time.Time

@@ -10,9 +10,11 @@ import (
 )
 
 const (
-	// transitParts and bodyParts divide the size: a quarter is for bodies that are being received
-	// or sent, and one body may have an eighth.
-	transitParts, bodyParts = 4, 8
+	// transitParts divides the size of the cache: a quarter is for bodies that are being received
+	// or sent.
+	transitParts = 4
+	// bodyParts divides the size of the cache: one body may take an eighth.
+	bodyParts = 8
 	// maxVariants bounds the responses for one URL, which a Vary on Cookie would otherwise multiply.
 	maxVariants = 16
 	// unsharedTime is how long the requests for a URL do not wait for each other's fetches after a
@@ -23,7 +25,8 @@ const (
 // store has the cached responses, and the fetches that are under way. When it is full, the
 // principal with the most bytes loses its least recently used URL. It is safe for concurrent use.
 type store struct {
-	maxStored, maxBody int
+	maxStored int
+	maxBody   int
 	// inTransit counts the bytes of the bodies that are being received or sent. A stored entry
 	// counts too while it has readers, because they keep it in memory even after it has been
 	// dropped.
@@ -66,8 +69,11 @@ type query struct {
 
 // lookup is the result of find. If both hit and awaited are nil, the request goes to the site.
 type lookup struct {
-	// hit can be served as it is, and stale once the site has confirmed it. Either must be released.
-	hit, stale *entry
+	// hit is an entry that can be served as it is. The caller must release it.
+	hit *entry
+	// stale is an entry that can be served once the site has confirmed it. The caller must release
+	// it.
+	stale *entry
 	// awaited is closed when the fetch of another request has ended.
 	awaited <-chan struct{}
 	// led is set if this request makes the fetch that other requests wait for. The caller must

@@ -13,7 +13,10 @@ const maxTag = 256
 
 // validator has the ETag and the Last-Modified of a response. A field that is missing or unusable
 // is empty.
-type validator struct{ tag, modified string }
+type validator struct {
+	tag      string
+	modified string
+}
 
 // conditions say which parts of a validator are sent to the site. Each value sends less than the
 // values before it.

@@ -11,9 +11,10 @@ import (
 )
 
 const (
-	// A finding needs enough rejections, with less than memory between two. It ends when there has
-	// been none for that long.
+	// enough is how many rejections of the certificate are needed for a finding.
 	enough = 3
+	// memory bounds the time between two rejections that count together. A finding ends when there
+	// has been no rejection for that long.
 	memory = time.Minute
 	// promptly is how soon a client leaves if it rejects a certificate after the handshake.
 	// Browsers keep unused connections for longer.
@@ -22,8 +23,10 @@ const (
 
 // Tunnel is an inspected tunnel that has ended before its first request.
 type Tunnel struct {
-	Principal, Namespace, Host string
-	Opened                     time.Time
+	Principal string
+	Namespace string
+	Host      string
+	Opened    time.Time
 }
 
 // Table has one record for each principal. It is safe for concurrent use, and the zero value is empty.
@@ -35,10 +38,13 @@ type Table struct {
 type record struct {
 	// accepted is when a client has last sent a request over a new connection.
 	accepted time.Time
-	// alerts counts the certain rejections, and departures the suspected ones.
-	alerts, departures int
-	first, last        time.Time
-	example            Tunnel
+	// alerts counts the certain rejections, in which a client sent a TLS alert.
+	alerts int
+	// departures counts the suspected rejections, in which a client left without a reason.
+	departures int
+	first      time.Time
+	last       time.Time
+	example    Tunnel
 }
 
 func (t *Table) recordLocked(principal string) *record {

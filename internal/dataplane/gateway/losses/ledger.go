@@ -12,11 +12,12 @@ import (
 
 // The limits keep a Ledger below about 100 MiB.
 const (
-	// MaxListed and MaxListedBytes bound the losses whose URLs are kept, and maxUnlisted those that
-	// are kept as hashes.
-	MaxListed      = 100_000
+	// MaxListed bounds the number of losses whose URLs are kept.
+	MaxListed = 100_000
+	// MaxListedBytes bounds the bytes of those losses.
 	MaxListedBytes = 16 << 20
-	maxUnlisted    = 1_000_000
+	// maxUnlisted bounds the number of further losses that are kept only as hashes.
+	maxUnlisted = 1_000_000
 	// apartDivisor divides each limit for the separate list of losses that do not count
 	// (LostApart).
 	apartDivisor = 10
@@ -30,12 +31,15 @@ const (
 
 // Progress counts the requests of a run whose responses can count as pages.
 type Progress struct {
-	// Waiting requests have no response yet. Receiving counts the open tunnels and the pages that
-	// are on their way to the client.
-	Waiting, Receiving int64
-	// Pages and Failures count the requests that have ended. Pages falls when some of them turn out
-	// to be an unknown block page.
-	Pages, Failures int64
+	// Waiting counts the requests that have no response yet.
+	Waiting int64
+	// Receiving counts the open tunnels, and the pages that are on their way to the client.
+	Receiving int64
+	// Pages counts the requests that have ended with a page. It falls when some of those pages turn
+	// out to be an unknown block page.
+	Pages int64
+	// Failures counts the requests that have ended with a failure.
+	Failures int64
 }
 
 // Ledger records the pages and the lost URLs of one run. It is safe for concurrent use. Of its
@@ -43,12 +47,14 @@ type Progress struct {
 type Ledger struct {
 	seed maphash.Seed
 
-	mu              sync.Mutex
-	pages, failures int64
-	lost, apart     list
-	unknown         []Copies
-	heads           heads
-	statuses        statuses
+	mu       sync.Mutex
+	pages    int64
+	failures int64
+	lost     list
+	apart    list
+	unknown  []Copies
+	heads    heads
+	statuses statuses
 }
 
 // heads remembers the pages that were responses to HEAD, so that a later GET for the URL can count
@@ -104,8 +110,9 @@ func NewLedger() *Ledger {
 
 // identity is what a retry has in common with its first request.
 type identity struct {
-	method, url string
-	body        Body
+	method string
+	url    string
+	body   Body
 }
 
 func (l *Ledger) keyOf(method, url string, body Body) uint64 {

@@ -8,8 +8,10 @@ import (
 
 // bounds limit the memory of a list.
 type bounds struct {
-	// listed and listedBytes bound the losses whose URLs are kept.
-	listed, listedBytes int
+	// listed bounds the number of losses whose URLs are kept.
+	listed int
+	// listedBytes bounds the bytes of those losses.
+	listedBytes int
 	// unlisted bounds the further losses that are kept only as hashes. Beyond that bound, each
 	// failed request counts as a loss, even if a retry succeeds.
 	unlisted int

@@ -14,8 +14,9 @@ import (
 // release, so fields are only ever added.
 type Outcome struct {
 	Method string `json:"method"`
-	// URL is as in Loss, and Host is the canonical name of its site.
-	URL  string `json:"url"`
+	// URL has the same form as Loss.URL.
+	URL string `json:"url"`
+	// Host is the canonical name of the site.
 	Host string `json:"host"`
 	Role Role   `json:"role,omitzero"`
 	Body Body   `json:"body,omitzero"`
@@ -30,9 +31,10 @@ type Outcome struct {
 // Body identifies the body of a request, in order to tell apart the calls of an API that has a
 // single URL. It is zero for a request without a body.
 type Body struct {
-	// Length is what the client has announced. Hash is 0 if the gateway has not seen all of the body.
-	Length int64  `json:"length,omitzero"`
-	Hash   uint64 `json:"hash,omitzero"`
+	// Length is the length that the client has announced.
+	Length int64 `json:"length,omitzero"`
+	// Hash is the hash of the content. It is 0 if the gateway has not seen all of the body.
+	Hash uint64 `json:"hash,omitzero"`
 }
 
 // UnknownPage describes a block page that no rule recognizes, as reported in a finding with the
@@ -83,8 +85,9 @@ type Verdict uint8
 const (
 	// Page is for the site's real response. A 404 is a real response too.
 	Page Verdict = iota
-	// Lost counts against --max-lost. LostApart is only listed.
+	// Lost is for a failure that counts against --max-lost.
 	Lost
+	// LostApart is for a failure that is listed separately, and does not count against --max-lost.
 	LostApart
 	// Unrecognized is for a copy of an UnknownPage. It counts as lost, but its URL is not listed,
 	// because earlier copies have already passed as pages.

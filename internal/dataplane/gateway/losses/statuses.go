@@ -13,9 +13,12 @@ const maxHosts = 100_000
 // clientErrors counts pages with a 4xx status.
 type clientErrors struct {
 	all int64
-	// missing counts those with 404 or 410, and rejected those with any other status. Both leave
-	// out the pages that a Site's rule has accepted.
-	missing, rejected int64
+	// missing counts the pages with the status 404 or 410, except pages that a Site's rule has
+	// accepted.
+	missing int64
+	// rejected counts the pages with any other 4xx status, except pages that a Site's rule has
+	// accepted.
+	rejected int64
 }
 
 // clientErrorsOf describes a number of pages that have the same status and rule.

@@ -9,8 +9,9 @@ const cacheOwner = ""
 // Cache is the part of a Budget for optional data that outlasts its requests. It gets at most a quarter
 // of the room for optional data, so that bodies can still be held. It is not safe for concurrent use.
 type Cache struct {
-	account       fair.Account
-	size, maxSize int
+	account fair.Account
+	size    int
+	maxSize int
 }
 
 // NewCache returns an empty Cache.

@@ -11,8 +11,10 @@ const defaultOptional = 64 << 20
 
 // Limits are the sizes of a Budget in bytes. The zero value is for a process without a memory limit.
 type Limits struct {
-	// Total bounds all uses together, and Optional the optional data among them.
-	Total, Optional int
+	// Total bounds all uses of the Budget together.
+	Total int
+	// Optional bounds the optional data, which is a part of Total.
+	Optional int
 }
 
 // LimitsOf gives the Budget half of the memory of a process. The rest is for garbage, for the view

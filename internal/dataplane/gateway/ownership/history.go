@@ -36,7 +36,10 @@ type History struct {
 
 // recentURLs has the URLs that one principal has got recently. It keeps the repeated URLs in a
 // separate set, so that the many other URLs of a fast crawl do not evict the URL of its cursor.
-type recentURLs struct{ got, repeated generations }
+type recentURLs struct {
+	got      generations
+	repeated generations
+}
 
 // NewHistory returns an empty History.
 func NewHistory() *History {
@@ -117,9 +120,13 @@ func (h *History) Sweep(now time.Time) {
 // generations is a bounded set that knows when each member was last added. It forgets a whole map
 // at a time, so that it needs no list of members by age.
 type generations struct {
-	// The values are Unix times in milliseconds. current was begun at since.
-	current, previous map[uint64]int64
-	since             time.Time
+	// current has the members of the newer generation, each with the Unix time in milliseconds at
+	// which it was last added.
+	current map[uint64]int64
+	// previous has the members of the older generation in the same form.
+	previous map[uint64]int64
+	// since is when the generation in current began.
+	since time.Time
 }
 
 func (g *generations) has(url uint64, since time.Time) bool {

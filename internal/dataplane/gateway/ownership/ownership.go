@@ -26,17 +26,21 @@ type Traits struct {
 	// Key is a hash of the request's credentials. Unlike Login, it leaves out the cookies, which
 	// many sites change with each response.
 	Key uint64
-	// Repeated says that the principal has asked for the URL again within a minute of getting it, as
-	// with a cursor or polling. JustWorked says that the last of those responses is still that recent.
-	Repeated, JustWorked bool
+	// Repeated says that the principal has asked for the URL again within a minute of getting it,
+	// as with a cursor or polling.
+	Repeated bool
+	// JustWorked says that the principal has got a response for the URL within the last minute.
+	JustWorked bool
 
 	purpose purpose
 	// mayAct says that the request may change something at the site, because it is not a GET or has
 	// a body.
-	mayAct bool
-	// hasCredentials is about the header fields. The credentials of the URL are in url.
-	hasCookies, hasCredentials bool
-	url                        urlTraits
+	mayAct     bool
+	hasCookies bool
+	// hasCredentials says that the header fields have credentials. Credentials in the URL are
+	// recorded in url.
+	hasCredentials bool
+	url            urlTraits
 }
 
 // purpose is what the client does with the response.
@@ -132,13 +136,15 @@ type Overlap uint8
 const (
 	// Never allows no second try. The request waits for the first try, however long that takes.
 	Never Overlap = iota
-	// CutIfFlaky and Cut allow no second try either. But a try that stays silent for long is cut,
-	// and the request is then repeated. With CutIfFlaky, that happens only through proxies that
-	// often fail, because the site is otherwise the likelier cause of the silence.
+	// CutIfFlaky is like Cut, but a silent try is aborted only if it goes through proxies that
+	// often fail. With other proxies, the site is the likelier cause of the silence.
 	CutIfFlaky
+	// Cut allows no second try at the same time. But a try that stays silent for long is aborted,
+	// and the request is then repeated.
 	Cut
-	// Late allows a second try after LatePatience, and Prompt as soon as the first is slower than usual.
+	// Late allows a second try once the first has run for LatePatience.
 	Late
+	// Prompt allows a second try as soon as the first is slower than usual.
 	Prompt
 )
 

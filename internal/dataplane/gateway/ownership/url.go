@@ -7,7 +7,12 @@ import (
 )
 
 // urlTraits are the properties of a request that can be read from its path and query.
-type urlTraits struct{ isFrontPage, hasQuery, hasCredentials, isRandom bool }
+type urlTraits struct {
+	isFrontPage    bool
+	hasQuery       bool
+	hasCredentials bool
+	isRandom       bool
+}
 
 func traitsOfURL(url string) urlTraits {
 	return urlTraits{
@@ -34,9 +39,14 @@ func hasCredentialParameter(url string) bool {
 	return false
 }
 
-// A part of a URL is random if randomLength characters in a row have leastChanges changes between
-// digits, small letters and capitals. A random token has about seven, and words have next to none.
-const randomLength, leastChanges = 16, 4
+const (
+	// randomLength is how many characters of a URL in a row are examined to decide whether they are
+	// random.
+	randomLength = 16
+	// leastChanges is how many changes between digits, small letters and capitals make those
+	// characters count as random. A random token has about seven, and words have next to none.
+	leastChanges = 4
+)
 
 type characterClass uint8
 

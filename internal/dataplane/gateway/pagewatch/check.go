@@ -14,8 +14,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 )
 
-// A request of a check waits up to turnWait at a paced site, and takes at most fetchTime in all.
-const turnWait, fetchTime = time.Minute, 90 * time.Second
+const (
+	// turnWait is how long a request of a page check may be queued at a paced site.
+	turnWait = time.Minute
+	// fetchTime is how long a request of a page check may take in all.
+	fetchTime = 90 * time.Second
+)
 
 // check is a test of a suspected block page. It requests an earlier page of the host through the
 // exit that got the suspected page.
@@ -26,8 +30,9 @@ type check struct {
 	exit    exit
 	client  *exits.Client
 	filters pipeline.Filters
-	// earlier is one of samples, which are those of the host's other groups.
+	// earlier is the sample whose page the check requests. It is an element of samples.
 	earlier *sample
+	// samples has the samples of the host's other groups.
 	samples []*sample
 	// everywhere says that the crawl has lately got nothing but the suspected page.
 	everywhere bool

@@ -17,11 +17,12 @@ import (
 // whatever the URL.
 type unknownPage struct {
 	shape
-	text        uint64
-	described   *losses.UnknownPage
-	responses   int
-	since, last time.Time
-	recovery    recovery
+	text      uint64
+	described *losses.UnknownPage
+	responses int
+	since     time.Time
+	last      time.Time
+	recovery  recovery
 }
 
 // countCopy reports whether p, a page of the group g, is another copy of the host's unknown block
@@ -53,9 +54,11 @@ type ruleMatches struct {
 	since     time.Time
 	// refuted says that the rule has let a page pass, and so does not match every response.
 	refuted bool
-	// texts is set if the rule is an expected text, and has those of the rejected page. found has
-	// those of the pages that have passed.
-	texts, found site.TextSet
+	// texts is set if the rule requires an expected text. It has the texts that the rejected page
+	// was expected to contain.
+	texts site.TextSet
+	// found has the expected texts of the pages that have passed.
+	found site.TextSet
 }
 
 func (r *ruleMatches) matchesAll() bool {

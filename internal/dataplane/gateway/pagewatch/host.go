@@ -12,20 +12,31 @@ const (
 	// requestsPerCheck is how many watched responses a host must send for each request that a check
 	// may make.
 	requestsPerCheck = 20
-	// manyURLs is from how many URLs on a group is read, and longestGap how many can then pass
-	// unread. Fewer pages are often alike by chance. Reading costs CPU time, so the gaps grow, but
-	// a block that begins late must still be found.
-	manyURLs, longestGap = 8, 1024
-	// groupsPerHost bounds the groups. A host that has manyShapes of them shows that its real pages
-	// differ.
-	groupsPerHost, manyShapes = 32, 6
-	// The sizes in a group differ by sameSize percent. A page that has been found is looked for
-	// within similarSize percent.
-	sameSize, similarSize = 3, 25
-	// A host gets samples from response firstSample on, which spares most hosts of a broad crawl.
-	// After sampleGap responses, it gets only one in that many. A sample is replaced after
-	// sampleAge, because its page may be deleted.
-	firstSample, sampleGap, sampleAge = 3, 32, time.Minute
+	// manyURLs is how many URLs a group must have before its pages are read. Fewer pages than that
+	// are often alike by chance.
+	manyURLs = 8
+	// longestGap is the most URLs of a group that can pass unread between two readings. Reading
+	// costs CPU time, so the gaps grow, but a block that begins late must still be found.
+	longestGap = 1024
+	// groupsPerHost bounds the groups of responses of one host.
+	groupsPerHost = 32
+	// manyShapes is how many groups a host must have to show that its real pages differ from each
+	// other.
+	manyShapes = 6
+	// sameSize is the percentage by which the sizes of the responses in one group may differ.
+	sameSize = 3
+	// similarSize is the percentage by which a response may differ in size from a known block page
+	// and still be compared with it.
+	similarSize = 25
+	// firstSample is the number of the first response of a host that can be kept as a sample. Most
+	// hosts of a broad crawl never get that far.
+	firstSample = 3
+	// sampleGap spaces the samples: once a host has sent that many responses, only one response in
+	// that many is kept as a sample.
+	sampleGap = 32
+	// sampleAge is the age after which a sample is replaced, because the site may have deleted its
+	// page.
+	sampleAge = time.Minute
 )
 
 // host records the responses that one principal has got from one host through the exits of one
@@ -38,12 +49,17 @@ type host struct {
 	rule    ruleMatches
 	unknown *unknownPage
 
-	// groups has the latest first, and run counts its responses since one of another group.
+	// groups has the host's groups of responses, with the group of the latest response first.
 	groups []*group
-	run    int
-	// responses counts the watched ones. lastCheck and lastSample are earlier values of it.
-	responses, lastCheck, lastSample int
-	checking                         bool
+	// run counts the responses in a row that have belonged to the first group.
+	run int
+	// responses counts the watched responses of the host.
+	responses int
+	// lastCheck is the value that responses had at the last check.
+	lastCheck int
+	// lastSample is the value that responses had at the last sample.
+	lastSample int
+	checking   bool
 }
 
 // group describes the responses of one host that have the same shape.
@@ -51,22 +67,27 @@ type group struct {
 	shape
 	// first is the position of the group's first response among all watched responses of the host.
 	first int
-	// urls counts the responses, apart from those that repeat lastURL. The next page is read when
-	// it reaches nextReading.
-	urls, nextReading int
-	lastURL           uint64
-	// text and textURL are the hashes for the page that was read last. varies says that the page
-	// before had another text.
-	text, textURL uint64
-	varies        bool
-	// alike counts the responses since a reading last found another text, and since is when they began.
+	// urls counts the responses of the group, apart from those that repeat lastURL.
+	urls int
+	// nextReading is the value of urls at which the next page of the group is read.
+	nextReading int
+	lastURL     uint64
+	// text is the hash of the text of the page that was read last.
+	text uint64
+	// textURL is the hash of that page's URL.
+	textURL uint64
+	// varies says that the page that was read before it had another text.
+	varies bool
+	// alike counts the group's responses since a page was last read that had a different text.
 	alike int
+	// since is when the responses in alike began.
 	since time.Time
 	// shares says, for each epx run, how many of the responses in alike it has counted as pages.
 	shares shares
-	// sampled is when its sample was taken, and checks counts how often a check has fetched that.
+	// sampled is when the group's sample was taken.
 	sampled time.Time
-	checks  int
+	// checks counts how often a check has fetched the page of the group's sample.
+	checks int
 }
 
 // add counts a response, and returns its group.
@@ -97,7 +118,8 @@ func (h *host) add(s shape, path string) *group {
 // needs says whether the body of a response must be kept as a sample, or read. An ordinary response
 // needs neither.
 type needs struct {
-	sample, reading bool
+	sample  bool
+	reading bool
 	// unknown is the known block page with which the body is compared, in order to count its
 	// copies, or nil. A block page that is found later has already counted this response by its
 	// shape.

@@ -30,9 +30,12 @@ type page struct {
 	// target is where a redirect leads, as targetOf returns it. For a redirect, only target and
 	// text are set.
 	target string
-	// content is what a rule reads, and visible the part of it that a person does.
-	content, visible    string
-	title, titleElement string
+	// content is the body as a Site's rule reads it.
+	content string
+	// visible is the part of content that a person would see.
+	visible      string
+	title        string
+	titleElement string
 	// text is a hash that is equal for two copies of a block page, although each has its own IDs,
 	// times and URL.
 	text uint64

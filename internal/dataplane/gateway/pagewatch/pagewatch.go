@@ -31,8 +31,10 @@ import (
 )
 
 const (
-	// maxGroups bounds the hosts and groups of one principal together, and maxSampleBytes its samples.
-	maxGroups, maxSampleBytes = 8 << 10, 4 << 20
+	// maxGroups bounds the sum of the hosts and the groups that are kept for one principal.
+	maxGroups = 8 << 10
+	// maxSampleBytes bounds the bytes of one principal's samples.
+	maxSampleBytes = 4 << 20
 	// retention is how long a host, a sample and a finding are kept after their last response.
 	retention = time.Hour
 )
@@ -67,7 +69,11 @@ type Stage struct {
 	flagged map[key]bool
 }
 
-type key struct{ principal, namespace, host string }
+type key struct {
+	principal string
+	namespace string
+	host      string
+}
 
 // New returns a stage that must be stopped.
 func New(o Options, next pipeline.Stage) *Stage {

@@ -20,12 +20,14 @@ type recovery struct {
 	// check is a copy of the check that found the block page, but with the client and the exit that
 	// got the latest copy of the page. Another exit may never have been blocked.
 	check check
-	// checked is when the last check began. repeated says that it was not the first.
-	checked  time.Time
+	// checked is when the last check began.
+	checked time.Time
+	// repeated says that the last check was not the first.
 	repeated bool
-	// streak counts the copies since another page. wasDown says that it has reached manyURLs since
-	// the last check, so that another page is a sign of recovery.
-	streak  int
+	// streak counts the copies of the block page since the host last sent another page.
+	streak int
+	// wasDown says that streak has reached manyURLs since the last check, so that another page is a
+	// sign of recovery.
 	wasDown bool
 	// pending counts the copies of the block page that each epx run has got since the running check
 	// began.

@@ -20,8 +20,9 @@ type sample struct {
 	// browser. Its path is the Site's controlPath if there is one, and is empty if the page must
 	// not be fetched again.
 	request message.Request
-	// use says whether a check may fetch the page again. With ownExit, it may do so only through exit.
-	use     ownership.Refetch
+	// use says whether a check may fetch the page again.
+	use ownership.Refetch
+	// ownExit says that a check may fetch the page only through the exit in the field exit.
 	ownExit bool
 	exit    exit
 	// response has only the fields that say how body is encoded.

@@ -10,8 +10,10 @@ import (
 )
 
 const (
-	// smallPage is the most that a block page has, as it is sent. Every other body has the size large.
-	smallPage, large = 32 << 10, 1 << 30
+	// smallPage is the largest size of a block page, in bytes as they are sent.
+	smallPage = 32 << 10
+	// large stands for the size of every body that is larger than smallPage.
+	large = 1 << 30
 	// idRoom is by how many bytes the IDs in a block page can change its size.
 	idRoom = 64
 )
@@ -22,7 +24,8 @@ func hash(text string) uint64 { return maphash.String(seed, text) }
 
 // shape is what a response looks like without its content.
 type shape struct {
-	status, size int
+	status int
+	size   int
 	// target is the hash of where a redirect leads. It is 0 for any other response.
 	target uint64
 	isHTML bool

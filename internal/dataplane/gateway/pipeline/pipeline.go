@@ -31,17 +31,19 @@ type Request struct {
 	SiteHost string
 	// Inspected says that the responses are classified, and blocked ones retried.
 	Inspected bool
-	// Reason is why the request is made. Traits are zero unless it is a client's, and inspected.
+	// Reason is why the request is made.
 	Reason send.Reason
+	// Traits say whether the request belongs to a user. They are zero unless the request comes from
+	// a client and is inspected.
 	Traits ownership.Traits
 	// Affinity, unless it is nil, keeps the request on the exit of an earlier request.
 	Affinity *exits.Affinity
 	// LastExit, unless it is zero, is the exit through which the request is tried next if it is
 	// refused, because its URL may be signed for that exit.
 	LastExit exits.Ref
-	// Barred has the namespaces whose exits a Site has taken from the request, and BarredBy the
-	// response that says why.
-	Barred   []string
+	// Barred has the namespaces whose exits the request may not use because of a Site.
+	Barred []string
+	// BarredBy is the error response that says why.
 	BarredBy *message.Failure
 	// Undelayed says that no Crawl-delay applies.
 	Undelayed bool
@@ -114,9 +116,10 @@ type Progress struct {
 	PaidFailures int
 	// Spent counts the tries before the relayed response that have counted against the Site's maxTries.
 	Spent int
-	// Responses counts those to an inspected request, and Classification is that of the last, or of
-	// the one that the client has got.
-	Responses      int
+	// Responses counts the responses that an inspected request has got from the site.
+	Responses int
+	// Classification is the classification of the last response, or of the response that the client
+	// has got.
 	Classification site.Classification
 	// Received is how many bytes of the last response's body had arrived when the gateway stopped
 	// holding the body back from the client. It is 0 if the body was not held.

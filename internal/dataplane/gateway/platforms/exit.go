@@ -7,12 +7,18 @@ import (
 )
 
 const (
-	// An exit counts as rejected by a platform once the hosts that have rejected it since the
-	// platform's last page weigh enoughWeight. That takes two members, or any three hosts.
-	memberWeight, guestWeight, enoughWeight = 3, 2, 6
-	// A limit without a block lets pages pass between its rejections. It shows once manyMembers
-	// have rejected the exit within together.
-	manyMembers, together = 4, time.Minute
+	// memberWeight is the weight of a rejection by a member of a platform.
+	memberWeight = 3
+	// guestWeight is the weight of a rejection by a host that has not served a page yet.
+	guestWeight = 2
+	// enoughWeight is the total weight of rejections since the platform's last page at which an
+	// exit counts as rejected by the platform. That takes two members, or any three hosts.
+	enoughWeight = 6
+	// manyMembers is how many members must reject an exit within the time together to show a limit
+	// that lets pages pass between its rejections, and so never blocks the exit entirely.
+	manyMembers = 4
+	// together is the time within which the rejections of several hosts count as related.
+	together = time.Minute
 	// recently is how long a rejection by one other host is enough to confirm a new rejection, once
 	// the platform is known to have a limit.
 	recently = 10 * time.Second
@@ -40,16 +46,19 @@ type exit struct {
 
 type rejection struct {
 	host *Host
-	// name is that of the host without "www.", and sign that of the sign.
-	name, sign string
+	// name is the name of the host without "www.".
+	name string
+	// sign is the name of the rejection's sign, such as its status.
+	sign string
 	// platform is nil if no platform is suspected.
 	platform   *Platform
 	weight     int
 	at         time.Time
 	retryAfter time.Duration
-	// isOver says that the platform has served the exit since, and wasShared that the rejection has
-	// counted for the platform.
-	isOver, wasShared bool
+	// isOver says that the platform has served the exit since this rejection.
+	isOver bool
+	// wasShared says that this rejection has counted for the whole platform.
+	wasShared bool
 }
 
 // served notes a normal response through the exit from a host of the platform p, which can be nil.

@@ -39,10 +39,13 @@ type Platform struct {
 	// Example is the first host of the platform that has served a page.
 	Example string
 
-	name, namespace, key string
-	members              int
-	// sign and limited are those of the last rejection that has counted for the platform.
-	sign    string
+	name      string
+	namespace string
+	key       string
+	members   int
+	// sign is the name of the sign of the last rejection that has counted for the platform.
+	sign string
+	// limited is when that rejection arrived.
 	limited time.Time
 }
 
@@ -71,16 +74,21 @@ func (p *Platform) Interpret(sign site.Sign) site.Sign {
 // Host is what is known about one host's membership of a platform. The zero value is for a host
 // about which nothing is known.
 type Host struct {
-	// platform is that of a member once the host has served a page, and that of a guest before.
-	// isPresumed says that the host has not responded yet.
-	platform           *Platform
-	served, isPresumed bool
+	// platform is the platform of the host, or nil. The host is a member of it once the host has
+	// served a page, and a guest before that.
+	platform *Platform
+	// served says that the host has served a page.
+	served bool
+	// isPresumed says that the host has not responded yet, so that its platform is only presumed.
+	isPresumed bool
 	// refuted counts the rejections by a guest that turned out to be its own: the platform then
 	// served the same exit, and no other host had rejected that exit.
 	refuted int
-	// hasSeenReopening says that the platform has served an exit again that had rejected the guest with
-	// others. missedReopenings counts how often the guest's next request was rejected all the same.
+	// hasSeenReopening says that the platform is again serving an exit that this guest had rejected
+	// together with other hosts.
 	hasSeenReopening bool
+	// missedReopenings counts how often the next request to the guest was rejected despite such a
+	// reopening.
 	missedReopenings int
 	// fields has the header fields of the host's first page that could identify a platform.
 	fields []string
@@ -130,7 +138,10 @@ func (t *Table) extendRun(principal string, p *Platform) {
 	}
 }
 
-type crawlKey struct{ principal, namespace string }
+type crawlKey struct {
+	principal string
+	namespace string
+}
 
 type crawl struct {
 	platforms map[string]*Platform
@@ -141,9 +152,12 @@ type crawl struct {
 
 // Response is the response of a host through a fixed exit.
 type Response struct {
-	Principal, Namespace, Exit string
-	// Host is the record of the host with that Name.
+	Principal string
+	Namespace string
+	Exit      string
+	// Host is the record of the host that has responded.
 	Host *Host
+	// Name is the name of that host.
 	Name string
 	// Named is the name of the platform that the header fields in Fields identify, or "".
 	Named  string

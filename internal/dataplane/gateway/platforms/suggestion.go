@@ -17,8 +17,10 @@ const (
 	// fewestWitnesses is how many hosts must send a header field before it is suggested as the mark
 	// of a platform. They must also be three quarters of the hosts that are compared.
 	fewestWitnesses = 3
-	// maxWitnesses bounds the latest hosts that are compared, and maxFields the fields of each.
-	maxWitnesses, maxFields = 8, 8
+	// maxWitnesses bounds the latest hosts whose header fields are compared.
+	maxWitnesses = 8
+	// maxFields bounds the header fields that are kept for each host.
+	maxFields = 8
 )
 
 // suggester looks for the header field that identifies an unknown platform. It only suggests the
@@ -28,8 +30,10 @@ type suggester struct {
 	// latest has the last hosts that have served their first page.
 	latest []*Host
 	found  gatewayapi.Finding
-	// first and last are when found was first and last seen to hold.
-	first, last time.Time
+	// first is when the finding in found was first seen to be true.
+	first time.Time
+	// last is when that finding was last seen to be true.
+	last time.Time
 }
 
 func (s *suggester) served(h *Host) {

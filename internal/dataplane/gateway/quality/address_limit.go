@@ -26,9 +26,10 @@ type AddressLimit struct {
 	escapes int
 	// newIDs has a bit for each recent new ID, which is set if its first request was limited.
 	newIDs uint32
-	// quota is about how many pages an ID gets before the limit, and usedUp counts the IDs that
-	// have got so many.
-	quota, usedUp int
+	// quota is about how many pages an ID gets before it meets the limit.
+	quota int
+	// usedUp counts the IDs that have got that many pages.
+	usedUp int
 }
 
 // Holds reports whether the limit has been shown to be per address.

@@ -20,8 +20,10 @@ const (
 // Timing is how long the steps of a try have taken.
 type Timing struct {
 	// Reused says that the try used an existing connection.
-	Reused                 bool
-	Connect, Wait, Receive time.Duration
+	Reused  bool
+	Connect time.Duration
+	Wait    time.Duration
+	Receive time.Duration
 	// Size counts the bytes of the body that have arrived during Receive.
 	Size int64
 }
@@ -51,16 +53,17 @@ func (s *Site) Slowest() time.Duration {
 
 // Expectation says how long a try usually takes. All rules about late tries are based on it.
 type Expectation struct {
-	// Connect and Silence are the times after which a try is late that is connecting, or is waiting
-	// for data.
-	Connect, Silence time.Duration
+	// Connect is the time after which a try that is still connecting counts as late.
+	Connect time.Duration
+	// Silence is the time after which a try that is waiting for data counts as late.
+	Silence time.Duration
 	// Overdue is the time after which a try has taken clearly longer than any recent page. It is 0
 	// if there was no page.
 	Overdue time.Duration
-	// Restart is about how long a new try takes until its body begins. Rate is the median of bodies
-	// in bytes per second, or 0 if it is unknown.
+	// Restart is about how long a new try takes until its body begins.
 	Restart time.Duration
-	Rate    float64
+	// Rate is the median transfer rate of bodies in bytes per second, or 0 if it is unknown.
+	Rate float64
 	// Flaky says that the proxies of the try's group often fail by chance.
 	Flaky bool
 }
@@ -84,11 +87,16 @@ func lateAfter(times *window) time.Duration { return max(seconds(2*times.quantil
 
 // Transfer describes a body that is arriving.
 type Transfer struct {
-	// Size counts the bytes so far. Length is that of the whole body, or negative if it is unknown.
-	Size, Length int64
-	// Elapsed is the time spent waiting for them, Quiet the time since the last, and LongestGap the
-	// longest wait that has ended.
-	Elapsed, Quiet, LongestGap time.Duration
+	// Size counts the bytes that have arrived so far.
+	Size int64
+	// Length is the length of the whole body, or negative if it is unknown.
+	Length int64
+	// Elapsed is the time spent waiting for the bytes so far.
+	Elapsed time.Duration
+	// Quiet is the time since the last byte arrived.
+	Quiet time.Duration
+	// LongestGap is the longest wait for data that has ended.
+	LongestGap time.Duration
 }
 
 // Left estimates the time until a body with a known length is complete, up to a day.

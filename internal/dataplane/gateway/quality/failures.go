@@ -8,18 +8,20 @@ type Step uint8
 
 // The steps.
 const (
-	// Connecting lasts until the request can be sent, Waiting until the head of the response, and
-	// Receiving until the end of its body.
+	// Connecting lasts until the request can be sent.
 	Connecting Step = iota
+	// Waiting lasts until the head of the response has arrived.
 	Waiting
+	// Receiving lasts until the end of the response's body.
 	Receiving
 	steps
 )
 
 const (
-	// Failures are not taken for chance if their probability is below unlikely. Flaky proxies have
-	// so many that it must be below veryUnlikely.
-	unlikely, veryUnlikely = 2e-3, 2e-5
+	// unlikely is the probability below which a series of failures is not put down to chance.
+	unlikely = 2e-3
+	// veryUnlikely replaces unlikely for flaky proxies, because they have so many failures.
+	veryUnlikely = 2e-5
 	// leastUsual is the lowest failure rate that is assumed to be usual, so that a single failure
 	// always counts as ordinary.
 	leastUsual = 0.01
@@ -43,7 +45,10 @@ var assumed = [steps]share{
 var mostUsual = [steps]float64{Connecting: 0.2, Waiting: 0.04, Receiving: 0.2}
 
 // share counts the failures among the recent tries.
-type share struct{ failed, all float64 }
+type share struct {
+	failed float64
+	all    float64
+}
 
 func (s *share) addFailure() {
 	s.failed++

@@ -7,23 +7,33 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 )
 
-// A proxy is flaky if at least flakyShare of its recent tries have failed, and at least
-// flakyFailures of them.
-const flakyShare, flakyFailures = 0.05, 3
+const (
+	// flakyShare is the least fraction of its recent tries that must have failed for a proxy to
+	// count as flaky.
+	flakyShare = 0.05
+	// flakyFailures is the least number of its recent tries that must have failed for a proxy to
+	// count as flaky.
+	flakyFailures = 3
+)
 
 // Proxy is what is known about one proxy, whatever the site.
 type Proxy struct {
 	Rotation Rotation
 
 	tries share
-	// slowAt and forgedAt are the sites at which it was last found slow, and has last shown a false
-	// certificate.
-	slowAt, forgedAt string
+	// slowAt is the site at which the proxy was last found to be slow.
+	slowAt string
+	// forgedAt is the site for which the proxy last presented a false certificate.
+	forgedAt string
 	// shutOutAt is the last host to which connections through the proxy have failed more often than
 	// chance explains. It is cleared when that host responds again.
 	shutOutAt string
-	// slowUntil, flakyUntil and forgingUntil are when those findings expire.
-	slowUntil, flakyUntil, forgingUntil time.Time
+	// slowUntil is when the finding that the proxy is slow expires.
+	slowUntil time.Time
+	// flakyUntil is when the finding that the proxy is flaky expires.
+	flakyUntil time.Time
+	// forgingUntil is when the finding that the proxy forges certificates expires.
+	forgingUntil time.Time
 }
 
 // Responded notes that a site has responded through p.

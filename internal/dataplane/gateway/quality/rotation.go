@@ -7,10 +7,12 @@ import (
 )
 
 const (
-	// shortList is the longest list whose entries are tested, because a vendor that rotates needs
-	// only one line. A limit asks for fewer requests, and takes no entry away for good, so only a
-	// tinyList is tested for it.
-	shortList, tinyList = 5, 2
+	// shortList is the length of the longest proxy list whose entries are tested for rotation,
+	// because a vendor that rotates needs only one line.
+	shortList = 5
+	// tinyList is the length of the longest list that is tested after a rate limit. It is lower,
+	// because a limit asks for fewer requests, and takes no entry away for good.
+	tinyList = 2
 
 	// testsPerList is how many tests may find no rotating entry before a list is not tested for a
 	// while.
@@ -27,9 +29,9 @@ type Connection uint8
 const (
 	// AnyConnection is for a proxy that is taken to have one address.
 	AnyConnection Connection = iota
-	// RejectedConnection has got a rejection, and ServedConnection is the last one that has not, if
-	// there is one.
+	// RejectedConnection is a connection on which the site has sent a rejection.
 	RejectedConnection
+	// ServedConnection is the last connection without a rejection, if there is one.
 	ServedConnection
 	NewConnection
 )
@@ -94,8 +96,9 @@ type RotationTest struct {
 	// lose by a longer search.
 	NeverServed bool
 
-	phase          testPhase
-	step, searched int
+	phase    testPhase
+	step     int
+	searched int
 }
 
 // Next returns the connection for the next request.

@@ -6,12 +6,17 @@ import (
 )
 
 const (
-	// An entry that Rotates counts as fixed again after provenStreak rejections of new connections
-	// without a page between them, and one that MayRotate after unprovenStreak.
-	provenStreak, unprovenStreak = 48, 3
-	// An entry that MayRotate earns a credit with each new connection that is served, up to
-	// mostCredit. It pays falseRejectionCost for each that is rejected although the URL works.
-	mostCredit, falseRejectionCost = 24, 8
+	// provenStreak is how many new connections must be rejected, without a page between them,
+	// before an entry with the result Rotates counts as fixed again.
+	provenStreak = 48
+	// unprovenStreak is the same number for an entry with the result MayRotate.
+	unprovenStreak = 3
+	// mostCredit bounds the credit of an entry with the result MayRotate, which earns one credit
+	// with each new connection that is served.
+	mostCredit = 24
+	// falseRejectionCost is the credit that such an entry loses for each new connection that is
+	// rejected although the URL works.
+	falseRejectionCost = 8
 	// slowStartTime bounds how long the load of a proxy is limited once it counts as fixed again.
 	slowStartTime = 15 * time.Second
 )
@@ -23,8 +28,9 @@ type Rotation struct {
 	result RotationResult
 	// site is the site at which the test found the result. Only rejections by that site count
 	// against the result.
-	site           string
-	streak, credit int
+	site   string
+	streak int
+	credit int
 	// pages counts the pages since the result last changed. Each rejection reduces the count by a
 	// fraction.
 	pages int

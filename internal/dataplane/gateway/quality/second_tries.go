@@ -3,14 +3,17 @@ package quality
 import "time"
 
 const (
-	// A principal can send budgetSize second tries at once, and earns one more with every
-	// pagesPerSecondTry pages. So the budget adds only about a tenth to its traffic, even if a
-	// whole site slows down.
-	budgetSize, pagesPerSecondTry = 10, 10
-	// lossesToStop is how many second tries in a row must lose before a site gets no more. One loss
-	// is forgotten after pagesPerLoss pages. If the first try keeps winning, the pages are slow and
-	// not the exits, and second tries only load the site.
-	lossesToStop, pagesPerLoss = 4, 100
+	// budgetSize is how many second tries a principal can send at once.
+	budgetSize = 10
+	// pagesPerSecondTry is how many pages earn a principal one more second try. Second tries
+	// therefore add only about a tenth to its traffic, even if a whole site slows down.
+	pagesPerSecondTry = 10
+	// lossesToStop is how many second tries in a row must lose to the first try before a site gets
+	// no more second tries. If the first try keeps winning, the pages are slow and not the exits,
+	// and second tries only load the site.
+	lossesToStop = 4
+	// pagesPerLoss is the number of pages after which one lost second try is forgotten.
+	pagesPerLoss = 100
 	// leastOverdue is the shortest time after which a request gets a second try although its
 	// principal's budget does not allow one. Few working pages take that long, and a client with a
 	// timeout of 30 seconds can still use the second response.

@@ -8,24 +8,33 @@ import (
 )
 
 const (
-	// An exit is slow if its pages take slowFactor times as long as those of the better quarter of
-	// exits, and at least slowMargin longer. The factor is above the usual spread among equal
-	// exits, and the margin keeps jitter from counting on a fast network.
-	slowFactor, slowMargin = 1.75, 100 * time.Millisecond
-	// A page can be slow itself, so the difference must also be that many standard errors. Users
-	// are told only of a clearer one.
-	errorsToPassOver, errorsToTell = 2.5, 4.5
-	// pagesAveraged is about how many pages of an exit count, and deviationsAveraged how many of
-	// all exits show how much pages differ.
-	pagesAveraged, deviationsAveraged = 8, 100
+	// slowFactor is how many times as long as the pages of the fastest quarter of exits the pages
+	// of an exit must take for it to count as slow. The factor is above the usual spread among
+	// equal exits.
+	slowFactor = 1.75
+	// slowMargin is how much longer the pages of a slow exit must take at least. It keeps jitter
+	// from counting on a fast network.
+	slowMargin = 100 * time.Millisecond
+	// errorsToPassOver is by how many standard errors an exit must be slower before it is passed
+	// over, because a page can be slow whatever its exit.
+	errorsToPassOver = 2.5
+	// errorsToTell is by how many standard errors an exit must be slower before users are told.
+	errorsToTell = 4.5
+	// pagesAveraged is about how many recent pages count for the average time of an exit.
+	pagesAveraged = 8
+	// deviationsAveraged is about how many recent pages of all exits count for the variance among
+	// pages.
+	deviationsAveraged = 100
 	// firstVariance is the variance of page times that is assumed until pages have been compared.
 	firstVariance = 0.5
 	// usualPage is a typical page size. The time to receive a larger body is scaled down to this
 	// size.
 	usualPage = 100 << 10
-	// A slow exit gets a request after firstRetest, and then after ever longer times, so that it
-	// can recover.
-	firstRetest, slowestRetest = 15 * time.Second, 2 * time.Minute
+	// firstRetest is the time after which a slow exit first gets a request again, so that it can
+	// recover.
+	firstRetest = 15 * time.Second
+	// slowestRetest bounds the times between later such requests, which grow longer and longer.
+	slowestRetest = 2 * time.Minute
 	// comparedExits bounds the exits that are sampled to find the time of the fastest quarter.
 	comparedExits = 64
 )
@@ -37,9 +46,10 @@ var logSlowFactor = math.Log(slowFactor)
 // that one late page weighs little.
 type Speeds struct {
 	byExit map[string]*exitSpeed
-	// reference is the time of the better quarter of exits. It is computed again after stale more pages.
+	// reference is the page time of the fastest quarter of exits.
 	reference float64
-	stale     int
+	// stale is the number of further pages after which reference is computed again.
+	stale int
 	// variance is the variance of the times of pages that go through the same exit.
 	variance average
 }
@@ -47,14 +57,19 @@ type Speeds struct {
 type exitSpeed struct {
 	time     average
 	measured time.Time
-	// retest is when the exit gets a request although it is slow. slowSince is zero unless its last
-	// page has left it slow.
-	retest, slowSince time.Time
+	// retest is when the exit next gets a request although it is slow.
+	retest time.Time
+	// slowSince is when the exit became slow. It is zero unless the exit still counted as slow
+	// after its last page.
+	slowSince time.Time
 }
 
 // average is the plain mean of its first values, and becomes a moving average once it has enough
 // values.
-type average struct{ value, count float64 }
+type average struct {
+	value float64
+	count float64
+}
 
 func (a *average) add(value, span float64) {
 	a.count = min(a.count+1, span)

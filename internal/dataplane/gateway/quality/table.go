@@ -10,9 +10,12 @@ import (
 )
 
 const (
-	// maxTableBytes bounds the estimate for the sites of a Table. A site takes about siteBytes, and
-	// exitBytes for each of its exits.
-	maxTableBytes, siteBytes, exitBytes = 4 << 20, 1024, 192
+	// maxTableBytes bounds the estimated memory for the sites of a Table.
+	maxTableBytes = 4 << 20
+	// siteBytes is the estimated memory of one site, without its exits.
+	siteBytes = 1024
+	// exitBytes is the estimated memory for each exit of a site.
+	exitBytes = 192
 	// memory is how long a record or a conclusion lasts without new evidence.
 	memory = 10 * time.Minute
 )
@@ -20,8 +23,9 @@ const (
 // Key identifies the record of a site for the exits of one tier. Each tier has its own record,
 // because tiers differ in speed. The field Site is a site.Site.Key.
 type Key struct {
-	Namespace, Site string
-	Tier            policy.Tier
+	Namespace string
+	Site      string
+	Tier      policy.Tier
 	// Vendor is the ID of a rotating proxy, whose exits are compared only with each other. It is
 	// empty for fixed proxies.
 	Vendor string
@@ -38,16 +42,21 @@ type Site struct {
 	BoundSpeeds  Speeds
 	AddressLimit AddressLimit
 
-	// recent has the results through all proxies, and byProxy those of the proxies that have failed
-	// lately, by ID.
-	recent  results
+	// recent has the latest results of the tries through all proxies.
+	recent results
+	// byProxy has the latest results of each proxy that has failed lately, by the proxy's ID.
 	byProxy map[string]*results
-	// waits has the seconds from recent requests to the heads of their responses, totals has the
-	// seconds of their whole tries, and rates has the bytes per second of their bodies.
-	waits, totals, rates window
-	seconds              secondTries
-	// seen is when the record was last opened, and responded when the site last responded.
-	seen, responded time.Time
+	// waits has the seconds from recent requests to the heads of their responses.
+	waits window
+	// totals has the seconds that recent tries have taken as a whole.
+	totals window
+	// rates has the bytes per second of recent bodies.
+	rates   window
+	seconds secondTries
+	// seen is when the record was last used for a request.
+	seen time.Time
+	// responded is when the site last responded.
+	responded time.Time
 }
 
 // Group is what is known about the proxies of one pool, list or vendor, whatever the site.

@@ -13,8 +13,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
-// maxMethod bounds the method of a recent request, and maxHost its host.
-const maxMethod, maxHost = 16, 253
+const (
+	// maxMethod bounds the length of the method that is kept for a recent request.
+	maxMethod = 16
+	// maxHost bounds the length of the host that is kept for a recent request.
+	maxHost = 253
+)
 
 // Log keeps the recent requests of each principal. It is safe for concurrent use. The zero value is
 // empty.
@@ -27,7 +31,10 @@ type Log struct {
 
 // recent has the last requests of one principal. The requests that had trouble are kept in a
 // separate ring, so that the smooth requests of a fast crawl do not push them out.
-type recent struct{ smooth, troubled ring }
+type recent struct {
+	smooth   ring
+	troubled ring
+}
 
 // ring is a ring buffer of at most gatewayapi.MaxRecent entries. Once it is full, next is the index
 // of the oldest entry.
@@ -39,15 +46,20 @@ type ring struct {
 // entry is a request that has ended. The entry that overwrites it in the ring reuses its slices, so
 // that keeping a request allocates nothing.
 type entry struct {
-	number         uint64
-	arrived, ended time.Time
-	waited         time.Duration
-	// The texts are copies, because the originals would keep the whole head of the request in memory.
-	method, host, path, session []byte
-	ending                      gatewayapi.Ending
-	moved                       gatewayapi.MoveCause
-	tries                       []try
-	omitted                     int
+	number  uint64
+	arrived time.Time
+	ended   time.Time
+	waited  time.Duration
+	// method is a copy of the request's method. This text and the next three are copies, because
+	// the originals would keep the whole head of the request in memory.
+	method  []byte
+	host    []byte
+	path    []byte
+	session []byte
+	ending  gatewayapi.Ending
+	moved   gatewayapi.MoveCause
+	tries   []try
+	omitted int
 }
 
 func (r *ring) push() *entry {

@@ -15,12 +15,14 @@ import (
 // Record is what has happened to one request. It is not safe for concurrent use, and must not be
 // copied after Begin.
 type Record struct {
-	Arrived      time.Time
-	method, path string
-	// tries are the last ones, and omitted counts those before them. first saves an allocation for
-	// most requests.
-	tries   []try
-	first   [1]try
+	Arrived time.Time
+	method  string
+	path    string
+	// tries has the last tries of the request.
+	tries []try
+	// first is the initial storage of tries, which saves an allocation for most requests.
+	first [1]try
+	// omitted counts the earlier tries that have been dropped from tries.
 	omitted int
 	// BlockedTries counts the tries that were banned or rate limited, including the omitted ones.
 	BlockedTries int64
@@ -32,9 +34,9 @@ type Record struct {
 	// LastTry is how long the last try took to get a response or a fault. A second try that ran at
 	// the same time counts as a part of the last try.
 	LastTry time.Duration
-	// waited adds up the times without a try, of which the last has begun at waitingSince. That is
-	// zero during a try.
-	waited       time.Duration
+	// waited adds up the times during which the request had no running try.
+	waited time.Duration
+	// waitingSince is when the current wait began. It is zero during a try.
 	waitingSince time.Time
 }
 

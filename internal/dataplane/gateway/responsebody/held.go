@@ -26,8 +26,9 @@ var errAbandoned = errors.New("the body was not read to its end")
 // Source is a response whose body is to be held.
 type Source struct {
 	Response *message.Response
-	// Began is when its head has arrived, and Peeked how many bytes have arrived since.
-	Began     time.Time
+	// Began is when the head of the response arrived.
+	Began time.Time
+	// Peeked is how many bytes of the body have already arrived since Began.
 	Peeked    int64
 	Principal string
 	Client    message.Client
@@ -49,10 +50,13 @@ type Held struct {
 	changed sync.Cond
 	queue   []*block
 	meter   Meter
-	// released says that the hold is over, closed that nobody wants the rest, and ended that the
-	// source has returned with err.
-	released, closed, ended bool
-	err                     error
+	// released says that the hold is over.
+	released bool
+	// closed says that the body was closed, so that its rest is not wanted.
+	closed bool
+	// ended says that reading from the source has ended, with the error in err.
+	ended bool
+	err   error
 	// complete says that the source has delivered all content, and the trailer.
 	complete bool
 	trailer  []message.Field

@@ -26,7 +26,8 @@ type Version struct {
 // Part is the range of a file that a response has. End is the position after its last byte.
 type Part struct {
 	Version
-	Start, End int64
+	Start int64
+	End   int64
 }
 
 // PartOf returns the part of a file that the response to req contains. It reports false unless the

@@ -14,8 +14,9 @@ type Treatment uint8
 const (
 	// Pass holds no more than the beginning that the rules of a Site can read.
 	Pass Treatment = iota
-	// HoldBriefly holds a body for BriefHold, and HoldWhole for the HoldTime of its principal.
+	// HoldBriefly holds a body for the time BriefHold.
 	HoldBriefly
+	// HoldWhole holds a body for the HoldTime of its principal.
 	HoldWhole
 	// HoldJoined is like HoldWhole, but package resume holds the body. If the body breaks off, that
 	// package first asks the site for the rest.

@@ -5,7 +5,8 @@ import "github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gat
 // budget bounds the requests for one body. Every request counts, except a request that has
 // continued the body by at least leastProgress bytes.
 type budget struct {
-	limit, spent int
+	limit int
+	spent int
 	// stated says that the Site sets maxTries explicitly. The limit then covers the tries of the
 	// retry loop too.
 	stated bool

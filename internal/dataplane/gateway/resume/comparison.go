@@ -10,8 +10,9 @@ import (
 type comparison struct {
 	// sent is the digest of the bytes that the client has.
 	sent digest
-	// current has hashed the first position bytes of the current response.
-	current  hash.Hash
+	// current is the running hash of the current response.
+	current hash.Hash
+	// position is how many bytes of the current response have been hashed.
 	position int64
 }
 

@@ -23,13 +23,16 @@ const leastProgress = 16 << 10
 // segments. It implements message.Body.
 type download struct {
 	stage *Stage
-	// requestCtx is the context of the client's request. ctx ends when requestCtx does, or once
-	// interrupt is called.
-	requestCtx, ctx context.Context //nolint:containedctx // the body belongs to its request
-	interrupt       context.CancelFunc
+	// requestCtx is the context of the client's request.
+	requestCtx context.Context //nolint:containedctx // the body belongs to its request
+	// ctx ends when requestCtx does, or once interrupt is called.
+	ctx       context.Context //nolint:containedctx // the body belongs to its request
+	interrupt context.CancelFunc
 	// req is a copy of original, because a held download runs while the earlier stages use the
-	// request. Only Close changes original.
-	req, original *pipeline.Request
+	// request.
+	req *pipeline.Request
+	// original is the client's request. Only Close changes it.
+	original *pipeline.Request
 	// status and whole describe the first response.
 	status int
 	whole  responsebody.Part

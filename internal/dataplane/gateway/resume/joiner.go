@@ -45,22 +45,25 @@ type joiner struct {
 	end int64
 
 	mu sync.Mutex
-	// delivered is the position up to which the sink has the file, and tail has the last bytes
-	// before it.
+	// delivered is the position up to which the file has been passed to the sink.
 	delivered int64
-	tail      []byte
-	// position is that of the current segment. It must fit expected, and mismatch says that it does not.
+	// tail has the last bytes before the position delivered.
+	tail []byte
+	// position is the position in the file that the current segment has reached.
 	position int64
+	// expected has the bytes that the current segment must repeat.
 	expected seam
+	// mismatch says that the current segment differs from the bytes that were already delivered.
 	mismatch bool
 	meter    responsebody.Meter
 	// page is set if the body is a page that is fetched again as a whole. Each segment must then
 	// repeat all the bytes that the sink already has.
 	page *comparison
 
-	// complete says that the sink has been ended, and sinkErr is its error.
+	// complete says that End has been called on the sink.
 	complete bool
-	sinkErr  error
+	// sinkErr is the error that the sink has returned, if any.
+	sinkErr error
 }
 
 // seam returns the last bytes that have been delivered and their position, where a new segment

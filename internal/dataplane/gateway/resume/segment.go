@@ -18,10 +18,10 @@ type segment struct {
 	try      *exits.Try
 	// request is the request that was sent for this segment. It is nil for the first segment.
 	request *pipeline.Request
-	// continues says that the body has some of the rest of the download, from the position start in
-	// the file on.
+	// continues says that the segment's body has some of the bytes that the download still lacks.
 	continues bool
-	start     int64
+	// start is the position in the file at which the segment's body begins.
+	start int64
 	// seam has the last bytes that the download had delivered when the segment was requested.
 	seam seam
 }

@@ -11,27 +11,40 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
-// maxCached bounds the bytes of all files, each of which counts at least entrySize.
-const maxCached, entrySize = 32 << 20, 600
+const (
+	// maxCached bounds the bytes of all cached robots.txt files.
+	maxCached = 32 << 20
+	// entrySize is the least number of bytes that each cached file counts.
+	entrySize = 600
+)
 
 // hostKey identifies a host as one namespace sees it, which is the unit to which a Crawl-delay
 // applies.
-type hostKey struct{ namespace, host string }
+type hostKey struct {
+	namespace string
+	host      string
+}
 
 // key identifies one robots.txt file, as the crawler of one namespace reads it.
 type key struct {
 	hostKey
 	agent string
-	// address, authority and secure say which server has it.
-	address, authority string
-	secure             bool
+	// address is the host and port of the server that has the file.
+	address string
+	// authority is the name under which the file is requested from that server.
+	authority string
+	// secure says that the server is assumed to use TLS.
+	secure bool
 	reader
 }
 
 // reader identifies the clients that have the same exits. All readers share the rules of a file
 // once they are known. But each reader has its own fetches and failures, so that its exits and
 // header fields affect no other reader.
-type reader struct{ principal, selector string }
+type reader struct {
+	principal string
+	selector  string
+}
 
 // shared returns the key without its reader, under which the known rules are kept for all readers.
 func (k key) shared() key {

@@ -25,9 +25,10 @@ const (
 	// maxRedirects is how many redirects are followed for robots.txt, as RFC 9309 asks. After more
 	// redirects, the file counts as missing.
 	maxRedirects = 5
-	// fetchTime is how long a fetch may take beyond the wait of its client, and readTime how long
-	// the body may.
-	fetchTime, readTime = 30 * time.Second, 10 * time.Second
+	// fetchTime is how much longer than its client may wait a fetch of robots.txt may take.
+	fetchTime = 30 * time.Second
+	// readTime is how long reading the body of robots.txt may take.
+	readTime = 10 * time.Second
 )
 
 // fetch gets a robots.txt file. It sends inspected requests, so that blocked requests are retried.

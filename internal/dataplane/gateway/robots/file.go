@@ -7,12 +7,16 @@ import (
 )
 
 const (
-	// fileLifetime is well within the day that RFC 9309 allows. Rules last only refusalLifetime if
-	// the site has refused the file, because that may have been a ban.
-	fileLifetime, refusalLifetime = time.Hour, 5 * time.Minute
-	// A file that could not be read is fetched again after firstRetry, and then at doubling
-	// intervals up to longestRetry.
-	firstRetry, longestRetry = 2 * time.Second, 30 * time.Second
+	// fileLifetime is how long fetched rules are used. It is well within the day that RFC 9309
+	// allows.
+	fileLifetime = time.Hour
+	// refusalLifetime is how long rules are used if the site has refused the file. It is shorter,
+	// because the refusal may have been a ban.
+	refusalLifetime = 5 * time.Minute
+	// firstRetry is the time after which a file that could not be read is first fetched again.
+	firstRetry = 2 * time.Second
+	// longestRetry bounds the intervals between later fetches of that file, which double each time.
+	longestRetry = 30 * time.Second
 )
 
 // state says how much is known about a robots.txt. A file that is known stays known.

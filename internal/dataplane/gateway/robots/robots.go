@@ -102,8 +102,9 @@ type barring struct {
 	// response is the error for the client. It is nil if the request still has exits that it may
 	// use.
 	response *message.Failure
-	// refused has the files in that state, and failing says whether any file is in that state.
+	// refused has the keys of the files that are in the state refused.
 	refused []key
+	// failing says whether any file is in the state failing.
 	failing bool
 }
 

@@ -36,21 +36,30 @@ type rule struct {
 
 // audience says whether the lines of a group in robots.txt are for the named crawler, for every
 // crawler, or both.
-type audience struct{ named, everybody bool }
+type audience struct {
+	named     bool
+	everybody bool
+}
 
 // parser reads a robots.txt file line by line.
 type parser struct {
 	agent string
-	// group is whom rules are for. Other lines do not end a group, so Crawl-delay has an audience
-	// of its own: the names just before it.
-	group, delayed audience
-	// sawRule and sawOther say what has come since the last name.
-	sawRule, sawOther bool
+	// group is the audience of the current Allow and Disallow lines. Lines of other kinds do not
+	// end a group.
+	group audience
+	// delayed is the audience of a Crawl-delay line, which is only the User-agent lines just before
+	// it.
+	delayed audience
+	// sawRule says that an Allow or Disallow line has come since the last User-agent line.
+	sawRule bool
+	// sawOther says that a Crawl-delay line has come since the last User-agent line.
+	sawOther bool
 
 	// isNamed says that the file has a group that names the agent, so that the groups for every
 	// crawler do not count.
-	isNamed          bool
-	named, everybody rules
+	isNamed   bool
+	named     rules
+	everybody rules
 }
 
 // parse reads the rules of file for the crawler with that product token, as RFC 9309 says. It skips

@@ -8,9 +8,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/message"
 )
 
-// A body that no try has sent is read for its hash if it has at most maxUnsent bytes and arrives
-// within unsentWait.
-const maxUnsent, unsentWait = 64 << 10, time.Second
+const (
+	// maxUnsent is the size of the largest request body that is read only for its hash, if no try
+	// has sent it.
+	maxUnsent = 64 << 10
+	// unsentWait is how long such a body may take to arrive.
+	unsentWait = time.Second
+)
 
 // hashOf returns the hash of a request body. It never returns 0, which stands for an unknown hash.
 func hashOf(seed maphash.Seed, content []byte) uint64 { return maphash.Bytes(seed, content) | 1 }

@@ -15,9 +15,11 @@ import (
 )
 
 const (
-	// maxBacklog bounds the bytes of the messages that a run has not read yet. From promptBacklog
-	// on, they do not wait for the next State.
-	maxBacklog, promptBacklog = 4 << 20, 64 << 10
+	// maxBacklog bounds the bytes of the messages that epx run has not read yet.
+	maxBacklog = 4 << 20
+	// promptBacklog is the number of queued bytes from which messages are sent at once, without
+	// waiting for the next State.
+	promptBacklog = 64 << 10
 	// messageSize estimates the bytes of a message, without the strings whose length a client
 	// controls.
 	messageSize = 320
@@ -36,12 +38,16 @@ type feed struct {
 
 	mu    sync.Mutex
 	queue []Message
-	// queued is the size of the queue, and writing that of the messages which are being written.
-	queued, writing int
+	// queued is the size in bytes of the messages in the queue.
+	queued int
+	// writing is the size in bytes of the messages that are being written.
+	writing int
 	// broken says why the feed has ended early, or is empty.
 	broken string
-	// stopped and ended are when epx run has said so, or zero.
-	stopped, ended time.Time
+	// stopped is when epx run said that its command is stopping, or zero.
+	stopped time.Time
+	// ended is when epx run said that its command has ended, or zero.
+	ended time.Time
 	// reported is when the gateway composed the last report that the operator has received.
 	reported time.Time
 }

@@ -15,7 +15,10 @@ const maxOvertakers = 64
 // request. The late failure of the first request is then no loss.
 type overlaps map[resource][]*overlap
 
-type resource struct{ method, url string }
+type resource struct {
+	method string
+	url    string
+}
 
 // overlap is the record of one open request.
 type overlap struct {

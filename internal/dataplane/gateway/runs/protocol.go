@@ -48,10 +48,10 @@ type Message struct {
 	Outcome *losses.Outcome `json:"outcome,omitzero"`
 	Revoked *losses.Copies  `json:"revoked,omitzero"`
 	State   *State          `json:"state,omitzero"`
-	// Complete marks the last message of a stream that has left nothing out. Broken says why
-	// another stream ends.
-	Complete bool   `json:"complete,omitzero"`
-	Broken   string `json:"broken,omitzero"`
+	// Complete marks the last message of a stream that has left nothing out.
+	Complete bool `json:"complete,omitzero"`
+	// Broken says why a stream ends without being complete.
+	Broken string `json:"broken,omitzero"`
 }
 
 // State is what a run is doing, and what it has used.
@@ -61,9 +61,9 @@ type State struct {
 	Receiving int64 `json:"receiving,omitzero"`
 	// WaitingFor has some of the hosts for which requests are waiting.
 	WaitingFor []string `json:"waitingFor,omitempty"`
-	// LeftQueue counts the requests whose clients have timed out while they were queued, and
-	// LeftAfter is the age of the last of them.
-	LeftQueue int64             `json:"leftQueue,omitzero"`
+	// LeftQueue counts the requests whose clients timed out while the requests were queued.
+	LeftQueue int64 `json:"leftQueue,omitzero"`
+	// LeftAfter is the age that the last of those requests had when its client left.
 	LeftAfter gatewayapi.Millis `json:"leftAfter,omitzero"`
 	// BareHost is the first host without a dot that a client has asked for, or empty. Such a name
 	// usually belongs to the local network.

@@ -28,13 +28,18 @@ const (
 // can be long or secret. The zero value is no class.
 type Class struct {
 	dimension Dimension
-	// narrow is 0 for a wide class.
-	wide, narrow uint64
+	// wide is the hash of the host or of the principal.
+	wide uint64
+	// narrow is the hash of the first path segment or of the key. It is 0 for a wide class.
+	narrow uint64
 }
 
 // Classes has the narrowest class of one request in each dimension. Owner is zero for a request of
 // the gateway's own.
-type Classes struct{ Path, Owner Class }
+type Classes struct {
+	Path  Class
+	Owner Class
+}
 
 var seed = maphash.MakeSeed()
 

@@ -10,9 +10,11 @@ import (
 )
 
 const (
-	// A class is separated when its score reaches scoreToSeparate, and joins its site again when
-	// the score is back at 0.
-	scoreToSeparate, highestScore = 4, 16
+	// scoreToSeparate is the score of evidence at which a class is separated from its site. The
+	// class joins its site again when the score is back at 0.
+	scoreToSeparate = 4
+	// highestScore bounds the score of a class.
+	highestScore = 16
 	// rejectedMoreOften is how many times as often as the other classes a class must be rejected in
 	// order to be separated, in addition to its score.
 	rejectedMoreOften = 4
@@ -23,9 +25,11 @@ const (
 	// the limit does not cover that page. The margin is needed because servers round their stated
 	// ends up.
 	clearlyEarly = 2 * time.Second
-	// A closure without a stated end is evidence for closureLifetime. maxClosures bounds the
-	// closures of one class.
-	closureLifetime, maxClosures = 30 * time.Second, 64
+	// closureLifetime is how long an exit's rejection counts as evidence if the site has stated no
+	// end for it.
+	closureLifetime = 30 * time.Second
+	// maxClosures bounds the exits whose rejections are remembered for one class.
+	maxClosures = 64
 	// briefClosure is the duration below which one owner waits for the limit of another owner to
 	// end, rather than sending a request to test whom the limit covers.
 	briefClosure = 2 * time.Second
@@ -55,10 +59,12 @@ const (
 type limit struct {
 	Scope
 	sign site.Sign
-	// rejected is when the class last got the sign, for a request of the class lastPath.
+	// rejected is when the class was last rejected with the sign.
+	rejected time.Time
 	// servedBeside is when another class last got a page.
-	rejected, servedBeside time.Time
-	lastPath               Class
+	servedBeside time.Time
+	// lastPath is the path class of the request that was last rejected.
+	lastPath Class
 	// failingSince is when the class was first rejected after its last page, or zero.
 	failingSince time.Time
 	// hadLogin says that the first rejected request had cookies or authorization. A page for a
@@ -66,8 +72,10 @@ type limit struct {
 	// on the login.
 	hadLogin bool
 	score    int
-	// own and beside count the recent responses of the class and of the others.
-	own, beside tally
+	// own counts the recent responses of the class.
+	own tally
+	// beside counts the recent responses of the other classes.
+	beside tally
 	// lead is how many more pages the other classes have got than this class, since a rejected URL
 	// of this class last worked on a retry.
 	lead     int
@@ -77,7 +85,10 @@ type limit struct {
 
 // tally counts recent pages, and recent rejections that have one particular sign. Older responses
 // weigh less.
-type tally struct{ pages, rejected float64 }
+type tally struct {
+	pages    float64
+	rejected float64
+}
 
 func (t *tally) add(r *Response, l *limit) {
 	const decay = 0.99
@@ -93,9 +104,12 @@ func (t *tally) share() float64 { return t.rejected / max(t.pages+t.rejected, 1)
 
 // closure records that the site has rejected the last request of a class through one exit.
 type closure struct {
-	// began and since are when the first and the last of those rejections arrived. end is the end
-	// that the last has stated, or zero.
-	began, since, end time.Time
+	// began is when the first rejection of the series arrived.
+	began time.Time
+	// since is when the last rejection arrived.
+	since time.Time
+	// end is the end of the limit that the last rejection has stated, or zero.
+	end time.Time
 
 	// pagesBeside counts the pages that other classes have got through the exit since the last
 	// rejection.

@@ -19,15 +19,17 @@ import (
 )
 
 const (
-	// maxClasses bounds the paths of one site that are counted, and maxLimits the classes of each
-	// dimension for which evidence is kept.
-	maxClasses, maxLimits = 24, 8
+	// maxClasses bounds the path classes of one site whose pages are counted.
+	maxClasses = 24
+	// maxLimits bounds the classes of each dimension for which evidence of a limit is kept.
+	maxLimits = 8
 	// pagesToCount is how many pages a first path segment must have served to count as a section of
 	// the site. On many sites, each page has a first segment of its own.
 	pagesToCount = 2
-	// A limit is forgotten after its last rejection: after doubtLifetime, or after sectionLifetime
-	// if its class is separate.
-	doubtLifetime, sectionLifetime = 2 * time.Minute, time.Hour
+	// doubtLifetime is how long after its last rejection a suspected limit is forgotten.
+	doubtLifetime = 2 * time.Minute
+	// sectionLifetime replaces doubtLifetime for a limit whose class is separate.
+	sectionLifetime = time.Hour
 	// ownerLifetime is how long an owner stays separate after the last page of another owner. A
 	// separate owner's scope bans no exit, and bans must be possible again once the owner is alone
 	// at the site. For owners, this time also replaces doubtLifetime, because a pause can last that
@@ -39,12 +41,18 @@ const (
 // own.
 type Scope struct {
 	Dimension Dimension
-	// Key takes the place of site.Site.Key. Section is as in gatewayapi.Finding, and empty for an owner.
-	Key, Section string
+	// Key identifies the scope, in place of site.Site.Key.
+	Key string
+	// Section is as in gatewayapi.Finding. It is empty for the scope of an owner.
+	Section string
 	// IsCredentials says that the owner is one key of a principal.
 	IsCredentials bool
-	// Host, Principal and the name of Sign are those of the first rejection.
-	Host, Principal, Sign string
+	// Host is the host of the first rejected request.
+	Host string
+	// Principal is the principal of the first rejected request.
+	Principal string
+	// Sign is the name of the sign of the first rejection.
+	Sign string
 	// Proven says that the rejections are surely a limit: the site has said so, or the class has
 	// been served again since.
 	Proven bool
@@ -62,13 +70,18 @@ type Request struct {
 // Response is what a Request has got.
 type Response struct {
 	Request
-	// Site is a site.Site.Key, and URL is the path with its query.
-	Site, Host, URL, Principal string
-	// Sign is zero for a normal response. RetryAfter is as in site.Summary. Static is also set for
-	// a redirect or a missing page.
-	Sign       site.Sign
+	// Site is a site.Site.Key.
+	Site string
+	Host string
+	// URL is the path with its query.
+	URL       string
+	Principal string
+	// Sign is the sign of a rejection. It is zero for a normal response.
+	Sign site.Sign
+	// RetryAfter is as in site.Summary.
 	RetryAfter time.Duration
-	Static     bool
+	// Static is set for a static file, and also for a redirect or a missing page.
+	Static bool
 	// WasRejected says that an earlier try of the same request was rejected.
 	WasRejected bool
 }

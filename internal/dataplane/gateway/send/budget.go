@@ -10,16 +10,22 @@ import (
 )
 
 const (
-	// A principal may cause checksAtOnce page checks at a host, and earns another with every
-	// requestsPerCheck requests. Several replicas divide checksOfAll among them instead, but each
-	// may send one.
-	checksAtOnce, checksOfAll, requestsPerCheck = 5, 10, 20
+	// checksAtOnce is how many page checks a principal may cause at a host in a burst.
+	checksAtOnce = 5
+	// checksOfAll is the burst that several replicas divide among them instead. Each replica may
+	// still send one check.
+	checksOfAll = 10
+	// requestsPerCheck is how many requests earn a principal another page check at a host.
+	requestsPerCheck = 20
 	// maxAccounts bounds the hosts for which one principal's use of the budget for page checks is
 	// remembered.
 	maxAccounts = 4096
 )
 
-type account struct{ principal, host string }
+type account struct {
+	principal string
+	host      string
+}
 
 func accountOf(t *exits.Try) account {
 	key := t.UsageKey()

@@ -9,8 +9,9 @@ import (
 type Observer interface {
 	// Sending says that a try is no longer queued, and is about to be sent.
 	Sending()
-	// AddTraffic counts bytes on the socket to a proxy, and AddCost counts the price of a request.
+	// AddTraffic counts bytes on the socket to a proxy.
 	AddTraffic(up, down int64, perGB money.Amount)
+	// AddCost counts the price of a request.
 	AddCost(money.Amount)
 }
 

@@ -24,16 +24,18 @@ type Reason uint8
 
 // The reasons. Control and the reasons after it are for the gateway's own requests.
 const (
-	// First is the first try of a client's request that is sent. Retry follows one that has ended,
-	// and SecondTry joins one that has not.
+	// First is for the first try of a client's request that is sent.
 	First Reason = iota
+	// Retry is for a try that is sent after an earlier try has ended.
 	Retry
+	// SecondTry is for a try that is sent while an earlier try is still running.
 	SecondTry
 	// Resume asks for the rest of a body, or for a whole page of which the client has the beginning.
 	Resume
-	// Control follows a rejection or a silence. PageCheck needs neither, so it can also go to a
-	// healthy site.
+	// Control is for a control request, which is sent after a rejection or a silence.
 	Control
+	// PageCheck is for a page check. It needs no rejection or silence, so it can also go to a
+	// healthy site.
 	PageCheck
 	Robots
 	reasons
@@ -68,8 +70,9 @@ func (r Reason) MayPayPerRequest() bool { return r == First || r == Retry || r =
 type Order struct {
 	Reason  Reason
 	Request *message.Request
-	// Exit carries the request, and Attempt has its limits. Send sets the route.
-	Exit    *exits.Try
+	// Exit is the try whose exit carries the request.
+	Exit *exits.Try
+	// Attempt has the limits of the request. Send sets its route.
 	Attempt *transport.Attempt
 	// Page is the path of a control request or a page check, without the parameter that bypasses caches.
 	Page string
