@@ -108,7 +108,7 @@ func (s *Stage) serve(ctx context.Context, req *pipeline.Request) (*message.Resp
 				key:     q.key,
 				request: req.Request,
 				visitor: q.visitor,
-				done:    found.led,
+				done:    found.ownFetch,
 			})
 		}
 

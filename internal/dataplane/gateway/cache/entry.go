@@ -72,20 +72,22 @@ func sizeOf(fields []message.Field) (size int) {
 	return size
 }
 
-// isOwn reports whether a header field applies only to one client, one try or one moment. Such a
+// isPerResponse reports whether a header field applies only to one client, one try or one moment. Such a
 // field is never stored.
-func isOwn(f message.Field) bool {
+func isPerResponse(f message.Field) bool {
 	name := strings.ToLower(f.Name)
 	return strings.HasPrefix(name, "set-cookie") || strings.HasPrefix(name, "x-egress-") || name == "age"
 }
 
 // storedFields returns the fields of resp that any client may get.
 func storedFields(resp *message.Head) []message.Field {
-	return fieldsWhere(resp.Fields, func(f message.Field) bool { return !isOwn(f) && !f.Is("Content-Length") })
+	return fieldsWhere(resp.Fields, func(f message.Field) bool { return !isPerResponse(f) && !f.Is("Content-Length") })
 }
 
-// ownFields returns the fields of resp that only its own client may get.
-func ownFields(resp *message.Head) []message.Field { return fieldsWhere(resp.Fields, isOwn) }
+// perResponseFields returns the fields of resp that only its own client may get.
+func perResponseFields(resp *message.Head) []message.Field {
+	return fieldsWhere(resp.Fields, isPerResponse)
+}
 
 // fieldsWhere copies the end-to-end fields that isWanted accepts, in their order. The copies share
 // no memory with the response, so they can outlast it.

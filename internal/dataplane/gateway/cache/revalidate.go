@@ -62,7 +62,7 @@ func discard(notModified *message.Response) {
 func (s *Stage) confirm(req *pipeline.Request, stale *entry, notModified *message.Response, f *fill) *message.Response {
 	updated := *stale
 	updated.fields = updatedFields(stale, &notModified.Head)
-	head := updated.head(append(ownFields(&notModified.Head), cacheStatus("fwd=stale; fwd-status=304"))...)
+	head := updated.head(append(perResponseFields(&notModified.Head), cacheStatus("fwd=stale; fwd-status=304"))...)
 	informed := notModified.Informed
 	discard(notModified)
 

@@ -69,7 +69,7 @@ func (x *exchange) date() time.Time {
 	return x.received
 }
 
-// lifetime is that of section 4.2.1, in seconds.
+// lifetime returns the freshness lifetime of section 4.2.1, in seconds.
 func (x *exchange) lifetime() float64 {
 	if seconds, has := directive(x.response, "s-maxage"); has {
 		return seconds
@@ -81,7 +81,7 @@ func (x *exchange) lifetime() float64 {
 	return expires.Sub(x.date()).Seconds()
 }
 
-// age is that of section 4.2.3, in seconds.
+// age returns the age of the response as in section 4.2.3, in seconds.
 func (x *exchange) age(now time.Time) float64 {
 	stated, _ := strconv.ParseUint(cmp.Or(field(x.response, "Age")...), 10, 64)
 	apparent := max(0, x.received.Sub(x.date()).Seconds())
@@ -175,7 +175,7 @@ const (
 	fetched outcome = iota
 	hit
 	revalidated
-	// refetched follows a 304 that was not used.
+	// refetched is for a body that was fetched again after a 304 that was not used.
 	refetched
 )
 

@@ -76,9 +76,9 @@ type lookup struct {
 	stale *entry
 	// awaited is closed when the fetch of another request has ended.
 	awaited <-chan struct{}
-	// led is set if this request makes the fetch that other requests wait for. The caller must
+	// ownFetch is set if this request makes the fetch that other requests wait for. The caller must
 	// close it after calling endFetch.
-	led chan struct{}
+	ownFetch chan struct{}
 }
 
 func (s *store) find(q query, now time.Time) lookup {
@@ -106,8 +106,8 @@ func (s *store) find(q query, now time.Time) lookup {
 	switch running := s.fetches[q.key]; {
 	case !helpsOthers:
 	case running == nil:
-		found.led = make(chan struct{})
-		s.fetches[q.key] = found.led
+		found.ownFetch = make(chan struct{})
+		s.fetches[q.key] = found.ownFetch
 	case mayWait:
 		return lookup{awaited: running}
 	}

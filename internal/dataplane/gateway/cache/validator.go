@@ -79,8 +79,8 @@ func withoutEncoding(tag string) string {
 // the ETag of a compressed 200 as weak, but not the ETag of its 304.
 func (v validator) matches(notModified *message.Head) bool {
 	stored := strings.TrimPrefix(v.tag, "W/")
-	tag, modified := strings.TrimPrefix(joinedValues(notModified, "ETag"),
-		"W/"), joinedValues(notModified, "Last-Modified")
+	tag, modified := strings.TrimPrefix(joinedValues(notModified, "ETag"), "W/"),
+		joinedValues(notModified, "Last-Modified")
 	switch {
 	case tag != "" && stored != "":
 		return tag == stored || tag == withoutEncoding(stored)

@@ -96,8 +96,8 @@ func (s *Sender) send(c *exits.ControlRequest, template *message.Request) (got e
 	defer func() {
 		// A fault that one site's bytes trigger must not end the process.
 		if v := recover(); v != nil {
-			s.o.Log.Error(nil, "panic during a control request", "panic",
-				fmt.Sprintf("%T", v), "stack", string(debug.Stack()))
+			s.o.Log.Error(nil, "panic during a control request",
+				"panic", fmt.Sprintf("%T", v), "stack", string(debug.Stack()))
 			c.Try.Cut()
 			got = exits.ControlResult{}
 		}

@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// enough is how many rejections of the certificate are needed for a finding.
-	enough = 3
+	// leastRejections is how many rejections of the certificate are needed for a finding.
+	leastRejections = 3
 	// memory bounds the time between two rejections that count together. A finding ends when there
 	// has been no rejection for that long.
 	memory = time.Minute
-	// promptly is how soon a client leaves if it rejects a certificate after the handshake.
+	// promptDeparture is how soon a client leaves if it rejects a certificate after the handshake.
 	// Browsers keep unused connections for longer.
-	promptly = 5 * time.Second
+	promptDeparture = 5 * time.Second
 )
 
 // Tunnel is an inspected tunnel that has ended before its first request.
@@ -83,7 +83,7 @@ func (t *Table) Left(tunnel Tunnel, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.recordLocked(tunnel.Principal)
-	if now.Sub(tunnel.Opened) < promptly && now.Sub(r.accepted) >= memory {
+	if now.Sub(tunnel.Opened) < promptDeparture && now.Sub(r.accepted) >= memory {
 		r.note(tunnel, now)
 		r.departures++
 	}
@@ -111,11 +111,11 @@ func (t *Table) AddFindings(report *gatewayapi.Report, now time.Time) {
 		}
 
 		// A client that sends an alert also leaves, so the counts overlap.
-		if isCurrent && max(r.alerts, r.departures) >= enough && len(report.Findings) < gatewayapi.MaxFindings {
+		if isCurrent && max(r.alerts, r.departures) >= leastRejections && len(report.Findings) < gatewayapi.MaxFindings {
 			report.Findings = append(report.Findings, gatewayapi.Finding{
 				Namespace: r.example.Namespace, Host: r.example.Host,
 				Principal: principal, Conclusion: gatewayapi.RejectsCA,
-				Unsure: r.alerts < enough, For: gatewayapi.MillisOf(now.Sub(r.first)),
+				Unsure: r.alerts < leastRejections, For: gatewayapi.MillisOf(now.Sub(r.first)),
 			})
 		}
 	}

@@ -35,7 +35,7 @@ func TestTable_FindsOnlyClientsThatKeepRejecting(t *testing.T) {
 			case "leave":
 				table.Left(tunnel, now)
 			case "idle":
-				now = now.Add(promptly)
+				now = now.Add(promptDeparture)
 				table.Left(tunnel, now)
 			default:
 				pause, _ := time.ParseDuration(step)

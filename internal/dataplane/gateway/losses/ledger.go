@@ -141,7 +141,7 @@ func (l *Ledger) Add(o Outcome) {
 		return
 	}
 
-	l.clearForerunners(&o, verdict)
+	l.clearSuperseded(&o, verdict)
 	l.apart.remove(key)
 	if verdict == Lost {
 		l.failures++
@@ -167,9 +167,9 @@ func (l *Ledger) addPage(o *Outcome, key uint64) {
 	}
 }
 
-// clearForerunners removes the losses and the pages of earlier requests that the request of o
+// clearSuperseded removes the losses and the pages of earlier requests that the request of o
 // supersedes, such as a HEAD before a GET.
-func (l *Ledger) clearForerunners(o *Outcome, verdict Verdict) {
+func (l *Ledger) clearSuperseded(o *Outcome, verdict Verdict) {
 	if o.Method == http.MethodGet { // A link checker asks again with GET, because many sites do not support HEAD.
 		head := l.keyOf(http.MethodHead, o.URL, Body{})
 		l.lost.remove(head)

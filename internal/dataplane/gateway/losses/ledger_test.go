@@ -159,7 +159,7 @@ func TestLedger_RemembersABoundedNumberOfHEADs(t *testing.T) {
 	}
 }
 
-func TestRoleOf(t *testing.T) {
+func TestRoleOf_FollowsTheSecFetchFields(t *testing.T) {
 	for fields, want := range map[string]Role{
 		"": Document, "document cross-site": Document, "empty": Call,
 		"empty same-origin": Call, "empty same-site": Call,

@@ -37,7 +37,7 @@ func describe(req *message.Request) ownership.Traits {
 	return ownership.NewHistory().Describe("team", req, start)
 }
 
-func TestTheFirstRowThatFitsApplies(t *testing.T) {
+func TestTraits_DecideOnSecondTriesAndRefetches(t *testing.T) {
 	const cookie = "Cookie: _ga=1"
 	for name, c := range map[string]struct {
 		req                 *message.Request

@@ -23,7 +23,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/send"
 )
 
-// page is a redirect if it has a location.
+// page is a response of the mock site. It is a redirect if it has a location.
 type page struct{ html, location string }
 
 func titled(title, text string) page {
@@ -51,7 +51,7 @@ func (p page) response(path string, id int) *message.Response {
 // visit is a request as the site sees it.
 type visit struct {
 	proxy string
-	// number is the one in the path. earlier counts the requests of the client before this one.
+	// number is the page number in the path. earlier counts the requests of the client before this one.
 	number, earlier int
 	hasCookie       bool
 }
@@ -72,7 +72,8 @@ type crawl struct {
 	// change, unless it is nil, is applied to each request of the client.
 	change func(*pipeline.Request)
 
-	// requests counts those of the client, and otherPages the responses to them that were no product.
+	// requests counts the client's requests. otherPages counts the responses to them that were not
+	// a product page.
 	requests, otherPages int
 	checks               []*pipeline.Request
 }

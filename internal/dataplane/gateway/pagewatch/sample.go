@@ -55,7 +55,7 @@ func sampleOf(req *pipeline.Request, resp *message.Response) *sample {
 	to.Address = strings.Clone(to.Address)
 	taken := &sample{
 		request: message.Request{
-			Head:  message.Head{Method: http.MethodGet, Fields: copyFields(req.Fields, isRepeated)},
+			Head:  message.Head{Method: http.MethodGet, Fields: copyFields(req.Fields, isResent)},
 			Style: req.Style, Destination: to, Authority: strings.Clone(req.Authority), Client: message.NoClient{},
 		},
 		use:     req.Traits.Refetch(),
@@ -91,8 +91,8 @@ func (s *sample) mayFetchThrough(e exit) bool {
 	return s.use.IsRoutine() && (!s.ownExit || s.exit.id.SharesExit(e.id))
 }
 
-// isRepeated reports whether a check sends the header field f of the original request again.
-func isRepeated(f message.Field) bool {
+// isResent reports whether a check sends the header field f of the original request again.
+func isResent(f message.Field) bool {
 	if ownership.IsPersonal(f) {
 		return false
 	}

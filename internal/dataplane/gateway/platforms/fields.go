@@ -22,9 +22,9 @@ func (all Fields) Platform(sites *site.Index, namespace string) string {
 	return sites.PlatformOf(namespace, &message.Head{Fields: all.list})
 }
 
-// commonplace has prefixes, in lower case, of the header fields that hosts of any kind send. Such
+// genericFields has prefixes, in lower case, of the header fields that hosts of any kind send. Such
 // fields cannot identify a platform.
-var commonplace = []string{
+var genericFields = []string{
 	"accept-", "access-control-", "age:", "alt-svc", "cache-", "cdn-cache-", "cf-",
 	"connection", "content-", "cross-origin-", "date", "etag", "expires",
 	"keep-alive", "last-modified", "link", "location", "nel", "p3p", "permissions-policy",
@@ -37,14 +37,14 @@ var commonplace = []string{
 	"x-powered-by:asp", "x-powered-by:express", "x-powered-by:next", "x-powered-by:php",
 }
 
-// telltale returns the header fields that could identify a platform, in lower case. It leaves out a
+// identifying returns the header fields that could identify a platform, in lower case. It leaves out a
 // field's value if that could not be used in a suggested command.
-func (all Fields) telltale() (fields []string) {
+func (all Fields) identifying() (fields []string) {
 	const longestCompared = 100
 	for _, f := range all.list {
 		name := strings.ToLower(f.Name[:min(len(f.Name), longestCompared)])
 		field := name + ":" + strings.ToLower(f.Value[:min(len(f.Value), longestCompared)])
-		if slices.ContainsFunc(commonplace, func(beginning string) bool {
+		if slices.ContainsFunc(genericFields, func(beginning string) bool {
 			return strings.HasPrefix(field, beginning)
 		}) {
 			continue

@@ -225,7 +225,7 @@ func (t *Table) Served(r *Response, isPage bool, now time.Time) {
 		h.platform = named
 	case isFirstPage:
 		h.platform = nil
-		h.fields = r.Fields.telltale()
+		h.fields = r.Fields.identifying()
 		c.suggester.served(h)
 	}
 

@@ -191,7 +191,7 @@ func FuzzTelltaleFields(f *testing.F) {
 	f.Add("X-Platform", "Acme")
 	f.Add("X-\xff'", "$(id)")
 	f.Fuzz(func(t *testing.T, name, value string) {
-		for _, field := range (Fields{[]message.Field{{Name: name, Value: value}}}).telltale() {
+		for _, field := range (Fields{[]message.Field{{Name: name, Value: value}}}).identifying() {
 			if !gatewayapi.IsHeaderText(field) {
 				t.Errorf("%q is unfit for a command", field)
 			}

@@ -10,7 +10,7 @@ import (
 
 var start = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
-func TestRotationTest(t *testing.T) {
+func TestRotationTest_TellsRotatingEntriesFromFixedOnes(t *testing.T) {
 	replies := map[rune]Reply{'s': Served, 'r': Rejected, 'l': Lost}
 	for name, c := range map[string]struct {
 		listSize int
@@ -88,7 +88,7 @@ func TestFailures_ChanceRarelyStandsOutAndAnOutageSoonDoes(t *testing.T) {
 	}
 }
 
-func TestSecondTries(t *testing.T) {
+func TestSecondTries_StayWithinTheBudgetUnlessOverdue(t *testing.T) {
 	s, b := &Site{}, &Budget{}
 	want := func(what string, age time.Duration, want int) {
 		t.Helper()

@@ -100,7 +100,7 @@ func (r reply) serve(req *message.Request) (message.Head, []byte) {
 
 	var modified time.Time
 	if r.day != 0 {
-		modified = time.Date(1999, time.January, r.day, 0, 0, 0, 0, time.UTC) // the time of a bubble begins in 2000
+		modified = time.Date(1999, time.January, r.day, 0, 0, 0, 0, time.UTC) // synctest time begins in 2000
 	}
 	http.ServeContent(w, asked, "", modified, bytes.NewReader(r.file))
 	w.Header().Del(r.omits)

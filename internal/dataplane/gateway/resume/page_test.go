@@ -33,7 +33,7 @@ func withOtherByteAt(position int) []byte {
 	return changed
 }
 
-// inTurn repeats its last reply.
+// inTurn gives the replies in order, and then repeats the last reply.
 func inTurn(replies ...reply) func(int) reply {
 	return func(n int) reply { return replies[min(n, len(replies))-1] }
 }

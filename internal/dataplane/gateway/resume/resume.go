@@ -74,7 +74,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		if failed != nil || !mayComplete(req, resp) {
 			return resp, failed
 		}
-		// After a restart, this stage also holds the bodies that the retry loop would normally
+		// After starting over, this stage also holds the bodies that the retry loop would normally
 		// hold, because the retry loop holds no long body for a request that continues another
 		// request.
 		holds = responsebody.TreatmentOf(req.Request, &resp.Head) != responsebody.Pass

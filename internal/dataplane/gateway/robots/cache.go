@@ -60,9 +60,9 @@ type entry struct {
 	size  int
 }
 
-// holding has the cache entries that one principal's requests have added, the least recently used
-// first.
-type holding struct {
+// principalEntries has the cache entries that one principal's requests have added, the least
+// recently used first.
+type principalEntries struct {
 	entries list.List
 	size    int
 }
@@ -75,7 +75,7 @@ type Cache struct {
 
 	mu          sync.Mutex
 	entries     map[key]*list.Element
-	byPrincipal map[string]*holding
+	byPrincipal map[string]*principalEntries
 	size        int
 	// delaying maps each host that has a Crawl-delay to a file that states the delay.
 	delaying map[hostKey]*file
@@ -86,7 +86,7 @@ func NewCache(sites *site.Holder) *Cache {
 	return &Cache{
 		sites:       sites,
 		entries:     map[key]*list.Element{},
-		byPrincipal: map[string]*holding{},
+		byPrincipal: map[string]*principalEntries{},
 		delaying:    map[hostKey]*file{},
 	}
 }
@@ -130,12 +130,12 @@ func (c *Cache) put(k key, f *file) {
 	}
 
 	for c.size > 0 && c.size+e.size > maxCached {
-		largest := fair.Largest(c.byPrincipal, func(h *holding) int { return h.size }, principal)
+		largest := fair.Largest(c.byPrincipal, func(h *principalEntries) int { return h.size }, principal)
 		c.remove(c.byPrincipal[largest].entries.Front())
 	}
 
 	if c.byPrincipal[principal] == nil {
-		c.byPrincipal[principal] = &holding{}
+		c.byPrincipal[principal] = &principalEntries{}
 	}
 	c.entries[k] = c.byPrincipal[principal].entries.PushBack(e)
 	c.byPrincipal[principal].size += e.size

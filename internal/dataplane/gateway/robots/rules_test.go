@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-func TestRules(t *testing.T) {
+func TestRules_AllowAndDelayAsTheFileSays(t *testing.T) {
 	const everybody = "User-agent: *\n"
 	for name, c := range map[string]struct {
 		file string

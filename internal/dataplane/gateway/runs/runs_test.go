@@ -179,7 +179,7 @@ func TestRegistry_AnotherPrincipalCanNeitherReadNorEndARun(t *testing.T) {
 	})
 }
 
-// The bubble would report a deadlock if a request waited for the reader.
+// synctest would report a deadlock if a request waited for the reader.
 func TestRegistry_ARunThatStopsReadingBreaksAndKeepsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		registry := NewRegistry(clock.RealClock{})
