@@ -9,8 +9,10 @@ type Scope struct{ Provider, Namespace string }
 type Count struct {
 	// Recorded is how many Proxies have an instance in their status.
 	Recorded int
-	// Replacing and Recovering name the Proxies that hold a slot of the rollout budget and of the budget for dead instances.
-	Replacing, Recovering []string
+	// Replacing names the Proxies that hold a slot of the rollout budget.
+	Replacing []string
+	// Recovering names the Proxies that hold a slot of the budget for replacing dead instances.
+	Recovering []string
 }
 
 // Count returns the count of a scope. Its cost does not depend on the size of the fleet.
@@ -22,9 +24,11 @@ func (s *Store) Count(scope Scope) Count {
 
 // counted is what a Proxy contributes to a Count.
 type counted struct {
-	scope                           Scope
-	name                            string
-	recorded, replacing, recovering bool
+	scope      Scope
+	name       string
+	recorded   bool
+	replacing  bool
+	recovering bool
 }
 
 func countedOf(p *Proxy) counted {

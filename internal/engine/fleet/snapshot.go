@@ -140,10 +140,11 @@ type Proxy struct {
 	Generation int64
 	Mode       v1alpha1.Mode
 	Provider   string
-	// ProviderID and Attempt are those of the recorded instance; "" and 0 for External and before the first.
+	// ProviderID is the ID of the instance in the status. It is "" for an External proxy, and before the first instance.
 	ProviderID string
-	Attempt    int64
-	Endpoint   Endpoint
+	// Attempt is the attempt number of the instance in the status. It is 0 for an External proxy, and before the first instance.
+	Attempt  int64
+	Endpoint Endpoint
 	// TLS is how the certificate of an https proxy is verified, or nil.
 	TLS *v1alpha1.EndpointTLS
 	// SiteCA is spec.endpoint.siteCA if it takes effect. Probe.CABundle then includes it.
@@ -153,17 +154,21 @@ type Proxy struct {
 	Attributes  map[string]string
 	// Rotating is nil unless the endpoint has many exits.
 	Rotating *rotating.Spec
-	// Pool and Source name the pool and the imported list that the proxy belongs to, if any. They come from its labels.
-	Pool, Source string
-	Tier         policy.Tier
-	Price        money.Price
+	// Pool names the pool that the proxy belongs to, if any. It comes from a label.
+	Pool string
+	// Source names the imported list that the proxy belongs to, if any. It comes from a label.
+	Source string
+	Tier   policy.Tier
+	Price  money.Price
 	// Cap bounds the leases at one time; 0 for no bound.
 	Cap      int32
 	Cordoned bool
 	Deleting bool
 	Draining bool
-	// Replacing and Recovering report a slot of the rollout budget and of the budget for dead instances.
-	Replacing, Recovering bool
+	// Replacing says that the proxy holds a slot of the rollout budget.
+	Replacing bool
+	// Recovering says that the proxy holds a slot of the budget for replacing dead instances.
+	Recovering bool
 	// Provisioned mirrors the condition: the instance is there and is the one on record.
 	Provisioned bool
 	// Missing is the reason of that condition while a Managed Proxy is not provisioned, empty for the first pass and for all

@@ -12,8 +12,10 @@ import (
 )
 
 const (
-	// roundInterval is the time between two rounds of probes for waiting requests, and probesPerRound bounds a round for the whole fleet.
-	roundInterval, probesPerRound = time.Second, 5
+	// roundInterval is the time between two rounds of probes for waiting requests.
+	roundInterval = time.Second
+	// probesPerRound bounds the probes in one round for waiting requests, across the whole fleet.
+	probesPerRound = 5
 	// filtersPerRound bounds how often a round goes through the fleet while the lock is held.
 	filtersPerRound = 8
 	// restartTime is how long a proxy that has become Unhealthy is assumed to be restarting.

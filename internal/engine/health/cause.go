@@ -45,14 +45,17 @@ func causeOf(p *fleet.Proxy) causeKey { return causeKey{p.Probe.URL, interval(p)
 type cause struct {
 	// members are the proxies that have a probe result.
 	members map[*state]struct{}
-	// failing counts the members that began to fail after the control URL last worked, and dead counts those
-	// that began before.
-	failing, dead int
+	// failing counts the members that began to fail after the control URL last worked.
+	failing int
+	// dead counts the members that began to fail before the control URL last worked.
+	dead int
 	// since is when the suspicion began, or never.
 	since time.Duration
-	// held says that no member may become Unhealthy. confirmed says that the control URL is failing too.
-	held, confirmed bool
-	outage          urlEvidence
+	// held says that no member may become Unhealthy.
+	held bool
+	// confirmed says that the control URL is failing too, which confirms the shared cause.
+	confirmed bool
+	outage    urlEvidence
 }
 
 // count records the latest result of st in its cause.

@@ -11,10 +11,12 @@ import (
 )
 
 const (
-	// controlInterval is how often the control URL is fetched. controlIntervalSuspected applies while a shared cause is suspected.
-	controlInterval, controlIntervalSuspected = 30 * time.Second, 5 * time.Second
-	controlTimeout                            = 10 * time.Second
-	maxJudgeURL                               = 2048
+	// controlInterval is how often the control URL is fetched.
+	controlInterval = 30 * time.Second
+	// controlIntervalSuspected replaces controlInterval while a shared cause of failed probes is suspected.
+	controlIntervalSuspected = 5 * time.Second
+	controlTimeout           = 10 * time.Second
+	maxJudgeURL              = 2048
 )
 
 // controlCheck records whether the control URL (--judge-url) can be fetched without a proxy. Engine.mu guards its fields.
@@ -23,8 +25,10 @@ type controlCheck struct {
 	fetch func(ctx context.Context, url string) error
 	// worked says that a fetch has succeeded since the start, or that a Proxy's status shows an earlier success.
 	worked bool
-	// lastWorked and lastFailed are when the last successful and the last failed fetch began, or never.
-	lastWorked, lastFailed time.Duration
+	// lastWorked is when the last successful fetch began, or never.
+	lastWorked time.Duration
+	// lastFailed is when the last failed fetch began, or never.
+	lastFailed time.Duration
 	// inRow counts the consecutive failed fetches.
 	inRow int
 	// asked ends the pause between two fetches.

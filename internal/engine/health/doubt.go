@@ -18,8 +18,9 @@ const (
 
 // doubt is a gateway's question whether a proxy or a site is at fault.
 type doubt struct {
-	// open says that no probe has answered it yet, and answeredAt is when one last did, or 0.
-	open       bool
+	// open says that no probe has shown yet whether the proxy or the site is at fault.
+	open bool
+	// answeredAt is when a probe last settled a doubt, or 0.
 	answeredAt time.Duration
 }
 

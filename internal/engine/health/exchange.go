@@ -47,8 +47,10 @@ type answer struct {
 	status  int
 	exit    string
 	country string
-	// bytes and requests are the traffic, and are set after a failure too.
-	bytes, requests int64
+	// bytes counts the bytes to and from the proxy. It is set after a failure too.
+	bytes int64
+	// requests counts the billed requests of the probe. It is set after a failure too.
+	requests int64
 }
 
 func (a *answer) addTrafficOf(earlier answer) {

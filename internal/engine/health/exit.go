@@ -45,8 +45,10 @@ func address(text string) string {
 // exitTracker decides which of the addresses that probes observe goes into the verdict.
 type exitTracker struct {
 	last string
-	// run counts the consecutive probes that saw last, and changes counts the changes since the exit was last stable.
-	run, changes int
+	// run counts the consecutive probes that have observed the value in the field last.
+	run int
+	// changes counts the changes since the exit was last stable.
+	changes int
 	// relapses doubles the run that is needed each time, so that an endpoint that rotates among few addresses stays empty.
 	relapses int
 }

@@ -29,9 +29,10 @@ type state struct {
 	next time.Duration
 	// began is when the last probe began, or never.
 	began time.Duration
-	// seededAt is when a verdict was restored from the status, and lapseAt is when it expires unless a probe
-	// confirms it.
-	seededAt, lapseAt time.Duration
+	// seededAt is when a verdict was restored from the status.
+	seededAt time.Duration
+	// lapseAt is when a restored verdict expires, unless a probe confirms it.
+	lapseAt time.Duration
 	// cause is where the latest result was counted. It is nil until the current URL has a result.
 	cause *cause
 	// badSince is when the current run of failures began, or never.
@@ -52,8 +53,9 @@ type state struct {
 	paused bool
 	// targetChanged says that no probe has succeeded since the health check was changed.
 	targetChanged bool
-	// list is nil unless the proxy's probes can be postponed. idleOffset places them within idleInterval, and is 0 until it is needed.
-	list       *listState
+	// list is the imported list of the proxy. It is nil unless the proxy's probes can be postponed.
+	list *listState
+	// idleOffset is the position of the proxy's postponed probes within idleInterval. It is 0 until it is needed.
 	idleOffset time.Duration
 }
 

@@ -32,9 +32,10 @@ type rules struct {
 	failureThreshold int
 	// minReport is the minimum time between two reports that do not change the health.
 	minReport time.Duration
-	// held keeps the proxy from becoming Unhealthy. confirmed says that a shared cause is confirmed, so that a
-	// verdict that would have become Unhealthy is marked as held.
-	held, confirmed bool
+	// held keeps the proxy from becoming Unhealthy.
+	held bool
+	// confirmed says that a shared cause of failed probes is confirmed. A verdict that would have become Unhealthy is then marked as held.
+	confirmed bool
 	// outweighed says that the probe has failed, but real traffic shows that the proxy works.
 	outweighed bool
 }
@@ -50,8 +51,10 @@ type rules struct {
 type judge struct {
 	// verdict is the last reported verdict. Its Health is always current, because each change is reported at once.
 	verdict fleet.Verdict
-	// oks and fails count the consecutive successes and failures, so one of them is 0.
-	oks, fails int
+	// oks counts the consecutive successful probes. It is 0 after a failure.
+	oks int
+	// fails counts the consecutive failed probes. It is 0 after a success.
+	fails int
 	// moved rises with each probe that is much slower than the verdict's latency, and falls with each that is much
 	// faster, up to twice latencyRun either way. A probe that agrees moves it one step towards 0, so that a single
 	// outlier does not reset it.

@@ -19,8 +19,10 @@ type listState struct {
 	usedAt time.Duration
 	// failing has the entries whose last probe has failed.
 	failing entrySet
-	// These are the entries whose next probe is postponed, by the result of their last probe.
-	postponedWorking, postponedFailing entrySet
+	// postponedWorking has the entries whose next probe is postponed and whose last probe has succeeded.
+	postponedWorking entrySet
+	// postponedFailing has the entries whose next probe is postponed and whose last probe has failed.
+	postponedFailing entrySet
 }
 
 type entrySet map[*state]struct{}

@@ -48,9 +48,9 @@ type Options struct {
 	Store  *fleet.Store
 	Prober Prober
 	Clock  clock.WithTicker
-	// Workers bounds the probes of working proxies during their first second. SlowWorkers bounds the probes that
-	// take longer, and those of failing proxies.
-	Workers     int
+	// Workers bounds the concurrent probes of working proxies during their first second.
+	Workers int
+	// SlowWorkers bounds the concurrent probes that take longer than a second, and the probes of failing proxies.
 	SlowWorkers int
 	// Tick is the longest time that the scheduling loop sleeps. It wakes earlier when a probe is due, but its
 	// timer is never shorter than a twentieth of Tick.

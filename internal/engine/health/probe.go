@@ -30,12 +30,14 @@ type Prober interface {
 
 // Target describes one probe: the proxy, and the URL to fetch through it.
 type Target struct {
-	// Key and Due are for tracing and measuring, and do not affect the probe. Due is when it should have begun.
+	// Key names the Proxy for tracing and measuring. It does not affect the probe.
 	Key types.NamespacedName
+	// Due is when the probe should have begun. It is for tracing and measuring, and does not affect the probe.
 	Due time.Time
-	// Endpoint is the proxy's address. Credentials is nil if the proxy needs none.
-	Endpoint    fleet.Endpoint
-	TLS         *v1alpha1.EndpointTLS
+	// Endpoint is the proxy's address.
+	Endpoint fleet.Endpoint
+	TLS      *v1alpha1.EndpointTLS
+	// Credentials is nil if the proxy needs no credentials.
 	Credentials *provider.Credentials
 	// Rotating is nil unless the endpoint has many exits.
 	Rotating *rotating.Spec

@@ -20,8 +20,9 @@ type probeURL struct {
 	authority string
 	// hostHeader repeats the URL's own authority.
 	hostHeader string
-	// path is the request target for an origin server, and absolute is the request target for a proxy.
-	path     string
+	// path is the request target for an origin server.
+	path string
+	// absolute is the request target for a proxy.
 	absolute string
 }
 

@@ -6,11 +6,14 @@ import "time"
 // failing proxies and long probes.
 type WorkerPoolStats struct {
 	Name string
-	// InFlight is the number of running probes, and Limit is its maximum.
-	InFlight, Limit int
-	// Overdue counts the probes that are due but have not begun. Delay is how late the oldest of them is, or 0.
+	// InFlight is the number of running probes.
+	InFlight int
+	// Limit is the maximum number of running probes.
+	Limit int
+	// Overdue counts the probes that are due but have not begun.
 	Overdue int
-	Delay   time.Duration
+	// Delay is how late the oldest overdue probe is, or 0.
+	Delay time.Duration
 }
 
 // WorkerPools returns the load of the fast and the slow pool, in that order. It scans the fleet under the engine's

@@ -27,8 +27,10 @@ type traffic struct {
 	workedAt time.Duration
 	// failed says that a gateway's connection through the proxy has failed since then, and since the last successful probe.
 	failed bool
-	// firstFailure and lastFailure are when the first and the latest of the current run of failed probes ended, or never.
-	firstFailure, lastFailure time.Duration
+	// firstFailure is when the first probe in the current run of failed probes ended, or never.
+	firstFailure time.Duration
+	// lastFailure is when the latest probe in the current run of failed probes ended, or never.
+	lastFailure time.Duration
 	// unexplained counts the failed probes since traffic last showed that the proxy works.
 	unexplained int
 	// atProxy counts the consecutive probes that the proxy itself did not accept.

@@ -44,8 +44,9 @@ type job struct {
 // The fast pool holds at most fastCap probes. A probe that takes long moves to the slow pool, which holds slowCap.
 // A quarter of the slow pool is reserved for those moves.
 type workerPools struct {
-	fastCap, slowCap int
-	inUse            [poolCount]int
+	fastCap int
+	slowCap int
+	inUse   [poolCount]int
 	// young are the jobs of the fast pool, the oldest first.
 	young list.List
 }

@@ -7,16 +7,22 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/gatewayapi"
 )
 
-// A gateway reports only how many hosts it has given up. A host with more recent requests than givenUpRequests, or with a longer wait than
-// givenUpWait, is not among them, because the gateway gives up only hosts with few URLs, and does so within seconds.
-const givenUpRequests, givenUpWait = 50, 30 * time.Second
+// A gateway reports only how many hosts it has given up, so these limits rule out the other hosts.
+const (
+	// givenUpRequests is the largest number of recent requests for a host that counts as given up. A gateway gives up only hosts with few URLs.
+	givenUpRequests = 50
+	// givenUpWait is the longest wait of a request for a host that counts as given up. A gateway gives up a host within seconds.
+	givenUpWait = 30 * time.Second
+)
 
 // crawls relates each host to the rest of the crawls that ask for it. It tells principals apart, so that in an observer's view one
 // principal's crawl does not hide the trouble of another.
 type crawls struct {
 	hosts map[string]*crawledHost
-	// broad has the principals with the finding NeverServed, and served has those that have recently got a page.
-	broad, served map[string]bool
+	// broad has the principals with the finding NeverServed, which says that a gateway has given up hosts of their broad crawl.
+	broad map[string]bool
+	// served has the principals that have recently got a page.
+	served map[string]bool
 }
 
 type crawledHost struct {

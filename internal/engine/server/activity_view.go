@@ -8,8 +8,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/usage"
 )
 
-// maxRowGroups bounds each list of groups in one row, and maxRowFindings its findings and its kinds of waiting requests.
-const maxRowGroups, maxRowFindings = 8, 16
+const (
+	// maxRowGroups bounds each list of proxy groups in one row of the activity.
+	maxRowGroups = 8
+	// maxRowFindings bounds the findings in one row of the activity, and also its kinds of waiting requests.
+	maxRowFindings = 16
+)
 
 type activityView struct {
 	Key              string             `json:"key"`

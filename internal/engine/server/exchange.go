@@ -22,8 +22,9 @@ type exchange struct {
 	principal Principal
 	// shared says that there are other principals.
 	shared bool
-	// began is when the request came; waits: it is one for a lease that may wait for a proxy.
+	// began is when the request arrived.
 	began time.Time
+	// waits says that this is a lease request that may wait for a proxy.
 	waits bool
 	// body is nil when the request has none.
 	body *incoming

@@ -23,8 +23,10 @@ type gatewayPresence struct {
 	mu sync.Mutex
 	// reported has the time of the last report of each gateway that may still be connected.
 	reported map[string]time.Time
-	// lastReport is that of any gateway, and lastRefusal is when a gateway was last told that this replica does not serve.
-	lastReport, lastRefusal time.Time
+	// lastReport is when any gateway last reported.
+	lastReport time.Time
+	// lastRefusal is when a gateway was last told that this replica does not serve.
+	lastRefusal time.Time
 }
 
 type gatewaysView struct {

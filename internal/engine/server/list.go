@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// maxLists bounds the lists of more than a piece that are written at one time, half of them to one principal; listTime
-	// is for how long one may be.
+	// maxLists bounds the concurrent list responses that are longer than maxPiece. One principal may use half of them.
 	maxLists = 128
+	// listTime is the longest time for writing one list response.
 	listTime = 15 * time.Second
 	// listPatience is how long one waits for its place among them.
 	listPatience = 2 * time.Second

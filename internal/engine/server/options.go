@@ -78,10 +78,12 @@ type Options struct {
 	Gateway GatewayOptions
 	// Inspection configures the CA that signs the gateways' intermediates.
 	Inspection InspectionOptions
-	// Usage, Archive and Activity may be nil.
+	// Activity records the recent traffic for /v1/activity. It may be nil.
 	Activity *usage.Activity
-	Usage    *usage.Store
-	Archive  *usage.Archive
+	// Usage records the traffic for the windows of /v1/usage. It may be nil.
+	Usage *usage.Store
+	// Archive records the long-term usage and its costs. It may be nil.
+	Archive *usage.Archive
 	// Pace gives out the turns for paced sites. It may be nil.
 	Pace *pace.Scheduler
 	// OnPace is called after a gateway has asked for turns. It may be nil, and must not block.
@@ -94,8 +96,9 @@ type Options struct {
 	Objects Objects
 	// Providers may be nil.
 	Providers ProviderChecker
-	// Fleet and Ledger are required.
-	Fleet  *fleet.Store
+	// Fleet holds the snapshots of the Proxies. It is required.
+	Fleet *fleet.Store
+	// Ledger holds the leases and cooldowns. It is required.
 	Ledger Ledger
 	// Leading says whether this replica serves; the others answer not_leader. nil for always. It must not block.
 	Leading func() bool
@@ -111,8 +114,10 @@ type Options struct {
 	// Clock is required.
 	Clock clock.PassiveClock
 
-	// TTL is what a lease gets when the request names none, MaxTTL the most it may name. Whole seconds.
-	TTL, MaxTTL time.Duration
+	// TTL is the duration of a lease whose request names no duration. It must be whole seconds.
+	TTL time.Duration
+	// MaxTTL is the longest lease duration that a request may ask for. It must be whole seconds.
+	MaxTTL time.Duration
 	// Prefer decides when the request does not; lease.PreferLatency when empty.
 	Prefer lease.Prefer
 

@@ -59,10 +59,11 @@ func (s *trafficRoutes) collect(r *http.Request, principal string, page *recentP
 
 // recentPage merges the responses of gateways.
 type recentPage struct {
-	query                gatewayapi.RecentQuery
-	cursor               recentCursor
-	requests             []*requestView
-	connected, responded int
+	query     gatewayapi.RecentQuery
+	cursor    recentCursor
+	requests  []*requestView
+	connected int
+	responded int
 }
 
 func (p *recentPage) add(reply *recentReply) {

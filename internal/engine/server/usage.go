@@ -20,12 +20,17 @@ const byTime usage.By = "time"
 type usageQuery struct {
 	by     usage.By
 	window time.Duration
-	// At most one of proxy and target is set.
-	proxy, target string
-	// ranged says that the query is for the usage that lasts. since and until are zero for no bound.
-	ranged       bool
-	since, until time.Time
-	site         string
+	// proxy limits the query to one proxy. It cannot be combined with target.
+	proxy string
+	// target limits the query to one host. It cannot be combined with proxy.
+	target string
+	// ranged says that the query is for the long-term usage, which comes from the archive.
+	ranged bool
+	// since is the start of the queried period, or zero for no bound.
+	since time.Time
+	// until is the end of the queried period, or zero for no bound.
+	until time.Time
+	site  string
 	// from is the first key of the page.
 	from  string
 	limit int

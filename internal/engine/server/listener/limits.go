@@ -22,8 +22,12 @@ type Limits struct {
 	// MaxConnections bounds the open connections. At the limit, a new connection replaces an idle or unauthenticated
 	// connection, or waits.
 	MaxConnections int
-	// ReadHeaderTimeout, ReadTimeout (header and body) and WriteTimeout bound one request.
-	ReadHeaderTimeout, ReadTimeout, WriteTimeout time.Duration
+	// ReadHeaderTimeout bounds the time for reading the header of one request.
+	ReadHeaderTimeout time.Duration
+	// ReadTimeout bounds the time for reading the header and the body of one request.
+	ReadTimeout time.Duration
+	// WriteTimeout bounds the time for writing the response to one request.
+	WriteTimeout time.Duration
 	// ProvingTime is as in connlimit.Options.
 	ProvingTime time.Duration
 	// IdleTimeout bounds the time between two requests on one connection.
