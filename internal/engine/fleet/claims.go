@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// socket is the part of an endpoint that two instances cannot share, whatever their schemes and certificates.
+// socket is the host and port of an endpoint. Two instances cannot share a socket, whatever their
+// schemes and certificates are.
 type socket struct {
 	host string
 	port int32
@@ -17,8 +18,9 @@ type socket struct {
 
 func (e Endpoint) socket() socket { return socket{e.Host, e.Port} }
 
-// settleClaims leaves an endpoint claimed by several Managed Proxies to the one observed last: the others' addresses
-// are older knowledge. s.mu is held.
+// settleClaims decides which of the Managed Proxies that record the socket e owns it, and sets
+// AddressLost on the others. The Proxy that was observed last wins, because the addresses of the
+// others are older information. The caller holds s.mu.
 func (s *Store) settleClaims(e socket) {
 	var winner *Proxy
 	for _, key := range s.byAddr[e] {
@@ -27,6 +29,7 @@ func (s *Store) settleClaims(e socket) {
 			winner = p
 		}
 	}
+
 	for _, key := range s.byAddr[e] {
 		p := s.proxies[key]
 		if lost := p != winner; lost != p.AddressLost {
@@ -38,22 +41,27 @@ func (s *Store) settleClaims(e socket) {
 	}
 }
 
-// unclaim takes p's claim back, if it has one. s.mu is held.
+// unclaim removes p from the Proxies that claim its host and port, if it is among them. The caller
+// holds s.mu.
 func (s *Store) unclaim(p *Proxy) {
-	if rest := slices.DeleteFunc(s.byAddr[p.Endpoint.socket()], func(key types.NamespacedName) bool { return key == p.Key }); len(rest) > 0 {
+	if rest := slices.DeleteFunc(s.byAddr[p.Endpoint.socket()], func(key types.NamespacedName) bool {
+		return key == p.Key
+	}); len(rest) > 0 {
 		s.byAddr[p.Endpoint.socket()] = rest
 	} else {
 		delete(s.byAddr, p.Endpoint.socket())
 	}
 }
 
-// claims reports whether p's endpoint is an address that a backend gave it and may have given to another since.
+// claims reports whether p's endpoint is an address that a backend assigned to it, and may since
+// have reassigned to another instance.
 func (p *Proxy) claims() bool {
 	return p.Mode == v1alpha1.ModeManaged && p.Endpoint.Host != "" && !p.Gone
 }
 
-// claimsBefore reports whether b's claim is better than a's. Equal times fall back to the key so that the outcome does
-// not depend on the order of events.
+// claimsBefore reports whether b has a better claim than a to the address that both record, because
+// b was observed later. With equal times the key decides, so that the outcome does not depend on
+// the order of events.
 func claimsBefore(a, b *Proxy) bool {
 	if !a.ObservedAt.Equal(b.ObservedAt) {
 		return a.ObservedAt.Before(b.ObservedAt)
@@ -61,9 +69,10 @@ func claimsBefore(a, b *Proxy) bool {
 	return compareKeys(a.Key, b.Key) > 0
 }
 
-// latestClaim returns a time after every other claim to p's endpoint, at least p's own. An instance that comes back under
-// another address without ever being seen away leaves no time of that in the status; but changes arrive in the order in
-// which they were written, so this one is the latest. s.mu is held.
+// latestClaim returns a value for p.ObservedAt that is later than that of every other Proxy with the
+// same host and port, and no earlier than p's own. If an instance gets another address without ever
+// being seen as absent, its status does not record when that happened. Changes arrive in the order in
+// which they were written, however, so the claim of p is the latest. The caller holds s.mu.
 func (s *Store) latestClaim(p *Proxy) time.Time {
 	at := p.ObservedAt
 	for _, key := range s.byAddr[p.Endpoint.socket()] {

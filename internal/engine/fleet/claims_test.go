@@ -16,7 +16,7 @@ func wantClaim(t *testing.T, s *fleet.Store, when string, aLost, bLost bool) {
 	}
 }
 
-func TestAnAddressBelongsToWhoWasObservedLast(t *testing.T) {
+func TestAnAddressBelongsToTheProxyObservedLast(t *testing.T) {
 	s := fleet.NewStore()
 	s.Apply(managed("a", at("x.test", epoch)))
 	s.Apply(managed("b", at("x.test", epoch.Add(time.Second))))
@@ -27,6 +27,7 @@ func TestAnAddressBelongsToWhoWasObservedLast(t *testing.T) {
 	if got := s.Get(name("b")).Withheld(); got != fleet.WithheldAddress {
 		t.Errorf("a healthy verdict makes up for a lost address: %q", got)
 	}
+
 	s.Apply(managed("a", at("y.test", epoch.Add(time.Minute))))
 	wantClaim(t, s, "a went away", false, false)
 	if got := s.Get(name("b")).Withheld(); got != fleet.WithheldNot {
@@ -53,8 +54,8 @@ func TestEqualClaimsDoNotDependOnTheOrderOfEvents(t *testing.T) {
 	}
 }
 
-// TestAnInstanceThatMovedClaimsItsNewAddress: Provisioned stayed True all the time, so that its transition says nothing of
-// the move, and the holder before seems to have been observed later.
+// TestAnInstanceThatMovedClaimsItsNewAddress: Provisioned stayed True all the time, so that its
+// transition says nothing of the move, and the holder before seems to have been observed later.
 func TestAnInstanceThatMovedClaimsItsNewAddress(t *testing.T) {
 	s := fleet.NewStore()
 	s.Apply(managed("a", at("x.test", epoch)))
@@ -76,6 +77,7 @@ func TestPortsAndExternalProxiesDoNotCompete(t *testing.T) {
 	wantClaim(t, s, "another port", false, false)
 	s.Apply(managed("b", at("x.test", epoch.Add(time.Second)), external))
 	wantClaim(t, s, "an External one", false, false)
+
 	// An informer may tell of a deletion and a creation under the same name as one change.
 	s.Apply(managed("b", at("x.test", epoch.Add(time.Second))))
 	wantClaim(t, s, "a Managed one", true, false)
@@ -93,6 +95,7 @@ func TestALateDeletionSparesTheSuccessor(t *testing.T) {
 	if s.Get(name("a")) == nil || len(w.Take()) != 0 {
 		t.Error("the deletion of another UID had an effect")
 	}
+
 	s.Remove(name("a"), "successor")
 	if s.Get(name("a")) != nil || len(w.Take()) != 1 {
 		t.Error("the deletion had no effect, or nobody was told")

@@ -13,19 +13,23 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// Compact returns a transform that makes what informers keep small. It drops managed fields and kubectl's copy of the manifest,
-// which are half of an object and which nobody here reads, and keeps once what the Proxies of a fleet have in common. So a cached
-// object may be written back by a patch alone, and changed only in a deep copy. The transform is safe for concurrent use.
+// Compact returns an informer transform that reduces the memory of cached objects. It drops managed
+// fields and kubectl's copy of the manifest, which make up half of an object and which this program
+// never reads. It also lets Proxies share one copy of the parts that they have in common. A cached
+// object may therefore be written back only with a patch, and be changed only in a deep copy. The
+// transform is safe for concurrent use.
 func Compact() func(any) (any, error) {
 	parts := lru.New(maxAlike)
 	return func(in any) (any, error) {
 		if object, ok := in.(metav1.Object); ok {
 			object.SetManagedFields(nil)
-			// An object may come a second time, when its map is shared already, and to delete what is not there is a write.
+			// An object may be transformed a second time, when its annotations are already shared.
+			// Deleting even an absent key counts as a write to the map, so check for the key first.
 			if _, ok := object.GetAnnotations()[corev1.LastAppliedConfigAnnotation]; ok { //nolint:staticcheck // needed, as said above
 				delete(object.GetAnnotations(), corev1.LastAppliedConfigAnnotation)
 			}
 		}
+
 		if p, ok := in.(*v1alpha1.Proxy); ok {
 			compact(parts, p)
 		}
@@ -33,7 +37,7 @@ func Compact() func(any) (any, error) {
 	}
 }
 
-// maxAlike bounds the parts that are remembered for sharing; to forget one only costs memory.
+// maxAlike bounds the parts of objects that are cached for sharing. Evicting a part only costs memory.
 const maxAlike = 1024
 
 func compact(parts *lru.Cache, p *v1alpha1.Proxy) {
@@ -49,26 +53,31 @@ func compact(parts *lru.Cache, p *v1alpha1.Proxy) {
 	if s.Endpoint != nil {
 		share(parts, &s.Endpoint.TLS)
 	}
+
 	intern(&p.APIVersion, &p.Kind, &p.Namespace, &s.Provider, (*string)(&s.Mode), (*string)(&p.Status.Phase))
 	if rec := p.Status.Instance; rec != nil && rec.Certificate != "" {
 		intern(&rec.Certificate)
 	}
-	p.Status.Conditions = slices.Clone(p.Status.Conditions) // the decoder has left room for more
+	p.Status.Conditions = slices.Clone(p.Status.Conditions) // drops the spare capacity that the decoder has left
+
 	for i := range p.Status.Conditions {
 		c := &p.Status.Conditions[i]
 		intern(&c.Type, (*string)(&c.Status), &c.Reason, &c.Message)
 	}
 }
 
-// likeness is the same for equal parts of one type.
+// likeness is the cache key of a part of an object: a hash that is the same for equal values of the
+// type T.
 type likeness[T any] [sha256.Size]byte
 
-// share exchanges a part for an equal one that was seen before. Nobody may change it afterwards.
+// share replaces *part with an equal value from the cache parts, or else adds it to the cache. The
+// value must not be changed afterwards.
 func share[T any](parts *lru.Cache, part *T) {
 	text, err := json.Marshal(part)
 	if err != nil || string(text) == "null" {
 		return
 	}
+
 	key := likeness[T](sha256.Sum256(text))
 	seen, _ := parts.Get(key)
 	if equal, ok := seen.(T); ok {
@@ -78,7 +87,8 @@ func share[T any](parts *lru.Cache, part *T) {
 	parts.Add(key, *part)
 }
 
-// intern exchanges strings for one copy of each; one more after each garbage collection, since no handle is kept.
+// intern replaces each string with a shared copy. No unique.Handle is kept, so each garbage
+// collection can lead to one more copy.
 func intern(all ...*string) {
 	for _, s := range all {
 		*s = unique.Make(*s).Value()

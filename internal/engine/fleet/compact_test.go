@@ -17,7 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// TestCompactLosesNothingButManagedFields of whatever Proxy there may be.
+// Compact loses only the managed fields, for any Proxy.
 func TestCompactLosesNothingButManagedFields(t *testing.T) {
 	transform := Compact()
 	f := randfill.NewWithSeed(1).NilChance(0.3).NumElements(0, 3)
@@ -31,7 +31,10 @@ func TestCompactLosesNothingButManagedFields(t *testing.T) {
 			t.Fatalf("%v, %v, want %v", got, err, want)
 		}
 	}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "a", ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "kubectl"}}}}
+
+	pod := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: "a", ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "kubectl"}}},
+	}
 	if got, err := transform(pod); err != nil || got != any(pod) || pod.ManagedFields != nil || pod.Name != "a" {
 		t.Errorf("%v, %v", got, err)
 	}
@@ -40,14 +43,16 @@ func TestCompactLosesNothingButManagedFields(t *testing.T) {
 	}
 }
 
-// TestCompactKeepsOneCopy of what two Proxies have alike.
+// Compact keeps one copy of the parts that two Proxies have in common.
 func TestCompactKeepsOneCopy(t *testing.T) {
 	transform := Compact()
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // see intern
+
 	fresh := func(s string) string { return string([]byte(s)) }
 	decoded := func() *v1alpha1.Proxy {
 		p := &v1alpha1.Proxy{Spec: v1alpha1.ProxySpec{
-			Provider: fresh("cloud"), Attributes: map[string]v1alpha1.AttributeValue{fresh("country"): v1alpha1.AttributeValue(fresh("de"))},
+			Provider:   fresh("cloud"),
+			Attributes: map[string]v1alpha1.AttributeValue{fresh("country"): v1alpha1.AttributeValue(fresh("de"))},
 		}}
 		p.Spec.HealthCheck = &v1alpha1.HealthCheck{URL: "https://shop.example/"}
 		p.Annotations = map[string]string{corev1.LastAppliedConfigAnnotation: "{}", v1alpha1.AnnotationReplace: "1"}
@@ -57,15 +62,19 @@ func TestCompactKeepsOneCopy(t *testing.T) {
 		}
 		return p
 	}
+
 	at := func(s string) *byte { return unsafe.StringData(s) }
 	a, b := decoded(), decoded()
-	if at(a.Spec.Provider) != at(b.Spec.Provider) || at(string(a.Spec.Attributes["country"])) != at(string(b.Spec.Attributes["country"])) ||
+	if at(a.Spec.Provider) != at(b.Spec.Provider) ||
+		at(string(a.Spec.Attributes["country"])) != at(string(b.Spec.Attributes["country"])) ||
 		at(a.Status.Conditions[0].Message) != at(b.Status.Conditions[0].Message) {
 		t.Error("both have a copy of their own")
 	}
-	if a.Spec.HealthCheck != b.Spec.HealthCheck || !maps.Equal(b.Annotations, map[string]string{v1alpha1.AnnotationReplace: "1"}) {
+	if a.Spec.HealthCheck != b.Spec.HealthCheck ||
+		!maps.Equal(b.Annotations, map[string]string{v1alpha1.AnnotationReplace: "1"}) {
 		t.Errorf("health checks at %p and %p, annotations %v", a.Spec.HealthCheck, b.Spec.HealthCheck, b.Annotations)
 	}
+
 	for name := range a.Spec.Attributes {
 		for other := range b.Spec.Attributes {
 			if at(name) != at(other) {
@@ -75,14 +84,17 @@ func TestCompactKeepsOneCopy(t *testing.T) {
 	}
 }
 
-// TestAttributesAlikeAreOne map, and others another.
-func TestAttributesAlikeAreOne(t *testing.T) {
+// Equal attributes share one map, and different attributes do not.
+func TestEqualAttributesShareOneMap(t *testing.T) {
 	parts := lru.New(maxAlike)
 	shared := func(m map[string]string) map[string]string { share(parts, &m); return m }
-	a, b := shared(map[string]string{"country": "de", "tier": "1"}), shared(map[string]string{"tier": "1", "country": "de"})
+	a, b := shared(map[string]string{
+		"country": "de", "tier": "1",
+	}), shared(map[string]string{"tier": "1", "country": "de"})
 	if reflect.ValueOf(a).Pointer() != reflect.ValueOf(b).Pointer() {
 		t.Error("two maps for the same attributes")
 	}
+
 	for _, other := range []map[string]string{{"country": "de"}, {"country": "de", "tier": "2"}, {}, nil} {
 		if got := shared(other); !maps.Equal(got, other) {
 			t.Errorf("%v for %v", got, other)
@@ -90,14 +102,15 @@ func TestAttributesAlikeAreOne(t *testing.T) {
 	}
 }
 
-// TestCompactWritesToNothingThatIsShared, for the race detector: client-go transforms the objects of a streamed list twice, while
-// those of the list before are being read.
+// TestCompactWritesToNothingThatIsShared, for the race detector: client-go transforms the objects
+// of a streamed list twice, while those of the list before are being read.
 func TestCompactWritesToNothingThatIsShared(t *testing.T) {
 	var cached v1alpha1.Proxy
 	randfill.NewWithSeed(1).NilChance(0).NumElements(1, 3).Fill(&cached)
 	transform, listed := Compact(), cached.DeepCopy()
 	var reader sync.WaitGroup
 	defer reader.Wait()
+
 	for i, p := range []*v1alpha1.Proxy{&cached, listed, listed} {
 		if i == 2 {
 			reader.Go(func() { cached.DeepCopy() })

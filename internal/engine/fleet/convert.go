@@ -15,8 +15,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// FromObject returns the snapshot of p with the credentials that its spec names. creds is nil when the spec names none
-// or when they cannot be read. p is not kept, but the CA bundle in its spec is shared and must not be changed.
+// FromObject returns the snapshot of p with the credentials that its spec names. creds is nil when
+// the spec names none or when they cannot be read. p is not kept, but the CA bundle in its spec is
+// shared and must not be changed.
 func FromObject(p *v1alpha1.Proxy, creds *provider.Credentials) *Proxy {
 	out := &Proxy{
 		Key:        types.NamespacedName{Namespace: p.Namespace, Name: p.Name},
@@ -35,20 +36,24 @@ func FromObject(p *v1alpha1.Proxy, creds *provider.Credentials) *Proxy {
 		Phase:      p.Status.Phase,
 		Probe:      p.Spec.Probe(),
 	}
+
 	out.DefaultInterval = p.Spec.HealthCheck == nil || p.Spec.HealthCheck.Interval == nil
 	if p.Spec.Auth != nil {
 		out.Credentials, out.CredentialsMissing = creds, creds == nil
 	}
+
 	provisioned := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionProvisioned)
 	out.Provisioned = provisioned != nil && provisioned.Status == metav1.ConditionTrue
 	if p.Managed() {
 		out.fromManaged(p, provisioned)
 	} else if e := p.Spec.Endpoint; e != nil {
-		// The spec is what an External proxy is: the status only repeats it, perhaps that of an older generation.
+		// An External proxy is defined by its spec. The status only repeats the endpoint, and may
+		// be from an older generation.
 		out.Endpoint = Endpoint{Scheme: e.Scheme, Host: e.Host, Port: e.Port}
 		out.TLS, out.Provisioned = e.TLS, true
 		out.Rotating = RotatingSpec(p.Spec.Rotating)
 	}
+
 	if out.Endpoint.Scheme == "" {
 		out.Endpoint.Scheme = v1alpha1.DefaultEndpointScheme
 	}
@@ -75,6 +80,7 @@ func (p *Proxy) fromManaged(o *v1alpha1.Proxy, provisioned *metav1.Condition) {
 	if rec := o.Status.Instance; rec != nil && rec.Certificate != "" {
 		p.Endpoint.Scheme, p.Endpoint.Certificate = proxyspec.HTTPS, rec.Certificate
 	}
+
 	p.ExitAddress = ProviderExit(&o.Status)
 	if provisioned != nil {
 		p.ObservedAt = provisioned.LastTransitionTime.Time
@@ -86,12 +92,19 @@ func (p *Proxy) fromManaged(o *v1alpha1.Proxy, provisioned *metav1.Condition) {
 
 func reported(p *v1alpha1.Proxy, out *Proxy) Verdict {
 	v := Verdict{Subject: out.Subject()}
-	// The Secret may have been changed since, or the proxy may not have taken the change yet.
+	// The reported verdict applies to the credentials in the status. The Secret may have changed
+	// since, or the proxy may not have applied the change yet.
 	v.Subject.CredentialRevision = p.Status.CredentialRevision
 	if st := p.Status; out.Mode == v1alpha1.ModeExternal && st.IP != "" {
-		// The spec may have been changed since the status was written, which then speaks of another endpoint.
-		v.Subject.Endpoint = Endpoint{Scheme: cmp.Or(st.Scheme, v1alpha1.DefaultEndpointScheme), Host: st.IP, Port: st.Port}
+		// The spec may have changed since the status was written. The status then describes another
+		// endpoint.
+		v.Subject.Endpoint = Endpoint{
+			Scheme: cmp.Or(st.Scheme, v1alpha1.DefaultEndpointScheme),
+			Host:   st.IP,
+			Port:   st.Port,
+		}
 	}
+
 	if p.Status.ExitObserved {
 		v.Exit, v.ExitVaries = p.Status.ExitAddress, p.Status.ExitAddress == ""
 	}
@@ -100,6 +113,7 @@ func reported(p *v1alpha1.Proxy, out *Proxy) Verdict {
 	if c == nil {
 		return v
 	}
+
 	switch c.Status {
 	case metav1.ConditionTrue:
 		v.Health = Healthy
@@ -108,13 +122,15 @@ func reported(p *v1alpha1.Proxy, out *Proxy) Verdict {
 	case metav1.ConditionUnknown:
 		v.Health = HealthUnknown
 	}
+
 	v.Reason, v.Message = c.Reason, c.Message
 	if c.Reason == v1alpha1.ReasonSharedCauseSuspected {
 		v.Held = true
-		if p.Status.LatencyMillis != nil { // it was Healthy when the hold began
+		if p.Status.LatencyMillis != nil { // the proxy was Healthy when the hold began
 			v.Health = Healthy
 		}
 	}
+
 	if p.Status.LatencyMillis != nil {
 		v.Latency = time.Duration(*p.Status.LatencyMillis) * time.Millisecond
 	}

@@ -15,7 +15,10 @@ import (
 )
 
 func condition(kind string, status metav1.ConditionStatus, reason string) metav1.Condition {
-	return metav1.Condition{Type: kind, Status: status, Reason: reason, Message: "about " + kind, LastTransitionTime: metav1.NewTime(epoch)}
+	return metav1.Condition{
+		Type: kind, Status: status, Reason: reason, Message: "about " + kind,
+		LastTransitionTime: metav1.NewTime(epoch),
+	}
 }
 
 // running is a Managed Proxy as the API server stores it once its instance runs and was probed.
@@ -23,11 +26,13 @@ func running() *v1alpha1.Proxy {
 	return &v1alpha1.Proxy{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a", UID: types.UID("u1"), Generation: 3},
 		Spec: v1alpha1.ProxySpec{
-			Mode: v1alpha1.ModeManaged, Provider: "cloud", Attributes: map[string]v1alpha1.AttributeValue{"country": "de"},
+			Mode: v1alpha1.ModeManaged, Provider: "cloud",
+			Attributes:          map[string]v1alpha1.AttributeValue{"country": "de"},
 			MaxConcurrentLeases: ptr.To[int32](4),
 		},
 		Status: v1alpha1.ProxyStatus{
-			Phase: v1alpha1.PhaseReady, ProviderID: "zones/a/instances/x", IP: "192.0.2.1", Port: 3128, ExitAddress: "198.51.100.1",
+			Phase: v1alpha1.PhaseReady, ProviderID: "zones/a/instances/x",
+			IP: "192.0.2.1", Port: 3128, ExitAddress: "198.51.100.1",
 			Instance:      &v1alpha1.InstanceRecord{Attempt: 2, RequestedAt: metav1.NewMicroTime(epoch)},
 			LatencyMillis: ptr.To[int64](12), LastHealthCheckTime: ptr.To(metav1.NewTime(epoch.Add(time.Minute))),
 			Conditions: []metav1.Condition{
@@ -43,18 +48,23 @@ func TestFromObjectTakesOverEverything(t *testing.T) {
 	got := fleet.FromObject(p, nil)
 	endpoint := fleet.Endpoint{Scheme: "http", Host: "192.0.2.1", Port: 3128}
 	want := &fleet.Proxy{
-		Key: name("a"), UID: "u1", Generation: 3, Mode: v1alpha1.ModeManaged, Provider: "cloud", ProviderID: "zones/a/instances/x",
-		Attempt: 2, Endpoint: endpoint, ExitAddress: "198.51.100.1", Attributes: map[string]string{"country": "de"}, Cap: 4,
+		Key: name("a"), UID: "u1", Generation: 3, Mode: v1alpha1.ModeManaged,
+		Provider: "cloud", ProviderID: "zones/a/instances/x",
+		Attempt: 2, Endpoint: endpoint, ExitAddress: "198.51.100.1",
+		Attributes: map[string]string{"country": "de"}, Cap: 4,
 		Provisioned: true, Phase: v1alpha1.PhaseReady, Probe: p.Spec.Probe(), ObservedAt: epoch,
 		Reported: fleet.Verdict{
-			Subject: fleet.Subject{UID: "u1", Attempt: 2, Endpoint: endpoint}, Health: fleet.Healthy, Reason: v1alpha1.ReasonProbeSucceeded,
+			Subject: fleet.Subject{UID: "u1", Attempt: 2, Endpoint: endpoint},
+			Health:  fleet.Healthy, Reason: v1alpha1.ReasonProbeSucceeded,
 			Message: "about Healthy", Latency: 12 * time.Millisecond, At: epoch.Add(time.Minute),
 		},
 	}
+
 	want.DefaultInterval = true
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
+
 	p.Spec.Attributes["country"] = "fr"
 	if got.Attributes["country"] != "de" {
 		t.Error("the snapshot changes with the object it was made from")
@@ -70,6 +80,7 @@ func TestFromObject(t *testing.T) {
 		p.Spec.Endpoint = &v1alpha1.Endpoint{Host: "proxy.example", Port: 8080}
 		p.Status = v1alpha1.ProxyStatus{}
 	}
+
 	condition := func(kind string, status metav1.ConditionStatus, reason string) func(*object) {
 		return func(p *object) {
 			for i := range p.Status.Conditions {
@@ -79,6 +90,7 @@ func TestFromObject(t *testing.T) {
 			}
 		}
 	}
+
 	for _, tc := range []struct {
 		name, reason string
 		change       []func(*object)
@@ -94,17 +106,24 @@ func TestFromObject(t *testing.T) {
 		{name: "no status", reason: "nothing is offered before anything is known",
 			change: []func(*object){func(p *object) { p.Status = v1alpha1.ProxyStatus{} }},
 			want: func(p *fleet.Proxy) bool {
-				return !p.Provisioned && !p.Probeable() && p.ObservedAt.IsZero() && p.Reported.Health == fleet.HealthUnknown && p.Reported.Reason == ""
+				return !p.Provisioned && !p.Probeable() && p.ObservedAt.IsZero() &&
+					p.Reported.Health == fleet.HealthUnknown && p.Reported.Reason == ""
 			}},
 		{name: "no address", reason: "a running instance may have none yet",
 			change: []func(*object){func(p *object) { p.Status.IP, p.Status.Port = "", 0 }},
-			want:   func(p *fleet.Proxy) bool { return !p.Probeable() && p.Endpoint == fleet.Endpoint{Scheme: "http"} }},
+			want: func(p *fleet.Proxy) bool {
+				return !p.Probeable() && p.Endpoint == fleet.Endpoint{Scheme: "http"}
+			}},
 		{name: "not provisioned", reason: "the condition decides",
-			change: []func(*object){condition(v1alpha1.ConditionProvisioned, metav1.ConditionFalse, v1alpha1.ReasonDraining)},
-			want:   func(p *fleet.Proxy) bool { return !p.Provisioned && p.Withheld() == fleet.WithheldUnavailable }},
+			change: []func(*object){
+				condition(v1alpha1.ConditionProvisioned, metav1.ConditionFalse, v1alpha1.ReasonDraining),
+			},
+			want: func(p *fleet.Proxy) bool { return !p.Provisioned && p.Withheld() == fleet.WithheldUnavailable }},
 		{name: "unknown provisioned", reason: "Unobserved is not True",
-			change: []func(*object){condition(v1alpha1.ConditionProvisioned, metav1.ConditionUnknown, v1alpha1.ReasonUnobserved)},
-			want:   func(p *fleet.Proxy) bool { return !p.Provisioned }},
+			change: []func(*object){
+				condition(v1alpha1.ConditionProvisioned, metav1.ConditionUnknown, v1alpha1.ReasonUnobserved),
+			},
+			want: func(p *fleet.Proxy) bool { return !p.Provisioned }},
 		{name: "draining", reason: "drainingSince withdraws it",
 			change: []func(*object){func(p *object) { p.Status.DrainingSince = ptr.To(metav1.NewMicroTime(epoch)) }},
 			want:   func(p *fleet.Proxy) bool { return p.Draining && !p.Replacing && p.Probeable() }},
@@ -123,20 +142,25 @@ func TestFromObject(t *testing.T) {
 		{name: "credentials", reason: "their revision is part of the subject", creds: creds,
 			change: []func(*object){auth, func(p *object) { p.Status.CredentialRevision = "r1" }},
 			want: func(p *fleet.Proxy) bool {
-				return p.Credentials == creds && !p.CredentialsMissing && p.Subject().CredentialRevision == "r1" && p.Reported.Subject == p.Subject()
+				return p.Credentials == creds && !p.CredentialsMissing &&
+					p.Subject().CredentialRevision == "r1" && p.Reported.Subject == p.Subject()
 			}},
 		{name: "credentials missing", reason: "neither offered nor probed without them", change: []func(*object){auth},
 			want: func(p *fleet.Proxy) bool { return p.CredentialsMissing && p.Credentials == nil && !p.Probeable() }},
 		{name: "credentials nobody asked for", reason: "the spec names none", creds: creds,
 			want: func(p *fleet.Proxy) bool { return p.Credentials == nil && !p.CredentialsMissing }},
 		{name: "unhealthy", reason: "for seeding",
-			change: []func(*object){condition(v1alpha1.ConditionHealthy, metav1.ConditionFalse, v1alpha1.ReasonTimeout)},
+			change: []func(*object){
+				condition(v1alpha1.ConditionHealthy, metav1.ConditionFalse, v1alpha1.ReasonTimeout),
+			},
 			want: func(p *fleet.Proxy) bool {
 				return p.Reported.Health == fleet.Unhealthy && p.Reported.Reason == v1alpha1.ReasonTimeout
 			}},
 		{name: "held while healthy", reason: "it stands as it was",
-			change: []func(*object){condition(v1alpha1.ConditionHealthy, metav1.ConditionUnknown, v1alpha1.ReasonSharedCauseSuspected)},
-			want:   func(p *fleet.Proxy) bool { return p.Reported.Held && p.Reported.Health == fleet.Healthy }},
+			change: []func(*object){
+				condition(v1alpha1.ConditionHealthy, metav1.ConditionUnknown, v1alpha1.ReasonSharedCauseSuspected),
+			},
+			want: func(p *fleet.Proxy) bool { return p.Reported.Held && p.Reported.Health == fleet.Healthy }},
 		{name: "held without ever having been healthy", reason: "nothing was known of it",
 			change: []func(*object){
 				condition(v1alpha1.ConditionHealthy, metav1.ConditionUnknown, v1alpha1.ReasonSharedCauseSuspected),
@@ -145,16 +169,19 @@ func TestFromObject(t *testing.T) {
 			want: func(p *fleet.Proxy) bool { return p.Reported.Held && p.Reported.Health == fleet.HealthUnknown }},
 		{name: "external", reason: "its spec is all there is", change: []func(*object){external},
 			want: func(p *fleet.Proxy) bool {
-				return p.Mode == v1alpha1.ModeExternal && p.Provider == "" && p.ProviderID == "" && p.Attempt == 0 && p.Provisioned &&
+				return p.Mode == v1alpha1.ModeExternal && p.Provider == "" &&
+					p.ProviderID == "" && p.Attempt == 0 && p.Provisioned &&
 					p.Endpoint == fleet.Endpoint{Scheme: "http", Host: "proxy.example", Port: 8080} &&
 					p.LeaseKey() == fleet.LeaseKey{UID: "u1", Endpoint: p.Endpoint}
 			}},
-		{name: "external with the status of an older endpoint", reason: "what was reported is about that one", change: []func(*object){
-			func(p *object) { st := p.Status; external(p); p.Status = st },
-		}, want: func(p *fleet.Proxy) bool {
-			return p.Endpoint.Host == "proxy.example" && p.Reported.Health == fleet.Healthy && p.Reported.Subject != p.Subject() &&
-				p.Reported.Subject.Endpoint == fleet.Endpoint{Scheme: "http", Host: "192.0.2.1", Port: 3128}
-		}},
+		{name: "external with the status of an older endpoint",
+			reason: "what was reported is about that one", change: []func(*object){
+				func(p *object) { st := p.Status; external(p); p.Status = st },
+			}, want: func(p *fleet.Proxy) bool {
+				return p.Endpoint.Host == "proxy.example" && p.Reported.Health == fleet.Healthy &&
+					p.Reported.Subject != p.Subject() &&
+					p.Reported.Subject.Endpoint == fleet.Endpoint{Scheme: "http", Host: "192.0.2.1", Port: 3128}
+			}},
 		{name: "external as reported", reason: "the status speaks of this endpoint", change: []func(*object){
 			func(p *object) {
 				st := p.Status
@@ -182,8 +209,10 @@ func TestLeasesOutliveRotationAndEndWithTheInstance(t *testing.T) {
 	p.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "creds"}}
 	rotated := fleet.FromObject(p, &provider.Credentials{Username: "u", Password: "p", Revision: "r2"})
 	if rotated.LeaseKey() != before.LeaseKey() || rotated.Subject() == before.Subject() {
-		t.Errorf("a rotation leaves the lease key %v (before %v) and the subject %v", rotated.LeaseKey(), before.LeaseKey(), rotated.Subject())
+		t.Errorf("a rotation leaves the lease key %v (before %v) and the subject %v",
+			rotated.LeaseKey(), before.LeaseKey(), rotated.Subject())
 	}
+
 	p.Status.Instance.Attempt++
 	if next := fleet.FromObject(p, nil); next.LeaseKey() == before.LeaseKey() {
 		t.Errorf("a new instance inherits the lease key %v", next.LeaseKey())
@@ -191,7 +220,10 @@ func TestLeasesOutliveRotationAndEndWithTheInstance(t *testing.T) {
 }
 
 func TestEndpointText(t *testing.T) {
-	for host, want := range map[string]string{"192.0.2.1": "http://192.0.2.1:80", "2001:db8::1": "http://[2001:db8::1]:80", "a.test": "http://a.test:80"} {
+	for host, want := range map[string]string{
+		"192.0.2.1":   "http://192.0.2.1:80",
+		"2001:db8::1": "http://[2001:db8::1]:80", "a.test": "http://a.test:80",
+	} {
 		if got := (fleet.Endpoint{Scheme: "http", Host: host, Port: 80}).URL(); got != want {
 			t.Errorf("URL of %s: %s, want %s", host, got, want)
 		}

@@ -5,7 +5,7 @@ import "slices"
 // Scope is the Proxies of one provider in one namespace. Replacement budgets apply to a scope.
 type Scope struct{ Provider, Namespace string }
 
-// Count describes a scope. The slices are sorted and must not be changed.
+// Count summarizes the Proxies of one Scope. The slices are sorted and must not be changed.
 type Count struct {
 	// Recorded is how many Proxies have an instance in their status.
 	Recorded int
@@ -62,7 +62,8 @@ func (s *Store) add(p counted, n int) {
 	}
 }
 
-// toggle returns a copy of sorted with name removed if it was there and added if not. Readers may still hold the original.
+// toggle returns a copy of sorted with name removed if it was there and added if not. It makes a
+// copy because readers may still hold the original.
 func toggle(sorted []string, name string) []string {
 	i, found := slices.BinarySearch(sorted, name)
 	if found {

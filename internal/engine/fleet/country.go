@@ -18,7 +18,8 @@ func (p *Proxy) ObservedCountry() string {
 	return p.Verdict.Country
 }
 
-// FallbackCountry returns the observed country if selectors use it, because p states none.
+// FallbackCountry returns the observed country, which selectors use if p has no country attribute.
+// It returns "" if p has that attribute.
 func (p *Proxy) FallbackCountry() string {
 	if _, stated := p.Attributes[policy.Country]; stated {
 		return ""
@@ -26,10 +27,10 @@ func (p *Proxy) FallbackCountry() string {
 	return p.ObservedCountry()
 }
 
-// CountryHint explains why f selects no proxy if its country is the cause, and otherwise returns "".
-// The hint names only the countries of proxies that the rest of f selects.
+// CountryHint explains why f selects no proxy if the country in f is the cause, and otherwise
+// returns "". The hint names only the countries of proxies that the rest of f selects.
 func (s *Store) CountryHint(f policy.Filter) string {
-	// A token that is bound to a country must not learn about the others.
+	// A token that is bound to a country must not learn which other countries have proxies.
 	if _, asked := f.Selector[policy.Country]; !asked || f.StatedOnly {
 		return ""
 	}

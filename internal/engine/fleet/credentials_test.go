@@ -17,9 +17,11 @@ const sentinel = "SENTINEL"
 
 func secret(username, password string) *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: "creds", UID: "s1", Labels: map[string]string{v1alpha1.LabelProxyAuth: "true"}},
-		Type:       corev1.SecretTypeBasicAuth,
-		Data:       map[string][]byte{"username": []byte(username), "password": []byte(password)},
+		ObjectMeta: metav1.ObjectMeta{
+			Name: "creds", UID: "s1", Labels: map[string]string{v1alpha1.LabelProxyAuth: "true"},
+		},
+		Type: corev1.SecretTypeBasicAuth,
+		Data: map[string][]byte{"username": []byte(username), "password": []byte(password)},
 	}
 }
 
@@ -37,25 +39,59 @@ func TestCredentialsFromSecret(t *testing.T) {
 		{name: "colon in the password", user: user, password: "a:b"},
 		{name: "as long as allowed", user: long, password: long},
 		{name: "other bytes", user: "ü \t" + sentinel, password: "\x01" + sentinel},
-		{name: "no label", user: user, password: pass, change: func(s *corev1.Secret) { s.Labels = nil }, want: v1alpha1.LabelProxyAuth},
-		{name: "label with another value", user: user, password: pass, change: func(s *corev1.Secret) { s.Labels[v1alpha1.LabelProxyAuth] = "yes" }, want: v1alpha1.LabelProxyAuth},
-		{name: "opaque", user: user, password: pass, change: func(s *corev1.Secret) { s.Type = corev1.SecretTypeOpaque }, want: `type "Opaque"`},
+		{
+			name: "no label", user: user, password: pass,
+			change: func(s *corev1.Secret) { s.Labels = nil }, want: v1alpha1.LabelProxyAuth,
+		},
+		{
+			name: "label with another value", user: user, password: pass,
+			change: func(s *corev1.Secret) { s.Labels[v1alpha1.LabelProxyAuth] = "yes" },
+			want:   v1alpha1.LabelProxyAuth,
+		},
+		{
+			name: "opaque", user: user, password: pass,
+			change: func(s *corev1.Secret) { s.Type = corev1.SecretTypeOpaque }, want: `type "Opaque"`,
+		},
 		{name: "no type", user: user, password: pass, change: func(s *corev1.Secret) { s.Type = "" }, want: `type ""`},
-		{name: "no data", user: user, password: pass, change: func(s *corev1.Secret) { s.Data = nil }, want: `no key "username"`},
-		{name: "no user", user: user, password: pass, change: func(s *corev1.Secret) { delete(s.Data, "username") }, want: `no key "username"`},
-		{name: "no password", user: user, password: pass, change: func(s *corev1.Secret) { delete(s.Data, "password") }, want: `no key "password"`},
+		{
+			name: "no data", user: user, password: pass,
+			change: func(s *corev1.Secret) { s.Data = nil }, want: `no key "username"`,
+		},
+		{
+			name: "no user", user: user, password: pass,
+			change: func(s *corev1.Secret) { delete(s.Data, "username") }, want: `no key "username"`,
+		},
+		{
+			name: "no password", user: user, password: pass,
+			change: func(s *corev1.Secret) { delete(s.Data, "password") }, want: `no key "password"`,
+		},
 		{name: "empty user", password: pass, want: `key "username" is empty`},
 		{name: "empty password", user: user, want: `key "password" is empty`},
 		{name: "API key with an empty password", user: user, external: true},
-		{name: "API key without a password", user: user, external: true, change: func(s *corev1.Secret) { delete(s.Data, "password") }},
+		{
+			name: "API key without a password", user: user, external: true,
+			change: func(s *corev1.Secret) { delete(s.Data, "password") },
+		},
 		{name: "External with an empty user", password: pass, external: true, want: `key "username" is empty`},
-		{name: "password in Latin-1", user: user, password: "\xe4" + sentinel, external: true, want: `key "password" is not valid UTF-8`},
+		{
+			name: "password in Latin-1", user: user, password: "\xe4" + sentinel,
+			external: true, want: `key "password" is not valid UTF-8`,
+		},
 		{name: "user in Latin-1", user: "\xe4" + sentinel, password: pass, want: `key "username" is not valid UTF-8`},
 		{name: "colon in the user", user: "a:" + sentinel, password: pass, want: `key "username" contains a ':'`},
-		{name: "newline after the user", user: user + "\n", password: pass, want: `key "username" contains a line break`},
-		{name: "newline after the password", user: user, password: pass + "\n", want: `key "password" contains a line break`},
+		{
+			name: "newline after the user", user: user + "\n", password: pass,
+			want: `key "username" contains a line break`,
+		},
+		{
+			name: "newline after the password", user: user, password: pass + "\n",
+			want: `key "password" contains a line break`,
+		},
 		{name: "carriage return", user: user, password: pass + "\r", want: `key "password" contains a line break`},
-		{name: "header injection", user: user, password: "x\r\nHost: " + sentinel, want: `key "password" contains a line break`},
+		{
+			name: "header injection", user: user, password: "x\r\nHost: " + sentinel,
+			want: `key "password" contains a line break`,
+		},
 		{name: "NUL", user: user, password: "x\x00" + sentinel, want: `key "password" contains`},
 		{name: "user too long", user: "x" + long, password: pass, want: `key "username" is 1025 bytes`},
 		{name: "password too long", user: user, password: "x" + long, want: `key "password" is 1025 bytes`},
@@ -65,17 +101,21 @@ func TestCredentialsFromSecret(t *testing.T) {
 			if tc.change != nil {
 				tc.change(s)
 			}
+
 			got, err := fleet.CredentialsFromSecret(s, tc.external)
 			if tc.want == "" {
 				if err != nil || got.Username != tc.user || got.Password != tc.password || len(got.Revision) != 16 {
 					t.Fatalf("got %v, %v", got, err)
 				}
-				if text := fmt.Sprintf("%v %+v %#v %s", got, got, *got, got.Revision); strings.Contains(text, sentinel) {
+				if text := fmt.Sprintf("%v %+v %#v %s",
+					got, got, *got, got.Revision); strings.Contains(text, sentinel) {
 					t.Errorf("formatting shows a value: %s", text)
 				}
 				return
 			}
-			if err == nil || got != nil || !strings.Contains(err.Error(), tc.want) || !strings.Contains(err.Error(), `"creds"`) {
+
+			if err == nil || got != nil || !strings.Contains(err.Error(), tc.want) ||
+				!strings.Contains(err.Error(), `"creds"`) {
 				t.Fatalf("got %v, error %v; want one that names the Secret and says %s", got, err, tc.want)
 			}
 			if strings.Contains(err.Error(), sentinel) {
@@ -92,12 +132,14 @@ func TestCredentialRevision(t *testing.T) {
 		must(t, err)
 		return c.Revision
 	}
+
 	same := secret("ab", "c")
 	same.ResourceVersion, same.Annotations = "7", map[string]string{"touched": "yes"}
 	same.Data["note"] = []byte("more")
 	if of(secret("ab", "c")) != of(same) {
 		t.Error("the revision changes with something that is no credential")
 	}
+
 	seen := map[string]string{}
 	for _, pair := range [][2]string{{"ab", "c"}, {"a", "bc"}, {"ab", "C"}, {"c", "ab"}, {"ab", "cc"}} {
 		r := of(secret(pair[0], pair[1]))
@@ -106,6 +148,7 @@ func TestCredentialRevision(t *testing.T) {
 		}
 		seen[r] = fmt.Sprint(pair)
 	}
+
 	other := secret("ab", "c")
 	other.UID = "s2"
 	if of(other) == of(secret("ab", "c")) {

@@ -16,7 +16,8 @@ func ProviderExit(st *v1alpha1.ProxyStatus) string {
 	return st.ExitAddress
 }
 
-// Exit returns the address that sites see, as the provider reports it or probes have observed it, or "" if it is unknown.
+// Exit returns the address that sites see, as the provider reports it or probes have observed it,
+// or "" if it is unknown.
 func (p *Proxy) Exit() string {
 	if p.ExitAddress == "" && p.Probe.ObserveExit {
 		return p.Verdict.Exit
@@ -24,8 +25,9 @@ func (p *Proxy) Exit() string {
 	return p.ExitAddress
 }
 
-// ExitKey is equal for proxies that a site cannot tell apart. It includes the namespace, so that no tenant can put another's
-// exits into cooldown. The zero value stands for no exit.
+// ExitKey identifies an exit, and is equal for proxies that a site cannot tell apart. It includes
+// the namespace, so that no tenant can put another tenant's exits into cooldown. The zero value
+// stands for no exit.
 type ExitKey struct {
 	Namespace string
 	// ID is an address or a hash that depends on credentials. It must not be shown to clients.
@@ -35,8 +37,8 @@ type ExitKey struct {
 // String returns the key as text.
 func (k ExitKey) String() string { return k.Namespace + "/" + k.ID }
 
-// ExitKeys returns the key of the exit address of p and, for an External proxy, the key of its endpoint and credentials. Either
-// can be zero. A rotating proxy has neither, because its exits get no cooldowns.
+// ExitKeys returns the key of the exit address of p and, for an External proxy, the key of its endpoint
+// and credentials. Either can be zero. A rotating proxy has neither, because its exits get no cooldowns.
 func (p *Proxy) ExitKeys() (keys [2]ExitKey) {
 	if p.Rotating != nil {
 		return keys
@@ -44,6 +46,7 @@ func (p *Proxy) ExitKeys() (keys [2]ExitKey) {
 	if address := p.Exit(); address != "" {
 		keys[0] = ExitKey{p.Key.Namespace, address}
 	}
+
 	if p.Mode == v1alpha1.ModeExternal && !p.CredentialsMissing {
 		text := fmt.Appendf(nil, "%s://%s", p.Endpoint.Scheme, strings.ToLower(p.Endpoint.Address()))
 		if c := p.Credentials; c != nil { // vendors select the exit by user name or password

@@ -5,10 +5,12 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// Failure is why a probe has failed. Reason and Message are as in a Verdict. The zero value stands for no failure.
+// Failure is why a probe has failed. Reason and Message are as in a Verdict. The zero value stands
+// for no failure.
 type Failure struct{ Reason, Message string }
 
-// Failure returns the cause of an Unhealthy verdict, and otherwise why the last probe has failed, if it has.
+// Failure returns the cause of an Unhealthy verdict, and otherwise why the last probe has failed,
+// if it has.
 func (p *Proxy) Failure() Failure {
 	switch {
 	case p.Verdict.Health == Unhealthy:
@@ -19,14 +21,17 @@ func (p *Proxy) Failure() Failure {
 	return Failure{}
 }
 
-// SetFailure records how the last probe of subject has ended. It changes nothing if the Proxy has another subject by now.
+// SetFailure records the failure f of the last probe of subject, where a zero f means success. It
+// changes nothing if the Proxy has another subject by now.
 func (s *Store) SetFailure(key types.NamespacedName, subject Subject, f Failure) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	old := s.proxies[key]
 	if old == nil || old.Subject() != subject || ptr.Deref(old.lastFailure, Failure{}) == f {
 		return
 	}
+
 	next := *old
 	next.lastFailure = nil
 	if f != (Failure{}) {

@@ -2,7 +2,7 @@ package fleet
 
 import "k8s.io/apimachinery/pkg/types"
 
-// Instance is what a backend can tell of: an instance and where it serves.
+// Instance identifies a backend's instance, and the endpoint at which it serves.
 type Instance struct {
 	UID      string
 	ID       string
@@ -10,18 +10,20 @@ type Instance struct {
 	Endpoint Endpoint
 }
 
-// Instance returns the one that p's status records.
+// Instance returns the instance that p's status records.
 func (p *Proxy) Instance() Instance {
 	return Instance{UID: p.UID, ID: p.ProviderID, Attempt: p.Attempt, Endpoint: p.Endpoint}
 }
 
-// SetGone records whether inst no longer serves where the snapshot under key says. It holds for as long as the snapshot
-// speaks of that instance, and bridges the time until the status says so, too. The verdict goes either way: what was known
-// of the address before it was left says nothing of whoever is there when it is back. It returns false and changes nothing
-// when the snapshot speaks of another instance.
+// SetGone records whether inst has stopped serving at the endpoint in the snapshot under key. The
+// mark lasts as long as the snapshot describes that instance, and bridges the time until the status
+// shows the change too. Both setting and clearing the mark drop the health verdict, because earlier
+// probes of an address say nothing about the server that is there after it returns. SetGone returns
+// false and changes nothing if the snapshot describes another instance.
 func (s *Store) SetGone(key types.NamespacedName, inst Instance, gone bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	old := s.proxies[key]
 	if old == nil || old.Instance() != inst {
 		return false
@@ -29,6 +31,7 @@ func (s *Store) SetGone(key types.NamespacedName, inst Instance, gone bool) bool
 	if old.Gone == gone {
 		return true
 	}
+
 	next := *old
 	next.Gone, next.AddressLost, next.Verdict = gone, false, Verdict{Subject: next.Subject()}
 	next.Suspended = nil

@@ -31,8 +31,8 @@ func wantWithheld(t *testing.T, s *fleet.Store, when string, want fleet.Withheld
 	}
 }
 
-// TestWhatIsGoneIsNeitherOfferedNorProbed: whoever has the address now must get neither clients nor credentials. That it
-// is back says nothing of how well.
+// The new owner of the address must get neither clients nor credentials. If the instance returns,
+// its health is unknown.
 func TestWhatIsGoneIsNeitherOfferedNorProbed(t *testing.T) {
 	s := fleet.NewStore()
 	s.Apply(managed("a", withRevision("r1")))
@@ -43,6 +43,7 @@ func TestWhatIsGoneIsNeitherOfferedNorProbed(t *testing.T) {
 	if v := s.Get(name("a")).Verdict; v.Health != fleet.HealthUnknown {
 		t.Errorf("gone, and still called healthy: %+v", v)
 	}
+
 	healthy(t, s, "a") // of a probe that was under way
 	wantWithheld(t, s, "gone, with a late verdict", fleet.WithheldGone, false)
 	setGone(t, s, "a", false)
@@ -51,20 +52,23 @@ func TestWhatIsGoneIsNeitherOfferedNorProbed(t *testing.T) {
 	wantWithheld(t, s, "back and probed", fleet.WithheldNot, true)
 }
 
-// TestGoneComesAfterWhatTheUserCanMend, and before what follows from it.
-func TestGoneComesAfterWhatTheUserCanMend(t *testing.T) {
+// WithheldGone ranks after the reasons that the user can fix, and before the reasons that follow
+// from it.
+func TestGoneRanksAfterTheReasonsThatTheUserCanFix(t *testing.T) {
 	p := managed("a")
 	p.Gone, p.AddressLost, p.CredentialsMissing = true, true, true
 	if got := p.Withheld(); got != fleet.WithheldCredentials {
 		t.Errorf("withheld as %q, want %q", got, fleet.WithheldCredentials)
 	}
+
 	p.CredentialsMissing = false
 	if got := p.Withheld(); got != fleet.WithheldGone {
 		t.Errorf("withheld as %q, want %q", got, fleet.WithheldGone)
 	}
 }
 
-// TestWhatIsGoneClaimsNoAddress: its address may be another's by now, who is not to wait for the status.
+// The address of a gone instance may belong to another proxy by now, which must not have to wait
+// for the status.
 func TestWhatIsGoneClaimsNoAddress(t *testing.T) {
 	s := fleet.NewStore()
 	s.Apply(managed("b", at("x.test", epoch)))
@@ -78,9 +82,11 @@ func TestWhatIsGoneClaimsNoAddress(t *testing.T) {
 	if got := s.Get(name("b")).Withheld(); got != fleet.WithheldNot {
 		t.Errorf("b is withheld as %q with nobody else at its address", got)
 	}
+
 	if got := w.Take(); len(got) != 2 {
 		t.Errorf("told are %v, want a and b", got)
 	}
+
 	s.Apply(managed("a", at("x.test", epoch.Add(time.Hour))))
 	wantClaim(t, s, "a is gone and observed anew", false, false)
 	setGone(t, s, "a", false)
@@ -93,7 +99,7 @@ func TestWhatIsGoneClaimsNoAddress(t *testing.T) {
 	wantClaim(t, s, "and back", true, false)
 }
 
-// TestGoneIsAboutOneInstance: what the status says of the same instance does not bring it back, and another one is there.
+// A status about the same instance does not clear Gone, but a status about another instance does.
 func TestGoneIsAboutOneInstance(t *testing.T) {
 	type proxy = fleet.Proxy
 	for what, tc := range map[string]struct {
@@ -125,12 +131,14 @@ func TestGoneIsAboutOneInstance(t *testing.T) {
 			if got := s.Get(name("a")).Gone; got != tc.stays {
 				t.Errorf("gone: %v, want %v", got, tc.stays)
 			}
+
 			s.Apply(managed("a", withRevision("r1")))
 			if got := s.Get(name("a")).Gone; got != tc.stays {
 				t.Errorf("gone once it is taken back: %v, want %v", got, tc.stays)
 			}
 		})
 	}
+
 	s := fleet.NewStore()
 	s.Apply(managed("a"))
 	setGone(t, s, "a", true)
@@ -141,8 +149,8 @@ func TestGoneIsAboutOneInstance(t *testing.T) {
 	}
 }
 
-// TestWhatIsToldOfAnotherInstanceChangesNothing.
-func TestWhatIsToldOfAnotherInstanceChangesNothing(t *testing.T) {
+// A backend's report about another instance changes nothing.
+func TestSetGoneIgnoresAnotherInstance(t *testing.T) {
 	type instance = fleet.Instance
 	for what, change := range map[string]func(*instance){
 		"UID":     func(i *instance) { i.UID = "another" },
@@ -159,6 +167,7 @@ func TestWhatIsToldOfAnotherInstanceChangesNothing(t *testing.T) {
 			inst := s.Get(name("a")).Instance()
 			before, w := s.Get(name("a")), s.Watch()
 			w.Take()
+
 			other := inst
 			change(&other)
 			if s.SetGone(name("a"), other, !was) || s.SetGone(name("b"), inst, !was) {
@@ -171,7 +180,7 @@ func TestWhatIsToldOfAnotherInstanceChangesNothing(t *testing.T) {
 	}
 }
 
-func TestWatchersAreToldOnceOfWhatIsGone(t *testing.T) {
+func TestWatchersAreToldOnceOfAGoneInstance(t *testing.T) {
 	s := fleet.NewStore()
 	s.Apply(managed("a"))
 	healthy(t, s, "a")

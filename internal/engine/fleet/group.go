@@ -12,7 +12,8 @@ const (
 	GroupProxy  GroupKind = "proxy"
 )
 
-// Group is a pool, an imported source or a single proxy. A site that blocks several addresses of a group probably blocks all of them.
+// Group is a pool, an imported source or a single proxy. A site that blocks several addresses of a
+// group probably blocks all of them.
 type Group struct {
 	Namespace string
 	Kind      GroupKind

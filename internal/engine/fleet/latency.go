@@ -7,11 +7,12 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// Latency returns the most recent latency that is known of p, or 0. It can be newer than that of Verdict, which changes rarely
-// because each change is a status write.
+// Latency returns the most recent known latency of p, or 0. It can be newer than Verdict.Latency,
+// which changes rarely because each change causes a status write.
 func (p *Proxy) Latency() time.Duration { return cmp.Or(p.recentLatency, p.Verdict.Latency) }
 
-// SetLatency records a latency of subject until the next verdict. It changes nothing if the Proxy has another subject by now.
+// SetLatency records a latency of subject until the next verdict. It changes nothing if the Proxy
+// has another subject by now.
 func (s *Store) SetLatency(key types.NamespacedName, subject Subject, latency time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,7 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// model is the store without any index: what a snapshot must look like is worked out from all of them at each question.
+// model is the store without any index: what a snapshot must look like is worked out from all of
+// them at each question.
 type model map[types.NamespacedName]fleet.Proxy
 
 func sorted(a, b fleet.Proxy) int {
@@ -30,13 +31,16 @@ func (m model) list(keep func(*fleet.Proxy) bool) []fleet.Proxy {
 		for _, other := range m {
 			rival := other.Key != p.Key && other.Endpoint == p.Endpoint && other.Endpoint.Host != "" &&
 				other.Mode == v1alpha1.ModeManaged && p.Mode == v1alpha1.ModeManaged
-			later := other.ObservedAt.After(p.ObservedAt) || other.ObservedAt.Equal(p.ObservedAt) && sorted(other, p) < 0
+			later := other.ObservedAt.After(p.ObservedAt) ||
+				other.ObservedAt.Equal(p.ObservedAt) && sorted(other, p) < 0
 			p.AddressLost = p.AddressLost || rival && later
 		}
+
 		if keep(&p) {
 			out = append(out, p)
 		}
 	}
+
 	slices.SortFunc(out, sorted)
 	return out
 }
@@ -51,16 +55,19 @@ func (m model) apply(p fleet.Proxy) {
 			p.Next, p.Credentials = p.Credentials, old.Credentials
 		}
 	}
+
 	p.Verdict = fleet.Verdict{Subject: p.Subject()}
 	if ok && old.Subject() == p.Subject() {
 		p.Verdict = old.Verdict
 	}
+
 	if ok && old.UID == p.UID && !p.ObservedAt.After(old.ObservedAt) {
 		p.ObservedAt = old.ObservedAt
 		if old.Endpoint != p.Endpoint && p.Mode == v1alpha1.ModeManaged && p.Endpoint.Host != "" {
 			// It moved here just now: nobody's claim is newer.
 			for _, other := range m {
-				if other.Key != p.Key && other.Mode == v1alpha1.ModeManaged && other.Endpoint == p.Endpoint && !other.ObservedAt.Before(p.ObservedAt) {
+				if other.Key != p.Key && other.Mode == v1alpha1.ModeManaged &&
+					other.Endpoint == p.Endpoint && !other.ObservedAt.Before(p.ObservedAt) {
 					p.ObservedAt = other.ObservedAt.Add(1)
 				}
 			}
@@ -78,10 +85,13 @@ func drawProxy(t *rapid.T, key types.NamespacedName, uid string) *fleet.Proxy {
 		Recovering: rapid.Bool().Draw(t, "recovering"),
 		ObservedAt: epoch.Add(time.Duration(rapid.IntRange(0, 3).Draw(t, "observed")) * time.Second),
 		Endpoint: fleet.Endpoint{
-			Scheme: "http", Host: rapid.SampledFrom([]string{"", "a.test", "b.test"}).Draw(t, "host"), Port: int32(rapid.IntRange(1, 2).Draw(t, "port")),
+			Scheme: "http", Host: rapid.SampledFrom([]string{"", "a.test", "b.test"}).Draw(t, "host"),
+			Port: int32(rapid.IntRange(1, 2).Draw(t, "port")),
 		},
-		Attributes: rapid.MapOf(rapid.SampledFrom([]string{"k", "l"}), rapid.SampledFrom([]string{"", "v", "w"})).Draw(t, "attributes"),
+		Attributes: rapid.MapOf(rapid.SampledFrom([]string{"k", "l"}),
+			rapid.SampledFrom([]string{"", "v", "w"})).Draw(t, "attributes"),
 	}
+
 	if rapid.IntRange(0, 4).Draw(t, "external") == 0 {
 		p.Mode, p.Provider, p.Attempt, p.Replacing, p.ObservedAt = v1alpha1.ModeExternal, "", 0, false, time.Time{}
 	}
@@ -91,7 +101,7 @@ func drawProxy(t *rapid.T, key types.NamespacedName, uid string) *fleet.Proxy {
 	return p
 }
 
-func TestStoreIsItsModel(t *testing.T) {
+func TestStoreAgreesWithAModelWithoutIndexes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, m := fleet.NewStore(), model{}
 		w := s.Watch()
@@ -102,6 +112,7 @@ func TestStoreIsItsModel(t *testing.T) {
 				keys = append(keys, types.NamespacedName{Namespace: ns, Name: n})
 			}
 		}
+
 		key, uid := rapid.SampledFrom(keys), rapid.SampledFrom([]string{"u1", "u2"})
 		t.Repeat(map[string]func(*rapid.T){
 			"apply": func(t *rapid.T) {
@@ -114,6 +125,7 @@ func TestStoreIsItsModel(t *testing.T) {
 				if !ok {
 					t.Skip()
 				}
+
 				p.Cordoned = !p.Cordoned
 				if p.Next != nil { // what comes in holds what the spec names
 					p.Credentials, p.Next = p.Next, nil
@@ -130,6 +142,7 @@ func TestStoreIsItsModel(t *testing.T) {
 				if s.Promote(k, r, v) != due {
 					t.Fatalf("Promote: %v, next is %+v", !due, p.Next)
 				}
+
 				if due {
 					p.Credentials, p.Next, p.Verdict = p.Next, nil, v
 					m[k] = p
@@ -149,10 +162,12 @@ func TestStoreIsItsModel(t *testing.T) {
 				if rapid.IntRange(0, 2).Draw(t, "late") == 0 {
 					v.Subject = drawProxy(t, k, uid.Draw(t, "uid")).Subject()
 				}
+
 				current := ok && v.Subject == p.Subject()
 				if s.SetVerdict(k, v) != current {
 					t.Fatalf("SetVerdict took %+v: %v, current is %+v", v, !current, p.Subject())
 				}
+
 				if current {
 					p.Verdict = v
 					m[k] = p
@@ -166,6 +181,7 @@ func TestStoreIsItsModel(t *testing.T) {
 						delete(view, k)
 					}
 				}
+
 				for _, k := range keys {
 					if view[k] != s.Get(k) {
 						t.Fatalf("nobody told that %v changed", k)
@@ -183,6 +199,7 @@ func agree(t *rapid.T, s *fleet.Store, m model, keys []types.NamespacedName) {
 		for i, p := range got {
 			flat[i] = *p
 		}
+
 		if !ordered {
 			slices.SortFunc(flat, sorted)
 		}
@@ -190,6 +207,7 @@ func agree(t *rapid.T, s *fleet.Store, m model, keys []types.NamespacedName) {
 			t.Fatalf("%s:\ngot  %+v\nwant %+v", what, flat, want)
 		}
 	}
+
 	for _, k := range keys {
 		var got []*fleet.Proxy
 		if p := s.Get(k); p != nil {
@@ -197,11 +215,15 @@ func agree(t *rapid.T, s *fleet.Store, m model, keys []types.NamespacedName) {
 		}
 		same("Get", got, true, func(p *fleet.Proxy) bool { return p.Key == k })
 	}
+
 	if s.Len() != len(m) {
 		t.Fatalf("Len %d, want %d", s.Len(), len(m))
 	}
+
 	for _, ns := range []string{"", "n1", "absent"} {
-		for _, sel := range []map[string]string{nil, {}, {"k": "v"}, {"k": ""}, {"k": "v", "l": "w"}, {"k": "v", "absent": ""}} {
+		for _, sel := range []map[string]string{
+			nil, {}, {"k": "v"}, {"k": ""}, {"k": "v", "l": "w"}, {"k": "v", "absent": ""},
+		} {
 			keep := func(p *fleet.Proxy) bool {
 				for k, v := range sel {
 					if got, ok := p.Attributes[k]; !ok || got != v {
@@ -214,6 +236,7 @@ func agree(t *rapid.T, s *fleet.Store, m model, keys []types.NamespacedName) {
 			same("List", s.List(ns, sel), true, keep)
 		}
 	}
+
 	for _, name := range []string{"p", "q", "absent"} {
 		of := func(p *fleet.Proxy) bool { return p.Provider == name }
 		same("OfProvider", s.OfProvider(name), false, of)
@@ -230,7 +253,10 @@ func agree(t *rapid.T, s *fleet.Store, m model, keys []types.NamespacedName) {
 					want.Recovering = append(want.Recovering, p.Key.Name)
 				}
 			}
-			if got := s.Count(fleet.Scope{Provider: name, Namespace: k.Namespace}); fmt.Sprint(got) != fmt.Sprint(want) {
+
+			if got := s.Count(fleet.Scope{
+				Provider: name, Namespace: k.Namespace,
+			}); fmt.Sprint(got) != fmt.Sprint(want) {
 				t.Fatalf("the count of %s in %s is %+v, want %+v", name, k.Namespace, got, want)
 			}
 		}
@@ -238,7 +264,9 @@ func agree(t *rapid.T, s *fleet.Store, m model, keys []types.NamespacedName) {
 }
 
 func equal(a, b fleet.Proxy) bool {
-	return a.Key == b.Key && a.UID == b.UID && a.Mode == b.Mode && a.Provider == b.Provider && a.Endpoint == b.Endpoint &&
-		a.Cordoned == b.Cordoned && a.Replacing == b.Replacing && a.AddressLost == b.AddressLost && a.Verdict == b.Verdict &&
+	return a.Key == b.Key && a.UID == b.UID && a.Mode == b.Mode &&
+		a.Provider == b.Provider && a.Endpoint == b.Endpoint &&
+		a.Cordoned == b.Cordoned && a.Replacing == b.Replacing &&
+		a.AddressLost == b.AddressLost && a.Verdict == b.Verdict &&
 		a.Subject() == b.Subject() && a.ObservedAt.Equal(b.ObservedAt) && maps.Equal(a.Attributes, b.Attributes)
 }

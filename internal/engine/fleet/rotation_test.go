@@ -6,42 +6,49 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// A working proxy goes on under the credentials that it works with until Promote, and is never offered with others than
-// its verdict speaks of.
+// A working proxy goes on under the credentials that it works with until Promote, and is never
+// offered with others than its verdict speaks of.
 func TestRotation(t *testing.T) {
 	s := fleet.NewStore()
 	says := func(step, now, next string) {
 		t.Helper()
 		p := s.Get(name("a"))
-		if p.Credentials.Revision != now || (p.Next == nil) != (next == "") || (p.Next != nil && p.Next.Revision != next) {
+		if p.Credentials.Revision != now || (p.Next == nil) != (next == "") ||
+			(p.Next != nil && p.Next.Revision != next) {
 			t.Errorf("%s: %+v", step, p)
 		}
 		if p.Withheld() != fleet.WithheldNot || p.Verdict.Subject.CredentialRevision != now {
 			t.Errorf("%s: withheld as %q on %+v", step, p.Withheld(), p.Verdict)
 		}
 	}
+
 	s.Apply(managed("a", withRevision("r1")))
 	s.SetVerdict(name("a"), fleet.Verdict{Subject: s.Get(name("a")).Subject(), Health: fleet.Healthy})
 	s.Apply(managed("a", withRevision("r2")))
 	says("rotated", "r1", "r2")
 	s.Apply(managed("a", withRevision("r2")))
 	says("again", "r1", "r2")
+
 	verdict := s.Get(name("a")).Verdict
 	if s.Promote(name("a"), "r2", verdict) {
 		t.Error("promoted on a verdict about the old ones")
 	}
+
 	verdict.Subject.CredentialRevision = "r2"
 	if s.Promote(name("a"), "r3", verdict) || s.Promote(name("b"), "r2", verdict) {
 		t.Error("promoted what is not there")
 	}
+
 	says("refused", "r1", "r2")
 	if !s.Promote(name("a"), "r2", verdict) {
 		t.Error("not promoted")
 	}
+
 	says("promoted", "r2", "")
 	if s.Promote(name("a"), "r2", verdict) {
 		t.Error("promoted twice")
 	}
+
 	s.Apply(managed("a", withRevision("r3")))
 	s.Apply(managed("a", withRevision("r2")))
 	says("taken back", "r2", "")
@@ -58,11 +65,13 @@ func TestRotation(t *testing.T) {
 			t.Errorf("with another %s the old credentials go on: %+v", what, got)
 		}
 	}
+
 	s.Apply(managed("a", withRevision("r3")))
 	p := managed("a")
 	p.CredentialsMissing = true
 	s.Apply(p)
-	if got := s.Get(name("a")); got.Withheld() != fleet.WithheldCredentials || got.Credentials != nil || got.Next != nil {
+	if got := s.Get(name("a")); got.Withheld() != fleet.WithheldCredentials ||
+		got.Credentials != nil || got.Next != nil {
 		t.Errorf("without a Secret: %+v", got)
 	}
 }

@@ -12,7 +12,8 @@ func HasValidSiteCA(e *v1alpha1.Endpoint) bool {
 	return e != nil && e.SiteCA != "" && x509.NewCertPool().AppendCertsFromPEM([]byte(e.SiteCA))
 }
 
-// trustSiteCA makes probes and gateways trust the siteCA of e through p, which must not be shared yet.
+// trustSiteCA makes probes and gateways trust the siteCA of e for connections through p. It
+// modifies p, which must not be shared yet.
 func (p *Proxy) trustSiteCA(e *v1alpha1.Endpoint) {
 	if HasValidSiteCA(e) {
 		p.SiteCA = e.SiteCA

@@ -17,10 +17,11 @@ import (
 // Endpoint is where clients reach a proxy.
 type Endpoint struct {
 	Scheme string
-	// Host is an address without brackets or a DNS name; empty while there is none.
+	// Host is an IP address without brackets, or a DNS name. It is empty while the proxy has no address.
 	Host string
 	Port int32
-	// Certificate is the only one that a Managed proxy with the scheme https may present, in PEM. It is empty for all others.
+	// Certificate is the only certificate, in PEM, that a Managed proxy with the scheme https may
+	// present. It is empty for all other proxies.
 	Certificate string
 }
 
@@ -30,7 +31,8 @@ func (e Endpoint) Address() string { return net.JoinHostPort(e.Host, strconv.Ito
 // URL returns scheme://host:port without credentials.
 func (e Endpoint) URL() string { return e.Scheme + "://" + e.Address() }
 
-// Subject is exactly what a verdict speaks of. A verdict about another subject says nothing about this one.
+// Subject identifies exactly what a health verdict is about: one instance of a Proxy, with its
+// endpoint and credentials. A verdict about one subject says nothing about another.
 type Subject struct {
 	UID                string
 	Attempt            int64
@@ -38,12 +40,13 @@ type Subject struct {
 	CredentialRevision string
 }
 
-// LeaseKey is what leases and cooldowns belong to: a new instance (or endpoint, for External) starts with neither; a
-// rotation of credentials forgets nothing.
+// LeaseKey identifies the instance to which leases and cooldowns belong. A new instance, or a new
+// endpoint of an External proxy, starts without leases and cooldowns. A rotation of credentials
+// keeps both.
 type LeaseKey struct {
 	UID     string
 	Attempt int64
-	// Endpoint is set for External proxies alone.
+	// Endpoint is set only for External proxies.
 	Endpoint Endpoint
 }
 
@@ -58,19 +61,21 @@ func (k LeaseKey) ID() string {
 // Health is the outcome of probing.
 type Health uint8
 
-// The outcomes. HealthUnknown: not probed yet.
+// These are the outcomes of probing. HealthUnknown means that the proxy has not been probed yet.
 const (
 	HealthUnknown Health = iota
 	Healthy
 	Unhealthy
 )
 
-// Symptom is how the probe of a Managed proxy has failed, as far as that points to a cause.
+// Symptom classifies the failed probe of a Managed proxy, as far as the kind of failure points to a
+// cause.
 type Symptom uint8
 
-// The symptoms.
+// These are the values of Symptom.
 const (
-	// SymptomNone is that of a success, of an External proxy, and of a verdict that was restored from the status.
+	// SymptomNone is used for a successful probe, for an External proxy, and for a verdict that was
+	// restored from the status.
 	SymptomNone Symptom = iota
 	SymptomOther
 	SymptomNoAnswer
@@ -81,13 +86,14 @@ const (
 	SymptomForbidden
 )
 
-// Verdict is what the health engine says of one subject.
+// Verdict is the health engine's conclusion about one Subject.
 type Verdict struct {
 	Subject Subject
 	Health  Health
-	// Held: the proxy's probes fail, but so do most others and what does not need a proxy, so Health is kept as it was.
+	// Held says that Health keeps its earlier value although the proxy's probes fail, because most
+	// other proxies fail too, and so does a fetch without a proxy.
 	Held bool
-	// ExitVaries says that Exit is empty because it keeps changing.
+	// ExitVaries says that Exit is empty because the exit address keeps changing.
 	ExitVaries bool
 	// Symptom classifies the failure that Message describes.
 	Symptom Symptom
@@ -95,12 +101,12 @@ type Verdict struct {
 	Reason string
 	// Message is deterministic and free of secrets.
 	Message string
-	// Latency of the last reported successful probe; 0 when there is none.
+	// Latency is the duration of the last successful probe that was reported, or 0 if there is none.
 	Latency time.Duration
 	// At is when the probe that led to this report ended.
 	At time.Time
-	// StandIn is the revision of the credentials from before a rotation, where the verdict is about these and stands in for
-	// one about those of Subject; else "".
+	// StandIn is the revision of the credentials from before a rotation, if the verdict was reached
+	// with them and substitutes for a verdict about the credentials in Subject. Otherwise it is "".
 	StandIn string
 	// Exit is the exit address that probes have observed, or "".
 	Exit string
@@ -108,10 +114,10 @@ type Verdict struct {
 	Country string
 }
 
-// Withheld says why a proxy is offered to nobody.
+// Withheld is the reason why a proxy is not available to any client.
 type Withheld string
 
-// The reasons for which a proxy is withheld; WithheldNot means that it is offered.
+// These are the reasons why a proxy is not available. WithheldNot means that it is available.
 const (
 	WithheldNot         Withheld = ""
 	WithheldDeleting    Withheld = "deleting"
@@ -128,28 +134,32 @@ const (
 // WithheldAll returns every reason but WithheldNot.
 func WithheldAll() []Withheld {
 	return []Withheld{
-		WithheldDeleting, WithheldCordoned, WithheldDraining, WithheldUnavailable, WithheldCredentials, WithheldUnprobed, WithheldUnhealthy,
+		WithheldDeleting, WithheldCordoned, WithheldDraining, WithheldUnavailable,
+		WithheldCredentials, WithheldUnprobed, WithheldUnhealthy,
 		WithheldAddress, WithheldGone,
 	}
 }
 
-// Proxy is an immutable snapshot of one Proxy object. Nobody may change it or what it points to.
+// Proxy is an immutable snapshot of one Proxy object. Neither its fields nor the values that they
+// point to may be changed.
 type Proxy struct {
 	Key        types.NamespacedName
 	UID        string
 	Generation int64
 	Mode       v1alpha1.Mode
 	Provider   string
-	// ProviderID is the ID of the instance in the status. It is "" for an External proxy, and before the first instance.
+	// ProviderID is the ID of the instance in the status. It is "" for an External proxy, and
+	// before the first instance.
 	ProviderID string
-	// Attempt is the attempt number of the instance in the status. It is 0 for an External proxy, and before the first instance.
+	// Attempt is the attempt number of the instance in the status. It is 0 for an External proxy,
+	// and before the first instance.
 	Attempt  int64
 	Endpoint Endpoint
 	// TLS is how the certificate of an https proxy is verified, or nil.
 	TLS *v1alpha1.EndpointTLS
-	// SiteCA is spec.endpoint.siteCA if it takes effect. Probe.CABundle then includes it.
+	// SiteCA is spec.endpoint.siteCA if that field takes effect. Probe.CABundle then includes this CA.
 	SiteCA string
-	// ExitAddress is the one that the provider reports; see Exit.
+	// ExitAddress is the exit address that the provider reports. See the method Exit.
 	ExitAddress string
 	Attributes  map[string]string
 	// Rotating is nil unless the endpoint has many exits.
@@ -160,7 +170,7 @@ type Proxy struct {
 	Source string
 	Tier   policy.Tier
 	Price  money.Price
-	// Cap bounds the leases at one time; 0 for no bound.
+	// Cap bounds the concurrent leases on the proxy. 0 means no limit.
 	Cap      int32
 	Cordoned bool
 	Deleting bool
@@ -169,47 +179,55 @@ type Proxy struct {
 	Replacing bool
 	// Recovering says that the proxy holds a slot of the budget for replacing dead instances.
 	Recovering bool
-	// Provisioned mirrors the condition: the instance is there and is the one on record.
+	// Provisioned mirrors the Provisioned condition: the instance exists, and is the instance that
+	// the status records.
 	Provisioned bool
-	// Missing is the reason of that condition while a Managed Proxy is not provisioned, empty for the first pass and for all
-	// others.
+	// Missing is the reason of the Provisioned condition while a Managed Proxy is not provisioned.
+	// It is empty during the first reconcile, and for all other Proxies.
 	Missing string
 	Phase   v1alpha1.Phase
-	// HasNoStatus says that the Proxy is not in a cluster, so that no reconciler sets Phase. See CurrentPhase.
+	// HasNoStatus says that the Proxy is not in a cluster, so that no reconciler sets Phase. See
+	// CurrentPhase.
 	HasNoStatus bool
 	Probe       v1alpha1.Probe
 	// DefaultInterval says that the spec states no interval for Probe.
 	DefaultInterval bool
-	// Credentials are what the proxy asks of clients; nil when the spec names none or they cannot be read.
+	// Credentials are what clients must send to the proxy. They are nil if the spec names none or
+	// they cannot be read.
 	Credentials *provider.Credentials
-	// Next are the credentials that the spec names by now, while the proxy is still offered with those from before; nil
-	// otherwise.
+	// Next holds the credentials that the spec names now, while clients still get the previous
+	// credentials. Otherwise it is nil.
 	Next *provider.Credentials
-	// CredentialsMissing: the spec names credentials that cannot be read.
+	// CredentialsMissing says that the spec names credentials that cannot be read.
 	CredentialsMissing bool
-	// lastCredentials are those that the spec named before they went missing.
+	// lastCredentials are the credentials that the proxy had before they became unreadable.
 	lastCredentials *provider.Credentials
-	// Suspended is the Healthy verdict that the instance had when its credentials went missing. It is nil if there was none, and once
-	// there is a new verdict.
+	// Suspended is the Healthy verdict that the instance had when its credentials went missing. It
+	// is nil if there was none, and once there is a new verdict.
 	Suspended *Verdict
-	// ObservedAt is when the endpoint was last seen to belong to the instance; it decides between two claims.
+	// ObservedAt is when the endpoint was last seen to belong to the instance. If two Proxies claim
+	// the same address, the later time wins.
 	ObservedAt time.Time
-	// Reported is what the object's status says of its health, for seeding after a restart. Its Subject is another than
-	// the current one where the status is older than the spec.
+	// Reported is the health verdict in the object's status, from which the health engine starts after a
+	// restart. Its Subject differs from the current subject if the status is older than the spec.
 	Reported Verdict
-	// Verdict is the engine's, about the current subject; its Health is HealthUnknown when there is none.
+	// Verdict is the health engine's verdict about the current subject. Its Health is HealthUnknown
+	// if there is no verdict yet.
 	Verdict Verdict
-	// recentLatency is what probes have measured since Verdict, or 0. It never reaches the status.
+	// recentLatency is the latency that probes have measured since Verdict was set, or 0. It never
+	// reaches the status.
 	recentLatency time.Duration
-	// lastFailure is nil unless the last probe has failed. It never reaches the status, because every VM fails probes while it boots.
+	// lastFailure is nil unless the last probe has failed. It never reaches the status, because
+	// every VM fails probes while it boots.
 	lastFailure *Failure
-	// AddressLost: another Managed Proxy claims the endpoint and was observed later.
+	// AddressLost says that another Managed Proxy claims the same endpoint and was observed later.
 	AddressLost bool
-	// Gone: the backend told that the instance on record no longer serves at Endpoint. Who answers there now is unknown.
+	// Gone says that the backend has reported that the recorded instance no longer serves at
+	// Endpoint. It is unknown which server responds there now.
 	Gone bool
 }
 
-// Subject returns what a verdict about p must speak of.
+// Subject returns the subject that a health verdict must have in order to apply to p.
 func (p *Proxy) Subject() Subject {
 	s := Subject{UID: p.UID, Attempt: p.Attempt, Endpoint: p.Endpoint}
 	if p.Credentials != nil {
@@ -218,7 +236,7 @@ func (p *Proxy) Subject() Subject {
 	return s
 }
 
-// LeaseKey returns what leases and cooldowns of p belong to.
+// LeaseKey returns the key under which the leases and cooldowns of p are kept.
 func (p *Proxy) LeaseKey() LeaseKey {
 	if p.Mode == v1alpha1.ModeExternal {
 		return LeaseKey{UID: p.UID, Endpoint: p.Endpoint}
@@ -226,7 +244,8 @@ func (p *Proxy) LeaseKey() LeaseKey {
 	return LeaseKey{UID: p.UID, Attempt: p.Attempt}
 }
 
-// CurrentPhase returns Phase, or the phase that a reconciler would give an External proxy with this verdict.
+// CurrentPhase returns Phase, or the phase that a reconciler would give an External proxy with this
+// verdict.
 func (p *Proxy) CurrentPhase() v1alpha1.Phase {
 	switch {
 	case !p.HasNoStatus:
@@ -239,16 +258,18 @@ func (p *Proxy) CurrentPhase() v1alpha1.Phase {
 	return v1alpha1.PhaseProvisioning
 }
 
-// Probeable reports whether there is something to probe. A draining or cordoned proxy is; one being deleted is not. Nor is
-// one whose instance is gone: the probe and its credentials would go to whoever has the address now.
+// Probeable reports whether p can be probed. A draining or cordoned proxy can be, but a proxy that
+// is being deleted cannot. Neither can a proxy whose instance is gone, because the probe and its
+// credentials would go to the new owner of the address.
 func (p *Proxy) Probeable() bool {
 	return p.Endpoint.Host != "" && p.Endpoint.Port != 0 && !p.Deleting && !p.CredentialsMissing && !p.Gone
 }
 
-// OwnsAddress reports whether p has an endpoint and nothing suggests that somebody else answers there now.
+// OwnsAddress reports whether p has an endpoint, and nothing suggests that another server responds
+// there now.
 func (p *Proxy) OwnsAddress() bool { return p.Endpoint.Host != "" && !p.Gone && !p.AddressLost }
 
-// Withheld says why p is offered to nobody, WithheldNot when it is offered.
+// Withheld returns why p is not available to any client, or WithheldNot if it is available.
 func (p *Proxy) Withheld() Withheld {
 	switch {
 	case p.Deleting:
@@ -273,20 +294,22 @@ func (p *Proxy) Withheld() Withheld {
 	return WithheldNot
 }
 
-// Serving reports whether those who already use p can go on: it is offered, or would be if it were not cordoned.
+// Serving reports whether the clients that already use p can continue: p is available, or would be
+// if it were not cordoned.
 func (p *Proxy) Serving() bool {
 	uncordoned := *p
 	uncordoned.Cordoned = false
 	return uncordoned.Withheld() == WithheldNot
 }
 
-// Matches reports whether p has every pair of selector as an attribute, among its choices or as its FallbackCountry.
-// An empty selector matches all.
+// Matches reports whether p has every pair of selector as an attribute, among its choices or as its
+// FallbackCountry. An empty selector matches all.
 func (p *Proxy) Matches(selector map[string]string) bool {
 	return p.Passes(policy.Filter{Selector: selector})
 }
 
-// Clears reports whether none of bars applies to p.
+// Clears reports whether p is allowed by all of bars, which are the tier limits and Budgets that
+// keep a request from some proxies.
 func (p *Proxy) Clears(bars policy.Bars) bool {
 	return bars.Allow(p.Key.Namespace, p.Attributes, p.Tier)
 }

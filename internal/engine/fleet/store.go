@@ -13,20 +13,22 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/crawl/policy"
 )
 
-// Store holds the snapshots. All methods are safe for concurrent use and block only on the store's own lock.
+// Store holds the snapshots of all Proxies. All methods are safe for concurrent use and block only
+// on the store's own lock.
 type Store struct {
 	mu      sync.RWMutex
 	proxies map[types.NamespacedName]*Proxy
 	sorted  *btree.BTreeG[types.NamespacedName] // the keys of proxies, by namespace and name
 	byAttr  map[attribute]map[types.NamespacedName]struct{}
-	// choosing has the proxies with choices, which can match selectors that their attributes do not. They are not in byAttr.
+	// choosing has the rotating proxies that let a request choose values (spec.rotating.choices).
+	// They can match selectors that their attributes do not match, and are not in byAttr.
 	choosing map[types.NamespacedName]struct{}
 	byAddr   map[socket][]types.NamespacedName
 	counts   map[Scope]Count
 	watchers []*Watcher
 }
 
-// degree of the tree of keys: nodes of a few cache lines.
+// degree is the degree of the B-tree of keys. It gives nodes the size of a few cache lines.
 const degree = 32
 
 type attribute struct{ key, value string }
@@ -43,11 +45,12 @@ func NewStore() *Store {
 	}
 }
 
-// Apply puts next in the place of the snapshot under its key. The verdict of the old one is kept only when it speaks of
-// the same subject; next itself must not be used by the caller afterwards.
+// Apply stores next in place of the snapshot with the same key. The verdict of the old snapshot is
+// kept only if it is about the same subject. The caller must not use next afterwards.
 func (s *Store) Apply(next *Proxy) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	old := s.proxies[next.Key]
 	if old != nil {
 		next.rotate(old)
@@ -57,11 +60,13 @@ func (s *Store) Apply(next *Proxy) {
 		next.suspend(old)
 		next.Gone = old.Gone && next.Instance() == old.Instance()
 	}
+
 	next.Verdict = Verdict{Subject: next.Subject()}
 	if old != nil && old.Verdict.Subject == next.Subject() {
 		next.Verdict, next.recentLatency = old.Verdict, old.recentLatency
 		next.lastFailure = old.lastFailure
 	}
+
 	if old != nil && old.UID == next.UID && !next.ObservedAt.After(old.ObservedAt) {
 		next.ObservedAt = old.ObservedAt
 		if next.claims() && next.Endpoint.socket() != old.Endpoint.socket() {
@@ -71,8 +76,8 @@ func (s *Store) Apply(next *Proxy) {
 	s.put(old, next)
 }
 
-// Remove forgets the snapshot under key, provided that it is of uid: a late deletion must not remove a successor of
-// the same name.
+// Remove deletes the snapshot under key if it has the given UID. The check keeps a late deletion
+// from removing a newer Proxy with the same name.
 func (s *Store) Remove(key types.NamespacedName, uid string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,11 +86,12 @@ func (s *Store) Remove(key types.NamespacedName, uid string) {
 	}
 }
 
-// SetVerdict records v for key. It returns false and changes nothing when v speaks of another subject than the
-// current one.
+// SetVerdict records v for key. It returns false and changes nothing if v is not about the Proxy's
+// current subject.
 func (s *Store) SetVerdict(key types.NamespacedName, v Verdict) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	old := s.proxies[key]
 	if old == nil || old.Subject() != v.Subject {
 		return false
@@ -93,6 +99,7 @@ func (s *Store) SetVerdict(key types.NamespacedName, v Verdict) bool {
 	if old.Verdict == v {
 		return true
 	}
+
 	next := *old
 	next.Verdict, next.recentLatency = v, 0
 	next.Suspended = nil
@@ -100,7 +107,8 @@ func (s *Store) SetVerdict(key types.NamespacedName, v Verdict) bool {
 	return true
 }
 
-// put swaps old for next (either may be nil), keeps the indices right and tells the watchers. s.mu is held.
+// put replaces old with next, either of which may be nil. It updates the indexes and notifies the
+// watchers. The caller holds s.mu.
 func (s *Store) put(old, next *Proxy) {
 	s.count(old, next)
 	reindex := old == nil || next == nil || !indexedAlike(old, next)
@@ -110,6 +118,7 @@ func (s *Store) put(old, next *Proxy) {
 		}
 		s.unclaim(old)
 	}
+
 	if next == nil {
 		delete(s.proxies, old.Key)
 		s.sorted.Delete(old.Key)
@@ -125,6 +134,7 @@ func (s *Store) put(old, next *Proxy) {
 			s.byAddr[next.Endpoint.socket()] = append(s.byAddr[next.Endpoint.socket()], next.Key)
 		}
 	}
+
 	s.notify(keyOf(old, next))
 	if old != nil && (next == nil || old.Endpoint != next.Endpoint) {
 		s.settleClaims(old.Endpoint.socket())
@@ -137,7 +147,8 @@ func (s *Store) put(old, next *Proxy) {
 func (p *Proxy) hasChoices() bool { return len(p.Rotating.Selectable()) > 0 }
 
 func indexedAlike(a, b *Proxy) bool {
-	return sameAttributes(a.Attributes, b.Attributes) && a.hasChoices() == b.hasChoices() && a.FallbackCountry() == b.FallbackCountry()
+	return sameAttributes(a.Attributes, b.Attributes) &&
+		a.hasChoices() == b.hasChoices() && a.FallbackCountry() == b.FallbackCountry()
 }
 
 func (s *Store) index(p *Proxy) {
@@ -145,6 +156,7 @@ func (s *Store) index(p *Proxy) {
 		s.choosing[p.Key] = struct{}{}
 		return
 	}
+
 	for k, v := range p.Attributes {
 		add(s.byAttr, attribute{k, v}, p.Key)
 	}
@@ -177,15 +189,18 @@ func (s *Store) Len() int {
 	return len(s.proxies)
 }
 
-// Select returns, in no particular order, the snapshots of namespace (all when empty) that match selector. It walks
-// the smallest of the selector's index entries, or everything when the selector is empty.
+// Select returns, in no particular order, the snapshots of namespace (all when empty) that match
+// selector. It walks the smallest of the selector's index entries, or everything when the selector
+// is empty.
 func (s *Store) Select(namespace string, selector map[string]string) []*Proxy {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	var out []*Proxy
 	if namespace == "" && len(selector) == 0 {
 		out = slices.Grow(out, len(s.proxies))
 	}
+
 	for p := range s.candidates(selector) {
 		if (namespace == "" || p.Key.Namespace == namespace) && p.Matches(selector) {
 			out = append(out, p)
@@ -194,7 +209,7 @@ func (s *Store) Select(namespace string, selector map[string]string) []*Proxy {
 	return out
 }
 
-// Fewest returns how many snapshots Select looks at for selector, without regard to a namespace.
+// Fewest returns how many snapshots Select has to examine for selector, whatever the namespace is.
 func (s *Store) Fewest(selector map[string]string) int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -208,6 +223,7 @@ func (s *Store) Fewest(selector map[string]string) int {
 func (s *Store) OfProvider(name string) []*Proxy {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	var out []*Proxy
 	for _, p := range s.proxies {
 		if p.Provider == name {
@@ -217,19 +233,23 @@ func (s *Store) OfProvider(name string) []*Proxy {
 	return out
 }
 
-// List returns what Select does, sorted by namespace and name.
+// List returns the same snapshots as Select, sorted by namespace and name.
 func (s *Store) List(namespace string, selector map[string]string) []*Proxy {
 	out := s.Select(namespace, selector)
 	slices.SortFunc(out, func(a, b *Proxy) int { return compareKeys(a.Key, b.Key) })
 	return out
 }
 
-// Page returns, sorted by namespace and name, up to limit of the snapshots that match selector and for which keep says
-// so, beginning behind the key after (nil: with the first), and whether there are more. It holds the store's lock while
-// it looks, so keep must be quick and must not call the store.
-func (s *Store) Page(after *types.NamespacedName, selector map[string]string, limit int, keep func(*Proxy) bool) (page []*Proxy, more bool) {
+// Page returns up to limit snapshots that match selector and for which keep returns true, sorted by
+// namespace and name, and reports whether there are more. The page begins after the key after, or
+// with the first snapshot if after is nil. Page holds the store's lock while it searches, so keep
+// must be quick and must not call the store.
+func (s *Store) Page(
+	after *types.NamespacedName, selector map[string]string, limit int, keep func(*Proxy) bool,
+) (page []*Proxy, more bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	take := func(key types.NamespacedName) bool {
 		p := s.proxies[key]
 		if after != nil && p.Key == *after || !p.Matches(selector) || !keep(p) {
@@ -242,14 +262,16 @@ func (s *Store) Page(after *types.NamespacedName, selector map[string]string, li
 		page = append(page, p)
 		return true
 	}
+
 	if few, ok := s.smallest(selector); ok && len(few)+len(s.choosing) < len(s.proxies)/8 {
-		for _, key := range behind(after, s.withChoosing(few)) {
+		for _, key := range keysAfter(after, s.withChoosing(few)) {
 			if !take(key) {
 				break
 			}
 		}
 		return page, more
 	}
+
 	if after == nil {
 		s.sorted.Ascend(take)
 	} else {
@@ -258,8 +280,8 @@ func (s *Store) Page(after *types.NamespacedName, selector map[string]string, li
 	return page, more
 }
 
-// behind returns those of keys that come after, sorted.
-func behind(after *types.NamespacedName, keys iter.Seq[types.NamespacedName]) (out []types.NamespacedName) {
+// keysAfter returns, in sorted order, the keys that come after the key after.
+func keysAfter(after *types.NamespacedName, keys iter.Seq[types.NamespacedName]) (out []types.NamespacedName) {
 	for key := range keys {
 		if after == nil || compareKeys(key, *after) > 0 {
 			out = append(out, key)
@@ -279,6 +301,7 @@ func (s *Store) candidates(selector map[string]string) iter.Seq[*Proxy] {
 			}
 		}
 	}
+
 	smallest, _ := s.smallest(selector)
 	return func(yield func(*Proxy) bool) {
 		for key := range s.withChoosing(smallest) {
@@ -289,7 +312,7 @@ func (s *Store) candidates(selector map[string]string) iter.Seq[*Proxy] {
 	}
 }
 
-// withChoosing yields the keys of an index entry, and those of the proxies with choices.
+// withChoosing yields the keys of an entry of the attribute index, followed by the keys in s.choosing.
 func (s *Store) withChoosing(entry map[types.NamespacedName]struct{}) iter.Seq[types.NamespacedName] {
 	return func(yield func(types.NamespacedName) bool) {
 		for _, keys := range [...]map[types.NamespacedName]struct{}{entry, s.choosing} {
@@ -302,7 +325,8 @@ func (s *Store) withChoosing(entry map[types.NamespacedName]struct{}) iter.Seq[t
 	}
 }
 
-// smallest returns the smallest of the selector's index entries; ok is false for an empty selector.
+// smallest returns the smallest set of keys that the attribute index has for a pair of selector. ok
+// is false for an empty selector.
 func (s *Store) smallest(selector map[string]string) (smallest map[types.NamespacedName]struct{}, ok bool) {
 	for k, v := range selector {
 		if set := s.byAttr[attribute{k, v}]; !ok || len(set) < len(smallest) {
@@ -330,6 +354,7 @@ func sameAttributes(a, b map[string]string) bool {
 	if len(a) != len(b) {
 		return false
 	}
+
 	for k, v := range a {
 		if w, ok := b[k]; !ok || w != v {
 			return false

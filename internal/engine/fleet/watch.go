@@ -6,8 +6,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// Watcher collects the keys whose snapshot changed. Several changes of one key between two calls of Take are one; none
-// is ever lost and a slow reader never blocks the store.
+// Watcher collects the keys whose snapshot has changed. Several changes of one key between two calls of
+// Take are reported once. No change is ever lost, and a slow reader never blocks the store.
 type Watcher struct {
 	mu      sync.Mutex
 	changed map[types.NamespacedName]struct{}
@@ -45,12 +45,15 @@ func (w *Watcher) Ready() <-chan struct{} { return w.ready }
 func (w *Watcher) Take() []types.NamespacedName {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	out := make([]types.NamespacedName, 0, len(w.changed))
 	for key := range w.changed {
 		out = append(out, key)
 	}
+
 	if clear(w.changed); len(out) > 256 {
-		w.changed = map[types.NamespacedName]struct{}{} // a map never shrinks, and walking it costs what it once held
+		// a map never shrinks, and iterating costs as much as at its largest
+		w.changed = map[types.NamespacedName]struct{}{}
 	}
 	return out
 }
@@ -61,8 +64,8 @@ type Change struct {
 	Proxy *Proxy
 }
 
-// Changes is w.Take with the snapshots of all keys as of one instant. Separate calls of Get could combine states that never
-// existed together.
+// Changes calls w.Take, and returns each key with its snapshot. All snapshots are from the same
+// instant, whereas separate calls of Get could combine states that never existed together.
 func (s *Store) Changes(w *Watcher) []Change {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -32,25 +32,30 @@ func TestWatcherCoalesces(t *testing.T) {
 	if ready(w) || len(w.Take()) != 0 {
 		t.Error("ready with nothing changed")
 	}
+
 	for i := range 1000 {
 		s.Apply(managed("a", func(p *fleet.Proxy) { p.Generation = int64(i) }))
 		s.Apply(managed("b"))
 	}
+
 	if !ready(w) || ready(w) {
 		t.Error("many changes are not one signal")
 	}
 	if got := w.Take(); len(got) != 2 {
 		t.Errorf("2000 changes of two keys are %v", got)
 	}
+
 	v := fleet.Verdict{Subject: s.Get(name("a")).Subject(), Health: fleet.Healthy}
 	for range 2 {
 		if !s.SetVerdict(name("a"), v) {
 			t.Error("a verdict about the current subject was not taken")
 		}
 	}
+
 	if got := w.Take(); len(got) != 1 {
 		t.Errorf("a verdict is told as %v", got)
 	}
+
 	s.SetVerdict(name("a"), v)
 	if got := w.Take(); len(got) != 0 {
 		t.Errorf("the same verdict again is told as %v", got)
@@ -68,8 +73,8 @@ func TestStop(t *testing.T) {
 	}
 }
 
-// TestNoChangeIsLost runs writers against a reader that takes when told. Writers finish however slow the reader is, and
-// the reader has seen the last state of each key when nothing is left to take.
+// TestNoChangeIsLost runs writers against a reader that takes when told. Writers finish however slow the
+// reader is, and the reader has seen the last state of each key when nothing is left to take.
 func TestNoChangeIsLost(t *testing.T) {
 	const writers, proxies, rounds = 4, 20, 200
 	s := fleet.NewStore()
@@ -85,6 +90,7 @@ func TestNoChangeIsLost(t *testing.T) {
 			}
 		}
 	}
+
 	var writing, reading sync.WaitGroup
 	reading.Go(func() {
 		for {
@@ -99,6 +105,7 @@ func TestNoChangeIsLost(t *testing.T) {
 			}
 		}
 	})
+
 	for i := range writers {
 		writing.Go(func() {
 			for r := range rounds {
@@ -112,6 +119,7 @@ func TestNoChangeIsLost(t *testing.T) {
 			}
 		})
 	}
+
 	for range writers { // watchers come and go meanwhile, one of them never takes anything
 		writing.Go(func() {
 			for range rounds {
@@ -122,6 +130,7 @@ func TestNoChangeIsLost(t *testing.T) {
 			}
 		})
 	}
+
 	writing.Wait()
 	close(done)
 	reading.Wait()
@@ -129,9 +138,11 @@ func TestNoChangeIsLost(t *testing.T) {
 	for _, p := range s.List("", nil) {
 		want[p.Key] = p.Generation
 	}
+
 	if len(view) != len(want) {
 		t.Fatalf("the reader knows %d keys, there are %d", len(view), len(want))
 	}
+
 	for key, generation := range want {
 		if view[key] != generation {
 			t.Errorf("%v: the reader knows generation %d of %d", key, view[key], generation)

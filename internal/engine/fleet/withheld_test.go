@@ -6,7 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet"
 )
 
-// TestWithheldOrder piles up every reason and takes them away one by one: what is said is always the first that holds.
+// TestWithheldOrder piles up every reason and takes them away one by one: what is said is always
+// the first that holds.
 func TestWithheldOrder(t *testing.T) {
 	p := managed("a", withRevision("r1"))
 	p.Deleting, p.Draining, p.Cordoned, p.Provisioned, p.CredentialsMissing, p.AddressLost = true, true, true, false, true, true
@@ -34,8 +35,8 @@ func TestWithheldOrder(t *testing.T) {
 	}
 }
 
-// TestHealthyMeansExactlyThis changes each part of the subject under a verdict.
-func TestHealthyMeansExactlyThis(t *testing.T) {
+// TestAVerdictAppliesOnlyToItsExactSubject changes each part of the subject under a verdict.
+func TestAVerdictAppliesOnlyToItsExactSubject(t *testing.T) {
 	for what, change := range map[string]func(*fleet.Proxy){
 		"UID":      func(p *fleet.Proxy) { p.UID = "u2" },
 		"attempt":  func(p *fleet.Proxy) { p.Attempt++ },
@@ -51,8 +52,10 @@ func TestHealthyMeansExactlyThis(t *testing.T) {
 			if !s.SetVerdict(name("a"), verdict) || s.Get(name("a")).Withheld() != fleet.WithheldNot {
 				t.Fatal("a verdict about the current subject does not count")
 			}
+
 			s.Apply(managed("a", withRevision("r1"), change))
-			if got := s.Get(name("a")); got.Withheld() != fleet.WithheldUnprobed || got.Verdict.Health != fleet.HealthUnknown {
+			if got := s.Get(name("a")); got.Withheld() != fleet.WithheldUnprobed ||
+				got.Verdict.Health != fleet.HealthUnknown {
 				t.Errorf("offered on a verdict about another subject: %+v", got)
 			}
 			if s.SetVerdict(name("a"), verdict) {

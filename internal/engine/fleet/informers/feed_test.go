@@ -45,6 +45,7 @@ func newFeeding(t *testing.T) *feeding {
 	must(t, v1alpha1.AddToScheme(scheme))
 	own := rest.CopyConfig(controlplane.Config(t))
 	own.Proxy = http.ProxyFromEnvironment // makes the transport the test's own, not the shared one
+
 	httpClient, err := rest.HTTPClientFor(own)
 	must(t, err)
 	c, err := client.New(own, client.Options{Scheme: scheme, HTTPClient: httpClient})
@@ -54,19 +55,26 @@ func newFeeding(t *testing.T) *feeding {
 	return &feeding{t: t, ns: ns.Name, client: c, http: httpClient, store: fleet.NewStore(), stop: func() {}}
 }
 
-// start runs caches and feed as the operator does. stop ends them and fails the test when a goroutine stays.
+// start runs caches and feed as the operator does. stop ends them and fails the test when a
+// goroutine stays.
 func (x *feeding) start() {
 	x.t.Helper()
 	before := goleak.IgnoreCurrent()
 	newCache := func(selector map[string]string) cache.Cache {
-		opts := cache.Options{HTTPClient: x.http, Scheme: x.client.Scheme(), DefaultNamespaces: map[string]cache.Config{x.ns: {}}}
-		if selector != nil {
-			opts.ByObject = map[client.Object]cache.ByObject{&corev1.Secret{}: {Label: labels.SelectorFromSet(selector)}}
+		opts := cache.Options{
+			HTTPClient: x.http, Scheme: x.client.Scheme(), DefaultNamespaces: map[string]cache.Config{x.ns: {}},
 		}
+		if selector != nil {
+			opts.ByObject = map[client.Object]cache.ByObject{
+				&corev1.Secret{}: {Label: labels.SelectorFromSet(selector)},
+			}
+		}
+
 		c, err := cache.New(controlplane.Config(x.t), opts)
 		must(x.t, err)
 		return c
 	}
+
 	proxies, secrets := newCache(nil), newCache(map[string]string{v1alpha1.LabelProxyAuth: "true"})
 	must(x.t, proxies.IndexField(x.t.Context(), &v1alpha1.Proxy{}, authIndex, func(o client.Object) []string {
 		if auth := o.(*v1alpha1.Proxy).Spec.Auth; auth != nil {
@@ -74,6 +82,7 @@ func (x *feeding) start() {
 		}
 		return nil
 	}))
+
 	x.feed = informers.NewFeed(x.store, proxies, secrets, authIndex)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 3)
@@ -89,6 +98,7 @@ func (x *feeding) start() {
 				x.t.Errorf("ended with %v", err)
 			}
 		}
+
 		x.http.CloseIdleConnections()
 		// controller-runtime leaves this one behind when an informer could not be made before the end.
 		lost := goleak.IgnoreTopFunction("sigs.k8s.io/controller-runtime/pkg/cache.newMultiNamespaceInformer.func1")
@@ -126,11 +136,14 @@ func (x *feeding) proxy(n, secretName string) *v1alpha1.Proxy {
 	x.t.Helper()
 	p := &v1alpha1.Proxy{
 		ObjectMeta: metav1.ObjectMeta{Namespace: x.ns, Name: n},
-		Spec:       v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: n + ".test", Port: 3128}},
+		Spec: v1alpha1.ProxySpec{
+			Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: n + ".test", Port: 3128},
+		},
 	}
 	if secretName != "" {
 		p.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: secretName}}
 	}
+
 	must(x.t, x.client.Create(x.t.Context(), p))
 	return p
 }
@@ -164,12 +177,14 @@ func TestFeedFollowsProxies(t *testing.T) {
 	if first.UID != string(p.UID) || first.Endpoint.Host != "a.test" || first.CredentialsMissing {
 		t.Errorf("the store has %+v", first)
 	}
+
 	p.Spec.Endpoint.Port, p.Spec.Attributes = 8080, map[string]v1alpha1.AttributeValue{"country": "de"}
 	must(t, x.client.Update(t.Context(), p))
 	x.until("a", "changed", func(p *fleet.Proxy) bool { return p.Endpoint.Port == 8080 })
 	if got := x.store.List(x.ns, map[string]string{"country": "de"}); len(got) != 1 {
 		t.Errorf("selected %d by the new attribute", len(got))
 	}
+
 	p.Status.Phase = v1alpha1.PhaseReady
 	must(t, x.client.Status().Update(t.Context(), p))
 	x.until("a", "the status", func(p *fleet.Proxy) bool { return p.Phase == v1alpha1.PhaseReady })
@@ -229,7 +244,7 @@ func TestFeedFollowsSecrets(t *testing.T) {
 	x.stop()
 }
 
-// TestSyncedMeansComplete: whoever waits for Synced may take what is not in the store for not existing.
+// After Synced, a Proxy that is not in the store does not exist.
 func TestSyncedMeansComplete(t *testing.T) {
 	const n = 60
 	x := newFeeding(t)
@@ -242,6 +257,7 @@ func TestSyncedMeansComplete(t *testing.T) {
 	if got := x.store.Len(); got != n {
 		t.Errorf("synced with %d of %d Proxies", got, n)
 	}
+
 	for _, p := range x.store.List(x.ns, nil) {
 		if !password("one")(p) {
 			t.Errorf("synced with %s lacking its credentials", p.Key)

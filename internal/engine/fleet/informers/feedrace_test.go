@@ -22,7 +22,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/engine/fleet/informers"
 )
 
-// objects is a cache of one kind whose events a test brings itself, each on the goroutine that calls put or remove.
+// objects is a cache of one kind whose events a test brings itself, each on the goroutine that
+// calls put or remove.
 type objects[T client.Object] struct {
 	cache.Cache
 	informer
@@ -45,7 +46,9 @@ type informer struct {
 
 func (i *informer) HasSynced() bool { return !i.behind.Load() }
 
-func (i *informer) AddEventHandler(h toolscache.ResourceEventHandler) (toolscache.ResourceEventHandlerRegistration, error) {
+func (i *informer) AddEventHandler(
+	h toolscache.ResourceEventHandler,
+) (toolscache.ResourceEventHandlerRegistration, error) {
 	i.handler = h
 	close(i.ready)
 	return registration{}, nil
@@ -90,9 +93,11 @@ func (o *objects[T]) Get(_ context.Context, key client.ObjectKey, into client.Ob
 	then := o.read()
 	o.mu.Unlock()
 	defer then()
+
 	if !ok {
 		return apierrors.NewNotFound(schema.GroupResource{}, key.Name)
 	}
+
 	switch into := into.(type) {
 	case *v1alpha1.Proxy:
 		any(obj).(*v1alpha1.Proxy).DeepCopyInto(into)
@@ -108,14 +113,15 @@ func (o *objects[T]) List(_ context.Context, into client.ObjectList, _ ...client
 		list := into.(*v1alpha1.ProxyList)
 		list.Items = append(list.Items, *any(obj).(*v1alpha1.Proxy).DeepCopy())
 	}
+
 	then := o.read()
 	o.mu.Unlock()
 	then()
 	return nil
 }
 
-// TestCredentialsComeFirst: a Proxy taken in before its Secret would be withdrawn for a moment.
-func TestCredentialsComeFirst(t *testing.T) {
+// TestSecretsAreSyncedBeforeProxies: a Proxy taken in before its Secret would be withdrawn for a moment.
+func TestSecretsAreSyncedBeforeProxies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := world{newObjects[*v1alpha1.Proxy](), newObjects[*corev1.Secret]()}
 		w.secrets.behind.Store(true)
@@ -123,11 +129,13 @@ func TestCredentialsComeFirst(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- feed.Start(ctx) }()
+
 		select {
 		case <-w.proxies.ready:
 			t.Error("Proxies are taken in although the Secrets are not known yet")
 		case <-time.After(time.Minute):
 		}
+
 		w.secrets.behind.Store(false)
 		<-feed.Synced()
 		cancel()
@@ -140,8 +148,9 @@ type world struct {
 	secrets *objects[*corev1.Secret]
 }
 
-// TestWhatOneInformerBringsIsNotUndoneByTheOther lets an event of one informer come exactly between the other's reading
-// of the cache and its writing to the store. The two run on goroutines of their own; only the last state may stay.
+// TestWhatOneInformerBringsIsNotUndoneByTheOther lets an event of one informer come exactly between
+// the other's reading of the cache and its writing to the store. The two run on goroutines of their
+// own; only the last state may stay.
 func TestWhatOneInformerBringsIsNotUndoneByTheOther(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	proxyAt := func(host string) *v1alpha1.Proxy {
@@ -149,6 +158,7 @@ func TestWhatOneInformerBringsIsNotUndoneByTheOther(t *testing.T) {
 		p.Spec.Auth, p.Status.IP = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "creds"}}, host
 		return p
 	}
+
 	secretWith := func(password string) *corev1.Secret {
 		s := secret(password)
 		s.Namespace = "ns"
@@ -211,6 +221,7 @@ func TestWhatOneInformerBringsIsNotUndoneByTheOther(t *testing.T) {
 					t.Error(err)
 				}
 			})
+
 			<-w.proxies.ready
 			<-w.secrets.ready
 			<-feed.Synced()
@@ -219,6 +230,7 @@ func TestWhatOneInformerBringsIsNotUndoneByTheOther(t *testing.T) {
 			if p := store.Get(name("a")); !password("one")(p) {
 				t.Fatalf("starts with %+v", p)
 			}
+
 			w.proxies.skip, w.secrets.skip = 0, 0
 			tc.race(w, func(event func()) func() {
 				return func() {
@@ -227,7 +239,9 @@ func TestWhatOneInformerBringsIsNotUndoneByTheOther(t *testing.T) {
 						defer close(done)
 						event()
 					})
-					// As far as it gets without what this goroutine holds.
+
+					// Let the other goroutine run as far as it can without the lock that this
+					// goroutine holds.
 					select {
 					case <-done:
 					case <-time.After(50 * time.Millisecond):
@@ -241,6 +255,7 @@ func TestWhatOneInformerBringsIsNotUndoneByTheOther(t *testing.T) {
 			}
 		})
 	}
+
 	if err := goleak.Find(before); err != nil {
 		t.Error(err)
 	}
